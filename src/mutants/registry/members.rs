@@ -19,6 +19,10 @@ mutants! {
     PromotionForgotten => "promotion-forgotten", "members", ["cluster:liveness"];
     /// The addresses of new members are known only once their log entries are applied.
     AddressesKnownLate => "addresses-known-late", "members", ["cluster:liveness"];
+    /// A member ends when another one answers a hello that is older than its newest entries.
+    OldHelloCounts => "old-hello-counts", "everything", ["raft:crash-recovery"];
+    /// A replacement that loses its data again, and reaches nobody at its start, is not replaced.
+    SecondLossNotReplaced => "second-loss-not-replaced", "lost-disks", ["cluster:liveness"];
     /// A new voter is never promoted inside Raft.
     NewVoterStaysLearner => "new-voter-stays-learner", "members", ["cluster:liveness"];
 }

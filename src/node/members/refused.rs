@@ -85,7 +85,8 @@ impl<R: Runtime> Node<R> {
         // A replacement that loses its data again, and reaches nobody at its start, begins with the id of the initial
         // cluster. That member was removed long ago.
         let has_empty_log = self.inner.consensus.status().last_index.is_none_or(|index| index == 0);
-        let has_lost_data = end == peer::EndReason::LostData || has_empty_log;
+        let has_lost_data =
+            end == peer::EndReason::LostData || has_empty_log && !mutant!(SecondLossNotReplaced);
         sometimes!(
             "a replacement loses its data and returns under its first id",
             end == peer::EndReason::Removed && has_empty_log

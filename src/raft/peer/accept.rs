@@ -17,7 +17,7 @@ use super::accepted::AcceptedConnections;
 use super::connection_errors::ConnectionErrors;
 use super::frames::{self, FrameReader};
 use super::traffic::{SnapshotTransfer, Traffic};
-use super::{LocalMember, Roster};
+use super::{HANDSHAKE_TIMEOUT, LocalMember, Roster};
 use crate::codec::frame::{HEAD_BYTES, Kind, MAX_PAYLOAD_BYTES};
 use crate::codec::join;
 use crate::codec::peer::{self, Purpose, Reply, Request, Welcome};
@@ -28,8 +28,6 @@ use crate::types::limits;
 
 /// Maximum requests of one connection that are served concurrently.
 const MAX_IN_FLIGHT: usize = 256;
-/// Timeout for the hello of a new connection.
-const HELLO_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum payload of a hello.
 const HELLO_BYTES: usize = 1024;
 /// Maximum connections of a listener, enough for 16 other members. Beyond it, connections without a handshake
@@ -111,7 +109,7 @@ async fn serve_connection<R: Runtime, S: Stream>(
     let mut reader = FrameReader::new(reader);
     let invalid = |reason: String| io::Error::new(io::ErrorKind::InvalidData, reason);
     let late = || io::Error::new(io::ErrorKind::TimedOut, "no hello within the time limit");
-    let (kind, payload) = timeout::<R, _>(HELLO_TIMEOUT, reader.next_within(HELLO_BYTES))
+    let (kind, payload) = timeout::<R, _>(HANDSHAKE_TIMEOUT, reader.next_within(HELLO_BYTES))
         .await
         .unwrap_or_else(|| Err(late()))?;
     if kind == Kind::JoinQuestion {
@@ -310,19 +308,19 @@ where
 
     /// The next frame. Errors: also if another connection has replaced this one, or the member was removed.
     async fn next_frame(&mut self) -> io::Result<(Kind, Bytes)> {
-        if let Some(frame) = frames::take(&mut self.parts, MAX_PAYLOAD_BYTES)? {
-            return Ok(frame);
-        }
         let ended = |reason| Err(io::Error::new(io::ErrorKind::ConnectionAborted, reason));
-        match select(self.reader.next(), &mut self.replaced).await {
-            Either::First(_) if self.roster.is_removed(self.from) => ended("the member was removed"),
-            Either::First(frame) => {
-                let received = frame.as_ref().map_or(0, |(_, payload)| HEAD_BYTES + payload.len());
-                self.traffic.received_bytes.add_size(received);
-                frame
-            }
-            Either::Second(_) => ended("replaced"),
-        }
+        let frame = match frames::take(&mut self.parts, MAX_PAYLOAD_BYTES)? {
+            Some(frame) => Ok(frame),
+            None => match select(self.reader.next(), &mut self.replaced).await {
+                Either::First(frame) => {
+                    let received = frame.as_ref().map_or(0, |(_, payload)| HEAD_BYTES + payload.len());
+                    self.traffic.received_bytes.add_size(received);
+                    frame
+                }
+                Either::Second(_) => return ended("replaced"),
+            },
+        };
+        if self.roster.is_removed(self.from) { ended("the member was removed") } else { frame }
     }
 
     async fn reply(&mut self, number: u64, reply: &Reply) -> io::Result<()> {

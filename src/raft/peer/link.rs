@@ -7,12 +7,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::io::{AsyncWriteExt, WriteHalf};
 
-use super::LocalMember;
 use super::frames::FrameReader;
 use super::pace::{Pace, write_slowly};
 use super::replies::{LinkError, ReplySender, SharedUnanswered, nobody, read_replies, reply_within};
 use super::roster::Roster;
 use super::traffic::Traffic;
+use super::{HANDSHAKE_TIMEOUT, LocalMember};
 use crate::codec::frame::Kind;
 use crate::codec::peer::{self, EndReason, Purpose, Reply, Request, Welcome};
 use crate::runtime::channel::{mpsc, oneshot};
@@ -25,9 +25,6 @@ const QUEUE: usize = 4096;
 const WRITE_BYTES: usize = 1024 * 1024;
 /// Requests within this time after a failed dial fail at once.
 const BACKOFF: Duration = Duration::from_millis(50);
-/// Timeout for the handshake on a new connection. On a slow link certificates need a while, and each attempt that is
-/// given up slows down the next one.
-const GREETING_TIMEOUT: Duration = Duration::from_secs(5);
 /// A connection with unanswered requests is given up after this time without a reply. The link sends pings
 /// meanwhile, so a request may take longer than this. A peer that rebooted resets the connection when it
 /// receives a ping.
@@ -193,7 +190,7 @@ impl<R: Runtime> Dialer<R> {
         if R::now() < self.retry_at {
             return None;
         }
-        let dialed = timeout::<R, _>(GREETING_TIMEOUT, self.dial()).await;
+        let dialed = timeout::<R, _>(HANDSHAKE_TIMEOUT, self.dial()).await;
         let error = match dialed {
             Some(Ok(connection)) => {
                 if std::mem::take(&mut self.is_logged) {
@@ -241,7 +238,9 @@ impl<R: Runtime> Dialer<R> {
             }
             Welcome::Refused { end, reason } => {
                 // The other member may have read the hello late, and miss entries that have arrived here since.
-                let is_current = self.roster.own_directory() == own || end == Some(EndReason::Removed);
+                let is_current = self.roster.own_directory() == own
+                    || end == Some(EndReason::Removed)
+                    || mutant!(OldHelloCounts);
                 sometimes!("a member is refused for an old hello", end.is_some() && !is_current);
                 end.into_iter().filter(|_| is_current).for_each(|reason| self.roster.end(reason));
                 return Err(io::Error::new(io::ErrorKind::PermissionDenied, reason));

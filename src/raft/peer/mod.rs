@@ -34,6 +34,9 @@ use crate::types::{Gauges, limits};
 
 /// One for each [`Purpose`].
 const LINKS_PER_MEMBER: usize = 4;
+/// Timeout for the handshake on a new connection, on both sides. On a slow link certificates need a while, and each
+/// attempt that is given up slows down the next one.
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time between two pings of a member.
 const PING_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -45,7 +48,7 @@ pub(super) struct LocalMember {
     pub incarnation: u64,
     /// Newest level of the state machine that this member supports.
     pub newest_level: u32,
-    /// Timeout of a dial with its handshake.
+    /// Timeout of a dial, without the handshake.
     pub connect_timeout: Duration,
 }
 
