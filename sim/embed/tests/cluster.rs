@@ -1,13 +1,15 @@
 //! Clusters in turmoil simulations: elections, crashes, partitions, lost disks and pauses.
 #![expect(clippy::disallowed_methods, reason = "the simulation replaces tokio's clock")]
 
+mod counter;
+
 use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
 use etched_embed::Cluster;
+use etched_proto::etcdserverpb::RangeRequest;
 use etched_proto::etcdserverpb::kv_client::KvClient;
-use etched_proto::etcdserverpb::{PutRequest, RangeRequest};
 use tokio::time::{Instant, sleep, timeout};
 use tonic::transport::Channel;
 use turmoil::{Builder, Sim};
@@ -24,16 +26,9 @@ async fn count(etcd: Cluster, count: usize, history: History) -> turmoil::Result
     let mut client = KvClient::new(etcd.channel());
     let mut succeeded = 0;
     while succeeded < count {
-        let value = succeeded.to_string().into();
-        let put = client.put(PutRequest { key: "counter".into(), value, ..PutRequest::default() });
-        let seen = match timeout(Duration::from_secs(3), put).await {
-            Ok(Ok(response)) => {
-                succeeded += 1;
-                format!("{:?}", response.into_inner().header)
-            }
-            Ok(Err(status)) => format!("{:?}: {}", status.code(), status.message()),
-            Err(_) => "no answer".to_owned(),
-        };
+        let put = client.put(counter::put(succeeded));
+        let (has_succeeded, seen) = counter::outcome(timeout(Duration::from_secs(3), put).await);
+        succeeded += usize::from(has_succeeded);
         let now = turmoil::sim_elapsed().unwrap_or_default().as_millis();
         history.borrow_mut().push((now, seen));
         sleep(Duration::from_millis(100)).await;

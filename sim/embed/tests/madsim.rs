@@ -1,10 +1,12 @@
 //! Clusters in madsim simulations: elections, crashes, partitions, lost disks and pauses.
 
+mod counter;
+
 use std::time::Duration;
 
 use etched_embed::Cluster;
+use etched_proto::etcdserverpb::RangeRequest;
 use etched_proto::etcdserverpb::kv_client::KvClient;
-use etched_proto::etcdserverpb::{PutRequest, RangeRequest};
 use madsim::net::NetSim;
 use madsim::runtime::{Handle, NodeHandle, Runtime};
 use madsim::time::{TimeHandle, sleep, timeout};
@@ -30,16 +32,9 @@ async fn write(channel: Channel, count: usize) -> History {
     let mut history = History::new();
     let mut succeeded = 0;
     while succeeded < count {
-        let value = succeeded.to_string().into();
-        let put = client.put(PutRequest { key: "counter".into(), value, ..PutRequest::default() });
-        let seen = match timeout(Duration::from_secs(3), put).await {
-            Ok(Ok(response)) => {
-                succeeded += 1;
-                format!("{:?}", response.into_inner().header)
-            }
-            Ok(Err(status)) => format!("{:?}: {}", status.code(), status.message()),
-            Err(_) => "no answer".to_owned(),
-        };
+        let put = client.put(counter::put(succeeded));
+        let (has_succeeded, seen) = counter::outcome(timeout(Duration::from_secs(3), put).await);
+        succeeded += usize::from(has_succeeded);
         history.push((TimeHandle::current().elapsed().as_millis(), seen));
         sleep(Duration::from_millis(100)).await;
     }
