@@ -5,7 +5,9 @@ use std::path::Path;
 use super::values::{FlagValues, Problems};
 use crate::os::OsRuntime;
 use crate::runtime::Runtime;
-use crate::tls::{CertificateFiles, FileFlag, TlsSettings, TlsVersion, check_cipher_suite, self_signed};
+use crate::tls::{
+    CertificateFiles, FileFlag, TlsSettings, TlsVersion, check_cipher_suite, is_insecure_suite, self_signed,
+};
 
 /// The flags of one side.
 struct Names {
@@ -140,7 +142,10 @@ fn common(values: &FlagValues, problems: &mut Problems) -> TlsSettings {
         problems.add_for(&VERSIONS, line.to_owned());
     }
     let cipher_suites = values.list("cipher-suites");
-    for fault in cipher_suites.iter().filter_map(|suite| check_cipher_suite(suite).err()) {
+    // Lists for etcd often name insecure suites beside secure ones. Leaving those out is safe.
+    let has_secure = cipher_suites.iter().any(|suite| check_cipher_suite(suite).is_ok());
+    let needed = cipher_suites.iter().filter(|suite| !(has_secure && is_insecure_suite(suite)));
+    for fault in needed.filter_map(|suite| check_cipher_suite(suite).err()) {
         problems.add(format!("--cipher-suites: {fault}"));
     }
     if lowest == TlsVersion::Tls13 && !cipher_suites.is_empty() {

@@ -2,7 +2,7 @@
 #![expect(clippy::disallowed_types, reason = "this is the network")]
 
 use std::io;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
@@ -13,8 +13,11 @@ use super::{ConnectionThreads, OsRuntime, resolver};
 use crate::runtime::{Listener, Net, Runtime, Stream};
 
 mod tcp {
-    pub use tokio::net::{TcpListener, TcpStream};
+    pub use tokio::net::{TcpListener, TcpSocket, TcpStream};
 }
+
+/// Connections that may wait to be accepted.
+const BACKLOG: u32 = 4096;
 
 /// The network of the machine.
 #[derive(Clone, Copy, Debug, Default)]
@@ -48,8 +51,19 @@ impl OsListener {
 
 fn stream(inner: tcp::TcpStream, open: Option<OpenConnection>) -> io::Result<OsStream> {
     inner.set_nodelay(true)?;
-    let peer = inner.peer_addr().map(|address| address.to_string()).unwrap_or_default();
+    // A socket for both versions of IP reports IPv4 addresses in the form of IPv6.
+    let peer = inner.peer_addr().map(|peer| SocketAddr::new(peer.ip().to_canonical(), peer.port()));
+    let peer = peer.map(|address| address.to_string()).unwrap_or_default();
     Ok(OsStream { inner, peer, _open: open })
+}
+
+/// Listens on all addresses of IPv4 and IPv6, as etcd does for `0.0.0.0`. Fails on a machine without IPv6.
+fn listen_everywhere(port: u16) -> io::Result<tcp::TcpListener> {
+    let socket = tcp::TcpSocket::new_v6()?;
+    socket2::SockRef::from(&socket).set_only_v6(false)?;
+    socket.set_reuseaddr(true)?;
+    socket.bind((Ipv6Addr::UNSPECIFIED, port).into())?;
+    socket.listen(BACKLOG)
 }
 
 impl Net for OsNet {
@@ -57,6 +71,10 @@ impl Net for OsNet {
     type Listener = OsListener;
 
     async fn listen(&self, address: &str) -> io::Result<OsListener> {
+        let wildcard = address.parse().ok().filter(|address: &SocketAddr| address.ip().is_unspecified());
+        if let Some(Ok(socket)) = wildcard.map(|address| listen_everywhere(address.port())) {
+            return Ok(OsListener::Socket(socket));
+        }
         // tokio sets SO_REUSEADDR but not SO_REUSEPORT, so a second listener on the port fails.
         tcp::TcpListener::bind(address).await.map(OsListener::Socket)
     }

@@ -8,7 +8,7 @@ use super::der::{INTEGER, OCTET_STRING, OID, Reader, SEQUENCE, SET};
 const COMMON_NAME: &[u8] = &[0x55, 4, 3];
 const SUBJECT_ALT_NAME: &[u8] = &[0x55, 29, 17];
 /// Tags of fields of the certificate.
-const VERSION: u8 = 0xa0;
+pub const VERSION: u8 = 0xa0;
 const EXTENSIONS: u8 = 0xa3;
 /// Tags of alternative names.
 const DNS_NAME: u8 = 0x82;

@@ -12,7 +12,7 @@ use rustls::{ClientConfig, RootCertStore, ServerConfig};
 use tokio::sync::Semaphore;
 
 use super::certificate::revoked_serials;
-use super::provider::{FromRuntime, client_provider, provider, versions};
+use super::provider::{FromRuntime, client_provider, is_insecure_suite, provider, versions};
 use super::settings::{CertificateFiles, FileFlag, TlsError, TlsSettings};
 use super::verify::{Conditions, Verifier};
 use crate::runtime::{Runtime, lock};
@@ -129,6 +129,9 @@ impl<R: Runtime> Endpoint<R> {
     }
 
     fn build_server(&self, contents: &Contents) -> Result<ServerConfig, TlsError> {
+        for suite in self.settings.cipher_suites.iter().filter(|suite| is_insecure_suite(suite)) {
+            tracing::warn!(suite, "a suite of --cipher-suites is insecure and is not offered");
+        }
         let (provider, clock) =
             (Arc::new(provider::<R>(&self.settings)), Arc::new(FromRuntime::<R>(PhantomData)));
         let builder = ServerConfig::builder_with_details(provider.clone(), clock)

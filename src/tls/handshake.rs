@@ -53,8 +53,8 @@ where
 }
 
 fn process<D: SideData>(session: &mut ConnectionCommon<D>, mut received: &[u8]) -> io::Result<()> {
-    while !received.is_empty() {
-        session.read_tls(&mut received)?;
+    // A session takes no more bytes once the other side has closed it.
+    while !received.is_empty() && session.read_tls(&mut received)? > 0 {
         session.process_new_packets().map_err(refused)?;
     }
     Ok(())

@@ -26,10 +26,11 @@ mod stream;
 #[cfg(test)]
 mod tests;
 mod verify;
+mod version_1;
 
 pub use expiry::{expiry_of, report_expiry};
 pub use net::{SecureListener, SecureNet};
-pub use provider::check_cipher_suite;
+pub use provider::{check_cipher_suite, is_insecure_suite};
 pub use self_signed::self_signed;
 pub use settings::{CertificateFiles, FileFlag, TlsError, TlsSettings, TlsVersion};
 pub use stream::SecureStream;

@@ -114,6 +114,11 @@ fn is_named(suite: &SupportedCipherSuite, name: &str) -> bool {
     own == name || name.ends_with("_CHACHA20_POLY1305") && own.strip_suffix("_SHA256") == Some(name)
 }
 
+/// Whether the cipher suite `name` lacks forward secrecy, or uses CBC or RC4.
+pub fn is_insecure_suite(name: &str) -> bool {
+    ["TLS_RSA_WITH_", "_CBC_SHA", "_RC4_128_SHA"].iter().any(|part| name.contains(part))
+}
+
 /// Errors: the cipher suite `name` is not offered. The text says why.
 pub fn check_cipher_suite(name: &str) -> Result<(), String> {
     let suites = aws_lc_rs::default_provider().cipher_suites;

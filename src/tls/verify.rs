@@ -13,6 +13,7 @@ use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
 
 use super::certificate::Certificate;
+use super::version_1::Version1;
 
 /// The conditions for a certificate, beyond its chain to a trusted authority.
 #[derive(Debug, Default)]
@@ -96,7 +97,11 @@ impl ClientCertVerifier for Verifier<dyn ClientCertVerifier> {
     ) -> Result<ClientCertVerified, Error> {
         mutant!(ClientCertificateNotVerified => return Ok(ClientCertVerified::assertion()));
         let chain = self.chain.as_ref().ok_or(CertificateError::UnknownIssuer)?;
-        let verified = chain.verify_client_cert(certificate, intermediates, now).map(drop);
+        let algorithms = &self.provider.signature_verification_algorithms;
+        let verified = match Version1::parse(certificate) {
+            Some(old) => old.verify(&self.conditions.trusted, now.as_secs().cast_signed(), algorithms),
+            None => chain.verify_client_cert(certificate, intermediates, now).map(drop),
+        };
         self.conditions.check(verified, certificate, intermediates, now)?;
         Ok(ClientCertVerified::assertion())
     }
@@ -108,7 +113,10 @@ impl ClientCertVerifier for Verifier<dyn ClientCertVerifier> {
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
         let algorithms = &self.provider.signature_verification_algorithms;
-        verify_tls12_signature(message, certificate, signature, algorithms)
+        match Version1::parse(certificate) {
+            Some(old) => old.verify_tls12(message, signature, algorithms),
+            None => verify_tls12_signature(message, certificate, signature, algorithms),
+        }
     }
 
     fn verify_tls13_signature(
@@ -118,7 +126,10 @@ impl ClientCertVerifier for Verifier<dyn ClientCertVerifier> {
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
         let algorithms = &self.provider.signature_verification_algorithms;
-        verify_tls13_signature(message, certificate, signature, algorithms)
+        match Version1::parse(certificate) {
+            Some(old) => old.verify_tls13(message, signature, algorithms),
+            None => verify_tls13_signature(message, certificate, signature, algorithms),
+        }
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
