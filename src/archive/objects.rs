@@ -13,6 +13,9 @@ use crate::codec::log::piece::{self, LogPiece};
 use crate::runtime::{Runtime, lock};
 use crate::types::LogPosition;
 
+/// Clusters with the same id that one place tells apart.
+const MAX_BEGINNINGS: u64 = 1 << 20;
+
 /// A backup. Its objects have checksums, and are encrypted if there is a key.
 pub struct Archive {
     store: Arc<dyn ObjectStore>,
@@ -51,7 +54,7 @@ fn path(history: History, section: Section, object: Object) -> String {
     format!("{history}/{section}/{object}")
 }
 
-fn is_unusable(error: &io::Error) -> bool {
+pub(super) fn is_unusable(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::InvalidData | io::ErrorKind::NotFound)
 }
 
@@ -149,9 +152,13 @@ impl Archive {
     }
 
     /// The end of a cluster's backup; `None` if there is no backup yet.
+    ///
+    /// A cluster that begins anew with the same flags has the same id. It is saved under the next id, so that it neither
+    /// hides nor removes the backup of the lost one. The last of these ids counts here.
     pub async fn end(&self, cluster_id: u64) -> io::Result<Option<End>> {
         let histories = self.histories().await?;
-        let Some(history) = histories.into_iter().rfind(|history| history.cluster_id == cluster_id) else {
+        let is_own = |history: &History| history.cluster_id.wrapping_sub(cluster_id) < MAX_BEGINNINGS;
+        let Some(history) = histories.into_iter().rfind(is_own) else {
             return Ok(None);
         };
         for section in self.sections(history).await?.into_iter().rev() {

@@ -29,13 +29,16 @@ pub(super) struct Replay {
     pub mark: Mark,
     /// The state at `mark`.
     marked: State,
+    /// Whether the state was the member's at the last mark. A leader with wrong data writes wrong marks beside the right
+    /// log until it is excluded, so a later mark may confirm the state.
+    pub confirmed: Result<(), String>,
 }
 
 impl Replay {
     /// Begins with a base. `mark` and `position` are its own.
     pub fn new(target: Target, state: State, position: LogPosition, mark: Mark) -> Self {
         let marked = state.clone();
-        Replay { target, state, position, mark, marked }
+        Replay { target, state, position, mark, marked, confirmed: Ok(()) }
     }
 
     /// Index of the next entry.
@@ -72,7 +75,7 @@ impl Replay {
             }
             self.position = entry.position;
             let Some(mark) = marks.next_if(|mark| mark.index == entry.position.index) else { continue };
-            self.check(mark)?;
+            self.confirmed = self.check(mark);
             if matches!(self.target, Target::Time(time_ms) if mark.time_ms > time_ms) {
                 self.return_to_mark();
                 return Ok(true);
@@ -107,7 +110,7 @@ impl Replay {
         let Mark { index, revision: marked, .. } = mark;
         Err(format!(
             "the state after log entry {index} is not that of the member: it has revision {revision} instead of \
-             {marked}, or other data"
+             {marked}, or other data; restore another time with --at"
         ))
     }
 }

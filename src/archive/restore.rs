@@ -5,7 +5,7 @@ use std::fmt::Display;
 use futures_util::{StreamExt, stream};
 
 use super::names::{History, Object, Section};
-use super::objects::{Archive, has_base};
+use super::objects::{Archive, has_base, is_unusable};
 use super::replay::{Replay, Target};
 use crate::codec::frame;
 use crate::codec::log::piece::Mark;
@@ -18,6 +18,8 @@ use crate::types::LogPosition;
 const READS: usize = 16;
 /// Sections before a base that may have newer log: a new leader does not know a section that the old one has just begun.
 const OVERLAP: usize = 2;
+/// Older bases that are tried if a base is damaged or wrong. The log leads from each to the same state.
+const SPARE_BASES: usize = 2;
 
 /// A restored state.
 #[derive(Clone, Debug)]
@@ -65,17 +67,16 @@ struct Piece {
 pub async fn restore(archive: &Archive, cluster_id: Option<u64>, target: Target) -> Result<Restored, String> {
     let histories = choose_cluster(archive, cluster_id).await?;
     let (history, sections, base) = find_base(archive, &histories, target).await?;
-    let mut replay = read_base(archive, history, sections[base], target).await?;
-    let (chain, hole) = find_log(archive, history, &sections, base, replay.next()).await?;
-    let mut pieces = stream::iter(chain)
-        .map(|Piece { section, first, last }| {
-            archive.read_piece(history, section, Object::Log { first, last })
-        })
-        .buffered(READS);
-    let mut is_reached = false;
-    while !is_reached && let Some(piece) = pieces.next().await {
-        is_reached = replay.apply_piece(piece.map_err(failed)?)?;
+    let mut replayed = replay_from(archive, history, &sections, base, target).await;
+    for older in (0..base).rev().take(SPARE_BASES) {
+        if replayed.is_err()
+            && let Ok(other) = replay_from(archive, history, &sections, older, target).await
+            && other.replay.next() > sections[base].index
+        {
+            replayed = Ok(other);
+        }
     }
+    let Replayed { mut replay, is_reached, hole } = replayed?;
     let next = histories.iter().find(|other| other.number > history.number);
     if !is_reached {
         let has_revision = target == Target::Revision(replay.state.revision());
@@ -96,6 +97,38 @@ pub async fn restore(archive: &Archive, cluster_id: Option<u64>, target: Target)
         time: time(replay.mark.time_ms),
         lacks_newest: target == Target::Newest && next.is_some(),
     })
+}
+
+/// A base with the log behind it.
+struct Replayed {
+    replay: Replay,
+    /// Whether the log goes beyond the target.
+    is_reached: bool,
+    /// The first entry after a hole in the log.
+    hole: Option<u64>,
+}
+
+/// Applies the log to the base of `sections[base]`.
+async fn replay_from(
+    archive: &Archive,
+    history: History,
+    sections: &[Section],
+    base: usize,
+    target: Target,
+) -> Result<Replayed, String> {
+    let mut replay = read_base(archive, history, sections[base], target).await?;
+    let (chain, hole) = find_log(archive, history, sections, base, replay.next()).await?;
+    let mut pieces = stream::iter(chain)
+        .map(|Piece { section, first, last }| {
+            archive.read_piece(history, section, Object::Log { first, last })
+        })
+        .buffered(READS);
+    let mut is_reached = false;
+    while !is_reached && let Some(piece) = pieces.next().await {
+        is_reached = replay.apply_piece(piece.map_err(failed)?)?;
+    }
+    replay.confirmed.clone()?;
+    Ok(Replayed { replay, is_reached, hole })
 }
 
 /// The log has ended before the target was exceeded. That is an error if the target lies in a gap.
@@ -281,9 +314,9 @@ fn link(pieces: &mut [Piece], from: u64) -> (Vec<Piece>, Option<u64>) {
     }
 }
 
-/// What can be restored, oldest first.
+/// What can be restored, oldest first. Parts with another key are left out.
 pub async fn status(archive: &Archive) -> Result<Vec<Span>, String> {
-    let mut spans = Vec::new();
+    let (mut spans, mut unusable) = (Vec::new(), None);
     for history in archive.histories().await.map_err(failed)? {
         let sections = archive.sections(history).await.map_err(failed)?;
         let (mut begin, mut end) = (None, None);
@@ -294,12 +327,18 @@ pub async fn status(archive: &Archive) -> Result<Vec<Span>, String> {
             }
             let Some(last) = objects.last() else { continue };
             let last = if matches!(last, Object::Log { .. }) { *last } else { objects[0] };
-            let piece = archive.read_piece(history, section, last).await.map_err(failed)?;
+            let piece = match archive.read_piece(history, section, last).await {
+                Err(error) if is_unusable(&error) => {
+                    unusable = Some(failed(error));
+                    continue;
+                }
+                read => read.map_err(failed)?,
+            };
             let mark = piece.marks.last().map(|mark| (time(mark.time_ms), mark.revision));
             end = mark.max(end);
         }
         let cluster_id = history.cluster_id;
         spans.extend(begin.zip(end).map(|(begin, end)| Span { cluster_id, begin, end }));
     }
-    Ok(spans)
+    unusable.filter(|_| spans.is_empty()).map_or(Ok(spans), Err)
 }

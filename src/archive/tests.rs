@@ -253,3 +253,35 @@ fn another_key_cannot_read() {
     })
     .expect("no crash");
 }
+
+#[test]
+fn an_older_base_replaces_a_damaged_one() {
+    run(async {
+        let mut source = Source::new(None).await;
+        (1..=5).for_each(|number| source.put(number));
+        source.save(5).await;
+        let first = source.section;
+        source.base().await;
+        source.write(Object::Base { part: 1, is_last: false }, b"x".to_vec()).await;
+        source.check_all().await;
+        let log = Object::Log { first: 1, last: 5 };
+        source.archive.delete(source.history, first, log).await.expect("removed");
+        assert!(source.error(Target::Newest).await.contains("base at revision 6 is damaged"));
+    })
+    .expect("no crash");
+}
+
+#[test]
+fn a_later_mark_outweighs_that_of_a_leader_with_wrong_data() {
+    run(async {
+        let mut source = Source::new(None).await;
+        source.put(1);
+        source.unsaved[0].1.digest ^= 1;
+        source.save(1).await;
+        assert!(source.error(Target::Newest).await.contains("is not that of the member"));
+        source.put(2);
+        source.save(1).await;
+        assert_eq!(source.restored(Target::Newest).await, Ok(source.state.digest()));
+    })
+    .expect("no crash");
+}

@@ -66,6 +66,17 @@ impl CheckpointError {
         }
     }
 
+    /// Whether the disk cannot read a sector. File systems with checksums report a changed bit in this way.
+    pub fn is_unreadable(&self) -> bool {
+        const EIO: i32 = 5;
+        match self {
+            CheckpointError::Io { error, .. } | CheckpointError::Database(redb::Error::Io(error)) => {
+                error.raw_os_error() == Some(EIO)
+            }
+            _ => false,
+        }
+    }
+
     /// Whether the content of the file is wrong.
     pub fn is_damage(&self) -> bool {
         match self {

@@ -4,7 +4,7 @@
 use std::io;
 use std::ops::Range;
 use std::os::fd::AsRawFd;
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt};
 use std::path::{Component, Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{SyncSender, sync_channel};
@@ -43,7 +43,7 @@ impl OsDisk {
     pub fn open(root: &Path, sync: bool) -> io::Result<OsDisk> {
         let is_missing = |path: &&Path| !path.as_os_str().is_empty() && !path.exists();
         let missing: Vec<&Path> = root.ancestors().take_while(is_missing).collect();
-        std::fs::create_dir_all(root)?;
+        create_private(root)?;
         for created in missing.into_iter().rev().filter(|_| sync) {
             let parent = created.parent().filter(|parent| !parent.as_os_str().is_empty());
             open(parent.unwrap_or(Path::new(".")), OpenMode::Read)?.sync_all()?;
@@ -95,9 +95,14 @@ async fn run_on<T: Send + 'static>(
     receiver.await.map_err(|_| gone())?
 }
 
+/// Creates a folder and those above it for this user alone, because the data includes secrets.
+fn create_private(path: impl AsRef<Path>) -> io::Result<()> {
+    std::fs::DirBuilder::new().recursive(true).mode(0o700).create(path)
+}
+
 fn open(path: &Path, mode: OpenMode) -> io::Result<RawFile> {
     let mut options = std::fs::OpenOptions::new();
-    options.read(true);
+    options.read(true).mode(0o600);
     match mode {
         OpenMode::Read => {}
         OpenMode::Write => drop(options.write(true)),
@@ -306,7 +311,7 @@ impl Disk for OsDisk {
 
     async fn create_dir(&self, path: &str) -> io::Result<()> {
         let path = self.path(path)?;
-        self.run(move || std::fs::create_dir_all(path)).await
+        self.run(move || create_private(path)).await
     }
 
     async fn list(&self, path: &str) -> io::Result<Vec<String>> {

@@ -60,6 +60,11 @@ impl<R: Runtime> Consensus<R> {
         wal.position(position.index).or(wal.purged()) == Some(position)
     }
 
+    /// Whether the log holds an entry of another term at the index of `position`.
+    pub fn has_other_entry(&self, position: LogPosition) -> bool {
+        self.member.wal.position(position.index).is_some_and(|own| own != position)
+    }
+
     /// Keeps the entries of the log from `index` on for a backup, unless they are too many. `None` needs none.
     pub fn keep_log(&self, index: Option<u64>) {
         self.member.backup_needs.0.store(index.unwrap_or(u64::MAX), Ordering::Relaxed);

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use super::flags::{Given, Takes};
 use super::input_file::InputFile;
 use super::new_directory;
-use crate::backup::{Content, EtcdLog};
+use crate::backup::{Content, DEFAULT_BUMP, EtcdLog};
 use crate::os::is_locked;
 
 const ETCD_WAL_DIR: &str = "etcd-wal-dir";
@@ -21,8 +21,8 @@ pub(super) fn run(arguments: &[&str]) -> Result<String, String> {
     let [directory] = &given.paths[..] else {
         return Err("give one directory: etched util migrate ETCD_DATA_DIR --data-dir DIR".to_owned());
     };
-    // No write is missing, so clients may go on where they were.
-    let bump = new_directory::bump(&given, 0)?;
+    // Clients may go on where they were only if no write is missing.
+    let bump = new_directory::bump(&given, if given.is_on(IGNORE_LOG)? { DEFAULT_BUMP } else { 0 })?;
     let options = new_directory::options(&given)?;
     let member = Path::new(directory).join("member");
     let database = member.join("snap").join("db");

@@ -72,7 +72,7 @@ pub(super) fn run(arguments: &[String]) -> ExitCode {
         ["snapshot", "status", rest @ ..] => return print(status::run(rest)),
         ["snapshot", "restore", rest @ ..] => return print(restore::run(rest)),
         ["backup", "status", rest @ ..] => return print(backup::run_status(rest)),
-        ["backup", "restore", rest @ ..] => return print(backup::run_restore(rest)),
+        ["backup", "restore", rest @ ..] | ["restore", rest @ ..] => return print(backup::run_restore(rest)),
         ["migrate", rest @ ..] => return print(migrate::run(rest)),
         ["checkpoint", "dump", directory] => checkpoint::dump(Path::new(directory), &mut lines),
         _ => {

@@ -27,7 +27,7 @@ fn open(path: &str) -> Result<OsDisk, String> {
     if !Path::new(path).join("identity").is_file() {
         return Err(format!("{path} is no data directory of a member; give the value of its --data-dir"));
     }
-    OsDisk::open(Path::new(path), false).map_err(|error| format!("cannot open {path}: {error}"))
+    OsDisk::open(Path::new(path), true).map_err(|error| format!("cannot open {path}: {error}"))
 }
 
 /// Removes the damaged end of a log.
@@ -63,27 +63,20 @@ impl Survivors {
     }
 
     /// What the newest log may lack.
-    fn loss(&self) -> Loss {
-        let newest = self.newest();
-        let members = newest.members();
+    fn loss(&self) -> String {
+        let members = self.newest().members();
         let voters: Vec<_> = members.iter().filter(|member| !member.is_learner).collect();
         let is_here = |id: u64| self.found.iter().any(|(_, survivor)| survivor.member_id == id);
-        let here = voters.iter().filter(|member| is_here(member.id)).count();
-        if here > voters.len() / 2 {
-            return Loss::Nothing;
+        let (here, voters) = (voters.iter().filter(|member| is_here(member.id)).count(), voters.len());
+        if here > voters / 2 {
+            return "These are a quorum, so it has every acknowledged write, unless a directory is an old copy or its \
+                    log was cut."
+                .to_owned();
         }
-        let next = newest.last.map_or(0, |last| last.index + 1);
-        let acknowledged = members.iter().map(|member| member.acknowledged).max().unwrap_or(0);
-        Loss::Possible { here, voters: voters.len(), entries: acknowledged.saturating_sub(next) }
+        format!(
+            "Only {here} of {voters} voters are here, so all writes that only the others have received are lost."
+        )
     }
-}
-
-/// Acknowledged writes that are in none of the logs.
-enum Loss {
-    /// The logs are those of a quorum, so one of them has each acknowledged write.
-    Nothing,
-    /// Only `here` of the `voters` are left. At least `entries` are missing.
-    Possible { here: usize, voters: usize, entries: u64 },
 }
 
 fn read_all(paths: &[String]) -> Result<Survivors, String> {
@@ -119,37 +112,21 @@ fn compare(survivors: &Survivors) -> Result<String, String> {
         text += &format!("{path}: member {id:x}, {last}, revision {revision}\n");
     }
     let newest = &survivors.found[0].0;
-    text += &format!("The newest is {newest}. {}\n", describe(&survivors.loss()));
+    text += &format!("The newest is {newest}. {}\n", survivors.loss());
     text += "To begin a new cluster with its data, repeat the command with --data-dir=NEW_DIR and the usual \
              --name, --initial-advertise-peer-urls and --initial-cluster.\n";
     Ok(text)
-}
-
-fn describe(loss: &Loss) -> String {
-    match loss {
-        Loss::Nothing => "These are a quorum, so it has every acknowledged write.".to_owned(),
-        Loss::Possible { here, voters, entries: 0 } => {
-            format!(
-                "Only {here} of {voters} voters are here, so acknowledged writes of about the last second may be lost."
-            )
-        }
-        Loss::Possible { here, voters, entries } => {
-            format!(
-                "Only {here} of {voters} voters are here, and {entries} or more acknowledged log entries are lost."
-            )
-        }
-    }
 }
 
 /// Writes a data directory of a new cluster with the data of the newest log.
 fn begin_anew(given: &Given, paths: &[String]) -> Result<String, String> {
     let options = new_directory::options(given)?;
     let survivors = read_all(paths)?;
-    let loss = survivors.loss();
-    // Clients that have seen a lost revision must not see its number again with other data.
-    let bump = new_directory::bump(given, if matches!(loss, Loss::Nothing) { 0 } else { DEFAULT_BUMP })?;
+    // Clients that have seen a lost revision must not see its number again with other data. No directory proves
+    // that it is not an old copy.
+    let bump = new_directory::bump(given, DEFAULT_BUMP)?;
     let written = new_directory::write(survivors.newest().content(), bump, &options)?;
-    Ok(format!("Data of {}. {}\n{written}", survivors.found[0].0, describe(&loss)))
+    Ok(format!("Data of {}. {}\n{written}", survivors.found[0].0, survivors.loss()))
 }
 
 #[cfg(test)]

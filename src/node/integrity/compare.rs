@@ -62,6 +62,16 @@ pub(in crate::node) async fn run<R: Runtime>(node: Node<R>) {
             let newest = node.inner.integrity.newest().filter(|(index, _)| is_known && *index > compared);
             let Some((index, digest)) = newest else { break };
             let verdict = compare(&node, index, digest).await;
+            // A voter that lags never has the newest digest, but soon the one that was disputed first.
+            let (index, verdict) = match disputed {
+                Some((_, first, digest)) if verdict == Verdict::Disputed => {
+                    match compare(&node, first, digest).await {
+                        decided @ (Verdict::Same | Verdict::Other) => (first, decided),
+                        _ => (index, verdict),
+                    }
+                }
+                _ => (index, verdict),
+            };
             mutant!(DigestsNotCompared => let verdict = Verdict::Same);
             match verdict {
                 Verdict::Same => {
@@ -69,7 +79,8 @@ pub(in crate::node) async fn run<R: Runtime>(node: Node<R>) {
                     node.inner.integrity.is_confirmed.store(true, Ordering::Relaxed);
                 }
                 Verdict::Other => return node.exclude_itself(index).await,
-                Verdict::Disputed if R::now() - *disputed.get_or_insert(R::now()) < DISPUTE => {}
+                Verdict::Disputed
+                    if R::now() - disputed.get_or_insert((R::now(), index, digest)).0 < DISPUTE => {}
                 Verdict::Split | Verdict::Disputed => {
                     compared = index;
                     raise_alarm(&node, index).await;

@@ -146,3 +146,29 @@ fn a_gap_begins_another_history() {
         node.stop().await;
     });
 }
+
+/// A supervisor restarts a member that has lost its disk, which gives an empty cluster with the same id.
+#[test]
+fn an_empty_cluster_does_not_hide_the_backup_of_the_lost_one() {
+    let mut cluster = Cluster::new("continuous-lost", 1);
+    cluster.back_up(None);
+    let lost = block_on(async {
+        let node = cluster.start(0).await;
+        write(&node, 0..20).await;
+        let lost = cluster.restored(21).await;
+        node.stop().await;
+        lost
+    });
+    std::fs::rename(cluster.root.join("n0"), cluster.root.join("lost")).expect("moved");
+    block_on(async {
+        let (node, archive) = (cluster.start(0).await, cluster.archive());
+        while status(&archive).await.expect("readable").len() < 2 {
+            OsRuntime::sleep(Duration::from_millis(INTERVAL_MS)).await;
+        }
+        let error = restore_backup(&archive, None, Target::Newest).await.expect_err("two clusters");
+        assert!(error.contains("--cluster-id"), "{error}");
+        let restored = restore_backup(&archive, Some(lost.cluster_id), Target::Newest).await;
+        assert_eq!(restored.expect("restored").view.revision(), 21);
+        node.stop().await;
+    });
+}

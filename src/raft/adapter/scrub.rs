@@ -51,7 +51,7 @@ impl<R: Runtime> Replica<R> {
     async fn verify_checkpoint(&self) {
         let mut checkpoint = self.checkpoint.lock().await;
         let Err(error) = checkpoint.verify().await else { return };
-        if error.is_io() {
+        if error.is_io() && !error.is_unreadable() {
             return tracing::warn!(%error, "the checkpoint cannot be verified");
         }
         sometimes!("a damaged checkpoint is written anew");

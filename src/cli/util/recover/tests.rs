@@ -84,12 +84,12 @@ fn a_new_cluster_begins_with_the_newest_log() {
         format!("--initial-cluster=n0={url}"),
     ];
     let text = run(&[&third, &first, &member[0], &member[1], &member[2], &member[3]]).expect("written");
-    assert!(text.contains("The revision is 3, as before"), "{text}");
+    assert!(text.contains("is now 1000000003"), "{text}");
     block_on(async {
         let node = new.start(0).await;
         let request = RangeRequest::newest(KeyRange::single(b"k"[..].to_vec()));
         let (response, header) = node.range(request, RequestContext::default()).await.expect("a read");
-        assert_eq!((response.kvs[0].value(), header.revision), (&b"2"[..], 3));
+        assert_eq!((response.kvs[0].value(), header.revision), (&b"2"[..], 1_000_000_003));
         node.stop().await;
     });
     let text = run(&[&third, &second, "--data-dir", &directory]).expect_err("in use");

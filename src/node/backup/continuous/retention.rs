@@ -26,8 +26,10 @@ impl<R: Runtime> Uploader<'_, R> {
             return Ok(());
         };
         for history in histories.into_iter().filter(|history| *history <= needed) {
-            for section in self.archive.sections(history).await? {
+            let sections = self.archive.sections(history).await?.into_iter();
+            for section in sections.filter(|section| history < needed || *section < base) {
                 self.remove_section(history, section, (history == needed).then_some(base)).await?;
+                self.upload_log_if_due().await;
             }
             if history < needed {
                 self.archive.delete_history(history).await?;

@@ -24,6 +24,7 @@ pub(super) struct Uploader<'a, R: Runtime> {
     pub(super) backlog: &'a Backlog,
     pub(super) archive: &'a Archive,
     pub(super) settings: &'a BackupSettings,
+    /// The id under which the cluster is saved; see [`Archive::end`].
     pub(super) cluster_id: u64,
     /// Where the log continues. `None` if another history has to begin.
     place: Option<Place>,
@@ -78,15 +79,35 @@ impl<'a, R: Runtime> Uploader<'a, R> {
         R::sleep(RETRY_PAUSE).await;
     }
 
-    /// Finds the place where the backup ends, if this member's log continues there.
-    async fn resume(&mut self) {
-        let end = loop {
+    /// The end of the backup, and an index up to which the log is committed since.
+    async fn find_end(&self) -> (Option<End>, u64) {
+        loop {
             match self.archive.end(self.cluster_id).await {
-                Ok(end) => break end,
+                // A leader that was deposed meanwhile would take its successor's backup for another cluster's.
+                Ok(end) => match self.consensus.read_index_here().await {
+                    Ok(committed) => return (end, committed.unwrap_or(0)),
+                    Err(_) => R::sleep(RETRY_PAUSE).await,
+                },
                 Err(error) => self.failed(&error).await,
             }
-        };
+        }
+    }
+
+    /// Finds the place where the backup ends, if this member's log continues there.
+    async fn resume(&mut self) {
+        let (end, committed) = self.find_end().await;
         let Some(End { history, section, position, has_base, pieces }) = end else { return };
+        self.cluster_id = history.cluster_id;
+        let is_ahead = position.map_or(section.index, |last| last.index) > committed;
+        if is_ahead || position.is_some_and(|last| self.consensus.has_other_entry(last)) {
+            self.cluster_id = history.cluster_id.wrapping_add(1);
+            let (kept, own) = (format!("{:x}", history.cluster_id), format!("{:x}", self.cluster_id));
+            return tracing::warn!(
+                kept,
+                own,
+                "the backup has writes that this cluster lacks, so it is kept, and this cluster is saved under another id"
+            );
+        }
         self.next_number = history.number + 1;
         match position.filter(|last| self.consensus.has_position(*last)) {
             Some(last) => {
