@@ -32,3 +32,20 @@ groups:
           severity: critical
         annotations:
           summary: "The data of {{ $labels.instance }} differs from that of the other members. It serves no clients; replace it."
+      - alert: EtchedStageSlow
+        expr: histogram_quantile(0.99, rate(etched_request_stage_seconds_bucket[5m])) > 0.5
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }}: one request in a hundred spends {{ $value }} s in the stage {{ $labels.stage }}."
+          description: A commit waits for disks and network, a read index for the network, the other stages for the processor.
+      - alert: EtchedLeaseClockSlow
+        # The clock stands still without leases, so the rule looks at clusters that renew some.
+        expr: rate(etched_lease_clock_seconds_total[5m]) < 0.5 and rate(etcd_debugging_lease_renewed_total[5m]) > 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }}: leases last more than twice their TTL."
+          description: The lease clock stands still without a leader. Look for frequent elections.

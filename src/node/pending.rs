@@ -7,8 +7,8 @@ use crate::state::Applied;
 use crate::types::limits::{MAX_PENDING_PROPOSAL_BYTES, MAX_PENDING_PROPOSALS};
 use crate::types::{Error, Gauges, RequestId};
 
-/// Maximum of the size that a proposal of the member itself counts for.
-const OWN_PROPOSAL_BYTES: usize = 256;
+/// Proposals up to this size need no charge: the bound on their number keeps them within a few MiB.
+pub const SMALL_PROPOSAL_BYTES: usize = 1024;
 
 struct PendingProposal {
     bytes: usize,
@@ -30,24 +30,34 @@ impl PendingProposals {
         PendingProposals { member, incarnation, next_sequence: 1, bytes: 0, by_sequence: BTreeMap::new() }
     }
 
-    /// Adds a client's proposal of about `bytes`. The receiver gets the outcome when this member applies the
-    /// proposal. Errors: TooManyRequests if a bound is reached (etcd:ERR26).
-    pub fn register(&mut self, bytes: usize) -> Result<(RequestId, oneshot::Receiver<Applied>), Error> {
-        let is_full = self.by_sequence.len() >= MAX_PENDING_PROPOSALS;
-        if is_full || self.bytes.saturating_add(bytes) > MAX_PENDING_PROPOSAL_BYTES {
+    /// Adds a client's proposal. The receiver gets the outcome when this member applies the proposal. Errors:
+    /// TooManyRequests if too many are pending (etcd:ERR26).
+    pub fn register(&mut self) -> Result<(RequestId, oneshot::Receiver<Applied>), Error> {
+        if self.by_sequence.len() >= MAX_PENDING_PROPOSALS {
+            return Err(Error::TooManyRequests);
+        }
+        Ok(self.register_own())
+    }
+
+    /// Counts the encoded size of a registered proposal. Errors: TooManyRequests if the bytes do not fit.
+    pub fn charge(&mut self, request_id: RequestId, bytes: usize) -> Result<(), Error> {
+        if self.bytes + bytes > MAX_PENDING_PROPOSAL_BYTES || buggify!("no space for a proposal") {
             sometimes!("the pending proposals reach their limit");
             return Err(Error::TooManyRequests);
         }
-        Ok(self.register_own(bytes))
+        if let Some(proposal) = self.by_sequence.get_mut(&request_id.sequence) {
+            proposal.bytes += bytes;
+            self.bytes += bytes;
+        }
+        Ok(())
     }
 
     /// Adds a proposal of the member itself. The bounds do not apply, so that clients cannot block it.
-    pub fn register_own(&mut self, bytes: usize) -> (RequestId, oneshot::Receiver<Applied>) {
+    pub fn register_own(&mut self) -> (RequestId, oneshot::Receiver<Applied>) {
         let sequence = self.next_sequence;
         self.next_sequence += 1;
-        self.bytes += bytes;
         let (outcome, receiver) = oneshot::channel();
-        self.by_sequence.insert(sequence, PendingProposal { bytes, outcome });
+        self.by_sequence.insert(sequence, PendingProposal { bytes: 0, outcome });
         let request_id = RequestId { member: self.member, incarnation: self.incarnation, sequence };
         (request_id, receiver)
     }
@@ -79,8 +89,7 @@ impl PendingProposals {
     pub fn gauges(&self, gauges: &mut Gauges) {
         // Besides the clients' proposals there is one tick of the lease clock at most.
         gauges.add("node.pending_proposals", self.len()).limit(MAX_PENDING_PROPOSALS + 1);
-        let limit = MAX_PENDING_PROPOSAL_BYTES + OWN_PROPOSAL_BYTES;
-        gauges.add("node.pending_proposal_bytes", self.bytes).limit(limit);
+        gauges.add("node.pending_proposal_bytes", self.bytes).limit(MAX_PENDING_PROPOSAL_BYTES);
     }
 
     fn remove(&mut self, request_id: RequestId) -> Option<PendingProposal> {

@@ -8,6 +8,7 @@ use futures_util::future;
 
 use super::Node;
 use super::api::{Header, RequestContext};
+use super::pending::SMALL_PROPOSAL_BYTES;
 use crate::codec::envelope;
 use crate::raft::CallError;
 use crate::runtime::channel::oneshot;
@@ -15,7 +16,7 @@ use crate::runtime::{Either, Instant, Observation, Runtime, select, timeout};
 use crate::state::Applied;
 use crate::types::{
     AuthCommand, Caller, Command, CompactionRequest, DeleteRangeRequest, DeleteRangeResponse, Envelope,
-    Error, Permission, PutRequest, PutResponse, RequestId, Response, TxnRequest, TxnResponse,
+    Error, PutRequest, PutResponse, RequestId, Response, TxnRequest, TxnResponse,
 };
 
 impl<R: Runtime> Node<R> {
@@ -122,20 +123,25 @@ impl<R: Runtime> Node<R> {
         mutant!(DeadlineIgnored => let deadline = deadline + std::time::Duration::from_secs(10));
         let begin = R::now();
         let in_time = timeout::<R, _>(deadline - begin, completed).await;
-        self.note_time(name, begin, committed, matches!(in_time, Some(Ok(_))));
+        let is_success = matches!(in_time, Some(Ok(_)));
+        match committed {
+            Some(at) => self.note_time(name, is_success, begin, &[("commit", at), ("apply", R::now())]),
+            None => self.note_time(name, is_success, begin, &[("commit and apply", R::now())]),
+        }
         let applied = in_time.unwrap_or_else(|| Err(self.timed_out(context)))?;
         self.respond(applied, pending.request_id, context).await
     }
 
-    /// Counts the time of a proposal, and logs it if it is slow. `committed` is the time of the leader's response, if it
-    /// came before this member applied the proposal.
-    fn note_time(&self, name: &'static str, begin: Instant, committed: Option<Instant>, is_success: bool) {
-        let (log, end) = (&self.inner.slow_requests, R::now());
-        self.inner.metrics.requests.observe(name, is_success, end - begin);
-        match committed {
-            Some(committed) => log.check(name, begin, &[("commit", committed), ("apply", end)]),
-            None => log.check(name, begin, &[("commit and apply", end)]),
-        };
+    /// Counts the time of a request and of its stages, and logs a slow one. `stages` have their names and ends.
+    pub(super) fn note_time(
+        &self,
+        name: &'static str,
+        is_success: bool,
+        begin: Instant,
+        stages: &[(&'static str, Instant)],
+    ) {
+        self.inner.metrics.requests.observe(name, is_success, begin, stages);
+        self.inner.slow_requests.check(name, begin, stages);
     }
 
     /// The response to an applied proposal. Not an `async fn`, so that the future of a put does not hold `applied`.
@@ -163,13 +169,16 @@ impl<R: Runtime> Node<R> {
         context: RequestContext,
     ) -> Result<Registered<'_, R>, Error> {
         mutant!(RequestMistranslated => let command = super::mutants::mistranslate(command));
-        let (request_id, outcome) = self.inner.published.pending().register(size_hint(&command))?;
+        let (request_id, outcome) = self.inner.published.pending().register()?;
         let mut pending = PendingRequest { node: self, request_id, is_proposal: false };
         R::observe(Observation::Proposed { request_id, trace: context.trace });
         let caller = self.caller(&command, context)?;
         let bytes = envelope::encode(&Envelope { request_id, caller, client: context.client, command });
         if bytes.len() > self.inner.config.max_request_bytes && !mutant!(LargeWriteAccepted) {
             return Err(Error::RequestTooLarge);
+        }
+        if bytes.len() > SMALL_PROPOSAL_BYTES {
+            self.inner.published.pending().charge(request_id, bytes.len())?;
         }
         pending.is_proposal = true;
         Ok((pending, bytes, outcome))
@@ -190,7 +199,7 @@ impl<R: Runtime> Node<R> {
     /// Proposes a command that only the leader may propose, and never forwards it. Errors: NotLeader, after
     /// which the outcome is unknown; Stopped.
     pub(super) async fn propose_as_leader(&self, command: Command) -> Result<Applied, Error> {
-        let (request_id, mut outcome) = self.inner.published.pending().register_own(size_hint(&command));
+        let (request_id, mut outcome) = self.inner.published.pending().register_own();
         let _pending = PendingRequest { node: self, request_id, is_proposal: false };
         R::observe(Observation::Proposed { request_id, trace: None });
         let bytes = envelope::encode(&Envelope { request_id, caller: None, client: None, command });
@@ -255,22 +264,6 @@ fn name(command: &Command) -> &'static str {
         Command::Alarm(_) => "alarm",
         Command::Downgrade(_) => "downgrade",
         _ => "change of members",
-    }
-}
-
-/// Approximate memory of a command, for the bound on pending proposals.
-fn size_hint(command: &Command) -> usize {
-    match command {
-        Command::Put(put) => put.key.len() + put.value.len() + 64,
-        Command::Txn(txn) => 256 * (1 + txn.success.len().max(txn.failure.len())),
-        Command::Auth(AuthCommand::UserAdd { name, password_hash, .. }) => {
-            256 + name.len() + password_hash.len()
-        }
-        Command::Auth(AuthCommand::RoleAdd { name }) => 256 + name.len(),
-        Command::Auth(AuthCommand::RoleGrantPermission { permission: Permission { range, .. }, .. }) => {
-            256 + range.key.len() + range.range_end.len()
-        }
-        _ => 256,
     }
 }
 

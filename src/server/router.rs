@@ -13,12 +13,14 @@ use etched_proto::v3lockpb::lock_server::LockServer;
 use futures_util::FutureExt;
 use futures_util::future::Either;
 use http::{Method, Request, Response, StatusCode, Version, header};
-use http_body_util::Full;
+use http_body_util::{BodyExt, Full};
 use tonic::Status;
 use tonic::body::Body;
 use tower::Service;
 
+use super::grpc::chunked_body::bytes_response;
 use super::grpc::counted_call::{CountedBody, CountedCall};
+use super::grpc::framing::PREFIX_BYTES;
 use super::grpc::status::{max_message_bytes, status, with_grpc_go_error};
 use super::grpc::unary_body::UnaryBody;
 use super::http::handler::Handler;
@@ -34,6 +36,7 @@ use super::services::lock::Lock;
 use super::services::maintenance::Maintenance;
 use super::services::snapshot;
 use super::services::watch;
+use crate::metrics;
 use crate::node::Node;
 use crate::node::api::RequestContext;
 use crate::runtime::Runtime;
@@ -108,7 +111,15 @@ impl<R: Runtime> Router<R> {
             "v3electionpb.Election" => services.election.clone().call(request).await,
             other => Ok(Status::unimplemented(format!("unknown service {other}")).into_http()),
         };
-        with_grpc_go_error(response, &path)
+        let is_unary = metrics::Method::find(&path).is_some_and(|method| !method.is_stream());
+        if !is_unary || response.headers().contains_key("grpc-status") {
+            return with_grpc_go_error(response, &path);
+        }
+        // A large response counts towards the read budget, like those of the other services.
+        let message = response.into_body().collect().await.map(|body| body.to_bytes());
+        message
+            .and_then(|message| bytes_response(&services.node, context, message[PREFIX_BYTES..].to_vec()))
+            .unwrap_or_else(Status::into_http)
     }
 }
 

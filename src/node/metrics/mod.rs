@@ -6,10 +6,15 @@ mod requests;
 
 use std::sync::Arc;
 
+use super::sharing::slots::WorkSlots;
 use crate::metrics::{Calls, ClientVersions, Counter, Events, Histogram};
+use crate::types::UserId;
 
 pub(super) use applied::AppliedCounts;
 pub(super) use requests::RequestTimes;
+
+/// Maximum of requests that wait for the page.
+const WAITING_SCRAPES: usize = 64;
 
 /// The counters of a member, which all of its threads share.
 pub struct Metrics {
@@ -17,6 +22,8 @@ pub struct Metrics {
     pub calls: Arc<Calls>,
     /// The API versions of the clients.
     pub client_versions: ClientVersions,
+    /// Requests for the page, which is written for one of them at a time.
+    pub scrapes: WorkSlots<UserId>,
     /// `/health`: successes and failures.
     health: [Counter; 2],
     /// `/livez` and `/readyz`: the last result of each check by kind and name, 1 for a success.
@@ -47,6 +54,7 @@ impl Metrics {
         Arc::new(Metrics {
             calls: Arc::new(Calls::new(is_extensive)),
             client_versions: ClientVersions::default(),
+            scrapes: WorkSlots::new(1, WAITING_SCRAPES),
             health: Default::default(),
             last_checks: Events::default(),
             checks: Events::default(),

@@ -88,9 +88,7 @@ impl<R: Runtime> Node<R> {
         } else {
             Box::pin(self.sorted(view, request, context, measure)).await?
         };
-        let end = R::now();
-        self.inner.slow_requests.check("range", begin, &[("read index", confirmed), ("read keys", end)]);
-        self.inner.metrics.requests.observe("range", true, end - begin);
+        self.note_time("range", true, begin, &[("read index", confirmed), ("read keys", R::now())]);
         Ok((range, header))
     }
 

@@ -23,6 +23,9 @@ use crate::server::http::request_body::{BodyError, RequestBody};
 /// Largest JSON of a message, as a multiple of the largest message. Base64 takes 4/3.
 const JSON_SIZE_FACTOR: usize = 2;
 
+/// Largest [`ObjectEnd::cost`] for each operation that a transaction may have. A put costs about 25.
+const COST_PER_OPERATION: usize = 2048;
+
 /// Reads messages with the type `message` from a body.
 pub struct JsonRequests {
     body: RequestBody,
@@ -31,6 +34,10 @@ pub struct JsonRequests {
     buffer: BytesMut,
     object_end: ObjectEnd,
     max_bytes: usize,
+    max_cost: usize,
+    /// Memory that the request holds besides the buffer. `None` in a stream after its first message: the client may
+    /// pause between messages.
+    held_bytes: Option<usize>,
     budget: Budget,
     origin: Origin,
     charge: PartialRequest,
@@ -43,6 +50,8 @@ impl JsonRequests {
             buffer: BytesMut::new(),
             object_end: ObjectEnd::default(),
             max_bytes: JSON_SIZE_FACTOR * max_message_bytes(node),
+            max_cost: node.config().max_txn_ops.max(1).saturating_mul(COST_PER_OPERATION),
+            held_bytes: Some(0),
             budget: node.request_budget().clone(),
             origin: Origin { user: 0, connection: body.connection() },
             charge: PartialRequest::default(),
@@ -56,14 +65,17 @@ impl JsonRequests {
     /// the client disconnects, TooManyRequests and Timeout if the body arrives too slowly.
     pub async fn first(&mut self) -> Result<Bytes, Status> {
         let first = poll_fn(|cx| self.poll_next(cx)).await?;
+        self.held_bytes = None;
         Ok(first.unwrap_or_else(|| Bytes::copy_from_slice(&message_prefix(0))))
     }
 
-    /// Reads the rest of the body, which etcd ignores. Errors as [`JsonRequests::first`].
-    pub async fn skip_rest(mut self) -> Result<(), Status> {
+    /// Reads the rest of the body, which etcd ignores, while the message `first` waits. Errors as
+    /// [`JsonRequests::first`].
+    pub async fn skip_rest(mut self, first: &Bytes) -> Result<(), Status> {
+        self.held_bytes = Some(first.len());
         poll_fn(|cx| {
             loop {
-                self.buffer.clear();
+                self.buffer = BytesMut::new();
                 match self.poll_receive(cx) {
                     Poll::Ready(Ok(true)) => {}
                     other => return other.map_ok(drop),
@@ -75,8 +87,17 @@ impl JsonRequests {
 
     fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Result<Option<Bytes>, Status>> {
         loop {
-            if let Some(end) = self.object_end.find(&self.buffer) {
+            let end = self.object_end.find(&self.buffer);
+            if self.object_end.cost > self.max_cost {
+                let text = "the JSON of the request has too many values; split it, or raise --max-txn-ops";
+                return Poll::Ready(Err(Status::resource_exhausted(text)));
+            }
+            if let Some(end) = end {
                 let json = self.buffer.split_to(end);
+                if self.buffer.len() < end {
+                    // The rest would keep the memory of the message.
+                    self.buffer = BytesMut::from(&self.buffer[..]);
+                }
                 self.object_end = ObjectEnd::default();
                 self.charge.complete();
                 return Poll::Ready(self.convert(&json).map(Some));
@@ -97,9 +118,13 @@ impl JsonRequests {
     /// Appends the next data to the buffer. False at the end of the body.
     fn poll_receive(&mut self, cx: &mut Context<'_>) -> Poll<Result<bool, Status>> {
         match Pin::new(&mut self.body).poll_frame(cx) {
+            Poll::Pending if self.held_bytes.is_none() && self.buffer.trim_ascii_start().is_empty() => {
+                (self.buffer, self.object_end) = Default::default();
+                Poll::Pending
+            }
             Poll::Pending => {
-                let refused = self.charge.poll_refused(&self.budget, self.origin, self.buffer.len(), cx);
-                refused.map(Err)
+                let held_bytes = self.held_bytes.unwrap_or(0) + self.buffer.len();
+                self.charge.poll_refused(&self.budget, self.origin, held_bytes, cx).map(Err)
             }
             Poll::Ready(None) => Poll::Ready(Ok(false)),
             Poll::Ready(Some(Err(_))) => Poll::Ready(Err(request_canceled())),

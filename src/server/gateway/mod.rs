@@ -68,14 +68,14 @@ async fn grpc_request<R: Runtime>(
     }
     let connection = body.connection();
     let mut messages = JsonRequests::new(node, body, method.input());
-    let first = Some(messages.first().await?);
+    let first = messages.first().await?;
     let rest = if method.is_client_streaming() {
         Some(messages)
     } else {
-        messages.skip_rest().await?;
+        messages.skip_rest(&first).await?;
         None
     };
-    let body = RequestBody::Converted(ConvertedBody { first, rest }.boxed(), connection);
+    let body = RequestBody::Converted(ConvertedBody { first: Some(first), rest }.boxed(), connection);
     let mut request = Request::new(body);
     let path = format!("/{}/{}", method.parent_service().full_name(), method.name());
     *request.uri_mut() = path.parse().map_err(|_| Status::internal("a method without a path"))?;

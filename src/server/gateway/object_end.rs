@@ -7,6 +7,8 @@ pub struct ObjectEnd {
     read: usize,
     /// Number of open objects and lists.
     depth: usize,
+    /// The sum of the depths of all commas, objects and lists. The time of the conversion grows with it.
+    pub cost: usize,
     is_in_text: bool,
     is_escaped: bool,
 }
@@ -22,7 +24,8 @@ impl ObjectEnd {
                 b'\\' if self.is_in_text => self.is_escaped = true,
                 b'"' if self.depth > 0 => self.is_in_text = !self.is_in_text,
                 _ if self.is_in_text => {}
-                b'{' | b'[' => self.depth += 1,
+                b',' if self.depth > 0 => self.cost += self.depth,
+                b'{' | b'[' => (self.cost, self.depth) = (self.cost + self.depth, self.depth + 1),
                 b'}' | b']' if self.depth > 1 => self.depth -= 1,
                 b'}' | b']' if self.depth == 1 => return Some(self.read),
                 _ if self.depth == 0 && !byte.is_ascii_whitespace() => return Some(bytes.len()),

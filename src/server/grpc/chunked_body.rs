@@ -16,11 +16,12 @@ use std::vec;
 use bytes::Bytes;
 use http::Response;
 use http_body::Frame;
+use prost::Message;
 use tonic::Status;
 use tonic::body::Body;
 
 use super::framing::{MAX_SENT_BYTES, message_prefix, response_too_large};
-use super::response::{grpc_response, ok_trailers};
+use super::response::{encoded_response, grpc_response, ok_trailers, unary_response};
 use super::status::status;
 use crate::node::Node;
 use crate::node::api::RequestContext;
@@ -30,6 +31,8 @@ use crate::server::convert::response_encoder::{Encoded, KVS, Segment, put_record
 use crate::server::http::SEND_BUFFER_BYTES;
 use crate::server::http::revocation::Revocation;
 
+/// Responses up to this size are encoded at once and need no part of the read budget.
+pub const SMALL_BYTES: usize = 4096;
 /// Target size of a chunk. A record is never split, so a large one makes a larger chunk.
 const CHUNK_BYTES: usize = 32 * 1024;
 /// Bytes that a response holds in chunks: the stream's unsent bytes, the chunk that waits for capacity, and
@@ -74,6 +77,37 @@ pub fn chunked_response<R: Runtime>(
     let held_bytes = message.held_bytes() + message.length.min(MAX_CHUNKED_BYTES);
     let (permit, revoked) = node.take_read_budget(context.origin(), held_bytes).map_err(status)?;
     Ok(revocable(ChunkedBody::<R, _>::new(permit, Some(message), NoMoreMessages), revoked))
+}
+
+/// A response with a message that may be large. Errors as [`chunked_response`].
+pub fn sized_response<R: Runtime>(
+    node: &Node<R>,
+    context: RequestContext,
+    message: &impl Message,
+) -> Result<Response<Body>, Status> {
+    match message.encoded_len() {
+        ..=SMALL_BYTES => Ok(unary_response(message)),
+        _ => bytes_response(node, context, message.encode_to_vec()),
+    }
+}
+
+/// The same for an encoded message without its prefix.
+pub fn bytes_response<R: Runtime>(
+    node: &Node<R>,
+    context: RequestContext,
+    message: Vec<u8>,
+) -> Result<Response<Body>, Status> {
+    match message.len() {
+        length @ ..=SMALL_BYTES => Ok(encoded_response([&message_prefix(length), &message[..]].concat())),
+        length => {
+            chunked_response(node, context, Encoded { length, segments: vec![Segment::Bytes(message)] })
+        }
+    }
+}
+
+/// `bytes` as data that holds `permit` until the socket has accepted it.
+pub fn charged(bytes: Vec<u8>, permit: Permit) -> Bytes {
+    Bytes::from_owner(Chunk { bytes, _permit: Some(Arc::new(permit)) })
 }
 
 /// A response with all messages of `source`, which itself holds `held_bytes`. Errors: ResourceExhausted if

@@ -182,3 +182,42 @@ fn only_listed_hosts_are_served_without_tls() {
         member.stop().await;
     });
 }
+
+#[test]
+fn a_stream_may_pause_between_its_messages() {
+    block_on(async {
+        let short = |config: &mut NodeConfig| config.transfer_timeout_ms = 200;
+        let member = Member::with("gateway-pause", 1, short, ServerOptions::default()).await;
+        let mut stream = OsNet.dial(&member.address).await.expect("a connection");
+        let head = "POST /v3/lease/keepalive HTTP/1.1\r\nconnection: close\r\ncontent-length: 18\r\n\r\n";
+        stream.write_all(format!("{head}{{\"ID\":7}}\n").as_bytes()).await.expect("sent");
+        OsRuntime::sleep(Duration::from_millis(800)).await;
+        stream.write_all(b"{\"ID\":8}\n").await.expect("sent");
+        let mut response = String::new();
+        stream.read_to_string(&mut response).await.expect("a response");
+        assert!(response.contains(r#""ID":"8""#), "{response}");
+        member.stop().await;
+    });
+}
+
+#[test]
+fn time_and_memory_of_a_request_are_bounded() {
+    block_on(async {
+        let member = Member::with("gateway-bounds", 1, |_| {}, ServerOptions::default()).await;
+        let (open, close) = (r#"{"success":[{"request_txn":"#.repeat(30), "}]}".repeat(30));
+        let deep = format!(r#"{open}{{"compare":[{}{{}}]}}{close}"#, "{},".repeat(1500));
+        let response = post(&member, "/v3/kv/txn", "", &deep).await;
+        assert!(response.contains("too many values"), "{response}");
+        // A complete message in a body that does not end.
+        let put = format!(r#"{{"key":"YQ==","value":"{}"}}"#, "AAAA".repeat(100_000));
+        let mut stream = OsNet.dial(&member.address).await.expect("a connection");
+        let request = format!("POST /v3/kv/put HTTP/1.1\r\ncontent-length: 500000\r\n\r\n{put}");
+        stream.write_all(request.as_bytes()).await.expect("sent");
+        OsRuntime::sleep(Duration::from_millis(500)).await;
+        while member.node.gauges().get("node.request_budget_bytes") < Some(300_000) {
+            OsRuntime::sleep(Duration::from_millis(10)).await;
+        }
+        drop(stream);
+        member.stop().await;
+    });
+}

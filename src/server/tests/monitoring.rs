@@ -176,3 +176,15 @@ fn profiles_need_the_option() {
         }
     });
 }
+
+#[test]
+fn requests_without_a_path_find_nothing() {
+    block_on(async {
+        let member = Member::with("no-path", 1, |_| {}, ServerOptions::default()).await;
+        for request in ["CONNECT a:1", "GET x", "GET *"] {
+            let response = http1(&member.address, request).await;
+            assert!(response.starts_with("HTTP/1.1 404 "), "{request}: {response}");
+        }
+        member.stop().await;
+    });
+}

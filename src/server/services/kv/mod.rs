@@ -15,7 +15,7 @@ use crate::node::api::RequestContext;
 use crate::runtime::Runtime;
 use crate::server::convert::response_encoder;
 use crate::server::convert::{self, response_header};
-use crate::server::grpc::chunked_body::chunked_response;
+use crate::server::grpc::chunked_body::{chunked_response, sized_response};
 use crate::server::grpc::metadata::{anonymous_context, authenticate, client_sequence, token};
 use crate::server::grpc::response::unary_response;
 use crate::server::grpc::status::{status, unknown_method};
@@ -97,7 +97,11 @@ pub fn call<R: Runtime>(
                 let request = convert::put(body.read(&node).await?).map_err(status)?;
                 check_retryable(call.context, request.prev_kv)?;
                 let (response, header) = node.put(request, call.context).await.map_err(status)?;
-                Ok(unary_response(&convert::put_response(response_header(&header), &response)))
+                sized_response(
+                    &node,
+                    call.context,
+                    &convert::put_response(response_header(&header), &response),
+                )
             }
             Method::DeleteRange => {
                 let request = convert::delete_range(body.read(&node).await?).map_err(status)?;

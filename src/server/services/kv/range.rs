@@ -8,15 +8,14 @@ use crate::node::api::{Header, RequestContext};
 use crate::node::{Node, RangeScan};
 use crate::runtime::Runtime;
 use crate::server::convert::response_encoder::{self, RecordFields, record_len};
-use crate::server::grpc::chunked_body::{MessageSource, SourceStep, chunked_response, streaming_response};
+use crate::server::grpc::chunked_body::{
+    MessageSource, SMALL_BYTES, SourceStep, chunked_response, streaming_response,
+};
 use crate::server::grpc::framing::message_prefix;
 use crate::server::grpc::response::encoded_response;
 use crate::server::grpc::status::status;
 use crate::types::{KeyValue, RangeRequest, SortOrder, SortTarget};
 
-/// Largest response that is encoded at once and not charged to the read budget. The bound on the unsent
-/// bytes of a stream is enough for it.
-const SMALL_BYTES: usize = 4096;
 /// Keys in the first chunk of a stream, few so that it arrives early (etcd:RS2).
 const FIRST_CHUNK_KEYS: usize = 10;
 

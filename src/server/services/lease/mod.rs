@@ -12,6 +12,7 @@ use crate::node::Node;
 use crate::node::api::RequestContext;
 use crate::runtime::Runtime;
 use crate::server::convert::response_header;
+use crate::server::grpc::chunked_body::sized_response;
 use crate::server::grpc::metadata::context;
 use crate::server::grpc::response::unary_response;
 use crate::server::grpc::status::{status, unknown_method};
@@ -43,7 +44,8 @@ pub async fn call<R: Runtime>(
             let pb::LeaseLeasesRequest {} = body.read(node).await?;
             let (ids, header) = node.leases(context).map_err(status)?;
             let leases = ids.into_iter().map(|id| pb::LeaseStatus { id }).collect();
-            Ok(unary_response(&pb::LeaseLeasesResponse { header: Some(response_header(&header)), leases }))
+            let header = Some(response_header(&header));
+            sized_response(node, context, &pb::LeaseLeasesResponse { header, leases })
         }
     }
 }
@@ -83,7 +85,7 @@ async fn time_to_live<R: Runtime>(
     let pb::LeaseTimeToLiveRequest { id, keys } = request;
     let (found, header) = node.lease_time_to_live(id, keys, context).await.map_err(status)?;
     let header = Some(response_header(&header));
-    Ok(unary_response(&match found {
+    let response = match found {
         Some(lease) => pb::LeaseTimeToLiveResponse {
             header,
             id,
@@ -95,5 +97,6 @@ async fn time_to_live<R: Runtime>(
             pb::LeaseTimeToLiveResponse { header, id, ..pb::LeaseTimeToLiveResponse::default() }
         }
         None => pb::LeaseTimeToLiveResponse { header, id, ttl: -1, granted_ttl: 0, keys: Vec::new() },
-    }))
+    };
+    sized_response(node, context, &response)
 }

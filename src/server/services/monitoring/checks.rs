@@ -64,8 +64,8 @@ impl Check {
 
 /// The checks of `/KIND` or `/KIND/NAME`.
 pub fn find(path: &str) -> Option<Checks> {
-    let (kind, name) =
-        path[1..].split_once('/').map_or((&path[1..], None), |(kind, name)| (kind, Some(name)));
+    let path = path.strip_prefix('/')?;
+    let (kind, name) = path.split_once('/').map_or((path, None), |(kind, name)| (kind, Some(name)));
     let group = *GROUPS.iter().find(|group| group.kind == kind)?;
     let Some(name) = name else { return Some(group) };
     let at = group.checks.iter().position(|check| check.name() == name)?;

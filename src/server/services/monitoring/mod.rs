@@ -11,9 +11,13 @@ use http::{HeaderValue, Method, Request, Response, StatusCode, header};
 use http_body_util::Full;
 
 use crate::node::Node;
+use crate::node::sharing::Origin;
 use crate::runtime::Runtime;
+use crate::server::grpc::chunked_body::charged;
 use crate::server::http::handler::Handler;
 use crate::server::http::request_body::RequestBody;
+use crate::server::http::revocation::Revocation;
+use crate::types::Error;
 
 pub const PLAIN_TEXT: &str = "text/plain; charset=utf-8";
 /// Prometheus' text format.
@@ -47,7 +51,9 @@ pub async fn serve<R: Runtime>(
 ) -> Option<Response<Full<Bytes>>> {
     let (path, query) = (request.uri().path(), request.uri().query().unwrap_or(""));
     if path == "/metrics" {
-        return Some(metrics(node).await);
+        let page = metrics(node, Origin { user: 0, connection: request.body().connection() }).await;
+        let refused = |error| respond(StatusCode::SERVICE_UNAVAILABLE, PLAIN_TEXT, format!("{error}\n"));
+        return Some(page.unwrap_or_else(refused));
     }
     let checks = checks::find(path);
     if path != "/health" && checks.is_none() {
@@ -63,12 +69,13 @@ pub async fn serve<R: Runtime>(
 }
 
 /// The page is written off the async threads, because it reads files and has more than a thousand lines.
-async fn metrics<R: Runtime>(node: &Node<R>) -> Response<Full<Bytes>> {
-    let node = node.clone();
-    match R::spawn_blocking("metrics", move || node.metrics_page().text()).await {
-        Ok(text) => respond(StatusCode::OK, METRICS, text),
-        Err(_) => respond(StatusCode::SERVICE_UNAVAILABLE, PLAIN_TEXT, "the member stops\n".to_owned()),
-    }
+async fn metrics<R: Runtime>(node: &Node<R>, origin: Origin) -> Result<Response<Full<Bytes>>, Error> {
+    let member = node.clone();
+    let text = node.metrics().scrapes.run::<R, _>(origin, move || member.metrics_page().text()).await?;
+    let (permit, revoked) = node.take_read_budget(origin, text.capacity())?;
+    let mut response = respond(StatusCode::OK, METRICS, charged(text.into_bytes(), permit));
+    response.extensions_mut().insert(Revocation::new(revoked));
+    Ok(response)
 }
 
 /// The parameters of a query, by name. None of the names and values here needs an escape.
@@ -86,8 +93,8 @@ pub fn method_not_allowed() -> Response<Full<Bytes>> {
     response
 }
 
-pub fn respond(code: StatusCode, kind: &'static str, body: String) -> Response<Full<Bytes>> {
-    let mut response = Response::new(Full::new(Bytes::from(body)));
+pub fn respond(code: StatusCode, kind: &'static str, body: impl Into<Bytes>) -> Response<Full<Bytes>> {
+    let mut response = Response::new(Full::new(body.into()));
     *response.status_mut() = code;
     response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static(kind));
     response
