@@ -60,7 +60,8 @@ impl<H: History> CatchUp<H> {
         for (examined, kv) in self.history.changes(self.from).enumerate() {
             let main = kv.fields().mod_revision;
             if main != last {
-                if examined >= STEP_RECORDS || bytes >= STEP_BYTES || revisions >= STEP_REVISIONS {
+                let is_full = examined >= STEP_RECORDS || bytes >= STEP_BYTES || revisions >= STEP_REVISIONS;
+                if is_full || examined > 0 && buggify!("short catch-up step") {
                     sometimes!("a catch-up takes several steps");
                     next = main;
                     break;

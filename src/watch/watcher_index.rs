@@ -47,7 +47,7 @@ impl WatcherIndex {
         let is_in_tree = || self.tree.binary_search_by(|node| node.range.cmp(range)).is_ok();
         if watchers.len() == 1 && !is_in_tree() {
             self.recent.push(range.clone());
-            if self.recent.len() > MAX_RECENT {
+            if self.recent.len() > MAX_RECENT || buggify!("early tree of ranges") {
                 self.rebuild();
             }
         }

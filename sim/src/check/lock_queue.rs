@@ -32,6 +32,14 @@ pub(super) fn leave(key: &[u8], revision: i64) -> Request {
     guarded(key, revision, Op::RequestDeleteRange(delete))
 }
 
+/// The requests of a member that has granted `lease` for a client which then gives up waiting.
+pub(super) fn join_and_give_up(name: &[u8], lease: i64) -> [Request; 3] {
+    let key = key(name, lease);
+    let delete = pb::DeleteRangeRequest { key: key.clone().into(), ..Default::default() };
+    let revoke = pb::LeaseRevokeRequest { id: lease };
+    [join(&key, b"", lease), Request::DeleteRange(delete), Request::LeaseRevoke(revoke)]
+}
+
 /// The comparison that guards a write by a fencing token: `key` was created at `revision`.
 pub fn created_at(key: &[u8], revision: i64) -> pb::Compare {
     pb::Compare {

@@ -52,6 +52,7 @@ pub fn start_clients(run: &RunContext, cluster: &Cluster, scenario: &Scenario, p
             fates: plan.leases.clone(),
             campaigns: plan.elections,
             renews_during_queries: scenario.buggify,
+            locks_without_lease: scenario.locks_without_lease,
         };
         for _ in 0..scenario.lease_holders {
             start.client(|run, node, number| lease_holder::run(run, node, number, habits.clone()));

@@ -30,6 +30,9 @@ pub struct Scenario {
     /// Clients that hold leases.
     #[serde(default)]
     pub lease_holders: u32,
+    /// Whether lease holders also request locks without a lease, after the faults.
+    #[serde(default)]
+    pub locks_without_lease: bool,
     /// Clients that number their writes and retry each until its outcome is known.
     #[serde(default)]
     pub retrying_writers: u32,

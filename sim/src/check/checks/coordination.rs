@@ -3,6 +3,7 @@
 use etched_proto::etcdserverpb as pb;
 use etched_proto::mvccpb::KeyValue;
 use etched_proto::v3electionpb::LeaderKey;
+use etched_testkit::Request;
 
 use super::Checks;
 use crate::check::election::{Elections, LeaderQuery, ObservedLeaders};
@@ -21,6 +22,13 @@ impl Checks {
         let expected = ExpectedEntries::Lock(request.key().to_vec());
         self.history.call_expecting(op, client, request.join(b""), expected);
         request
+    }
+
+    /// The same without a lease. The member grants one of 60 s (etcd:E7).
+    pub fn on_lock_call_without_lease(&mut self, op: OpId, client: u64, name: &[u8]) {
+        self.close_search();
+        let grant = Request::LeaseGrant(pb::LeaseGrantRequest { id: 0, ttl: 60 });
+        self.history.call_expecting(op, client, grant, ExpectedEntries::LockWithoutLease(name.to_vec()));
     }
 
     /// The client acquired the lock: the response has its key and the fencing token.

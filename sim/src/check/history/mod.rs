@@ -11,6 +11,7 @@
 
 mod alarms;
 mod coordination;
+mod lease_change;
 mod repeats;
 mod responses;
 
@@ -28,6 +29,7 @@ use super::operation::{OpId, Outcome, Point, is_ambiguous, is_never_proposed};
 use super::permission::{Caller, Permissions, is_refusal};
 use super::violation::{Checked, violation};
 pub use alarms::store_size;
+pub use lease_change::LeaseChange;
 use repeats::ClientTable;
 pub use repeats::ExpectedEntries;
 
@@ -71,15 +73,6 @@ enum Origin {
     Client(OpId),
     /// A member's own request, such as a tick of the lease clock.
     Server,
-}
-
-/// The effect of a replayed entry on a lease.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LeaseChange {
-    /// Granted: the id, and the TTL in seconds.
-    Granted(i64, i64),
-    /// Revoked or expired.
-    Ended(i64),
 }
 
 /// The checker; see the head of this file.
@@ -269,7 +262,8 @@ impl History {
                 return Ok(());
             }
             // The client gets no response to this entry.
-            let _ = self.model.apply(&next);
+            let result = self.model.apply(&next);
+            self.lease_changes.extend(LeaseChange::of(&next).filter(|_| result.is_ok()));
             return Ok(());
         }
         self.replay_first_entry(op, position)
@@ -298,15 +292,7 @@ impl History {
         };
         let before = self.model.revision();
         let result = self.model.apply(&request);
-        match &*request {
-            Request::LeaseGrant(grant) if result.is_ok() => {
-                self.lease_changes.push(LeaseChange::Granted(grant.id, grant.ttl));
-            }
-            Request::LeaseRevoke(revoke) if result.is_ok() => {
-                self.lease_changes.push(LeaseChange::Ended(revoke.id));
-            }
-            _ => {}
-        }
+        self.lease_changes.extend(LeaseChange::of(&request).filter(|_| result.is_ok()));
         self.client_table.remember(&call.expected, &result);
         let wrote = self.model.revision() != before;
         call.applied = Some(Applied { wrote, ..unchanged(result) });

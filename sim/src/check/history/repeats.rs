@@ -3,7 +3,7 @@
 //! client gives up (docs/COORDINATION.md).
 
 use std::cmp::Ordering;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 use etched::types::{RequestId, limits};
 use etched_proto::{etcdserverpb as pb, mvccpb};
@@ -37,6 +37,11 @@ pub enum ExpectedEntries {
         /// The lease of the key.
         lease: i64,
     },
+    /// One that grants a lease for the lock with this name, then those that join the queue, leave it and revoke the
+    /// lease (etcd:E7).
+    LockWithoutLease(Vec<u8>),
+    /// One for each of these requests, in this order.
+    Remaining(VecDeque<Request>),
 }
 
 /// The last numbered writes of the clients that members remember.
@@ -86,6 +91,14 @@ impl Call {
     /// the queue already, then delete the key. `None` if the operation may have no further entry.
     pub(super) fn next_entry(&mut self) -> Option<Request> {
         let joined = self.applied.as_ref()?.result.as_ref().ok()?;
+        if let (ExpectedEntries::LockWithoutLease(name), Response::LeaseGrant(lease)) =
+            (&self.expected, joined)
+        {
+            self.expected = ExpectedEntries::Remaining(lock_queue::join_and_give_up(name, lease.id).into());
+        }
+        if let ExpectedEntries::Remaining(requests) = &mut self.expected {
+            return requests.pop_front();
+        }
         let created = created_by(joined)?;
         match std::mem::replace(&mut self.expected, ExpectedEntries::One) {
             ExpectedEntries::Campaign { key, value, lease }
@@ -98,7 +111,7 @@ impl Call {
             ExpectedEntries::Lock(key) | ExpectedEntries::Campaign { key, .. } => {
                 Some(lock_queue::leave(&key, created))
             }
-            ExpectedEntries::One | ExpectedEntries::Numbered { .. } => None,
+            _ => None,
         }
     }
 }

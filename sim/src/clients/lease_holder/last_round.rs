@@ -58,6 +58,10 @@ impl LeaseHolder {
         let Some((_, response)) = self.acquire_lock(LOCKS[0], id, ttl.cast_unsigned() * 1000).await else {
             return false;
         };
+        if self.habits.locks_without_lease && self.random.below(3) == 0 {
+            self.keep_alive(id).await;
+            self.give_up_without_lease(LOCKS[0]).await;
+        }
         self.pause_up_to(800).await;
         if self.random.coin() {
             self.unlock(&response.key).await;

@@ -79,6 +79,21 @@ impl LeaseHolder {
         Some((wanted, response))
     }
 
+    /// Requests a lock that is taken, without a lease, and gives up. The member must revoke the lease that it has
+    /// granted, which would outlast the run.
+    pub(super) async fn give_up_without_lease(&mut self, name: &str) {
+        let Some(channel) = self.session.connect().await else { return };
+        let op = self.session.next_op();
+        self.session.run.checks().on_lock_call_without_lease(op, self.session.client, name.as_bytes());
+        let request = LockRequest { name: name.as_bytes().to_vec().into(), lease: 0 };
+        let mut client = LockClient::new(channel);
+        let call = || ClientCall::new(format!("lock {name} without a lease")).with_queue(name.as_bytes());
+        let response =
+            self.session.exchange(op, call).response(client.lock(Metadata::new(op).request(request)));
+        timeout::<SimRuntime, _>(Duration::from_millis(self.random.log_uniform(1, 300)), response).await;
+        self.session.run.check(|checks| checks.on_return(op, Outcome::Unknown));
+    }
+
     /// Time after which the client leaves the queue. In the last round it stays.
     pub(super) fn draw_queue_timeout(&mut self) -> Duration {
         if self.is_impatient {

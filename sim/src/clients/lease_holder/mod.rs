@@ -44,6 +44,8 @@ pub struct Habits {
     pub campaigns: bool,
     /// Whether a lease is sometimes kept alive while its remaining time is queried.
     pub renews_during_queries: bool,
+    /// Whether some requests of the last round leave the lease to the member.
+    pub locks_without_lease: bool,
 }
 
 /// A client that holds leases until the run is over, and then takes part in the last round.

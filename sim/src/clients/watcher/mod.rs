@@ -22,6 +22,10 @@ const ENDLESS: Duration = Duration::from_secs(3600);
 /// The lowest watch id that a client chooses itself.
 const FIRST_CHOSEN_ID: i64 = 100;
 
+/// Ranges that overlap and contain each other.
+const RANGES: [(&str, &str); 8] =
+    [("a", "c"), ("\0", "\0"), ("a", ""), ("", "\0"), ("b", "z"), ("a/", "a0"), ("a", "b"), ("b", "\0")];
+
 /// One watch over all streams and members.
 struct Watch {
     create: pb::WatchCreateRequest,
@@ -30,9 +34,8 @@ struct Watch {
 }
 
 impl Watch {
-    fn draw(random: &mut RandomStream, number: usize) -> Self {
-        let ranges = [("a", "c"), ("\0", "\0"), ("a", ""), ("", "\0"), ("b", "z")];
-        let (key, range_end) = *random.pick(&ranges).unwrap_or(&ranges[0]);
+    fn draw(random: &mut RandomStream, number: usize, is_passive: bool) -> Self {
+        let (key, range_end) = *random.pick(&RANGES).unwrap_or(&RANGES[0]);
         let filters = match random.below(8) {
             0 => vec![0],
             1 => vec![1],
@@ -44,7 +47,7 @@ impl Watch {
             prev_kv: random.coin(),
             filters,
             fragment: random.coin(),
-            progress_notify: random.coin(),
+            progress_notify: random.coin() && !is_passive,
             watch_id: if random.below(4) == 0 { FIRST_CHOSEN_ID + number as i64 } else { 0 },
             start_revision: 0,
         };
@@ -88,6 +91,8 @@ const OPEN_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Behaviour of a client on one stream.
 struct Habits {
+    /// Wants no progress of any kind. Nothing but events wakes its stream, so a lost wake-up shows.
+    is_passive: bool,
     requests_progress: bool,
     stalls: bool,
     cancels: bool,
@@ -103,12 +108,15 @@ struct Habits {
 /// A client that watches until nothing is written any more and all events had time to arrive.
 pub async fn run(context: RunContext, node: NodeId, number: u64, hasty: bool, may_require_leader: bool) {
     let mut random = RandomStream::new(context.world.seed(), "watcher", node.0, 0, 0);
-    let mut watches: Vec<Watch> =
-        (0..1 + random.below(4) as usize).map(|number| Watch::draw(&mut random, number)).collect();
+    let is_passive = !hasty && random.below(3) == 0;
+    let mut watches: Vec<Watch> = (0..1 + random.below(4) as usize)
+        .map(|number| Watch::draw(&mut random, number, is_passive))
+        .collect();
     let (mut streams, mut member) = (0, number as usize);
     while !context.is_finished() {
         SimRuntime::sleep(Duration::from_millis(1 + random.below(50))).await;
         let habits = Habits {
+            is_passive,
             requests_progress: random.below(3) == 0,
             stalls: random.below(3) == 0,
             cancels: random.below(5) == 0,
@@ -149,7 +157,7 @@ pub async fn run(context: RunContext, node: NodeId, number: u64, hasty: bool, ma
         context.checks().on_watch_stream_end(stream_number);
         for (number, watch) in watches.iter_mut().enumerate() {
             if random.below(4) == 0 && !context.is_over() {
-                *watch = Watch::draw(&mut random, number);
+                *watch = Watch::draw(&mut random, number, is_passive);
             }
         }
     }
@@ -194,7 +202,7 @@ async fn follow(
     while !run.is_finished() {
         let Ok(response) = stream.next().await else { return };
         let Some(response) = response else {
-            if habits.requests_progress || run.is_over() {
+            if !habits.is_passive && (habits.requests_progress || run.is_over()) {
                 stream.request_progress();
             }
             let id = pick_id(&ids, random).filter(|_| !run.is_over());
