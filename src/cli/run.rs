@@ -10,6 +10,7 @@ use super::options::{self, Options};
 use super::{arguments, check, directories, flags, logging, tls, util};
 use crate::node::{EndReason, Node};
 use crate::os::{ConnectionThreads, OsDisk, OsNet, OsRuntime, raise_open_file_limit, set_trace_file};
+use crate::runtime::channel::watch;
 use crate::runtime::{Either, Listener, Net, Runtime, Task, select};
 use crate::server::{ServerOptions, serve, serve_monitoring};
 use crate::tls::{SecureListener, SecureNet, TlsSettings, report_expiry};
@@ -125,6 +126,9 @@ async fn run(mut options: Options) -> Result<Next, String> {
         .map_err(|error| format!("cannot start --connection-threads: {error}"))?;
     let servers = listeners.len().max(1) * threads.count().max(1);
     options.server.max_connections = max_client_connections()?.div_ceil(servers);
+    let (opened, opening) = watch::channel(None);
+    let serve_metrics = |listener| serve_metrics(opening.clone(), listener, &options.server);
+    let mut servers: Vec<Task<()>> = monitoring.into_iter().map(serve_metrics).collect();
     let _expiry =
         OsRuntime::spawn("certificate expiry", report_expiry::<OsRuntime>(options.node.certificates.clone()));
     if let Some(discovery) = &options.discovery {
@@ -139,6 +143,7 @@ async fn run(mut options: Options) -> Result<Next, String> {
     }
     let name = options.node.name.clone();
     let node = Node::<OsRuntime>::open(options.node, OsNet, disk).await.map_err(|error| error.to_string())?;
+    opened.send_if_modified(|opened| opened.replace(node.clone()).is_none());
     // Before the first log line that reports readiness: a signal sent after it must stop the member
     // gracefully. An earlier signal ends the process like a crash, which is safe.
     let mut signals = StopSignals::subscribe()?;
@@ -153,14 +158,6 @@ async fn run(mut options: Options) -> Result<Next, String> {
         settings,
         "started member"
     );
-    let mut servers: Vec<Task<()>> = Vec::new();
-    for listener in monitoring {
-        let address = listener.local_address();
-        let limits = ServerOptions { max_connections: MAX_MONITORING_CONNECTIONS, ..options.server.clone() };
-        let serving = serve_monitoring::<OsRuntime, _>(node.clone(), listener, limits);
-        servers.push(OsRuntime::spawn("monitoring", serving));
-        tracing::info!(address, "serving metrics");
-    }
     // As in etcd, the member serves clients once it has joined its cluster. Their connections wait.
     let started = select(node.ready(), interrupted(&node, &mut signals)).await;
     if let Either::Second(end) = started {
@@ -170,6 +167,16 @@ async fn run(mut options: Options) -> Result<Next, String> {
     notify(READY);
     let end = interrupted(&node, &mut signals).await;
     stop(&node, &mut signals, servers, end).await
+}
+
+fn serve_metrics(
+    node: watch::Receiver<Option<Node<OsRuntime>>>,
+    listener: SecureListener<OsRuntime>,
+    limits: &ServerOptions,
+) -> Task<()> {
+    tracing::info!(address = listener.local_address(), "serving metrics");
+    let limits = ServerOptions { max_connections: MAX_MONITORING_CONNECTIONS, ..limits.clone() };
+    OsRuntime::spawn("monitoring", serve_monitoring::<OsRuntime, _>(node, listener, limits))
 }
 
 /// Serves each listener on each of `threads`, or on this one if there is none.

@@ -43,6 +43,25 @@ impl<R: Runtime> Storage<R> {
         Ok(Storage { wal, recovered, checkpoint, loaded })
     }
 
+    /// Refuses a checkpoint whose log is gone, because acknowledged writes may be lost. A member that goes on alone
+    /// continues its log behind the checkpoint.
+    pub(super) async fn check_log(&self, disk: &R::Disk, config: &NodeConfig) -> Result<(), OpenError> {
+        let (Some(loaded), path) = (&self.loaded, disk.display()) else { return Ok(()) };
+        let Recovered { last, vote, .. } = self.recovered;
+        if config.force_new_cluster && last.is_none_or(|last| last.index < loaded.applied.index) {
+            let purged = self.wal.purge(loaded.applied).await;
+            return purged.map_err(|error| unusable("the write-ahead log", &path, &error, true, false));
+        }
+        if last.is_none() && vote.is_none() {
+            return Err(OpenError::Damaged(format!(
+                "data directory {path} has a checkpoint but no write-ahead log; {}, or start it with \
+                 --force-new-cluster to go on alone without the writes after the checkpoint",
+                remedy(false)
+            )));
+        }
+        Ok(())
+    }
+
     /// Hands the storage over to consensus.
     pub(super) fn for_consensus(self, disk: &R::Disk) -> ConsensusStorage<R> {
         let Storage { wal, checkpoint, loaded, .. } = self;

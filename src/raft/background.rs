@@ -15,7 +15,7 @@ use crate::types::Member;
 
 /// Maximum time between checkpoints while entries are applied.
 const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(30);
-/// Size of the log that is kept for members that receive a snapshot.
+/// Size of the log that is kept for members that are slow or receive a snapshot.
 const MAX_KEPT_BYTES: u64 = 1024 * 1024 * 1024;
 /// Time after which a checkpoint counts as slow.
 const CHECKPOINT_TIMEOUT: Duration = Duration::from_secs(60);
@@ -75,6 +75,10 @@ impl<R: Runtime> RaftMember<R> {
             upto = upto.min(needed);
         }
         let upto = self.without_backup(upto);
+        let kept = self.wal.bytes_from(purged + 1).saturating_sub(self.wal.bytes_from(upto));
+        if kept > MAX_KEPT_BYTES || buggify!("no log is kept for slow members") {
+            self.transfers.make_due_below(upto);
+        }
         upto <= purged || self.raft.trigger().purge_log(upto).await.is_ok()
     }
 

@@ -64,6 +64,7 @@ struct RaftMember<R: Runtime> {
     replica: Arc<adapter::replica::Replica<R>>,
     /// Snapshots on their way to other members.
     transfers: Arc<adapter::snapshot_transfers::SnapshotTransfers>,
+    election_pause: Arc<adapter::election_pause::ElectionPause>,
     peers: Arc<peer::Peers<R>>,
     reads: read_index::ReadQueues,
     /// Proposals on their way to the leader, another member.

@@ -141,15 +141,13 @@ impl<R: Runtime> Consensus<R> {
         let replica = Replica::new(state, sink, checkpoint, config.checkpoint_limits());
         let peers = Peers::new(local, net, roster.clone());
         let transfers = Arc::new(SnapshotTransfers::default());
+        let log = LogStore::new(wal.clone(), config.member_id, replica.durable.subscribe(), roster.clone());
+        let election_pause = log.election_pause.clone();
         let raft = Raft::build(
             config.member_id,
             Arc::new(type_config::raft_config(config.heartbeat_ms, election_ms)),
-            Network {
-                peers: peers.clone(),
-                heartbeat_timeout: election_timeout,
-                transfers: transfers.clone(),
-            },
-            LogStore::new(wal.clone(), config.member_id, replica.durable.subscribe(), roster.clone()),
+            Network::new(&peers, election_timeout, &transfers, &election_pause),
+            log,
             StateMachine::new(replica.clone(), roster, config.newest_level, config.slow_apply),
         );
         let raft =
@@ -164,6 +162,7 @@ impl<R: Runtime> Consensus<R> {
             leadership,
             replica,
             transfers,
+            election_pause,
             peers,
             reads: ReadQueues::default(),
             forwarded_proposals: ProposalQueue::default(),

@@ -130,6 +130,9 @@ impl<R: Runtime> RaftMember<R> {
             return Reply::Failed("the term is too high".to_owned());
         }
         let Some(vote) = type_config::raft_vote(vote) else { return no_candidate() };
+        if pre && let Err(reason) = self.election_pause.check::<R>() {
+            return Reply::Failed(reason);
+        }
         let mut rpc = VoteRequest::<TypeConfig<R>>::new(vote, last.map(type_config::log_id));
         rpc.leadership_transfer = transfer;
         let response = if pre { self.raft.pre_vote(rpc).await } else { self.raft.vote(rpc).await };

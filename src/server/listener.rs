@@ -12,7 +12,7 @@ use super::plain_http::PlainHttp;
 use super::router::Router;
 use super::services::monitoring::Monitoring;
 use crate::node::Node;
-use crate::runtime::channel::oneshot;
+use crate::runtime::channel::{oneshot, watch};
 use crate::runtime::connections::{Connections, Usage};
 use crate::runtime::{Either, Listener, Runtime, select, timeout};
 
@@ -25,17 +25,30 @@ const ACCEPT_RETRY_PAUSE: Duration = Duration::from_millis(10);
 /// Serves the clients of `listener` until the node stops.
 pub async fn serve<R: Runtime, L: Listener>(node: Node<R>, listener: L, options: ServerOptions) {
     let handler = PlainHttp::new(Router::new(&node), &node, &options);
-    serve_with(handler, node, listener, options).await;
+    serve_with::<R, _, _>(handler, || node.number_connection(), node.stopping(), listener, options).await;
 }
 
-/// Serves metrics and health checks alone on `listener` until the node stops.
-pub async fn serve_monitoring<R: Runtime, L: Listener>(node: Node<R>, listener: L, options: ServerOptions) {
-    serve_with(Monitoring(node.clone()), node, listener, options).await;
+/// Serves metrics and health checks alone on `listener` until the node stops. `node` is empty while it opens.
+pub async fn serve_monitoring<R: Runtime, L: Listener>(
+    node: watch::Receiver<Option<Node<R>>>,
+    listener: L,
+    options: ServerOptions,
+) {
+    let handler = Monitoring(node.clone());
+    let number = || node.borrow().as_ref().map_or(0, Node::number_connection);
+    let opened = handler.clone().node();
+    let stopping = async {
+        if let Some(node) = opened.await {
+            node.stopping().await;
+        }
+    };
+    serve_with::<R, _, _>(handler, number, stopping, listener, options).await;
 }
 
 async fn serve_with<R: Runtime, L: Listener, H: Handler>(
     handler: H,
-    node: Node<R>,
+    number_connection: impl Fn() -> u64,
+    stopping: impl Future<Output = ()>,
     mut listener: L,
     options: ServerOptions,
 ) {
@@ -47,7 +60,7 @@ async fn serve_with<R: Runtime, L: Listener, H: Handler>(
     // Each connection holds the sender that ends it gracefully when it is dropped. They have no common channel,
     // because HTTP/1.1 connections poll the receiver at every wake.
     let mut connections = Connections::<oneshot::Sender<()>>::new(options.max_connections);
-    let mut stopping = pin!(node.stopping());
+    let mut stopping = pin!(stopping);
     loop {
         // Ended connections come first, because they make space.
         let accepted = select(connections.ended(), listener.accept());
@@ -56,7 +69,7 @@ async fn serve_with<R: Runtime, L: Listener, H: Handler>(
             Either::Second(Either::First(())) => {}
             Either::Second(Either::Second(Ok(stream))) if connections.make_space::<R>() => {
                 let (stop, stopped) = oneshot::channel();
-                let client = Client { connection: node.number_connection(), usage: Usage::default() };
+                let client = Client { connection: number_connection(), usage: Usage::default() };
                 let (usage, writes) = (client.usage.clone(), writes.clone());
                 let (handler, options) = (handler.clone(), options.clone());
                 let connection =

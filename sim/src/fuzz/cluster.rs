@@ -59,6 +59,7 @@ fn decode(input: &mut Input<'_>) -> (Scenario, u64, Plan) {
         snapshot_count: if switches & 4 != 0 { 10 } else { 1000 },
         catchup_entries: if switches & 8 != 0 { 2 } else { 100 },
         sync_ms: None,
+        sync_from_ms: 0,
         link_bytes_per_second: None,
         expected_failure: None,
         stagger_ms: if switches & 16 != 0 { 500 } else { 0 },

@@ -54,7 +54,7 @@ pub fn run(name: &str, scenario: &Scenario, seed: u64, options: RunOptions) -> V
         latency: plan.network.latency(),
         short_reads_ppm: plan.short_reads_ppm,
         buggify: scenario.buggify,
-        disk: usual_disk(scenario),
+        disk: if scenario.sync_from_ms == 0 { usual_disk(scenario) } else { DiskFaults::default() },
         disturbance: options.disturbance,
         trace_file: options.trace_file,
         facts: options.timeline.facts(),
@@ -184,6 +184,10 @@ async fn simulate(
     };
     let _nemesis = SimRuntime::spawn("nemesis", nemesis.run(plan.faults.clone()));
     let clients = start_clients(run, cluster, scenario, plan);
+    if scenario.sync_from_ms > 0 {
+        world.sleep(Duration::from_millis(scenario.sync_from_ms)).await;
+        cluster.members.iter().for_each(|node| world.disk(*node).set_usual(usual_disk(scenario)));
+    }
     while !run.is_over() {
         world.sleep(Duration::from_millis(20)).await;
         run.check(|checks| checks.on_time(world.now_ns()));

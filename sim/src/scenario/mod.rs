@@ -78,9 +78,12 @@ pub struct Scenario {
     /// Entries kept behind a checkpoint.
     #[serde(default = "default_catchup_entries")]
     pub catchup_entries: u64,
-    /// Time of a sync of every disk in all phases, if it is not the usual one.
+    /// Time of a sync of every disk until the end of the run, if it is not the usual one.
     #[serde(default)]
     pub sync_ms: Option<u64>,
+    /// Time from which `sync_ms` holds.
+    #[serde(default)]
+    pub sync_from_ms: u64,
     /// Bandwidth of all links between members in all phases.
     #[serde(default)]
     pub link_bytes_per_second: Option<u64>,

@@ -10,6 +10,8 @@ mutants! {
     ReadIndexWithoutRound => "read-index-without-round", "partitions", [
         "kv:no-stale-read", "raft:linearizable-read",
     ];
+    /// A new election begins while slow disks still save the votes of the last one.
+    ElectionsOvertakeSlowDisks => "elections-overtake-slow-disks", "slowing-disks", ["cluster:liveness"];
     /// Every pre-vote is granted.
     GrantingPreVote => "granting-pre-vote", "partitions", ["raft:pre-vote"];
     /// The reply to an append also confirms later appends that end at the same entry (openraft

@@ -35,6 +35,7 @@ impl Survivor {
         identity::lock::<R>(disk).await?;
         let storage = Storage::<R>::open(disk, &NodeConfig::new("", Vec::new())).await?;
         let Storage { wal, recovered, loaded, .. } = storage;
+        let last = recovered.last.max(loaded.as_ref().map(|loaded| loaded.applied));
         let (mut state, mut next) =
             loaded.map_or_else(|| (State::new(), 0), |loaded| (loaded.state, loaded.applied.index + 1));
         loop {
@@ -52,7 +53,7 @@ impl Survivor {
             }
         }
         let Identity { member_id, cluster_id, .. } = identity;
-        Ok(Survivor { member_id, cluster_id, last: recovered.last, state })
+        Ok(Survivor { member_id, cluster_id, last, state })
     }
 
     /// The members of the cluster, as this one knew them.

@@ -91,6 +91,11 @@ impl<R: Runtime> Node<R> {
             "a replacement loses its data and returns under its first id",
             end == peer::EndReason::Removed && has_empty_log
         );
+        if has_lost_data && !self.has_diverged() {
+            // Otherwise two emptied members would elect one of them and serve an empty cluster while they wait.
+            self.inner.published.stop();
+            self.inner.consensus.stop().await;
+        }
         let question = question::<R>(own_urls, has_lost_data);
         let rounds = if has_lost_data { REPLACEMENT_ROUNDS } else { 1 };
         let cluster = ask_members::<R>(&self.inner.net, &urls, &question, rounds).await?;

@@ -165,6 +165,43 @@ fn a_member_with_an_emptied_directory_is_replaced_at_its_request() {
 }
 
 #[test]
+fn a_member_that_waits_for_its_replacement_takes_no_part() {
+    block_on(async {
+        let mut cluster = Cluster::new("waiting", 3);
+        // The others never agree.
+        cluster.configs[2].replace_lost_member = true;
+        let (_nodes, wiped) = with_an_emptied_member(&cluster).await;
+        let waiting = wiped.clone();
+        let _waiting = OsRuntime::spawn("end", async move { waiting.must_end().await });
+        assert_eq!(wiped.put(put("k", "1"), NONE).await.err(), Some(Error::Stopped));
+    });
+}
+
+#[test]
+fn a_checkpoint_without_a_log_starts_only_by_force() {
+    block_on(async {
+        let mut cluster = Cluster::new("no-log", 1);
+        cluster.configs[0].snapshot_count = 1;
+        let node = cluster.start(0).await;
+        for _ in 0..50 {
+            node.put(put("k", "1"), NONE).await.expect("a put");
+            OsRuntime::sleep(Duration::from_millis(20)).await;
+        }
+        node.stop().await;
+        drop(node);
+        let directory = cluster.root.join("n0");
+        std::fs::remove_dir_all(directory.join(crate::wal::DIRECTORY)).expect("a log");
+        let _ = std::fs::remove_file(directory.join(crate::wal::NEWEST_SEGMENT));
+        let disk = OsDisk::open(&directory, true).expect("a directory");
+        let refused = Node::<OsRuntime>::open(cluster.configs[0].clone(), OsNet, disk).await.err();
+        assert!(refused.expect("refused").to_string().contains("--force-new-cluster"));
+        cluster.configs[0].force_new_cluster = true;
+        let node = cluster.start(0).await;
+        assert_eq!(get(&node, "k").await.as_deref(), Some(b"1".as_slice()));
+    });
+}
+
+#[test]
 fn one_of_three_members_goes_on_alone_and_keeps_its_data() {
     block_on(async {
         let mut cluster = Cluster::new("alone", 3);

@@ -9,6 +9,7 @@ use futures_util::stream::{self, Stream, StreamExt, TryStreamExt};
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::{OptionalSend, RaftLogReader};
 
+use super::election_pause::ElectionPause;
 use super::type_config::{self, Entry, EntryPayload, LogId, RaftVote, TypeConfig};
 use crate::raft::peer::Roster;
 use crate::runtime::Runtime;
@@ -29,6 +30,8 @@ pub struct LogStore<R: Runtime> {
     durable: watch::Receiver<Option<LogPosition>>,
     /// Learns the addresses of members when their entries are appended or read, before they are applied.
     roster: Arc<Roster<R>>,
+    /// Follows each saved vote.
+    pub election_pause: Arc<ElectionPause>,
 }
 
 impl<R: Runtime> LogStore<R> {
@@ -38,7 +41,7 @@ impl<R: Runtime> LogStore<R> {
         durable: watch::Receiver<Option<LogPosition>>,
         roster: Arc<Roster<R>>,
     ) -> Self {
-        LogStore { wal, member_id, durable, roster }
+        LogStore { wal, member_id, durable, roster, election_pause: Arc::default() }
     }
 
     async fn entries(&self, start: u64, end: u64, max_bytes: usize) -> io::Result<Vec<Entry>> {
@@ -137,7 +140,7 @@ impl<R: Runtime> RaftLogStorage<TypeConfig<R>> for LogStore<R> {
     }
 
     async fn save_vote(&mut self, vote: &RaftVote) -> io::Result<()> {
-        self.wal.save_vote(type_config::vote(vote)).await
+        self.election_pause.around::<R, _>(self.wal.save_vote(type_config::vote(vote))).await
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {

@@ -14,8 +14,10 @@ use openraft::raft::{
 };
 use openraft::{AnyError, OptionalSend, RaftNetworkFactory, RaftNetworkV2};
 
+use super::election_pause::{ElectionPause, MAX_PAUSE};
 use super::inflight_appends::InflightAppends;
 use super::pipeline::Pipeline;
+use super::runtime::without_timeout;
 use super::snapshot::{Snapshot, SnapshotData};
 use super::snapshot_sender;
 use super::snapshot_transfers::SnapshotTransfers;
@@ -29,11 +31,12 @@ const APPEND_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Makes a client for each peer.
 pub struct Network<R: Runtime> {
-    pub peers: Arc<Peers<R>>,
+    peers: Arc<Peers<R>>,
     /// Minimum timeout of a heartbeat.
-    pub heartbeat_timeout: Duration,
+    heartbeat_timeout: Duration,
     /// Keeps the log that a member needs after its snapshot.
-    pub transfers: Arc<SnapshotTransfers>,
+    transfers: Arc<SnapshotTransfers>,
+    election_pause: Arc<ElectionPause>,
 }
 
 /// Sends openraft's messages to one peer.
@@ -42,6 +45,7 @@ pub struct PeerClient<R: Runtime> {
     target: u64,
     heartbeat_timeout: Duration,
     transfers: Arc<SnapshotTransfers>,
+    election_pause: Arc<ElectionPause>,
     /// The link for this client's appends. Heartbeats use the control link, so that they do not wait behind
     /// entries.
     purpose: Purpose,
@@ -60,9 +64,20 @@ impl<R: Runtime> RaftNetworkFactory<TypeConfig<R>> for Network<R> {
 }
 
 impl<R: Runtime> Network<R> {
+    pub fn new(
+        peers: &Arc<Peers<R>>,
+        heartbeat_timeout: Duration,
+        transfers: &Arc<SnapshotTransfers>,
+        election_pause: &Arc<ElectionPause>,
+    ) -> Self {
+        let (peers, transfers) = (peers.clone(), transfers.clone());
+        Network { peers, heartbeat_timeout, transfers, election_pause: election_pause.clone() }
+    }
+
     fn client(&self, target: u64, purpose: Purpose) -> PeerClient<R> {
         let (peers, transfers) = (self.peers.clone(), self.transfers.clone());
-        PeerClient { peers, target, heartbeat_timeout: self.heartbeat_timeout, transfers, purpose }
+        let (heartbeat_timeout, election_pause) = (self.heartbeat_timeout, self.election_pause.clone());
+        PeerClient { peers, target, heartbeat_timeout, transfers, election_pause, purpose }
     }
 }
 
@@ -125,11 +140,21 @@ impl<R: Runtime> PeerClient<R> {
         link.call::<R>(request, timeout).await.map_err(link_error)
     }
 
+    /// Notes that the peer has the log up to `index`. Fails if it is too far behind for more entries.
+    fn acknowledged(&self, index: u64) -> Result<(), RpcError<R>> {
+        self.peers.roster.acknowledged(self.target, index + 1);
+        if self.purpose == Purpose::Appends && self.transfers.is_due(index) {
+            sometimes!("a slow member gets a snapshot instead of more entries");
+            return Err(unexpected(&Reply::Failed("the member is too far behind".to_owned())));
+        }
+        Ok(())
+    }
+
     async fn request_vote(
         &self,
         rpc: VoteRequest<TypeConfig<R>>,
         pre: bool,
-        option: &RPCOption,
+        timeout: Duration,
     ) -> Result<VoteResponse<TypeConfig<R>>, RpcError<R>> {
         let request = Request::Vote {
             vote: type_config::vote(&rpc.vote),
@@ -137,7 +162,7 @@ impl<R: Runtime> PeerClient<R> {
             transfer: rpc.leadership_transfer,
             pre,
         };
-        let reply = self.call(Purpose::Control, request, option.hard_ttl()).await?;
+        let reply = self.call(Purpose::Control, request, timeout).await?;
         let Reply::Vote { vote, granted, last } = reply else { return Err(unexpected(&reply)) };
         let Some(vote) = type_config::raft_vote(vote) else { return Err(unexpected(&reply)) };
         Ok(VoteResponse::new(vote, last.map(type_config::log_id), granted))
@@ -207,26 +232,26 @@ impl<R: Runtime> RaftNetworkV2<TypeConfig<R>> for PeerClient<R> {
             });
             // The first failure ends the stream. openraft sends the later appends again.
             let replies = Box::pin(Pipeline::new(replies));
-            let (roster, target) = (self.peers.roster.clone(), self.target);
-            let stream =
-                futures_util::stream::unfold(Some((replies, inflight, roster)), move |state| async move {
-                    let (mut replies, inflight, roster) = state?;
-                    loop {
-                        let item: Result<(StreamAppendResult<TypeConfig<R>>, bool), RpcError<R>> =
-                            replies.next().await?;
-                        let matched = item.as_ref().ok().and_then(|(result, _)| result.as_ref().ok());
-                        if let Some(Some(matched)) = matched {
-                            roster.acknowledged(target, matched.index + 1);
-                        }
-                        if inflight.replied(matched) && !mutant!(AnswerCoversLaterAppends) {
-                            sometimes!("the reply to an append covers a later one");
-                            continue;
-                        }
-                        let continues = matches!(&item, Ok((Ok(_), false)));
-                        let next = continues.then_some((replies, inflight, roster));
-                        return Some((item.map(|(result, _)| result), next));
+            let client = &*self;
+            let stream = futures_util::stream::unfold(Some((replies, inflight)), move |state| async move {
+                let (mut replies, inflight) = state?;
+                loop {
+                    let item: Result<(StreamAppendResult<TypeConfig<R>>, bool), RpcError<R>> =
+                        replies.next().await?;
+                    let matched = item.as_ref().ok().and_then(|(result, _)| result.as_ref().ok());
+                    if let Some(Some(matched)) = matched
+                        && let Err(error) = client.acknowledged(matched.index)
+                    {
+                        return Some((Err(error), None));
                     }
-                });
+                    if inflight.replied(matched) && !mutant!(AnswerCoversLaterAppends) {
+                        sometimes!("the reply to an append covers a later one");
+                        continue;
+                    }
+                    let next = matches!(&item, Ok((Ok(_), false))).then_some((replies, inflight));
+                    return Some((item.map(|(result, _)| result), next));
+                }
+            });
             Ok(Box::pin(stream) as BoxStream<'s, _>)
         })
     }
@@ -236,7 +261,8 @@ impl<R: Runtime> RaftNetworkV2<TypeConfig<R>> for PeerClient<R> {
         rpc: VoteRequest<TypeConfig<R>>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig<R>>, RpcError<R>> {
-        self.request_vote(rpc, false, &option).await
+        // The reply waits for the voter's disk.
+        without_timeout(self.request_vote(rpc, false, option.hard_ttl().max(MAX_PAUSE))).await
     }
 
     async fn pre_vote(
@@ -245,7 +271,8 @@ impl<R: Runtime> RaftNetworkV2<TypeConfig<R>> for PeerClient<R> {
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig<R>>, RpcError<R>> {
         mutant!(GrantingPreVote => return Ok(VoteResponse::new(rpc.vote, None, true)));
-        self.request_vote(rpc, true, &option).await
+        self.election_pause.check::<R>().map_err(|reason| unexpected(&Reply::Failed(reason)))?;
+        self.request_vote(rpc, true, option.hard_ttl()).await
     }
 
     async fn full_snapshot(

@@ -19,6 +19,8 @@ struct State {
     next: u64,
     /// Last log index of each snapshot, and the time at which the end of its transfer was noticed.
     transfers: BTreeMap<u64, Transfer>,
+    /// Members whose log ends below this index get a snapshot instead of more entries.
+    due_below: u64,
 }
 
 struct Transfer {
@@ -40,6 +42,17 @@ impl SnapshotTransfers {
         state.next += 1;
         state.transfers.insert(number, Transfer { index, running: Arc::downgrade(&running), ended: None });
         running
+    }
+
+    /// Gives up sending the entries below `index`. openraft purges no entry that it is sending, so a member that is
+    /// slower than the writes would keep the log from shrinking.
+    pub fn make_due_below(&self, index: u64) {
+        self.lock().due_below = index;
+    }
+
+    /// Whether a member whose log ends at `index` needs a snapshot.
+    pub fn is_due(&self, index: u64) -> bool {
+        index < self.lock().due_below
     }
 
     /// The oldest log index that a receiver may still need.

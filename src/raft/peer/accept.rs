@@ -13,7 +13,6 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::{FuturesOrdered, FuturesUnordered};
 use tokio::io::AsyncWriteExt;
 
-use super::accepted::AcceptedConnections;
 use super::connection_errors::ConnectionErrors;
 use super::frames::{self, FrameReader};
 use super::traffic::{SnapshotTransfer, Traffic};
@@ -61,7 +60,6 @@ pub(in crate::raft) async fn serve<R: Runtime, L: Listener>(
     roster: Arc<Roster<R>>,
     handler: Arc<dyn RequestHandler>,
 ) {
-    let accepted_connections = Arc::new(AcceptedConnections::default());
     let errors = Arc::new(ConnectionErrors::default());
     let mut connections = Connections::new(MAX_CONNECTIONS);
     loop {
@@ -71,14 +69,13 @@ pub(in crate::raft) async fn serve<R: Runtime, L: Listener>(
         };
         match accepted {
             Ok(stream) if connections.make_space::<R>() => {
-                let (handler, accepted) = (handler.clone(), accepted_connections.clone());
-                let (roster, errors) = (roster.clone(), errors.clone());
+                let (handler, roster, errors) = (handler.clone(), roster.clone(), errors.clone());
                 let usage = Usage::default();
                 let greeted = usage.clone();
                 let task = R::spawn("peer connection", async move {
                     let peer = stream.peer_address();
                     if let Err(error) =
-                        serve_connection::<R, _>(stream, local, roster, handler, &accepted, greeted).await
+                        serve_connection::<R, _>(stream, local, roster, handler, greeted).await
                         && error.kind() == io::ErrorKind::InvalidData
                     {
                         errors.report::<R>(&peer, &error);
@@ -101,7 +98,6 @@ async fn serve_connection<R: Runtime, S: Stream>(
     local: LocalMember,
     roster: Arc<Roster<R>>,
     handler: Arc<dyn RequestHandler>,
-    accepted: &AcceptedConnections,
     greeted: Usage,
 ) -> io::Result<()> {
     stream.establish().await?;
@@ -137,7 +133,7 @@ async fn serve_connection<R: Runtime, S: Stream>(
     writer.flush().await?;
     checked.map_err(|refused| invalid(format!("refused: {}", refused.reason)))?;
     greeted.begin();
-    let replaced = accepted.add(&hello, |member| roster.is_removed(member));
+    let replaced = roster.accepted.add(&hello);
     let (traffic, parts) = (roster.traffic.of(hello.from), BytesMut::new());
     let mut connection =
         Connection { reader, parts, writer, replaced, from: hello.from, roster, traffic: traffic.clone() };

@@ -8,7 +8,7 @@ use crate::codec::peer::{Hello, Purpose};
 use crate::runtime::channel::oneshot;
 use crate::runtime::lock;
 
-/// The accepted connections of a listener, by member and purpose.
+/// The accepted connections, by member and purpose.
 #[derive(Default)]
 pub(super) struct AcceptedConnections(Mutex<BTreeMap<(u64, Purpose), AcceptedConnection>>);
 
@@ -20,9 +20,8 @@ struct AcceptedConnection {
 }
 
 impl AcceptedConnections {
-    /// Adds the connection that began with `hello`. The receiver completes when another one replaces it. Ends the
-    /// connections of removed members.
-    pub fn add(&self, hello: &Hello, is_removed: impl Fn(u64) -> bool) -> oneshot::Receiver<()> {
+    /// Adds the connection that began with `hello`. The receiver completes when another one replaces it.
+    pub fn add(&self, hello: &Hello) -> oneshot::Receiver<()> {
         let (sender, replaced) = oneshot::channel();
         mutant!(PeerConnectionStays => {
             std::mem::forget(sender);
@@ -32,10 +31,14 @@ impl AcceptedConnections {
         // A member that has restarted has lost all its connections.
         connections
             .retain(|(member, _), other| *member != hello.from || other.incarnation == hello.incarnation);
-        connections.retain(|(member, _), _| !is_removed(*member));
         let connection = AcceptedConnection { incarnation: hello.incarnation, _replaced: sender };
         connections.insert((hello.from, hello.purpose), connection);
         replaced
+    }
+
+    /// Ends the connections of removed members.
+    pub fn end_removed(&self, is_removed: impl Fn(u64) -> bool) {
+        lock(&self.0).retain(|(member, _), _| !is_removed(*member));
     }
 }
 
@@ -58,7 +61,7 @@ mod tests {
                 directory: Default::default(),
                 to_directory: 0,
             };
-            connections.add(&hello, |_| false)
+            connections.add(&hello)
         };
         let is_open = |replaced: &mut oneshot::Receiver<()>| {
             replaced.try_recv() == Err(oneshot::error::TryRecvError::Empty)

@@ -136,6 +136,7 @@ impl<R: Runtime> Peers<R> {
             R::sleep(PING_INTERVAL).await;
             let ids = self.roster.ids();
             lock(&self.links).retain(|(member, _), _| ids.contains(member));
+            self.roster.accepted.end_removed(|member| self.roster.is_removed(member));
             for member in ids.into_iter().filter(|id| *id != self.local.member_id) {
                 if let Ok(link) = self.link(member, Purpose::Control) {
                     // The reply is not needed: the link notes whether the member is connected.

@@ -10,6 +10,7 @@ use std::sync::{Mutex, MutexGuard};
 
 use bytes::Bytes;
 
+use super::accepted::AcceptedConnections;
 use super::contacts::Contacts;
 use super::traffic::TrafficByMember;
 use crate::codec::envelope;
@@ -27,6 +28,8 @@ pub(in crate::raft) struct Roster<R: Runtime> {
     held: Box<dyn Fn() -> u64 + Send + Sync>,
     known: Mutex<Known>,
     contacts: Contacts<R>,
+    /// The connections that other members have opened.
+    pub(super) accepted: AcceptedConnections,
     /// The traffic with each member.
     pub traffic: TrafficByMember,
     /// The reason why this member must end, once another member has given it.
@@ -39,8 +42,8 @@ struct Known {
     members: Members,
     /// Index of the last applied log entry.
     applied: Option<u64>,
-    /// Addresses in log entries that are not applied yet.
-    appended: BTreeMap<u64, String>,
+    /// Addresses in log entries that are not applied yet, with the index of the entry. Another leader may replace it.
+    appended: BTreeMap<u64, (u64, String)>,
     /// While this member leads: the index below which each other member has acknowledged the log.
     acknowledged: BTreeMap<u64, u64>,
 }
@@ -68,8 +71,8 @@ impl<R: Runtime> Roster<R> {
         held: impl Fn() -> u64 + Send + Sync + 'static,
     ) -> io::Result<Self> {
         let (contacts, (end, _)) = (Contacts::open(disk).await?, watch::channel(None));
-        let (known, traffic) = (Mutex::default(), TrafficByMember::default());
-        Ok(Roster { own_directory, held: Box::new(held), known, contacts, traffic, end })
+        let (known, accepted, traffic) = Default::default();
+        Ok(Roster { own_directory, held: Box::new(held), known, contacts, accepted, traffic, end })
     }
 
     /// What this member says of its data directory.
@@ -91,7 +94,9 @@ impl<R: Runtime> Roster<R> {
             return;
         }
         let mut note = |member: &Member| {
-            known.appended.extend(member.peer_address().map(|address| (member.id, address.to_owned())));
+            known
+                .appended
+                .extend(member.peer_address().map(|address| (member.id, (index, address.to_owned()))));
         };
         match change {
             MemberChange::Bootstrap(members) => members.iter().for_each(note),
@@ -103,8 +108,9 @@ impl<R: Runtime> Roster<R> {
 
     /// Notes the members of the cluster that this member joins.
     pub fn joined(&self, members: &[Member]) {
-        let addresses =
-            members.iter().filter_map(|member| Some((member.id, member.peer_address()?.to_owned())));
+        let addresses = members
+            .iter()
+            .filter_map(|member| Some((member.id, (u64::MAX, member.peer_address()?.to_owned()))));
         self.known().appended.extend(addresses);
     }
 
@@ -114,15 +120,16 @@ impl<R: Runtime> Roster<R> {
         known.applied = index;
         if !known.members.is_same(members) {
             known.members = members.clone();
-            known.appended.retain(|id, _| members.get(*id).is_none());
+            known.appended.retain(|id, _| members.get(*id).is_none() && !members.is_removed(*id));
         }
+        known.appended.retain(|_, (appended, _)| Some(*appended) > index);
     }
 
     /// The address of a member. `None` if it is unknown or was removed.
     pub fn address(&self, id: u64) -> Option<String> {
         let known = self.known();
         let listed = known.members.get(id).and_then(Member::peer_address);
-        known.appended.get(&id).map(String::as_str).or(listed).map(str::to_owned)
+        known.appended.get(&id).map(|(_, address)| address.as_str()).or(listed).map(str::to_owned)
     }
 
     /// Ids of all members, those in log entries that are not applied yet included.

@@ -147,8 +147,12 @@ fn a_monitoring_port_needs_no_quorum() {
         let member = Member::start("monitoring", 3).await;
         let listener = OsNet.listen("127.0.0.1:0").await.expect("a port");
         let address = listener.local_address();
-        let serving = serve_monitoring(member.node.clone(), listener, ServerOptions::default());
-        let server = OsRuntime::spawn("monitoring", serving);
+        let (opened, opening) = crate::runtime::channel::watch::channel(None);
+        let server =
+            OsRuntime::spawn("monitoring", serve_monitoring(opening, listener, ServerOptions::default()));
+        assert!(http1(&address, "GET /livez").await.starts_with("HTTP/1.1 200 "), "before the node is open");
+        assert!(http1(&address, "GET /readyz").await.starts_with("HTTP/1.1 503 "));
+        assert!(opened.send(Some(member.node.clone())).is_ok());
         assert!(http1(&address, "GET /livez").await.starts_with("HTTP/1.1 200 "));
         assert_eq!(value(&metrics(&address).await, "etcd_server_has_leader"), 0.0);
         let response = http1(&address, "GET /readyz/linearizable_read").await;

@@ -106,7 +106,13 @@ impl DiskControl {
         }
     }
 
-    /// Replaces delays and faults by those that the disk had at first.
+    /// Changes the delays of the disk for good.
+    pub fn set_usual(&self, usual: DiskFaults) {
+        self.disk.medium().usual = usual;
+        self.end_faults();
+    }
+
+    /// Replaces delays and faults by the usual ones.
     pub fn end_faults(&self) {
         let mut medium = self.disk.medium();
         medium.faults = medium.usual.clone();

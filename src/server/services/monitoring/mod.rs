@@ -13,6 +13,7 @@ use http_body_util::Full;
 use crate::node::Node;
 use crate::node::sharing::Origin;
 use crate::runtime::Runtime;
+use crate::runtime::channel::watch;
 use crate::server::grpc::chunked_body::charged;
 use crate::server::http::handler::Handler;
 use crate::server::http::request_body::RequestBody;
@@ -23,8 +24,16 @@ pub const PLAIN_TEXT: &str = "text/plain; charset=utf-8";
 /// Prometheus' text format.
 const METRICS: &str = "text/plain; version=0.0.4; charset=utf-8";
 
-/// Serves a port of its own.
-pub struct Monitoring<R: Runtime>(pub Node<R>);
+/// Serves a port of its own. There is no node while the member reads its data directory or joins its cluster.
+pub struct Monitoring<R: Runtime>(pub watch::Receiver<Option<Node<R>>>);
+
+impl<R: Runtime> Monitoring<R> {
+    /// Waits for the node. `None` if it cannot start.
+    pub async fn node(mut self) -> Option<Node<R>> {
+        let _ = self.0.wait_for(Option::is_some).await;
+        self.0.borrow().clone()
+    }
+}
 
 impl<R: Runtime> Clone for Monitoring<R> {
     fn clone(&self) -> Self {
@@ -40,7 +49,16 @@ impl<R: Runtime> Handler for Monitoring<R> {
     }
 
     async fn handle(self, request: Request<RequestBody>) -> Response<Full<Bytes>> {
-        serve(&self.0, &request).await.unwrap_or_else(not_found)
+        let is_starting = self.0.borrow().is_none();
+        let node = match request.uri().path() {
+            "/livez" if is_starting => return respond(StatusCode::OK, PLAIN_TEXT, "ok\n"),
+            "/readyz" | "/health" if is_starting => None,
+            _ => self.node().await,
+        };
+        match node {
+            Some(node) => serve(&node, &request).await.unwrap_or_else(not_found),
+            None => respond(StatusCode::SERVICE_UNAVAILABLE, PLAIN_TEXT, "the member is starting\n"),
+        }
     }
 }
 
