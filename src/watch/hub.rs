@@ -183,6 +183,9 @@ impl<H: History> Hub<H> {
         });
         if all_current && !session.watchers.is_empty() {
             session.push(WatchOutput::Progress { watch_id: -1, revision });
+            if buggify!("queues given back after progress") {
+                self.shed_queues();
+            }
         }
     }
 

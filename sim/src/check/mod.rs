@@ -38,6 +38,7 @@ pub use permission::{AUTH_TOKEN_TTL_MS, Caller, RpcOutcome, Token};
 pub use pre_vote::Link;
 pub use resources::{check_growth, check_idle, check_limits};
 pub use response::{HeaderRevision, Recipient, error_code};
+pub use silence::RANGE;
 pub use silence::limits::{PROGRESS_INTERVAL_MS, SETTLE_NS};
 pub use silence::{Awaited, RequestNumber};
 pub(crate) use violation::violation;

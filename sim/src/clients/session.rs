@@ -16,7 +16,7 @@ use tonic::{Status, Streaming};
 use super::exchange::Exchange;
 pub use super::exchange::outcome_of;
 use super::service_response::ServiceResponse;
-use crate::check::{Awaited, Caller, HeaderRevision, OpId, Outcome, Recipient};
+use crate::check::{Awaited, Caller, HeaderRevision, OpId, Outcome, RANGE, Recipient};
 use crate::cluster::{CLIENT_PORT, certificates};
 use crate::counters::Counter;
 use crate::run_context::{ExpectedResponse, RunContext};
@@ -154,6 +154,9 @@ impl Session {
         let expected = self.expect_end(name_of(&request), limit);
         let response = send(channel, request.clone(), is_streamed, &metadata);
         let result = timeout::<SimRuntime, _>(patience, response).await;
+        if is_write && matches!(result, Some(Ok(_))) {
+            self.run.check(|checks| checks.on_written(self.run.world.now_ns(), expected.request));
+        }
         drop(expected);
         if let Some(result) = &result {
             exchange.record(result);
@@ -240,7 +243,7 @@ impl Session {
 
 fn name_of(request: &Request) -> &'static str {
     match request {
-        Request::Range(_) => "a range",
+        Request::Range(_) => RANGE,
         Request::Put(_) => "a put",
         Request::DeleteRange(_) => "a delete",
         Request::Txn(_) => "a transaction",

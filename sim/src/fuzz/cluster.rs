@@ -76,6 +76,11 @@ fn decode(input: &mut Input<'_>) -> (Scenario, u64, Plan) {
     let mut weight = |weight: u32| weight * input.below(4) as u32;
     let workload =
         Workload { put: 30, range: weight(30), delete_range: weight(8), txn: weight(24), compact: weight(3) };
+    let (retries, elections) = (bit(5) == 1, bit(6) == 1);
+    (scenario, seed, Plan { workload, leases, retries, elections, faults: faults(input), ..Plan::default() })
+}
+
+fn faults(input: &mut Input<'_>) -> Vec<TimedFault> {
     let mut faults = Vec::new();
     let mut at_ms = 0;
     while !input.is_empty() && faults.len() < MAX_FAULTS {
@@ -84,8 +89,7 @@ fn decode(input: &mut Input<'_>) -> (Scenario, u64, Plan) {
         let for_ms = 50 + u64::from(input.byte()) * 12;
         faults.push(TimedFault { at_ms, for_ms, fault: fault(kind, input) });
     }
-    let (retries, elections) = (bit(5) == 1, bit(6) == 1);
-    (scenario, seed, Plan { workload, leases, retries, elections, faults, ..Plan::default() })
+    faults
 }
 
 /// A fault of any kind, whose parameters follow from two bytes.

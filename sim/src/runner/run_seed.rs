@@ -101,7 +101,8 @@ pub fn run(name: &str, scenario: &Scenario, seed: u64, options: RunOptions) -> V
 fn check_config(cluster: &Cluster, scenario: &Scenario, plan: &Plan) -> CheckConfig {
     CheckConfig {
         voters: cluster.members.iter().map(|node| node.0).collect(),
-        pre_vote_settle_ns: Some(PRE_VOTE_SETTLE_NS),
+        // Heartbeats wait for a disk that has become slow, so its member may lose contact with the leader.
+        pre_vote_settle_ns: (scenario.sync_from_ms == 0).then_some(PRE_VOTE_SETTLE_NS),
         cross_check: true,
         kept_revisions: plan.cluster.retention.kept_revisions(),
         max_request_bytes: Some(plan.cluster.max_request_bytes),

@@ -33,6 +33,14 @@ impl Checks {
         }
     }
 
+    /// The write `request` of a client succeeded.
+    pub fn on_written(&mut self, time_ns: u64, request: RequestNumber) -> Checked {
+        match self.availability {
+            Some(_) => self.requests.written(&self.faults, time_ns, request),
+            None => Ok(()),
+        }
+    }
+
     /// A member stays down, because a fault has damaged its data.
     pub fn on_member_refused(&mut self, node: u32) {
         self.faults.refused(node);

@@ -15,4 +15,4 @@ mod requests;
 pub use active_faults::ActiveFaults;
 pub use availability::Availability;
 pub use awaited_items::AwaitedItems;
-pub use requests::{Awaited, RequestNumber, Requests};
+pub use requests::{Awaited, RANGE, RequestNumber, Requests};

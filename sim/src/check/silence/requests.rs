@@ -10,6 +10,11 @@ use crate::check::lock::AcquireRequest;
 use crate::check::violation::{Checked, violation};
 use crate::check::{election, lock};
 
+/// The name of a read of keys in [`Awaited`].
+pub const RANGE: &str = "a range";
+/// Longest time between two writes of a member that serves without a gap.
+const GAP_NS: u64 = 1_000_000_000;
+
 /// What a client waits for.
 #[derive(Clone, Debug)]
 pub enum Awaited {
@@ -41,6 +46,8 @@ struct OpenRequest {
     member: u32,
     sent_ns: u64,
     awaited: Awaited,
+    /// The first and the last end of later writes at the same member that have succeeded without a gap.
+    overtaken_ns: Option<(u64, u64)>,
 }
 
 /// The requests that have not ended for their clients.
@@ -56,7 +63,8 @@ impl Requests {
     /// A client sent a request to `member`.
     pub fn began(&mut self, time_ns: u64, client: u64, member: u32, awaited: Awaited) -> RequestNumber {
         self.last += 1;
-        self.open.insert(self.last, OpenRequest { client, member, sent_ns: time_ns, awaited });
+        self.open
+            .insert(self.last, OpenRequest { client, member, sent_ns: time_ns, awaited, overtaken_ns: None });
         self.last
     }
 
@@ -65,6 +73,32 @@ impl Requests {
         if let Some(OpenRequest { awaited: Awaited::Leader { seen, .. }, .. }) = self.open.get_mut(&request) {
             *seen = mod_revision;
         }
+    }
+
+    /// The write `request` succeeded, so its member reaches a leader. Earlier reads at that member cannot go on waiting,
+    /// whatever faults are active.
+    pub fn written(&mut self, faults: &ActiveFaults, time_ns: u64, request: RequestNumber) -> Checked {
+        let Some(member) = self.open.get(&request).map(|write| write.member) else { return Ok(()) };
+        for (_, read) in self.open.range_mut(..request) {
+            let is_read = matches!(read.awaited, Awaited::Response(RANGE) | Awaited::Deadline(RANGE, _));
+            if !is_read || read.member != member || !faults.has_run_since(member, read.sent_ns) {
+                continue;
+            }
+            let recent = read.overtaken_ns.filter(|(_, last_ns)| time_ns - last_ns <= GAP_NS);
+            let first_ns = recent.map_or(time_ns, |(first_ns, _)| first_ns);
+            read.overtaken_ns = Some((first_ns, time_ns));
+            if time_ns - first_ns > RESPONSE_NS && !faults.has_large_values() {
+                violation!(
+                    "cluster:response-time",
+                    "client {} waits at member {member} for a range that it sent at {:.3} s, although that member has \
+                     served later writes since {:.3} s",
+                    read.client,
+                    read.sent_ns as f64 / 1e9,
+                    first_ns as f64 / 1e9
+                );
+            }
+        }
+        Ok(())
     }
 
     /// The request ended, with a response or because its client gave up.
@@ -81,7 +115,7 @@ impl Requests {
     /// The member ended the stream of the request without a response. It may do so only when it stops or during
     /// faults.
     pub fn failed(&self, faults: &ActiveFaults, request: RequestNumber) -> Checked {
-        let Some(OpenRequest { client, member, sent_ns, awaited }) = self.open.get(&request) else {
+        let Some(OpenRequest { client, member, sent_ns, awaited, .. }) = self.open.get(&request) else {
             return Ok(());
         };
         let was_calm = faults.calm_since().is_some_and(|calm_ns| calm_ns <= *sent_ns);
@@ -118,7 +152,7 @@ impl Requests {
         let Some(((number, _), waited_ns)) = self.due.overdue(time_ns, calm_ns, limit_ns) else {
             return Ok(());
         };
-        let Some(OpenRequest { client, member, sent_ns, awaited }) = self.open.get(&number) else {
+        let Some(OpenRequest { client, member, sent_ns, awaited, .. }) = self.open.get(&number) else {
             return Ok(());
         };
         violation!(
@@ -136,7 +170,7 @@ impl Requests {
         if faults.has_large_values() {
             return Ok(());
         }
-        for OpenRequest { client, member, sent_ns, awaited } in self.open.values() {
+        for OpenRequest { client, member, sent_ns, awaited, .. } in self.open.values() {
             let Awaited::Deadline(request, deadline_ns) = awaited else { continue };
             let is_healthy = faults.is_healthy(*member)
                 && faults.node_changed_ns(*member) < *sent_ns

@@ -67,6 +67,8 @@ impl LeaseHolder {
             self.unlock(&response.key).await;
         }
         self.revoke(id).await;
+        // A lease that has ended gets a response, too.
+        self.keep_alive(id).await;
         true
     }
 
