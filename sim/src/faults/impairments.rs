@@ -8,7 +8,8 @@ use crate::check::Link;
 use crate::run_context::{RunContext, lock};
 use crate::world::NodeId;
 
-/// Reports impairments of one run to the checks.
+/// Reports impairments of one run to the checks. Beginnings and ends alternate in the reports, because the checks count
+/// them: one end too few would excuse the rest of the run.
 #[derive(Clone)]
 pub struct Impairments {
     run: RunContext,
@@ -21,8 +22,12 @@ impl Impairments {
         Impairments { run: run.clone(), active: Arc::default() }
     }
 
-    fn begin(&self, from: NodeId, to: NodeId) {
-        *lock(&self.active).entry((from, to)).or_default() += 1;
+    /// Begins one fault. Returns whether another one is active.
+    fn begin(&self, from: NodeId, to: NodeId) -> bool {
+        let mut active = lock(&self.active);
+        let count = active.entry((from, to)).or_default();
+        *count += 1;
+        *count > 1
     }
 
     /// Ends one fault. Returns whether another one is active.
@@ -34,7 +39,9 @@ impl Impairments {
     }
 
     pub fn begin_of_member(&self, node: NodeId) {
-        self.begin(node, node);
+        if self.begin(node, node) {
+            self.run.checks().on_node_health(self.run.world.now_ns(), node.0, true);
+        }
         self.run.checks().on_node_health(self.run.world.now_ns(), node.0, false);
     }
 
@@ -48,12 +55,20 @@ impl Impairments {
 
     /// A fault of a link begins, which is in this state now.
     pub fn begin_of_link(&self, from: NodeId, to: NodeId, state: Link) {
-        self.begin(from, to);
-        self.run.checks().on_link_change(self.run.world.now_ns(), from.0, to.0, state);
+        if self.begin(from, to) {
+            self.report(from, to, Link::Good);
+        }
+        self.report(from, to, state);
     }
 
     pub fn end_of_link(&self, from: NodeId, to: NodeId) {
-        let state = if self.end(from, to) { Link::Impaired } else { Link::Good };
+        self.report(from, to, Link::Good);
+        if self.end(from, to) {
+            self.report(from, to, Link::Impaired);
+        }
+    }
+
+    fn report(&self, from: NodeId, to: NodeId, state: Link) {
         self.run.checks().on_link_change(self.run.world.now_ns(), from.0, to.0, state);
     }
 }

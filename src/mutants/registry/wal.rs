@@ -23,7 +23,7 @@ mutants! {
     /// A new segment does not begin with the vote, which is lost with the older segments.
     SegmentForgetsVote => "segment-forgets-vote", "power-cut", [];
     /// A start leaves the stamps of a torn batch on the disk, so a later torn batch looks damaged.
-    TornSectorsStay => "torn-sectors-stay", "power-cut", ["raft:crash-recovery"];
+    TornSectorsStay => "torn-sectors-stay", "torn-writes", ["raft:crash-recovery"];
     /// A restarted member has the incarnation of its last start, so its request ids repeat.
     IncarnationReused => "incarnation-reused", "everything", [];
     /// Segments of the log stay although all their entries are purged.

@@ -39,7 +39,7 @@ mutants! {
     /// A progress notification stays queued although the events before it are dropped.
     ProgressSurvivesShedding => "progress-survives-shedding", "watchers", [];
     /// After a snapshot, watch streams wait for the next event before they catch up.
-    SnapshotWakesNobody => "snapshot-wakes-nobody", "everything", [];
+    SnapshotWakesNobody => "snapshot-wakes-nobody", "lagging-watchers", [];
     /// A lagging watcher is cancelled although it needs no revision before the compact revision.
     WatcherAtCompactRevisionCancelled => "watcher-at-compact-revision-cancelled", "everything", [];
     /// Every third revision wakes no stream. Its events wait for the next one.

@@ -112,9 +112,11 @@ impl ActiveFaults {
         self.serving.insert(node, time_ns);
     }
 
-    /// The member of `node` ended.
+    /// The process of `node` ended. The end of a client is no fault.
     pub fn exited(&mut self, time_ns: u64, node: u32) {
-        self.running.remove(&node);
+        if !self.running.remove(&node) && !self.voters.contains(&node) {
+            return;
+        }
         self.exits.insert(node, time_ns);
         self.node_changed(time_ns, node);
     }
@@ -212,8 +214,11 @@ impl ActiveFaults {
     /// Whether the member of `node` has served clients without interruption since `time_ns`. After a power cut a client may
     /// wait for ever on a connection that only it knows of.
     pub fn has_run_since(&self, node: u32, time_ns: u64) -> bool {
-        self.running.contains(&node)
-            && self.serving.get(&node).is_some_and(|since| *since <= time_ns)
-            && self.exits.get(&node).is_none_or(|exit| *exit < time_ns)
+        self.serving.get(&node).is_some_and(|since| *since <= time_ns) && self.has_lived_since(node, time_ns)
+    }
+
+    /// Whether the member of `node` runs and has not ended since `time_ns`.
+    pub fn has_lived_since(&self, node: u32, time_ns: u64) -> bool {
+        self.running.contains(&node) && self.exits.get(&node).is_none_or(|exit| *exit < time_ns)
     }
 }

@@ -126,6 +126,13 @@ fn streams_end_for_a_reason() {
 }
 
 #[test]
+fn the_end_of_a_client_excuses_nothing() {
+    let mut active = faults();
+    active.exited(CALM, 17);
+    assert_eq!(active.calm_since(), faults().calm_since());
+}
+
+#[test]
 fn missing_responses() {
     let history = History::default();
     let verdict = |awaited: Awaited, waited_ns: u64| {

@@ -89,7 +89,9 @@ impl Watches {
         };
         for (number, stream) in &mut self.streams {
             let Some((node, opened_ns)) = stream.waits.opened else { continue };
-            let is_served = !stream.waits.is_paused && faults.has_run_since(node, opened_ns);
+            // A stream that was opened while its member started counts from its first response on.
+            let is_accepted = stream.waits.created > 0 && faults.has_lived_since(node, opened_ns);
+            let is_served = !stream.waits.is_paused && (is_accepted || faults.has_run_since(node, opened_ns));
             let Some(calm_ns) = calm_ns.filter(|_| is_served) else {
                 stream.waits.awaited = AwaitedItems::default();
                 continue;
