@@ -36,11 +36,13 @@ pub async fn recover(
         let probes = probes.load(Ordering::Relaxed);
         let unsettled = unsettled(run, cluster, clients, &end_states, probes > 0);
         // Until then the checks excuse silence.
-        let is_calm = run.world.now_ns() >= healed_ns + SETTLE_NS;
+        let calm_ns = if run.judges_silence { run.checks().calm_since() } else { Some(0) };
+        let is_calm = calm_ns.is_some_and(|calm_ns| run.world.now_ns() >= calm_ns.max(healed_ns + SETTLE_NS));
         if unsettled.is_none() && is_calm {
             run.settle();
         }
-        let missing = unsettled.or_else(|| unread(run, clients, probes > 1));
+        let excused = calm_ns.is_none().then_some("the checks did not learn of the end of all faults");
+        let missing = unsettled.or(excused).or_else(|| unread(run, clients, probes > 1));
         let Some(missing) = missing else { return Ok(cluster.with_hashes(end_states)) };
         if run.world.now_ns() >= deadline_ns {
             let (limit, leaders) = (scenario.liveness_ms, cluster.describe_leaders());

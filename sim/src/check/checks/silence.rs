@@ -33,6 +33,11 @@ impl Checks {
         }
     }
 
+    /// The time from which on silence is not excused. `None` during faults, and until all members have started.
+    pub fn calm_since(&self) -> Option<u64> {
+        self.faults.calm_since()
+    }
+
     /// The write `request` of a client succeeded.
     pub fn on_written(&mut self, time_ns: u64, request: RequestNumber) -> Checked {
         match self.availability {
