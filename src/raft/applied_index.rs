@@ -65,6 +65,7 @@ impl AppliedIndex {
         if state.waiters.len().is_power_of_two() {
             state.waiters.retain(|_, waiter| !waiter.is_closed());
         }
+        mutant!(WaitingReadReplaced => let number = 0);
         state.waiters.insert((index, number), sender);
         Some(receiver)
     }

@@ -154,9 +154,13 @@ impl Session {
         let expected = self.expect_end(name_of(&request), limit);
         let response = send(channel, request.clone(), is_streamed, &metadata);
         let result = timeout::<SimRuntime, _>(patience, response).await;
-        if is_write && matches!(result, Some(Ok(_))) {
-            self.run.check(|checks| checks.on_written(self.run.world.now_ns(), expected.request));
-        }
+        self.run.check(|checks| match &result {
+            Some(Ok(_)) if is_write => checks.on_written(self.run.world.now_ns(), expected.request),
+            Some(Err(status)) if status.message().ends_with("server stopped") => {
+                checks.on_stopped(expected.request)
+            }
+            _ => Ok(()),
+        });
         drop(expected);
         if let Some(result) = &result {
             exchange.record(result);

@@ -19,6 +19,8 @@ use crate::world::{DiskFaults, NodeId, SimRuntime, World};
 const LAG_LIMIT: Duration = Duration::from_secs(10);
 /// Earlier revisions that are restored.
 const REVISIONS: usize = 3;
+/// A retention that outlasts a run, also with jumps of the clocks.
+const LONG_RETENTION_MS: u64 = 30 * 24 * 3_600_000;
 
 /// The machine, and what the members know of it.
 #[derive(Clone)]
@@ -42,7 +44,11 @@ impl Backup {
             node,
             key: if random.coin() { BackupKey::parse(&"5a".repeat(32)) } else { None },
             interval_ms: random.log_uniform(50, 1500),
-            retention_ms: random.log_uniform(1000, 60_000),
+            retention_ms: if random.below(3) == 0 {
+                LONG_RETENTION_MS
+            } else {
+                random.log_uniform(1000, 60_000)
+            },
             // Small, so that there are several bases.
             bases: BaseLimits {
                 bytes: random.log_uniform(1000, 100_000),
@@ -54,6 +60,10 @@ impl Backup {
 
     fn store(&self, world: &World, member: &str) -> Arc<dyn ObjectStore> {
         Arc::new(Directory::new(world.disk_of(self.node), member))
+    }
+
+    fn archive(&self, world: &World) -> Archive {
+        Archive::new::<SimRuntime>(self.store(world, "check"), self.key.clone())
     }
 
     /// The settings of a member.
@@ -68,15 +78,25 @@ impl Backup {
     }
 }
 
+/// A member with a wrong configuration belongs to another cluster.
+fn cluster_id(cluster: &Cluster) -> Option<u64> {
+    cluster.usable().first().and_then(|node| cluster.node(*node)).map(|node| node.cluster_id())
+}
+
+/// A revision that can be restored early in the run, if the retention must keep it until the end.
+pub async fn kept_revision(run: RunContext, cluster: Cluster) -> Option<i64> {
+    let backup = cluster.backup.as_ref().filter(|backup| backup.retention_ms == LONG_RETENTION_MS)?;
+    run.world.sleep(Duration::from_nanos(run.until_ns / 3)).await;
+    let restored = restore(&backup.archive(&run.world), cluster_id(&cluster), Target::Newest).await;
+    Some(restored.ok()?.view.revision())
+}
+
 /// `kv:backup`: at the end of a run the backup has the members' state, and earlier ones as the model knows them.
-pub async fn check(run: &RunContext, cluster: &Cluster) -> Checked {
+pub async fn check(run: &RunContext, cluster: &Cluster, kept_revision: Option<i64>) -> Checked {
     let Some(backup) = &cluster.backup else { return Ok(()) };
     let failed = |message: String| Violation::new("kv:backup", message);
     run.world.disk(backup.node).set_faults(DiskFaults::default());
-    // A member with a wrong configuration belongs to another cluster.
-    let cluster_id =
-        cluster.usable().first().and_then(|node| cluster.node(*node)).map(|node| node.cluster_id());
-    let archive = Archive::new::<SimRuntime>(backup.store(&run.world, "check"), backup.key.clone());
+    let (archive, cluster_id) = (backup.archive(&run.world), cluster_id(cluster));
     let deadline_ns = run.world.now_ns() + LAG_LIMIT.as_nanos() as u64;
     let newest = loop {
         let restored = restore(&archive, cluster_id, Target::Newest).await;
@@ -99,6 +119,11 @@ pub async fn check(run: &RunContext, cluster: &Cluster) -> Checked {
         }
     };
     run.check(|checks| checks.on_backup(&Content::of(&newest)));
+    if let Some(revision) = kept_revision
+        && let Err(error) = restore(&archive, cluster_id, Target::Revision(revision)).await
+    {
+        return Err(failed(format!("revision {revision} is gone within the retention: {error}")));
+    }
     let mut random = run.world.stream("restored revisions", 0);
     for _ in 0..REVISIONS {
         let revision = random.between(1, newest.revision() as u64) as i64;

@@ -185,6 +185,8 @@ async fn simulate(
     };
     let _nemesis = SimRuntime::spawn("nemesis", nemesis.run(plan.faults.clone()));
     let clients = start_clients(run, cluster, scenario, plan);
+    let kept_revision =
+        SimRuntime::spawn("kept revision", backup::kept_revision(run.clone(), cluster.clone()));
     if scenario.sync_from_ms > 0 {
         world.sleep(Duration::from_millis(scenario.sync_from_ms)).await;
         cluster.members.iter().for_each(|node| world.disk(*node).set_usual(usual_disk(scenario)));
@@ -202,7 +204,7 @@ async fn simulate(
     heal(run, cluster, usual_links);
     let end_states = recover(run, cluster, scenario, &clients).await?;
     resources::check_recovered(run, cluster).await?;
-    backup::check(run, cluster).await?;
+    backup::check(run, cluster, kept_revision.await.ok().flatten()).await?;
     resources::trace_metrics(run, cluster);
     probe_stop(run, cluster).await?;
     Ok(end_states)

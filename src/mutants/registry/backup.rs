@@ -10,4 +10,6 @@ mutants! {
     BackupSkipsEntries => "backup-skips-entries", "snapshots", ["kv:backup"];
     /// The log that belongs to a base begins after the upload of the base, so writes during the upload are missing.
     BackupLogAfterBase => "backup-log-after-base", "snapshots", ["kv:backup"];
+    /// Only the newest base is kept, whatever the retention is.
+    RetentionIgnored => "retention-ignored", "snapshots", ["kv:backup"];
 }

@@ -16,13 +16,15 @@ mutants! {
     /// A member's data counts as ready for the previous version before there is a checkpoint at the lower level.
     LoweredLevelNotSaved => "lowered-level-not-saved", "downgrades", ["raft:crash-recovery"];
     /// A learner that was promoted stays a learner in the member list.
-    PromotionForgotten => "promotion-forgotten", "members", ["cluster:liveness"];
+    PromotionForgotten => "promotion-forgotten", "members", ["cluster:liveness", "watch:progress"];
     /// The addresses of new members are known only once their log entries are applied.
     AddressesKnownLate => "addresses-known-late", "members", ["cluster:liveness"];
     /// A member ends when another one answers a hello that is older than its newest entries.
-    OldHelloCounts => "old-hello-counts", "everything", ["raft:crash-recovery"];
+    OldHelloCounts => "old-hello-counts", "pauses", ["raft:crash-recovery"];
     /// A replacement that loses its data again, and reaches nobody at its start, is not replaced.
     SecondLossNotReplaced => "second-loss-not-replaced", "lost-disks", ["cluster:liveness"];
     /// A new voter is never promoted inside Raft.
     NewVoterStaysLearner => "new-voter-stays-learner", "members", ["cluster:liveness"];
+    /// A linearizable MemberList does not wait for a read index.
+    StaleMemberList => "stale-member-list", "members", ["cluster:member-list"];
 }

@@ -68,7 +68,7 @@ mutants! {
     /// A grant does not wake the lease keeper, so the first lease after a pause never starts.
     GrantWakesNobody => "grant-wakes-nobody", "idle", [];
     /// A member whose first attempt to publish its URLs fails stays unknown in the member list.
-    PublishTriedOnce => "publish-tried-once", "bootstrap", ["cluster:liveness"];
+    PublishTriedOnce => "publish-tried-once", "bootstrap", ["cluster:liveness", "watch:progress"];
     /// A read-only transaction needs no read index if one of its ranges is serializable.
     MixedTxnReadsStale => "mixed-txn-reads-stale", "everything", [];
     /// The header of a read-only transaction has the revision at its end, which may be newer than the

@@ -20,7 +20,7 @@ mutants! {
         "kv:no-stale-read", "raft:linearizable-read",
     ];
     /// Reads rely on the leader's lease, although clocks may differ in speed.
-    LeaseRead => "lease-read", "clock-skew", ["kv:no-stale-read", "raft:linearizable-read"];
+    LeaseRead => "lease-read", "deposed-leaders", ["kv:no-stale-read", "raft:linearizable-read"];
     /// The log is purged before the checkpoint is durable.
     PurgeBeforeCheckpoint => "purge-before-checkpoint", "power-cut", [
         "raft:purged-is-checkpointed", "raft:recovery-keeps-acknowledged", "raft:crash-recovery",
@@ -59,5 +59,7 @@ mutants! {
     /// Compacted records are removed after the first compaction only.
     RemovalStops => "removal-stops", "everything", ["cluster:no-leak", "cluster:bounded-log"];
     /// Members look for changed data neither in memory nor on the disk.
-    NothingScrubbed => "nothing-scrubbed", "differing-data", ["cluster:damage-found", "raft:crash-recovery"];
+    NothingScrubbed => "nothing-scrubbed", "bit-rot", ["cluster:damage-found", "raft:crash-recovery"];
+    /// A read replaces an earlier one that waits for the same index.
+    WaitingReadReplaced => "waiting-read-replaced", "late-answers", ["cluster:availability"];
 }

@@ -37,4 +37,6 @@ mutants! {
     HeaderOfReadRevision => "header-of-read-revision", "calm", [
         "kv:no-stale-read", "kv:monotonic-session", "cluster:response-header",
     ];
+    /// Keep-alives get no response once the client has closed its side of the stream.
+    HalfCloseDropsKeepAlives => "half-close-drops-keep-alives", "silence", ["lease:keep-alive-answered"];
 }

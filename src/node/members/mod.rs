@@ -31,6 +31,7 @@ impl<R: Runtime> Node<R> {
         context: RequestContext,
     ) -> Result<(Vec<Member>, Header), Error> {
         self.permit_any(context)?;
+        mutant!(StaleMemberList => let linearizable = false);
         let view = if linearizable { self.read_barrier(context).await? } else { self.view() };
         Ok((view.members(), self.header(0)))
     }

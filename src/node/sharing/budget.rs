@@ -45,6 +45,8 @@ pub struct Limits {
 struct Permits {
     /// Invariant: the sum of the bytes of all permits.
     taken: usize,
+    /// Number of permits that are not dropped yet, also revoked ones.
+    held: usize,
     last_number: u64,
     /// Counts the rounds of [`Budget::end_idle`].
     round: u32,
@@ -83,9 +85,10 @@ impl Budget {
         Budget(Arc::new(Shared { limits, permits: Mutex::default(), started: Notify::new() }))
     }
 
-    /// Adds the gauge of the budget.
+    /// Adds the gauge of the budget. It is not zero while a revoked permit is still held.
     pub fn gauges(&self, name: &'static str, gauges: &mut Gauges) {
-        gauges.add(name, lock(&self.0.permits).taken).limit(self.0.limits.bytes);
+        let permits = lock(&self.0.permits);
+        gauges.add(name, permits.taken.max(permits.held)).limit(self.0.limits.bytes);
     }
 
     /// Takes `bytes`. Whoever holds the permit must end when it is revoked. Errors: the one of the limits.
@@ -95,6 +98,7 @@ impl Budget {
         if permits.taken == 0 {
             self.0.started.notify_one();
         }
+        permits.held += 1;
         permits.last_number += 1;
         let (number, active) = (permits.last_number, permits.round);
         let (revoke, revoked) = oneshot::channel();
@@ -146,7 +150,11 @@ impl Permit {
 impl Drop for Permit {
     fn drop(&mut self) {
         // Dropped after the lock is released, because it wakes a task.
-        let _removed = lock(&self.budget.0.permits).remove(self.origin, self.number);
+        let _removed = {
+            let mut permits = lock(&self.budget.0.permits);
+            permits.held -= 1;
+            permits.remove(self.origin, self.number)
+        };
     }
 }
 

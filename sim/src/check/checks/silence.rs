@@ -46,6 +46,14 @@ impl Checks {
         }
     }
 
+    /// A member responded to `request` that it has stopped.
+    pub fn on_stopped(&self, request: RequestNumber) -> Checked {
+        match self.availability {
+            Some(_) => self.requests.stopped(&self.faults, request),
+            None => Ok(()),
+        }
+    }
+
     /// A member stays down, because a fault has damaged its data.
     pub fn on_member_refused(&mut self, node: u32) {
         self.faults.refused(node);

@@ -50,6 +50,15 @@ struct OpenRequest {
     overtaken_ns: Option<(u64, u64)>,
 }
 
+impl OpenRequest {
+    /// Whether its member has had no fault since it was sent.
+    fn has_healthy_member(&self, faults: &ActiveFaults) -> bool {
+        faults.is_healthy(self.member)
+            && faults.node_changed_ns(self.member) < self.sent_ns
+            && faults.has_run_since(self.member, self.sent_ns)
+    }
+}
+
 /// The requests that have not ended for their clients.
 #[derive(Debug, Default)]
 pub struct Requests {
@@ -99,6 +108,18 @@ impl Requests {
             }
         }
         Ok(())
+    }
+
+    /// The member responded that it has stopped. A healthy member does not.
+    pub fn stopped(&self, faults: &ActiveFaults, request: RequestNumber) -> Checked {
+        let Some(open) = self.open.get(&request).filter(|open| open.has_healthy_member(faults)) else {
+            return Ok(());
+        };
+        let OpenRequest { client, member, .. } = open;
+        violation!(
+            "cluster:availability",
+            "member {member} is healthy, but tells client {client} that it has stopped"
+        );
     }
 
     /// The request ended, with a response or because its client gave up.
@@ -170,12 +191,9 @@ impl Requests {
         if faults.has_large_values() {
             return Ok(());
         }
-        for OpenRequest { client, member, sent_ns, awaited, .. } in self.open.values() {
+        for open @ OpenRequest { client, member, sent_ns, awaited, .. } in self.open.values() {
             let Awaited::Deadline(request, deadline_ns) = awaited else { continue };
-            let is_healthy = faults.is_healthy(*member)
-                && faults.node_changed_ns(*member) < *sent_ns
-                && faults.has_run_since(*member, *sent_ns);
-            if is_healthy && time_ns > deadline_ns + DEADLINE_NS {
+            if open.has_healthy_member(faults) && time_ns > deadline_ns + DEADLINE_NS {
                 violation!(
                     "cluster:deadline",
                     "client {client} waits at member {member} for the response to {request}, sent at {:.3} s with a \

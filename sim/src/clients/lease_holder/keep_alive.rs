@@ -30,7 +30,7 @@ impl LeaseHolder {
         let done = timeout::<SimRuntime, _>(CALL_TIMEOUT, self.keep_all_alive(&ids)).await;
         if done.flatten().is_none() {
             self.change_member();
-        } else if self.random.below(3) == 0 {
+        } else if self.random.below(4) == 0 {
             self.keep_alives = None;
         }
     }
@@ -55,10 +55,12 @@ impl LeaseHolder {
             let stream = self.keep_alives.as_ref()?;
             stream.requests.try_send(pb::LeaseKeepAliveRequest { id: *id }).ok()?;
         }
-        let stream = self.keep_alives.as_mut()?;
+        let KeepAliveStream { requests, mut responses } = self.keep_alives.take()?;
+        // Some clients close their side and still wait for the responses.
+        let requests = (self.random.below(5) != 0).then_some(requests);
         let run = &self.session.run;
         for (id, query, exchange, expected) in pending {
-            let Ok(Some(response)) = stream.responses.message().await else {
+            let Ok(Some(response)) = responses.message().await else {
                 run.check(|checks| checks.on_request_failed(expected.request));
                 return None;
             };
@@ -70,6 +72,7 @@ impl LeaseHolder {
                 run.judge(Err(Violation::new("lease:stays-alive", message)));
             }
         }
+        self.keep_alives = requests.map(|requests| KeepAliveStream { requests, responses });
         Some(())
     }
 }

@@ -7,6 +7,7 @@ use etched::runtime::{Runtime, timeout};
 use etched_proto::etcdserverpb as pb;
 use etched_proto::etcdserverpb::cluster_client::ClusterClient;
 
+use crate::check::Violation;
 use crate::clients::session::{CALL_TIMEOUT, Session};
 use crate::cluster::{Cluster, listed_member};
 use crate::run_context::RunContext;
@@ -47,7 +48,9 @@ async fn remove(session: &mut Session, cluster: &Cluster, removed: NodeId) {
     run.checks().on_node_health(run.world.now_ns(), removed.0, false);
     while let Some(listed) = find(session, removed, &urls).await {
         let request = pb::MemberRemoveRequest { id: listed.id };
-        call(session, async |mut client| client.member_remove(request).await.map(|_| ())).await;
+        if call(session, async |mut client| client.member_remove(request).await).await.is_some() {
+            expect_listed(session, removed, &urls, false).await;
+        }
     }
     cluster.retire(removed);
     run.checks().on_disk_replaced(removed.0, Vec::new());
@@ -60,7 +63,9 @@ async fn add(session: &mut Session, cluster: &Cluster, members: &[NodeId], is_le
     let urls = listed_member(&run.world, added).peer_ur_ls;
     while find(session, added, &urls).await.is_none() {
         let request = pb::MemberAddRequest { peer_ur_ls: urls.clone(), is_learner };
-        call(session, async |mut client| client.member_add(request).await.map(|_| ())).await;
+        if call(session, async |mut client| client.member_add(request).await).await.is_some() {
+            expect_listed(session, added, &urls, true).await;
+        }
     }
     cluster.join(added, members);
     loop {
@@ -75,6 +80,18 @@ async fn add(session: &mut Session, cluster: &Cluster, members: &[NodeId], is_le
         }
     }
     run.checks().on_node_health(run.world.now_ns(), added.0, true);
+}
+
+/// `cluster:member-list`: the next member shows a change that has completed.
+async fn expect_listed(session: &mut Session, changed: NodeId, urls: &[String], is_listed: bool) {
+    session.next_member();
+    if find(session, changed, urls).await.is_some() != is_listed {
+        let message = format!(
+            "the linearizable member list of {} lacks the last change of {changed}",
+            session.member()
+        );
+        session.run.judge(Err(Violation::new("cluster:member-list", message)));
+    }
 }
 
 /// The member with these URLs in the member list of another member.

@@ -91,7 +91,7 @@ impl<R: Runtime> http_body::Body for KeepAliveBody<R> {
         // Requests are read first, so that no input is left behind when a response is returned.
         let wakes_on_request = this.read(cx);
         let responses = this.take_responses(cx);
-        if this.end.is_none() && this.session.is_empty() {
+        if this.end.is_none() && (this.session.is_empty() || mutant!(HalfCloseDropsKeepAlives)) {
             this.end = this.last.take();
         }
         if this.end.is_none()
