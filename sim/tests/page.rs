@@ -11,7 +11,7 @@ const MUTANT: &str = "failed-read-index-counts-as-empty-log";
 fn page_of_a_failure() -> (String, Value) {
     let path = std::env::temp_dir().join(format!("etched-page-{}.html", std::process::id()));
     let mut command = Command::new(env!("CARGO_BIN_EXE_etched-sim"));
-    command.args(["explain", "1", "everything", "--mutant", MUTANT, "--html"]).arg(&path);
+    command.args(["explain", "5", "everything", "--mutant", MUTANT, "--html"]).arg(&path);
     let output = command.output().expect("the simulator runs");
     assert_eq!(output.status.code(), Some(10), "{}", String::from_utf8_lossy(&output.stderr));
     let page = std::fs::read_to_string(&path).expect("a page");
@@ -40,7 +40,7 @@ fn the_page_of_a_failure_has_its_check_members_and_last_fault() {
     assert_eq!(data["run"]["mutant"], MUTANT);
 
     let members: Vec<&Value> = list(&data, "members").iter().map(|member| &member["name"]).collect();
-    assert_eq!(members, ["n1", "n2", "n3"]);
+    assert_eq!(members, ["n1", "n2", "n3", "n4", "n5"]);
     let has_leader = |member: &Value| list(member, "roles").iter().any(|role| role[1] == "leader");
     assert!(list(&data, "members").iter().any(has_leader));
 
@@ -48,7 +48,7 @@ fn the_page_of_a_failure_has_its_check_members_and_last_fault() {
     let needed = data["needed_fault"].as_u64().expect("the run needs a fault") as usize;
     let fault = &list(&data, "faults")[needed];
     assert!(fault[0].as_u64() <= Some(end));
-    assert_eq!(fault[2], "kill leader n1");
+    assert_eq!(fault[2], "kill leader n4");
     assert!(data["passing"]["faults"].as_array().is_some_and(|faults| !faults.contains(fault)));
     assert!(
         list(&data, "messages").iter().any(|message| message[4] == 1),

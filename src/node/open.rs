@@ -42,8 +42,7 @@ impl<R: Runtime> Node<R> {
         let jwt = config.jwt.clone().map(Jwt::open).transpose().map_err(OpenError::Config)?;
         let identity = identity::claim::<R>(&disk, &net, &config).await?;
         let listeners = listen::<R>(&config, &net).await?;
-        let storage = Storage::<R>::open(&disk, &config).await?;
-        storage.check_log(&disk, &config).await?;
+        let storage = Storage::<R>::open_for_start(&disk, &config).await?;
         let published = publish_recovered_state(&identity, &storage);
         let consensus_config = consensus_config(&config, &identity, &storage);
         let token_ttl = Duration::from_millis(config.auth_token_ttl_ms);

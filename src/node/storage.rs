@@ -19,7 +19,7 @@ pub(super) struct Storage<R: Runtime> {
 }
 
 impl<R: Runtime> Storage<R> {
-    /// Opens log and checkpoint, as a start does. Errors name the remedy.
+    /// Opens log and checkpoint. Errors name the remedy.
     pub(super) async fn open(disk: &R::Disk, config: &NodeConfig) -> Result<Self, OpenError> {
         let path = disk.display();
         let options = WalOptions {
@@ -43,9 +43,16 @@ impl<R: Runtime> Storage<R> {
         Ok(Storage { wal, recovered, checkpoint, loaded })
     }
 
+    /// Opens log and checkpoint, which must fit together.
+    pub(super) async fn open_for_start(disk: &R::Disk, config: &NodeConfig) -> Result<Self, OpenError> {
+        let storage = Self::open(disk, config).await?;
+        storage.check_log(disk, config).await?;
+        Ok(storage)
+    }
+
     /// Refuses a checkpoint whose log is gone, because acknowledged writes may be lost. A member that goes on alone
     /// continues its log behind the checkpoint.
-    pub(super) async fn check_log(&self, disk: &R::Disk, config: &NodeConfig) -> Result<(), OpenError> {
+    async fn check_log(&self, disk: &R::Disk, config: &NodeConfig) -> Result<(), OpenError> {
         let (Some(loaded), path) = (&self.loaded, disk.display()) else { return Ok(()) };
         let Recovered { last, vote, .. } = self.recovered;
         if config.force_new_cluster && last.is_none_or(|last| last.index < loaded.applied.index) {
