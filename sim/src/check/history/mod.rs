@@ -283,7 +283,9 @@ impl History {
             call.applied = Some(Applied { is_repeat: true, ..unchanged(result) });
             return Ok(());
         }
-        let granted = self.granted.remove(&position.index);
+        // A grant that the alarm refuses reports no id, and the model refuses it with any.
+        let granted =
+            self.granted.remove(&position.index).or(self.model.alarms().no_space.then_some(i64::MAX));
         let Some(request) = as_logged(&call.request, granted) else {
             violation!(
                 "kv:correct-response",
