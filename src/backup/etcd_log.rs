@@ -1,4 +1,4 @@
-//! etcd's write-ahead log, as far as it tells which writes the database lacks.
+//! etcd's write-ahead log, as far as it tells who the members are and which writes the database lacks.
 //!
 //! A file is a sequence of records: the length in eight bytes, whose highest byte counts the zeros behind the record, and
 //! the message `walpb.Record`. Zeros follow the last record.
@@ -8,11 +8,14 @@ use std::collections::BTreeMap;
 use prost::Message;
 use prost::encoding::{DecodeContext, decode_key, skip_field};
 
+use super::etcd_cluster::EtcdCluster;
 use crate::bbolt::FileError;
 
 /// Types of records.
+const METADATA: i64 = 1;
 const ENTRY: i64 = 2;
 const CHECKSUM: i64 = 4;
+const SNAPSHOT: i64 = 5;
 /// Length of a record's length.
 const LENGTH_BYTES: usize = 8;
 
@@ -29,9 +32,11 @@ struct Record {
 
 #[derive(Clone, PartialEq, Message)]
 struct Entry {
-    /// 0 for a request.
+    /// 0 for a request, 1 for a change of the membership.
     #[prost(int32, tag = "1")]
     kind: i32,
+    #[prost(uint64, tag = "2")]
+    term: u64,
     #[prost(uint64, tag = "3")]
     index: u64,
     /// A request, empty in the first entry of a leader.
@@ -47,6 +52,7 @@ pub struct EtcdLog {
     /// Whether an entry after `applied` is a write, by index.
     entries: BTreeMap<u64, bool>,
     checksum: u32,
+    pub(crate) cluster: EtcdCluster,
 }
 
 impl EtcdLog {
@@ -63,7 +69,15 @@ impl EtcdLog {
             let record = self.record(&mut rest, length);
             let record =
                 record.ok_or_else(|| FileError::Damaged(format!("it is damaged at byte {offset}")))?;
+            match record.kind {
+                METADATA => self.cluster.note_metadata(&record.data),
+                SNAPSHOT => self.cluster.note_logged_snapshot(&record.data),
+                _ => {}
+            }
             let entry = (record.kind == ENTRY).then(|| Entry::decode(record.data).ok()).flatten();
+            if let Some(change) = entry.as_ref().filter(|entry| entry.kind == 1) {
+                self.cluster.note_change(change.term, &change.data);
+            }
             if let Some(entry) = entry.filter(|entry| entry.index > self.applied) {
                 // A new leader replaces the entries from here on.
                 let _ = self.entries.split_off(&entry.index);

@@ -37,6 +37,19 @@ fn json_of(member: &Member) -> Value {
     json
 }
 
+/// Reads the id, name, peer URLs and kind of a member.
+pub(super) fn parse(json: &[u8]) -> Option<Member> {
+    let json: Value = serde_json::from_slice(json).ok()?;
+    let urls = json["peerURLs"].as_array()?.iter().map(|url| url.as_str().map(str::to_owned));
+    Some(Member {
+        id: json["id"].as_u64()?,
+        name: json["name"].as_str().unwrap_or_default().to_owned(),
+        peer_urls: urls.collect::<Option<_>>()?,
+        is_learner: json["isLearner"] == true,
+        ..Member::default()
+    })
+}
+
 /// Raft's voters and learners.
 pub(super) fn raft_members(members: &[Member]) -> String {
     let ids = |learners: bool| {

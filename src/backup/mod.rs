@@ -9,6 +9,7 @@
 mod auth;
 mod buckets;
 mod content;
+mod etcd_cluster;
 mod etcd_log;
 mod export;
 mod hash;

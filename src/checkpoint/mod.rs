@@ -12,12 +12,14 @@ mod load;
 #[path = "../mutants/checkpoint.rs"]
 mod mutants;
 mod panic_guard;
+mod peek;
 mod rows;
 mod save;
 mod tables;
 mod verify;
 
 pub use error::CheckpointError;
+pub(crate) use peek::{peek_meta, peek_state};
 pub use rows::{Row, read_rows};
 
 use std::sync::Arc;

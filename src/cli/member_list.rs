@@ -1,6 +1,7 @@
 //! Members of a new cluster as text: `name=URL,name=URL`.
 
 use super::urls;
+use super::values::FlagValues;
 use crate::node::InitialMember;
 
 /// Reads the members. One with several URLs is listed once for each. Errors: the fault, and what is allowed.
@@ -22,4 +23,15 @@ pub fn parse(text: &str) -> Result<Vec<InitialMember>, String> {
 pub fn write(member: &InitialMember) -> String {
     let urls = member.peer_urls.iter().map(|url| format!("{}={url}", member.name));
     urls.collect::<Vec<_>>().join(",")
+}
+
+/// The members that the flags name, as far as they can be read. This one has the URLs that it advertises.
+pub fn intended(values: &FlagValues) -> Vec<InitialMember> {
+    let mut members = values.given("initial-cluster").and_then(|text| parse(text).ok()).unwrap_or_default();
+    if let Some(advertised) = values.given("initial-advertise-peer-urls") {
+        let own = InitialMember { name: values.text("name").to_owned(), peer_urls: urls::split(advertised) };
+        members.retain(|member| member.name != own.name && member.peer_urls != own.peer_urls);
+        members.push(own);
+    }
+    members
 }

@@ -5,11 +5,12 @@ use std::process::{Command, ExitCode};
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
+use super::directories::Claim;
 use super::notify::{READY, STOPPING, notify};
 use super::options::{self, Options};
-use super::{arguments, check, directories, flags, logging, tls, util};
-use crate::node::{EndReason, Node};
-use crate::os::{ConnectionThreads, OsDisk, OsNet, OsRuntime, raise_open_file_limit, set_trace_file};
+use super::{arguments, check, directories, flags, logging, member_list, tls, util};
+use crate::node::{EndReason, InitialMember, Node, NodeConfig, Preflight, Verdict};
+use crate::os::{ConnectionThreads, OsNet, OsRuntime, raise_open_file_limit, set_trace_file};
 use crate::runtime::channel::watch;
 use crate::runtime::{Either, Listener, Net, Runtime, Task, select};
 use crate::server::{ServerOptions, serve, serve_monitoring};
@@ -49,11 +50,15 @@ pub fn main() -> ExitCode {
         print!("{}", version());
         return ExitCode::SUCCESS;
     }
-    let options = match options::parse(&values, |data_dir| data_dir.join("identity").is_file()) {
+    let options = match options::parse(&values, directories::has_member) {
         Ok(options) => options,
         Err(problems) => return fail(2, &problems.join("\netched: ")),
     };
-    if values.is_on("check-config") { check::run(&options) } else { start(options) }
+    if values.is_on("check-config") {
+        check::run(&options)
+    } else {
+        start(options, &member_list::intended(&values))
+    }
 }
 
 fn fail(code: u8, error: &str) -> ExitCode {
@@ -70,8 +75,8 @@ fn version() -> String {
     )
 }
 
-fn start(options: Options) -> ExitCode {
-    if let Err(error) = logging::start(&options.log).and_then(|()| directories::prepare(&options)) {
+fn start(options: Options, intended: &[InitialMember]) -> ExitCode {
+    if let Err(error) = logging::start(&options.log) {
         return fail(1, &error);
     }
     logging::abort_on_panic();
@@ -89,7 +94,11 @@ fn start(options: Options) -> ExitCode {
         Ok(runtime) => runtime,
         Err(error) => return fail(1, &format!("cannot start the async runtime: {error}")),
     };
-    match runtime.block_on(run(options)) {
+    let mut claim = match runtime.block_on(Claim::take(&options)) {
+        Ok(claim) => claim,
+        Err(error) => return fail(1, &error),
+    };
+    match runtime.block_on(run(options, intended, &mut claim)) {
         Ok(Next::End) => ExitCode::SUCCESS,
         Ok(Next::StartAgain) => fail(1, &start_again()),
         Err(error) => fail(1, &error),
@@ -112,7 +121,7 @@ fn start_again() -> String {
     format!("cannot start again: {error}; start this member with the same flags")
 }
 
-async fn run(mut options: Options) -> Result<Next, String> {
+async fn run(mut options: Options, intended: &[InitialMember], claim: &mut Claim) -> Result<Next, String> {
     let (client_tls, peer_tls) = (&options.client_tls, &options.node.peer_tls);
     tls::create_certificate(client_tls, &options.listen_client, options.self_signed_years)?;
     tls::create_certificate(peer_tls, &options.node.listen_peer, options.self_signed_years)?;
@@ -134,15 +143,8 @@ async fn run(mut options: Options) -> Result<Next, String> {
     if let Some(discovery) = &options.discovery {
         discovery.complete(&mut options.node).await?;
     }
-    options.node.backup = options.backup.as_ref().map(|it| it.open(&options.node.name)).transpose()?;
-    let data_dir = options.data_dir.display().to_string();
-    let disk = OsDisk::open(&options.data_dir, options.node.sync)
-        .map_err(|error| format!("cannot use data directory {data_dir}: {error}; give another --data-dir"))?;
-    if !options.node.sync {
-        tracing::warn!("--unsafe-no-fsync is set: a machine failure loses acknowledged writes");
-    }
     let name = options.node.name.clone();
-    let node = Node::<OsRuntime>::open(options.node, OsNet, disk).await.map_err(|error| error.to_string())?;
+    let Some(node) = open(&options, intended, claim).await? else { return Ok(Next::StartAgain) };
     opened.send_if_modified(|opened| opened.replace(node.clone()).is_none());
     // Before the first log line that reports readiness: a signal sent after it must stop the member
     // gracefully. An earlier signal ends the process like a crash, which is safe.
@@ -161,12 +163,37 @@ async fn run(mut options: Options) -> Result<Next, String> {
     // As in etcd, the member serves clients once it has joined its cluster. Their connections wait.
     let started = select(node.ready(), interrupted(&node, &mut signals)).await;
     if let Either::Second(end) = started {
+        if let End::Refused(EndReason::LostData | EndReason::Removed, reason) = &end {
+            let reason = reason.clone();
+            claim.give_up();
+            return stop(&node, &mut signals, servers, end).await.and(Err(reason));
+        }
         return stop(&node, &mut signals, servers, end).await;
     }
     servers.extend(serve_clients(&node, listeners, &threads, &options.server)?);
     notify(READY);
     let end = interrupted(&node, &mut signals).await;
     stop(&node, &mut signals, servers, end).await
+}
+
+/// Opens the member once nothing speaks against it. `None` if it has to start again with an emptied directory.
+async fn open(
+    options: &Options,
+    intended: &[InitialMember],
+    claim: &mut Claim,
+) -> Result<Option<Node<OsRuntime>>, String> {
+    let (disk, log) = claim.disks()?;
+    let preflight = Preflight::<OsRuntime> { config: &options.node, intended, net: OsNet, disk, log };
+    if preflight.run().await.map_err(|error| error.to_string())? == Verdict::Discard {
+        tracing::warn!("the data directory has no data, and an id that the cluster refuses; joining anew");
+        return claim.discard_member().map(|()| None);
+    }
+    let backup = options.backup.as_ref().map(|it| it.open(&options.node.name)).transpose()?;
+    if !options.node.sync {
+        tracing::warn!("--unsafe-no-fsync is set: a machine failure loses acknowledged writes");
+    }
+    let opened = Node::open(NodeConfig { backup, ..options.node.clone() }, OsNet, claim.arrange()?).await;
+    opened.inspect(|_| claim.keep()).map(Some).map_err(|error| error.to_string())
 }
 
 fn serve_metrics(
@@ -256,7 +283,7 @@ fn max_client_connections() -> Result<usize, String> {
     let reserved = (limit / 4).clamp(MIN_RESERVED_FILES, MAX_RESERVED_FILES);
     if limit <= reserved {
         return Err(format!(
-            "the limit of {limit} open files is too low; raise it with 'ulimit -n' to at least {}",
+            "the limit of {limit} open files is too low; raise it with 'ulimit -n {}' or higher",
             2 * MIN_RESERVED_FILES
         ));
     }

@@ -1,6 +1,7 @@
 //! One member of a cluster: the operations of the API, on top of consensus and the replicated state. Generic
 //! over the runtime, so that production and the simulator run the same code.
 
+mod advice;
 pub mod api;
 mod apply_sink;
 mod auth;
@@ -20,6 +21,7 @@ mod mutants;
 mod open;
 mod open_error;
 mod pending;
+mod preflight;
 mod propose;
 mod published;
 mod read;
@@ -32,6 +34,7 @@ mod storage;
 mod tests;
 mod watch;
 
+pub(crate) use advice::shell_word;
 pub use auth::Password;
 pub use auto_compaction::AutoCompaction;
 pub use backup::{Restored, SnapshotStream, StreamStep, Survivor, restore};
@@ -42,6 +45,7 @@ pub use lease::{KeepAliveResponse, KeepAliveSession};
 pub use members::{EndReason, Versions};
 pub use metrics::Metrics;
 pub use open_error::OpenError;
+pub(crate) use preflight::{Preflight, Verdict};
 pub use read::range_scan::{MeasuredRange, RangeScan};
 pub use watch::WatchSession;
 

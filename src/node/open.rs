@@ -37,14 +37,14 @@ impl<R: Runtime> Node<R> {
     /// Opens the member in the data directory `disk`, or creates it, and starts it. The node accepts requests
     /// at once; they wait for a leader.
     pub async fn open(config: NodeConfig, net: R::Net, disk: R::Disk) -> Result<Node<R>, OpenError> {
-        let net = SecureNet::<R>::new(net, config.peer_tls.clone())
-            .map_err(|error| OpenError::Config(error.to_string()))?;
+        let net = peer_net::<R>(&config, net)?;
         let jwt = config.jwt.clone().map(Jwt::open).transpose().map_err(OpenError::Config)?;
         let identity = identity::claim::<R>(&disk, &net, &config).await?;
         let listeners = listen::<R>(&config, &net).await?;
-        let storage = Storage::<R>::open_for_start(&disk, &config).await?;
+        listeners.iter().for_each(|it| tracing::info!(address = it.local_address(), "serving peer traffic"));
+        let storage = Storage::<R>::open(&disk, &config).await?;
         let published = publish_recovered_state(&identity, &storage);
-        let consensus_config = consensus_config(&config, &identity, &storage);
+        let consensus_config = consensus_config(&config, &identity, &storage, &disk)?;
         let token_ttl = Duration::from_millis(config.auth_token_ttl_ms);
         let tokens = Arc::new(Mutex::new(Tokens::new(token_ttl, storage.recovered.last)));
         let (granted, metrics) = (Arc::new(Notify::new()), Metrics::new(config.extensive_metrics));
@@ -150,11 +150,16 @@ fn consensus_config<R: Runtime>(
     config: &NodeConfig,
     identity: &Identity,
     storage: &Storage<R>,
-) -> ConsensusConfig {
+    disk: &R::Disk,
+) -> Result<ConsensusConfig, OpenError> {
+    let has_data = storage.wal.last().is_some();
+    if !has_data {
+        identity::check_unforced(disk, config, identity.is_founder && identity.members.len() == 1)?;
+    }
     let in_log = storage.recovered.last.map_or(0, |last| last.index + 1);
     let in_checkpoint = storage.loaded.as_ref().map_or(0, |loaded| loaded.applied.index + 1);
     let held = if config.sync { in_log.max(in_checkpoint) } else { u64::MAX };
-    ConsensusConfig {
+    Ok(ConsensusConfig {
         member_id: identity.member_id,
         cluster_id: identity.cluster_id,
         incarnation: storage.recovered.incarnation,
@@ -162,7 +167,7 @@ fn consensus_config<R: Runtime>(
         newest_level: config.newest_level,
         slow_apply: Duration::from_millis(config.slow_apply_ms),
         start: match identity.is_founder {
-            _ if config.force_new_cluster => Start::Alone,
+            _ if config.force_new_cluster && has_data => Start::Alone,
             true => Start::Bootstrap(identity.members.clone()),
             false => Start::Join(identity.members.clone()),
         },
@@ -179,10 +184,15 @@ fn consensus_config<R: Runtime>(
             batch: config.compaction_batch_limit,
             pause: Duration::from_millis(config.compaction_sleep_ms),
         },
-    }
+    })
 }
 
-async fn listen<R: Runtime>(
+/// The network between members.
+pub(super) fn peer_net<R: Runtime>(config: &NodeConfig, net: R::Net) -> Result<SecureNet<R>, OpenError> {
+    SecureNet::new(net, config.peer_tls.clone()).map_err(|error| OpenError::Config(error.to_string()))
+}
+
+pub(super) async fn listen<R: Runtime>(
     config: &NodeConfig,
     net: &SecureNet<R>,
 ) -> Result<Vec<SecureListener<R>>, OpenError> {
@@ -194,7 +204,6 @@ async fn listen<R: Runtime>(
                  change --listen-peer-urls"
             ))
         })?;
-        tracing::info!(address = listener.local_address(), "serving peer traffic");
         listeners.push(listener);
     }
     Ok(listeners)

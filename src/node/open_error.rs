@@ -2,8 +2,6 @@
 
 use std::fmt;
 
-use crate::raft::ConsensusError;
-
 /// An error of [`super::Node::open`], with a message of one line that includes the remedy.
 #[derive(Debug)]
 pub enum OpenError {
@@ -26,15 +24,6 @@ impl OpenError {
     }
 }
 
-impl From<ConsensusError> for OpenError {
-    fn from(error: ConsensusError) -> Self {
-        match &error {
-            ConsensusError::Disk(_) => OpenError::Disk(error.to_string()),
-            ConsensusError::Unusable(reason) => OpenError::Damaged(format!("{reason}; {}", remedy(false))),
-        }
-    }
-}
-
 impl fmt::Display for OpenError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (OpenError::Config(message)
@@ -46,12 +35,3 @@ impl fmt::Display for OpenError {
 }
 
 impl std::error::Error for OpenError {}
-
-/// The remedy for an unusable file in the data directory.
-pub(super) fn remedy(is_newer_format: bool) -> &'static str {
-    if is_newer_format {
-        "start it with the newer build that wrote it"
-    } else {
-        "replace this member with 'etcdctl member remove' and 'etcdctl member add', and empty its data directory"
-    }
-}

@@ -1,13 +1,13 @@
 //! Log and checkpoint of a data directory.
 
-use std::fmt::Display;
-
 use super::NodeConfig;
-use super::open_error::{OpenError, remedy};
+use super::advice::Damage;
+use super::open_error::OpenError;
 use crate::checkpoint::{Checkpoint, Loaded};
 use crate::raft::ConsensusStorage;
 use crate::runtime::{Disk, Runtime};
-use crate::wal::{Recovered, Wal, WalOptions};
+use crate::types::LogPosition;
+use crate::wal::{self, Recovered, Scan, Wal, WalError, WalOptions};
 
 /// The recovered contents of a data directory.
 pub(super) struct Storage<R: Runtime> {
@@ -19,54 +19,33 @@ pub(super) struct Storage<R: Runtime> {
 }
 
 impl<R: Runtime> Storage<R> {
-    /// Opens log and checkpoint. Errors name the remedy.
+    /// Opens log and checkpoint, which must fit together. Errors name the remedy.
     pub(super) async fn open(disk: &R::Disk, config: &NodeConfig) -> Result<Self, OpenError> {
-        let path = disk.display();
+        let damage = Damage::of(disk.display());
         let options = WalOptions {
             segment_bytes: config.segment_bytes,
             max_wals: usize::try_from(config.max_wals).unwrap_or(usize::MAX),
             ..WalOptions::default()
         };
-        let (wal, recovered) = Wal::<R>::open(disk.clone(), options).await.map_err(|error| {
-            let newer = error.is_newer_format();
-            let unusable = unusable("the write-ahead log", &path, &error, error.is_io(), newer);
-            match unusable {
-                OpenError::Damaged(message) if !newer => OpenError::Damaged(format!(
-                    "{message}, or run 'etched util recover {path}' to go on without the damaged part"
-                )),
-                other => other,
-            }
-        })?;
-        let (checkpoint, loaded) = Checkpoint::<R>::open(disk.clone()).await.map_err(|error| {
-            unusable("the checkpoint", &path, &error, error.is_io(), error.is_newer_format())
-        })?;
-        Ok(Storage { wal, recovered, checkpoint, loaded })
-    }
-
-    /// Opens log and checkpoint, which must fit together.
-    pub(super) async fn open_for_start(disk: &R::Disk, config: &NodeConfig) -> Result<Self, OpenError> {
-        let storage = Self::open(disk, config).await?;
-        storage.check_log(disk, config).await?;
+        let (wal, recovered) =
+            Wal::<R>::open(disk.clone(), options).await.map_err(|error| damage.log(&error))?;
+        let opened = Checkpoint::<R>::open(disk.clone()).await;
+        let (checkpoint, loaded) = opened.map_err(|error| damage.checkpoint(&error, Some(&recovered)))?;
+        let storage = Storage { wal, recovered, checkpoint, loaded };
+        storage.check_log(&damage, config).await?;
         Ok(storage)
     }
 
     /// Refuses a checkpoint whose log is gone, because acknowledged writes may be lost. A member that goes on alone
     /// continues its log behind the checkpoint.
-    async fn check_log(&self, disk: &R::Disk, config: &NodeConfig) -> Result<(), OpenError> {
-        let (Some(loaded), path) = (&self.loaded, disk.display()) else { return Ok(()) };
+    async fn check_log(&self, damage: &Damage, config: &NodeConfig) -> Result<(), OpenError> {
+        let Some(loaded) = &self.loaded else { return Ok(()) };
         let Recovered { last, vote, .. } = self.recovered;
         if config.force_new_cluster && last.is_none_or(|last| last.index < loaded.applied.index) {
             let purged = self.wal.purge(loaded.applied).await;
-            return purged.map_err(|error| unusable("the write-ahead log", &path, &error, true, false));
+            return purged.map_err(|error| damage.io("the write-ahead log", &error));
         }
-        if last.is_none() && vote.is_none() {
-            return Err(OpenError::Damaged(format!(
-                "data directory {path} has a checkpoint but no write-ahead log; {}, or start it with \
-                 --force-new-cluster to go on alone without the writes after the checkpoint",
-                remedy(false)
-            )));
-        }
-        Ok(())
+        if last.is_none() && vote.is_none() { Err(damage.no_log(true)) } else { Ok(()) }
     }
 
     /// Hands the storage over to consensus.
@@ -76,12 +55,20 @@ impl<R: Runtime> Storage<R> {
     }
 }
 
-fn unusable(part: &str, path: &str, error: &dyn Display, is_io: bool, is_newer_format: bool) -> OpenError {
-    if is_io {
-        return OpenError::Disk(format!(
-            "cannot open {part} in data directory {path}: {error}; check the disk"
-        ));
+/// The log in `folder` after a checkpoint that ends at `applied`. Writes nothing.
+pub(super) async fn read_log<R: Runtime>(
+    disk: &R::Disk,
+    folder: &R::Disk,
+    applied: Option<LogPosition>,
+    damage: &Damage,
+) -> Result<Scan, OpenError> {
+    let next = applied.map_or(0, |applied| applied.index + 1);
+    let scan = wal::scan::<R>(disk, folder, next).await.map_err(|error| match error {
+        WalError::Deleted { newest: 0, .. } => damage.no_log(applied.is_some()),
+        other => damage.log(&other),
+    })?;
+    match scan.recovered.purged {
+        Some(purged) if purged.index >= next => Err(damage.gap(next, purged.index)),
+        _ => Ok(scan),
     }
-    let remedy = remedy(is_newer_format);
-    OpenError::Damaged(format!("{part} in data directory {path} is not usable: {error}; {remedy}"))
 }

@@ -22,6 +22,7 @@ pub use disk::{OsBlockFile, OsDisk, OsFile};
 pub use dns::DnsResolver;
 pub use net::{OsListener, OsNet, OsStream};
 pub use open_files::raise_open_file_limit;
+pub(crate) use read_only::PathLock;
 pub use read_only::{OverlayFile, is_locked};
 pub use trace::{machine_time, set_trace_file};
 

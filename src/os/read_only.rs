@@ -1,4 +1,4 @@
-//! Read-only access to the files of a data directory, for `etched util`.
+//! Read-only access to the files of a data directory, for `etched util` and the checks before a start.
 
 use std::io;
 use std::os::unix::fs::FileExt;
@@ -42,4 +42,25 @@ impl BlockFile for ReadOnlyFile {
 pub fn is_locked(path: &Path) -> bool {
     let Ok(file) = std::fs::OpenOptions::new().read(true).open(path) else { return false };
     matches!(file.try_lock_shared(), Err(std::fs::TryLockError::WouldBlock))
+}
+
+/// An exclusive lock on a file or folder, which stays as it is. Dropping it releases the lock.
+#[derive(Debug)]
+pub(crate) struct PathLock {
+    _file: ReadOnlyFile,
+}
+
+impl PathLock {
+    /// `None` if another process holds the lock.
+    pub fn take(path: &Path) -> io::Result<Option<PathLock>> {
+        // NFS locks only files that are open for writing.
+        let is_file = path.is_file();
+        let file = std::fs::OpenOptions::new().read(true).write(is_file).open(path)?;
+        match file.try_lock() {
+            Err(std::fs::TryLockError::WouldBlock) => Ok(None),
+            Err(std::fs::TryLockError::Error(error)) if is_file => Err(error),
+            // Some file systems do not lock folders.
+            _ => Ok(Some(PathLock { _file: ReadOnlyFile(file) })),
+        }
+    }
 }

@@ -16,6 +16,7 @@ mod read;
 mod recent;
 mod repair;
 mod replay;
+mod scan;
 mod segment;
 mod shared;
 mod write_batch;
@@ -25,6 +26,8 @@ pub use error::WalError;
 pub use newest_segment::NAME as NEWEST_SEGMENT;
 pub use repair::{Repair, repair};
 pub use replay::{Replay, is_started};
+pub(crate) use scan::{Scan, scan};
+pub(crate) use segment::is_log_file;
 pub use segment::{DIRECTORY, parse_segment_name, segment_name};
 
 use std::io;

@@ -19,7 +19,10 @@ pub(super) struct NewestSegment<F: File> {
 impl<F: File> NewestSegment<F> {
     /// Opens the file in the data directory `root`, or creates it. Unreadable content counts as none.
     pub(super) async fn open<D: Disk<File = F>>(root: &D) -> io::Result<Self> {
-        let file = root.open(NAME, OpenMode::Create).await?;
+        Self::read(root.open(NAME, OpenMode::Create).await?).await
+    }
+
+    async fn read(file: F) -> io::Result<Self> {
         let bytes = file.read_at(0, 12).await?;
         let generation = bytes.first_chunk::<8>().filter(|number| bytes[8..] == checksum(number));
         Ok(NewestSegment { file, generation: generation.map_or(0, |number| u64::from_le_bytes(*number)) })
@@ -39,6 +42,15 @@ impl<F: File> NewestSegment<F> {
         self.file.write_sync(0, [&number[..], &checksum(&number)].concat()).await?;
         self.generation = generation;
         Ok(())
+    }
+}
+
+/// As [`NewestSegment::check`], without creating the file.
+pub(super) async fn verify<D: Disk>(root: &D, found: u64) -> Result<(), WalError> {
+    let failed = |error| WalError::io(&root.display(), error);
+    match root.open(NAME, OpenMode::Read).await {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        file => NewestSegment::read(file.map_err(failed)?).await.map_err(failed)?.check(found),
     }
 }
 

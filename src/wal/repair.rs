@@ -7,8 +7,7 @@ use crate::runtime::{Disk, File, OpenMode, Runtime};
 use crate::types::LogPosition;
 
 use super::newest_segment::NewestSegment;
-use super::open::{load, newest_run};
-use super::replay::Replay;
+use super::scan::scan;
 use super::segment::{DIRECTORY, list, segment_name};
 use super::{WalError, parse_segment_name};
 
@@ -27,8 +26,8 @@ pub async fn repair<R: Runtime>(root: &R::Disk) -> Result<Repair, WalError> {
     let folder = root.subdirectory(DIRECTORY);
     let mut found = Vec::new();
     loop {
-        let error = match replay::<R>(root, &folder).await {
-            Ok(last) => return Ok(Repair { found, last }),
+        let error = match scan::<R>(root, &folder, u64::MAX).await {
+            Ok(scan) => return Ok(Repair { found, last: scan.recovered.last }),
             Err(error) => error,
         };
         match &error {
@@ -44,20 +43,6 @@ pub async fn repair<R: Runtime>(root: &R::Disk) -> Result<Repair, WalError> {
         }
         found.push(error);
     }
-}
-
-/// Replays the log as a start does. Returns the position of the last entry.
-async fn replay<R: Runtime>(root: &R::Disk, folder: &R::Disk) -> Result<Option<LogPosition>, WalError> {
-    let run = newest_run::<R>(folder, list(folder).await?.segments).await?;
-    let newest = NewestSegment::open(root).await.map_err(|error| WalError::io(&root.display(), error))?;
-    newest.check(run.current.last().copied().unwrap_or(0))?;
-    let mut replay = Replay::default();
-    for generation in &run.current {
-        let name = segment_name(*generation);
-        replay.segment(&name, *generation, &load::<R>(folder, &name).await?.1, |_, _| {})?;
-    }
-    let replay = replay.finish(&segment_name(run.current.first().copied().unwrap_or(0)))?;
-    Ok(replay.state.last)
 }
 
 /// Removes the log from `offset` in the segment `file` on.

@@ -25,6 +25,11 @@ pub fn parse_segment_name(name: &str) -> Option<u64> {
     parse_generation(name, ".log")
 }
 
+/// Whether `name` is that of a segment or a spare.
+pub(crate) fn is_log_file(name: &str) -> bool {
+    parse_segment_name(name).or_else(|| parse_generation(name, ".spare")).is_some()
+}
+
 fn parse_generation(name: &str, suffix: &str) -> Option<u64> {
     let digits = name.strip_suffix(suffix).filter(|digits| digits.len() == 16)?;
     u64::from_str_radix(digits, 16).ok()

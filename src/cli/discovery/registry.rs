@@ -161,7 +161,7 @@ impl Registry {
     /// The number of members of the new cluster.
     async fn size(&self, client: &mut KeysClient, key: &str) -> Result<usize, KeysError> {
         let found = within(self.request_timeout, client.range(key, "")).await?;
-        let remedy = format!("put the number of members there: etcdctl put {key} 3");
+        let remedy = format!("put the number of members there, as in 'etcdctl put {key} 3'");
         let Some(found) = found.first() else {
             return Err(KeysError::Refused(format!("the registry has no key {key}; {remedy}")));
         };
@@ -189,7 +189,8 @@ fn place(found: Vec<FoundKey>, own_key: &str, size: usize) -> Result<Place, Stri
     match (is_registered, registered.len() == size) {
         (false, true) => Err(format!(
             "the cluster is full: {size} other members have registered; take another token, or add this member \
-             with 'etcdctl member add'"
+             with 'etcdctl member add NAME --peer-urls=URL' and start it with the flags that the command prints, \
+             without discovery"
         )),
         (false, false) => Ok(Place::Absent),
         (true, false) => Ok(Place::Waiting(registered.len())),

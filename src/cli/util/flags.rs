@@ -48,6 +48,11 @@ impl Given {
         Ok(given)
     }
 
+    /// Sets a flag as if it had been given.
+    pub fn set(&mut self, name: &'static str, value: String) {
+        self.values.insert(name, value);
+    }
+
     /// The value of a flag, if it was given.
     pub fn text(&self, name: &str) -> Option<&str> {
         self.values.get(name).map(String::as_str)

@@ -7,23 +7,23 @@ use std::path::{Path, PathBuf};
 
 use super::flags::{Given, Takes};
 use super::input_file::InputFile;
-use super::new_directory;
+use super::{migrated_members, new_directory};
 use crate::backup::{Content, DEFAULT_BUMP, EtcdLog};
 use crate::os::is_locked;
 
 const ETCD_WAL_DIR: &str = "etcd-wal-dir";
 const IGNORE_LOG: &str = "ignore-log";
-const FLAGS: [(&str, Takes); 2] = [(ETCD_WAL_DIR, Takes::Value), (IGNORE_LOG, Takes::Switch)];
+const FLAGS: [(&str, Takes); 3] =
+    [(migrated_members::FORCE, Takes::Switch), (ETCD_WAL_DIR, Takes::Value), (IGNORE_LOG, Takes::Switch)];
 
 /// The text to print. Errors: one line for each problem.
 pub(super) fn run(arguments: &[&str]) -> Result<String, String> {
-    let given = Given::read(arguments, &new_directory::flags(&FLAGS))?;
+    let mut given = Given::read(arguments, &new_directory::flags(&FLAGS))?;
     let [directory] = &given.paths[..] else {
         return Err("give one directory: etched util migrate ETCD_DATA_DIR --data-dir DIR".to_owned());
     };
     // Clients may go on where they were only if no write is missing.
     let bump = new_directory::bump(&given, if given.is_on(IGNORE_LOG)? { DEFAULT_BUMP } else { 0 })?;
-    let options = new_directory::options(&given)?;
     let member = Path::new(directory).join("member");
     let database = member.join("snap").join("db");
     let shown = database.display();
@@ -33,26 +33,43 @@ pub(super) fn run(arguments: &[&str]) -> Result<String, String> {
     let file = InputFile::open(&database)
         .map_err(|error| format!("{error}; give the directory that etcd has as its --data-dir"))?;
     let content = Content::read(&file).map_err(|error| format!("{shown} cannot be migrated: {error}"))?;
+    let folder = given.text(ETCD_WAL_DIR).map_or_else(|| member.join("wal"), PathBuf::from);
+    let mut log = EtcdLog::new(content.applied_index);
+    let read = read_log(&folder, &mut log);
+    let is_log_whole = read.is_ok();
     if !given.is_on(IGNORE_LOG)? {
-        let log = given.text(ETCD_WAL_DIR).map_or_else(|| member.join("wal"), PathBuf::from);
-        check_log(&log, content.applied_index)?;
+        read.and_then(|()| check_writes(&folder, &log))?;
     }
-    new_directory::write(content, bump, &options)
+    for path in files_in(&member.join("snap"), "snap").unwrap_or_default() {
+        let snapshot =
+            std::fs::read(&path).map_err(|error| format!("cannot read {}: {error}", path.display()))?;
+        log.cluster.note_snapshot_file(&snapshot);
+    }
+    let members = log.cluster.members(&file, is_log_whole);
+    let members = members.map_err(|error| format!("{shown} cannot be migrated: {error}"))?;
+    let notes = migrated_members::complete(&mut given, &members, log.cluster.owner)?;
+    Ok(new_directory::write(content, bump, &new_directory::options(&given)?)? + &notes)
 }
 
-/// Errors: etcd's log has writes after the first `applied` entries.
-fn check_log(folder: &Path, applied: u64) -> Result<(), String> {
+/// The files in `folder` with this extension, in order.
+fn files_in(folder: &Path, extension: &str) -> std::io::Result<Vec<PathBuf>> {
+    let mut files =
+        std::fs::read_dir(folder)?.map(|entry| Ok(entry?.path())).collect::<std::io::Result<Vec<_>>>()?;
+    files.retain(|path| path.extension().is_some_and(|found| found == extension));
+    files.sort();
+    Ok(files)
+}
+
+/// Reads etcd's log in `folder` into `log`.
+fn read_log(folder: &Path, log: &mut EtcdLog) -> Result<(), String> {
     let shown = folder.display();
     let failed = |error: std::io::Error| {
-        format!("cannot read etcd's log in {shown}: {error}; name its folder with --{ETCD_WAL_DIR}")
+        format!(
+            "cannot read etcd's log in {shown}: {error}; name its folder with --{ETCD_WAL_DIR}, or if it is lost, add \
+             --{IGNORE_LOG}"
+        )
     };
-    let mut files: Vec<PathBuf> = Vec::new();
-    for entry in std::fs::read_dir(folder).map_err(failed)? {
-        files.push(entry.map_err(failed)?.path());
-    }
-    files.retain(|path| path.extension().is_some_and(|extension| extension == "wal"));
-    files.sort();
-    let mut log = EtcdLog::new(applied);
+    let files = files_in(folder, "wal").map_err(failed)?;
     for path in &files {
         log.read(&std::fs::read(path).map_err(failed)?).map_err(|error| {
             format!(
@@ -61,8 +78,13 @@ fn check_log(folder: &Path, applied: u64) -> Result<(), String> {
             )
         })?;
     }
+    if files.is_empty() { Err(failed(std::io::ErrorKind::NotFound.into())) } else { Ok(()) }
+}
+
+/// Errors: the log in `folder` has writes that the database lacks.
+fn check_writes(folder: &Path, log: &EtcdLog) -> Result<(), String> {
+    let shown = folder.display();
     match log.missing_writes() {
-        None if files.is_empty() => Err(failed(std::io::ErrorKind::NotFound.into())),
         None => Ok(()),
         Some((first, last)) => Err(format!(
             "the log in {shown} has writes that the database lacks (entries {first} to {last}), because etcd did not \

@@ -11,6 +11,7 @@ mod flags;
 mod input_file;
 mod log;
 mod migrate;
+mod migrated_members;
 mod new_directory;
 mod recover;
 mod restore;
@@ -109,8 +110,8 @@ fn print(result: Result<String, String>) -> ExitCode {
     }
 }
 
-/// The folder `name` in `directory`, or `directory` itself if it has no such folder.
+/// The folder `name` of the member in `directory`, or `directory` itself if it has no such folder.
 fn folder(directory: &Path, name: &str) -> PathBuf {
-    let inside = directory.join(name);
-    if inside.is_dir() { inside } else { directory.to_path_buf() }
+    let inside = [directory.join(name), directory.join(super::directories::MEMBER).join(name)];
+    inside.into_iter().find(|inside| inside.is_dir()).unwrap_or_else(|| directory.to_path_buf())
 }

@@ -3,9 +3,9 @@
 use super::flags::{Given, Takes};
 use crate::backup::Content;
 use crate::cli::options::{self, Options};
-use crate::cli::{arguments, directories};
+use crate::cli::{arguments, directories, member_list};
 use crate::node::{Restored, restore};
-use crate::os::{OsDisk, OsRuntime};
+use crate::os::OsRuntime;
 
 /// The flag that names the directory.
 pub(super) const DATA_DIR: &str = "data-dir";
@@ -30,15 +30,11 @@ pub(super) fn options(given: &Given) -> Result<Options, String> {
     let member = MEMBER_FLAGS.iter().filter_map(|name| Some(format!("--{name}={}", given.text(name)?)));
     let values = arguments::read(member, [], |path| std::fs::read_to_string(path));
     let options = options::parse(&values, |_| false).map_err(|problems| problems.join("\netched util: "))?;
-    let data_dir = &options.data_dir;
-    let is_used = match std::fs::read_dir(data_dir) {
-        Ok(mut names) => names.next().is_some(),
-        Err(error) => error.kind() != std::io::ErrorKind::NotFound,
-    };
-    if is_used {
-        return Err(format!("--data-dir: {} is not empty; give a new directory", data_dir.display()));
-    }
-    Ok(options)
+    if directories::is_unused(&options.data_dir) { Ok(options) } else { Err(not_empty(&options)) }
+}
+
+fn not_empty(options: &Options) -> String {
+    format!("--data-dir: {} is not empty; give a new directory", options.data_dir.display())
 }
 
 /// By how much the revision is raised. As in etcd, a raise needs `--mark-compacted`; here it is the default, too.
@@ -70,12 +66,25 @@ pub(super) fn write(mut content: Content, bump: u64, options: &Options) -> Resul
         content.raise_revision(bump)?;
     }
     let (revision, path) = (content.revision, options.data_dir.display());
-    directories::prepare(options)?;
     let Restored { member_id, cluster_id } = block_on(async {
-        let disk = OsDisk::open(&options.data_dir, true)
-            .map_err(|error| format!("cannot use data directory {path}: {error}; give another --data-dir"))?;
-        restore::<OsRuntime>(&disk, &options.node, content).await.map_err(|error| error.to_string())
+        let mut claim = directories::Claim::take(options).await?;
+        // Another process may have used the directory while the data was read.
+        if directories::has_member(&options.data_dir) {
+            return Err(not_empty(options));
+        }
+        let restored = restore::<OsRuntime>(&claim.arrange()?, &options.node, content).await;
+        restored.inspect(|_| claim.keep()).map_err(|error| error.to_string())
     })?;
+    let members: Vec<String> = options.node.initial_cluster.iter().map(member_list::write).collect();
+    let next = match &members[..] {
+        [only] => {
+            format!("It is the only member ({only}). Start it, and add others with empty data directories.")
+        }
+        _ => format!(
+            "Write the directories of all members ({}) from the same data, then start them.",
+            members.join(",")
+        ),
+    };
     let name = &options.node.name;
     let raised = if bump > 0 {
         format!("The revision was {found} and is now {revision}, so clients begin anew.")
@@ -83,7 +92,6 @@ pub(super) fn write(mut content: Content, bump: u64, options: &Options) -> Resul
         format!("The revision is {revision}, as before.")
     };
     Ok(format!(
-        "{path} holds the data for member {name} ({member_id:x}) of the new cluster {cluster_id:x}.\n{raised}\n\
-         Restore all members of --initial-cluster from the same file, then start them with the same flags.\n"
+        "{path} holds the data for member {name} ({member_id:x}) of the new cluster {cluster_id:x}.\n{raised}\n{next}\n"
     ))
 }

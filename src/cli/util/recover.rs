@@ -5,29 +5,32 @@ use std::path::Path;
 use super::flags::Given;
 use super::new_directory::{self, DATA_DIR};
 use crate::backup::DEFAULT_BUMP;
-use crate::node::Survivor;
+use crate::cli::{directories, member_list};
+use crate::node::{InitialMember, Survivor, shell_word};
 use crate::os::{OsDisk, OsRuntime};
 use crate::runtime::Disk;
-use crate::wal::{Repair, repair};
+use crate::wal::{Repair, WalError, repair};
+use crate::{checkpoint, wal};
 
 /// The text to print. Errors: one line with the remedy.
 pub(super) fn run(arguments: &[&str]) -> Result<String, String> {
     let given = Given::read(arguments, &new_directory::flags(&[]))?;
     match (&given.paths[..], given.text(DATA_DIR)) {
         ([], _) => Err("give the data directories that are left: etched util recover DIR...".to_owned()),
-        ([path], None) => repair_log(path),
-        (paths, None) => compare(&read_all(paths)?),
+        (paths @ [path], None) => {
+            let repaired = repair_log(path)?;
+            let survivors = read_all(paths).map_err(|error| format!("{repaired}{error}"))?;
+            Ok(repaired + &compare(&survivors))
+        }
+        (paths, None) => Ok(compare(&read_all(paths)?)),
         (paths, Some(_)) => begin_anew(&given, paths),
     }
 }
 
 /// The data directory of a member.
 fn open(path: &str) -> Result<OsDisk, String> {
-    // Opening creates what is missing.
-    if !Path::new(path).join("identity").is_file() {
-        return Err(format!("{path} is no data directory of a member; give the value of its --data-dir"));
-    }
-    OsDisk::open(Path::new(path), true).map_err(|error| format!("cannot open {path}: {error}"))
+    OsDisk::open(&directories::stopped_member(Path::new(path))?, true)
+        .map_err(|error| format!("cannot open {path}: {error}"))
 }
 
 /// Removes the damaged end of a log.
@@ -36,12 +39,16 @@ fn repair_log(shown: &str) -> Result<String, String> {
         let disk = open(shown)?;
         let locked = disk.lock("LOCK").await;
         locked.map_err(|error| format!("cannot lock {shown}: {error}; stop the member that uses it"))?;
-        repair::<OsRuntime>(&disk).await.map_err(|error| {
+        let hopeless = |error: &WalError| {
             format!("the log in {shown} cannot be repaired: {error}; replace this member or restore a backup")
-        })
+        };
+        if let Some(error) = total_loss(&disk).await {
+            return Err(hopeless(&error));
+        }
+        repair::<OsRuntime>(&disk).await.map_err(|error| hopeless(&error))
     })?;
     if found.is_empty() {
-        return Ok("The log is intact. Nothing was changed.\n".to_owned());
+        return Ok("The log has no damage. Nothing was changed.\n".to_owned());
     }
     let removed: String = found.iter().map(|error| format!("Removed from here on: {error}\n")).collect();
     let last = last.map_or("none".to_owned(), |last| format!("{} of term {}", last.index, last.term));
@@ -49,6 +56,17 @@ fn repair_log(shown: &str) -> Result<String, String> {
         "{removed}Last entry now: {last}. Later entries may have been acknowledged to clients.\n\
          If the other members are healthy, leave this member stopped instead.\n"
     ))
+}
+
+/// The damage, if a repair would leave neither a log nor a checkpoint.
+async fn total_loss(disk: &OsDisk) -> Option<WalError> {
+    let error = wal::scan::<OsRuntime>(disk, &disk.subdirectory(wal::DIRECTORY), u64::MAX).await.err()?;
+    let leaves_nothing = match &error {
+        WalError::Corrupt { file, offset: 0, .. } => wal::parse_segment_name(file) == Some(1),
+        other => matches!(other, WalError::Deleted { newest: 0, .. }),
+    };
+    let saved = disk.list(checkpoint::DIRECTORY).await.unwrap_or_default();
+    (leaves_nothing && !saved.iter().any(|name| name == checkpoint::FILE)).then_some(error)
 }
 
 /// The members that are left, the one with the newest log first.
@@ -62,13 +80,23 @@ impl Survivors {
         &self.found[0].1
     }
 
+    /// The member with the newest log, with placeholders for what its data does not tell.
+    fn own_member(&self) -> InitialMember {
+        let (members, id) = (self.newest().members(), self.newest().member_id);
+        let own = members.iter().find(|member| member.id == id || id == 0 && members.len() == 1);
+        InitialMember {
+            name: own.filter(|own| own.is_started()).map_or("NAME", |own| &own.name).to_owned(),
+            peer_urls: own.map_or_else(|| vec!["URL".to_owned()], |own| own.peer_urls.clone()),
+        }
+    }
+
     /// What the newest log may lack.
     fn loss(&self) -> String {
         let members = self.newest().members();
         let voters: Vec<_> = members.iter().filter(|member| !member.is_learner).collect();
         let is_here = |id: u64| self.found.iter().any(|(_, survivor)| survivor.member_id == id);
         let (here, voters) = (voters.iter().filter(|member| is_here(member.id)).count(), voters.len());
-        if here > voters / 2 {
+        if here > voters / 2 || members.len() == 1 && self.newest().member_id == 0 {
             return "These are a quorum, so it has every acknowledged write, unless a directory is an old copy or its \
                     log was cut."
                 .to_owned();
@@ -91,18 +119,25 @@ fn read_all(paths: &[String]) -> Result<Survivors, String> {
     })?;
     // As in an election: the higher last term wins, then the longer log.
     found.sort_by_key(|(_, survivor)| std::cmp::Reverse(survivor.last.map(|last| (last.term, last.index))));
-    let cluster = found[0].1.cluster_id;
-    if let Some((path, other)) = found.iter().find(|(_, survivor)| survivor.cluster_id != cluster) {
-        let (first, other) = (&found[0].0, other.cluster_id);
+    let mut clusters = found.iter().map(|(path, it)| (path, it.cluster_id)).filter(|(_, id)| *id != 0);
+    if let Some((first, cluster)) = clusters.next()
+        && let Some((path, other)) = clusters.find(|(_, other)| *other != cluster)
+    {
         return Err(format!(
             "{first} belongs to cluster {cluster:x} and {path} to {other:x}; give those of one"
+        ));
+    }
+    if found[0].1.last.is_none() {
+        return Err(format!(
+            "{} has no data; give the directory of another member, or restore a backup",
+            found[0].0
         ));
     }
     Ok(Survivors { found })
 }
 
 /// One line for each directory, and what the newest may lack.
-fn compare(survivors: &Survivors) -> Result<String, String> {
+fn compare(survivors: &Survivors) -> String {
     let mut text = String::new();
     for (path, survivor) in &survivors.found {
         let last = survivor.last.map_or("no log entry".to_owned(), |last| {
@@ -113,9 +148,16 @@ fn compare(survivors: &Survivors) -> Result<String, String> {
     }
     let newest = &survivors.found[0].0;
     text += &format!("The newest is {newest}. {}\n", survivors.loss());
-    text += "To begin a new cluster with its data, repeat the command with --data-dir=NEW_DIR and the usual \
-             --name, --initial-advertise-peer-urls and --initial-cluster.\n";
-    Ok(text)
+    let paths: Vec<String> = survivors.found.iter().map(|(path, _)| shell_word(path)).collect();
+    let own = survivors.own_member();
+    text + &format!(
+        "If the cluster cannot get its quorum back, stop all its members and begin a new one, on one machine only, with \
+         'etched util recover {} --data-dir=NEW --name={} --initial-advertise-peer-urls={} --initial-cluster={}'.\n",
+        paths.join(" "),
+        shell_word(&own.name),
+        shell_word(own.peer_urls.join(",")),
+        shell_word(member_list::write(&own))
+    )
 }
 
 /// Writes a data directory of a new cluster with the data of the newest log.

@@ -1,24 +1,23 @@
 //! The state in the data directory of a stopped member, for a new cluster after the loss of a quorum.
 
 use crate::backup::Content;
+use crate::checkpoint::peek_state;
 use crate::codec::command_of;
-use crate::codec::identity::Identity;
+use crate::node::OpenError;
+use crate::node::advice::Damage;
 use crate::node::members::identity;
-use crate::node::storage::Storage;
-use crate::node::{NodeConfig, OpenError};
+use crate::node::storage::read_log;
 use crate::runtime::{Disk, Runtime};
 use crate::state::State;
 use crate::types::{LogPosition, Member};
-
-/// Bytes of the log that are read at once.
-const READ_BYTES: usize = 1 << 20;
+use crate::wal;
 
 /// What a stopped member has left: its state after the whole log, also after entries that were never committed.
 #[derive(Debug)]
 pub struct Survivor {
-    /// The member's id.
+    /// The member's id; 0 if the directory has lost its identity.
     pub member_id: u64,
-    /// The id of its cluster.
+    /// The id of its cluster; 0 likewise.
     pub cluster_id: u64,
     /// Position of the last log entry. `None` if the member has never had one.
     pub last: Option<LogPosition>,
@@ -26,34 +25,28 @@ pub struct Survivor {
 }
 
 impl Survivor {
-    /// Reads the data directory `disk`, as a start of the member does. Fails if the member runs.
+    /// Reads the data directory `disk`, and leaves its data as it is. Fails if the member runs.
     pub async fn read<R: Runtime>(disk: &R::Disk) -> Result<Survivor, OpenError> {
-        let path = disk.display();
-        let Some(identity) = identity::read(disk).await? else {
+        let (path, damage) = (disk.display(), Damage::of(disk.display()));
+        let names = disk.list("").await.unwrap_or_default();
+        if !names.iter().any(|name| name == identity::FILE || name == wal::NEWEST_SEGMENT) {
             return Err(OpenError::Disk(format!("{path} is no data directory of a member")));
-        };
-        identity::lock::<R>(disk).await?;
-        let storage = Storage::<R>::open(disk, &NodeConfig::new("", Vec::new())).await?;
-        let Storage { wal, recovered, loaded, .. } = storage;
-        let last = recovered.last.max(loaded.as_ref().map(|loaded| loaded.applied));
-        let (mut state, mut next) =
-            loaded.map_or_else(|| (State::new(), 0), |loaded| (loaded.state, loaded.applied.index + 1));
-        loop {
-            let entries = wal.read(next, u64::MAX, READ_BYTES).await;
-            let entries = entries
-                .map_err(|error| OpenError::Disk(format!("cannot read the log in {path}: {error}")))?;
-            let Some(last) = entries.last() else { break };
-            next = last.position.index + 1;
-            for entry in &entries {
-                let index = entry.position.index;
-                let command = command_of(&entry.payload).map_err(|error| {
-                    OpenError::Damaged(format!("log entry {index} in {path} cannot be applied: {error}"))
-                })?;
-                command.iter().for_each(|command| drop(state.apply_deferring(command)));
-            }
         }
-        let Identity { member_id, cluster_id, .. } = identity;
-        Ok(Survivor { member_id, cluster_id, last, state })
+        identity::lock::<R>(disk).await?;
+        let identity = identity::read_if_intact(disk).await?;
+        let loaded = peek_state::<R>(disk).await.map_err(|error| damage.checkpoint(&error, None))?;
+        let applied = loaded.as_ref().map(|loaded| loaded.applied);
+        let log = read_log::<R>(disk, &disk.subdirectory(wal::DIRECTORY), applied, &damage).await?;
+        let mut state = loaded.map_or_else(State::new, |loaded| loaded.state);
+        for entry in &log.entries {
+            let index = entry.position.index;
+            let command = command_of(&entry.payload).map_err(|error| {
+                OpenError::Damaged(format!("log entry {index} in {path} cannot be applied: {error}"))
+            })?;
+            command.iter().for_each(|command| drop(state.apply_deferring(command)));
+        }
+        let (member_id, cluster_id) = identity.map_or((0, 0), |it| (it.member_id, it.cluster_id));
+        Ok(Survivor { member_id, cluster_id, last: log.recovered.last.max(applied), state })
     }
 
     /// The members of the cluster, as this one knew them.

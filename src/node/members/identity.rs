@@ -7,16 +7,18 @@ use std::time::Duration;
 use rand_chacha::rand_core::Rng;
 
 use super::join::join;
+use crate::codec::CodecError;
 use crate::codec::identity::{self, Identity};
 use crate::members::id;
-use crate::node::open_error::{OpenError, remedy};
+use crate::node::advice::Damage;
+use crate::node::open_error::OpenError;
 use crate::node::{InitialMember, NodeConfig};
 use crate::runtime::{Disk, File, OpenMode, Runtime, replace_file};
 use crate::tls::SecureNet;
 use crate::types::Member;
 use crate::{checkpoint, wal};
 
-const FILE: &str = "identity";
+pub(in crate::node) const FILE: &str = "identity";
 const LOCK_TIMEOUT: Duration = Duration::from_secs(3);
 const LOCK_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -86,22 +88,40 @@ pub(in crate::node) async fn claim<R: Runtime>(
         );
         return Ok(identity);
     }
-    if has_checkpoint(disk).await {
-        return Err(OpenError::Damaged(format!(
-            "data directory {path} is incomplete: it has a checkpoint and no {FILE}; if 'etched util' was interrupted, \
-             empty the directory and run the command again"
-        )));
-    }
+    check_new(disk, config).await?;
     let mut identity =
         if config.joins_existing_cluster { join::<R>(net, config).await? } else { bootstrap(config)? };
     create::<R>(disk, &mut identity).await?;
     Ok(identity)
 }
 
-/// Whether the directory has the state of a member.
-async fn has_checkpoint<D: Disk>(disk: &D) -> bool {
-    let names = disk.list(checkpoint::DIRECTORY).await.unwrap_or_default();
-    names.iter().any(|name| name == checkpoint::FILE)
+/// Checks that a directory without an identity can take a new member.
+pub(in crate::node) async fn check_new<D: Disk>(disk: &D, config: &NodeConfig) -> Result<(), OpenError> {
+    let names = disk.list("").await.unwrap_or_default();
+    for folder in names.iter().filter(|name| [checkpoint::DIRECTORY, wal::DIRECTORY].contains(&name.as_str()))
+    {
+        let files = disk.list(folder).await.unwrap_or_default();
+        if files.iter().any(|name| name.ends_with(".redb") || wal::is_log_file(name)) {
+            return Err(Damage::of(disk.display()).no_identity());
+        }
+    }
+    check_unforced(disk, config, !config.joins_existing_cluster && config.initial_cluster.len() == 1)
+}
+
+/// Refuses `--force-new-cluster` for a member without data, unless it begins a cluster by itself anyway.
+pub(in crate::node) fn check_unforced<D: Disk>(
+    disk: &D,
+    config: &NodeConfig,
+    is_only_founder: bool,
+) -> Result<(), OpenError> {
+    if !config.force_new_cluster || is_only_founder {
+        return Ok(());
+    }
+    Err(OpenError::Config(format!(
+        "--force-new-cluster: data directory {} has no data to go on with; give the --data-dir of a member that has, \
+         or remove the flag",
+        disk.display()
+    )))
 }
 
 /// Writes the identity of a new data directory, with a new id for the directory.
@@ -149,7 +169,8 @@ async fn remove_old_files<D: Disk>(disk: &D) -> io::Result<()> {
             Err(error) if is_missing(&error) => continue,
             listed => listed?,
         };
-        for name in names {
+        // A log on a disk of its own shares its folder with other files.
+        for name in names.iter().filter(|name| folder != wal::DIRECTORY || wal::is_log_file(name)) {
             disk.remove(&format!("{folder}/{name}")).await?;
         }
         disk.sync_dir(folder).await?;
@@ -169,6 +190,18 @@ pub(in crate::node) fn bootstrap(config: &NodeConfig) -> Result<Identity, OpenEr
 
 /// The identity in the data directory. `None` if the directory is new.
 pub(in crate::node) async fn read<D: Disk>(disk: &D) -> Result<Option<Identity>, OpenError> {
+    decoded(disk).await?.transpose().map_err(|error| Damage::of(disk.display()).identity(&error))
+}
+
+/// As [`read`], and `None` for a damaged file, too.
+pub(in crate::node) async fn read_if_intact<D: Disk>(disk: &D) -> Result<Option<Identity>, OpenError> {
+    match decoded(disk).await? {
+        Some(Err(error @ CodecError::Version { .. })) => Err(Damage::of(disk.display()).identity(&error)),
+        decoded => Ok(decoded.and_then(Result::ok)),
+    }
+}
+
+async fn decoded<D: Disk>(disk: &D) -> Result<Option<Result<Identity, CodecError>>, OpenError> {
     let path = disk.display();
     let file = match disk.open(FILE, OpenMode::Read).await {
         Ok(file) => file,
@@ -181,9 +214,5 @@ pub(in crate::node) async fn read<D: Disk>(disk: &D) -> Result<Option<Identity>,
     };
     let bytes =
         bytes.await.map_err(|error| OpenError::Disk(format!("cannot read {path}/{FILE}: {error}")))?;
-    let identity = identity::decode(&bytes).map_err(|error| {
-        let remedy = remedy(error.is_newer_format());
-        OpenError::Damaged(format!("{path}/{FILE} is not usable: {error}; {remedy}"))
-    })?;
-    Ok(Some(identity))
+    Ok(Some(identity::decode(&bytes)))
 }

@@ -78,20 +78,31 @@ async fn ask<R: Runtime>(
     address: &str,
     question: &Question,
 ) -> io::Result<Result<Cluster, String>> {
+    let answer = exchange::<R>(net, address, &join::encode_question(question), Kind::JoinAnswer).await?;
+    join::decode_answer(&answer).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
+}
+
+/// Sends one frame to a member. Returns the payload of its answer, which must be of kind `expected`.
+pub(in crate::node) async fn exchange<R: Runtime>(
+    net: &SecureNet<R>,
+    address: &str,
+    frame: &[u8],
+    expected: Kind,
+) -> io::Result<Vec<u8>> {
     let invalid = |error: String| io::Error::new(io::ErrorKind::InvalidData, error);
     let mut stream = net.dial(address).await?;
-    stream.write_all(&join::encode_question(question)).await?;
+    stream.write_all(frame).await?;
     stream.flush().await?;
     let mut head = [0; HEAD_BYTES];
     stream.read_exact(&mut head).await?;
     let head = frame::head(&head).map_err(|error| invalid(error.to_string()))?;
-    if head.kind != Kind::JoinAnswer || head.length > MAX_ANSWER_BYTES {
+    if head.kind != expected || head.length > MAX_ANSWER_BYTES {
         return Err(invalid("this is no answer of a member".to_owned()));
     }
     let mut payload = vec![0; head.length];
     stream.read_exact(&mut payload).await?;
     head.check(&payload).map_err(|error| invalid(error.to_string()))?;
-    join::decode_answer(&payload).map_err(|error| invalid(error.to_string()))
+    Ok(payload)
 }
 
 /// Finds this member in the cluster by its peer URLs. The other members must be those of `--initial-cluster`.

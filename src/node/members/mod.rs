@@ -8,6 +8,7 @@ mod level;
 mod refused;
 
 pub use downgrade::Versions;
+pub(super) use join::exchange;
 pub use refused::EndReason;
 
 use std::time::Duration;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::identity;
 use super::join::{REPLACEMENT_ROUNDS, ask_members, identity_of, question};
 use crate::codec::peer;
-use crate::node::Node;
+use crate::node::{Node, advice};
 use crate::runtime::{Either, Observation, Runtime, select};
 use crate::types::Member;
 
@@ -53,31 +53,32 @@ impl<R: Runtime> Node<R> {
                 false => break,
             }
         }
+        let (id, name) = (self.inner.member_id, self.inner.config.name.clone());
+        let own = self.last_members().await.unwrap_or_default().into_iter().find(|member| member.id == id);
+        let own = own.map(|own| Member { name, ..own });
         match end {
             peer::EndReason::Removed => {
                 R::sleep(REMOVED_GRACE).await;
-                (EndReason::Removed, format!("member {id} has been permanently removed from the cluster"))
+                (EndReason::Removed, advice::removed(id, own.as_ref()))
             }
-            peer::EndReason::LostData => (
-                EndReason::LostData,
-                format!(
-                    "member {id} has already been bootstrapped, but its data directory is empty, an old copy, or was \
-                     given up because its data differed from that of the others; run 'etcdctl member remove {id}' and \
-                     'etcdctl member add' on another member, then start this one with an empty data directory and \
-                     --initial-cluster-state=existing"
-                ),
-            ),
+            peer::EndReason::LostData => (EndReason::LostData, advice::lost_data(id, own.as_ref())),
         }
+    }
+
+    /// The newest member list at hand that has this member.
+    async fn last_members(&self) -> Result<Vec<Member>, String> {
+        let members = self.view().members();
+        if members.iter().any(|member| member.id == self.inner.member_id) {
+            return Ok(members);
+        }
+        let identity = identity::read(&self.inner.disk).await.map_err(|error| error.to_string())?;
+        Ok(identity.map_or_else(Vec::new, |identity| identity.members))
     }
 
     /// Gives the data directory to a new member. A removed member with data replaces none. It only takes over an entry
     /// with its URLs that has not started yet, because the cluster may have replaced it before a crash.
     async fn become_new_member(&self, end: peer::EndReason) -> Result<(), String> {
-        let mut members = self.view().members();
-        if !members.iter().any(|member| member.id == self.inner.member_id) {
-            let identity = identity::read(&self.inner.disk).await.map_err(|error| error.to_string())?;
-            members = identity.map_or_else(Vec::new, |identity| identity.members);
-        }
+        let members = self.last_members().await?;
         let (own, others): (Vec<&Member>, Vec<&Member>) =
             members.iter().partition(|member| member.id == self.inner.member_id);
         let own_urls = own.first().map_or(&[][..], |own| own.peer_urls.as_slice());

@@ -57,21 +57,22 @@ impl<R: Runtime> RaftMember<R> {
         let members: Vec<Member> = self.replica.lock().state.members().iter().cloned().collect();
         let urls: BTreeSet<&String> = question.peer_urls.iter().collect();
         let listed = members.iter().find(|member| urls == member.peer_urls.iter().collect());
-        let missing = || {
-            let urls = question.peer_urls.join(",");
-            format!(
-                "no member that has not started yet has the peer URLs {urls}; add this member first with 'etcdctl \
-                 member add'"
-            )
-        };
-        let listed = listed.ok_or_else(missing)?;
+        let urls = question.peer_urls.join(",");
+        let add = format!("'etcdctl member add NAME --peer-urls={urls}'");
+        let listed = listed
+            .ok_or_else(|| format!("no member has the peer URLs {urls}; add this one first with {add}"))?;
         // A member that has not published itself may still have voted.
         let has_data = listed.is_started()
             || question.replacement.is_some() && self.peers.roster.directory(listed.id).await != 0;
         if !has_data {
             return Ok(Cluster { cluster_id: self.local.cluster_id, members });
         }
-        let id = question.replacement.ok_or_else(missing)?;
+        let id = question.replacement.ok_or_else(|| {
+            format!(
+                "the member at {urls} has already been bootstrapped; start it with its data directory, or if that is \
+                 lost, run 'etcdctl member remove ID' and {add} first"
+            )
+        })?;
         let peer_urls = listed.peer_urls.clone();
         let member = Member { id, peer_urls, is_learner: listed.is_learner, ..Member::default() };
         self.replace_lost(listed.id, member).await?;

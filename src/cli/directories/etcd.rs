@@ -1,0 +1,68 @@
+//! Keeps etcd and Etched apart. Each would ignore the files of the other, and serve an empty or old store beside them.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use super::files::{self, move_aside, word};
+use super::layout::Layout;
+use super::owner;
+use crate::node::shell_word;
+use crate::wal;
+
+/// etcd 3.4 to 3.7 need a folder of this name in `member/` before they touch anything else, whatever their flags are.
+/// A file in its place makes them exit.
+pub const BAR: &str = "snap";
+const BAR_TEXT: &str = "This is a member of Etched. etcd cannot read its data, and this file keeps etcd from starting an \
+                        empty store here.\nTo move to etcd, save a snapshot of the running member and restore it with \
+                        etcdutl.\n";
+
+/// Keeps etcd from starting with the folder `member`.
+pub fn bar(member: &Path) -> io::Result<()> {
+    let path = member.join(BAR);
+    if path.is_file() { Ok(()) } else { files::write(&path, BAR_TEXT.as_bytes()) }
+}
+
+fn log_files(folder: &Path) -> Vec<PathBuf> {
+    files::list(folder, |name| name.ends_with(".wal") && name != owner::FILE)
+}
+
+/// Errors: the data directory or `wal_dir` has data of etcd. `name` is the member's name.
+pub fn check(layout: &Layout, wal_dir: Option<&Path>, name: &str) -> Result<(), String> {
+    let (snap, log, top) =
+        (layout.member.join(BAR), layout.member.join(wal::DIRECTORY), layout.top.display());
+    let mut found = log_files(&log);
+    if !found.is_empty() && !files::has_log(&log) {
+        found = vec![log.clone()];
+    }
+    let elsewhere = wal_dir.filter(|folder| !files::is_same(folder, &log) && !log_files(folder).is_empty());
+    if snap.is_dir() && !files::is_empty_folder(&snap) {
+        found.push(snap);
+    }
+    if found.is_empty() {
+        let refusal = |folder: &Path| {
+            format!("--wal-dir: {} has a log of etcd; give another directory", folder.display())
+        };
+        return elsewhere.map(refusal).map_or(Ok(()), Err);
+    }
+    let mut migrate = format!("'etched util migrate {} --data-dir=NEW", word(&layout.top));
+    if name != "default" {
+        migrate += &format!(" --name={}", shell_word(name));
+    }
+    if let Some(folder) = elsewhere {
+        migrate += &format!(" --etcd-wal-dir={}", word(folder));
+        found.extend(log_files(folder));
+    }
+    migrate += if wal_dir.is_some() {
+        " --wal-dir=NEW.wal', then give the new directories"
+    } else {
+        "', then give the new directory"
+    };
+    if !layout.has_member() {
+        return Err(format!("--data-dir: {top} has the data of etcd; take it over with {migrate}"));
+    }
+    Err(format!(
+        "data directory {top} has two stores, one of etcd and one of Etched; to go on with etcd's, run {migrate}; to go \
+         on with Etched's, run {}",
+        move_aside(&found, &layout.top)
+    ))
+}

@@ -1,0 +1,180 @@
+//! Where a member's files are. They belong in `member/`, because etcd's runbooks and tools delete, copy and replace
+//! that folder as the member. Released builds keep them at the top of the data directory, so a link of the same name
+//! leads from there to each, and those builds still open it (docs/FORMAT.md, "Data directory").
+
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+
+use super::files::{self, is_present, move_aside};
+use crate::codec::{contacts, identity};
+use crate::{checkpoint, wal};
+
+pub const MEMBER: &str = "member";
+pub const IDENTITY: &str = "identity";
+pub const LOCK: &str = "LOCK";
+pub const CONTACTS: &str = "contacts";
+
+/// All of a member, in the order in which it is moved. The links follow in reverse, so a released build finds no
+/// identity, and refuses the directory, until the move is complete.
+pub const NAMES: [&str; 6] =
+    [IDENTITY, LOCK, CONTACTS, wal::NEWEST_SEGMENT, wal::DIRECTORY, checkpoint::DIRECTORY];
+/// Files that a released build replaces as a whole. The new file then takes the place of the link.
+const REPLACED: [&str; 3] = [IDENTITY, CONTACTS, wal::NEWEST_SEGMENT];
+
+/// What has to happen to a name at the top.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Step {
+    Keep,
+    /// It becomes a link. Whatever is there now is of no use.
+    Link,
+    /// It moves into `member/`, and then becomes a link.
+    Move,
+    /// `member/` has something else under this name.
+    Conflict,
+}
+
+/// A data directory as it was found.
+#[derive(Debug)]
+pub struct Layout {
+    pub top: PathBuf,
+    pub member: PathBuf,
+    /// One for each of [`NAMES`].
+    steps: [Step; 6],
+}
+
+impl Layout {
+    pub fn read(top: &Path) -> Layout {
+        let layout = Layout { top: top.to_path_buf(), member: top.join(MEMBER), steps: [Step::Keep; 6] };
+        Layout { steps: NAMES.map(|name| layout.step(name)), ..layout }
+    }
+
+    /// Whether `name` at the top is the link into `member/`.
+    pub fn is_linked(&self, name: &str) -> bool {
+        self.top.join(name).read_link().is_ok_and(|target| target == Path::new(MEMBER).join(name))
+    }
+
+    fn step(&self, name: &str) -> Step {
+        let (outer, inner) = (self.top.join(name), self.member.join(name));
+        if self.is_linked(name) || inner.read_link().is_ok_and(|target| target == Path::new("..").join(name))
+        {
+            Step::Keep
+        } else if !is_present(&outer) {
+            Step::Link
+        } else if files::is_same(&outer, &inner) {
+            if outer.is_symlink() { Step::Link } else { Step::Keep }
+        } else if REPLACED.contains(&name) && self.is_linked(checkpoint::DIRECTORY) {
+            if self.has_lost_its_member() { Step::Link } else { Step::Move }
+        } else if !inner.exists() || files::is_empty_folder(&inner) && !files::is_empty_folder(&outer) {
+            Step::Move
+        } else if files::is_contained(&outer, &inner) {
+            // A copy that has followed the links.
+            Step::Link
+        } else {
+            Step::Conflict
+        }
+    }
+
+    /// Whether `member/` was deleted or exchanged after a released build had replaced files at the top.
+    fn has_lost_its_member(&self) -> bool {
+        let cluster = |folder: &Path| {
+            Some(identity::decode(&std::fs::read(folder.join(IDENTITY)).ok()?).ok()?.cluster_id)
+        };
+        let is_exchanged =
+            cluster(&self.top).zip(cluster(&self.member)).is_some_and(|(outer, inner)| outer != inner);
+        is_exchanged || NAMES.iter().all(|name| !self.member.join(name).exists())
+    }
+
+    fn names(&self, step: Step) -> impl Iterator<Item = &'static str> {
+        NAMES.into_iter().zip(self.steps).filter(move |(_, other)| *other == step).map(|(name, _)| name)
+    }
+
+    fn moves(&self, names: &[&str]) -> bool {
+        self.names(Step::Move).any(|name| names.contains(&name))
+    }
+
+    /// Errors: the top and `member/` hold different members, or different times of one.
+    pub fn check(&self) -> Result<(), String> {
+        if self.names(Step::Conflict).next().is_none() {
+            return Ok(());
+        }
+        let outer = NAMES.iter().filter(|name| !self.is_linked(name)).map(|name| self.top.join(name));
+        let outer: Vec<PathBuf> = outer.filter(|path| is_present(path)).collect();
+        let inner = self.names(Step::Conflict).map(|name| self.member.join(name));
+        let is_whole = NAMES.iter().all(|name| !self.is_linked(name));
+        let inner = if is_whole { vec![self.member.clone()] } else { inner.collect() };
+        Err(format!(
+            "data directory {} has two stores, one at its top and one in {MEMBER}/; to go on with {MEMBER}/, run {}; \
+             to go on with the other, run {}",
+            self.top.display(),
+            move_aside(&outer, &self.top),
+            move_aside(&inner, &self.top)
+        ))
+    }
+
+    /// Whether a crash has left some files at the top and some in `member/`.
+    pub fn is_half_moved(&self) -> bool {
+        let has_begun = !self.moves(&[IDENTITY]) && self.member.join(IDENTITY).exists();
+        has_begun && self.moves(&[wal::NEWEST_SEGMENT, wal::DIRECTORY, checkpoint::DIRECTORY])
+    }
+
+    /// The folder in which all files can be read now, unless they are half moved.
+    pub fn root(&self) -> &Path {
+        let is_outside = self.moves(&[IDENTITY, wal::DIRECTORY, checkpoint::DIRECTORY]);
+        if is_outside && !self.is_half_moved() { &self.top } else { &self.member }
+    }
+
+    pub fn has_member(&self) -> bool {
+        self.root().join(IDENTITY).is_file()
+    }
+
+    /// Moves the files into `member/`, which must exist, and links them. After a crash the next start goes on.
+    pub fn arrange(&self) -> io::Result<()> {
+        self.names(Step::Link).try_for_each(|name| files::remove(&self.top.join(name)))?;
+        self.names(Step::Move).try_for_each(|name| self.move_in(name))?;
+        // Tools that follow links fail on one that dangles.
+        if !self.member.join(CONTACTS).exists() {
+            files::write(&self.member.join(CONTACTS), &contacts::encode(&Default::default()))?;
+        }
+        NAMES
+            .iter()
+            .rev()
+            .filter(|name| !is_present(&self.top.join(name)))
+            .try_for_each(|name| self.link(name))
+    }
+
+    fn move_in(&self, name: &str) -> io::Result<()> {
+        let (outer, inner) = (self.top.join(name), self.member.join(name));
+        if let Ok(target) = outer.read_link() {
+            // A relative target has to be found from one level further down.
+            files::link(&inner, &files::resolve(&self.top).join(target))?;
+            std::fs::remove_file(&outer)?;
+            return files::sync_name(&outer);
+        }
+        if inner.is_symlink() {
+            std::fs::remove_file(&inner)?;
+        }
+        match std::fs::rename(&outer, &inner) {
+            // A mount point stays where it is.
+            Err(error)
+                if matches!(error.kind(), ErrorKind::ResourceBusy | ErrorKind::CrossesDevices)
+                    && outer.is_dir() =>
+            {
+                files::link(&inner, &Path::new("..").join(name))
+            }
+            renamed => {
+                renamed.and_then(|()| files::sync_name(&inner)).and_then(|()| files::sync_name(&outer))
+            }
+        }
+    }
+
+    fn link(&self, name: &str) -> io::Result<()> {
+        match files::link(&self.top.join(name), &Path::new(MEMBER).join(name)) {
+            // A file system without links.
+            Err(error) if matches!(error.kind(), ErrorKind::Unsupported | ErrorKind::PermissionDenied) => {
+                tracing::warn!(name, %error, "cannot create a link; older builds cannot open the data directory");
+                Ok(())
+            }
+            linked => linked,
+        }
+    }
+}

@@ -1,0 +1,123 @@
+//! Errors for a data directory that cannot be used. It may hold the only copy of the data, so none of them advises to
+//! give it up unless the other members have a quorum.
+
+use std::fmt::Display;
+
+use super::{recover, replace, shell_word};
+use crate::checkpoint::{self, CheckpointError};
+use crate::codec::CodecError;
+use crate::node::OpenError;
+use crate::raft::ConsensusError;
+use crate::types::Member;
+use crate::wal::{Recovered, WalError};
+
+const RESTORE: &str = "keep the directory and restore a backup (docs/OPERATIONS.md, \"Restore a cluster\")";
+
+/// Makes the errors of one data directory.
+pub(in crate::node) struct Damage {
+    /// The data directory.
+    pub path: String,
+    /// Its member, if that is known.
+    pub member: Option<Member>,
+}
+
+impl Damage {
+    /// For the data directory `path` of an unknown member.
+    pub fn of(path: String) -> Self {
+        Damage { path, member: None }
+    }
+
+    /// `alone` is the advice for a member without others.
+    fn damaged(&self, fault: &str, alone: &str) -> OpenError {
+        let replace = replace(self.member.as_ref());
+        OpenError::Damaged(format!(
+            "{fault}; if the other members have a quorum, {replace}; otherwise {alone}"
+        ))
+    }
+
+    fn unusable(&self, part: &str, error: &dyn Display, is_newer_format: bool, alone: &str) -> OpenError {
+        let fault = format!("{part} in data directory {} is not usable: {error}", self.path);
+        if is_newer_format {
+            return OpenError::Damaged(format!("{fault}; start it with the newer build that wrote it"));
+        }
+        self.damaged(&fault, alone)
+    }
+
+    /// The disk refuses an operation on `part`.
+    pub fn io(&self, part: &str, error: &dyn Display) -> OpenError {
+        OpenError::Disk(format!(
+            "cannot open {part} in data directory {}: {error}; check the disk",
+            self.path
+        ))
+    }
+
+    pub fn identity(&self, error: &CodecError) -> OpenError {
+        self.unusable("the file identity", error, error.is_newer_format(), &recover(&self.path))
+    }
+
+    pub fn no_identity(&self) -> OpenError {
+        let fault = format!(
+            "data directory {} is incomplete: it has data but no file identity; if a restore or migration was \
+             interrupted, repeat it with an empty directory",
+            self.path
+        );
+        self.damaged(&fault, &recover(&self.path))
+    }
+
+    pub fn log(&self, error: &WalError) -> OpenError {
+        const PART: &str = "the write-ahead log";
+        let alone = match error {
+            WalError::Io { .. } => return self.io(PART, error),
+            WalError::Missing { .. } => RESTORE.to_owned(),
+            _ => format!(
+                "make a copy of the directory and run 'etched util recover {}' to go on without the damaged part",
+                shell_word(&self.path)
+            ),
+        };
+        self.unusable(PART, error, error.is_newer_format(), &alone)
+    }
+
+    /// No segment of the log is left.
+    pub fn no_log(&self, has_checkpoint: bool) -> OpenError {
+        let fault =
+            format!("the write-ahead log of data directory {} is missing (is its disk mounted?)", self.path);
+        let by_force = format!(
+            "run 'etched util recover {}', then start it with --force-new-cluster to go on alone without the writes \
+             after the checkpoint",
+            shell_word(&self.path)
+        );
+        self.damaged(&fault, if has_checkpoint { &by_force } else { RESTORE })
+    }
+
+    /// `log` is the member's log, if that is intact.
+    pub fn checkpoint(&self, error: &CheckpointError, log: Option<&Recovered>) -> OpenError {
+        const PART: &str = "the checkpoint";
+        if error.is_io() {
+            return self.io(PART, error);
+        }
+        let is_in_log = log.is_some_and(|log| log.last.is_some() && log.purged.is_none());
+        let file = shell_word(format_args!("{}/{}/{}", self.path, checkpoint::DIRECTORY, checkpoint::FILE));
+        let from_log =
+            format!("run 'mv {file} {file}.damaged' and start again: the log still has all writes");
+        self.unusable(PART, error, error.is_newer_format(), if is_in_log { &from_log } else { RESTORE })
+    }
+
+    /// The log begins after the end of the checkpoint.
+    pub fn gap(&self, from: u64, to: u64) -> OpenError {
+        let fault = format!(
+            "the checkpoint in data directory {} is missing or older than its log: neither has the entries {from} \
+             to {to}",
+            self.path
+        );
+        self.damaged(&fault, RESTORE)
+    }
+}
+
+impl From<ConsensusError> for OpenError {
+    fn from(error: ConsensusError) -> Self {
+        match &error {
+            ConsensusError::Disk(_) => OpenError::Disk(error.to_string()),
+            ConsensusError::Unusable(reason) => Damage::of(String::new()).damaged(reason, RESTORE),
+        }
+    }
+}

@@ -1,0 +1,86 @@
+//! Asks the cluster about a member before it starts, with the handshake that begins each connection.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+
+use super::stored::Stored;
+use crate::codec::frame::Kind;
+use crate::codec::peer::{self, DataDirectory, EndReason, Hello, Purpose, Welcome};
+use crate::node::NodeConfig;
+use crate::node::members::exchange;
+use crate::runtime::{Runtime, timeout};
+use crate::tls::SecureNet;
+use crate::types::{Member, limits};
+
+/// How long a start waits for members that do not answer.
+const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// How the reasons of two refusals begin. Released builds give them in words alone.
+const OTHER_CLUSTER: &str = "cluster id mismatch";
+const NO_MEMBER: &str = "the connecting process is no member";
+
+/// What the other members say of this one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Answer {
+    /// It can never take part again.
+    End(EndReason),
+    Welcome,
+    /// They belong to another cluster.
+    OtherCluster,
+    /// Nobody has answered, or the refusal may pass.
+    Unknown,
+}
+
+/// The most definite answer of the other members. Some of them may lag behind.
+pub(super) async fn ask<R: Runtime>(net: &SecureNet<R>, config: &NodeConfig, stored: &Stored) -> Answer {
+    let ask_one = async |other: &Member| match greet::<R>(net, other, hello(config, stored, other)).await {
+        Some(Welcome::Accepted { .. }) => Answer::Welcome,
+        Some(Welcome::Refused { end: Some(end), .. }) => Answer::End(end),
+        Some(Welcome::Refused { reason, .. }) if reason.starts_with(OTHER_CLUSTER) => Answer::OtherCluster,
+        _ => Answer::Unknown,
+    };
+    let answers = join_all(stored.others().map(|other| ask_one(other))).await;
+    let ranked = [
+        Answer::End(EndReason::Removed),
+        Answer::End(EndReason::LostData),
+        Answer::Welcome,
+        Answer::OtherCluster,
+    ];
+    ranked.into_iter().find(|answer| answers.contains(answer)).unwrap_or(Answer::Unknown)
+}
+
+/// Whether another process runs as the member `own`. The hello names no sender, so it disturbs no connection, and only
+/// the member that it is addressed to gets as far as to refuse it for that.
+pub(super) async fn runs_elsewhere<R: Runtime>(
+    net: &SecureNet<R>,
+    config: &NodeConfig,
+    stored: &Stored,
+    own: &Member,
+) -> bool {
+    let hello = Hello { from: 0, directory: DataDirectory::default(), ..hello(config, stored, own) };
+    let welcome = greet::<R>(net, own, hello).await;
+    matches!(welcome, Some(Welcome::Refused { reason, .. }) if reason.starts_with(NO_MEMBER))
+}
+
+/// What the member will say to `to` once it runs.
+fn hello(config: &NodeConfig, stored: &Stored, to: &Member) -> Hello {
+    let held = if config.sync { stored.held() } else { u64::MAX };
+    Hello {
+        protocol: peer::PROTOCOL,
+        cluster_id: stored.identity.cluster_id,
+        from: stored.identity.member_id,
+        to: to.id,
+        incarnation: stored.log.incarnation,
+        level: (limits::MIN_LEVEL, config.newest_level),
+        purpose: Purpose::Control,
+        directory: DataDirectory { id: stored.identity.directory, held },
+        to_directory: 0,
+    }
+}
+
+async fn greet<R: Runtime>(net: &SecureNet<R>, to: &Member, hello: Hello) -> Option<Welcome> {
+    let hello = peer::encode_hello(&hello);
+    let exchanged = exchange::<R>(net, to.peer_address()?, &hello, Kind::PeerWelcome);
+    peer::decode_welcome(&timeout::<R, _>(ANSWER_TIMEOUT, exchanged).await?.ok()?).ok()
+}

@@ -1,0 +1,114 @@
+//! What a data directory says of its member and its cluster.
+
+use crate::checkpoint::{self, peek_meta};
+use crate::codec::command_of;
+use crate::codec::identity::Identity;
+use crate::members::Members;
+use crate::node::advice::Damage;
+use crate::node::members::identity;
+use crate::node::storage::read_log;
+use crate::node::{NodeConfig, OpenError};
+use crate::runtime::{Disk, Runtime};
+use crate::types::{Command, LogEntry, LogPosition, Member};
+use crate::wal::{self, Recovered};
+
+/// A data directory whose parts are intact and fit together.
+pub(super) struct Stored {
+    pub identity: Identity,
+    pub log: Recovered,
+    /// The end of the checkpoint.
+    pub applied: Option<LogPosition>,
+    /// Whether the member is in the member list at the end of the log.
+    pub is_listed: bool,
+    /// That list, and the member itself.
+    members: Vec<Member>,
+}
+
+impl Stored {
+    /// `None` if the member begins without files. `is_meant` tells whether the flags describe a member.
+    pub async fn read<R: Runtime>(
+        disk: &R::Disk,
+        log: &R::Disk,
+        config: &NodeConfig,
+        is_meant: impl Fn(&Member) -> bool,
+    ) -> Result<Option<Stored>, OpenError> {
+        let Some(identity) = identity::read(disk).await? else {
+            return identity::check_new(disk, config).await.map(|()| None);
+        };
+        if identity.has_old_files {
+            return identity::check_unforced(disk, config, false).map(|()| None);
+        }
+        let own = |members: &[Member]| members.iter().find(|member| member.id == identity.member_id).cloned();
+        let damage = |members: &[Member]| {
+            let own = own(members).or_else(|| own(&identity.members));
+            // Otherwise the directory may be a copy of that of a healthy member.
+            let own = own.filter(&is_meant);
+            Damage {
+                path: disk.display(),
+                member: own.map(|own| Member { name: config.name.clone(), ..own }),
+            }
+        };
+        let meta = match peek_meta::<R>(disk).await {
+            Ok(meta) => meta,
+            Err(error) => {
+                let scan = wal::scan::<R>(disk, log, u64::MAX).await;
+                return Err(damage(&[]).checkpoint(&error, scan.ok().map(|scan| scan.recovered).as_ref()));
+            }
+        };
+        let applied = meta.as_ref().map(|meta| meta.applied);
+        let (listed, removed) =
+            meta.map(|it| (it.state.members, it.state.removed_members)).unwrap_or_default();
+        let damage = damage(&listed);
+        let scan = read_log::<R>(disk, log, applied, &damage).await?;
+        let is_log_lost = match applied {
+            Some(_) => {
+                scan.recovered.last.is_none() && scan.recovered.vote.is_none() && !config.force_new_cluster
+            }
+            // A founder creates the checkpoint's folder after its log, and would begin an empty cluster again.
+            None => {
+                !scan.has_segments && identity.is_founder && disk.list(checkpoint::DIRECTORY).await.is_ok()
+            }
+        };
+        if is_log_lost {
+            return Err(damage.no_log(applied.is_some()));
+        }
+        let mut members = members_after(Members::restore(listed, removed).unwrap_or_default(), &scan.entries);
+        let is_listed = own(&members).is_some();
+        if members.is_empty() {
+            members.clone_from(&identity.members);
+        } else if !is_listed {
+            members.extend(own(&identity.members));
+        }
+        Ok(Some(Stored { identity, log: scan.recovered, applied, is_listed, members }))
+    }
+
+    /// The index below which the directory has all entries.
+    pub fn held(&self) -> u64 {
+        [self.log.last, self.applied].into_iter().flatten().map(|last| last.index + 1).max().unwrap_or(0)
+    }
+
+    /// Whether the cluster began with this member alone.
+    pub fn is_only_founder(&self) -> bool {
+        self.identity.is_founder && self.identity.members.len() == 1
+    }
+
+    pub fn own(&self) -> Option<&Member> {
+        self.members.iter().find(|member| member.id == self.identity.member_id)
+    }
+
+    pub fn others(&self) -> impl Iterator<Item = &Member> {
+        self.members.iter().filter(|member| member.id != self.identity.member_id)
+    }
+}
+
+fn members_after(mut members: Members, entries: &[LogEntry]) -> Vec<Member> {
+    for envelope in entries.iter().filter_map(|entry| command_of(&entry.payload).ok().flatten()) {
+        match envelope.command {
+            // An impossible change has no effect.
+            Command::Members(change) => drop(members.change(&change)),
+            Command::Publish(member) => members.publish(&member),
+            _ => {}
+        }
+    }
+    members.iter().cloned().collect()
+}
