@@ -1,0 +1,114 @@
+//! Directories that etcd's own tools have written. `with-etcd --record` makes them: restores of a snapshot in which `key`
+//! has the value `saved`, for three members (`d0` to `d2`) and for one (`single`).
+
+use crate::site::{Site, command_in};
+
+/// The peer ports in the directories, below those of `free_port`.
+const PEER_PORTS: [u16; 3] = [9380, 9381, 9382];
+
+fn unpack(site: &Site, version: &str, names: &str) {
+    site.sh(&format!(
+        "tar xzf \"{}/tests/runbooks/etcd-{version}.tar.gz\" {names}",
+        env!("CARGO_MANIFEST_DIR")
+    ));
+}
+
+#[test]
+fn restored_members_of_etcd_become_one_cluster() {
+    // Each machine has its own directory, or all have a copy of one.
+    for (version, copy) in
+        [("3.7", "true"), ("3.4", "true"), ("3.7", "rm -r d1 d2; cp -a d0 d1; cp -a d0 d2")]
+    {
+        let mut site = Site::new("restored", 3);
+        site.peer_ports = PEER_PORTS.to_vec();
+        unpack(&site, version, "d0 d1 d2");
+        site.sh(copy);
+        for member in 0..3 {
+            let message = site.refused(member, &[], "has the data of etcd");
+            site.sh(&format!("{}; mv NEW new{member}", command_in(&message, "", "etched")));
+        }
+        (0..3).for_each(|member| site.start(member, &[&format!("--data-dir=new{member}")]));
+        site.assert_one_cluster("saved");
+    }
+}
+
+#[test]
+fn migrate_keeps_etcds_members_unless_it_is_forced() {
+    let mut site = Site::new("membership", 1);
+    unpack(&site, "3.7", "d1");
+    let text = site.sh("etched util migrate d1 --data-dir=plain");
+    assert!(text.contains("for member m1") && text.contains("m2=http://127.0.0.1:9382"), "{text}");
+    let unknown = site.try_sh("etched util migrate d1 --data-dir=d0 --name=other");
+    assert!(unknown.is_err_and(|error| error.contains("cannot tell which")));
+    let url = site.peer_url(0);
+    let alone = format!(
+        "etched util migrate d1 --data-dir=d0 --name=m0 --initial-advertise-peer-urls={url} --initial-cluster=m0={url}"
+    );
+    assert!(site.try_sh(&alone).is_err_and(|error| error.contains("add --force-new-cluster")));
+    site.sh(&format!("{alone} --force-new-cluster"));
+    site.assert_serves(&[], "saved");
+}
+
+#[test]
+fn a_restore_into_the_data_directory_is_never_ignored() {
+    let mut site = Site::stopped("restore", &[]);
+    unpack(&site, "3.7", "single");
+    site.sh("mv d0 current; cp -a current released");
+    site.make_released("released");
+    let restores = [
+        ("cp -a current d0; rm -r d0/member", "has the data of etcd"),
+        ("cp -a released d0", "has two stores"),
+        // As rsync merges the folders.
+        ("cp -a current d0; rm d0/member/snap", "has two stores"),
+    ];
+    for (before, expected) in restores {
+        site.sh(&format!("rm -rf d0 NEW; {before}; cp -a single/member d0"));
+        let message = site.refused(0, &[], expected);
+        site.refused(0, &["--force-new-cluster"], expected);
+        site.sh(command_in(&message, "", "etched"));
+        site.assert_serves(&["--data-dir=NEW"], "saved");
+        if expected == "has two stores" {
+            site.sh(command_in(&message, "to go on with Etched", "mkdir"));
+            site.assert_serves(&[], "kept");
+        }
+    }
+}
+
+#[test]
+fn etcds_log_may_be_elsewhere_or_lost() {
+    let mut site = Site::new("etcd log", 1);
+    unpack(&site, "3.7", "single");
+    site.sh("mv single d0; mv d0/member/wal wal");
+    site.refused(0, &["--data-dir=new", "--wal-dir=wal"], "has a log of etcd");
+    let message = site.refused(0, &["--wal-dir=wal"], "has the data of etcd");
+    site.sh(command_in(&message, "", "etched"));
+    site.assert_serves(&["--data-dir=NEW", "--wal-dir=NEW.wal"], "saved");
+    site.sh("rm -r NEW wal");
+    let message = site.refused(0, &[], "has the data of etcd");
+    let migrate = command_in(&message, "", "etched");
+    assert!(site.try_sh(migrate).is_err_and(|error| error.contains("add --ignore-log")));
+    site.sh(&format!("{migrate} --ignore-log"));
+    site.assert_serves(&["--data-dir=NEW"], "saved");
+}
+
+/// `learner` is the directory of a stopped etcd at port 9383, to which a learner at port 9384 was added.
+#[test]
+fn a_learner_of_etcd_is_added_again() {
+    let mut site = Site::new("etcd learner", 1);
+    site.peer_ports = vec![9383, 9384];
+    unpack(&site, "3.7", "learner");
+    let own = format!(
+        "etched util migrate learner --data-dir=d1 --initial-advertise-peer-urls={}",
+        site.peer_url(1)
+    );
+    let refusal = site.try_sh(&own).expect_err("a learner");
+    let note = site.sh("etched util migrate learner --data-dir=d0");
+    let add = command_in(&note, "", "etcdctl");
+    assert_eq!(add, command_in(&refusal, "", "etcdctl"));
+    site.start(0, &[]);
+    let (cluster, name) = (site.etcdctl(0, add), add.split(' ').nth(3).expect("a name"));
+    site.start(1, &[&cluster, "--initial-cluster-state=existing", "--name", name]);
+    let id = u64::from_str_radix(&site.id(0, 1), 16).expect("an id").to_string();
+    site.call(0, "cluster/member/promote", &serde_json::json!({ "ID": id }));
+    site.assert_one_cluster("saved");
+}

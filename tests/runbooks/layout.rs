@@ -1,0 +1,104 @@
+//! `member/` is the member, as in etcd, and the directories of released builds become such directories.
+
+use crate::site::{Site, command_in};
+
+const NAMES: [&str; 6] = ["identity", "LOCK", "contacts", "newest-segment", "wal", "checkpoint"];
+
+/// All files are in `member/`, a released build finds them, and etcd does not start.
+fn assert_arranged(site: &Site, directory: &str) {
+    for name in NAMES {
+        let link = site.path(directory).join(name);
+        assert_eq!(link.read_link().ok(), Some(format!("member/{name}").into()));
+        assert!(link.exists(), "{name} dangles");
+    }
+    assert!(site.path(directory).join("member/snap").is_file());
+}
+
+#[test]
+fn the_folder_member_is_deleted_saved_and_put_back() {
+    let mut site = Site::stopped("folder", &[]);
+    assert_arranged(&site, "d0");
+    site.sh("cp -a d0/member saved; rm -rf d0/member");
+    site.assert_serves(&[], "");
+    site.change(&[], "other");
+    site.sh("rm -rf d0/member/*");
+    site.assert_serves(&[], "");
+    site.refused(0, &["--data-dir=saved"], "is the folder member/ of a data directory");
+    site.sh("rm -rf d0/member; cp -a saved d0/member");
+    site.assert_serves(&[], "kept");
+    site.sh("rm -rf d0/member; etched util recover saved --data-dir=d0");
+    assert_arranged(&site, "d0");
+    site.assert_serves(&[], "kept");
+}
+
+#[test]
+fn copies_open_whether_they_keep_follow_or_skip_links() {
+    let mut site = Site::stopped("copies", &[]);
+    for copy in ["cp -a d0 copy", "cp -rL d0 copy", "mkdir copy; cp -r d0/member copy"] {
+        site.sh(&format!("rm -rf copy; {copy}; etched util log dump copy; etched util recover copy"));
+        site.assert_serves(&["--data-dir=copy"], "kept");
+        site.change(&["--data-dir=copy"], "other");
+        assert_arranged(&site, "copy");
+    }
+    site.assert_serves(&[], "kept");
+}
+
+#[test]
+fn a_released_directory_is_moved_whole_after_a_crash_at_any_step() {
+    let mut site = Site::stopped("move", &[]);
+    let moves = NAMES.iter().map(|name| format!("mv {name} member"));
+    let links = NAMES.iter().rev().map(|name| format!("ln -s member/{name} {name}"));
+    let steps: Vec<String> = ["cd d0", "mkdir member", "touch member/snap"]
+        .map(String::from)
+        .into_iter()
+        .chain(moves)
+        .chain(links)
+        .collect();
+    for done in 1..steps.len() {
+        site.make_released("d0");
+        site.sh(&steps[..done].join("; "));
+        site.assert_serves(&[], "kept");
+        assert_arranged(&site, "d0");
+    }
+}
+
+#[test]
+fn files_that_a_released_build_has_replaced_are_taken_back() {
+    let mut site = Site::stopped("replaced", &[]);
+    let replace = "cd d0; for name in identity contacts newest-segment; do cp $name new; mv new $name; done";
+    site.sh(&format!("{replace}; echo outdated > member/identity"));
+    site.assert_serves(&[], "kept");
+    assert_arranged(&site, "d0");
+    site.sh(&format!("{replace}; rm -rf member"));
+    site.assert_serves(&[], "");
+    assert_arranged(&site, "d0");
+}
+
+#[test]
+fn the_operator_chooses_between_two_stores() {
+    let mut site = Site::stopped("two", &[]);
+    site.sh("etched util recover d0 --data-dir=restored");
+    site.change(&[], "later");
+    site.make_released("d0");
+    site.sh("mv restored/member d0; mv d0 both");
+    for (choice, value) in [("to go on with member/", "kept"), ("to go on with the other", "later")] {
+        site.sh("rm -rf d0; cp -a both d0");
+        let message = site.refused(0, &[], "has two stores");
+        site.sh(command_in(&message, choice, "mkdir"));
+        site.assert_serves(&[], value);
+    }
+}
+
+#[test]
+fn a_start_that_fails_for_its_flags_leaves_nothing() {
+    let mut site = Site::stopped("flags", &[]);
+    site.make_released("d0");
+    let taken = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
+    let address = taken.local_addr().expect("bound");
+    let [clients, peers] = ["client", "peer"].map(|side| format!("--listen-{side}-urls=https://{address}"));
+    for directories in [&[][..], &["--data-dir=new/data", "--wal-dir=logs/wal"]] {
+        site.refused(0, &[directories, &[&clients, "--auto-tls"]].concat(), "cannot listen for clients");
+        site.refused(0, &[directories, &[&peers, "--peer-auto-tls"]].concat(), "cannot listen for peers");
+    }
+    site.assert_serves(&[], "kept");
+}

@@ -1,0 +1,87 @@
+//! After the loss of a quorum: `etched util recover` and `--force-new-cluster`.
+
+use crate::site::{Site, command_in, eventually};
+
+const FORCE: &str = "--force-new-cluster";
+
+#[test]
+fn a_stale_survivor_warns_of_lost_writes_and_begins_a_cluster() {
+    let mut site = Site::serving("stale", 3, &[]);
+    site.kill(0);
+    site.put(1, "missed");
+    site.kill(1);
+    site.kill(2);
+    let before = site.idle_files();
+    let alone = site.sh("etched util recover d0");
+    assert!(alone.contains("Only 1 of 3 voters") && alone.contains("are lost"), "{alone}");
+    let quorum = site.sh("etched util recover d0 d1");
+    assert_eq!(site.idle_files(), before);
+    site.sh(command_in(&alone, "", "etched"));
+    site.assert_serves(&["--data-dir=NEW"], "kept");
+    site.sh(&format!("rm -r NEW; {}", command_in(&quorum, "", "etched")));
+    site.start(1, &["--data-dir=NEW"]);
+    site.assert_one_cluster("missed");
+}
+
+#[test]
+fn directories_restored_without_flags_do_not_become_separate_clusters() {
+    let source = Site::stopped("source", &[]);
+    let mut site = Site::new("no flags", 3);
+    for member in 0..3 {
+        let restore = format!("etched util recover {:?} --data-dir=d{member}", source.folder.path("d0"));
+        site.sh(&restore);
+        let message = site.refused(member, &[], "was restored for a cluster of one");
+        site.sh(&format!("rm -r d{member}; {restore} {}", command_in(&message, "", "--name")));
+        site.start(member, &[]);
+    }
+    site.assert_one_cluster("kept");
+}
+
+#[test]
+fn force_without_data_serves_alone_or_is_refused() {
+    let mut single = Site::stopped("force single", &[FORCE]);
+    single.assert_serves(&[FORCE], "kept");
+    single.refused(
+        0,
+        &[FORCE, "--data-dir=new", "--initial-cluster-state=existing"],
+        "has no data to go on with",
+    );
+    let mut site = Site::new("force three", 3);
+    site.refused(0, &[FORCE], "has no data to go on with");
+    site.start(0, &[]);
+    eventually(|| if site.log(0).contains("started member") { Ok(()) } else { Err(site.log(0)) });
+    site.kill(0);
+    // A first start that has crashed before its log, and one that has never met the others.
+    site.sh("mkdir -p early/member; cp d0/identity early/member");
+    site.refused(0, &[FORCE, "--data-dir=early"], "has no data to go on with");
+    site.assert_serves(&[FORCE], "");
+}
+
+#[test]
+fn force_goes_on_with_a_learner_and_with_a_restored_member() {
+    let mut site = Site::serving("force learner", 1, &[]);
+    site.rejoin(1, &format!("'etcdctl member add m1 --peer-urls={} --learner'", site.peer_url(1)));
+    site.call(1, "maintenance/status", &serde_json::json!({}));
+    site.kill(0);
+    site.kill(1);
+    site.start(1, &[FORCE]);
+    site.assert_one_cluster("kept");
+    site.kill(1);
+    let cluster = format!("default=http://localhost:2380,m1={}", site.peer_url(1));
+    site.sh(&format!("etched util recover d0 --data-dir=restored --initial-cluster={cluster}"));
+    site.assert_serves(&[FORCE, "--data-dir=restored"], "kept");
+}
+
+#[test]
+fn force_on_a_removed_member_leads_to_a_recovery() {
+    let mut site = Site::serving("force removed", 1, &[]);
+    site.rejoin(1, &format!("'etcdctl member add m1 --peer-urls={}'", site.peer_url(1)));
+    site.assert_one_cluster("kept");
+    site.etcdctl(1, &format!("etcdctl member remove {}", site.id(1, 0)));
+    site.exit(0);
+    site.kill(1);
+    let message = site.refused(0, &[FORCE], "was removed from its cluster");
+    let advice = site.sh(command_in(&message, "", "etched"));
+    site.sh(&command_in(&advice, "", "etched").replace("NAME", "m0").replace("URL", &site.peer_url(0)));
+    site.assert_serves(&["--data-dir=NEW"], "kept");
+}
