@@ -12,7 +12,7 @@ use super::{arguments, check, directories, flags, logging, member_list, tls, uti
 use crate::node::{EndReason, InitialMember, Node, NodeConfig, Preflight, Verdict};
 use crate::os::{ConnectionThreads, OsNet, OsRuntime, raise_open_file_limit, set_trace_file};
 use crate::runtime::channel::watch;
-use crate::runtime::{Either, Listener, Net, Runtime, Task, select};
+use crate::runtime::{Either, Listener, Runtime, Task, select};
 use crate::server::{ServerOptions, serve, serve_monitoring};
 use crate::tls::{SecureListener, SecureNet, TlsSettings, report_expiry};
 use crate::types::limits::ETCD_VERSION;
@@ -303,7 +303,7 @@ async fn listen(
     let net = SecureNet::new(OsNet, settings).map_err(|error| error.to_string())?;
     let mut listeners = Vec::new();
     for address in addresses {
-        let listener = net.listen(address).await.map_err(|error| {
+        let listener = net.listen_among(address, addresses).await.map_err(|error| {
             format!(
                 "cannot listen for {purpose} on {address}: {error}; stop the process that uses the address or \
                  change --{flag}"

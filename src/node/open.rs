@@ -23,7 +23,7 @@ use crate::jwt::Jwt;
 use crate::raft::{ChangeRules, Consensus, ConsensusConfig, RemovalPace, Start};
 use crate::runtime::channel::{Notify, watch as follow};
 use crate::runtime::sync::atomic::AtomicU64;
-use crate::runtime::{Listener, Net, Observation, Runtime, SlowLog};
+use crate::runtime::{Listener, Observation, Runtime, SlowLog};
 use crate::state::State;
 use crate::tls::{SecureListener, SecureNet};
 use crate::types::Error;
@@ -198,7 +198,7 @@ pub(super) async fn listen<R: Runtime>(
 ) -> Result<Vec<SecureListener<R>>, OpenError> {
     let mut listeners = Vec::new();
     for address in &config.listen_peer {
-        let listener = net.listen(address).await.map_err(|error| {
+        let listener = net.listen_among(address, &config.listen_peer).await.map_err(|error| {
             OpenError::Listen(format!(
                 "cannot listen for peers on {address}: {error}; stop the process that uses the address or \
                  change --listen-peer-urls"

@@ -13,6 +13,7 @@ mod profile;
 mod read_only;
 mod resolver;
 mod shared_listener;
+mod sockets;
 #[cfg(test)]
 mod tests;
 pub mod trace;

@@ -9,6 +9,7 @@ use std::task::{Context, Poll};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use super::shared_listener::{OpenConnection, Share};
+use super::sockets::Sockets;
 use super::{ConnectionThreads, OsRuntime, resolver};
 use crate::runtime::{Listener, Net, Runtime, Stream};
 
@@ -31,7 +32,7 @@ pub struct OsStream {
     _open: Option<OpenConnection>,
 }
 
-/// A listening TCP socket, or one thread's share of it.
+/// A listening TCP socket, or one thread's share of the connections of one or more.
 pub enum OsListener {
     Socket(tcp::TcpListener),
     Share(Share),
@@ -40,12 +41,20 @@ pub enum OsListener {
 impl OsListener {
     /// Lets `threads` share the connections of this socket. Returns a listener for each thread.
     pub fn share(self, threads: &ConnectionThreads) -> io::Result<Vec<OsListener>> {
-        match self {
-            OsListener::Socket(socket) if threads.count() > 0 => {
-                Ok(Share::of(socket.into_std()?, threads).into_iter().map(OsListener::Share).collect())
-            }
-            one => Ok(vec![one]),
-        }
+        let share = match self {
+            one if threads.count() == 0 => return Ok(vec![one]),
+            OsListener::Socket(socket) => Share::whole(Sockets::from(socket)),
+            OsListener::Share(share) => share,
+        };
+        Ok(share.divide(threads)?.into_iter().map(OsListener::Share).collect())
+    }
+
+    /// Listens on the addresses of one host.
+    pub(super) async fn bind(addresses: Vec<SocketAddr>) -> io::Result<OsListener> {
+        Ok(match Sockets::bind(addresses).await?.into_single() {
+            Ok(socket) => OsListener::Socket(socket),
+            Err(several) => OsListener::Share(Share::whole(several)),
+        })
     }
 }
 
@@ -75,12 +84,14 @@ impl Net for OsNet {
         if let Some(Ok(socket)) = wildcard.map(|address| listen_everywhere(address.port())) {
             return Ok(OsListener::Socket(socket));
         }
-        // tokio sets SO_REUSEADDR but not SO_REUSEPORT, so a second listener on the port fails.
-        tcp::TcpListener::bind(address).await.map(OsListener::Socket)
+        OsListener::bind(tokio::net::lookup_host(address).await?.collect()).await
     }
 
     async fn dial(&self, address: &str) -> io::Result<OsStream> {
-        stream(tcp::TcpStream::connect(address).await?, None)
+        let mut addresses: Vec<SocketAddr> = tokio::net::lookup_host(address).await?.collect();
+        // Members on `localhost` see each other at 127.0.0.1, as in etcd, and check certificates against that.
+        addresses.sort_by_key(|address| address.ip() == Ipv6Addr::LOCALHOST);
+        stream(tcp::TcpStream::connect(&addresses[..]).await?, None)
     }
 
     async fn addresses(&self, host: &str) -> io::Result<Vec<IpAddr>> {

@@ -1,4 +1,4 @@
-//! One listening socket whose connections are served by several threads.
+//! Listening sockets whose connections are served by several threads.
 #![expect(clippy::disallowed_types, reason = "this is the network")]
 
 use std::future::pending;
@@ -6,6 +6,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::sockets::Sockets;
 use super::{ConnectionThreads, OsRuntime};
 use crate::runtime::channel::mpsc;
 use crate::runtime::{Runtime, Task};
@@ -17,12 +18,20 @@ const MAX_WAITING: usize = 64;
 /// Pause after a failed accept, for example when the process is out of file descriptors.
 const RETRY_PAUSE: Duration = Duration::from_millis(10);
 
-/// One thread's share of the connections of a socket.
+/// One thread's share of the connections to a listen address.
 pub struct Share {
-    accepted: mpsc::Receiver<io::Result<(Socket, OpenConnection)>>,
+    source: Source,
     address: String,
-    /// Accepts the connections of all shares, until the last share is dropped.
-    _accepting: Arc<Task<()>>,
+}
+
+enum Source {
+    /// The only share accepts by itself.
+    Whole(Sockets),
+    Part {
+        accepted: mpsc::Receiver<io::Result<(Socket, OpenConnection)>>,
+        /// Accepts the connections of all shares, until the last share is dropped.
+        _accepting: Arc<Task<()>>,
+    },
 }
 
 /// Held as long as a connection is open. Its clones tell how many a thread serves.
@@ -34,25 +43,36 @@ struct Recipient {
 }
 
 impl Share {
-    /// Shares the connections of `listener` between all threads. Each connection goes to the thread with the fewest.
-    pub fn of(listener: std::net::TcpListener, threads: &ConnectionThreads) -> Vec<Share> {
-        let address = listener.local_addr().map(|address| address.to_string()).unwrap_or_default();
+    /// All connections of `sockets`.
+    pub(super) fn whole(sockets: Sockets) -> Share {
+        Share { address: sockets.local_address(), source: Source::Whole(sockets) }
+    }
+
+    /// Divides a whole share between all threads. Each connection goes to the thread with the fewest.
+    pub(super) fn divide(self, threads: &ConnectionThreads) -> io::Result<Vec<Share>> {
+        let Source::Whole(sockets) = self.source else { return Ok(vec![self]) };
         let (mut recipients, mut receivers) = (Vec::new(), Vec::new());
         for _ in 0..threads.count() {
             let (sender, accepted) = mpsc::channel(MAX_WAITING);
             recipients.push(Recipient { sender, open: OpenConnection::default() });
             receivers.push(accepted);
         }
-        let accepting = Arc::new(threads.spawn(0, accept(listener, recipients)));
-        let share = |accepted| Share { accepted, address: address.clone(), _accepting: accepting.clone() };
-        receivers.into_iter().map(share).collect()
+        let accepting = Arc::new(threads.spawn(0, accept(sockets.into_std()?, recipients)));
+        let share = |accepted| Share {
+            source: Source::Part { accepted, _accepting: accepting.clone() },
+            address: self.address.clone(),
+        };
+        Ok(receivers.into_iter().map(share).collect())
     }
 
     pub async fn accept(&mut self) -> io::Result<(Socket, OpenConnection)> {
-        match self.accepted.recv().await {
-            Some(accepted) => accepted,
-            // The process ends.
-            None => pending().await,
+        match &mut self.source {
+            Source::Whole(sockets) => Ok((sockets.accept().await?, OpenConnection::default())),
+            Source::Part { accepted, .. } => match accepted.recv().await {
+                Some(accepted) => accepted,
+                // The process ends.
+                None => pending().await,
+            },
         }
     }
 
@@ -61,14 +81,14 @@ impl Share {
     }
 }
 
-async fn accept(listener: std::net::TcpListener, recipients: Vec<Recipient>) {
-    let listener = match tokio::net::TcpListener::from_std(listener) {
-        Ok(listener) => listener,
+async fn accept(sockets: Vec<std::net::TcpListener>, recipients: Vec<Recipient>) {
+    let mut sockets = match Sockets::from_std(sockets) {
+        Ok(sockets) => sockets,
         Err(error) => OsRuntime::crash(&format!("cannot wait for client connections: {error}")),
     };
     loop {
         // Each thread waits for its own connections.
-        let accepted = listener.accept().await.and_then(|(socket, _)| socket.into_std());
+        let accepted = sockets.accept().await;
         let has_failed = accepted.is_err();
         let Some(recipient) = recipients.iter().min_by_key(|recipient| Arc::strong_count(&recipient.open))
         else {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::*;
 use crate::runtime::channel::{mpsc, watch};
-use crate::runtime::{BlockFile, Disk, File, Listener, Net, OpenMode};
+use crate::runtime::{BlockFile, Disk, File, Listener, Net, OpenMode, Stream};
 
 fn block_on<T>(future: impl Future<Output = T>) -> T {
     tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime").block_on(future)
@@ -220,5 +220,41 @@ fn connection_threads_share_a_socket_evenly() {
         }
         assert_eq!(counts, [4, 4]);
         drop(serving);
+    });
+}
+
+/// Listens on a name that resolves to `addresses`.
+async fn listen_on(addresses: [&str; 2]) -> io::Result<OsListener> {
+    OsListener::bind(addresses.iter().map(|address| address.parse().expect("an address")).collect()).await
+}
+
+#[test]
+fn a_name_with_both_families_is_served_on_both() {
+    for count in [0, 1] {
+        block_on(async {
+            let has_ipv6 = OsNet.listen("[::1]:0").await.is_ok();
+            let threads = ConnectionThreads::start(count).expect("start");
+            let listener = listen_on(["[::1]:0", "127.0.0.1:0"]).await.expect("listen");
+            let address = listener.local_address();
+            let port = address.strip_prefix("127.0.0.1:").expect("IPv4 comes first");
+            let mut share = listener.share(&threads).expect("share").remove(0);
+            for (host, seen) in [("127.0.0.1", "127.0.0.1"), ("[::1]", "[::1]"), ("localhost", "127.0.0.1")] {
+                if has_ipv6 || host != "[::1]" {
+                    let _client = OsNet.dial(&format!("{host}:{port}")).await.expect(host);
+                    assert!(share.accept().await.expect("accept").peer_address().starts_with(seen), "{host}");
+                }
+            }
+        });
+    }
+}
+
+#[test]
+fn a_name_needs_its_ipv4_address_but_not_its_ipv6_address() {
+    block_on(async {
+        // A link-local address without an interface cannot be bound, like ::1 on a machine without IPv6.
+        let first = listen_on(["[fe80::1]:0", "127.0.0.1:0"]).await.expect("listen");
+        let taken = first.local_address();
+        let second = listen_on([&taken.replace("127.0.0.1", "[::1]"), &taken]).await;
+        assert_eq!(second.err().map(|error| error.kind()), Some(io::ErrorKind::AddrInUse));
     });
 }

@@ -2,6 +2,7 @@
 //! plain. A listener on `https+http://HOST:PORT` accepts both.
 
 use std::io;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -26,6 +27,11 @@ impl<R: Runtime> SecureNet<R> {
     /// Adds TLS to `net`. Reads all files. Errors: a file that is missing or not usable.
     pub fn new(net: R::Net, settings: TlsSettings) -> Result<Self, TlsError> {
         Ok(SecureNet { net, endpoint: Endpoint::open(settings)? })
+    }
+
+    /// Listens on `address`, which is one of `all`.
+    pub(crate) async fn listen_among(&self, address: &str, all: &[String]) -> io::Result<SecureListener<R>> {
+        self.listen(&without_overlap(address, all)).await
     }
 
     /// Dials. `limit` holds for the connection, but not for the TLS handshake on it, which takes longer on a slow link.
@@ -54,6 +60,19 @@ fn split(address: &str) -> (&str, bool, bool) {
         Some((_, rest)) => (rest, false, true),
         None => (address, false, true),
     }
+}
+
+/// `localhost` stands for both loopback addresses. If `all` lists one of them with the same port, it gets the other.
+fn without_overlap(address: &str, all: &[String]) -> String {
+    let port = split(address).0.strip_prefix("localhost:").and_then(|port| port.parse::<u16>().ok());
+    let listed = all.iter().filter_map(|other| split(other).0.parse::<SocketAddr>().ok());
+    let mut same_port = listed.filter(|other| other.port() != 0 && Some(other.port()) == port);
+    let remaining = same_port.find_map(|other| match other.ip() {
+        IpAddr::V4(Ipv4Addr::LOCALHOST) => Some("[::1]"),
+        IpAddr::V6(Ipv6Addr::LOCALHOST) => Some("127.0.0.1"),
+        _ => None,
+    });
+    remaining.map_or_else(|| address.to_owned(), |host| address.replace("localhost", host))
 }
 
 impl<R: Runtime> Net for SecureNet<R> {
@@ -113,5 +132,24 @@ impl<R: Runtime> Listener for SecureListener<R> {
 
     fn local_address(&self) -> String {
         self.listener.local_address()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn localhost_leaves_a_listed_loopback_address_to_its_own_url() {
+        for (address, other, bound) in [
+            ("https://localhost:1", "[::1]:1", "https://127.0.0.1:1"),
+            ("localhost:1", "https://127.0.0.1:1", "[::1]:1"),
+            ("localhost:1", "127.0.0.1:2", "localhost:1"),
+            ("localhost:1", "127.0.0.2:1", "localhost:1"),
+            ("localhost:0", "127.0.0.1:0", "localhost:0"),
+            ("127.0.0.1:1", "localhost:1", "127.0.0.1:1"),
+        ] {
+            assert_eq!(without_overlap(address, &[address.to_owned(), other.to_owned()]), bound);
+        }
     }
 }
