@@ -2,25 +2,24 @@
 //! alternative names is valid for all.
 
 use std::io;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 
-use super::certificate::Certificate;
+use super::x509::Certificate;
 use crate::runtime::Net;
 
 /// Checks the certificate of a client at `address` (`ip:port`). Errors: InvalidData.
 pub async fn check<N: Net>(net: &N, certificate: &Certificate, address: &str) -> io::Result<()> {
-    let Certificate { addresses, dns_names, .. } = certificate;
+    let names = certificate.alt_names();
+    let (addresses, dns_names) = (&names.addresses, &names.dns_names);
     let denied = || {
-        let names: Vec<String> =
-            addresses.iter().map(IpAddr::to_string).chain(dns_names.iter().cloned()).collect();
-        let reason = format!("the certificate is for {}, not for {address}", names.join(", "));
+        let reason = format!("{certificate} is for {}, not for {address}", names.hosts());
         io::Error::new(io::ErrorKind::InvalidData, reason)
     };
     if addresses.is_empty() && dns_names.is_empty() {
         return Ok(());
     }
     let ip = address.parse::<SocketAddr>().map_err(|_| denied())?.ip().to_canonical();
-    if addresses.contains(&ip) {
+    if names.has_address(ip) {
         return Ok(());
     }
     let own_names = if dns_names.is_empty() { Vec::new() } else { net.names(ip).await.unwrap_or_default() };

@@ -5,9 +5,9 @@ use std::time::Duration;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 
-use super::certificate::Certificate;
 use super::provider::now;
 use super::settings::FileFlag;
+use super::x509::Certificate;
 use crate::runtime::Runtime;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(3600);
@@ -39,7 +39,7 @@ pub fn expiry_of<R: Runtime>(file: &FileFlag) -> Option<i64> {
 fn validity<R: Runtime>(file: &FileFlag) -> Option<(i64, i64)> {
     let pem = R::read_file(&file.path).ok()?;
     let der = CertificateDer::from_pem_slice(&pem).ok()?;
-    Certificate::parse(&der).map(|certificate| certificate.validity)
+    Certificate::parse(&der).ok().map(|certificate| certificate.validity)
 }
 
 /// Reports the first certificate of the file if it expires soon.

@@ -5,18 +5,17 @@
 //! the same in each run of a seed. The files with certificates are read again for each handshake, as in etcd.
 //!
 //! - `settings`: what the flags say.
-//! - `der`, `certificate`: the fields of certificates and revocation lists that rustls does not show.
+//! - `x509`: certificates, their chains, and revocation lists.
 //! - `provider`: cipher suites, key exchange, randomness and time.
 //! - `verify`, `address`: who is accepted.
-//! - `endpoint`: files become configurations of rustls.
+//! - `files`, `endpoint`: files become configurations of rustls.
 //! - `handshake`, `stream`, `net`: connections.
 //! - `self_signed`, `expiry`: automatic certificates, and warnings before certificates expire.
 
 mod address;
-mod certificate;
-mod der;
 mod endpoint;
 mod expiry;
+mod files;
 mod handshake;
 mod net;
 mod provider;
@@ -26,7 +25,7 @@ mod stream;
 #[cfg(test)]
 mod tests;
 mod verify;
-mod version_1;
+mod x509;
 
 pub use expiry::{expiry_of, report_expiry};
 pub use net::{SecureListener, SecureNet};

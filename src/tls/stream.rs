@@ -11,8 +11,8 @@ use rustls::{ClientConnection, ServerConnection};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, Chain, Join, ReadBuf, ReadHalf, WriteHalf};
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
-use super::certificate::Certificate;
 use super::endpoint::Endpoint;
+use super::x509::Certificate;
 use super::{address, handshake};
 use crate::runtime::{Net, Runtime, Stream, timeout};
 
@@ -97,11 +97,13 @@ async fn connect<R: Runtime>(
     endpoint: Arc<Endpoint<R>>,
     host: &str,
 ) -> io::Result<TlsStream<RawStream<R>>> {
-    let files = endpoint.clone();
-    let config = endpoint.run_step(move || files.client_config()).await?.map_err(io::Error::other)?;
+    let (files, dialled) = (endpoint.clone(), host.to_owned());
+    let (config, verifier) =
+        endpoint.run_step(move || files.client_config(dialled)).await?.map_err(io::Error::other)?;
     let host = ServerName::try_from(host).map_err(io::Error::other)?.to_owned();
     let session = ClientConnection::new(config.clone(), host.clone()).map_err(io::Error::other)?;
-    let session = handshake::run(&endpoint, &mut stream, session, Vec::new()).await?;
+    let session = handshake::run(&endpoint, &mut stream, session, Vec::new()).await;
+    let session = session.map_err(|error| verifier.explain(error))?;
     let stream = TlsConnector::from(config).connect_with(host, stream, |new| *new = session).await?;
     Ok(stream.into())
 }
@@ -121,19 +123,20 @@ impl<R: Runtime> Accepted<R> {
             }
         }
         let files = endpoint.clone();
-        let config = endpoint.run_step(move || files.server_config()).await?.map_err(io::Error::other)?;
+        let (config, verifier) =
+            endpoint.run_step(move || files.server_config()).await?.map_err(io::Error::other)?;
         let session = ServerConnection::new(config.clone()).map_err(io::Error::other)?;
-        let session = handshake::run(&endpoint, &mut stream, session, first_bytes).await?;
+        let session = handshake::run(&endpoint, &mut stream, session, first_bytes).await;
+        let session = session.map_err(|error| verifier.explain(error))?;
         let mut user_name = None;
         if let Some(certificate) = session.peer_certificates().and_then(<[CertificateDer<'_>]>::first) {
-            let invalid =
-                || io::Error::new(io::ErrorKind::InvalidData, "the client's certificate is malformed");
-            let parsed = Certificate::parse(certificate).ok_or_else(invalid)?;
+            let parsed = Certificate::parse(certificate)
+                .map_err(|refusal| io::Error::new(io::ErrorKind::InvalidData, refusal.message))?;
             if endpoint.settings.checks_address {
                 address::check(&net, &parsed, &stream.peer_address()).await?;
             }
-            let is_user = endpoint.settings.client_cert_auth && !parsed.common_name.is_empty();
-            user_name = is_user.then(|| parsed.common_name.into());
+            let is_user = endpoint.settings.client_cert_auth && !parsed.subject.common_name.is_empty();
+            user_name = is_user.then(|| parsed.subject.common_name.into());
         }
         let stream = TlsAcceptor::from(config).accept_with(stream, |new| *new = session).await?;
         Ok(State::Encrypted(Box::new(Encrypted { stream: stream.into(), user_name })))

@@ -1,92 +1,140 @@
 //! Decides which certificates of the other side are accepted, as etcd does.
 
-use std::collections::BTreeSet;
-use std::fmt::Debug;
-use std::sync::Arc;
+use std::io;
+use std::sync::{Arc, OnceLock};
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::client::verify_server_name;
-use rustls::crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature};
+use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls13_signature_with_raw_key};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use rustls::server::ParsedCertificate;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
 
-use super::certificate::Certificate;
-use super::version_1::Version1;
+use super::settings::TlsVersion;
+use super::x509::{Certificate, Pool, Purpose, Refusal, Revoked, verify_chain};
 
-/// The conditions for a certificate, beyond its chain to a trusted authority.
+/// The conditions for a certificate.
 #[derive(Debug, Default)]
 pub struct Conditions {
-    /// The certificates of the trusted authorities.
-    pub trusted: Vec<CertificateDer<'static>>,
-    /// Serial numbers of revoked certificates.
-    pub revoked: BTreeSet<Vec<u8>>,
+    /// The trust anchors.
+    pub trusted: Arc<Pool>,
+    /// The revoked certificates.
+    pub revoked: Arc<Revoked>,
     /// See [`super::TlsSettings::allowed_names`].
     pub allowed_names: Vec<String>,
     /// See [`super::TlsSettings::allowed_hosts`].
     pub allowed_hosts: Vec<String>,
+    /// See [`super::TlsSettings::accepts_any_server`].
+    pub accepts_any_server: bool,
+    /// The host of a server as it was dialled. The name that rustls passes on has lost its final dot.
+    pub host: String,
 }
 
 impl Conditions {
-    /// Checks a certificate whose chain has the result `chain`.
-    fn check(
-        &self,
-        chain: Result<(), Error>,
-        certificate: &CertificateDer<'_>,
-        intermediates: &[CertificateDer<'_>],
-        now: UnixTime,
-    ) -> Result<(), Error> {
-        chain.or_else(|error| if self.is_trusted_itself(certificate, now) { Ok(()) } else { Err(error) })?;
-        for one in std::iter::once(certificate).chain(intermediates).filter(|_| !self.revoked.is_empty()) {
-            let parsed = Certificate::parse(one).ok_or(CertificateError::BadEncoding)?;
-            if self.revoked.contains(&parsed.serial) && !mutant!(RevokedCertificateAccepted) {
-                return Err(CertificateError::Revoked.into());
-            }
-        }
-        let is_allowed = match (&self.allowed_names[..], &self.allowed_hosts[..]) {
-            ([], []) => true,
-            ([], hosts) => hosts.iter().any(|host| is_valid_for(certificate, host)),
-            (names, _) => {
-                Certificate::parse(certificate).is_some_and(|parsed| names.contains(&parsed.common_name))
-            }
+    fn check_names(&self, leaf: &Certificate) -> Result<(), Refusal> {
+        let (is_allowed, kind, allowed) = match (&self.allowed_names[..], &self.allowed_hosts[..]) {
+            ([], []) => return Ok(()),
+            ([], hosts) => (hosts.iter().any(|host| leaf.alt_names().covers(host)), "host", hosts),
+            (names, _) => (names.contains(&leaf.subject.common_name), "common", names),
         };
         if is_allowed || mutant!(CertificateNameIgnored) {
-            Ok(())
-        } else {
-            Err(CertificateError::ApplicationVerificationFailure.into())
+            return Ok(());
         }
-    }
-
-    /// Whether the certificate is one of the trusted ones. rustls refuses it if it may also sign others, as etcd's
-    /// automatic certificates may; Go does not.
-    fn is_trusted_itself(&self, certificate: &CertificateDer<'_>, now: UnixTime) -> bool {
-        let now = i64::try_from(now.as_secs()).unwrap_or(i64::MAX);
-        self.trusted.iter().any(|trusted| trusted == certificate)
-            && Certificate::parse(certificate)
-                .is_some_and(|parsed| (parsed.validity.0..=parsed.validity.1).contains(&now))
+        let fault = format!("has none of the allowed {kind} names: {}", allowed.join(", "));
+        Err(leaf.refusal(CertificateError::ApplicationVerificationFailure, fault))
     }
 }
 
-/// Whether the certificate is valid for `host`, a DNS name or an IP address.
-pub fn is_valid_for(certificate: &CertificateDer<'_>, host: &str) -> bool {
-    let parsed = ParsedCertificate::try_from(certificate);
-    let name = ServerName::try_from(host);
-    parsed.is_ok_and(|parsed| name.is_ok_and(|name| verify_server_name(&parsed, &name).is_ok()))
-}
-
-/// Verifies the certificates of clients, or of servers. `V` verifies the chain.
+/// Verifies the other side of one handshake.
 #[derive(Debug)]
-pub struct Verifier<V: ?Sized> {
-    /// `None` accepts every server.
-    pub chain: Option<Arc<V>>,
-    pub conditions: Conditions,
-    pub provider: Arc<CryptoProvider>,
+pub struct Verifier {
+    conditions: Conditions,
+    algorithms: WebPkiSupportedAlgorithms,
+    /// The names of the trust anchors, by which a client chooses its certificate.
+    hints: OnceLock<Vec<DistinguishedName>>,
+    /// The reason for a refusal. An error of rustls has either a specific alert or a message, never both.
+    refusal: OnceLock<String>,
 }
 
-impl ClientCertVerifier for Verifier<dyn ClientCertVerifier> {
+impl Verifier {
+    /// A verifier for a new handshake.
+    pub fn new(conditions: Conditions, algorithms: WebPkiSupportedAlgorithms) -> Arc<Verifier> {
+        Arc::new(Verifier { conditions, algorithms, hints: OnceLock::new(), refusal: OnceLock::new() })
+    }
+
+    /// Replaces the error of the handshake by the reason for the refusal, if there was one.
+    pub fn explain(&self, error: io::Error) -> io::Error {
+        self.refusal
+            .get()
+            .map_or(error, |message| io::Error::new(io::ErrorKind::InvalidData, message.clone()))
+    }
+
+    fn refuse(&self, refusal: Refusal) -> Error {
+        self.refusal.get_or_init(|| refusal.message);
+        refusal.kind.into()
+    }
+
+    fn check(
+        &self,
+        leaf: &CertificateDer<'_>,
+        others: &[CertificateDer<'_>],
+        purpose: Purpose,
+        now: UnixTime,
+    ) -> Result<Certificate, Refusal> {
+        let (leaf, mut intermediates) = (Certificate::parse(leaf)?, Pool::default());
+        for other in others {
+            intermediates.add(Certificate::parse(other)?);
+        }
+        let Conditions { trusted, revoked, .. } = &self.conditions;
+        verify_chain(
+            &leaf,
+            &intermediates,
+            trusted,
+            purpose,
+            now.as_secs().cast_signed(),
+            self.algorithms.all,
+        )?;
+        for one in std::iter::once(&leaf).chain(intermediates.certificates()) {
+            if revoked.contains(one) && !mutant!(RevokedCertificateAccepted) {
+                return Err(one.refusal(CertificateError::Revoked, "is revoked"));
+            }
+        }
+        self.conditions.check_names(&leaf)?;
+        Ok(leaf)
+    }
+
+    /// Checks that the other side has the private key of its certificate.
+    fn check_possession(
+        &self,
+        version: TlsVersion,
+        message: &[u8],
+        leaf: &CertificateDer<'_>,
+        signed: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        let leaf = Certificate::parse(leaf).map_err(|refusal| self.refuse(refusal))?;
+        let is_signed = match version {
+            TlsVersion::Tls12 => {
+                let named = self.algorithms.mapping.iter().filter(|(scheme, _)| *scheme == signed.scheme);
+                named
+                    .flat_map(|(_, all)| *all)
+                    .any(|one| leaf.key.has_signed(*one, message, signed.signature()))
+            }
+            TlsVersion::Tls13 => {
+                let key = leaf.key.der.as_slice().into();
+                verify_tls13_signature_with_raw_key(message, &key, signed, &self.algorithms).is_ok()
+            }
+        };
+        if !is_signed {
+            let fault = "has a key that is too weak or did not sign the handshake";
+            return Err(self.refuse(leaf.refusal(CertificateError::BadSignature, fault)));
+        }
+        Ok(HandshakeSignatureValid::assertion())
+    }
+}
+
+impl ClientCertVerifier for Verifier {
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        self.chain.as_ref().map_or(&[], |chain| chain.root_hint_subjects())
+        let anchors = self.conditions.trusted.certificates();
+        self.hints.get_or_init(|| anchors.iter().map(|anchor| anchor.subject.der.clone().into()).collect())
     }
 
     fn verify_client_cert(
@@ -96,13 +144,8 @@ impl ClientCertVerifier for Verifier<dyn ClientCertVerifier> {
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
         mutant!(ClientCertificateNotVerified => return Ok(ClientCertVerified::assertion()));
-        let chain = self.chain.as_ref().ok_or(CertificateError::UnknownIssuer)?;
-        let algorithms = &self.provider.signature_verification_algorithms;
-        let verified = match Version1::parse(certificate) {
-            Some(old) => old.verify(&self.conditions.trusted, now.as_secs().cast_signed(), algorithms),
-            None => chain.verify_client_cert(certificate, intermediates, now).map(drop),
-        };
-        self.conditions.check(verified, certificate, intermediates, now)?;
+        self.check(certificate, intermediates, Purpose::Client, now)
+            .map_err(|refusal| self.refuse(refusal))?;
         Ok(ClientCertVerified::assertion())
     }
 
@@ -112,11 +155,7 @@ impl ClientCertVerifier for Verifier<dyn ClientCertVerifier> {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        let algorithms = &self.provider.signature_verification_algorithms;
-        match Version1::parse(certificate) {
-            Some(old) => old.verify_tls12(message, signature, algorithms),
-            None => verify_tls12_signature(message, certificate, signature, algorithms),
-        }
+        self.check_possession(TlsVersion::Tls12, message, certificate, signature)
     }
 
     fn verify_tls13_signature(
@@ -125,31 +164,30 @@ impl ClientCertVerifier for Verifier<dyn ClientCertVerifier> {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        let algorithms = &self.provider.signature_verification_algorithms;
-        match Version1::parse(certificate) {
-            Some(old) => old.verify_tls13(message, signature, algorithms),
-            None => verify_tls13_signature(message, certificate, signature, algorithms),
-        }
+        self.check_possession(TlsVersion::Tls13, message, certificate, signature)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.provider.signature_verification_algorithms.supported_schemes()
+        self.algorithms.supported_schemes()
     }
 }
 
-impl ServerCertVerifier for Verifier<dyn ServerCertVerifier> {
+impl ServerCertVerifier for Verifier {
     fn verify_server_cert(
         &self,
         certificate: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
-        host: &ServerName<'_>,
-        ocsp_response: &[u8],
+        _name: &ServerName<'_>,
+        _ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        if let Some(chain) = &self.chain {
-            let verified = chain.verify_server_cert(certificate, intermediates, host, ocsp_response, now);
-            self.conditions.check(verified.map(drop), certificate, intermediates, now)?;
-            verify_server_name(&ParsedCertificate::try_from(certificate)?, host)?;
+        if !self.conditions.accepts_any_server {
+            let checked = self.check(certificate, intermediates, Purpose::Server, now);
+            let (leaf, host) = (checked.map_err(|refusal| self.refuse(refusal))?, &self.conditions.host);
+            if !leaf.alt_names().covers(host) {
+                let fault = format!("is not valid for name {host}; it is for {}", leaf.alt_names().hosts());
+                return Err(self.refuse(leaf.refusal(CertificateError::NotValidForName, fault)));
+            }
         }
         Ok(ServerCertVerified::assertion())
     }
@@ -160,8 +198,7 @@ impl ServerCertVerifier for Verifier<dyn ServerCertVerifier> {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        let algorithms = &self.provider.signature_verification_algorithms;
-        verify_tls12_signature(message, certificate, signature, algorithms)
+        self.check_possession(TlsVersion::Tls12, message, certificate, signature)
     }
 
     fn verify_tls13_signature(
@@ -170,11 +207,10 @@ impl ServerCertVerifier for Verifier<dyn ServerCertVerifier> {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        let algorithms = &self.provider.signature_verification_algorithms;
-        verify_tls13_signature(message, certificate, signature, algorithms)
+        self.check_possession(TlsVersion::Tls13, message, certificate, signature)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.provider.signature_verification_algorithms.supported_schemes()
+        self.algorithms.supported_schemes()
     }
 }

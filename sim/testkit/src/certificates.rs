@@ -37,9 +37,18 @@ fn key(authority: u64, number: u64) -> KeyPair {
 impl Authority {
     /// The authority with this number.
     pub fn new(number: u64) -> Authority {
+        Authority::marked(number, IsCa::Ca(BasicConstraints::Unconstrained))
+    }
+
+    /// An issuer whose own certificate says `CA:FALSE`. Nobody may accept what it signs.
+    pub fn not_a_ca(number: u64) -> Authority {
+        Authority::marked(number, IsCa::ExplicitNoCa)
+    }
+
+    fn marked(number: u64, is_ca: IsCa) -> Authority {
         let mut params = CertificateParams::default();
         params.distinguished_name.push(DnType::CommonName, format!("authority {number}"));
-        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        params.is_ca = is_ca;
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
         params.serial_number = Some(SerialNumber::from(1));
         let key = key(number, 0);

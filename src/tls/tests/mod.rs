@@ -1,5 +1,8 @@
 //! Handshakes over real sockets, and the files of certificates.
 
+mod chains;
+mod files;
+
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -8,7 +11,7 @@ use std::time::Duration;
 use etched_testkit::certificates::{Authority, Issued};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use super::certificate::{Certificate, revoked_serials};
+use super::x509::Certificate;
 use super::{CertificateFiles, FileFlag, SecureNet, SecureStream, TlsSettings, TlsVersion, self_signed};
 use crate::os::{OsNet, OsRuntime};
 use crate::runtime::{Listener, Net, Runtime, Stream, timeout};
@@ -50,6 +53,13 @@ impl Drop for Folder {
     fn drop(&mut self) {
         let _ = std::fs::remove_dir_all(&self.0);
     }
+}
+
+fn pem(label: &str, der: &[u8]) -> String {
+    use base64::Engine as _;
+    let lines: Vec<_> =
+        der.chunks(48).map(|line| base64::engine::general_purpose::STANDARD.encode(line)).collect();
+    format!("-----BEGIN {label}-----\n{}\n-----END {label}-----\n", lines.join("\n"))
 }
 
 fn block_on<T>(future: impl Future<Output = T>) -> T {
@@ -112,13 +122,13 @@ fn both_sides_know_each_other_by_certificate() {
             certificate: folder.issued("foreign", &other.issue("alice", &[])),
             ..alice.clone()
         };
-        assert!(refusal(connect(&server, &net(foreign)).await).contains("UnknownIssuer"));
+        assert!(refusal(connect(&server, &net(foreign)).await).contains("is an unknown CA"));
         let elsewhere = folder.settings("elsewhere", &authority.issue("alice", &["127.0.0.2"]), &authority);
         assert!(refusal(connect(&server, &net(elsewhere)).await).contains("not for 127.0.0.1"));
         let named = TlsSettings { allowed_names: vec!["bob".into()], ..settings.clone() };
-        assert!(refusal(connect(&net(named), &net(alice.clone())).await).contains("Application"));
+        assert!(refusal(connect(&net(named), &net(alice.clone())).await).contains("none of the allowed"));
         let hosts = TlsSettings { allowed_hosts: vec!["bob".into()], ..settings };
-        assert!(refusal(connect(&net(hosts), &net(alice)).await).contains("Application"));
+        assert!(refusal(connect(&net(hosts), &net(alice)).await).contains("none of the allowed"));
     });
 }
 
@@ -131,7 +141,7 @@ fn clients_refuse_servers_that_they_do_not_trust() {
     let unknown = folder.issued("unknown", &other.issue("server", &["127.0.0.1"]));
     let unknown = TlsSettings { certificate: unknown, ..wrong_host.clone() };
     block_on(async {
-        for (settings, fault) in [(wrong_host, "not valid for name"), (unknown, "UnknownIssuer")] {
+        for (settings, fault) in [(wrong_host, "not valid for name"), (unknown, "is an unknown CA")] {
             let (_, received) = connect(&net(settings), &net(alice.clone())).await;
             let error = received.expect_err("refused").to_string();
             assert!(error.contains(fault), "{error}");
@@ -149,18 +159,28 @@ fn files_are_read_again_for_each_handshake() {
     block_on(async {
         assert!(connect(&server, &client).await.1.is_ok());
         folder.write("list", authority.revoke(&[first.serial]));
-        assert!(refusal(connect(&server, &client).await).contains("Revoked"));
+        assert!(refusal(connect(&server, &client).await).contains("is revoked"));
         folder.write("alice.pem", &second.certificate);
         assert!(
-            refusal(connect(&server, &client).await).contains("Revoked"),
+            refusal(connect(&server, &client).await).contains("is revoked"),
             "the key is still the first one"
         );
         folder.write("alice.key", &second.key);
         assert!(connect(&server, &client).await.1.is_ok());
         let next = Authority::new(6);
         folder.write("server.ca", &next.certificate);
-        assert!(refusal(connect(&server, &client).await).contains("UnknownIssuer"));
+        assert!(refusal(connect(&server, &client).await).contains("is an unknown CA"));
     });
+}
+
+#[test]
+fn a_pinned_certificate_cannot_issue_others() {
+    let (folder, mut authority, mut pinned) =
+        (Folder::new("pinned"), Authority::new(1), Authority::not_a_ca(3));
+    let settings = folder.settings("server", &authority.issue("server", &["127.0.0.1"]), &authority);
+    folder.write("server.ca", format!("{}{}", authority.certificate, pinned.certificate));
+    let forged = net(folder.settings("root", &pinned.issue("root", &[]), &authority));
+    assert!(refusal(block_on(connect(&net(settings), &forged))).contains("is not a CA"));
 }
 
 #[test]
@@ -264,32 +284,27 @@ fn fields_of_certificates() {
     let issued = authority.issue_until("alice", &["a.example", "::1", "10.0.0.1"], 2050);
     let der = CertificateDer::from_pem_slice(issued.certificate.as_bytes()).expect("PEM");
     let parsed = Certificate::parse(&der).expect("valid");
-    assert_eq!((parsed.common_name.as_str(), parsed.serial), ("alice", vec![2]));
+    assert_eq!(parsed.to_string(), "certificate 'CN=alice' (serial 0x2)");
     assert_eq!(parsed.validity.1, 2_524_608_000);
-    assert_eq!(parsed.dns_names, ["a.example"]);
+    assert_eq!(parsed.alt_names().dns_names, ["a.example"]);
     assert_eq!(
-        parsed.addresses,
+        parsed.alt_names().addresses,
         ["::1", "10.0.0.1"].map(|ip| ip.parse::<std::net::IpAddr>().expect("an address"))
     );
     for length in 0..der.len() {
-        assert_eq!(Certificate::parse(&der[..length]), None);
+        assert!(Certificate::parse(&der[..length]).is_err());
     }
-    let list = authority.revoke(&[300, 2]);
-    assert_eq!(revoked_serials(&list), Some([vec![2], vec![1, 44]].into()));
-    assert_eq!(revoked_serials(&authority.revoke(&[])), Some([].into()));
-    assert_eq!(revoked_serials(&list[..50]), None);
 }
 
 /// The bytes of a handshake between two processes whose randomness and time are those of `Memory`.
 fn flights() -> Vec<Vec<u8>> {
     use std::marker::PhantomData;
 
-    use rustls::client::danger::ServerCertVerifier;
     use rustls::pki_types::pem::PemObject;
     use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 
     use super::provider::{FromRuntime, client_provider, provider};
-    use super::verify::Verifier;
+    use super::verify::{Conditions, Verifier};
     use crate::runtime::memory::Memory;
 
     let mut authority = Authority::new(40);
@@ -304,17 +319,14 @@ fn flights() -> Vec<Vec<u8>> {
         .with_no_client_auth()
         .with_single_cert(vec![pem(&issued.certificate)], key)
         .expect("a certificate");
-    let any_server = Verifier::<dyn ServerCertVerifier> {
-        chain: None,
-        conditions: Default::default(),
-        provider: provider.clone(),
-    };
+    let conditions = Conditions { accepts_any_server: true, ..Conditions::default() };
+    let any_server = Verifier::new(conditions, provider.signature_verification_algorithms);
     let provider = Arc::new(client_provider::<Memory>(&TlsSettings::default()));
     let client = rustls::ClientConfig::builder_with_details(provider, clock)
         .with_protocol_versions(rustls::ALL_VERSIONS)
         .expect("versions")
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(any_server))
+        .with_custom_certificate_verifier(any_server)
         .with_no_client_auth();
     let host = ServerName::try_from("127.0.0.1").expect("a name");
     let mut client = rustls::ClientConnection::new(client.into(), host).expect("a client");
