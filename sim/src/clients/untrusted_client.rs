@@ -17,7 +17,8 @@ use crate::world::rng::RandomStream;
 use crate::world::{NodeId, SimRuntime};
 
 const TIMEOUT: Duration = Duration::from_secs(2);
-const INVALID: [Invalid; 4] = [Invalid::Missing, Invalid::Foreign, Invalid::Revoked, Invalid::Client];
+const INVALID: [Invalid; 5] =
+    [Invalid::Missing, Invalid::Foreign, Invalid::Forged, Invalid::Revoked, Invalid::Client];
 
 /// Tries all members until the run is over. In between members get new certificates, which they use at once.
 pub async fn run(context: RunContext, node: NodeId, _number: u64) {

@@ -5,7 +5,7 @@ use etched_testkit::certificates::Authority;
 
 use crate::world::{NodeId, SimRuntime, World};
 
-/// The certificate of the authority that all members trust.
+/// The certificate of the authority that all members trust, and a pinned one that is not a CA.
 const AUTHORITY: &str = "authority.pem";
 const REVOKED: &str = "revoked.crl";
 /// The common name of all members.
@@ -18,6 +18,8 @@ pub enum Invalid {
     Missing,
     /// Another authority has signed it.
     Foreign,
+    /// Its issuer is in the trusted file, but is not a CA.
+    Forged,
     Revoked,
     /// Only clients may use it.
     Client,
@@ -31,11 +33,13 @@ pub fn create(world: &World, members: &[NodeId]) {
         world.write_file(&format!("{name}.key"), issued.key.into_bytes());
         issued.serial
     };
-    world.write_file(AUTHORITY, authority.certificate.clone().into_bytes());
+    let mut pinned = Authority::not_a_ca(3);
+    world.write_file(AUTHORITY, format!("{}{}", authority.certificate, pinned.certificate).into_bytes());
+    write("forged", pinned.issue(MEMBER, &[]));
     write("client", authority.issue("client", &[]));
     write("foreign", foreign.issue(MEMBER, &[]));
     let revoked = write("revoked", authority.issue(MEMBER, &[]));
-    world.write_file(REVOKED, authority.revoke(&[revoked]));
+    world.write_file(REVOKED, [foreign.revoke(&[]), authority.revoke(&[revoked])].concat());
     for member in members {
         write(&member.to_string(), authority.issue(MEMBER, &[&member.ip()]));
     }
@@ -96,6 +100,7 @@ pub fn invalid_net(world: &World, node: NodeId, invalid: Invalid) -> SecureNet<S
     let settings = match invalid {
         Invalid::Missing => TlsSettings { certificate: None, ..settings("client") },
         Invalid::Foreign => settings("foreign"),
+        Invalid::Forged => settings("forged"),
         Invalid::Revoked => settings("revoked"),
         Invalid::Client => settings("client"),
     };
