@@ -40,7 +40,8 @@ pub fn main() -> ExitCode {
     if let Some(("util", rest)) = arguments.split_first().map(|(first, rest)| (first.as_str(), rest)) {
         return util::run(rest);
     }
-    let values = arguments::read(arguments, variables, |path| std::fs::read_to_string(path));
+    let values =
+        arguments::read(arguments, variables, |path| super::config_file::decode(std::fs::read(path)?));
     if values.is_on("help") {
         print!("{}", flags::help());
         return ExitCode::SUCCESS;

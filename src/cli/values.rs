@@ -11,6 +11,8 @@ use super::{duration, feature_gates};
 pub struct FlagValues {
     /// By flag name. A switch has the value `true` or `false`. Invariant: the flag accepts the value.
     given: BTreeMap<&'static str, String>,
+    /// The items of those values in `given` that must not be split at commas.
+    lists: BTreeMap<&'static str, Vec<String>>,
     /// Messages for the log, one line each.
     pub(super) warnings: Vec<String>,
     pub(super) problems: Problems,
@@ -71,6 +73,12 @@ impl FlagValues {
                 self.problems.replaced.insert(name);
             }
         }
+    }
+
+    /// Takes the items of a list as they are, with any commas and spaces in them.
+    pub(super) fn set_list(&mut self, flag: &'static Flag, items: Vec<String>) {
+        self.given.insert(flag.name, items.join(","));
+        self.lists.insert(flag.name, items);
     }
 
     /// Adds a warning or a problem for each flag without an effect, and a warning for each feature gate.
@@ -134,6 +142,9 @@ impl FlagValues {
 
     /// The parts of a comma-separated value.
     pub fn list(&self, name: &str) -> Vec<String> {
+        if let Some(items) = self.lists.get(name) {
+            return items.clone();
+        }
         let parts = self.text(name).split(',').map(str::trim);
         parts.filter(|part| !part.is_empty()).map(str::to_owned).collect()
     }

@@ -76,9 +76,10 @@ const NAMED_IN: &[(&str, &[&str])] = &[
     ("tokio_rustls", &["tls"]),
     ("aws_lc_rs", &["backup", "archive", "tls", "jwt", "s3"]),
     ("rcgen", &["tls"]),
-    ("base64", &["jwt", "server"]),
+    ("base64", &["jwt", "server", "cli"]),
     ("tokio", &["runtime", "tls", "archive", "raft", "node", "server", "os", "cli"]),
     ("tracing_subscriber", &["cli"]),
+    ("libyaml_safer", &["cli"]),
     ("yaml_rust2", &["cli"]),
 ];
 

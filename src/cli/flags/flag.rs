@@ -64,6 +64,16 @@ impl Flag {
         self.accepts == Duration
     }
 
+    /// Whether the flag's value is a whole number.
+    pub fn is_number(&self) -> bool {
+        matches!(self.accepts, Number(..))
+    }
+
+    /// Whether the flag takes any value or none.
+    pub fn accepts_anything(&self) -> bool {
+        self.accepts == Anything
+    }
+
     /// Whether logs must not have the value.
     pub fn is_secret(&self) -> bool {
         self.accepts == Secret

@@ -1,0 +1,101 @@
+//! YAML text as a stream of events, from either of two parsers.
+//!
+//! etcd's parser is a port of libyaml. It accepts tabs and indentation that YAML 1.2 forbids, so libyaml reads a file
+//! first. Releases of Etched have accepted YAML 1.2, so that is the second attempt.
+
+use std::iter;
+
+use libyaml_safer::{EventData, ScalarStyle};
+use yaml_rust2::scanner::TScalarStyle;
+
+use super::scalar::Scalar;
+
+pub enum Event {
+    Scalar(Scalar),
+    Alias(String),
+    ListStart,
+    MapStart,
+    /// Of a list or a map.
+    End,
+    DocumentEnd,
+}
+
+/// An event, the anchor that it defines, and its line.
+pub type Located = (Event, Option<String>, usize);
+
+/// The events according to libyaml. Must not be advanced after an error.
+pub fn yaml_1_1(text: &str) -> impl Iterator<Item = Result<Located, String>> {
+    // The parser panics if the input ends inside a block scalar or an escape.
+    let input = if text.ends_with('\n') { text.to_owned() } else { format!("{text}\n") };
+    let lacks_break = !text.trim_end_matches(' ').ends_with(['\n', '\r']);
+    let mut parser = libyaml_safer::Parser::new();
+    parser.set_input(std::io::Cursor::new(input));
+    iter::from_fn(move || {
+        loop {
+            let event = match parser.parse() {
+                Ok(event) => event,
+                Err(error) => {
+                    let place = error.problem_mark().map(|mark| format!("line {}: ", mark.line + 1));
+                    return Some(Err(format!("{}{}", place.unwrap_or_default(), error.problem())));
+                }
+            };
+            let (kind, anchor) = match event.data {
+                EventData::StreamStart { .. } | EventData::DocumentStart { .. } => continue,
+                EventData::StreamEnd => return None,
+                EventData::DocumentEnd { .. } => (Event::DocumentEnd, None),
+                EventData::Alias { anchor } => (Event::Alias(anchor), None),
+                EventData::SequenceStart { anchor, .. } => (Event::ListStart, anchor),
+                EventData::MappingStart { anchor, .. } => (Event::MapStart, anchor),
+                EventData::SequenceEnd | EventData::MappingEnd => (Event::End, None),
+                EventData::Scalar { anchor, tag, mut value, style, .. } => {
+                    if lacks_break && event.end_mark.index > text.len() as u64 && value.ends_with('\n') {
+                        value.pop();
+                    }
+                    (Event::Scalar(Scalar::new(value, tag.as_deref(), style == ScalarStyle::Plain)), anchor)
+                }
+            };
+            return Some(Ok((kind, anchor, event.start_mark.line as usize + 1)));
+        }
+    })
+}
+
+/// Whether `text` may have a comma right after a tag, as in `[!a, b]`, on which [`yaml_1_1`] would panic.
+pub fn may_have_comma_after_tag(text: &str) -> bool {
+    text.split([' ', '\t', '\r', '\n', '"'])
+        .filter_map(|word| word.rsplit_once(','))
+        .any(|(word, _)| word.match_indices('!').any(|(at, _)| !word[..at].ends_with(char::is_alphanumeric)))
+}
+
+/// The events according to YAML 1.2. Must not be advanced after an error.
+pub fn yaml_1_2(text: &str) -> impl Iterator<Item = Result<Located, String>> {
+    use yaml_rust2::Event as Parsed;
+    let mut parser = yaml_rust2::parser::Parser::new_from_str(text);
+    iter::from_fn(move || {
+        loop {
+            let (event, mark) = match parser.next_token() {
+                Ok(next) => next,
+                Err(error) => {
+                    return Some(Err(format!(
+                        "line {}: {}",
+                        error.marker().line(),
+                        error.info().escape_debug()
+                    )));
+                }
+            };
+            let (kind, anchor) = match event {
+                Parsed::Nothing | Parsed::StreamStart | Parsed::DocumentStart => continue,
+                Parsed::StreamEnd => return None,
+                Parsed::DocumentEnd => (Event::DocumentEnd, 0),
+                Parsed::Alias(anchor) => (Event::Alias(anchor.to_string()), 0),
+                Parsed::SequenceStart(anchor, _) => (Event::ListStart, anchor),
+                Parsed::MappingStart(anchor, _) => (Event::MapStart, anchor),
+                Parsed::SequenceEnd | Parsed::MappingEnd => (Event::End, 0),
+                Parsed::Scalar(value, style, anchor, tag) => {
+                    let tag = tag.map(|tag| tag.handle + &tag.suffix);
+                    (Event::Scalar(Scalar::new(value, tag.as_deref(), style == TScalarStyle::Plain)), anchor)
+                }
+            };
+            return Some(Ok((kind, (anchor != 0).then(|| anchor.to_string()), mark.line())));
+        }
+    })
+}
