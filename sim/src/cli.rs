@@ -113,8 +113,9 @@ struct Arguments {
     report: Option<PathBuf>,
     /// For `promote`: the bug in a sentence.
     about: Option<String>,
-    /// For the hidden command `one`.
+    /// For `replay` and `one`: a plan instead of the one that the seed draws.
     plan: Option<PathBuf>,
+    /// For the hidden command `one`.
     trace_file: Option<PathBuf>,
     disturbance: Option<u64>,
     picture: Option<PathBuf>,
@@ -160,7 +161,7 @@ fn parse(words: Vec<String>) -> Result<Arguments, String> {
             "--trace-file" => arguments.trace_file = Some(PathBuf::from(value()?)),
             "--picture" => arguments.picture = Some(PathBuf::from(value()?)),
             "--until-ns" => arguments.until_ns = Some(number(&value()?)?),
-            "--mutant" => arguments.mutant = Some(mutant(&value()?)?),
+            "--mutant" | "--plant" => arguments.mutant = Some(mutant(&value()?)?),
             "--only" => arguments.only = mutants_named(&value()?)?,
             "--report" => arguments.report = Some(PathBuf::from(value()?)),
             flag if flag.starts_with('-') => return Err(names::unknown("option", flag, OPTIONS)),
@@ -252,7 +253,8 @@ fn dispatch(arguments: &Arguments) -> Result<i32, String> {
             if Path::new(run).is_file() {
                 return replay::file(Path::new(run), mutant, arguments.trace);
             }
-            replay::seed(word(2).unwrap_or("everything"), number(run)?, mutant, arguments.trace)
+            let plan = arguments.plan.as_deref();
+            replay::seed(word(2).unwrap_or("everything"), number(run)?, plan, mutant, arguments.trace)
         }
         "explain" => explain(word(1), word(2), arguments),
         "shrink" => {

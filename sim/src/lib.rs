@@ -9,7 +9,8 @@ compile_error!(
 );
 
 mod chaos;
-mod check;
+#[doc(hidden)]
+pub mod check;
 pub mod cli;
 mod clients;
 mod cluster;
@@ -23,4 +24,5 @@ mod run_context;
 mod runner;
 mod scenario;
 mod timeline;
-mod world;
+#[doc(hidden)]
+pub mod world;

@@ -1,6 +1,9 @@
 //! The replicated users and roles, and the permission checks (etcd:A1–A18). Passwords arrive here as
 //! hashes, and tokens as the user that they name.
 
+#[path = "../deprecated/auth.rs"]
+mod deprecated;
+
 #[cfg(mutants)]
 #[path = "../mutants/auth.rs"]
 mod mutants;

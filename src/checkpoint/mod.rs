@@ -4,6 +4,9 @@
 //! synced and then renamed, so the file under the final name is always complete. An installed snapshot
 //! replaces the database in the same way.
 
+#[path = "../deprecated/checkpoint.rs"]
+mod deprecated;
+
 mod backend;
 mod error;
 mod failed_sync;

@@ -1,5 +1,9 @@
 //! The `etched` program: flags, logs, start and stop, and the `util` commands.
 
+#[path = "../deprecated/cli.rs"]
+mod deprecated;
+pub use deprecated::*;
+
 mod arguments;
 mod backup;
 mod check;

@@ -41,7 +41,8 @@ pub fn command_of(payload: &Payload) -> Result<Option<Envelope>, CodecError> {
 }
 
 /// Size limit of one decode. Requests are far smaller, see `types::limits`.
-const DECODE_LIMIT_BYTES: usize = 256 * 1024 * 1024;
+#[doc(hidden)]
+pub const DECODE_LIMIT_BYTES: usize = 256 * 1024 * 1024;
 
 type Configuration = bincode::config::Configuration<
     bincode::config::LittleEndian,

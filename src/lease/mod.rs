@@ -6,6 +6,9 @@
 //!
 //! A new lease is *pending* until the next tick, which starts its TTL.
 
+#[path = "../deprecated/lease.rs"]
+mod deprecated;
+
 mod keys;
 mod leases;
 #[cfg(test)]

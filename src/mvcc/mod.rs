@@ -14,6 +14,10 @@
 //!
 //! Cloning a [`Store`] copies a few pointers. While no clone exists, changes are made in place.
 
+#[path = "../deprecated/mvcc.rs"]
+mod deprecated;
+pub use deprecated::*;
+
 mod compaction;
 mod deferred_range;
 mod hash;

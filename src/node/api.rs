@@ -96,3 +96,7 @@ pub struct WatchCreate {
     /// Split large responses between events (etcd:W15).
     pub fragment: bool,
 }
+
+#[doc(hidden)]
+#[deprecated(note = "use `SharedEvent`")]
+pub type Announced = SharedEvent;

@@ -81,7 +81,8 @@ impl<R: Runtime> Node<R> {
     ///
     /// Apply checks the caller's permission to change keys, users and roles (`state/authorize`). For all
     /// other commands the caller of this method checks permission first.
-    pub(super) async fn propose(
+    #[doc(hidden)]
+    pub async fn propose(
         &self,
         command: Command,
         context: RequestContext,

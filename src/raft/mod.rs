@@ -8,6 +8,10 @@
 //! - the log is purged only behind the durable checkpoint;
 //! - a leader that has lost its quorum is not reported to clients.
 
+#[path = "../deprecated/raft.rs"]
+mod deprecated;
+pub use deprecated::*;
+
 mod adapter;
 mod applied_index;
 mod background;

@@ -12,6 +12,10 @@
 //! - `plain_http`: what only concerns HTTP requests other than gRPC.
 //! - `listener`: accepts connections.
 
+#[path = "../deprecated/server.rs"]
+mod deprecated;
+pub use deprecated::*;
+
 pub mod convert;
 mod gateway;
 mod grpc;

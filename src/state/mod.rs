@@ -4,6 +4,10 @@
 //! same log have the same state. No time, I/O or randomness. `apply` never panics: each command that
 //! can be decoded gives a response or an error.
 
+#[path = "../deprecated/state.rs"]
+mod deprecated;
+pub use deprecated::*;
+
 mod alarms;
 mod apply;
 mod auth_commands;

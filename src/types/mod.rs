@@ -3,6 +3,10 @@
 //! Names are etcd's for etcd's concepts and Raft's for Raft's. No serde here: `codec/` has its own
 //! structs for the bytes on disk and wire, so these types can change without changing a format.
 
+#[path = "../deprecated/types.rs"]
+mod deprecated;
+pub use deprecated::*;
+
 mod auth;
 mod command;
 mod error;

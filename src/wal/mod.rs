@@ -4,6 +4,10 @@
 //! Entries, votes, truncations, purges and commit positions share one stream of records, so their order on
 //! disk is the order of the calls. Format and recovery rules: docs/FORMAT.md.
 
+#[path = "../deprecated/wal.rs"]
+mod deprecated;
+pub use deprecated::*;
+
 mod error;
 mod index;
 mod log_state;

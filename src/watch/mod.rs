@@ -8,6 +8,10 @@
 //!
 //! If compaction passes a lagging watcher, the watcher is cancelled with the compact revision (etcd:W11).
 
+#[path = "../deprecated/watch.rs"]
+mod deprecated;
+pub use deprecated::*;
+
 mod catch_up;
 mod hub;
 #[cfg(mutants)]

@@ -48,6 +48,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("server", &["types", "metrics", "runtime", "node"]),
     ("grpc_client", &["runtime", "server"]),
     ("s3", &["runtime", "tls", "archive", "server"]),
+    ("deprecated", &["types", "runtime", "codec", "mvcc", "node", "grpc_client"]),
     ("os", &["types", "runtime"]),
 ];
 

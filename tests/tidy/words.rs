@@ -33,6 +33,16 @@ const INSTEAD: &[(&str, &str)] = &[
 /// Standard uses of such words.
 const STANDARD: &[&str] = &["base64::engine", "Engine as _", "base64::Engine", ".floor()"];
 
+/// Released names with such words, and the files that keep them working.
+const RELEASED: &[(&str, &str)] = &[
+    ("Engine", "src/deprecated/raft.rs"),
+    ("Engine", "tests/api/main.rs"),
+    ("--plant", "sim/src/cli.rs"),
+    ("fn plant", "sim/src/fuzz/mod.rs"),
+    ("plant", "sim/tests/deprecated.rs"),
+    ("ETCHED_FUZZ_PLANT", "fuzz/src/lib.rs"),
+];
+
 /// The words of `line`, identifiers taken apart, in lower case.
 fn words(line: &str) -> Vec<String> {
     let mut words = vec![String::new()];
@@ -62,6 +72,8 @@ fn the_fields_words_are_used() {
         }
         for (index, line) in source.text.lines().enumerate() {
             let line = STANDARD.iter().fold(line.to_owned(), |line, standard| line.replace(standard, ""));
+            let released = RELEASED.iter().filter(|(_, path)| *path == source.path);
+            let line = released.fold(line, |line, (name, _)| line.replace(name, ""));
             for word in words(&line) {
                 if let Some((_, instead)) = INSTEAD.iter().find(|(former, _)| *former == word) {
                     faults.push(format!("{}:{}: {word:?}: write {instead}", source.path, index + 1));

@@ -1,9 +1,13 @@
 //! Online checkers of the invariants in docs/invariants.md. They are pure: the runner reports every event
 //! of clients, members and disks to [`Checks`].
 
+#[path = "../deprecated/check.rs"]
+mod deprecated;
+pub use deprecated::*;
+
 mod checks;
 mod convergence;
-mod disk_log;
+pub mod disk_log;
 mod divergence;
 mod election;
 mod history;
@@ -24,7 +28,7 @@ mod snapshot_file;
 mod space;
 mod violation;
 mod watch;
-mod wgl;
+pub mod wgl;
 
 pub use checks::{CheckConfig, Checks};
 pub use convergence::EndState;

@@ -11,10 +11,19 @@ use crate::scenario::plan::{self, Plan};
 use crate::scenario::{Scenario, files};
 use crate::timeline::{self, Timeline};
 
-/// Runs a seed with the plan that it draws.
-pub fn seed(name: &str, seed: u64, mutant: Option<Mutant>, with_trace: bool) -> Result<i32, String> {
+/// Runs a seed with the plan in `plan_file`, or else the one that it draws.
+pub fn seed(
+    name: &str,
+    seed: u64,
+    plan_file: Option<&Path>,
+    mutant: Option<Mutant>,
+    with_trace: bool,
+) -> Result<i32, String> {
     let scenario = files::load(name)?;
-    let plan = plan::draw(&scenario, seed);
+    let plan = match plan_file {
+        Some(path) => corpus::read(path)?.plan,
+        None => plan::draw(&scenario, seed),
+    };
     replay(name, &scenario, seed, plan, mutant, with_trace)
 }
 

@@ -6,6 +6,10 @@
 //! nanoseconds since the start of the world. It advances 50–100 ns per poll and jumps to the next
 //! event when no task is ready.
 
+#[path = "../deprecated/world.rs"]
+mod deprecated;
+pub use deprecated::*;
+
 mod atlas;
 mod blocking;
 mod buggify;

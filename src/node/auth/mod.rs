@@ -105,7 +105,8 @@ impl<R: Runtime> Node<R> {
     }
 
     /// Checks that there is a user, whatever its roles. Errors: UserEmpty, InvalidAuthToken.
-    pub(super) fn permit_any(&self, context: RequestContext) -> Result<(), Error> {
+    #[doc(hidden)]
+    pub fn permit_any(&self, context: RequestContext) -> Result<(), Error> {
         let view = self.view();
         view.auth().permit_any(view.user_of(context.login)?)
     }

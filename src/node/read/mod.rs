@@ -104,14 +104,16 @@ impl<R: Runtime> Node<R> {
     }
 
     /// The newest published view of this member, possibly stale. The caller checks permissions on it.
-    pub(in crate::node) fn view(&self) -> View {
+    #[doc(hidden)]
+    pub fn view(&self) -> View {
         self.inner.published.view()
     }
 
     /// Waits until this member has applied all entries that were committed when the call began.
     ///
     /// Errors: Timeout, DeadlineExceeded, LeaderChanged.
-    pub(in crate::node) async fn read_barrier(&self, context: RequestContext) -> Result<View, Error> {
+    #[doc(hidden)]
+    pub async fn read_barrier(&self, context: RequestContext) -> Result<View, Error> {
         let deadline = self.deadline(context);
         let barrier = async {
             let index = self.inner.consensus.read_index(deadline).await?;

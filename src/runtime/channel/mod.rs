@@ -8,3 +8,7 @@ pub mod watch;
 
 pub use batch_queue::BatchQueue;
 pub use tokio::sync::{Notify, mpsc, oneshot};
+
+#[doc(hidden)]
+#[deprecated(note = "use `tokio::sync::Semaphore`")]
+pub type Semaphore = tokio::sync::Semaphore;

@@ -21,9 +21,11 @@
 //! A request begins at the start of a line and continues on indented lines. Its response follows, in
 //! lines that begin with `=` or `!`. A word is bare or in double quotes, with `\0`, `\xHH`, `\\` and `\"`.
 
+mod deprecated;
 mod parse;
 mod render;
 
+pub use deprecated::*;
 pub use parse::parse_request;
 pub use render::{record, render};
 
