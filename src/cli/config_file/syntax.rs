@@ -27,7 +27,7 @@ pub type Located = (Event, Option<String>, usize);
 pub fn yaml_1_1(text: &str) -> impl Iterator<Item = Result<Located, String>> {
     // The parser panics if the input ends inside a block scalar or an escape.
     let input = if text.ends_with('\n') { text.to_owned() } else { format!("{text}\n") };
-    let lacks_break = !text.trim_end_matches(' ').ends_with(['\n', '\r']);
+    let lacks_break = !text.trim_end_matches(' ').ends_with(['\n', '\r', '\u{85}']);
     let mut parser = libyaml_safer::Parser::new();
     parser.set_input(std::io::Cursor::new(input));
     iter::from_fn(move || {
@@ -35,8 +35,7 @@ pub fn yaml_1_1(text: &str) -> impl Iterator<Item = Result<Located, String>> {
             let event = match parser.parse() {
                 Ok(event) => event,
                 Err(error) => {
-                    let place = error.problem_mark().map(|mark| format!("line {}: ", mark.line + 1));
-                    return Some(Err(format!("{}{}", place.unwrap_or_default(), error.problem())));
+                    return Some(Err(describe(&error, text)));
                 }
             };
             let (kind, anchor) = match event.data {
@@ -59,11 +58,26 @@ pub fn yaml_1_1(text: &str) -> impl Iterator<Item = Result<Located, String>> {
     })
 }
 
+/// The line and the problem, with a hint at causes that an editor does not show.
+fn describe(error: &libyaml_safer::Error, text: &str) -> String {
+    let Some(mark) = error.problem_mark() else { return error.problem().to_owned() };
+    let hint = match text.lines().nth(mark.line as usize) {
+        Some(line) if line.trim_start_matches(' ').starts_with('\t') => "; indent with spaces, not tabs",
+        _ if text.contains('\u{a0}') => "; replace the no-break spaces in the file",
+        _ => "",
+    };
+    format!("line {}: {}{hint}", mark.line + 1, error.problem())
+}
+
 /// Whether `text` may have a comma right after a tag, as in `[!a, b]`, on which [`yaml_1_1`] would panic.
 pub fn may_have_comma_after_tag(text: &str) -> bool {
-    text.split([' ', '\t', '\r', '\n', '"'])
-        .filter_map(|word| word.rsplit_once(','))
-        .any(|(word, _)| word.match_indices('!').any(|(at, _)| !word[..at].ends_with(char::is_alphanumeric)))
+    let is_in_word = |c: char| c.is_ascii_graphic() && !"[]{},?:'\"".contains(c);
+    text.split([' ', '\t', '\r', '\n', '"']).any(|word| {
+        // Between `!<` and `>` a comma is part of the tag.
+        let (comma, comma_after_bracket) = (word.rfind(','), word.rfind(">,"));
+        let mut tags = word.match_indices('!').filter(|(at, _)| !word[..*at].ends_with(is_in_word));
+        tags.any(|(at, _)| Some(at) < if word[at..].starts_with("!<") { comma_after_bracket } else { comma })
+    })
 }
 
 /// The events according to YAML 1.2. Must not be advanced after an error.

@@ -103,6 +103,13 @@ fn files_mean_what_they_mean_to_etcd_however_they_are_saved() {
 }
 
 #[test]
+fn log_levels_have_etcds_spellings() {
+    for (written, level) in [("DEBUG", "debug"), ("Warning", "warn"), ("dpanic", "panic")] {
+        assert_eq!(settings(&format!("log-level: {written}")), json!({"log-level": level}));
+    }
+}
+
+#[test]
 fn files_that_only_etched_reads_keep_their_meaning() {
     for (text, expected) in [
         ("%YAML 1.2\n---\nx: &a.b {name: 'a'}\n\t\n<<: *a.b", json!({"name": "a"})),
@@ -186,6 +193,15 @@ fn other_encodings_are_refused() {
     assert_eq!(error(b"name: a\n# \xe9"), "line 2 is not UTF-8; save the file as UTF-8");
     assert!(error(b"\xff\xfea").contains("UTF-16") && error(b"\xff\xfe\x00\xd8").contains("UTF-16"));
     assert!(problems("name: a\n\0client-transport-security: {}").contains("save it as UTF-8"));
+}
+
+#[test]
+fn syntax_errors_name_the_line_and_invisible_causes() {
+    for (text, part) in
+        [("a:\n\tb: c", "not tabs"), ("a:\u{a0}b\nc: d", "no-break"), ("a: b\nc: [!<d>,", "line ")]
+    {
+        assert!(problems(text).contains(part), "{}", problems(text));
+    }
 }
 
 proptest! {

@@ -89,6 +89,7 @@ impl Flag {
         if value == self.default {
             return Ok(value);
         }
+        let value = if self.name == "log-level" { log_level(&value) } else { value };
         let (is_accepted, expected) = match self.accepts {
             Text | Secret | File | List | Anything => return Ok(value),
             Switch => return switch(&value).map(str::to_owned).ok_or_else(|| "true or false".to_owned()),
@@ -123,6 +124,16 @@ impl Flag {
         };
         format!("  --{name}{value}\n      {help}\n")
     }
+}
+
+/// etcd's logger ignores case and has two more names of levels.
+fn log_level(value: &str) -> String {
+    match value.to_ascii_lowercase().as_str() {
+        "warning" => "warn",
+        "dpanic" => "panic",
+        other => other,
+    }
+    .to_owned()
 }
 
 /// Go's spellings of `true` and `false`.

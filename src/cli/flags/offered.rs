@@ -82,7 +82,7 @@ pub const SECTIONS: &[(&str, &[Flag])] = &[
             "token that distinguishes clusters with the same URLs"),
         flag("strict-reconfig-check", Switch, "true",
             "refuse changes of the membership that would endanger the quorum"),
-        flag("max-learners", Number(1, MAX_USIZE), "1",
+        flag("max-learners", Number(0, MAX_USIZE), "1",
             "maximum number of learners in the cluster"),
         flag("force-new-cluster", Switch, "false",
             "go on with this member alone after the loss of the others, and remove them for good"),
