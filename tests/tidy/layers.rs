@@ -48,6 +48,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("server", &["types", "metrics", "runtime", "node"]),
     ("grpc_client", &["runtime", "server"]),
     ("s3", &["runtime", "tls", "archive", "server"]),
+    ("deprecated", &["types", "runtime", "codec", "mvcc", "node", "grpc_client"]),
     ("os", &["types", "runtime"]),
 ];
 
@@ -77,9 +78,10 @@ const NAMED_IN: &[(&str, &[&str])] = &[
     ("aws_lc_rs", &["backup", "archive", "tls", "jwt", "s3"]),
     ("rcgen", &["tls"]),
     ("x509_parser", &["tls"]),
-    ("base64", &["tls", "jwt", "server"]),
+    ("base64", &["tls", "jwt", "server", "cli"]),
     ("tokio", &["runtime", "tls", "archive", "raft", "node", "server", "os", "cli"]),
     ("tracing_subscriber", &["cli"]),
+    ("libyaml_safer", &["cli"]),
     ("yaml_rust2", &["cli"]),
 ];
 

@@ -64,6 +64,16 @@ impl Flag {
         self.accepts == Duration
     }
 
+    /// Whether the flag's value is a whole number.
+    pub fn is_number(&self) -> bool {
+        matches!(self.accepts, Number(..))
+    }
+
+    /// Whether the flag takes any value or none.
+    pub fn accepts_anything(&self) -> bool {
+        self.accepts == Anything
+    }
+
     /// Whether logs must not have the value.
     pub fn is_secret(&self) -> bool {
         self.accepts == Secret
@@ -79,6 +89,7 @@ impl Flag {
         if value == self.default {
             return Ok(value);
         }
+        let value = if self.name == "log-level" { log_level(&value) } else { value };
         let (is_accepted, expected) = match self.accepts {
             Text | Secret | File | List | Anything => return Ok(value),
             Switch => return switch(&value).map(str::to_owned).ok_or_else(|| "true or false".to_owned()),
@@ -113,6 +124,16 @@ impl Flag {
         };
         format!("  --{name}{value}\n      {help}\n")
     }
+}
+
+/// etcd's logger ignores case and has two more names of levels.
+fn log_level(value: &str) -> String {
+    match value.to_ascii_lowercase().as_str() {
+        "warning" => "warn",
+        "dpanic" => "panic",
+        other => other,
+    }
+    .to_owned()
 }
 
 /// Go's spellings of `true` and `false`.
