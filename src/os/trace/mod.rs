@@ -9,7 +9,7 @@ mod segment;
 #[cfg(test)]
 mod tests;
 
-use std::io;
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -104,8 +104,23 @@ fn rename(path: &Path) -> io::Result<()> {
     std::fs::rename(with_ending(path, ".next"), path)
 }
 
+/// Builds of format 1 wrote their trace as text, a time and an event a line. Such a file becomes `FILE.txt`.
+fn move_text_aside(path: &Path) -> io::Result<()> {
+    let mut start = Vec::new();
+    if path.is_file() {
+        std::fs::OpenOptions::new().read(true).open(path)?.take(64).read_to_end(&mut start)?;
+    }
+    let digits = start.iter().take_while(|byte| byte.is_ascii_digit()).count();
+    let event = &start[digits..];
+    if digits > 0 && (event.starts_with(b" Synced(") || event.starts_with(b" Recovered {")) {
+        std::fs::rename(path, with_ending(path, ".txt"))?;
+    }
+    Ok(())
+}
+
 impl Trace {
     fn open(path: &Path, file_bytes: usize) -> io::Result<Trace> {
+        move_text_aside(path)?;
         let next = with_ending(path, ".next");
         // An earlier process ended between the first record in a file and its new name, or before that record.
         match std::fs::read(&next) {
