@@ -3,8 +3,8 @@
 use redb::{Database, ReadableDatabase, ReadableTableMetadata};
 
 use super::CheckpointError;
-use super::tables::{LEASES, ROWS, decode_lease, decode_row, read_meta, row_key};
-use crate::codec::meta::Meta;
+use super::tables::{DecodeMeta, LEASES, ROWS, decode_lease, decode_row, read_meta_with, row_key};
+use crate::codec::meta::{self, Meta};
 use crate::state::State;
 use crate::types::{LeaseRecord, Revision};
 
@@ -18,8 +18,13 @@ pub(super) struct Content {
 
 /// Loads the whole database. `None` if nothing was ever saved.
 pub(super) fn load(database: &Database) -> Result<Option<Content>, CheckpointError> {
+    load_with(database, meta::decode)
+}
+
+/// As [`load`], for the meta row of any format.
+pub(super) fn load_with(database: &Database, decode: DecodeMeta) -> Result<Option<Content>, CheckpointError> {
     let transaction = database.begin_read().map_err(CheckpointError::database)?;
-    let Some(meta) = read_meta(&transaction)? else { return Ok(None) };
+    let Some(meta) = read_meta_with(&transaction, decode)? else { return Ok(None) };
     let rows = transaction.open_table(ROWS).map_err(CheckpointError::database)?;
     let end = row_key(Revision { main: meta.state.revision, sub: u32::MAX });
     let (mut failed, mut found) = (None, 0);

@@ -7,6 +7,7 @@
 mod backend;
 mod error;
 mod failed_sync;
+pub(crate) mod format_1;
 mod load;
 #[cfg(mutants)]
 #[path = "../mutants/checkpoint.rs"]

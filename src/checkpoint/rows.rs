@@ -5,7 +5,8 @@ use redb::{ReadableDatabase, TableError};
 use super::CheckpointError;
 use super::backend::open;
 use super::panic_guard::guarded;
-use super::tables::{LEASES, ROWS, decode_lease, decode_row, read_meta, row_key};
+use super::tables::{LEASES, ROWS, decode_lease, decode_row, read_meta, read_meta_with, row_key};
+use crate::codec::format_1;
 use crate::codec::meta::Meta;
 use crate::runtime::BlockFile;
 use crate::types::{KeyValue, LeaseRecord, Revision};
@@ -38,7 +39,7 @@ fn read<F: BlockFile>(file: F, mut visit: impl FnMut(Row)) -> Result<(), Checkpo
     let database = open(file, || {})?;
     let transaction = database.begin_read().map_err(CheckpointError::database)?;
     let (mut recorded, mut end) = (None, None);
-    match read_meta(&transaction) {
+    match read_meta_with(&transaction, format_1::meta::decode).or_else(|_| read_meta(&transaction)) {
         Ok(Some(meta)) => {
             end = Some(row_key(Revision { main: meta.state.revision, sub: u32::MAX }));
             recorded = Some(meta.rows);

@@ -57,15 +57,25 @@ pub(super) fn decode_lease(id: i64, bytes: &[u8]) -> Result<LeaseRecord, Checkpo
     Ok(lease)
 }
 
+/// Decodes the meta row of one format.
+pub(super) type DecodeMeta = fn(&[u8]) -> Result<Meta, CodecError>;
+
 /// Reads the meta row; `None` if nothing was ever saved.
 pub(super) fn read_meta(transaction: &redb::ReadTransaction) -> Result<Option<Meta>, CheckpointError> {
+    read_meta_with(transaction, meta::decode)
+}
+
+pub(super) fn read_meta_with(
+    transaction: &redb::ReadTransaction,
+    decode: DecodeMeta,
+) -> Result<Option<Meta>, CheckpointError> {
     let table = match transaction.open_table(META) {
         Ok(table) => table,
         Err(redb::TableError::TableDoesNotExist(_)) => return Ok(None),
         Err(error) => return Err(CheckpointError::database(error)),
     };
     let Some(bytes) = table.get(META_KEY).map_err(CheckpointError::database)? else { return Ok(None) };
-    let decoded = meta::decode(bytes.value());
+    let decoded = decode(bytes.value());
     decoded.map(Some).map_err(|error| CheckpointError::Row { row: META_KEY.into(), error })
 }
 

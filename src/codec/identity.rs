@@ -7,7 +7,7 @@ use super::{CodecError, decode_exact, encode_into};
 use crate::types::Member;
 
 const SUBJECT: &str = "identity";
-/// Format of data directories that this build writes and reads. Format 1 had no members.
+/// Format of data directories that this build writes and reads. `node/migration` converts those of format 1.
 const FORMAT: u32 = 2;
 
 /// Identity of a data directory.

@@ -10,6 +10,7 @@ mod blob;
 mod command;
 pub mod contacts;
 mod error;
+pub(crate) mod format_1;
 pub mod frame;
 pub mod identity;
 pub mod join;

@@ -15,6 +15,7 @@ mod integrity;
 mod lease;
 mod members;
 mod metrics;
+pub(crate) mod migration;
 #[cfg(mutants)]
 #[path = "../mutants/node.rs"]
 mod mutants;

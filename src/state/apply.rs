@@ -22,7 +22,10 @@ impl State {
         if let Err(error) = self.permit(envelope) {
             return self.refused(error);
         }
-        let user = envelope.caller.map_or(0, |caller| caller.user);
+        let user = match self.is_numbered_in_format_1(envelope) {
+            true => super::format_1::ANY_USER,
+            false => envelope.caller.map_or(0, |caller| caller.user),
+        };
         if let Some((client, sequence)) = envelope.client
             && let Some(applied) = self.repeated_write((user, client), sequence, &envelope.command)
         {

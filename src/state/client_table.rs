@@ -34,6 +34,11 @@ impl ClientTable {
         self.clients.values()
     }
 
+    /// The number of a client's last write.
+    pub fn sequence(&self, client: ClientKey) -> Option<u64> {
+        self.clients.get(&client).map(|record| record.sequence)
+    }
+
     /// Adds `record`, whose `used` must be new. Returns the record that it replaces or evicts.
     fn insert(&mut self, record: RetryRecord) -> Option<RetryRecord> {
         let (user, client, used) = (record.user, record.client, record.used);

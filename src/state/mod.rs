@@ -12,6 +12,7 @@ mod client_table;
 mod deferred;
 mod digest;
 mod downgrade;
+pub(crate) mod format_1;
 mod lease_commands;
 #[cfg(mutants)]
 #[path = "../mutants/state.rs"]

@@ -1,5 +1,7 @@
 //! `etched util log dump`: the records of the write-ahead log in the order of their writes.
 
+mod format_1;
+
 use std::io::{self, Write};
 use std::path::Path;
 
@@ -21,6 +23,9 @@ pub(super) fn dump<W: Write>(directory: &Path, lines: &mut Lines<W>) -> Result<(
     let mut replay = Replay::default();
     let (mut previous, mut oldest): (Option<u64>, Option<u64>) = (None, None);
     let generations = generations(&folder)?;
+    if format_1::is_used(&folder, &generations)? {
+        return format_1::dump(&folder, &generations, lines);
+    }
     for generation in &generations {
         let name = segment_name(*generation);
         let read = std::fs::read(folder.join(&name));

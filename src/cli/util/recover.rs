@@ -6,7 +6,7 @@ use super::flags::Given;
 use super::new_directory::{self, DATA_DIR};
 use crate::backup::DEFAULT_BUMP;
 use crate::cli::{directories, member_list};
-use crate::node::{InitialMember, Survivor, shell_word};
+use crate::node::{InitialMember, Survivor, migration, shell_word};
 use crate::os::{OsDisk, OsRuntime};
 use crate::runtime::Disk;
 use crate::wal::{Repair, WalError, repair};
@@ -39,6 +39,9 @@ fn repair_log(shown: &str) -> Result<String, String> {
         let disk = open(shown)?;
         let locked = disk.lock("LOCK").await;
         locked.map_err(|error| format!("cannot lock {shown}: {error}; stop the member that uses it"))?;
+        if let Some(repair) = migration::repair(&disk).await.map_err(|error| error.to_string())? {
+            return Ok(repair);
+        }
         let hopeless = |error: &WalError| {
             format!("the log in {shown} cannot be repaired: {error}; replace this member or restore a backup")
         };

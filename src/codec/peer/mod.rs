@@ -11,7 +11,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::frame::{self, Kind};
-use super::{CodecError, decode_exact, encode_into};
+use super::{CodecError, decode_exact, encode_into, format_1};
 use crate::types::{Digest, LeaseId, LogEntry, LogPosition, Vote};
 
 /// Oldest and newest peer protocol version that this build supports.
@@ -221,6 +221,10 @@ pub fn encode_hello(hello: &Hello) -> Vec<u8> {
 
 /// Decodes the payload of a hello's frame.
 pub fn decode_hello(payload: &[u8]) -> Result<Hello, CodecError> {
+    if format_1::is_hello(payload) {
+        let reason = format!("the sender runs a build of format 1; {}", format_1::UPGRADE_TOGETHER);
+        return Err(CodecError::Malformed { subject: "peer hello", reason });
+    }
     decode_exact("peer hello", payload)
 }
 

@@ -6,6 +6,7 @@ use crate::codec::command_of;
 use crate::node::OpenError;
 use crate::node::advice::Damage;
 use crate::node::members::identity;
+use crate::node::migration::{Whole, read_whole};
 use crate::node::storage::read_log;
 use crate::runtime::{Disk, Runtime};
 use crate::state::State;
@@ -33,6 +34,9 @@ impl Survivor {
             return Err(OpenError::Disk(format!("{path} is no data directory of a member")));
         }
         identity::lock::<R>(disk).await?;
+        if let Some(Whole { member_id, cluster_id, last, state }) = read_whole::<R>(disk).await? {
+            return Ok(Survivor { member_id, cluster_id, last, state });
+        }
         let identity = identity::read_if_intact(disk).await?;
         let loaded = peek_state::<R>(disk).await.map_err(|error| damage.checkpoint(&error, None))?;
         let applied = loaded.as_ref().map(|loaded| loaded.applied);

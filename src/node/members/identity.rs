@@ -72,6 +72,7 @@ pub(in crate::node) async fn claim<R: Runtime>(
 ) -> Result<Identity, OpenError> {
     let path = disk.display();
     lock::<R>(disk).await?;
+    crate::node::migration::migrate::<R>(disk, config).await?;
     if let Some(mut identity) = read(disk).await? {
         if identity.has_old_files {
             remove_old_files(disk)

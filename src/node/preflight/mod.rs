@@ -6,7 +6,7 @@ mod stored;
 
 use super::advice::{self, shell_word};
 use super::members::identity;
-use super::{InitialMember, NodeConfig, OpenError, open};
+use super::{InitialMember, NodeConfig, OpenError, migration, open};
 use crate::codec::peer::EndReason;
 use crate::jwt::Jwt;
 use crate::runtime::{Disk, Runtime};
@@ -44,6 +44,9 @@ impl<R: Runtime> Preflight<'_, R> {
         let net = open::peer_net::<R>(config, self.net.clone())?;
         config.jwt.clone().map(Jwt::<R>::open).transpose().map_err(OpenError::Config)?;
         drop(open::listen::<R>(config, &net).await?);
+        if migration::pending::<R>(&self.disk, config).await?.is_some() {
+            return Ok(Verdict::Open);
+        }
         let Some(stored) = Stored::read::<R>(&self.disk, &self.log, config, |it| self.describes(it)).await?
         else {
             return Ok(Verdict::Open);

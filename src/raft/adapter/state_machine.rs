@@ -137,6 +137,10 @@ fn apply_command<R: Runtime>(
     let request_id = envelope.request_id;
     let (compact_revision, level) = (replica.state.compact_revision(), replica.state.level());
     let refused = refusals::<R>(&replica.state);
+    if replica.state.is_numbered_in_format_1(&envelope) {
+        // As after a lowered level, the older version needs a checkpoint that has this entry.
+        replica.lowered_at = Some(position.index);
+    }
     let applied = catch(|| replica.state.apply_deferring(&envelope))
         .unwrap_or_else(|_| R::crash(&format!("applying {} panicked ({request_id:?})", name())));
     if replica.state.compact_revision() != compact_revision {

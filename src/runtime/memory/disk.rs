@@ -38,6 +38,12 @@ impl MemoryDisk {
         lock(&self.medium).is_full = is_full;
     }
 
+    /// Fills the disk at operation `step`, counted from the last cut.
+    #[cfg(test)]
+    pub(crate) fn fill_at(&self, step: u64) {
+        lock(&self.medium).fills_at = Some(step);
+    }
+
     /// Number of operations since the last cut.
     pub fn operations(&self) -> u64 {
         lock(&self.medium).operations

@@ -54,6 +54,8 @@ pub struct Medium {
     pub operations: u64,
     /// Whether files cannot grow.
     pub is_full: bool,
+    /// Number of the operation at which the disk becomes full.
+    pub fills_at: Option<u64>,
     /// Number of the operation during which the power fails.
     pub fails_at: Option<u64>,
 }
@@ -88,6 +90,7 @@ impl Medium {
     /// Counts one operation. Fails if the power is off. Returns true if it fails during this operation.
     pub fn step(&mut self) -> io::Result<bool> {
         self.operations += 1;
+        self.is_full |= self.fills_at.take_if(|at| *at == self.operations).is_some();
         match self.fails_at {
             Some(at) if self.operations > at => Err(off()),
             Some(at) => Ok(self.operations == at),

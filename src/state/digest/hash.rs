@@ -52,7 +52,7 @@ impl Hasher {
     }
 
     /// The length comes first, so that two sequences of strings never have the same words.
-    fn bytes(&mut self, bytes: &[u8]) {
+    pub fn bytes(&mut self, bytes: &[u8]) {
         self.word(bytes.len() as u64);
         let (words, rest) = bytes.as_chunks::<8>();
         for word in words {

@@ -7,6 +7,7 @@
 //! - a chain: a running hash over all events and compactions since the cluster was created;
 //! - a hash of the scalars: revision, compact revision, level, lease clock and its term.
 
+pub(super) mod format_1;
 mod hash;
 
 pub(super) use hash::{alarm, lease, record, retry, role, user};

@@ -1,0 +1,106 @@
+//! `etched util recover` on a locked directory of format 1, which stays in that format.
+
+use std::collections::BTreeMap;
+use std::io;
+
+use super::directory::{self, OldDirectory, damaged, unreadable, unusable_log};
+use super::files;
+use super::log::{LogReader, next_index};
+use crate::codec::command_of;
+use crate::codec::format_1::convert_entry;
+use crate::codec::format_1::identity::{Format, Owner};
+use crate::codec::log::Record;
+use crate::node::open_error::OpenError;
+use crate::runtime::{Disk, File, OpenMode, Runtime};
+use crate::state::State;
+use crate::types::LogPosition;
+use crate::wal::{self, Repair, WalError, parse_segment_name};
+
+/// A member's state after its whole log, committed or not.
+pub(crate) struct Whole {
+    pub(crate) member_id: u64,
+    pub(crate) cluster_id: u64,
+    pub(crate) last: Option<LogPosition>,
+    pub(crate) state: State,
+}
+
+/// The owner of a directory of format 1; `None` for later formats.
+async fn owner<D: Disk>(disk: &D) -> Result<Option<Owner>, OpenError> {
+    match directory::format(disk).await? {
+        Format::One(owner) => Ok(Some(owner)),
+        Format::Later => Ok(None),
+        Format::Switching { .. } => Err(OpenError::Config(format!(
+            "the migration of {} to format 2 was interrupted; start the member once to complete it",
+            disk.display()
+        ))),
+    }
+}
+
+/// Reads a directory without changing it. `None` if it has a later format.
+pub(crate) async fn read_whole<R: Runtime>(disk: &R::Disk) -> Result<Option<Whole>, OpenError> {
+    let Some(owner) = owner(disk).await? else { return Ok(None) };
+    let (old, path) = (OldDirectory::read::<R>(disk, owner).await?, disk.display());
+    if old.checkpoint.is_none() {
+        old.require_log(disk).await?;
+    }
+    let members = old.members(BTreeMap::new());
+    let applied = old.checkpoint.as_ref().map(|loaded| loaded.applied);
+    let mut state = old.checkpoint.map_or_else(State::new, |loaded| loaded.state);
+    state.list_first_members(&members);
+    let mut entries = BTreeMap::new();
+    let log = LogReader::read(disk, &old.generations, |record| {
+        match record {
+            Record::Entry(entry) if entry.position.index >= next_index(applied) => {
+                entries.insert(entry.position.index, convert_entry(entry, &members)?);
+            }
+            Record::Truncated(after) => drop(entries.split_off(&next_index(*after))),
+            _ => {}
+        }
+        Ok(())
+    });
+    let last = log.await.map_err(|error| unusable_log(&path, &error))?.last;
+    for entry in entries.values() {
+        if let Some(command) = command_of(&entry.payload).map_err(|error| damaged(&path, &error, ""))? {
+            state.apply_deferring(&command);
+        }
+    }
+    let Owner { member_id, cluster_id } = owner;
+    Ok(Some(Whole { member_id, cluster_id, last: last.max(applied), state }))
+}
+
+/// Removes the log from its first damage on, as [`wal::repair`] does. `None` if the directory has a later format.
+pub(crate) async fn repair<D: Disk>(disk: &D) -> Result<Option<Repair>, OpenError> {
+    let (path, mut found) = (disk.display(), Vec::new());
+    if owner(disk).await?.is_none() {
+        return Ok(None);
+    }
+    loop {
+        let generations =
+            files::current_generations(disk).await.map_err(|error| unreadable(&path, &error))?;
+        let error = match LogReader::read(disk, &generations, |_| Ok(())).await {
+            Ok(log) => return Ok(Some(Repair { found, last: log.last })),
+            Err(error) => error,
+        };
+        let WalError::Corrupt { file, offset, .. } = &error else { return Err(unusable_log(&path, &error)) };
+        let generation = parse_segment_name(file).unwrap_or(u64::MAX);
+        if *offset == 0 && generations.first() == Some(&generation) {
+            return Err(damaged(&path, &format!("{error}; a repair would leave nothing of the log"), ""));
+        }
+        cut(disk, generation, *offset).await.map_err(|error| {
+            OpenError::Disk(format!("cannot repair the log in {path}: {error}; check the disk"))
+        })?;
+        found.push(error);
+    }
+}
+
+/// Removes the log from `offset` in the segment of `generation` on.
+async fn cut<D: Disk>(disk: &D, generation: u64, offset: u64) -> io::Result<()> {
+    for later in files::generations(disk).await?.into_iter().rev() {
+        if later > generation {
+            disk.remove(&files::segment_path(later)).await?;
+            disk.sync_dir(wal::DIRECTORY).await?;
+        }
+    }
+    let file = disk.open(&files::segment_path(generation), OpenMode::Write).await?;
+    file.write_sync(offset, vec![0; file.len().await?.saturating_sub(offset) as usize]).await
+}
