@@ -2,6 +2,7 @@
 
 use std::io::Write;
 use std::net::TcpStream;
+use std::process::Command;
 
 use etched::codec::frame::{self, Kind};
 use etched::runtime::Observation;
@@ -9,7 +10,7 @@ use etched_proto::etcdserverpb as pb;
 
 use crate::client::{eventually, put};
 use crate::contents;
-use crate::fixture::{FORMAT_1, Folder, RELEASES};
+use crate::fixture::{FORMAT_1, Folder, RELEASES, succeed};
 use crate::member::{
     CURRENT, Member, RECORDED_PEERS, assert_equal_digests, free_address, reserve_recorded_peers,
 };
@@ -100,6 +101,26 @@ fn the_old_leader_commits_its_tail(commit: &str) {
     eventually("the retry", || members[1].root().numbered::<()>((77, 1), "KV/Put", put("uncommitted", "")));
     members.iter().for_each(|member| assert_eq!(contents::data(member), data));
     assert_equal_digests(&members);
+}
+
+/// fc9b338 would replay the numbered writes of format 1 differently.
+#[test]
+fn a_downgrade_waits_for_a_checkpoint_with_the_numbered_writes_of_format_1() {
+    let folder = Folder::unpack(FORMAT_1, "log-only");
+    let mut member = Member::single(&folder);
+    member.start(CURRENT);
+    let action = pb::downgrade_request::DowngradeAction::Enable.into();
+    eventually("the older build may start", || {
+        let enabled = member
+            .root()
+            .call::<()>("Maintenance/Downgrade", pb::DowngradeRequest { action, version: "3.6".into() });
+        member.version().find(r#""storage":"3.6.0""#).ok_or(enabled)
+    });
+    member.kill();
+    assert!(
+        succeed(Command::new(CURRENT).args(["util", "checkpoint", "dump", &member.data_dir]))
+            .contains("app/2/y")
+    );
 }
 
 #[test]
