@@ -15,9 +15,12 @@ pub const LOCK: &str = "LOCK";
 pub const CONTACTS: &str = "contacts";
 
 /// All of a member, in the order in which it is moved. The links follow in reverse, so a released build finds no
-/// identity, and refuses the directory, until the move is complete.
+/// identity until the move is complete.
 pub const NAMES: [&str; 6] =
     [IDENTITY, LOCK, CONTACTS, wal::NEWEST_SEGMENT, wal::DIRECTORY, checkpoint::DIRECTORY];
+/// A released build that finds no identity writes one under this name and serves an empty store. During a move, a folder
+/// of this name makes it exit instead.
+const NEW_IDENTITY: &str = "identity.tmp";
 /// Files that a released build replaces as a whole. The new file then takes the place of the link.
 const REPLACED: [&str; 3] = [IDENTITY, CONTACTS, wal::NEWEST_SEGMENT];
 
@@ -129,6 +132,11 @@ impl Layout {
 
     /// Moves the files into `member/`, which must exist, and links them. After a crash the next start goes on.
     pub fn arrange(&self) -> io::Result<()> {
+        let bar = self.top.join(NEW_IDENTITY);
+        if self.top.join(IDENTITY).exists() && !self.is_linked(IDENTITY) && !bar.is_dir() {
+            files::remove(&bar)?;
+            std::fs::create_dir(&bar).and_then(|()| files::sync_name(&bar))?;
+        }
         self.names(Step::Link).try_for_each(|name| files::remove(&self.top.join(name)))?;
         self.names(Step::Move).try_for_each(|name| self.move_in(name))?;
         // Tools that follow links fail on one that dangles.
@@ -139,7 +147,8 @@ impl Layout {
             .iter()
             .rev()
             .filter(|name| !is_present(&self.top.join(name)))
-            .try_for_each(|name| self.link(name))
+            .try_for_each(|name| self.link(name))?;
+        if is_present(&self.top.join(IDENTITY)) { files::remove(&bar) } else { Ok(()) }
     }
 
     fn move_in(&self, name: &str) -> io::Result<()> {
@@ -176,5 +185,23 @@ impl Layout {
             }
             linked => linked,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn released_builds_cannot_write_an_identity_until_a_move_is_complete() {
+        let top = std::env::temp_dir().join(format!("etched-layout-{}", std::process::id()));
+        std::fs::create_dir_all(&top)
+            .and_then(|()| std::fs::write(top.join(IDENTITY), ""))
+            .expect("writable");
+        Layout::read(&top).arrange().expect_err("the first move fails without member/");
+        assert!(std::fs::write(top.join("identity.tmp"), "").is_err());
+        std::fs::create_dir(top.join(MEMBER)).and_then(|()| Layout::read(&top).arrange()).expect("a move");
+        assert!(std::fs::write(top.join("identity.tmp"), "").is_ok());
+        files::remove(&top).expect("writable");
     }
 }
