@@ -50,7 +50,7 @@ pub fn main() -> ExitCode {
         print!("{}", version());
         return ExitCode::SUCCESS;
     }
-    let options = match options::parse(&values, directories::has_member) {
+    let options = match options::parse(&values, directories::knows_its_cluster) {
         Ok(options) => options,
         Err(problems) => return fail(2, &problems.join("\netched: ")),
     };

@@ -103,6 +103,27 @@ fn the_old_leader_commits_its_tail(commit: &str) {
     assert_equal_digests(&members);
 }
 
+#[test]
+fn a_member_of_format_1_that_never_served_takes_its_cluster_from_the_flags() {
+    let folder = Folder::unpack(FORMAT_1, "log-only");
+    for part in ["m0/wal", "m0/checkpoint"] {
+        std::fs::remove_dir_all(folder.path(part)).expect("writable");
+    }
+    let mut member = Member::single(&folder);
+    member.start(CURRENT);
+    assert!(folder.read("cluster.txt").contains(&format!("member {:x}", member.root().role().0)));
+}
+
+#[test]
+fn a_log_of_format_1_moves_to_another_disk() {
+    let folder = Folder::unpack(FORMAT_1, "checkpoint");
+    std::fs::rename(folder.path("m0/wal"), folder.path("log")).expect("writable");
+    let mut member = Member::single(&folder);
+    member.flags.push(format!("--wal-dir={}", folder.path("log")));
+    member.start(CURRENT);
+    assert_answers(&member, &folder);
+}
+
 /// fc9b338 would replay the numbered writes of format 1 differently.
 #[test]
 fn a_downgrade_waits_for_a_checkpoint_with_the_numbered_writes_of_format_1() {

@@ -100,3 +100,15 @@ fn a_damaged_log_of_format_1_is_refused_and_the_advice_works() {
     assert!(data.contains("shared=round 2") && !data.contains("app/2/once"));
     assert!(data.lines().all(|line| recorded.contains(line)));
 }
+
+#[test]
+fn a_checkpoint_of_format_1_outlives_its_log() {
+    let folder = Folder::unpack(FORMAT_1, "checkpoint");
+    let (mut member, directory) = (Member::single(&folder), folder.path("m0"));
+    std::fs::remove_dir_all(folder.path("m0/wal")).expect("writable");
+    let refusal = member.refusal(CURRENT);
+    assert!(refusal.contains(&format!("'etched util recover {directory} --data-dir=NEW'")), "{refusal}");
+    let (data, recorded) = (restored_by(&["recover", &directory]), folder.read("data.txt"));
+    assert!(data.starts_with(&format!("at {}:", dump("checkpoint", &directory)[0]["revision"])));
+    assert!(data.lines().filter(|line| !line.starts_with("lease")).all(|line| recorded.contains(line)));
+}

@@ -53,6 +53,14 @@ const ADVICE: &[(&str, usize, &[&str])] = &[
         ],
     ),
     ("node/members/join.rs", 1, &["a_member_that_was_not_added_is_told_how"]),
+    (
+        "node/migration/directory.rs",
+        2,
+        &[
+            "a_damaged_log_of_format_1_is_refused_and_the_advice_works",
+            "a_checkpoint_of_format_1_outlives_its_log",
+        ],
+    ),
     ("node/preflight/mod.rs", 1, &["directories_restored_without_flags_do_not_become_separate_clusters"]),
     (
         "raft/membership/join.rs",

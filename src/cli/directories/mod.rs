@@ -15,12 +15,20 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use super::options::Options;
+use crate::codec::format_1::identity::{Format, decode};
 use crate::wal;
 use layout::{IDENTITY, Layout};
 
 /// Whether `data_dir` belongs to a member already.
 pub fn has_member(data_dir: &Path) -> bool {
     Layout::read(data_dir).has_member()
+}
+
+/// Whether `data_dir` belongs to a member that needs no `--initial-cluster`. One of format 1 may.
+pub fn knows_its_cluster(data_dir: &Path) -> bool {
+    let layout = Layout::read(data_dir);
+    let identity = || std::fs::read(layout.root().join(IDENTITY)).unwrap_or_default();
+    layout.has_member() && !matches!(decode(&identity()), Ok(Format::One(_)))
 }
 
 /// Whether `data_dir` is missing, empty, or has only what the removal of `member/` leaves.

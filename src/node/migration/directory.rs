@@ -12,6 +12,7 @@ use crate::codec::format_1::convert_entry;
 use crate::codec::format_1::identity::{self, Format, Owner};
 use crate::codec::log::{HEAD_BYTES, Record};
 use crate::codec::{CodecError, envelope, membership};
+use crate::node::advice::shell_word;
 use crate::node::open_error::OpenError;
 use crate::runtime::{Disk, Runtime};
 use crate::types::{Command, Member, Payload};
@@ -97,8 +98,10 @@ impl OldDirectory {
         if !self.generations.is_empty() || !names.iter().any(|name| name == checkpoint::DIRECTORY) {
             return Ok(());
         }
+        let word = shell_word(&path);
         let last_resort = format!(
-            "; otherwise 'etched util recover {path} --data-dir=NEW_DIR' begins a new cluster with its checkpoint"
+            "; otherwise 'etched util recover {word} --data-dir=NEW', with the member's --name and \
+             --initial-* flags, begins a new cluster with its checkpoint"
         );
         Err(damaged(
             &path,
@@ -140,12 +143,13 @@ async fn read_checkpoint<R: Runtime>(disk: &R::Disk) -> Result<Option<Loaded>, O
 }
 
 pub(super) fn unusable_log(path: &str, error: &WalError) -> OpenError {
+    let word = shell_word(path);
     match error {
         WalError::Io { .. } => unreadable(path, error),
         WalError::Corrupt { .. } => damaged(
             path,
             error,
-            &format!("; otherwise run 'etched util recover {path}' to go on without the damaged part"),
+            &format!("; otherwise run 'etched util recover {word}' to go on without the damaged part"),
         ),
         _ => damaged(path, error, ""),
     }

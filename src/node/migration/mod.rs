@@ -23,21 +23,31 @@ use crate::codec::format_1::identity::Format;
 use crate::members::id;
 use crate::runtime::{Disk, Runtime, is_disk_full};
 use crate::types::Member;
+use crate::wal;
 use directory::OldDirectory;
 
-/// A migration that a directory needs.
-pub(in crate::node) struct Pending(Step);
-
+/// Where a migration begins.
 enum Step {
     Stage { old: Box<OldDirectory>, members: Vec<Member> },
     Switch { segments: u64 },
 }
 
-/// Whether `disk` needs a migration. Changes nothing. Errors: all refusals of [`migrate`].
-pub(in crate::node) async fn pending<R: Runtime>(
+/// Whether `disk`, whose log is in `log`, needs a migration. Changes nothing. Errors: the refusals of [`migrate`].
+pub(in crate::node) async fn is_due<R: Runtime>(
     disk: &R::Disk,
+    log: &R::Disk,
     config: &NodeConfig,
-) -> Result<Option<Pending>, OpenError> {
+) -> Result<bool, OpenError> {
+    // A log that was just moved to `--wal-dir` is verified once the start has linked it.
+    if files::generations(disk).await.is_ok_and(|linked| linked.is_empty())
+        && files::names(log, "").await.is_ok_and(|names| names.iter().any(|name| wal::is_log_file(name)))
+    {
+        return Ok(directory::format(disk).await? != Format::Later);
+    }
+    Ok(pending::<R>(disk, config).await?.is_some())
+}
+
+async fn pending<R: Runtime>(disk: &R::Disk, config: &NodeConfig) -> Result<Option<Step>, OpenError> {
     // Simulated disks never have format 1, and each further disk operation would shift all recorded plans.
     if cfg!(mutants) {
         return Ok(None);
@@ -52,7 +62,7 @@ pub(in crate::node) async fn pending<R: Runtime>(
             Step::Stage { members: first_members(&old, config, &disk.display())?, old }
         }
     };
-    Ok(Some(Pending(step)))
+    Ok(Some(step))
 }
 
 /// Migrates the locked data directory `disk` if it has format 1. Leaves all others alone.
@@ -60,7 +70,7 @@ pub(in crate::node) async fn migrate<R: Runtime>(
     disk: &R::Disk,
     config: &NodeConfig,
 ) -> Result<(), OpenError> {
-    let Some(Pending(step)) = pending::<R>(disk, config).await? else { return Ok(()) };
+    let Some(step) = pending::<R>(disk, config).await? else { return Ok(()) };
     let path = disk.display();
     let segments = match step {
         Step::Switch { segments } => segments,

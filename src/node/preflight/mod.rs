@@ -44,7 +44,7 @@ impl<R: Runtime> Preflight<'_, R> {
         let net = open::peer_net::<R>(config, self.net.clone())?;
         config.jwt.clone().map(Jwt::<R>::open).transpose().map_err(OpenError::Config)?;
         drop(open::listen::<R>(config, &net).await?);
-        if migration::pending::<R>(&self.disk, config).await?.is_some() {
+        if migration::is_due::<R>(&self.disk, &self.log, config).await? {
             return Ok(Verdict::Open);
         }
         let Some(stored) = Stored::read::<R>(&self.disk, &self.log, config, |it| self.describes(it)).await?
