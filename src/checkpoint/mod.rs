@@ -10,6 +10,7 @@ mod deprecated;
 mod backend;
 mod error;
 mod failed_sync;
+pub(crate) mod format_1;
 mod load;
 #[cfg(mutants)]
 #[path = "../mutants/checkpoint.rs"]
