@@ -7,7 +7,8 @@ use crate::checkpoint::{Checkpoint, Loaded};
 use crate::raft::ConsensusStorage;
 use crate::runtime::{Disk, Runtime};
 use crate::types::LogPosition;
-use crate::wal::{self, Recovered, Scan, Wal, WalError, WalOptions};
+use crate::wal::scan::Scan;
+use crate::wal::{self, Recovered, Wal, WalError, WalOptions};
 
 /// The recovered contents of a data directory.
 pub(super) struct Storage<R: Runtime> {
@@ -63,7 +64,7 @@ pub(super) async fn read_log<R: Runtime>(
     damage: &Damage,
 ) -> Result<Scan, OpenError> {
     let next = applied.map_or(0, |applied| applied.index + 1);
-    let scan = wal::scan::<R>(disk, folder, next).await.map_err(|error| match error {
+    let scan = wal::scan::read::<R>(disk, folder, next).await.map_err(|error| match error {
         WalError::Deleted { newest: 0, .. } => damage.no_log(applied.is_some()),
         other => damage.log(&other),
     })?;

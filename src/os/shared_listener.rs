@@ -1,5 +1,4 @@
 //! Listening sockets whose connections are served by several threads.
-#![expect(clippy::disallowed_types, reason = "this is the network")]
 
 use std::future::pending;
 use std::io;

@@ -7,7 +7,7 @@ use crate::runtime::{Disk, File, OpenMode, Runtime};
 use crate::types::LogPosition;
 
 use super::newest_segment::NewestSegment;
-use super::scan::scan;
+use super::scan;
 use super::segment::{DIRECTORY, list, segment_name};
 use super::{WalError, parse_segment_name};
 
@@ -26,7 +26,7 @@ pub async fn repair<R: Runtime>(root: &R::Disk) -> Result<Repair, WalError> {
     let folder = root.subdirectory(DIRECTORY);
     let mut found = Vec::new();
     loop {
-        let error = match scan::<R>(root, &folder, u64::MAX).await {
+        let error = match scan::read::<R>(root, &folder, u64::MAX).await {
             Ok(scan) => return Ok(Repair { found, last: scan.recovered.last }),
             Err(error) => error,
         };

@@ -23,7 +23,7 @@ pub(crate) struct Scan {
 }
 
 /// Reads the log in `folder`, which belongs to the data directory `root`, and keeps its entries from index `from` on.
-pub(crate) async fn scan<R: Runtime>(root: &R::Disk, folder: &R::Disk, from: u64) -> Result<Scan, WalError> {
+pub(crate) async fn read<R: Runtime>(root: &R::Disk, folder: &R::Disk, from: u64) -> Result<Scan, WalError> {
     let segments = match list(folder).await {
         Err(WalError::Io { error, .. }) if error.kind() == ErrorKind::NotFound => Vec::new(),
         listed => listed?.segments,

@@ -60,7 +60,7 @@ pub fn list(folder: &Path, wanted: impl Fn(&str) -> bool) -> Vec<PathBuf> {
 
 /// The segments and spares in `folder`.
 pub fn log_files(folder: &Path) -> Vec<PathBuf> {
-    list(folder, wal::is_log_file)
+    list(folder, wal::segment::is_log_file)
 }
 
 pub fn has_log(folder: &Path) -> bool {

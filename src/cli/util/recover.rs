@@ -63,7 +63,8 @@ fn repair_log(shown: &str) -> Result<String, String> {
 
 /// The damage, if a repair would leave neither a log nor a checkpoint.
 async fn total_loss(disk: &OsDisk) -> Option<WalError> {
-    let error = wal::scan::<OsRuntime>(disk, &disk.subdirectory(wal::DIRECTORY), u64::MAX).await.err()?;
+    let error =
+        wal::scan::read::<OsRuntime>(disk, &disk.subdirectory(wal::DIRECTORY), u64::MAX).await.err()?;
     let leaves_nothing = match &error {
         WalError::Corrupt { file, offset: 0, .. } => wal::parse_segment_name(file) == Some(1),
         other => matches!(other, WalError::Deleted { newest: 0, .. }),

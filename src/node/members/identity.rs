@@ -102,7 +102,7 @@ pub(in crate::node) async fn check_new<D: Disk>(disk: &D, config: &NodeConfig) -
     for folder in names.iter().filter(|name| [checkpoint::DIRECTORY, wal::DIRECTORY].contains(&name.as_str()))
     {
         let files = disk.list(folder).await.unwrap_or_default();
-        if files.iter().any(|name| name.ends_with(".redb") || wal::is_log_file(name)) {
+        if files.iter().any(|name| name.ends_with(".redb") || wal::segment::is_log_file(name)) {
             return Err(Damage::of(disk.display()).no_identity());
         }
     }
@@ -171,7 +171,7 @@ async fn remove_old_files<D: Disk>(disk: &D) -> io::Result<()> {
             listed => listed?,
         };
         // A log on a disk of its own shares its folder with other files.
-        for name in names.iter().filter(|name| folder != wal::DIRECTORY || wal::is_log_file(name)) {
+        for name in names.iter().filter(|name| folder != wal::DIRECTORY || wal::segment::is_log_file(name)) {
             disk.remove(&format!("{folder}/{name}")).await?;
         }
         disk.sync_dir(folder).await?;

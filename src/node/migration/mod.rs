@@ -40,7 +40,9 @@ pub(in crate::node) async fn is_due<R: Runtime>(
 ) -> Result<bool, OpenError> {
     // A log that was just moved to `--wal-dir` is verified once the start has linked it.
     if files::generations(disk).await.is_ok_and(|linked| linked.is_empty())
-        && files::names(log, "").await.is_ok_and(|names| names.iter().any(|name| wal::is_log_file(name)))
+        && files::names(log, "")
+            .await
+            .is_ok_and(|names| names.iter().any(|name| wal::segment::is_log_file(name)))
     {
         return Ok(directory::format(disk).await? != Format::Later);
     }

@@ -40,7 +40,7 @@ pub(super) async fn ask<R: Runtime>(net: &SecureNet<R>, config: &NodeConfig, sto
         Some(Welcome::Refused { reason, .. }) if reason.starts_with(OTHER_CLUSTER) => Answer::OtherCluster,
         _ => Answer::Unknown,
     };
-    let answers = join_all(stored.others().map(|other| ask_one(other))).await;
+    let answers = join_all(stored.others().map(&ask_one)).await;
     let ranked = [
         Answer::End(EndReason::Removed),
         Answer::End(EndReason::LostData),

@@ -51,7 +51,7 @@ impl Stored {
         let meta = match peek_meta::<R>(disk).await {
             Ok(meta) => meta,
             Err(error) => {
-                let scan = wal::scan::<R>(disk, log, u64::MAX).await;
+                let scan = wal::scan::read::<R>(disk, log, u64::MAX).await;
                 return Err(damage(&[]).checkpoint(&error, scan.ok().map(|scan| scan.recovered).as_ref()));
             }
         };
