@@ -68,6 +68,9 @@ impl<R: Runtime> RaftMember<R> {
         // openraft purges no further than its last snapshot.
         let known = self.leadership.data.borrow_watched().snapshot.map_or(0, |at| at.index);
         let mut upto = durable.min(known).saturating_sub(catchup_entries);
+        if self.must_purge_first_entry() {
+            upto = upto.max(durable.min(known).min(1));
+        }
         if let Some(needed) = self.transfers.oldest::<R>()
             && self.wal.bytes_from(needed) < MAX_KEPT_BYTES
         {
@@ -80,6 +83,13 @@ impl<R: Runtime> RaftMember<R> {
             self.transfers.make_due_below(upto);
         }
         upto <= purged || self.raft.trigger().purge_log(upto).await.is_ok()
+    }
+
+    /// Whether a new member could replay this log from its beginning, although a member of the previous release would
+    /// apply its numbered writes of format 1 differently. Without the first entry it receives a snapshot instead.
+    pub fn must_purge_first_entry(&self) -> bool {
+        let has_checkpoint = self.replica.durable.borrow().is_some();
+        has_checkpoint && self.wal.purged().is_none() && self.replica.lock().state.has_clients_of_format_1()
     }
 
     /// Waits until a checkpoint with `index` is durable and known to openraft.

@@ -64,7 +64,8 @@ impl<R: Runtime> Consensus<R> {
 
     /// Whether an older version of the program can start in this member's data directory, if it supports the level.
     pub fn has_saved_level(&self) -> bool {
-        self.member.replica.has_saved_level(&self.member.replica.lock())
+        let is_saved = self.member.replica.has_saved_level(&self.member.replica.lock());
+        is_saved && !self.member.must_purge_first_entry()
     }
 
     /// Changes the state of this member alone. For tests.

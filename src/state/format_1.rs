@@ -35,6 +35,11 @@ impl State {
         is_repeated || envelope.request_id.incarnation == MARKED_INCARNATION
     }
 
+    /// Whether the log may have entries for which [`State::is_numbered_in_format_1`] holds.
+    pub(crate) fn has_clients_of_format_1(&self) -> bool {
+        self.clients.has_user(ANY_USER)
+    }
+
     /// Format 1 listed a member only once it had published itself. Lists all of `first`, as the converted log does.
     pub(crate) fn list_first_members(&mut self, first: &[Member]) {
         let mut commands = vec![Command::Members(MemberChange::Bootstrap(first.to_vec()))];

@@ -137,6 +137,11 @@ fn a_downgrade_waits_for_a_checkpoint_with_the_numbered_writes_of_format_1() {
             .call::<()>("Maintenance/Downgrade", pb::DowngradeRequest { action, version: "3.6".into() });
         member.version().find(r#""storage":"3.6.0""#).ok_or(enabled)
     });
+    // A member that is added later must not be able to replay them either.
+    eventually("the log's beginning is purged", || {
+        let dump = Command::new(CURRENT).args(["util", "log", "dump", &member.data_dir]).output();
+        String::from_utf8_lossy(&dump.expect("it runs").stdout).find(r#""kind":"purged""#).ok_or("no purge")
+    });
     member.kill();
     assert!(
         succeed(Command::new(CURRENT).args(["util", "checkpoint", "dump", &member.data_dir]))

@@ -12,7 +12,7 @@ use crate::codec::identity::{self, Identity};
 use crate::members::id;
 use crate::node::advice::Damage;
 use crate::node::open_error::OpenError;
-use crate::node::{InitialMember, NodeConfig};
+use crate::node::{InitialMember, NodeConfig, migration};
 use crate::runtime::{Disk, File, OpenMode, Runtime, replace_file};
 use crate::tls::SecureNet;
 use crate::types::Member;
@@ -72,8 +72,15 @@ pub(in crate::node) async fn claim<R: Runtime>(
 ) -> Result<Identity, OpenError> {
     let path = disk.display();
     lock::<R>(disk).await?;
-    crate::node::migration::migrate::<R>(disk, config).await?;
-    if let Some(mut identity) = read(disk).await? {
+    let found = match decoded(disk).await? {
+        // It may have an older format.
+        Some(Err(_)) => {
+            migration::migrate::<R>(disk, config).await?;
+            read(disk).await?
+        }
+        found => found.and_then(Result::ok),
+    };
+    if let Some(mut identity) = found {
         if identity.has_old_files {
             remove_old_files(disk)
                 .await

@@ -50,10 +50,6 @@ pub(in crate::node) async fn is_due<R: Runtime>(
 }
 
 async fn pending<R: Runtime>(disk: &R::Disk, config: &NodeConfig) -> Result<Option<Step>, OpenError> {
-    // Simulated disks never have format 1, and each further disk operation would shift all recorded plans.
-    if cfg!(mutants) {
-        return Ok(None);
-    }
     let step = match directory::format(disk).await? {
         Format::Later => return Ok(None),
         Format::Switching { segments } => Step::Switch { segments },
