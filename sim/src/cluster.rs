@@ -105,9 +105,7 @@ impl Cluster {
                 let is_misconfigured = lock(&misconfigured).contains(&node);
                 let mut config = if is_misconfigured { misconfigure(config.clone()) } else { config.clone() };
                 // Upgrades are rolling: a member runs the newer version from its second start on.
-                if moves_members && !has_restarted(&world, node) {
-                    config.newest_level = limits::MIN_LEVEL;
-                } else if lock(&older).contains(&node) {
+                if (moves_members && !has_restarted(&world, node)) || lock(&older).contains(&node) {
                     config.newest_level = limits::MAX_LEVEL - 1;
                 }
                 if let Some(members) = lock(&joining).get(&node) {

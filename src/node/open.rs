@@ -159,7 +159,7 @@ fn consensus_config<R: Runtime>(
         cluster_id: identity.cluster_id,
         incarnation: storage.recovered.incarnation,
         directory: DataDirectory { id: identity.directory, held },
-        newest_level: config.newest_level,
+        newest_level: config.newest_level.max(crate::types::limits::COMMON_LEVEL),
         slow_apply: Duration::from_millis(config.slow_apply_ms),
         start: match identity.is_founder {
             _ if config.force_new_cluster => Start::Alone,

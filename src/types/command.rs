@@ -70,7 +70,7 @@ pub enum Command {
     Acknowledged(Vec<(u64, u64)>),
     /// All members support this level of the state machine, so its commands may follow.
     RaiseLevel(u32),
-    /// A change of the alarms. Only from `limits::ALARM_LEVEL` on.
+    /// A change of the alarms.
     Alarm(AlarmChange),
     /// A step of a downgrade of the cluster (etcd:MA13). Needs `limits::DOWNGRADE_LEVEL`.
     Downgrade(DowngradeStep),

@@ -80,6 +80,9 @@ pub const AUTH_TOKEN_TTL_MS: u64 = 300_000;
 pub const MAX_LEARNERS: usize = 1;
 /// Oldest version of the replicated state machine that this build can run.
 pub const MIN_LEVEL: u32 = 1;
+/// The level that every member supports, even one that has never started: older builds cannot read this build's peer
+/// messages. Its commands may be proposed at any level.
+pub(crate) const COMMON_LEVEL: u32 = 2;
 /// The version that brought alarms.
 pub const ALARM_LEVEL: u32 = 2;
 /// Maximum number of alarms, except that each kind may have one. Operators may raise them for any number of members.
@@ -111,4 +114,5 @@ pub const fn min_lease_ttl_s(election_timeout_ms: u64) -> i64 {
 const _: () = assert!(min_lease_ttl_s(ELECTION_TIMEOUT_MS) == 2);
 const _: () = assert!(ELECTION_TIMEOUT_MS >= MIN_ELECTION_HEARTBEATS * HEARTBEAT_INTERVAL_MS);
 const _: () = assert!(MAX_REQUEST_BYTES <= u32::MAX as usize);
-const _: () = assert!(MIN_LEVEL <= MAX_LEVEL && ALARM_LEVEL <= MAX_LEVEL);
+const _: () = assert!(MIN_LEVEL <= COMMON_LEVEL && COMMON_LEVEL <= MAX_LEVEL);
+const _: () = assert!(ALARM_LEVEL <= COMMON_LEVEL && DOWNGRADE_LEVEL <= COMMON_LEVEL);

@@ -11,7 +11,6 @@ use crate::node::Node;
 use crate::node::api::RequestContext;
 use crate::runtime::sync::atomic::Ordering;
 use crate::runtime::{Runtime, select};
-use crate::types::limits::ALARM_LEVEL;
 use crate::types::{Alarm, AlarmCause, AlarmChange, AlarmKind, Command, Digest};
 
 /// Pause before voters are asked again that have not answered.
@@ -57,9 +56,7 @@ pub(in crate::node) async fn run<R: Runtime>(node: Node<R>) {
     while !node.is_stopping() {
         select(node.stopping(), node.inner.integrity.noted.notified()).await;
         for _ in 0..ATTEMPTS {
-            // Members of the previous version do not know the question.
-            let is_known = node.view().usable_level() >= ALARM_LEVEL;
-            let newest = node.inner.integrity.newest().filter(|(index, _)| is_known && *index > compared);
+            let newest = node.inner.integrity.newest().filter(|(index, _)| *index > compared);
             let Some((index, digest)) = newest else { break };
             let verdict = compare(&node, index, digest).await;
             // A voter that lags never has the newest digest, but soon the one that was disputed first.

@@ -19,7 +19,6 @@ use super::members::identity;
 use crate::runtime::channel::{Notify, watch as follow};
 use crate::runtime::sync::atomic::{AtomicBool, Ordering};
 use crate::runtime::{Observation, Runtime, lock, select, timeout};
-use crate::types::limits::ALARM_LEVEL;
 use crate::types::{Command, Digest};
 
 /// What a member says of itself whose data differs from that of the others.
@@ -105,8 +104,7 @@ impl<R: Runtime> Node<R> {
     /// data is known to be wrong.
     pub(super) async fn confirm_data(&self) {
         let deadline = R::now() + CONFIRM_TIMEOUT;
-        let compares = || self.view().usable_level() >= ALARM_LEVEL;
-        while compares() && !self.inner.integrity.is_confirmed.load(Ordering::Relaxed) {
+        while !self.inner.integrity.is_confirmed.load(Ordering::Relaxed) {
             if self.has_diverged() {
                 return std::future::pending().await;
             }

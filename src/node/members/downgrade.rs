@@ -35,7 +35,7 @@ impl<R: Runtime> Node<R> {
     /// Maintenance.Downgrade with action VALIDATE, for root: whether the cluster can go back to `version`. Returns its
     /// present version.
     ///
-    /// Errors: WrongDowngradeFormat, InvalidDowngradeTarget, DowngradeInProgress, NotCapable; those of a read.
+    /// Errors: WrongDowngradeFormat, InvalidDowngradeTarget, DowngradeInProgress; those of a read.
     pub async fn validate_downgrade(
         &self,
         version: &str,
@@ -50,9 +50,6 @@ impl<R: Runtime> Node<R> {
         if view.downgrade().is_some() {
             return Err(Error::DowngradeInProgress);
         }
-        if view.usable_level() < DOWNGRADE_LEVEL {
-            return Err(Error::NotCapable);
-        }
         Ok((cluster_version(&view), self.header(view.revision())))
     }
 
@@ -65,6 +62,10 @@ impl<R: Runtime> Node<R> {
     ) -> Result<(ClusterVersion, Header), Error> {
         let (present, _) = self.validate_downgrade(version, context).await?;
         let target = ClusterVersion::parse(version).ok_or(Error::WrongDowngradeFormat)?;
+        if self.view().level() < DOWNGRADE_LEVEL {
+            // The leader of a new cluster has not raised the level yet, and cannot during the downgrade.
+            self.propose(Command::RaiseLevel(DOWNGRADE_LEVEL), context).await?;
+        }
         let step = Command::Downgrade(DowngradeStep::Enable(target));
         let (_, header) = self.propose(step, context).await?;
         tracing::info!(target = target.to_string(), "downgrade enabled");

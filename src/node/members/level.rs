@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use crate::node::Node;
 use crate::runtime::{Runtime, select};
-use crate::types::limits::request_timeout_ms;
+use crate::types::limits::{COMMON_LEVEL, request_timeout_ms};
 use crate::types::{Command, Downgrade, DowngradeStep};
 
 /// Time between looks at the levels that the members support.
 const INTERVAL: Duration = Duration::from_secs(1);
 /// The same while this member supports a newer level than the cluster has. Short, because a new cluster begins at the
-/// lowest level and has no alarms until then.
+/// lowest level, at which members of the previous version enforce no quota.
 const SHORT_INTERVAL: Duration = Duration::from_millis(100);
 
 /// While this member leads: raises the level once all members support the next one, and lowers it for a downgrade.
@@ -37,7 +37,8 @@ pub async fn follow_members<R: Runtime>(node: Node<R>) {
 
 async fn raise<R: Runtime>(node: &Node<R>) {
     let next = node.view().level() + 1;
-    let is_supported = node.inner.consensus.newest_levels().is_some_and(|(lowest, _)| lowest >= next);
+    let is_supported = next <= COMMON_LEVEL
+        || node.inner.consensus.newest_levels().is_some_and(|(lowest, _)| lowest >= next);
     mutant!(LevelRaisedEarly => let is_supported = next <= crate::types::limits::MAX_LEVEL);
     if is_supported && node.leads() && node.propose_as_leader(Command::RaiseLevel(next)).await.is_ok() {
         sometimes!("the level of the state machine is raised");

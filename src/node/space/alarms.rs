@@ -4,7 +4,6 @@ use crate::node::Node;
 use crate::node::api::{Header, RequestContext};
 use crate::node::propose::unexpected;
 use crate::runtime::Runtime;
-use crate::types::limits::ALARM_LEVEL;
 use crate::types::{Alarm, AlarmCause, AlarmChange, AlarmKind, Command, Error, Response};
 
 impl<R: Runtime> Node<R> {
@@ -25,8 +24,7 @@ impl<R: Runtime> Node<R> {
     /// Maintenance.Alarm with action ACTIVATE or DEACTIVATE, for root (etcd:MA2, etcd:MA3). Returns the alarm that
     /// was raised or has ended, if there is one.
     ///
-    /// Errors: NotCapable while members of an older version are in the cluster; as those of [`Node::permit_admin`] and
-    /// [`Node::propose`].
+    /// Errors: as those of [`Node::permit_admin`] and [`Node::propose`].
     pub async fn change_alarm(
         &self,
         change: AlarmChange,
@@ -35,9 +33,6 @@ impl<R: Runtime> Node<R> {
         self.permit_admin(context)?;
         if matches!(change, AlarmChange::Raise(Alarm { kind: AlarmKind::NONE, .. })) {
             return Ok((Vec::new(), self.header(self.view().revision())));
-        }
-        if self.view().level() < ALARM_LEVEL {
-            return Err(Error::NotCapable);
         }
         match self.propose(Command::Alarm(change), context).await? {
             (Response::Alarms(alarms), header) => Ok((alarms, header)),

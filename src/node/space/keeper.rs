@@ -7,7 +7,6 @@ use super::machine::{DiskSpace, Machine};
 use crate::node::Node;
 use crate::runtime::sync::atomic::Ordering;
 use crate::runtime::{Disk, Instant, Runtime, select, timeout};
-use crate::types::limits::ALARM_LEVEL;
 use crate::types::{AlarmCause, AlarmKind};
 use crate::wal;
 
@@ -73,9 +72,6 @@ async fn look<R: Runtime>(node: &Node<R>, machine: &mut Machine) -> Option<Alarm
 /// Raises this member's alarm, changes its cause, or ends it.
 async fn keep_alarm<R: Runtime>(node: &Node<R>, shortage: Option<AlarmCause>) {
     let (view, space) = (node.view(), &node.inner.space);
-    if view.level() < ALARM_LEVEL {
-        return;
-    }
     let active = view.alarms().get(AlarmKind::NO_SPACE, node.inner.member_id).map(|alarm| alarm.cause);
     let has_exceeded = space.has_exceeded.swap(false, Ordering::Relaxed);
     // An operator may have ended the alarm. Then the store has to grow before it is raised again.

@@ -18,7 +18,6 @@ use crate::runtime::channel::Notify;
 use crate::runtime::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use crate::runtime::{Runtime, timeout};
 use crate::state::View;
-use crate::types::limits::ALARM_LEVEL;
 use crate::types::{AlarmCause, Error};
 
 /// An alarm because of the quota ends once the store is smaller than this percentage of the quota.
@@ -114,7 +113,7 @@ impl<R: Runtime> Node<R> {
                 }
             }
             let (space, used) = (&self.inner.space, view.size_bytes());
-            if space.fits(used, bytes) || view.level() < ALARM_LEVEL {
+            if space.fits(used, bytes) {
                 return Ok(());
             }
             if !space.is_released(used) {

@@ -56,7 +56,6 @@ fn a_cancelled_downgrade_leaves_no_trace() {
         let cluster = Cluster::new("downgrade-cancelled", 1);
         let node = cluster.start(0).await;
         node.ready().await;
-        assert_eq!(node.enable_downgrade("3.6", NONE).await.err(), Some(Error::NotCapable));
         wait_until("the upgrade", || node.view().level() == MAX_LEVEL).await;
         let (version, _) = node.cancel_downgrade(NONE).await.expect("nothing to cancel");
         assert_eq!(version, PRESENT);

@@ -7,6 +7,7 @@ mod downgrade;
 mod integrity;
 mod leases;
 mod members;
+mod new_cluster;
 
 use std::time::Duration;
 

@@ -20,20 +20,9 @@ async fn alarm(
     alarm: i32,
 ) -> Vec<(u64, i32)> {
     let request = pb::AlarmRequest { action: action.into(), member_id, alarm };
-    loop {
-        match maintenance.alarm(request).await {
-            Ok(response) => {
-                let response = response.into_inner();
-                assert!(response.header.expect("a header").revision > 0);
-                return response.alarms.iter().map(|alarm| (alarm.member_id, alarm.alarm)).collect();
-            }
-            // A new cluster has no alarms for a moment.
-            Err(error) if error.message() == "etcdserver: not capable" => {
-                OsRuntime::sleep(Duration::from_millis(20)).await;
-            }
-            Err(error) => panic!("{error}"),
-        }
-    }
+    let response = maintenance.alarm(request).await.expect("a response").into_inner();
+    assert!(response.header.expect("a header").revision > 0);
+    response.alarms.iter().map(|alarm| (alarm.member_id, alarm.alarm)).collect()
 }
 
 /// An operator's alarm stays until an operator ends it.

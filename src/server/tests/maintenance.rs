@@ -36,13 +36,7 @@ fn downgrade() {
         member.kv().await.put(put("a", "1")).await.expect("a put");
         let mut maintenance = MaintenanceClient::new(member.channel().await);
         let request = |action, version: &str| pb::DowngradeRequest { action, version: version.to_owned() };
-        let not_capable = refused_with(Code::FailedPrecondition, "etcdserver: not capable");
-        while maintenance.downgrade(request(0, "3.6")).await.is_err_and(|error| {
-            assert_eq!((error.code(), error.message().to_owned()), not_capable);
-            true
-        }) {
-            OsRuntime::sleep(Duration::from_millis(50)).await;
-        }
+        maintenance.downgrade(request(0, "3.6")).await.expect("a valid target");
         for (action, version, code, text) in [
             (0, "", Code::InvalidArgument, "wrong downgrade target version format"),
             (1, "3.7.0", Code::InvalidArgument, "invalid downgrade target version"),
