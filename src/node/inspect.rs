@@ -7,6 +7,12 @@ use crate::runtime::Runtime;
 use crate::state::{State, View};
 
 impl<R: Runtime> Node<R> {
+    /// The election timeout, which is longer than configured on a slow disk.
+    #[cfg(mutants)]
+    pub fn inspect_election_timeout(&self) -> std::time::Duration {
+        self.inner.consensus.election_timeout()
+    }
+
     /// The newest published state.
     pub fn inspect(&self) -> View {
         self.view()

@@ -128,6 +128,7 @@ impl<R: Runtime> RaftMember<R> {
             }
             if last_membership.as_ref() != Some(membership.log_id()) {
                 R::observe(Observation::Membership(members(membership.membership())));
+                self.peers.set_voters(membership.membership().get_joint_config());
                 last_membership = Some(*membership.log_id());
             }
             if server.changed().await.is_err() {

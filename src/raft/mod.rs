@@ -6,7 +6,7 @@
 //! - a restarted leader must be elected again;
 //! - a new leader refuses requests at first, so they are repeated until their deadlines;
 //! - the log is purged only behind the durable checkpoint;
-//! - a leader that has lost its quorum is not reported to clients.
+//! - a leader that has lost its quorum is not reported to clients, and sends no heartbeats.
 
 mod adapter;
 mod applied_index;

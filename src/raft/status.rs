@@ -67,6 +67,12 @@ impl<R: Runtime> Consensus<R> {
         self.member.replica.has_saved_level(&self.member.replica.lock())
     }
 
+    /// The election timeout, which is longer than configured on a slow disk.
+    #[cfg(mutants)]
+    pub(crate) fn election_timeout(&self) -> Duration {
+        self.member.leadership.election_timeout
+    }
+
     /// Changes the state of this member alone. For tests.
     #[cfg(any(test, mutants))]
     pub fn change_state(&self, change: impl FnOnce(&mut State)) {

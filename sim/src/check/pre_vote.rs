@@ -132,6 +132,7 @@ impl PreVote {
             && leader.term < term
             && leader.node != node
             && self.is_settled(time_ns, leader.since_ns)
+            && self.has_kept_quorum(time_ns, leader.node)
         {
             // A leader that was paused until lately does not know whether it still leads.
             let is_settled = self.is_settled(time_ns, self.healthy_since(leader.node));
@@ -150,15 +151,26 @@ impl PreVote {
         Ok(())
     }
 
+    /// Whether a quorum was able to answer the leader for a while. Otherwise it may have stopped its heartbeats.
+    fn has_kept_quorum(&self, time_ns: u64, leader: u32) -> bool {
+        let counts = |voter: &&u32| **voter == leader || self.can_answer(time_ns, leader, **voter);
+        2 * self.voters.iter().filter(counts).count() > self.voters.len()
+    }
+
     /// Whether the voter must have heard from the leader lately.
     fn in_contact(&self, time_ns: u64, leader: u32, voter: u32) -> bool {
-        let is_healthy = |node: u32| {
-            self.running.contains(&node)
-                && !self.unhealthy.contains(&node)
-                && self.is_settled(time_ns, self.healthy_since(node))
-        };
+        self.has_been_healthy(time_ns, leader) && self.can_answer(time_ns, leader, voter)
+    }
+
+    fn can_answer(&self, time_ns: u64, leader: u32, voter: u32) -> bool {
         let is_good = |from, to| self.has_been(Link::Good, time_ns, from, to);
-        is_healthy(leader) && is_healthy(voter) && is_good(leader, voter) && is_good(voter, leader)
+        self.has_been_healthy(time_ns, voter) && is_good(leader, voter) && is_good(voter, leader)
+    }
+
+    fn has_been_healthy(&self, time_ns: u64, node: u32) -> bool {
+        self.running.contains(&node)
+            && !self.unhealthy.contains(&node)
+            && self.is_settled(time_ns, self.healthy_since(node))
     }
 
     fn healthy_since(&self, node: u32) -> u64 {
@@ -251,6 +263,18 @@ mod tests {
         check.node(5 * SECOND, 1, false);
         check.node(6 * SECOND, 1, true);
         assert_eq!(start_election(&mut check, 20 * SECOND, 2, 2), Ok(()));
+    }
+
+    #[test]
+    fn a_leader_without_a_quorum_may_be_replaced_by_its_follower() {
+        let mut check = cluster();
+        check.voters.extend([4, 5]);
+        for (from, to) in [(2, 4), (2, 5)] {
+            check.link(5 * SECOND, from, to, Link::Cut);
+        }
+        assert_eq!(start_election(&mut check, 7 * SECOND, 2, 2).unwrap_err().checker, "raft:pre-vote");
+        check.link(8 * SECOND, 1, 3, Link::Cut);
+        assert_eq!(start_election(&mut check, 11 * SECOND, 2, 3), Ok(()));
     }
 
     #[test]

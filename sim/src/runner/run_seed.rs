@@ -195,6 +195,7 @@ async fn simulate(
         world.sleep(Duration::from_millis(20)).await;
         run.check(|checks| checks.on_time(world.now_ns()));
         resources::check_running(run, cluster);
+        check_leader_reports(run, cluster);
     }
     if run.is_broken() {
         return Ok(Vec::new());
@@ -208,6 +209,16 @@ async fn simulate(
     resources::trace_metrics(run, cluster);
     probe_stop(run, cluster).await?;
     Ok(end_states)
+}
+
+/// Tells the checks whether each open member reports a leader.
+fn check_leader_reports(run: &RunContext, cluster: &Cluster) {
+    for node in &cluster.members {
+        let Some(open) = cluster.node(*node) else { continue };
+        let has_leader = run.world.look(*node, || open.has_leader());
+        let timeout_ns = open.inspect_election_timeout().as_nanos() as u64;
+        run.check(|checks| checks.on_leader_report(run.world.now_ns(), node.0, has_leader, timeout_ns));
+    }
 }
 
 /// Schedules the first start of every member.

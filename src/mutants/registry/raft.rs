@@ -12,6 +12,8 @@ mutants! {
     ];
     /// A new election begins while slow disks still save the votes of the last one.
     ElectionsOvertakeSlowDisks => "elections-overtake-slow-disks", "slowing-disks", ["cluster:liveness"];
+    /// A leader without a quorum keeps sending heartbeats, so the members that it reaches report a leader.
+    HeartbeatsWithoutQuorum => "heartbeats-without-quorum", "minorities", ["cluster:no-leader"];
     /// Every pre-vote is granted.
     GrantingPreVote => "granting-pre-vote", "partitions", ["raft:pre-vote"];
     /// The reply to an append also confirms later appends that end at the same entry (openraft

@@ -83,6 +83,22 @@ fn a_cluster_grows_to_three_members_and_shrinks_to_the_last_one() {
     });
 }
 
+#[test]
+fn a_learner_has_no_leader_while_the_voters_have_no_quorum() {
+    block_on(async {
+        let cluster = Cluster::growing("learner-minority", 3);
+        let first = cluster.start(0).await;
+        let second = cluster.join(&first, 1, false).await;
+        wait_until("the promotion", || voters(&first) == 2).await;
+        let learner = cluster.join(&first, 2, true).await;
+        second.stop().await;
+        drop(second);
+        wait_until("the loss of the leader", || !learner.has_leader() && !first.has_leader()).await;
+        let _second = cluster.start(1).await;
+        wait_until("a leader", || learner.has_leader()).await;
+    });
+}
+
 /// etcd:CL2, etcd:CL4 and etcd:CL10.
 #[test]
 fn a_learner_serves_stale_reads_until_it_is_promoted() {

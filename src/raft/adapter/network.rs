@@ -23,7 +23,7 @@ use super::snapshot_sender;
 use super::snapshot_transfers::SnapshotTransfers;
 use super::type_config::{self, Entry, EntryPayload, RaftVote, TypeConfig};
 use crate::codec::peer::{Purpose, Reply, Request};
-use crate::raft::peer::{self, LinkError, Peers};
+use crate::raft::peer::{self, Link, LinkError, Peers};
 use crate::runtime::{Either, Runtime, select};
 
 /// Timeout of an append. It may wait for long on a slow link or disk; the link itself notices a dead peer.
@@ -32,7 +32,7 @@ const APPEND_TIMEOUT: Duration = Duration::from_secs(60);
 /// Makes a client for each peer.
 pub struct Network<R: Runtime> {
     peers: Arc<Peers<R>>,
-    /// Minimum timeout of a heartbeat.
+    /// Minimum timeout of a heartbeat. A member that is silent for this long does not count towards the quorum.
     heartbeat_timeout: Duration,
     /// Keeps the log that a member needs after its snapshot.
     transfers: Arc<SnapshotTransfers>,
@@ -140,9 +140,21 @@ impl<R: Runtime> PeerClient<R> {
         link.call::<R>(request, timeout).await.map_err(link_error)
     }
 
+    /// The link for appends or heartbeats. Without a quorum a heartbeat fails, and the peer gets a ping instead.
+    fn append_link(&self) -> Result<Arc<Link>, LinkError> {
+        let link = self.peers.link(self.target, self.purpose)?;
+        if self.purpose != Purpose::Control || self.peers.reaches_quorum(self.heartbeat_timeout) {
+            return Ok(link);
+        }
+        mutant!(HeartbeatsWithoutQuorum => return Ok(link));
+        sometimes!("a leader without a quorum withholds a heartbeat");
+        drop(link.submit(Request::Ping));
+        Err(LinkError::Unreachable("the leader has lost its quorum".to_owned()))
+    }
+
     /// Notes that the peer has the log up to `index`. Fails if it is too far behind for more entries.
     fn acknowledged(&self, index: u64) -> Result<(), RpcError<R>> {
-        self.peers.roster.acknowledged(self.target, index + 1);
+        self.peers.acknowledged(self.target, index + 1);
         if self.purpose == Purpose::Appends && self.transfers.is_due(index) {
             sometimes!("a slow member gets a snapshot instead of more entries");
             return Err(unexpected(&Reply::Failed("the member is too far behind".to_owned())));
@@ -208,7 +220,7 @@ impl<R: Runtime> RaftNetworkV2<TypeConfig<R>> for PeerClient<R> {
         S: Stream<Item = AppendEntriesRequest<TypeConfig<R>>> + OptionalSend + Unpin + 'static,
     {
         Box::pin(async move {
-            let link = self.peers.link(self.target, self.purpose).map_err(link_error)?;
+            let link = self.append_link().map_err(link_error)?;
             let inflight = InflightAppends::new();
             let sent = inflight.clone();
             let replies = input.map(move |rpc| {

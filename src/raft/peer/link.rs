@@ -36,13 +36,16 @@ struct QueuedRequest {
     reply: ReplySender,
 }
 
+/// The open connection of a link, with its unanswered requests.
+type SharedConnection = Arc<Mutex<Option<(Connected, SharedUnanswered)>>>;
+
 /// A link to one member for one purpose. Dropping the link closes its connection.
 pub(in crate::raft) struct Link {
     requests: mpsc::Sender<QueuedRequest>,
     /// Each request without a reply holds a clone.
     open_requests: Arc<()>,
     /// See [`Link::connected`].
-    connected: Arc<Mutex<Option<Connected>>>,
+    connected: SharedConnection,
     _task: Task<()>,
 }
 
@@ -86,7 +89,14 @@ impl Link {
 
     /// The open connection. `None` without one. A break is noticed with the next request.
     pub fn connected(&self) -> Option<Connected> {
-        *lock(&self.connected)
+        lock(&self.connected).as_ref().map(|(connected, _)| *connected)
+    }
+
+    /// Whether the link is connected, and no request has waited for its reply as long as `limit`.
+    pub fn is_responsive(&self, now: Instant, limit: Duration) -> bool {
+        lock(&self.connected)
+            .as_ref()
+            .is_some_and(|(_, unanswered)| lock(unanswered).is_responsive(now, limit))
     }
 
     /// The number of requests without a reply.
@@ -122,7 +132,7 @@ struct Dialer<R: Runtime> {
     purpose: Purpose,
     roster: Arc<Roster<R>>,
     traffic: Arc<Traffic>,
-    connected: Arc<Mutex<Option<Connected>>>,
+    connected: SharedConnection,
     /// Requests before this time fail at once.
     retry_at: Instant,
     /// Whether the current outage was logged.
@@ -200,8 +210,8 @@ impl<R: Runtime> Dialer<R> {
                         "peer is reachable again"
                     );
                 }
-                *lock(&self.connected) =
-                    Some(Connected { since: R::now(), newest_level: connection.newest_level });
+                let connected = Connected { since: R::now(), newest_level: connection.newest_level };
+                *lock(&self.connected) = Some((connected, connection.unanswered.clone()));
                 return Some(connection);
             }
             Some(Err(error)) => error,
@@ -305,7 +315,7 @@ impl<R: Runtime> Connection<R> {
             } else if let Some(reason) = &unanswered.broken {
                 queued.reply.send(Err(LinkError::Unreachable(reason.clone())));
             } else {
-                let number = unanswered.add(queued.reply);
+                let number = unanswered.add(R::now(), queued.reply);
                 if queued.request == Request::Ping {
                     unanswered.ping.get_or_insert((number, R::now()));
                 }
@@ -331,7 +341,7 @@ impl<R: Runtime> Connection<R> {
             let part = bytes.split_to(self.pace.part_bytes().min(bytes.len()));
             let (length, began) = (part.len(), R::now());
             let (sender, receiver) = oneshot::channel();
-            let number = lock(&self.unanswered).add(ReplySender { sender, _open: Arc::new(()) });
+            let number = lock(&self.unanswered).add(began, ReplySender { sender, _open: Arc::new(()) });
             self.send(&peer::encode_request(number, &Request::Part(part))).await?;
             match reply_within::<R>(receiver, SILENCE_TIMEOUT).await {
                 Ok(Reply::PieceTaken) => self.pace.arrived(length, R::now() - began),

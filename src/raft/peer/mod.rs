@@ -13,6 +13,7 @@ mod contacts;
 mod frames;
 mod link;
 mod pace;
+mod quorum;
 mod replies;
 mod roster;
 mod traffic;
@@ -99,11 +100,12 @@ pub(super) struct Peers<R: Runtime> {
     net: SecureNet<R>,
     pub roster: Arc<Roster<R>>,
     links: Mutex<Links>,
+    quorum: Mutex<quorum::Quorum>,
 }
 
 impl<R: Runtime> Peers<R> {
     pub fn new(local: LocalMember, net: SecureNet<R>, roster: Arc<Roster<R>>) -> Arc<Self> {
-        Arc::new(Peers { local, net, roster, links: Mutex::new(BTreeMap::new()) })
+        Arc::new(Peers { local, net, roster, links: Mutex::new(BTreeMap::new()), quorum: Mutex::default() })
     }
 
     /// The link to `member` for `purpose`. Errors when no address is known.

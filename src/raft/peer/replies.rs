@@ -58,7 +58,8 @@ pub(in crate::raft) async fn reply_within<R: Runtime>(
 #[derive(Default)]
 pub(super) struct Unanswered {
     pub next_number: u64,
-    pub replies: BTreeMap<u64, ReplySender>,
+    /// By number, with the time at which each was written.
+    pub replies: BTreeMap<u64, (Instant, ReplySender)>,
     /// Time of the last reply, or of the last check without unanswered requests.
     pub last_reply: Instant,
     /// Number and time of the oldest ping without a reply.
@@ -71,16 +72,21 @@ pub(super) type SharedUnanswered = Arc<Mutex<Unanswered>>;
 
 impl Unanswered {
     /// Adds a request. Returns its number.
-    pub fn add(&mut self, reply: ReplySender) -> u64 {
+    pub fn add(&mut self, now: Instant, reply: ReplySender) -> u64 {
         let number = self.next_number;
         self.next_number += 1;
-        self.replies.insert(number, reply);
+        self.replies.insert(number, (now, reply));
         number
+    }
+
+    /// Whether the connection works, and no request has waited as long as `limit`.
+    pub fn is_responsive(&self, now: Instant, limit: Duration) -> bool {
+        self.broken.is_none() && self.replies.values().next().is_none_or(|(sent, _)| now - *sent < limit)
     }
 
     pub fn fail(&mut self, reason: &str) {
         self.broken.get_or_insert_with(|| reason.to_string());
-        for (_, reply) in std::mem::take(&mut self.replies) {
+        for (_, (_, reply)) in std::mem::take(&mut self.replies) {
             reply.send(Err(LinkError::Broken(reason.to_string())));
         }
     }
@@ -112,7 +118,7 @@ pub(super) async fn read_replies<R: Runtime>(
             traffic.round_trips.observe_time(unanswered.last_reply - sent);
         }
         match unanswered.replies.remove(&number) {
-            Some(sender) => sender.send(Ok(reply)),
+            Some((_, sender)) => sender.send(Ok(reply)),
             None => {
                 drop(unanswered);
                 break format!("a reply to request {number}, which has none pending");

@@ -6,11 +6,12 @@ use tonic::{Request, Response, Status};
 
 use crate::node::api::Header;
 use crate::node::{LeaderKey, Node};
-use crate::runtime::{Runtime, timeout};
+use crate::runtime::{Either, Runtime, select};
 use crate::server::convert::{key_value, response_header};
-use crate::server::grpc::metadata::embedded_client_context;
+use crate::server::grpc::metadata::{embedded_client_context, requires_leader};
 use crate::server::grpc::response::ResponseStream;
-use crate::server::grpc::status::embedded_client_status;
+use crate::server::grpc::status::{embedded_client_status, status};
+use crate::server::grpc::stream_deadline::StreamDeadline;
 use crate::types::{Error, KeyValue};
 
 /// The Election service of one member.
@@ -77,17 +78,16 @@ impl<R: Runtime> pb::election_server::Election for Election<R> {
             }
             given => given?,
         };
+        let deadline = StreamDeadline::new(&self.0, context.deadline, requires_leader(request.metadata()));
         let observed = self.0.observe_election(request.into_inner().name, context);
-        let stream = unfold(Some(observed), move |observed| async move {
-            let mut observed = observed?;
-            let next = match context.deadline {
-                None => observed.next().await,
-                Some(deadline) => timeout::<R, _>(deadline - R::now(), observed.next())
-                    .await
-                    .unwrap_or(Err(Error::DeadlineExceeded)),
+        let stream = unfold(Some((self.0.clone(), observed, deadline)), |state| async move {
+            let (node, mut observed, mut deadline) = state?;
+            let next = match select(observed.next(), deadline.expired(&node)).await {
+                Either::First(next) => next,
+                Either::Second(error) => return Some((Err(status(error)), None)),
             };
             match next {
-                Ok(leader) => Some((Ok(leader_response(leader)), Some(observed))),
+                Ok(leader) => Some((Ok(leader_response(leader)), Some((node, observed, deadline)))),
                 // Without permission the stream ends without an error, as in etcd.
                 Err(Error::PermissionDenied | Error::UserEmpty | Error::InvalidAuthToken) => None,
                 Err(error) => Some((Err(embedded_client_status(error)), None)),

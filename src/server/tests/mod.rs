@@ -11,6 +11,7 @@ mod kubernetes;
 mod kv;
 mod lease;
 mod maintenance;
+mod minority;
 mod monitoring;
 mod ranges;
 mod retries;

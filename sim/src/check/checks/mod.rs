@@ -26,7 +26,7 @@ use super::operation::{OpId, Outcome};
 use super::pre_vote::{Link, PreVote};
 use super::raft::Raft;
 use super::response::Headers;
-use super::silence::{ActiveFaults, Availability, Requests};
+use super::silence::{ActiveFaults, Availability, NoLeader, Requests};
 use super::space::Space;
 use super::violation::{Checked, Violation, violation};
 use super::watch::Watches;
@@ -79,6 +79,7 @@ pub struct Checks {
     judges_silence: bool,
     requests: Requests,
     availability: Option<Availability>,
+    no_leader: NoLeader,
     space: Space,
     divergence: Divergence,
     violations: Vec<Violation>,
@@ -110,6 +111,7 @@ impl Checks {
             judges_silence: config.silence,
             requests: Requests::default(),
             availability: config.availability.then(Availability::default),
+            no_leader: NoLeader::default(),
             space: Space::new(config.quota_bytes),
             divergence: Divergence::default(),
             violations: Vec::new(),
@@ -125,6 +127,7 @@ impl Checks {
 
     /// A member reported an observation. `time_ns` is true time.
     pub fn on_observation(&mut self, time_ns: u64, node: u32, observation: &Observation) -> Checked {
+        self.no_leader.observe(time_ns, node, observation);
         let checked = self.divergence.observe(node, observation);
         let checked = checked.and_then(|()| self.observe(time_ns, node, observation));
         self.record(checked)
@@ -211,6 +214,7 @@ impl Checks {
     /// A fault on a link began or ended.
     pub fn on_link_change(&mut self, time_ns: u64, from: u32, to: u32, link: Link) {
         self.leases.link(time_ns, from, to, link == Link::Good);
+        self.no_leader.link(time_ns, from, to, link);
         self.faults.link(time_ns, from, to, link == Link::Good);
         if let Some(pre_vote) = &mut self.pre_vote {
             pre_vote.link(time_ns, from, to, link);
@@ -235,6 +239,7 @@ impl Checks {
 
     /// A member ended, by a fault or by itself.
     pub fn on_member_exit(&mut self, time_ns: u64, node: u32) {
+        self.no_leader.exited(node);
         self.faults.exited(time_ns, node);
         if let Some(pre_vote) = &mut self.pre_vote {
             pre_vote.exited(node);

@@ -104,6 +104,18 @@ impl Checks {
         self.record(checked)
     }
 
+    /// The member of `node` reports whether it has a leader.
+    pub(crate) fn on_leader_report(
+        &mut self,
+        time_ns: u64,
+        node: u32,
+        has_leader: bool,
+        election_timeout_ns: u64,
+    ) -> Checked {
+        let checked = self.no_leader.check(&self.faults, time_ns, node, has_leader, election_timeout_ns);
+        self.record(checked)
+    }
+
     /// True time is now `time_ns`. Nothing that clients wait for may be overdue.
     pub fn on_time(&mut self, time_ns: u64) -> Checked {
         let checked = self.check_time(time_ns);

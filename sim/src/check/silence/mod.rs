@@ -2,17 +2,19 @@
 //! every moment what is still missing.
 //!
 //! Most limits hold only in a calm cluster: without faults, and after a time in which the members recover from the
-//! last one ([`limits::SETTLE_NS`]). Two hold while faults run: a healthy majority serves ([`Availability`]), and
-//! requests end at their deadline. All times are true time in ns.
+//! last one ([`limits::SETTLE_NS`]). Three hold while faults run: a healthy majority serves ([`Availability`]), a
+//! minority reports no leader, and requests end at their deadline. All times are true time in ns.
 
 mod active_faults;
 mod availability;
 mod awaited_items;
 pub mod limits;
 mod majority;
+mod no_leader;
 mod requests;
 
 pub use active_faults::ActiveFaults;
 pub use availability::Availability;
 pub use awaited_items::AwaitedItems;
+pub(crate) use no_leader::NoLeader;
 pub use requests::{Awaited, RANGE, RequestNumber, Requests};
