@@ -86,6 +86,8 @@ mutants! {
     RetentionOffByOne => "retention-off-by-one", "everything", ["kv:retention"];
     /// The keep-alive of a lease that does not exist gets no response.
     UnknownLeaseUnanswered => "unknown-lease-unanswered", "silence", ["lease:keep-alive-answered"];
+    /// A client whose key is deleted from a queue gets its error only once all older keys are gone.
+    OwnKeyNotWatched => "own-key-not-watched", "leases", ["lock:handed-on"];
     /// Some clients are not told when the key before theirs in a lock's queue is deleted.
     LockClientNotWoken => "lock-client-not-woken", "silence", ["lock:handed-on"];
     /// An observer that saw an election without a leader never learns of the next one.

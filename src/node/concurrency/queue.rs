@@ -124,13 +124,37 @@ impl<R: Runtime> Node<R> {
         own: &QueueKey,
         context: RequestContext,
     ) -> Result<(), Error> {
-        self.wait_for_older_keys(&queue_range(name), own.revision, context).await?;
-        let request = RangeRequest::newest(KeyRange::single(own.key.clone()));
-        let (response, _) = self.range(request, context).await?;
-        let exists = response.kvs.iter().any(|kv| kv.fields().create_revision == own.revision);
+        let queue = queue_range(name);
+        let first = self.wait_for_older_keys(&queue, own.revision, context);
+        let exists = match select(first, self.wait_until_deleted(own, context)).await {
+            Either::First(first) => {
+                first?;
+                self.queued_at(own, context).await?.is_some()
+            }
+            Either::Second(deleted) => deleted.map(|()| false)?,
+        };
         sometimes!("the key of a client is deleted while the client waits for a lock", !exists);
         mutant!(LockGrantedAfterExpiry if !exists => return Ok(()));
         if exists { Ok(()) } else { Err(Error::SessionExpired) }
+    }
+
+    /// Waits until `own` is no longer in the queue, for example because its lease has ended.
+    async fn wait_until_deleted(&self, own: &QueueKey, context: RequestContext) -> Result<(), Error> {
+        mutant!(OwnKeyNotWatched => std::future::pending::<()>().await);
+        let mut queued_at = Some(own.header.revision);
+        while let Some(revision) = queued_at {
+            self.wait_for_deletion(own.key.clone(), revision + 1, context.login).await?;
+            queued_at = self.queued_at(own, context).await?;
+        }
+        Ok(())
+    }
+
+    /// The current revision, if `own` is still in the queue.
+    async fn queued_at(&self, own: &QueueKey, context: RequestContext) -> Result<Option<i64>, Error> {
+        let request = RangeRequest::newest(KeyRange::single(own.key.clone()));
+        let (response, header) = self.range(request, context).await?;
+        let exists = response.kvs.iter().any(|kv| kv.fields().create_revision == own.revision);
+        Ok(exists.then_some(header.revision))
     }
 }
 

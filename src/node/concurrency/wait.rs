@@ -89,7 +89,12 @@ impl<R: Runtime> Node<R> {
     }
 
     /// Waits until `key` is deleted at revision `from` or later. Also returns if the events were compacted.
-    async fn wait_for_deletion(&self, key: Bytes, from: i64, login: Option<Login>) -> Result<(), Error> {
+    pub(super) async fn wait_for_deletion(
+        &self,
+        key: Bytes,
+        from: i64,
+        login: Option<Login>,
+    ) -> Result<(), Error> {
         let mut events = Events::watch(self, KeyRange::single(key), from, login).await;
         while let Some(event) = events.next().await? {
             mutant!(LockClientNotWoken => if event.kv.fields().mod_revision % 4 == 0 { continue });

@@ -102,6 +102,42 @@ fn locks_are_granted_in_order() {
     });
 }
 
+#[test]
+fn a_client_that_loses_its_key_fails_without_waiting_for_the_holder() {
+    block_on(async {
+        let member = Member::start("lost-key", 1).await;
+        let channel = member.channel().await;
+        let (mut locks, mut elections) = (LockClient::new(channel.clone()), ElectionClient::new(channel));
+        let holder = lease(&member, 600).await;
+        locks.lock(lock("l", holder)).await.expect("the lock");
+        elections.campaign(campaign(holder, "1")).await.expect("leads");
+        for is_revoked in [true, false] {
+            let id = lease(&member, 600).await;
+            let lose_keys = async {
+                while queue(&member, "l").await.len() + queue(&member, "e").await.len() < 4 {
+                    OsRuntime::sleep(Duration::from_millis(10)).await;
+                }
+                if is_revoked {
+                    return revoke(&member, id).await;
+                }
+                for name in ["l", "e"] {
+                    let delete =
+                        pb::DeleteRangeRequest { key: format!("{name}/{id:x}").into(), ..Default::default() };
+                    member.kv().await.delete_range(delete).await.expect("deleted");
+                }
+            };
+            let (locked, elected, ()) = futures_util::join!(
+                locks.lock(lock("l", id)),
+                elections.campaign(campaign(id, "2")),
+                lose_keys
+            );
+            assert_eq!(refusal(locked), unknown("mutex: session is expired"));
+            assert_eq!(refusal(elected), unknown("mutex: session is expired"));
+        }
+        member.stop().await;
+    });
+}
+
 /// A member that stops removes the clients that wait there from the queues.
 #[test]
 fn a_stop_ends_waiting_requests() {
