@@ -59,8 +59,10 @@ impl<R: Runtime> RequestHandler for RaftMember<R> {
         Box::new(SnapshotReceiver::new(self))
     }
 
-    fn level(&self) -> u32 {
-        self.replica.lock().state.level()
+    fn required_level(&self, held: u64) -> Option<u32> {
+        let replica = self.replica.lock();
+        let is_behind = replica.applied.map_or(0, |at| at.index + 1) < held;
+        (!is_behind || mutant!(StaleLevelRequired)).then(|| replica.state.level())
     }
 
     fn join(self: Arc<Self>, question: join::Question) -> BoxFuture<'static, Result<join::Cluster, String>> {

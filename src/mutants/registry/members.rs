@@ -15,6 +15,8 @@ mutants! {
     LevelRaisedInDowngrade => "level-raised-in-downgrade", "downgrades", ["raft:crash-recovery"];
     /// A member's data counts as ready for the previous version before there is a checkpoint at the lower level.
     LoweredLevelNotSaved => "lowered-level-not-saved", "downgrades", ["raft:crash-recovery"];
+    /// A member that has missed a downgrade refuses the members that run the previous version.
+    StaleLevelRequired => "stale-level-required", "downgrades", ["cluster:availability"];
     /// A learner that was promoted stays a learner in the member list.
     PromotionForgotten => "promotion-forgotten", "members", ["cluster:liveness", "watch:progress"];
     /// The addresses of new members are known only once their log entries are applied.

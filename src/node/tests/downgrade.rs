@@ -51,6 +51,28 @@ fn members_go_back_to_the_previous_version() {
 }
 
 #[test]
+fn a_member_that_has_missed_the_downgrade_votes_for_an_older_member() {
+    block_on(async {
+        let mut cluster = Cluster::new("downgrade-missed", 3);
+        cluster.configs.iter_mut().for_each(|config| config.snapshot_count = 1);
+        let mut nodes = vec![cluster.start(0).await, cluster.start(1).await, cluster.start(2).await];
+        wait_until("the upgrade", || nodes.iter().all(|node| node.view().level() == MAX_LEVEL)).await;
+        // Time for a checkpoint, so that the last member restarts at the newer level.
+        OsRuntime::sleep(Duration::from_secs(1)).await;
+        nodes.remove(2).stop().await;
+        nodes[0].enable_downgrade("3.6", NONE).await.expect("enabled");
+        // The leader waits for one request timeout.
+        OsRuntime::sleep(Duration::from_secs(7)).await;
+        wait_until("the lower level", || nodes[0].versions().storage == OLDER).await;
+        replace(&mut cluster, &mut nodes, 0, DOWNGRADE_LEVEL).await;
+        nodes.remove(1).stop().await;
+        let behind = cluster.start(2).await;
+        wait_until("a leader", || behind.has_leader() && behind.view().level() == DOWNGRADE_LEVEL).await;
+        behind.put(put("k", "v"), NONE).await.expect("a put");
+    });
+}
+
+#[test]
 fn a_cancelled_downgrade_leaves_no_trace() {
     block_on(async {
         let cluster = Cluster::new("downgrade-cancelled", 1);

@@ -41,8 +41,9 @@ pub(in crate::raft) trait RequestHandler: Send + Sync + 'static {
     fn handle(self: Arc<Self>, request: Request) -> BoxFuture<'static, Reply>;
     /// Serves a connection for snapshots: for each snapshot a begin, its pieces, and an end.
     fn snapshot(self: Arc<Self>) -> Box<dyn SnapshotHandler>;
-    /// The level of the replicated state machine.
-    fn level(&self) -> u32;
+    /// The level that a member must support whose log ends below the index `held`. `None` if this member has not applied
+    /// that much: the missing entries may change the level, and the other member may be the only one that has them.
+    fn required_level(&self, held: u64) -> Option<u32>;
     /// The cluster, for a process that joins it, or the reason why it cannot.
     fn join(self: Arc<Self>, question: join::Question) -> BoxFuture<'static, Result<join::Cluster, String>>;
 }
@@ -118,7 +119,7 @@ async fn serve_connection<R: Runtime, S: Stream>(
         return Err(invalid(format!("expected a hello, received a {kind:?} frame")));
     }
     let hello = peer::decode_hello(&payload).map_err(|error| invalid(error.to_string()))?;
-    let checked = match local.check(&hello, handler.level()) {
+    let checked = match local.check(&hello, handler.required_level(hello.directory.held)) {
         Ok(()) => roster.admit(&hello).await,
         refused => refused,
     };

@@ -68,9 +68,9 @@ impl LocalMember {
         }
     }
 
-    /// Checks that a hello fits to this member, whose state machine has `level`. The reason names no ids, because
-    /// unknown clients may receive it.
-    fn check(&self, hello: &Hello, level: u32) -> Result<(), Refused> {
+    /// Checks that a hello fits to this member, whose state machine has `level` if that is known. The reason names no
+    /// ids, because unknown clients may receive it.
+    fn check(&self, hello: &Hello, level: Option<u32>) -> Result<(), Refused> {
         let reason = if hello.cluster_id != self.cluster_id {
             let (theirs, ours) = (format!("{:x}", hello.cluster_id), format!("{:x}", self.cluster_id));
             tracing::warn!(theirs, ours, "a member of another cluster connects");
@@ -82,7 +82,7 @@ impl LocalMember {
         } else if hello.protocol.0 > peer::PROTOCOL.1 || hello.protocol.1 < peer::PROTOCOL.0 {
             let (theirs, ours) = (hello.protocol, peer::PROTOCOL);
             format!("peer protocols {}..{} and {}..{} do not overlap", theirs.0, theirs.1, ours.0, ours.1)
-        } else if hello.level.1 < level || hello.level.0 > level {
+        } else if let Some(level) = level.filter(|level| !(hello.level.0..=hello.level.1).contains(level)) {
             format!("the cluster is at level {level}, but the member supports levels {:?}", hello.level)
         } else {
             return Ok(());
