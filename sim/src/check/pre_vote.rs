@@ -46,6 +46,10 @@ pub struct PreVote {
     /// The highest term in which each node was a candidate.
     candidacies: BTreeMap<u32, u64>,
     leader: Option<Leader>,
+    /// The term of each node in the role of leader. One that is cut off may not know of a newer leader.
+    leading: BTreeMap<u32, u64>,
+    /// The terms in which the successor of a stopping leader has yet to start its election.
+    handovers: BTreeSet<u64>,
 }
 
 impl PreVote {
@@ -62,6 +66,8 @@ impl PreVote {
             members: BTreeMap::new(),
             candidacies: BTreeMap::new(),
             leader: None,
+            leading: BTreeMap::new(),
+            handovers: BTreeSet::new(),
         }
     }
 
@@ -85,16 +91,22 @@ impl PreVote {
 
     /// The node's member stops gracefully. If it leads, its successor starts an election without a pre-vote.
     pub fn stops(&mut self, node: u32) {
+        self.handovers.extend(self.leading.remove(&node).map(|term| term + 1));
         self.leader.take_if(|leader| leader.node == node);
     }
 
     /// The node's member ended.
     pub fn exited(&mut self, node: u32) {
         self.running.remove(&node);
+        self.leading.remove(&node);
     }
 
     /// Checks one observation.
     pub fn observe(&mut self, time_ns: u64, node: u32, observation: &Observation) -> Checked {
+        if let Observation::RoleChanged { term, role, .. } = observation {
+            self.leading.remove(&node);
+            self.leading.extend((*role == Role::Leader).then_some((node, *term)));
+        }
         match observation {
             Observation::Recovered { member, .. } => {
                 self.members.insert(node, *member);
@@ -123,8 +135,8 @@ impl PreVote {
         Ok(())
     }
 
-    /// Enough voters must have been able to grant `node` a pre-vote.
-    fn check_candidacy(&self, time_ns: u64, node: u32, term: u64) -> Checked {
+    /// Enough voters must have been able to grant `node` a pre-vote, unless a leader has handed over to it.
+    fn check_candidacy(&mut self, time_ns: u64, node: u32, term: u64) -> Checked {
         let quorum = self.voters.len() / 2 + 1;
         let is_out_of_reach = |voter: &&u32| **voter != node && self.is_out_of_reach(time_ns, node, **voter);
         let mut refusing: BTreeSet<u32> = self.voters.iter().filter(is_out_of_reach).copied().collect();
@@ -142,7 +154,7 @@ impl PreVote {
             };
             refusing.extend(self.voters.iter().filter(follows));
         }
-        if self.voters.len() - refusing.len() < quorum {
+        if self.voters.len() - refusing.len() < quorum && !self.handovers.remove(&term) {
             violation!(
                 "raft:pre-vote",
                 "n{node} started an election in term {term}, but voters {refusing:?} could not grant it a pre-vote"
@@ -239,6 +251,25 @@ mod tests {
             check.link(5 * SECOND, other, 3, Link::Cut);
         }
         assert_eq!(start_election(&mut check, 8 * SECOND, 3, 2).unwrap_err().checker, "raft:pre-vote");
+    }
+
+    #[test]
+    fn only_a_stopping_leader_excuses_one_election_in_the_next_term() {
+        let elections = |stopping: u32, candidacies: &[(u32, u64)]| {
+            let mut check = cluster();
+            check.voters.extend([4, 5]);
+            for (from, to) in [(2, 3), (2, 4), (2, 5), (3, 4), (3, 5)] {
+                check.link(2 * SECOND, from, to, Link::Cut);
+            }
+            check.stops(stopping);
+            candidacies
+                .iter()
+                .try_for_each(|(node, term)| start_election(&mut check, 8 * SECOND, *node, *term))
+        };
+        assert_eq!(elections(1, &[(2, 2)]), Ok(()));
+        assert!(elections(3, &[(2, 2)]).is_err());
+        assert!(elections(1, &[(2, 3)]).is_err());
+        assert!(elections(1, &[(2, 2), (3, 2)]).is_err());
     }
 
     #[test]
