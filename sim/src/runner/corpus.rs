@@ -91,11 +91,25 @@ fn free_path(folder: &Path, name: &str) -> PathBuf {
     paths.find(|path| !path.exists()).unwrap_or_default()
 }
 
+/// The files of the entries in `folder` and its subfolders, sorted.
+fn entries_below(folder: &Path) -> Result<Vec<PathBuf>, String> {
+    let failed = |error: std::io::Error| format!("cannot read {}: {error}", folder.display());
+    let mut paths = files::files_in(folder, "json")?;
+    for child in std::fs::read_dir(folder).map_err(failed)? {
+        let child = child.map_err(failed)?.path();
+        if child.is_dir() {
+            paths.extend(entries_below(&child)?);
+        }
+    }
+    paths.sort();
+    Ok(paths)
+}
+
 /// Runs all entries, which must succeed. With a mutant, runs the entries of its bug, which must fail.
 pub fn run(mutant: Option<Mutant>) -> Result<i32, String> {
     let mut worst = GOOD;
     let (mut expected, mut unexpected) = (0, 0);
-    for path in files::files_in(&files::folder().join("corpus"), "json")? {
+    for path in entries_below(&files::folder().join("corpus"))? {
         let entry = read(&path)?;
         if mutant.is_some_and(|mutant| entry.mutant.as_deref() != Some(mutant.id())) {
             continue;
@@ -124,7 +138,7 @@ mod tests {
 
     #[test]
     fn every_entry_is_valid_and_names_a_scenario_and_a_mutant_that_exist() {
-        for path in files::files_in(&files::folder().join("corpus"), "json").expect("a folder") {
+        for path in entries_below(&files::folder().join("corpus")).expect("a folder") {
             let entry = read(&path).expect("valid");
             files::load(&entry.scenario).expect("its scenario");
             entry.mutant().expect("its mutant");
