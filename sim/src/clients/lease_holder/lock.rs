@@ -126,7 +126,7 @@ impl LeaseHolder {
         let mut response = Box::pin(timeout::<SimRuntime, _>(queue_timeout, response));
         // Without keep-alives the client may lose its position in the queue.
         let is_last_round = self.session.run.is_last_round();
-        let keeps_alive = self.random.below(4) != 0 || is_last_round;
+        let keeps_alive = self.random.below(4) != 0;
         let response = loop {
             match select(&mut response, SimRuntime::sleep(Duration::from_millis(ttl_ms * 2 / 5))).await {
                 Either::First(response) => break response,
