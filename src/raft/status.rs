@@ -68,6 +68,12 @@ impl<R: Runtime> Consensus<R> {
         is_saved && !self.member.must_purge_first_entry()
     }
 
+    /// The election timeout, which is longer than configured on a slow disk.
+    #[cfg(mutants)]
+    pub(crate) fn election_timeout(&self) -> Duration {
+        self.member.leadership.election_timeout
+    }
+
     /// Changes the state of this member alone. For tests.
     #[cfg(any(test, mutants))]
     pub fn change_state(&self, change: impl FnOnce(&mut State)) {

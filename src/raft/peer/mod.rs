@@ -13,6 +13,7 @@ mod contacts;
 mod frames;
 mod link;
 mod pace;
+mod quorum;
 mod replies;
 mod roster;
 mod traffic;
@@ -67,9 +68,9 @@ impl LocalMember {
         }
     }
 
-    /// Checks that a hello fits to this member, whose state machine has `level`. The reason names no ids, because
-    /// unknown clients may receive it.
-    fn check(&self, hello: &Hello, level: u32) -> Result<(), Refused> {
+    /// Checks that a hello fits to this member, whose state machine has `level` if that is known. The reason names no
+    /// ids, because unknown clients may receive it.
+    fn check(&self, hello: &Hello, level: Option<u32>) -> Result<(), Refused> {
         let reason = if hello.cluster_id != self.cluster_id {
             let (theirs, ours) = (format!("{:x}", hello.cluster_id), format!("{:x}", self.cluster_id));
             tracing::warn!(theirs, ours, "a member of another cluster connects");
@@ -81,7 +82,7 @@ impl LocalMember {
         } else if hello.protocol.0 > peer::PROTOCOL.1 || hello.protocol.1 < peer::PROTOCOL.0 {
             let (theirs, ours) = (hello.protocol, peer::PROTOCOL);
             format!("peer protocols {}..{} and {}..{} do not overlap", theirs.0, theirs.1, ours.0, ours.1)
-        } else if hello.level.1 < level || hello.level.0 > level {
+        } else if let Some(level) = level.filter(|level| !(hello.level.0..=hello.level.1).contains(level)) {
             format!("the cluster is at level {level}, but the member supports levels {:?}", hello.level)
         } else {
             return Ok(());
@@ -99,11 +100,12 @@ pub(super) struct Peers<R: Runtime> {
     net: SecureNet<R>,
     pub roster: Arc<Roster<R>>,
     links: Mutex<Links>,
+    quorum: Mutex<quorum::Quorum>,
 }
 
 impl<R: Runtime> Peers<R> {
     pub fn new(local: LocalMember, net: SecureNet<R>, roster: Arc<Roster<R>>) -> Arc<Self> {
-        Arc::new(Peers { local, net, roster, links: Mutex::new(BTreeMap::new()) })
+        Arc::new(Peers { local, net, roster, links: Mutex::new(BTreeMap::new()), quorum: Mutex::default() })
     }
 
     /// The link to `member` for `purpose`. Errors when no address is known.
