@@ -50,18 +50,28 @@ impl Share {
     /// Divides a whole share between all threads. Each connection goes to the thread with the fewest.
     pub(super) fn divide(self, threads: &ConnectionThreads) -> io::Result<Vec<Share>> {
         let Source::Whole(sockets) = self.source else { return Ok(vec![self]) };
+        Ok(Share::parts(sockets.into_std()?, &self.address, threads))
+    }
+
+    /// Shares the connections of `listener` between all threads.
+    pub fn of(listener: std::net::TcpListener, threads: &ConnectionThreads) -> Vec<Share> {
+        let address = listener.local_addr().map(|address| address.to_string()).unwrap_or_default();
+        Share::parts(vec![listener], &address, threads)
+    }
+
+    fn parts(sockets: Vec<std::net::TcpListener>, address: &str, threads: &ConnectionThreads) -> Vec<Share> {
         let (mut recipients, mut receivers) = (Vec::new(), Vec::new());
         for _ in 0..threads.count() {
             let (sender, accepted) = mpsc::channel(MAX_WAITING);
             recipients.push(Recipient { sender, open: OpenConnection::default() });
             receivers.push(accepted);
         }
-        let accepting = Arc::new(threads.spawn(0, accept(sockets.into_std()?, recipients)));
+        let accepting = Arc::new(threads.spawn(0, accept(sockets, recipients)));
         let share = |accepted| Share {
             source: Source::Part { accepted, _accepting: accepting.clone() },
-            address: self.address.clone(),
+            address: address.to_owned(),
         };
-        Ok(receivers.into_iter().map(share).collect())
+        receivers.into_iter().map(share).collect()
     }
 
     pub async fn accept(&mut self) -> io::Result<(Socket, OpenConnection)> {
