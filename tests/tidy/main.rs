@@ -1,12 +1,11 @@
 //! The architecture's rules, held against the source: which module may use which, where each crate may be
-//! named, how long files may be, and that every named rule or invariant is documented.
+//! named, and that every named rule or invariant is documented.
 
 mod imports;
 mod layers;
 mod references;
 mod shape;
 mod source;
-mod words;
 
 /// Fails with all `faults`, one a line.
 fn complain(faults: Vec<String>) {

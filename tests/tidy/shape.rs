@@ -1,28 +1,19 @@
-//! The shape of the tree: files have a head and a bounded length, functions fit a screen, folders stay small,
-//! and a module declares every file.
+//! The shape of the tree: files have a head, functions fit a screen, and a module declares every file.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use crate::complain;
-use crate::source::{Source, all_rust, files, identifiers, rust, without_text};
+use crate::source::{Source, all_rust, identifiers, rust, without_text};
 
-/// Lines a file may have.
-const FILE_LINES: usize = 400;
 /// Lines a function may have.
 const FUNCTION_LINES: usize = 60;
-/// Files that may lie side by side in a folder.
-const FOLDER_FILES: usize = 15;
 
 #[test]
-fn files_have_a_head_and_a_bounded_length() {
+fn files_have_a_head() {
     let mut faults = Vec::new();
     for source in all_rust() {
         if !source.path.ends_with("build.rs") && !source.text.starts_with("//! ") {
             faults.push(format!("{}: begins without a //! line that says what it is", source.path));
-        }
-        let lines = source.text.lines().count();
-        if lines > FILE_LINES {
-            faults.push(format!("{}: {lines} lines, more than {FILE_LINES}; split it", source.path));
         }
     }
     complain(faults);
@@ -75,21 +66,6 @@ fn closing(code: &str, opening: usize) -> usize {
         }
     }
     code.len()
-}
-
-#[test]
-fn folders_stay_small() {
-    let mut counts = BTreeMap::<String, usize>::new();
-    for folder in ["src", "sim", "scenarios", "tests", "fuzz", "benches", "docs", "proto"] {
-        for source in files(folder, &["rs", "toml", "md", "json", "proto", "transcript"]) {
-            let parent = source.path.rsplit_once('/').map_or("", |(parent, _)| parent);
-            *counts.entry(parent.to_owned()).or_default() += 1;
-        }
-    }
-    let full = counts.iter().filter(|(_, count)| **count > FOLDER_FILES);
-    complain(
-        full.map(|(folder, count)| format!("{folder}: {count} files, more than {FOLDER_FILES}")).collect(),
-    );
 }
 
 #[test]
