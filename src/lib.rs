@@ -1,5 +1,12 @@
 //! Etched: an etcd-compatible replicated key-value store that also runs in a deterministic simulator.
 //!
+//! [`Member`] runs a production member inside your program. It takes the flags of the `etched` binary, and any etcd
+//! client can connect to it:
+//!
+//! ```no_run
+#![doc = include_str!("../tests/embed/example.rs")]
+//! ```
+//!
 //! The modules, lowest layer first (docs/ARCHITECTURE.md):
 //!
 //! - `types`: plain values, errors and limits
@@ -18,6 +25,8 @@
 //! - `server`: gRPC and HTTP
 //! - `s3`: backups in a bucket
 //! - `os`: the production runtime
+//! - `config`: flags, variables and the configuration file
+//! - `embed`: a member from its start to its end
 //! - `cli`: the `etched` program
 //! - `grpc_client`: a client for discovery, tests, benches and the simulator
 //! - `mutants`: deliberate bugs that the simulator must find; not part of the program
@@ -32,6 +41,8 @@ pub mod bbolt;
 pub mod checkpoint;
 pub mod cli;
 pub mod codec;
+mod config;
+pub mod embed;
 pub mod grpc_client;
 pub mod jwt;
 pub mod lease;
@@ -49,3 +60,5 @@ pub mod tls;
 pub mod types;
 pub mod wal;
 pub mod watch;
+
+pub use embed::{Config, Member};

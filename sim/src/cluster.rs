@@ -1,23 +1,29 @@
-//! The members of one run. They start with the same calls as in production and restart after their death.
+//! The members of one run. They start from their flags, as in production, and restart after their death.
 
 pub mod backup;
 pub mod certificates;
+pub mod flags;
+pub mod host;
 mod process;
 mod shape;
+mod spelling;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use etched::embed::{Config, Error};
+use etched::node::Node;
 use etched::node::api::{Header, Status};
-use etched::node::{AutoCompaction, InitialMember, Node, NodeConfig};
 use etched::types::{Member, limits};
 use etched_proto::etcdserverpb as pb;
 
-use crate::check::{AUTH_TOKEN_TTL_MS, EndState, PROGRESS_INTERVAL_MS};
+use crate::check::EndState;
 use crate::run_context::lock;
 use crate::world::{Cause, NodeId, SimRuntime, World};
 use backup::Backup;
+use flags::{Flags, client_urls, initial_cluster};
+use host::SimHost;
 use process::{CANNOT_GO_ON, StopSignals, run_member};
 pub use shape::{ClusterShape, Retention};
 
@@ -25,6 +31,8 @@ pub use shape::{ClusterShape, Retention};
 pub const CLIENT_PORT: u16 = 2379;
 /// The port for other members.
 pub const PEER_PORT: u16 = 2380;
+/// The port for metrics and health checks.
+pub const METRICS_PORT: u16 = 2381;
 /// Time until a dead member restarts if no fault keeps it down.
 const RESTART_DELAY_NS: u64 = 300_000_000;
 
@@ -62,8 +70,8 @@ pub struct Cluster {
     misconfigured: Arc<Mutex<BTreeSet<NodeId>>>,
     /// Members that run the previous version from their next start on.
     older: Arc<Mutex<BTreeSet<NodeId>>>,
-    /// Members that join the running cluster if their disk is empty, with the members of that cluster.
-    joining: Arc<Mutex<BTreeMap<NodeId, BTreeSet<NodeId>>>>,
+    /// The flags of each member's next start.
+    flags: Arc<Mutex<BTreeMap<NodeId, Flags>>>,
     /// Members that were removed from the cluster. They stay down until they join it again.
     retired: Arc<Mutex<BTreeSet<NodeId>>>,
     signals: StopSignals,
@@ -85,7 +93,7 @@ impl Cluster {
             refused: Arc::default(),
             misconfigured: Arc::default(),
             older: Arc::default(),
-            joining: Arc::default(),
+            flags: Arc::default(),
             retired: Arc::default(),
             signals: StopSignals::default(),
             moves_members: options.moves_members,
@@ -94,38 +102,68 @@ impl Cluster {
         if options.is_encrypted {
             certificates::create(world, &members);
         }
-        let initial: Vec<InitialMember> = members.iter().map(|node| initial_member(world, *node)).collect();
         for node in members {
-            let config = config(world, node, &initial, &options);
-            let (world, open, signals) = (world.clone(), cluster.open.clone(), cluster.signals.clone());
-            let moves_members = options.moves_members;
-            let (misconfigured, joining) = (cluster.misconfigured.clone(), cluster.joining.clone());
-            let (older, backup) = (cluster.older.clone(), cluster.backup.clone());
-            cluster.world.set_boot(node, move || {
-                let is_misconfigured = lock(&misconfigured).contains(&node);
-                let mut config = if is_misconfigured { misconfigure(config.clone()) } else { config.clone() };
-                // Upgrades are rolling: a member runs the newer version from its second start on.
-                if (moves_members && !has_restarted(&world, node)) || lock(&older).contains(&node) {
-                    config.newest_level = limits::MAX_LEVEL - 1;
-                }
-                if let Some(members) = lock(&joining).get(&node) {
-                    config.joins_existing_cluster = true;
-                    config.initial_cluster =
-                        members.iter().map(|member| initial_member(&world, *member)).collect();
-                }
-                config.backup = backup.as_ref().map(|backup| backup.settings(&world, &config.name));
-                config.advertise_client_urls =
-                    client_urls(node, moves_members && has_restarted(&world, node));
-                run_member(world.clone(), node, config, open.clone(), signals.clone())
+            let mut flags = flags::first(world, node, &cluster.members, &options);
+            flags.extend(cluster.backup.iter().flat_map(Backup::flags).chain(options.shape.flags.clone()));
+            lock(&cluster.flags).insert(node, flags);
+            let (own, shape) = (cluster.clone(), options.shape.clone());
+            world.set_boot(node, move || {
+                run_member(node, own.config(node, &shape), own.open.clone(), own.signals.clone())
             });
         }
         cluster.world.atlas().set_voters(cluster.members.iter().copied());
         cluster
     }
 
+    /// The configuration of a member that starts now.
+    fn config(&self, node: NodeId, shape: &ClusterShape) -> Result<Config<SimHost>, Error> {
+        let has_restarted = has_restarted(&self.world, node);
+        if self.moves_members && has_restarted {
+            self.set_flag(node, "advertise-client-urls", &client_urls(node, true).join(","));
+        }
+        let mut config = spelling::plainly(&self.host(node), &self.flags(node))?;
+        flags::scale_down(&mut config.options, shape);
+        if let Some((options, backup)) = config.options.backup.as_mut().zip(self.backup.as_ref()) {
+            options.bases = backup.bases;
+        }
+        // Upgrades are rolling: a member runs the newer version from its second start on.
+        if (self.moves_members && !has_restarted) || lock(&self.older).contains(&node) {
+            config.options.node.newest_level = limits::MAX_LEVEL - 1;
+        }
+        Ok(config)
+    }
+
+    /// The machine `node`.
+    pub fn host(&self, node: NodeId) -> SimHost {
+        SimHost { world: self.world.clone(), node }
+    }
+
+    /// The flags of the member's next start.
+    pub fn flags(&self, node: NodeId) -> Flags {
+        lock(&self.flags).get(&node).cloned().unwrap_or_default()
+    }
+
+    /// The value of one of them, if it is given.
+    pub fn flag(&self, node: NodeId, name: &str) -> Option<String> {
+        lock(&self.flags).get(&node)?.get(name).cloned()
+    }
+
+    /// Gives the member a flag from its next start on.
+    pub fn set_flag(&self, node: NodeId, name: &str, value: &str) {
+        lock(&self.flags).entry(node).or_default().insert(name.to_owned(), value.to_owned());
+    }
+
+    /// Leaves a flag out from the member's next start on.
+    pub fn unset_flag(&self, node: NodeId, name: &str) {
+        lock(&self.flags).entry(node).or_default().remove(name);
+    }
+
     /// Gives the member another initial cluster from its next start on.
     pub fn misconfigure(&self, node: NodeId) {
         lock(&self.misconfigured).insert(node);
+        let left_out = self.members.iter().find(|other| **other != node);
+        let rest: Vec<NodeId> = self.members.iter().filter(|it| Some(*it) != left_out).copied().collect();
+        self.set_flag(node, "initial-cluster", &initial_cluster(&self.world, &rest));
     }
 
     /// Whether the member has another initial cluster.
@@ -144,6 +182,7 @@ impl Cluster {
         self.world.kill(node);
         self.world.disk(node).wipe();
         lock(&self.misconfigured).remove(&node);
+        self.set_flag(node, "initial-cluster", &initial_cluster(&self.world, &self.members));
         self.start_at(node, 0);
     }
 
@@ -156,7 +195,8 @@ impl Cluster {
 
     /// Starts a member that was added to the cluster of `members`.
     pub fn join(&self, node: NodeId, members: &[NodeId]) {
-        lock(&self.joining).insert(node, members.iter().copied().collect());
+        self.set_flag(node, "initial-cluster-state", "existing");
+        self.set_flag(node, "initial-cluster", &initial_cluster(&self.world, members));
         lock(&self.retired).remove(&node);
         self.start_at(node, 0);
     }
@@ -326,60 +366,13 @@ pub fn is_refusal(cause: &Cause) -> bool {
         || reason.starts_with(CANNOT_GO_ON)
 }
 
-fn initial_member(world: &World, node: NodeId) -> InitialMember {
-    let peer_urls = vec![certificates::address(world, node, PEER_PORT)];
-    InitialMember { name: format!("n{}", node.0), peer_urls }
-}
-
 fn has_restarted(world: &World, node: NodeId) -> bool {
     world.deaths().iter().any(|death| death.node == node)
 }
 
-/// The client URLs that a member advertises.
-fn client_urls(node: NodeId, has_moved: bool) -> Vec<String> {
-    let mut urls = vec![format!("http://{}", node.address(CLIENT_PORT))];
-    urls.extend(has_moved.then(|| format!("http://moved-{}:{CLIENT_PORT}", node.0)));
-    urls
-}
-
 /// The member as MemberList returns it after it has moved, without its id.
 pub fn listed_member(world: &World, node: NodeId) -> pb::Member {
-    let InitialMember { name, peer_urls } = initial_member(world, node);
+    let (name, peer_urls) = (node.to_string(), vec![certificates::address(world, node, PEER_PORT)]);
     let client_ur_ls = client_urls(node, true);
     pb::Member { id: 0, name, peer_ur_ls: peer_urls, client_ur_ls, is_learner: false }
-}
-
-/// Small sizes and short times, so that segments fill and tokens expire within seconds.
-fn config(world: &World, node: NodeId, initial: &[InitialMember], options: &ClusterOptions) -> NodeConfig {
-    let shape = &options.shape;
-    NodeConfig {
-        listen_peer: vec![certificates::address(world, node, PEER_PORT)],
-        peer_tls: certificates::for_members(world, node),
-        snapshot_count: options.snapshot_count,
-        catchup_entries: options.catchup_entries,
-        segment_bytes: shape.segment_bytes,
-        max_request_bytes: shape.max_request_bytes,
-        quota_bytes: shape.quota_bytes,
-        compaction_batch_limit: shape.compaction_batch_limit,
-        strict_reconfig_check: false,
-        replace_lost_member: options.replaces_lost_members,
-        auto_compaction: match shape.retention {
-            Retention::All => AutoCompaction::Off,
-            Retention::Milliseconds(retention_ms) => AutoCompaction::Periodic(retention_ms),
-            Retention::Revisions(keep) => AutoCompaction::Revision(keep),
-        },
-        revision_compaction_interval_ms: 1500,
-        progress_interval_ms: PROGRESS_INTERVAL_MS,
-        bcrypt_cost: 4,
-        auth_token_ttl_ms: AUTH_TOKEN_TTL_MS,
-        ..NodeConfig::new(&format!("n{}", node.0), initial.to_vec())
-    }
-}
-
-/// Removes one other member from the initial cluster, which makes it another cluster.
-fn misconfigure(mut config: NodeConfig) -> NodeConfig {
-    if let Some(other) = config.initial_cluster.iter().position(|member| member.name != config.name) {
-        config.initial_cluster.remove(other);
-    }
-    config
 }

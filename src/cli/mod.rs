@@ -1,29 +1,15 @@
-//! The `etched` program: flags, logs, start and stop, and the `util` commands.
+//! The `etched` program: its log, signals and exit codes, and the `util` commands.
 
 #[path = "../deprecated/cli.rs"]
 mod deprecated;
 pub use deprecated::*;
 
-mod arguments;
-mod backup;
-mod check;
-mod config_file;
-mod directories;
-mod discovery;
-mod duration;
-mod feature_gates;
-mod flags;
 mod logging;
-mod member_list;
 mod notify;
-mod options;
 mod run;
-mod tls;
-mod urls;
 mod util;
-mod values;
 
-pub use arguments::read;
-pub use options::{Options, parse};
+pub use crate::config::arguments::read;
+pub use crate::config::options::{Options, parse};
+pub use crate::config::values::FlagValues;
 pub use run::main;
-pub use values::FlagValues;

@@ -2,7 +2,7 @@
 
 #[doc(hidden)]
 #[deprecated(note = "now internal")]
-pub type Flag = super::flags::Flag;
+pub type Flag = crate::config::flags::Flag;
 
 #[doc(hidden)]
 #[deprecated(note = "use `FlagValues`")]

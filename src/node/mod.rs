@@ -47,6 +47,7 @@ pub use concurrency::{ElectionObserver, LeaderKey, QueueKey};
 pub use config::{InitialMember, NodeConfig};
 pub use integrity::DIVERGED;
 pub use lease::{KeepAliveResponse, KeepAliveSession};
+pub(crate) use members::identity::discard as discard_member;
 pub use members::{EndReason, Versions};
 pub use metrics::Metrics;
 pub use open_error::OpenError;

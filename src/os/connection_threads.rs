@@ -6,9 +6,9 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::runtime::{Builder, Handle};
+use tokio::runtime::Handle;
 
-use super::OsRuntime;
+use super::{OsRuntime, group};
 use crate::runtime::wake_queue::{QueuedWakes, WakeQueue};
 use crate::runtime::{AbortOnDrop, Runtime, Task, channel::oneshot};
 
@@ -21,7 +21,7 @@ thread_local! {
 /// others, even for the thread's own. Deadlines of requests are later than this one.
 const TICK: Duration = Duration::from_secs(1);
 
-/// Threads that each run the tasks of some client connections. They end with the process.
+/// Threads that each run the tasks of some client connections. They end with their member.
 pub struct ConnectionThreads(Vec<Handle>);
 
 impl ConnectionThreads {
@@ -42,7 +42,7 @@ impl ConnectionThreads {
     pub fn spawn<F: Future<Output = ()> + Send + 'static>(&self, thread: usize, task: F) -> Task<()> {
         let (sender, receiver) = oneshot::channel();
         let handle = self.0[thread].spawn(async move {
-            task.await;
+            group::supervised(task).await;
             let _ = sender.send(());
         });
         let handle = handle.abort_handle();
@@ -51,18 +51,12 @@ impl ConnectionThreads {
 }
 
 fn start_thread(number: usize) -> io::Result<Handle> {
-    let runtime = Builder::new_current_thread().enable_all().build()?;
-    let handle = runtime.handle().clone();
-    let name = format!("connections-{}", number + 1);
-    std::thread::Builder::new().name(name).spawn(move || {
-        runtime.block_on(async {
-            queue_wakes();
-            loop {
-                OsRuntime::sleep(TICK).await;
-            }
-        })
-    })?;
-    Ok(handle)
+    group::start_thread(format!("connections-{}", number + 1), async {
+        queue_wakes();
+        loop {
+            OsRuntime::sleep(TICK).await;
+        }
+    })
 }
 
 /// From now on, tasks of this thread receive wake-ups of other threads in batches.

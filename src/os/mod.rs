@@ -1,9 +1,11 @@
 //! The production runtime: tokio's tasks, timers and sockets; the operating system's clocks, files and
-//! random numbers. Only this module and `cli` create threads.
+//! random numbers. Only this module creates threads.
 
 mod connection_threads;
 mod disk;
 mod dns;
+mod group;
+mod host;
 mod memory;
 mod net;
 mod open_files;
@@ -21,6 +23,8 @@ pub mod trace;
 pub use connection_threads::ConnectionThreads;
 pub use disk::{OsBlockFile, OsDisk, OsFile};
 pub use dns::DnsResolver;
+pub(crate) use group::launch;
+pub use host::OsHost;
 pub use net::{OsListener, OsNet, OsStream};
 pub use open_files::raise_open_file_limit;
 pub(crate) use read_only::PathLock;
@@ -81,7 +85,7 @@ impl Runtime for OsRuntime {
 
     fn spawn_raw(_name: &'static str, future: BoxFuture<'static, ()>) -> AbortOnDrop {
         #[expect(clippy::disallowed_methods, reason = "this is how tasks are spawned")]
-        let handle = tokio::spawn(with_queued_wakes(future)).abort_handle();
+        let handle = tokio::spawn(with_queued_wakes(group::supervised(future))).abort_handle();
         AbortOnDrop::new(move || handle.abort())
     }
 
@@ -90,7 +94,7 @@ impl Runtime for OsRuntime {
         F: Future<Output = ()> + Send + 'static,
     {
         #[expect(clippy::disallowed_methods, reason = "this is how tasks are spawned")]
-        drop(tokio::spawn(with_queued_wakes(future)));
+        drop(tokio::spawn(with_queued_wakes(group::supervised(future))));
     }
 
     fn spawn_blocking<T, F>(_name: &'static str, work: F) -> Task<T>
@@ -102,7 +106,7 @@ impl Runtime for OsRuntime {
         #[expect(clippy::disallowed_methods, reason = "this is how blocking work is run")]
         drop(tokio::task::spawn_blocking(move || {
             // Fails if the task was dropped.
-            let _ = sender.send(work());
+            let _ = group::step(work).map(|result| sender.send(result));
         }));
         // Blocking work cannot be aborted.
         Task::new(receiver, AbortOnDrop::new(|| {}))
@@ -147,6 +151,8 @@ impl Runtime for OsRuntime {
 
     fn crash(reason: &str) -> ! {
         tracing::error!("fatal: {reason}");
+        group::fail(reason);
+        // A node that was opened without a `Member` has nobody to return the error to.
         let _ = writeln!(std::io::stderr(), "etched: fatal: {reason}");
         std::process::exit(1)
     }

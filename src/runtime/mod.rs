@@ -22,6 +22,7 @@ mod clock;
 pub mod connections;
 mod disk;
 mod lock;
+mod machine;
 pub mod memory;
 mod net;
 mod observe;
@@ -37,6 +38,7 @@ pub use catch::{catch, is_caught};
 pub use clock::{Instant, WallTime};
 pub use disk::{BlockFile, Disk, File, OpenMode, Overlay, is_disk_full, replace_file};
 pub use lock::lock;
+pub use machine::{DiskOf, Machine, NetOf};
 pub use net::{Listener, Net, Stream};
 pub use observe::{LogFingerprint, Observation, Role};
 pub use process::{MachineMemory, ProcessUsage};
@@ -165,8 +167,8 @@ pub trait Runtime:
     /// Reports an observation. Must not block.
     fn observe(observation: Observation);
 
-    /// Ends the node at once, after a broken invariant or a failed sync. In production the process logs
-    /// `reason` and exits with code 1.
+    /// Ends the node at once, after a broken invariant or a failed sync. In production its `Member` ends with
+    /// `reason`; without one the process exits with code 1.
     fn crash(reason: &str) -> !;
 }
 

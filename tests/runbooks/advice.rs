@@ -6,19 +6,19 @@ use crate::site::{Site, command_in};
 
 /// The file below `src/`, the number of commands in its messages, and the tests that follow them.
 const ADVICE: &[(&str, usize, &[&str])] = &[
-    ("cli/backup.rs", 1, &["a_backup_key_is_made_as_advised"]),
+    ("config/backup.rs", 1, &["a_backup_key_is_made_as_advised"]),
     (
-        "cli/directories/etcd.rs",
+        "embed/directories/etcd.rs",
         2,
         &[
             "restored_members_of_etcd_become_one_cluster",
             "a_restore_into_the_data_directory_is_never_ignored",
         ],
     ),
-    ("cli/directories/files.rs", 1, &["the_operator_chooses_between_two_stores"]),
-    ("cli/directories/layout.rs", 2, &["the_operator_chooses_between_two_stores"]),
+    ("embed/directories/files.rs", 1, &["the_operator_chooses_between_two_stores"]),
+    ("embed/directories/layout.rs", 2, &["the_operator_chooses_between_two_stores"]),
     (
-        "cli/directories/log.rs",
+        "embed/directories/log.rs",
         6,
         &[
             "a_missing_or_foreign_log_is_refused",
@@ -28,9 +28,9 @@ const ADVICE: &[(&str, usize, &[&str])] = &[
             "a_reset_needs_the_log_to_go_too",
         ],
     ),
-    ("cli/discovery/registry.rs", 2, &["a_registry_is_set_up_and_its_full_cluster_is_joined"]),
-    ("cli/flags/offered.rs", 1, &["a_member_that_was_not_added_is_told_how"]),
-    ("cli/run.rs", 1, &["the_limit_of_open_files_is_raised_as_advised"]),
+    ("config/discovery/registry.rs", 2, &["a_registry_is_set_up_and_its_full_cluster_is_joined"]),
+    ("config/flags/offered.rs", 1, &["a_member_that_was_not_added_is_told_how"]),
+    ("embed/listeners.rs", 1, &["the_limit_of_open_files_is_raised_as_advised"]),
     ("cli/util/migrated_members.rs", 1, &["a_learner_of_etcd_is_added_again"]),
     ("cli/util/recover.rs", 1, &["a_stale_survivor_warns_of_lost_writes_and_begins_a_cluster"]),
     (

@@ -48,8 +48,25 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("server", &["types", "metrics", "runtime", "node"]),
     ("grpc_client", &["runtime", "server"]),
     ("s3", &["runtime", "tls", "archive", "server"]),
-    ("deprecated", &["types", "runtime", "codec", "mvcc", "node", "grpc_client"]),
+    ("deprecated", &["types", "runtime", "codec", "mvcc", "node", "grpc_client", "config"]),
     ("os", &["types", "runtime"]),
+    (
+        "config",
+        &[
+            "types",
+            "runtime",
+            "tls",
+            "jwt",
+            "members",
+            "archive",
+            "node",
+            "server",
+            "grpc_client",
+            "s3",
+            "os",
+        ],
+    ),
+    ("embed", &["runtime", "tls", "jwt", "codec", "wal", "checkpoint", "node", "server", "os", "config"]),
 ];
 
 /// Crates that only some modules may name. tokio's vocabulary in `runtime`, `raft`, `node` and
@@ -59,7 +76,7 @@ const NAMED_IN: &[(&str, &[&str])] = &[
     ("openraft_rt", &["raft"]),
     ("bincode", &["codec"]),
     ("serde", &["codec"]),
-    ("serde_json", &["backup", "jwt", "cli", "server"]),
+    ("serde_json", &["backup", "jwt", "config", "cli", "server"]),
     ("redb", &["checkpoint"]),
     ("tonic", &["server", "grpc_client"]),
     ("hyper", &["server", "grpc_client", "s3"]),
@@ -78,11 +95,11 @@ const NAMED_IN: &[(&str, &[&str])] = &[
     ("aws_lc_rs", &["backup", "archive", "tls", "jwt", "s3"]),
     ("rcgen", &["tls"]),
     ("x509_parser", &["tls"]),
-    ("base64", &["tls", "jwt", "server", "cli"]),
+    ("base64", &["tls", "jwt", "server", "config", "cli"]),
     ("tokio", &["runtime", "tls", "archive", "raft", "node", "server", "os", "cli"]),
     ("tracing_subscriber", &["cli"]),
-    ("libyaml_safer", &["cli"]),
-    ("yaml_rust2", &["cli"]),
+    ("libyaml_safer", &["config"]),
+    ("yaml_rust2", &["config"]),
 ];
 
 /// Modules without async, time or I/O.

@@ -4,12 +4,11 @@ use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
-use etched::archive::{
-    Archive, BackupKey, BackupSettings, BaseLimits, Directory, ObjectStore, Target, restore,
-};
+use etched::archive::{Archive, BackupKey, BaseLimits, Directory, Target, restore};
 use etched::backup::Content;
 
 use super::Cluster;
+use super::host::mount_point;
 use crate::check::{Checked, Violation};
 use crate::counters::Counter;
 use crate::run_context::RunContext;
@@ -22,6 +21,8 @@ const REVISIONS: usize = 3;
 /// A retention that outlasts a run, also with jumps of the clocks.
 const LONG_RETENTION_MS: u64 = 30 * 24 * 3_600_000;
 
+const KEY_FILE: &str = "backup.key";
+
 /// The machine, and what the members know of it.
 #[derive(Clone)]
 pub struct Backup {
@@ -29,7 +30,7 @@ pub struct Backup {
     key: Option<BackupKey>,
     interval_ms: u64,
     retention_ms: u64,
-    bases: BaseLimits,
+    pub bases: BaseLimits,
 }
 
 impl Backup {
@@ -39,10 +40,11 @@ impl Backup {
         world.start(node, pending());
         let disk = world.disk(node);
         disk.set_faults(DiskFaults { error_ppm: 5000, sync_error_ppm: 5000, ..DiskFaults::default() });
-        let mut random = world.stream("backup", 0);
+        let (mut random, key) = (world.stream("backup", 0), "5a".repeat(32));
+        world.write_file(KEY_FILE, key.clone().into_bytes());
         Backup {
             node,
-            key: if random.coin() { BackupKey::parse(&"5a".repeat(32)) } else { None },
+            key: if random.coin() { BackupKey::parse(&key) } else { None },
             interval_ms: random.log_uniform(50, 1500),
             retention_ms: if random.below(3) == 0 {
                 LONG_RETENTION_MS
@@ -58,23 +60,22 @@ impl Backup {
         }
     }
 
-    fn store(&self, world: &World, member: &str) -> Arc<dyn ObjectStore> {
-        Arc::new(Directory::new(world.disk_of(self.node), member))
-    }
-
     fn archive(&self, world: &World) -> Archive {
-        Archive::new::<SimRuntime>(self.store(world, "check"), self.key.clone())
+        Archive::new::<SimRuntime>(
+            Arc::new(Directory::new(world.disk_of(self.node), "check")),
+            self.key.clone(),
+        )
     }
 
-    /// The settings of a member.
-    pub fn settings(&self, world: &World, member: &str) -> BackupSettings {
-        BackupSettings {
-            store: self.store(world, member),
-            key: self.key.clone(),
-            interval_ms: self.interval_ms,
-            retention_ms: self.retention_ms,
-            bases: self.bases,
-        }
+    /// The flags of a member.
+    pub fn flags(&self) -> impl Iterator<Item = (String, String)> {
+        let flags = [
+            ("backup-url", format!("file://{}", mount_point(self.node))),
+            ("backup-interval", format!("{}ms", self.interval_ms)),
+            ("backup-retention", format!("{}ms", self.retention_ms)),
+        ];
+        let key = self.key.as_ref().map(|_| ("backup-key-file", KEY_FILE.to_owned()));
+        flags.into_iter().chain(key).map(|(name, value)| (name.to_owned(), value))
     }
 }
 

@@ -72,21 +72,23 @@ fn settings(certificate: &str) -> TlsSettings {
     }
 }
 
-/// The settings of a member for other members.
-pub fn for_members(world: &World, member: NodeId) -> TlsSettings {
-    let settings = TlsSettings { checks_address: true, ..for_clients(world, member) };
-    let allowed_names = if is_encrypted(world) { vec![MEMBER.to_owned()] } else { Vec::new() };
-    TlsSettings { allowed_names, ..settings }
-}
-
-/// The settings of a member for clients.
-pub fn for_clients(world: &World, member: NodeId) -> TlsSettings {
+/// The flags that give a member its certificates.
+pub fn flags(world: &World, member: NodeId) -> Vec<(&'static str, String)> {
     if !is_encrypted(world) {
-        return TlsSettings::default();
+        return Vec::new();
     }
-    let revocation_list = Some(file(REVOKED.to_owned()));
-    // Without `client_cert_auth` certificates name no users, whom the checks of permissions would not know.
-    TlsSettings { revocation_list, ..settings(&member.to_string()) }
+    // Without `--client-cert-auth` certificates name no users, whom the checks of permissions would not know.
+    vec![
+        ("cert-file", format!("{member}.pem")),
+        ("key-file", format!("{member}.key")),
+        ("trusted-ca-file", AUTHORITY.to_owned()),
+        ("client-crl-file", REVOKED.to_owned()),
+        ("peer-cert-file", format!("{member}.pem")),
+        ("peer-key-file", format!("{member}.key")),
+        ("peer-trusted-ca-file", AUTHORITY.to_owned()),
+        ("peer-crl-file", REVOKED.to_owned()),
+        ("peer-cert-allowed-cn", MEMBER.to_owned()),
+    ]
 }
 
 /// The network of a client on machine `node`.
@@ -136,7 +138,7 @@ mod tests {
         let (sender, receiver) = tokio::sync::oneshot::channel();
         let program = world.clone();
         world.start(member, async move {
-            let net = SecureNet::<SimRuntime>::new(program.net_of(member), for_clients(&program, member));
+            let net = SecureNet::<SimRuntime>::new(program.net_of(member), settings(&member.to_string()));
             let listener = net.expect("certificates").listen(&address(&program, member, 1)).await;
             let mut stream = listener.expect("a port").accept().await.expect("a connection");
             let accepted = SimRuntime::now();

@@ -1,18 +1,17 @@
-//! A member's program, with the calls of the production `main`, and its signals.
+//! A member's process: what the `etched` binary adds to [`Member`].
 
 use std::collections::BTreeMap;
 use std::future::pending;
 use std::sync::{Arc, Mutex};
 
-use etched::node::{EndReason, Node, NodeConfig};
+use etched::embed::{Config, Error, Member};
 use etched::runtime::channel::oneshot;
-use etched::runtime::{Either, Net, Runtime, select};
-use etched::server::{ServerOptions, serve};
-use etched::tls::SecureNet;
+use etched::runtime::{Runtime, select};
 
-use super::{CLIENT_PORT, OpenNodes, certificates};
+use super::OpenNodes;
+use super::host::SimHost;
 use crate::run_context::lock;
-use crate::world::{NodeId, SimRuntime, World};
+use crate::world::{NodeId, SimRuntime};
 
 /// Begin of the reason with which a member ends that the others refuse for good.
 pub const CANNOT_GO_ON: &str = "cannot go on";
@@ -40,52 +39,31 @@ impl StopSignals {
     }
 }
 
-/// Runs a member until it is stopped.
+/// Runs a member until it ends or a signal stops it.
 pub async fn run_member(
-    world: World,
     node: NodeId,
-    config: NodeConfig,
+    config: Result<Config<SimHost>, Error>,
     open: OpenNodes,
     signals: StopSignals,
 ) {
     lock(&open).remove(&node);
-    let net = world.net_of(node);
-    let client_tls = certificates::for_clients(&world, node);
-    let client_net = match SecureNet::<SimRuntime>::new(net.clone(), client_tls) {
-        Ok(client_net) => client_net,
-        Err(error) => SimRuntime::crash(&error.to_string()),
-    };
-    let listener = match client_net.listen(&certificates::address(&world, node, CLIENT_PORT)).await {
-        Ok(listener) => listener,
-        Err(error) => SimRuntime::crash(&format!("cannot listen: {error}")),
-    };
-    match Node::<SimRuntime>::open(config, net, world.disk_of(node)).await {
-        Ok(member) => {
-            lock(&open).insert(node, member.clone());
-            let served = member.clone();
-            let server = SimRuntime::spawn("server", async move {
-                select(served.ready(), served.stopping()).await;
-                serve::<SimRuntime, _>(served, listener, server_options()).await;
-            });
-            let end = select(signals.received(node), member.must_end()).await;
-            // After EndReason::Replaced the member starts again, as any member that has ended.
-            if let Either::Second((EndReason::LostData, reason)) = end {
-                SimRuntime::crash(&format!("{CANNOT_GO_ON}: {reason}"));
-            }
-            member.stop().await;
-            // A server ends once its node has stopped.
-            let _ = server.await;
+    let member = Member::start(config.unwrap_or_else(|error| exit(&error)));
+    let running = async {
+        if let Some(opened) = member.node().await {
+            lock(&open).insert(node, opened);
         }
-        Err(error) => SimRuntime::crash(&format!("cannot open: {error}")),
+        member.stopping().await
+    };
+    select(signals.received(node), running).await;
+    // After `Exit::Restart` the member starts again, as any member that has ended.
+    if let Err(error) = member.stop().await {
+        exit(&error);
     }
 }
 
-/// Short times, so that a member soon gives up the connections that a cut link or a power cut has taken.
-fn server_options() -> ServerOptions {
-    ServerOptions {
-        keep_alive_interval_ms: 4000,
-        keep_alive_timeout_ms: 2000,
-        preface_timeout_ms: 5000,
-        ..ServerOptions::default()
-    }
+/// Ends the process with an error.
+fn exit(error: &Error) -> ! {
+    let text = error.to_string();
+    let kind = if text.contains("has already been bootstrapped") { CANNOT_GO_ON } else { "cannot open" };
+    SimRuntime::crash(&format!("{kind}: {text}"))
 }

@@ -1,5 +1,7 @@
 //! Number and settings of the members of a run.
 
+use std::collections::BTreeMap;
+
 use etched::types::limits;
 use serde::{Deserialize, Serialize};
 
@@ -17,6 +19,9 @@ pub struct ClusterShape {
     pub compaction_batch_limit: usize,
     /// The revisions that automatic compaction keeps.
     pub retention: Retention,
+    /// Further flags, by their names without dashes.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub flags: BTreeMap<String, String>,
 }
 
 /// The revisions that automatic compaction keeps.
@@ -51,6 +56,7 @@ impl Default for ClusterShape {
             segment_bytes: 64 * 1024,
             compaction_batch_limit: limits::COMPACTION_BATCH_LIMIT,
             retention: Retention::All,
+            flags: BTreeMap::new(),
         }
     }
 }

@@ -118,6 +118,9 @@ pub struct Scenario {
     /// Greatest share of operations whose client may not know the outcome, over a sweep.
     #[serde(default = "default_unknown_percent")]
     pub max_unknown_percent: u64,
+    /// Flags of all members, by their names without dashes.
+    #[serde(default)]
+    pub flags: BTreeMap<String, String>,
     /// Mean time between two faults of a kind. Absent kinds never happen.
     #[serde(default)]
     pub faults: BTreeMap<FaultKind, u64>,

@@ -12,7 +12,12 @@ pub fn draw(scenario: &Scenario, mut random: RandomStream) -> ClusterShape {
     let members = scenario.members.unwrap_or(number);
     let quota_bytes = scenario.quota_bytes.unwrap_or(limits::QUOTA_BYTES);
     if !scenario.varied {
-        return ClusterShape { members, quota_bytes, ..ClusterShape::default() };
+        return ClusterShape {
+            members,
+            quota_bytes,
+            flags: scenario.flags.clone(),
+            ..ClusterShape::default()
+        };
     }
     let limits = [16 * 1024, 64 * 1024, limits::MAX_REQUEST_BYTES];
     // More than a narrow link carries within seconds would only measure the link.
@@ -29,5 +34,24 @@ pub fn draw(scenario: &Scenario, mut random: RandomStream) -> ClusterShape {
         segment_bytes: *random.pick(&[8 * 1024, 64 * 1024, 64 * 1024]).unwrap_or(&8192),
         compaction_batch_limit: *random.pick(&[20, 1000, 1000]).unwrap_or(&1000),
         retention,
+        flags: draw_flags(&mut random).chain(scenario.flags.clone()).collect(),
     }
+}
+
+/// Flags that seeds vary, with values besides the default.
+const VARIED_FLAGS: &[(&str, &[&str])] = &[
+    ("compaction-sleep-interval", &["1ms", "0"]),
+    ("initial-cluster-token", &["production", "etcd cluster/1"]),
+    ("max-wals", &["1", "2"]),
+    ("metrics", &["extensive"]),
+    ("warning-apply-duration", &["1ms"]),
+    ("warning-unary-request-duration", &["1ms"]),
+];
+
+/// Each flag keeps its default in half of the seeds.
+fn draw_flags(random: &mut RandomStream) -> impl Iterator<Item = (String, String)> {
+    VARIED_FLAGS.iter().filter_map(|(name, values)| {
+        let value = random.pick(values)?;
+        random.coin().then(|| (name.to_string(), value.to_string()))
+    })
 }

@@ -6,7 +6,7 @@ use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-use super::settings::Rotation;
+use crate::config::log::Rotation;
 use crate::os::OsRuntime;
 use crate::runtime::{Runtime, WallTime};
 

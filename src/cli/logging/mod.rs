@@ -1,10 +1,9 @@
-//! The log: its settings, its lines and where they go.
+//! The log: its lines and where they go.
 
 mod file;
 mod json;
 mod outputs;
 mod panic;
-mod settings;
 mod source_path;
 
 use std::sync::Mutex;
@@ -14,7 +13,8 @@ use tracing_subscriber::EnvFilter;
 use json::EtcdJson;
 use outputs::Outputs;
 pub use panic::abort_on_panic;
-pub use settings::{LogSettings, settings};
+
+use crate::config::log::LogSettings;
 
 /// Starts logging. Errors: a file that cannot be written, in one line.
 pub fn start(settings: &LogSettings) -> Result<(), String> {

@@ -3,7 +3,7 @@
 use std::io::{self, Write};
 
 use super::file::LogFile;
-use super::settings::{LogOutput, LogSettings};
+use crate::config::log::{LogOutput, LogSettings};
 
 /// Writes each line to every output.
 pub struct Outputs(Vec<Box<dyn Write + Send>>);

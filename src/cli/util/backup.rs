@@ -5,8 +5,8 @@ use super::flags::{Given, Takes};
 use super::new_directory;
 use crate::archive::{Archive, Span, Target, restore, status};
 use crate::backup::{Content, DEFAULT_BUMP};
-use crate::cli::backup::{BackupUrl, read_key};
-use crate::os::OsRuntime;
+use crate::config::backup::{BackupUrl, read_key};
+use crate::os::{OsHost, OsRuntime};
 use crate::runtime::WallTime;
 
 const KEY_FILE: &str = "backup-key-file";
@@ -26,10 +26,10 @@ fn with_archive<T>(
     {
         return Err(format!("there is no directory {}", path.display()));
     }
-    let key = given.text(KEY_FILE).map(|path| read_key(path.as_ref())).transpose()?;
+    let key = given.text(KEY_FILE).map(|path| read_key::<OsRuntime>(path.as_ref())).transpose()?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|error| format!("cannot start the async runtime: {error}"))?;
-    runtime.block_on(async { work(Archive::new::<OsRuntime>(url.open("restore")?, key)).await })
+    runtime.block_on(async { work(Archive::new::<OsRuntime>(url.open(&OsHost, "restore")?, key)).await })
 }
 
 /// The text to print. Errors: one line.

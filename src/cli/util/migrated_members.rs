@@ -1,7 +1,7 @@
 //! The members of the cluster that `etched util migrate` writes: etcd's, unless the flags name others.
 
 use super::flags::Given;
-use crate::cli::member_list;
+use crate::config::member_list;
 use crate::node::{InitialMember, shell_word};
 use crate::types::Member;
 

@@ -112,6 +112,6 @@ fn print(result: Result<String, String>) -> ExitCode {
 
 /// The folder `name` of the member in `directory`, or `directory` itself if it has no such folder.
 fn folder(directory: &Path, name: &str) -> PathBuf {
-    let inside = [directory.join(name), directory.join(super::directories::MEMBER).join(name)];
+    let inside = [directory.join(name), directory.join(crate::embed::directories::MEMBER).join(name)];
     inside.into_iter().find(|inside| inside.is_dir()).unwrap_or_else(|| directory.to_path_buf())
 }

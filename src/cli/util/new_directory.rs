@@ -2,8 +2,9 @@
 
 use super::flags::{Given, Takes};
 use crate::backup::Content;
-use crate::cli::options::{self, Options};
-use crate::cli::{arguments, directories, member_list};
+use crate::config::options::{self, Options};
+use crate::config::{arguments, member_list};
+use crate::embed::{DataDirectory, directories};
 use crate::node::{Restored, restore};
 use crate::os::OsRuntime;
 

@@ -165,6 +165,27 @@ async fn write<D: Disk>(disk: &D, identity: &Identity) -> Result<(), OpenError> 
     written.map_err(|error| OpenError::Disk(format!("cannot write {}/{FILE}: {error}", disk.display())))
 }
 
+/// Removes a member that has no data. Its identity goes last.
+pub async fn discard<D: Disk>(disk: &D) -> io::Result<()> {
+    // A founder with this folder and no log counts as one that has lost its log.
+    let file = format!("{}/{}", checkpoint::DIRECTORY, checkpoint::FILE);
+    remove_all(disk, &[&file, checkpoint::DIRECTORY]).await?;
+    remove_old_files(disk).await?;
+    remove_all(disk, &["contacts", FILE]).await
+}
+
+/// Removes those of `paths` that exist, durably and in this order.
+async fn remove_all<D: Disk>(disk: &D, paths: &[&str]) -> io::Result<()> {
+    for path in paths {
+        match disk.remove(path).await {
+            Ok(()) => disk.sync_dir(path.rsplit_once('/').map_or("", |(folder, _)| folder)).await?,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(())
+}
+
 /// Removes log and checkpoint.
 async fn remove_old_files<D: Disk>(disk: &D) -> io::Result<()> {
     let is_missing = |error: &io::Error| error.kind() == io::ErrorKind::NotFound;

@@ -34,13 +34,15 @@ pub(super) enum Answer {
 
 /// The most definite answer of the other members. Some of them may lag behind.
 pub(super) async fn ask<R: Runtime>(net: &SecureNet<R>, config: &NodeConfig, stored: &Stored) -> Answer {
-    let ask_one = async |other: &Member| match greet::<R>(net, other, hello(config, stored, other)).await {
+    let greetings: Vec<_> =
+        stored.others().map(|other| greet::<R>(net, other, hello(config, stored, other))).collect();
+    let answer = |welcome| match welcome {
         Some(Welcome::Accepted { .. }) => Answer::Welcome,
         Some(Welcome::Refused { end: Some(end), .. }) => Answer::End(end),
         Some(Welcome::Refused { reason, .. }) if reason.starts_with(OTHER_CLUSTER) => Answer::OtherCluster,
         _ => Answer::Unknown,
     };
-    let answers = join_all(stored.others().map(&ask_one)).await;
+    let answers: Vec<Answer> = join_all(greetings).await.into_iter().map(answer).collect();
     let ranked = [
         Answer::End(EndReason::Removed),
         Answer::End(EndReason::LostData),

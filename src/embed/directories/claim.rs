@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use super::layout::{CONTACTS, IDENTITY, LOCK, Layout, NAMES};
 use super::{etcd, files, inspect, log, owner};
-use crate::cli::options::Options;
+use crate::config::options::Options;
+use crate::embed::DataDirectory;
 use crate::os::{OsDisk, OsRuntime, PathLock};
 use crate::runtime::{Disk, Runtime};
 use crate::{checkpoint, wal};
@@ -31,7 +32,7 @@ pub struct Claim {
 
 impl Claim {
     /// Errors: a directory that this member must not use, in one line.
-    pub async fn take(options: &Options) -> Result<Claim, String> {
+    pub(crate) async fn take(options: &Options) -> Result<Claim, String> {
         let (top, sync) = (&options.data_dir, options.node.sync);
         let mut created = Created::default();
         created.folder(top, sync).map_err(|error| unusable(top, &error))?;
@@ -56,9 +57,12 @@ impl Claim {
         created.paths.extend(absent(["fixtures/client", "fixtures/peer"].map(|name| top.join(name))));
         Ok(Claim { created, layout, log, sync, lock_file, _folder_locks: locks })
     }
+}
 
-    /// The member's files and its log where they are now, for reading.
-    pub fn disks(&self) -> Result<(OsDisk, OsDisk), String> {
+impl DataDirectory for Claim {
+    type Disk = OsDisk;
+
+    fn disks(&self) -> Result<(OsDisk, OsDisk), String> {
         let top = &self.layout.top;
         let disk = OsDisk::open(top, self.sync).map_err(|error| unusable(top, &error))?;
         let root = if self.layout.root() == top { disk } else { disk.subdirectory(super::MEMBER) };
@@ -69,8 +73,8 @@ impl Claim {
         Ok((root, log))
     }
 
-    /// Bars etcd, puts all files in their places, and returns the folder for the node.
-    pub fn arrange(&mut self) -> Result<OsDisk, String> {
+    /// Bars etcd, too.
+    fn arrange(&mut self) -> Result<OsDisk, String> {
         let Layout { top, member, .. } = &self.layout;
         let log = self.log.clone().unwrap_or_else(|| member.join(wal::DIRECTORY));
         // Not `has_member`: data that has lost its identity must survive, too.
@@ -96,8 +100,7 @@ impl Claim {
         Ok(disk)
     }
 
-    /// Removes a member that has no data. After each step the directory is one that a first start may leave.
-    pub fn discard_member(&mut self) -> Result<(), String> {
+    async fn discard_member(&mut self) -> Result<(), String> {
         self.arrange()?;
         let inner = |name| self.layout.member.join(name);
         let paths = [checkpoint::DIRECTORY, wal::NEWEST_SEGMENT].map(inner).into_iter();
@@ -107,13 +110,11 @@ impl Claim {
         removed.map_err(|error| unusable(&self.layout.top, &error))
     }
 
-    /// Keeps all that the start has created.
-    pub fn keep(&mut self) {
+    fn keep(&mut self) {
         self.created.is_kept = true;
     }
 
-    /// Takes [`Claim::keep`] back, for a member that its cluster has never admitted.
-    pub fn give_up(&mut self) {
+    fn give_up(&mut self) {
         self.created.is_kept = false;
     }
 }

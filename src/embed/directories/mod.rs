@@ -14,8 +14,8 @@ pub use layout::MEMBER;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
-use super::options::Options;
 use crate::codec::format_1::identity::{Format, decode};
+use crate::config::options::Options;
 use crate::wal;
 use layout::{IDENTITY, Layout};
 

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use super::super::values::FlagValues;
 use crate::node::InitialMember;
-use crate::os::{DnsResolver, OsNet, OsRuntime};
-use crate::runtime::{Net, timeout};
+use crate::os::OsHost;
+use crate::runtime::{Machine, Net, timeout};
 
 /// The services whose records name members, and the scheme of their URLs.
 const SERVICES: [(&str, &str); 2] = [("etcd-server-ssl", "https"), ("etcd-server", "http")];
@@ -29,36 +29,47 @@ impl DnsNames {
 
     /// All members. `own` is this one, as the flags describe it.
     pub async fn members(&self, own: &InitialMember) -> Result<Vec<InitialMember>, String> {
-        let found = timeout::<OsRuntime, _>(TIMEOUT, self.find(own)).await;
+        self.members_on(&OsHost, own).await
+    }
+
+    pub(super) async fn members_on<M: Machine>(
+        &self,
+        machine: &M,
+        own: &InitialMember,
+    ) -> Result<Vec<InitialMember>, String> {
+        let found = timeout::<M::Runtime, _>(TIMEOUT, self.find(machine, own)).await;
         let found = found.unwrap_or_else(|| Err(format!("the name servers take more than {TIMEOUT:?}")));
         found.map_err(|reason| format!("--discovery-srv={}: {reason}", self.domain))
     }
 
-    async fn find(&self, own: &InitialMember) -> Result<Vec<InitialMember>, String> {
-        let resolver = DnsResolver::of_system().map_err(|error| error.to_string())?;
+    async fn find(&self, machine: &impl Machine, own: &InitialMember) -> Result<Vec<InitialMember>, String> {
         let mut urls = Vec::new();
         let names = SERVICES.map(|(service, _)| format!("_{service}{}._tcp.{}", self.suffix, self.domain));
         for (name, (_, scheme)) in names.iter().zip(SERVICES) {
             // Without the records of one service this member would compute another cluster than the others.
-            let services = resolver.services(name).await;
+            let services = machine.services(name).await;
             let services = services.map_err(|error| format!("cannot look up {name}: {error}"))?;
-            urls.extend(services.into_iter().map(|at| format!("{scheme}://{}:{}", at.host, at.port)));
+            urls.extend(services.into_iter().map(|(host, port)| format!("{scheme}://{host}:{port}")));
         }
         if urls.is_empty() {
             let names = names.join(" and ");
             return Err(format!("{names} have no SRV records; add one record for each member"));
         }
-        identify(urls, own).await
+        identify(&machine.net(), urls, own).await
     }
 }
 
 /// The members with these URLs. One of them is `own`, whose URL may have another name of the same machine.
-async fn identify(urls: Vec<String>, own: &InitialMember) -> Result<Vec<InitialMember>, String> {
+async fn identify(
+    net: &impl Net,
+    urls: Vec<String>,
+    own: &InitialMember,
+) -> Result<Vec<InitialMember>, String> {
     let (mut members, mut own_urls) = (Vec::new(), Vec::new());
     for url in urls {
         let mut name = url.clone();
         for own_url in &own.peer_urls {
-            if is_same(&url, own_url).await {
+            if is_same(net, &url, own_url).await {
                 own_urls.push(url.clone());
                 name.clone_from(&own.name);
                 break;
@@ -85,7 +96,7 @@ async fn identify(urls: Vec<String>, own: &InitialMember) -> Result<Vec<InitialM
 }
 
 /// Whether both URLs have the same scheme and lead to the same port of the same machine.
-async fn is_same(one: &str, other: &str) -> bool {
+async fn is_same(net: &impl Net, one: &str, other: &str) -> bool {
     let Some(((scheme, host, port), other)) = parts(one).zip(parts(other)) else { return false };
     if (scheme, port) != (other.0, other.2) {
         return false;
@@ -93,8 +104,8 @@ async fn is_same(one: &str, other: &str) -> bool {
     if host.eq_ignore_ascii_case(other.1) {
         return true;
     }
-    let addresses = OsNet.addresses(host).await.unwrap_or_default();
-    let others = OsNet.addresses(other.1).await.unwrap_or_default();
+    let addresses = net.addresses(host).await.unwrap_or_default();
+    let others = net.addresses(other.1).await.unwrap_or_default();
     addresses.iter().any(|address| others.contains(address))
 }
 
@@ -113,7 +124,7 @@ mod tests {
         let own = InitialMember { name: "own".to_owned(), peer_urls: vec![own.to_owned()] };
         let urls = urls.iter().map(|url| (*url).to_owned()).collect();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
-        runtime.block_on(identify(urls, &own))
+        runtime.block_on(identify(&OsHost.net(), urls, &own))
     }
 
     #[test]

@@ -9,10 +9,12 @@ use std::path::{Path, PathBuf};
 
 use super::backup::BackupOptions;
 use super::discovery::{self, Discovery};
-use super::logging::{self, LogSettings};
+use super::log::{self, LogSettings};
 use super::values::{FlagValues, Problems};
 use super::{duration, feature_gates, tls, urls};
 use crate::node::{AutoCompaction, InitialMember, NodeConfig};
+use crate::os::OsHost;
+use crate::runtime::Machine;
 use crate::server::ServerOptions;
 use crate::tls::TlsSettings;
 use crate::types::limits;
@@ -60,6 +62,15 @@ pub fn parse(
     values: &FlagValues,
     is_initialized: impl FnOnce(&Path) -> bool,
 ) -> Result<Options, Vec<String>> {
+    parse_for(values, OsHost.processors(), is_initialized)
+}
+
+/// [`parse`] for a machine with so many processors.
+pub fn parse_for(
+    values: &FlagValues,
+    processors: usize,
+    is_initialized: impl FnOnce(&Path) -> bool,
+) -> Result<Options, Vec<String>> {
     let mut problems = values.problems.clone();
     let data_dir = data_dir(values, &mut problems);
     let (initial_cluster, discovery) = if is_initialized(&data_dir) {
@@ -69,9 +80,12 @@ pub fn parse(
         (members, discovery::from_flags(values, &mut problems))
     };
     let listen_client = listen_addresses(values, &["listen-client-urls", "listen-client-http-urls"]);
-    let client_tls = tls::for_clients(values, &data_dir, &listen_client, &mut problems);
+    let mut client_tls = tls::for_clients(values, &data_dir, &listen_client, &mut problems);
     let mut node = node_config(values, initial_cluster, &mut problems);
     node.peer_tls = tls::for_members(values, &data_dir, &node.listen_peer, &mut problems);
+    let at_a_time = processors.div_ceil(2);
+    (node.hashes_at_a_time, node.slow_reads_at_a_time) = (at_a_time, at_a_time);
+    (client_tls.handshakes_at_a_time, node.peer_tls.handshakes_at_a_time) = (at_a_time, at_a_time);
     node.certificates = client_tls.certificates().chain(node.peer_tls.certificates()).cloned().collect();
     let listen_metrics = listen_addresses(values, &["listen-metrics-urls"]);
     if client_tls.certificate.is_none() && listen_metrics.iter().any(|address| address.starts_with("https")) {
@@ -87,13 +101,13 @@ pub fn parse(
         server: server_options(values, &mut problems),
         discovery,
         backup: BackupOptions::from_flags(values, &mut problems),
-        connection_threads: connection_threads(values),
+        connection_threads: connection_threads(values, processors),
         wal_dir: path(values, "wal-dir"),
         listen_client,
         listen_metrics,
         client_tls,
         self_signed_years: or_default(values.number("self-signed-cert-validity"), 1),
-        log: logging::settings(values, &mut problems, &mut warnings),
+        log: log::settings(values, &mut problems, &mut warnings),
         trace_file: path(values, "trace-file"),
         warnings,
         settings: values.settings(),
@@ -104,8 +118,7 @@ pub fn parse(
 
 /// The number of threads for client connections. With few processors a thread costs more than it gives: two threads
 /// that talk to each other need a quarter more time for a put than one (docs/PERFORMANCE.md).
-fn connection_threads(values: &FlagValues) -> usize {
-    let processors = std::thread::available_parallelism().map_or(1, |count| count.get());
+fn connection_threads(values: &FlagValues, processors: usize) -> usize {
     let by_processors = match processors {
         0..=2 => 0,
         3 => 1,
@@ -126,7 +139,6 @@ fn node_config(
         problems.add("--name is empty; give it as --name=NAME".to_owned());
     }
     let (heartbeat_interval_ms, election_timeout_ms) = raft_intervals(values, problems);
-    let processors = std::thread::available_parallelism().map_or(1, |count| count.get());
     let defaults = NodeConfig::new(values.text("name"), initial_cluster);
     NodeConfig {
         joins_existing_cluster: values.text("initial-cluster-state") == "existing",
@@ -163,8 +175,6 @@ fn node_config(
             limits::COMPACTION_SLEEP_MS,
         ),
         progress_interval_ms: progress_interval_ms(values),
-        hashes_at_a_time: processors.div_ceil(2),
-        slow_reads_at_a_time: processors.div_ceil(2),
         bcrypt_cost: values.number("bcrypt-cost"),
         auth_token_ttl_ms: or_default(
             values.number::<u64>("auth-token-ttl") * 1000,

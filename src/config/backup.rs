@@ -8,7 +8,8 @@ use std::sync::Arc;
 
 use super::values::{FlagValues, Problems};
 use crate::archive::{BackupKey, BackupSettings, BaseLimits, Directory, ObjectStore};
-use crate::os::{OsDisk, OsNet, OsRuntime};
+use crate::os::OsHost;
+use crate::runtime::{Machine, Runtime};
 use crate::s3::{Bucket, Credentials, Place};
 use crate::tls::FileFlag;
 
@@ -39,22 +40,23 @@ impl BackupUrl {
     }
 
     /// Opens the place for the member `name`. Errors: one line with the remedy.
-    pub fn open(&self, name: &str) -> Result<Arc<dyn ObjectStore>, String> {
+    pub fn open<M: Machine>(&self, machine: &M, name: &str) -> Result<Arc<dyn ObjectStore>, String> {
         match self {
             BackupUrl::Directory(path) => {
-                let disk = OsDisk::open(path, true).map_err(|error| {
+                let disk = machine.directory(path).map_err(|error| {
                     format!("cannot use the backup directory {}: {error}", path.display())
                 })?;
                 Ok(Arc::new(Directory::new(disk, name)))
             }
-            BackupUrl::Bucket { bucket, prefix } => {
-                open_bucket(bucket, prefix, |name| std::env::var(name).ok().filter(|value| !value.is_empty()))
-            }
+            BackupUrl::Bucket { bucket, prefix } => open_bucket(machine, bucket, prefix, |name| {
+                machine.variable(name).filter(|value| !value.is_empty())
+            }),
         }
     }
 }
 
-fn open_bucket(
+fn open_bucket<M: Machine>(
+    machine: &M,
     bucket: &str,
     prefix: &str,
     variable: impl Fn(&str) -> Option<String>,
@@ -73,16 +75,16 @@ fn open_bucket(
     let endpoint = endpoint.unwrap_or_else(|| format!("https://s3.{region}.amazonaws.com"));
     let authorities = variable("AWS_CA_BUNDLE").map(|path| FileFlag { flag: "AWS_CA_BUNDLE", path });
     let place = Place { endpoint, region, bucket: bucket.to_owned(), prefix: prefix.to_owned() };
-    let bucket = Bucket::<OsRuntime>::new(OsNet, place, credentials, authorities);
+    let bucket = Bucket::<M::Runtime>::new(machine.net(), place, credentials, authorities);
     Ok(Arc::new(bucket.map_err(|error| error.to_string())?))
 }
 
 /// Reads a key file.
-pub fn read_key(path: &Path) -> Result<BackupKey, String> {
+pub fn read_key<R: Runtime>(path: &Path) -> Result<BackupKey, String> {
     let shown = path.display();
-    let text =
-        std::fs::read_to_string(path).map_err(|error| format!("--backup-key-file {shown}: {error}"))?;
-    BackupKey::parse(&text).ok_or_else(|| {
+    let text = R::read_file(&path.to_string_lossy())
+        .map_err(|error| format!("--backup-key-file {shown}: {error}"))?;
+    BackupKey::parse(&String::from_utf8_lossy(&text)).ok_or_else(|| {
         format!("--backup-key-file {shown} has no key: 64 hexadecimal digits, as 'openssl rand -hex 32' prints them")
     })
 }
@@ -94,6 +96,8 @@ pub struct BackupOptions {
     key_file: Option<PathBuf>,
     interval_ms: u64,
     retention_ms: u64,
+    /// When a new base is saved. No flag changes it.
+    pub bases: BaseLimits,
 }
 
 impl BackupOptions {
@@ -113,6 +117,7 @@ impl BackupOptions {
                 key_file: path("backup-key-file"),
                 interval_ms: values.milliseconds("backup-interval").max(1),
                 retention_ms: values.milliseconds("backup-retention"),
+                bases: BaseLimits::default(),
             }),
             Err(forms) => {
                 problems.add(format!("--backup-url must be {forms}, not {url:?}"));
@@ -123,12 +128,16 @@ impl BackupOptions {
 
     /// Opens the place for the member `name`. Errors: one line with the remedy.
     pub fn open(&self, name: &str) -> Result<BackupSettings, String> {
+        self.open_on(&OsHost, name)
+    }
+
+    pub(crate) fn open_on<M: Machine>(&self, machine: &M, name: &str) -> Result<BackupSettings, String> {
         Ok(BackupSettings {
-            store: self.url.open(name)?,
-            key: self.key_file.as_deref().map(read_key).transpose()?,
+            store: self.url.open(machine, name)?,
+            key: self.key_file.as_deref().map(read_key::<M::Runtime>).transpose()?,
             interval_ms: self.interval_ms,
             retention_ms: self.retention_ms,
-            bases: BaseLimits::default(),
+            bases: self.bases,
         })
     }
 }
@@ -151,10 +160,10 @@ mod tests {
 
     #[test]
     fn a_bucket_needs_credentials() {
-        let error = open_bucket("b", "", |_| None).expect_err("refused");
+        let error = open_bucket(&OsHost, "b", "", |_| None).expect_err("refused");
         assert!(error.contains("AWS_ACCESS_KEY_ID"), "{error}");
-        let opened =
-            open_bucket("b", "x", |name| name.contains("KEY").then(|| "k".to_owned())).expect("opened");
+        let opened = open_bucket(&OsHost, "b", "x", |name| name.contains("KEY").then(|| "k".to_owned()))
+            .expect("opened");
         assert_eq!(format!("{opened:?}"), "s3://b/x");
     }
 }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use serde_json::{Map, Value};
 
-use super::super::values::{FlagValues, Problems};
+use super::values::{FlagValues, Problems};
 
 const MEGABYTE: u64 = 1024 * 1024;
 
@@ -12,18 +12,18 @@ const MEGABYTE: u64 = 1024 * 1024;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogSettings {
     /// `debug`, `info`, `warn`, `error`, `panic` or `fatal`.
-    pub(super) level: String,
+    pub(crate) level: String,
     /// Whether lines are JSON.
-    pub(super) is_json: bool,
+    pub(crate) is_json: bool,
     /// Where the lines go, each output once.
-    pub(super) outputs: Vec<LogOutput>,
+    pub(crate) outputs: Vec<LogOutput>,
     /// When a file is full, and what happens with it then.
-    pub(super) rotation: Option<Rotation>,
+    pub(crate) rotation: Option<Rotation>,
 }
 
 /// Where log lines go.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum LogOutput {
+pub(crate) enum LogOutput {
     Stderr,
     Stdout,
     File(PathBuf),
@@ -31,7 +31,7 @@ pub(super) enum LogOutput {
 
 /// A full file gets the time as a part of its name, and a new one begins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Rotation {
+pub(crate) struct Rotation {
     /// Maximum size of a file, except for a single longer line.
     pub max_bytes: u64,
     /// Days after which a full file is removed; 0 for never.

@@ -1,10 +1,10 @@
 //! The flags for TLS.
 
+use std::io::ErrorKind;
 use std::path::Path;
 
 use super::values::{FlagValues, Problems};
-use crate::os::OsRuntime;
-use crate::runtime::Runtime;
+use crate::runtime::{Machine, Runtime};
 use crate::tls::{
     CertificateFiles, FileFlag, TlsSettings, TlsVersion, check_cipher_suite, is_insecure_suite, self_signed,
 };
@@ -153,13 +153,7 @@ fn common(values: &FlagValues, problems: &mut Problems) -> TlsSettings {
             "--cipher-suites only concerns TLS 1.2, which --tls-min-version excludes; remove one of them";
         problems.add(line.to_owned());
     }
-    let processors = std::thread::available_parallelism().map_or(1, |count| count.get());
-    TlsSettings {
-        cipher_suites,
-        versions: (lowest, highest),
-        handshakes_at_a_time: processors.div_ceil(2),
-        ..TlsSettings::default()
-    }
+    TlsSettings { cipher_suites, versions: (lowest, highest), ..TlsSettings::default() }
 }
 
 fn file(values: &FlagValues, flag: &'static str) -> Option<FileFlag> {
@@ -181,12 +175,19 @@ fn certificate(
 
 /// Creates the automatic certificate of `settings`, if they name one that does not exist yet. It is valid for the hosts
 /// of `addresses`.
-pub fn create_certificate(settings: &TlsSettings, addresses: &[String], years: i64) -> Result<(), String> {
+pub fn create_certificate<M: Machine>(
+    machine: &M,
+    settings: &TlsSettings,
+    addresses: &[String],
+    years: i64,
+) -> Result<(), String> {
     let Some(files) = settings.certificate.as_ref().filter(|_| settings.accepts_any_server) else {
         return Ok(());
     };
-    let (certificate_path, key_path) = (Path::new(&files.certificate.path), Path::new(&files.key.path));
-    if certificate_path.exists() && key_path.exists() {
+    let (certificate_path, key_path) = (&files.certificate.path, &files.key.path);
+    let is_missing =
+        |path| M::Runtime::read_file(path).is_err_and(|error| error.kind() == ErrorKind::NotFound);
+    if !is_missing(certificate_path) && !is_missing(key_path) {
         return Ok(());
     }
     let host = |address: &String| {
@@ -195,22 +196,16 @@ pub fn create_certificate(settings: &TlsSettings, addresses: &[String], years: i
         host.trim_start_matches('[').trim_end_matches(']').to_owned()
     };
     let hosts: Vec<String> = addresses.iter().map(host).collect();
-    let now = i64::try_from(OsRuntime::wall_time().0 / 1_000_000_000).unwrap_or(0);
+    let now = i64::try_from(M::Runtime::wall_time().0 / 1_000_000_000).unwrap_or(0);
     let flag = files.certificate.flag;
     let (certificate, key) = self_signed(&hosts, now, years * 365 * 86_400).map_err(|error| {
         format!("--{flag}: cannot create a certificate for {}: {error}", hosts.join(", "))
     })?;
-    tracing::warn!(path = %certificate_path.display(), years, "creating a certificate that signs itself");
-    let written = write(certificate_path, &certificate, 0o644).and_then(|()| write(key_path, &key, 0o600));
+    tracing::warn!(path = certificate_path, years, "creating a certificate that signs itself");
+    let written = machine
+        .write_file(certificate_path, certificate.as_bytes(), 0o644)
+        .and_then(|()| machine.write_file(key_path, key.as_bytes(), 0o600));
     written.map_err(|error| format!("--{flag}: cannot write {}: {error}", files.certificate.path))
-}
-
-fn write(path: &Path, text: &str, mode: u32) -> std::io::Result<()> {
-    use std::io::Write;
-    use std::os::unix::fs::OpenOptionsExt;
-    path.parent().map_or(Ok(()), std::fs::create_dir_all)?;
-    let mut options = std::fs::OpenOptions::new();
-    options.write(true).create(true).truncate(true).mode(mode).open(path)?.write_all(text.as_bytes())
 }
 
 /// Notes for the log about flags that have no effect.

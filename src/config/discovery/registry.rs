@@ -11,8 +11,8 @@ use super::super::{member_list, tls};
 use crate::grpc_client::{FoundKey, KeysClient, KeysError};
 use crate::members::id::member_id;
 use crate::node::InitialMember;
-use crate::os::{OsNet, OsRuntime};
-use crate::runtime::{Runtime, timeout};
+use crate::os::OsHost;
+use crate::runtime::{Machine, Runtime, timeout};
 use crate::tls::{SecureNet, TlsSettings};
 
 /// Time limits of etcd, which a value of 0 stands for.
@@ -95,17 +95,26 @@ impl Registry {
 
     /// Registers `own`, this member, and returns all members once they have registered.
     pub async fn members(&self, own: &InitialMember) -> Result<Vec<InitialMember>, String> {
-        let net = SecureNet::new(OsNet, self.tls.clone()).map_err(|error| error.to_string())?;
+        self.members_on(&OsHost, own).await
+    }
+
+    pub(super) async fn members_on<M: Machine>(
+        &self,
+        machine: &M,
+        own: &InitialMember,
+    ) -> Result<Vec<InitialMember>, String> {
+        let net = SecureNet::<M::Runtime>::new(machine.net(), self.tls.clone())
+            .map_err(|error| error.to_string())?;
         let mut state = "no endpoint was reached".to_owned();
-        let members = timeout::<OsRuntime, _>(PATIENCE, self.retry(&net, own, &mut state)).await;
+        let members = timeout::<M::Runtime, _>(PATIENCE, self.retry(&net, own, &mut state)).await;
         let members = members.unwrap_or_else(|| Err(format!("given up after {PATIENCE:?}: {state}")));
         members.map_err(|reason| format!("discovery with the token {}: {reason}", self.token))
     }
 
     /// Asks one endpoint after the other until there is a definite result. `state` tells how far it has come.
-    async fn retry(
+    async fn retry<R: Runtime>(
         &self,
-        net: &SecureNet<OsRuntime>,
+        net: &SecureNet<R>,
         own: &InitialMember,
         state: &mut String,
     ) -> Result<Vec<InitialMember>, String> {
@@ -120,31 +129,31 @@ impl Registry {
                     }
                 }
             }
-            OsRuntime::sleep(POLL).await;
+            R::sleep(POLL).await;
         }
     }
 
-    async fn register(
+    async fn register<R: Runtime>(
         &self,
-        net: &SecureNet<OsRuntime>,
+        net: &SecureNet<R>,
         endpoint: &str,
         own: &InitialMember,
         state: &mut String,
     ) -> Result<Vec<InitialMember>, KeysError> {
-        let connecting = KeysClient::connect::<OsRuntime>(net, endpoint, self.user.as_ref());
-        let mut client = within(self.dial_timeout, connecting).await?;
+        let connecting = KeysClient::connect::<R>(net, endpoint, self.user.as_ref());
+        let mut client = within::<R, _>(self.dial_timeout, connecting).await?;
         let prefix = format!("/_etcd/registry/{}", self.token);
         let own_key = format!("{prefix}/members/{:x}", member_id(&own.peer_urls, &self.token));
-        let size = self.size(&mut client, &format!("{prefix}/_config/size")).await?;
+        let size = self.size::<R>(&mut client, &format!("{prefix}/_config/size")).await?;
         // The character after the slash ends the range of all keys that begin with the name.
         let (first, end) = (format!("{prefix}/members/"), format!("{prefix}/members0"));
         loop {
-            let found = within(self.request_timeout, client.range(&first, &end)).await?;
+            let found = within::<R, _>(self.request_timeout, client.range(&first, &end)).await?;
             match place(found, &own_key, size).map_err(KeysError::Refused)? {
                 Place::Complete(members) => return Ok(members),
                 Place::Absent => {
                     let value = member_list::write(own);
-                    within(self.request_timeout, client.put(&own_key, &value)).await?;
+                    within::<R, _>(self.request_timeout, client.put(&own_key, &value)).await?;
                 }
                 Place::Waiting(count) => {
                     let reached = format!("{count} of {size} members have registered");
@@ -152,15 +161,15 @@ impl Registry {
                         tracing::info!("waiting for other members: {reached}");
                         *state = reached;
                     }
-                    OsRuntime::sleep(POLL).await;
+                    R::sleep(POLL).await;
                 }
             }
         }
     }
 
     /// The number of members of the new cluster.
-    async fn size(&self, client: &mut KeysClient, key: &str) -> Result<usize, KeysError> {
-        let found = within(self.request_timeout, client.range(key, "")).await?;
+    async fn size<R: Runtime>(&self, client: &mut KeysClient, key: &str) -> Result<usize, KeysError> {
+        let found = within::<R, _>(self.request_timeout, client.range(key, "")).await?;
         let remedy = format!("put the number of members there, as in 'etcdctl put {key} 3'");
         let Some(found) = found.first() else {
             return Err(KeysError::Refused(format!("the registry has no key {key}; {remedy}")));
@@ -171,12 +180,12 @@ impl Registry {
     }
 }
 
-async fn within<T>(
+async fn within<R: Runtime, T>(
     limit: Duration,
     request: impl Future<Output = Result<T, KeysError>>,
 ) -> Result<T, KeysError> {
     let late = || Err(KeysError::Unavailable(format!("it has not answered within {limit:?}")));
-    timeout::<OsRuntime, _>(limit, request).await.unwrap_or_else(late)
+    timeout::<R, _>(limit, request).await.unwrap_or_else(late)
 }
 
 /// Errors: all places have other members, or a member has registered nonsense.

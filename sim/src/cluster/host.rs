@@ -1,0 +1,70 @@
+//! A simulated machine as the host of a member.
+
+use std::io;
+use std::path::Path;
+
+use etched::cli::Options;
+use etched::embed::{Host, PlainDirectory};
+use etched::runtime::{Disk, Machine};
+
+use crate::world::{NodeId, SimDisk, SimNet, SimRuntime, World};
+
+/// The machine `node`. The path `/mnt/nN` is the disk of machine N, on all machines.
+#[derive(Clone)]
+pub struct SimHost {
+    pub world: World,
+    pub node: NodeId,
+}
+
+/// The path of a machine's disk.
+pub fn mount_point(node: NodeId) -> String {
+    format!("/mnt/{node}")
+}
+
+/// The machine whose disk has `path`, and the path on that disk.
+fn locate(path: &Path) -> Option<(NodeId, &str)> {
+    let path = path.to_str()?.strip_prefix("/mnt/n")?;
+    let (number, inside) = path.split_once('/').unwrap_or((path, ""));
+    Some((NodeId(number.parse().ok()?), inside))
+}
+
+impl Machine for SimHost {
+    type Runtime = SimRuntime;
+
+    fn net(&self) -> SimNet {
+        self.world.net_of(self.node)
+    }
+
+    fn open_file_limit(&self) -> io::Result<u64> {
+        Ok(1024)
+    }
+
+    fn directory(&self, path: &Path) -> io::Result<SimDisk> {
+        let (node, inside) = locate(path).ok_or(io::ErrorKind::NotFound)?;
+        let disk = self.world.disk_of(node);
+        Ok(if inside.is_empty() { disk } else { disk.subdirectory(inside) })
+    }
+
+    fn write_file(&self, path: &str, content: &[u8], _mode: u32) -> io::Result<()> {
+        self.world.write_file(path, content.to_vec());
+        Ok(())
+    }
+}
+
+impl Host for SimHost {
+    type Directory = PlainDirectory<SimDisk>;
+    type Workers = ();
+
+    fn knows_its_cluster(&self, data_dir: &Path) -> bool {
+        locate(data_dir).is_some_and(|(node, inside)| {
+            let identity = Path::new(inside).join("identity");
+            self.world.disk(node).files().iter().any(|file| Path::new(file) == identity)
+        })
+    }
+
+    async fn claim(&self, options: &Options) -> Result<Self::Directory, String> {
+        let disk = self.directory(&options.data_dir);
+        disk.map(PlainDirectory)
+            .map_err(|error| format!("--data-dir {}: {error}", options.data_dir.display()))
+    }
+}

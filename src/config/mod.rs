@@ -1,0 +1,15 @@
+//! A member's configuration: etcd's flags, variables and configuration file, and what they mean.
+
+pub mod arguments;
+pub mod backup;
+pub mod config_file;
+pub mod discovery;
+mod duration;
+mod feature_gates;
+pub mod flags;
+pub mod log;
+pub mod member_list;
+pub mod options;
+pub mod tls;
+mod urls;
+pub mod values;

@@ -1,0 +1,118 @@
+//! What differs between the places in which a member runs.
+
+use std::future::Future;
+use std::io;
+use std::path::Path;
+
+use futures_util::future::BoxFuture;
+
+use crate::config::options::Options;
+use crate::runtime::{Disk, DiskOf, Machine, Runtime, Task};
+use crate::tls::SecureListener;
+use crate::{node, wal};
+
+/// A machine that runs members: [`super::OsHost`] in production, others in simulators.
+pub trait Host: Machine {
+    /// A data directory that no other process uses.
+    type Directory: DataDirectory<Disk = DiskOf<Self>>;
+    /// What serves client connections. `()` serves them on the member's own thread.
+    type Workers: Workers<Self::Runtime>;
+
+    /// Whether `data_dir` has a member that needs no `--initial-cluster`.
+    fn knows_its_cluster(&self, data_dir: &Path) -> bool;
+
+    /// Errors: a directory that [`Host::claim`] would refuse. Changes nothing.
+    fn check_directories(&self, _options: &Options) -> Result<(), String> {
+        Ok(())
+    }
+
+    /// Takes the directories of `--data-dir` and `--wal-dir`. Errors: one line with the remedy.
+    fn claim(&self, options: &Options) -> impl Future<Output = Result<Self::Directory, String>> + Send;
+
+    /// Runs a member's `program`, and calls `report` with its result or with the reason of a [`Runtime::crash`]. By
+    /// default it is a task of the caller's process, which a crash ends as a whole.
+    fn launch<T: Send + 'static>(
+        &self,
+        program: BoxFuture<'static, T>,
+        report: impl FnOnce(Result<T, String>) + Send + 'static,
+    ) -> io::Result<()> {
+        Self::Runtime::spawn_detached("member", async move { report(Ok(program.await)) });
+        Ok(())
+    }
+}
+
+/// A start's hold on its data directory. Errors are one line with the remedy.
+pub trait DataDirectory: Send + 'static {
+    /// A folder.
+    type Disk: Disk;
+
+    /// The member's files and its log where they are now, for reading.
+    fn disks(&self) -> Result<(Self::Disk, Self::Disk), String>;
+
+    /// Puts all files in their places, and returns the member's folder for writing.
+    fn arrange(&mut self) -> Result<Self::Disk, String>;
+
+    /// Keeps what the start has created. Otherwise dropping this may remove it.
+    fn keep(&mut self) {}
+
+    /// Takes [`DataDirectory::keep`] back, for a member that its cluster has never admitted.
+    fn give_up(&mut self) {}
+
+    /// Removes a member that has no data. After each step the directory is one that a first start may leave.
+    fn discard_member(&mut self) -> impl Future<Output = Result<(), String>> + Send;
+}
+
+/// A folder that holds a member's files and its log, and that nobody else has written to.
+#[derive(Debug)]
+pub struct PlainDirectory<D>(pub D);
+
+impl<D: Disk> DataDirectory for PlainDirectory<D> {
+    type Disk = D;
+
+    fn disks(&self) -> Result<(D, D), String> {
+        Ok((self.0.clone(), self.0.subdirectory(wal::DIRECTORY)))
+    }
+
+    fn arrange(&mut self) -> Result<D, String> {
+        Ok(self.0.clone())
+    }
+
+    async fn discard_member(&mut self) -> Result<(), String> {
+        let removed = node::discard_member(&self.0).await;
+        removed.map_err(|error| format!("cannot empty data directory {}: {error}", self.0.display()))
+    }
+}
+
+/// The threads that serve a member's client connections.
+pub trait Workers<R: Runtime>: Sized + Send {
+    /// Starts the threads that `--connection-threads` asks for.
+    fn start(wanted: usize) -> io::Result<Self>;
+
+    /// The number of servers between which a listener is shared; at least 1.
+    fn servers(&self) -> usize;
+
+    /// Runs `server` for each share of `listener`.
+    fn serve<F: Future<Output = ()> + Send + 'static>(
+        &self,
+        listener: SecureListener<R>,
+        server: impl Fn(SecureListener<R>) -> F,
+    ) -> io::Result<Vec<Task<()>>>;
+}
+
+impl<R: Runtime> Workers<R> for () {
+    fn start(_wanted: usize) -> io::Result<()> {
+        Ok(())
+    }
+
+    fn servers(&self) -> usize {
+        1
+    }
+
+    fn serve<F: Future<Output = ()> + Send + 'static>(
+        &self,
+        listener: SecureListener<R>,
+        server: impl Fn(SecureListener<R>) -> F,
+    ) -> io::Result<Vec<Task<()>>> {
+        Ok(vec![R::spawn("server", server(listener))])
+    }
+}

@@ -1,0 +1,169 @@
+//! A member from its configuration to its end: claim, listen, open, serve, stop.
+
+use std::sync::Arc;
+
+use super::listeners::Listeners;
+use super::{Config, DataDirectory, Error, Exit, Host};
+use crate::node::{EndReason, Node, NodeConfig, Preflight, Verdict};
+use crate::runtime::channel::watch;
+use crate::runtime::{Either, Runtime, select};
+use crate::tls::report_expiry;
+
+pub const VERSION: &str = env!("CARGO_PKG_VERSION");
+/// The commit, which packages name at the build (docs/OPERATIONS.md).
+pub const GIT_SHA: &str = match option_env!("ETCHED_GIT_SHA") {
+    Some(commit) => commit,
+    None => "unknown",
+};
+
+/// How far a member is. It passes the phases in this order, and may skip some.
+#[derive(Clone, Debug)]
+pub(super) enum Phase {
+    Opening,
+    /// It takes part in consensus, and waits for its cluster.
+    Joining,
+    /// It serves clients on these addresses.
+    Serving(Vec<String>),
+    /// It is going to end like this.
+    Stopping(Result<Exit, Error>),
+    Ended(Result<Exit, Error>),
+}
+
+/// What a running member shares with its handle.
+pub(super) struct Control<R: Runtime> {
+    pub phase: watch::Sender<Phase>,
+    /// Set while the member is open.
+    pub node: watch::Sender<Option<Node<R>>>,
+    must_stop: watch::Sender<bool>,
+}
+
+impl<R: Runtime> Control<R> {
+    pub fn new() -> Self {
+        let (phase, node) = (watch::channel(Phase::Opening).0, watch::channel(None).0);
+        Control { phase, node, must_stop: watch::channel(false).0 }
+    }
+
+    pub fn request_stop(&self) {
+        self.must_stop.send_if_modified(|must_stop| !std::mem::replace(must_stop, true));
+    }
+
+    async fn stop_requested(&self) {
+        // This has the sender.
+        let _ = self.must_stop.subscribe().wait_for(|must_stop| *must_stop).await;
+    }
+
+    pub fn enter(&self, next: Phase) {
+        self.phase.send_if_modified(|phase| {
+            *phase = next;
+            true
+        });
+    }
+}
+
+/// Lends the node to the handle. It is taken back however the member ends, because it keeps the directory locked.
+struct Lent<'a, R: Runtime>(&'a Control<R>);
+
+impl<'a, R: Runtime> Lent<'a, R> {
+    fn new(control: &'a Control<R>, node: &Node<R>) -> Self {
+        control.node.send_if_modified(|lent| lent.replace(node.clone()).is_none());
+        control.enter(Phase::Joining);
+        Lent(control)
+    }
+}
+
+impl<R: Runtime> Drop for Lent<'_, R> {
+    fn drop(&mut self) {
+        self.0.node.send_if_modified(|lent| lent.take().is_some());
+    }
+}
+
+/// Runs a member to its end.
+pub(super) async fn run<H: Host>(
+    mut config: Config<H>,
+    control: Arc<Control<H::Runtime>>,
+) -> Result<Exit, Error> {
+    let Config { options, host, .. } = &config;
+    options.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
+    let mut directory = host.claim(options).await.map_err(Error::Start)?;
+    let mut listeners =
+        Listeners::bind(host, options, control.node.subscribe()).await.map_err(Error::Start)?;
+    let _expiry = H::Runtime::spawn(
+        "certificate expiry",
+        report_expiry::<H::Runtime>(options.node.certificates.clone()),
+    );
+    let opened = select(open(&mut config, &mut directory), control.stop_requested()).await;
+    let Either::First(opened) = opened else {
+        // As after a crash: the member may have told others of its files already.
+        directory.keep();
+        return Ok(Exit::Stopped);
+    };
+    let Some(node) = opened.map_err(Error::Start)? else { return Ok(Exit::Restart) };
+    let _lent = Lent::new(&control, &node);
+    tracing::info!(
+        name = node.config().name,
+        member_id = format!("{:x}", node.member_id()),
+        cluster_id = format!("{:x}", node.cluster_id()),
+        version = VERSION,
+        git_sha = GIT_SHA,
+        settings = config.options.settings,
+        "started member"
+    );
+    let end = serve(&node, &mut listeners, &mut directory, &control).await;
+    control.enter(Phase::Stopping(end.clone()));
+    node.stop().await;
+    listeners.closed().await;
+    tracing::info!("stopped");
+    end
+}
+
+/// Opens the member once nothing speaks against it. `None` if it has to start again with an emptied directory.
+async fn open<H: Host>(
+    Config { options, host, intended }: &mut Config<H>,
+    directory: &mut H::Directory,
+) -> Result<Option<Node<H::Runtime>>, String> {
+    if let Some(discovery) = &options.discovery {
+        discovery.complete_on(host, &mut options.node).await?;
+    }
+    let (disk, log) = directory.disks()?;
+    let preflight = Preflight::<H::Runtime> { config: &options.node, intended, net: host.net(), disk, log };
+    if preflight.run().await.map_err(|error| error.to_string())? == Verdict::Discard {
+        tracing::warn!("the data directory has no data, and an id that the cluster refuses; joining anew");
+        return directory.discard_member().await.map(|()| None);
+    }
+    let backup = options.backup.as_ref().map(|it| it.open_on(host, &options.node.name)).transpose()?;
+    if !options.node.sync {
+        tracing::warn!("--unsafe-no-fsync is set: a machine failure loses acknowledged writes");
+    }
+    let config = NodeConfig { backup: backup.or(options.node.backup.take()), ..options.node.clone() };
+    let opened = Node::open(config, host.net(), directory.arrange()?).await;
+    opened.inspect(|_| directory.keep()).map(Some).map_err(|error| error.to_string())
+}
+
+/// Serves clients until the member has to stop. As in etcd, that begins once it has joined its cluster.
+async fn serve<H: Host>(
+    node: &Node<H::Runtime>,
+    listeners: &mut Listeners<H>,
+    directory: &mut H::Directory,
+    control: &Control<H::Runtime>,
+) -> Result<Exit, Error> {
+    let mut interrupted = Box::pin(select(control.stop_requested(), node.must_end()));
+    let (end, has_joined) = match select(node.ready(), interrupted.as_mut()).await {
+        Either::First(()) => {
+            control.enter(Phase::Serving(listeners.serve_clients(node).map_err(Error::Start)?));
+            (interrupted.await, true)
+        }
+        Either::Second(end) => (end, false),
+    };
+    let Either::Second((reason, text)) = end else { return Ok(Exit::Stopped) };
+    tracing::error!("{text}; shutting down");
+    match reason {
+        EndReason::Replaced => Ok(Exit::Restart),
+        EndReason::Removed if has_joined => Ok(Exit::Removed),
+        EndReason::Removed | EndReason::LostData => {
+            if !has_joined {
+                directory.give_up();
+            }
+            Err(Error::Refused(text))
+        }
+    }
+}

@@ -1,0 +1,121 @@
+//! A member's ports for clients and for metrics, and their servers.
+
+use super::host::{Host, Workers};
+use crate::config::options::Options;
+use crate::config::tls;
+use crate::node::Node;
+use crate::runtime::channel::watch;
+use crate::runtime::{Listener, Runtime, Task};
+use crate::server::{ServerOptions, serve, serve_monitoring};
+use crate::tls::{SecureListener, SecureNet, TlsSettings};
+
+/// Bounds of the number of open files that client connections leave to the member. A quarter of the limit is
+/// reserved between them.
+const MIN_RESERVED_FILES: u64 = 150;
+const MAX_RESERVED_FILES: u64 = 1024;
+/// Connections of each port for metrics and health checks. They are among the reserved files.
+const MAX_MONITORING_CONNECTIONS: usize = 32;
+
+/// The bound ports of a member.
+pub(super) struct Listeners<H: Host> {
+    /// Ports for clients that are not served yet. Their connections wait.
+    waiting: Vec<SecureListener<H::Runtime>>,
+    limits: ServerOptions,
+    servers: Vec<Task<()>>,
+    workers: H::Workers,
+}
+
+impl<H: Host> Listeners<H> {
+    /// Binds all ports, and serves metrics and health checks at once. `node` is empty until the member is open.
+    pub async fn bind(
+        host: &H,
+        options: &Options,
+        node: watch::Receiver<Option<Node<H::Runtime>>>,
+    ) -> Result<Self, String> {
+        for (settings, addresses, flag) in [
+            (&options.client_tls, &options.listen_client, "listen-client-urls"),
+            (&options.node.peer_tls, &options.node.listen_peer, "listen-peer-urls"),
+        ] {
+            tls::create_certificate(host, settings, addresses, options.self_signed_years)?;
+            tls::warnings(settings, addresses, flag).iter().for_each(|warning| tracing::warn!("{warning}"));
+        }
+        let waiting = listen(host, options, &options.listen_client, "clients", "listen-client-urls").await?;
+        let metrics =
+            listen(host, options, &options.listen_metrics, "metrics", "listen-metrics-urls").await?;
+        // Before the member's tasks start, so that all of them receive wake-ups in batches.
+        let workers = H::Workers::start(options.connection_threads)
+            .map_err(|error| format!("cannot start --connection-threads: {error}"))?;
+        let share = max_client_connections(host)?.div_ceil(waiting.len().max(1) * workers.servers());
+        let max_connections = share.min(options.server.max_connections);
+        let limits = ServerOptions { max_connections, ..options.server.clone() };
+        let serve_metrics = |listener: SecureListener<H::Runtime>| {
+            tracing::info!(address = listener.local_address(), "serving metrics");
+            let limits = ServerOptions { max_connections: MAX_MONITORING_CONNECTIONS, ..limits.clone() };
+            H::Runtime::spawn("monitoring", serve_monitoring(node.clone(), listener, limits))
+        };
+        let servers = metrics.into_iter().map(serve_metrics).collect();
+        Ok(Listeners { waiting, limits, servers, workers })
+    }
+
+    /// Begins to serve clients. Returns the addresses of their ports.
+    pub fn serve_clients(&mut self, node: &Node<H::Runtime>) -> Result<Vec<String>, String> {
+        let mut addresses = Vec::new();
+        for listener in self.waiting.drain(..) {
+            let address = listener.local_address();
+            let servers =
+                self.workers.serve(listener, |share| serve(node.clone(), share, self.limits.clone()));
+            self.servers
+                .extend(servers.map_err(|error| format!("cannot serve clients on {address}: {error}"))?);
+            tracing::info!(address, "ready to serve client requests");
+            addresses.push(address);
+        }
+        Ok(addresses)
+    }
+
+    /// Waits for the servers, which end once their node has stopped.
+    pub async fn closed(self) {
+        for server in self.servers {
+            // A server that panics ends the member.
+            let _ = server.await;
+        }
+    }
+}
+
+/// The number of client connections that leaves enough open files for the log, the checkpoint and other members.
+fn max_client_connections(host: &impl Host) -> Result<usize, String> {
+    let limit =
+        host.open_file_limit().map_err(|error| format!("cannot read the limit of open files: {error}"))?;
+    let reserved = (limit / 4).clamp(MIN_RESERVED_FILES, MAX_RESERVED_FILES);
+    if limit <= reserved {
+        return Err(format!(
+            "the limit of {limit} open files is too low; raise it with 'ulimit -n {}' or higher",
+            2 * MIN_RESERVED_FILES
+        ));
+    }
+    Ok(usize::try_from(limit - reserved).unwrap_or(usize::MAX))
+}
+
+/// Listens on `addresses`, the URLs of `flag`, for `purpose`.
+async fn listen<H: Host>(
+    host: &H,
+    options: &Options,
+    addresses: &[String],
+    purpose: &str,
+    flag: &str,
+) -> Result<Vec<SecureListener<H::Runtime>>, String> {
+    // As in etcd, the files do not matter if all URLs are plain.
+    let is_encrypted = addresses.iter().any(|address| address.starts_with("https"));
+    let settings = if is_encrypted { options.client_tls.clone() } else { TlsSettings::default() };
+    let net = SecureNet::new(host.net(), settings).map_err(|error| error.to_string())?;
+    let mut listeners = Vec::new();
+    for address in addresses {
+        let listener = net.listen_among(address, addresses).await.map_err(|error| {
+            format!(
+                "cannot listen for {purpose} on {address}: {error}; stop the process that uses the address or \
+                 change --{flag}"
+            )
+        })?;
+        listeners.push(listener);
+    }
+    Ok(listeners)
+}

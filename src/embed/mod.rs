@@ -1,0 +1,18 @@
+//! Runs a member inside a program, like etcd's package `embed`. The `etched` binary and the simulators start and stop
+//! theirs with the same [`Member`]; they differ in the [`Host`].
+
+mod config;
+pub(crate) mod directories;
+mod end;
+mod host;
+mod lifecycle;
+mod listeners;
+mod member;
+mod os_host;
+
+pub use crate::os::OsHost;
+pub use config::Config;
+pub use end::{Error, Exit};
+pub use host::{DataDirectory, Host, PlainDirectory, Workers};
+pub(crate) use lifecycle::{GIT_SHA, VERSION};
+pub use member::Member;

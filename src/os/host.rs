@@ -1,0 +1,47 @@
+//! The machine on which this process runs.
+
+use std::io::{self, Write};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::Path;
+
+use super::{DnsResolver, OsDisk, OsNet, OsRuntime, raise_open_file_limit};
+use crate::runtime::Machine;
+
+/// The machine on which this process runs.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct OsHost;
+
+impl Machine for OsHost {
+    type Runtime = OsRuntime;
+
+    fn net(&self) -> OsNet {
+        OsNet
+    }
+
+    fn processors(&self) -> usize {
+        std::thread::available_parallelism().map_or(1, |count| count.get())
+    }
+
+    fn open_file_limit(&self) -> io::Result<u64> {
+        raise_open_file_limit()
+    }
+
+    fn variable(&self, name: &str) -> Option<String> {
+        std::env::var(name).ok()
+    }
+
+    fn directory(&self, path: &Path) -> io::Result<OsDisk> {
+        OsDisk::open(path, true)
+    }
+
+    fn write_file(&self, path: &str, content: &[u8], mode: u32) -> io::Result<()> {
+        Path::new(path).parent().map_or(Ok(()), std::fs::create_dir_all)?;
+        let mut options = std::fs::OpenOptions::new();
+        options.write(true).create(true).truncate(true).mode(mode).open(path)?.write_all(content)
+    }
+
+    async fn services(&self, name: &str) -> io::Result<Vec<(String, u16)>> {
+        let services = DnsResolver::of_system()?.services(name).await?;
+        Ok(services.into_iter().map(|service| (service.host, service.port)).collect())
+    }
+}
