@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 use crate::runtime::channel::oneshot;
 use crate::runtime::{Either, Runtime, WallTime, select};
-use crate::state::Applied;
+use crate::state::{Applied, View};
 use crate::types::{Command, Error, KeyRange, LeaseId, LogPosition, PutResponse, RangeRequest, Response};
 
 use super::Node;
@@ -59,13 +59,9 @@ pub(super) async fn forward_tick<R: Runtime>(node: &Node<R>, bytes: Bytes) -> Re
 }
 
 /// `NewLeaderRenewsAll`: the first tick of a leader renews all leases.
-pub(super) fn renew_all<R: Runtime>(
-    node: &Node<R>,
-    mut renewed: Vec<LeaseId>,
-    last_applied: Option<u64>,
-) -> Vec<LeaseId> {
+pub(super) fn renew_all(view: &View, mut renewed: Vec<LeaseId>, last_applied: Option<u64>) -> Vec<LeaseId> {
     if last_applied.is_none() {
-        renewed.extend(node.view().leases().iter().map(|(id, _)| id));
+        renewed.extend(view.leases().iter().map(|(id, _)| id));
     }
     renewed
 }

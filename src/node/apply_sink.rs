@@ -1,50 +1,26 @@
 //! Publishes each applied batch to this member's watchers, readers and proposers.
 
-use std::marker::PhantomData;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
-use super::auth::Tokens;
+use super::auth::Logins;
 use super::integrity::Integrity;
+use super::lease::Lessor;
 use super::metrics::Metrics;
 use super::published::Published;
 use super::space::Space;
 use crate::raft::{AppliedEntry, ApplySink};
-use crate::runtime::channel::Notify;
-use crate::runtime::{Observation, Runtime, lock};
+use crate::runtime::{Observation, Runtime};
 use crate::state::{Applied, View};
-use crate::types::{Command, Digest, Response};
+use crate::types::{Command, Digest};
 
 /// The node's implementation of [`ApplySink`].
-pub(super) struct NodeApplySink<R> {
-    published: Arc<Published>,
-    /// See [`super::Inner::granted`].
-    granted: Arc<Notify>,
-    tokens: Arc<Mutex<Tokens>>,
-    metrics: Arc<Metrics>,
-    space: Arc<Space>,
-    integrity: Arc<Integrity>,
-    runtime: PhantomData<R>,
-}
-
-impl<R: Runtime> NodeApplySink<R> {
-    pub fn new(
-        published: Arc<Published>,
-        granted: Arc<Notify>,
-        tokens: Arc<Mutex<Tokens>>,
-        metrics: Arc<Metrics>,
-        space: Arc<Space>,
-        integrity: Arc<Integrity>,
-    ) -> Self {
-        NodeApplySink { published, granted, tokens, metrics, space, integrity, runtime: PhantomData }
-    }
-
-    /// Every member keeps every token, because a client may use it on any member.
-    fn add_token(&self, entry: &AppliedEntry) {
-        if let Ok(Response::Authenticated { user, auth_revision, secret }) = &entry.applied.response {
-            let mut tokens = lock(&self.tokens);
-            tokens.add(secret.clone(), *user, *auth_revision, entry.position, R::now());
-        }
-    }
+pub(super) struct NodeApplySink<R: Runtime> {
+    pub published: Arc<Published>,
+    pub lessor: Arc<Lessor>,
+    pub logins: Arc<Logins<R>>,
+    pub metrics: Arc<Metrics>,
+    pub space: Arc<Space>,
+    pub integrity: Arc<Integrity>,
 }
 
 impl<R: Runtime> ApplySink for NodeApplySink<R> {
@@ -59,10 +35,8 @@ impl<R: Runtime> ApplySink for NodeApplySink<R> {
     fn applied(&self, mut batch: Vec<AppliedEntry>, view: View) {
         let events: Vec<_> =
             batch.iter_mut().flat_map(|entry| std::mem::take(&mut entry.applied.events)).collect();
-        if view.leases().has_pending() && !mutant!(GrantWakesNobody) {
-            self.granted.notify_one();
-        }
-        batch.iter().for_each(|entry| self.add_token(entry));
+        self.lessor.published(&view);
+        batch.iter().for_each(|entry| self.logins.applied(entry));
         self.space.published(&view);
         let revision = view.revision();
         let touched = self.published.hub().publish(view, &events);

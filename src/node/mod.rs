@@ -13,6 +13,7 @@ mod auto_compaction;
 mod backup;
 mod concurrency;
 mod config;
+mod handles;
 #[cfg(any(test, mutants))]
 mod inspect;
 mod integrity;
@@ -25,6 +26,7 @@ pub(crate) mod migration;
 mod mutants;
 mod open;
 mod open_error;
+mod peer_requests;
 mod pending;
 mod preflight;
 mod propose;
@@ -55,22 +57,20 @@ pub(crate) use preflight::{Preflight, Verdict};
 pub use read::range_scan::{MeasuredRange, RangeScan};
 pub use watch::WatchSession;
 
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 
 use api::Header;
-use auth::Tokens;
+use auth::Logins;
 use integrity::Integrity;
 use published::Published;
-use rand_chacha::ChaCha8Rng;
 use sharing::budget::Budget;
 use sharing::slots::WorkSlots;
 use space::Space;
 
-use crate::jwt::Jwt;
 use crate::raft::Consensus;
-use crate::runtime::channel::{Notify, watch as follow};
+use crate::runtime::channel::watch as follow;
 use crate::runtime::sync::atomic::{AtomicU64, Ordering};
-use crate::runtime::{Runtime, SlowLog, lock};
+use crate::runtime::{Runtime, SlowLog};
 use crate::tls::SecureNet;
 use crate::types::UserId;
 
@@ -98,6 +98,8 @@ struct Inner<R: Runtime> {
     metrics: Arc<Metrics>,
     consensus: Consensus<R>,
     backlog: backup::Backlog,
+    logins: Arc<Logins<R>>,
+    lessor: Arc<lease::Lessor>,
     space: Arc<Space>,
     integrity: Arc<Integrity>,
     slow_requests: SlowLog,
@@ -105,38 +107,16 @@ struct Inner<R: Runtime> {
     read_budget: Budget,
     /// Memory of requests that have arrived in part.
     request_budget: Budget,
-    lease_queues: lease::LeaseQueues,
     /// Number of client connections so far.
     connections: AtomicU64,
-    /// Source of lease ids, for grants without an id.
-    lease_ids: Mutex<ChaCha8Rng>,
-    tokens: Arc<Mutex<Tokens>>,
-    /// Set if tokens are signed. Then `tokens` stays empty.
-    jwt: Option<Arc<Jwt<R>>>,
-    /// For hashing passwords. A user is a name here, because anybody may try to log in.
-    hashing: WorkSlots<String>,
     /// For reads of many keys.
     slow_reads: WorkSlots<UserId>,
-    /// Source of password salts and tokens.
-    secrets: Mutex<ChaCha8Rng>,
-    /// Wakes the lease keeper after a grant, until the next tick starts the new lease.
-    granted: Arc<Notify>,
     /// The data directory. It is locked as long as this handle exists.
     disk: R::Disk,
     net: SecureNet<R>,
     stopping: follow::Sender<bool>,
     /// Each client in the queue of a lock or election holds a clone, which the shutdown waits for.
     queued_clients: Arc<()>,
-}
-
-impl<R: Runtime> Inner<R> {
-    fn tokens(&self) -> MutexGuard<'_, Tokens> {
-        lock(&self.tokens)
-    }
-
-    fn secrets(&self) -> MutexGuard<'_, ChaCha8Rng> {
-        lock(&self.secrets)
-    }
 }
 
 impl<R: Runtime> Node<R> {

@@ -1,12 +1,12 @@
 //! Opens a member: recovers its data directory, then starts consensus and the member's background tasks.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::apply_sink::NodeApplySink;
-use super::auth::Tokens;
+use super::auth::Logins;
 use super::integrity::{self, Integrity};
-use super::lease::{self, LeaseQueues};
+use super::lease::{self, Lessor};
 use super::members::{self, identity};
 use super::metrics::Metrics;
 use super::open_error::OpenError;
@@ -16,20 +16,18 @@ use super::sharing::budget::{Budget, Limits};
 use super::sharing::slots::WorkSlots;
 use super::space::{self, Space};
 use super::storage::Storage;
-use super::{Inner, Node, NodeConfig, auto_compaction, backup};
+use super::{Inner, Node, NodeConfig, auto_compaction, backup, peer_requests};
 use crate::codec::identity::Identity;
 use crate::codec::peer::DataDirectory;
 use crate::jwt::Jwt;
 use crate::raft::{ChangeRules, Consensus, ConsensusConfig, RemovalPace, Start};
-use crate::runtime::channel::{Notify, watch as follow};
+use crate::runtime::channel::watch as follow;
 use crate::runtime::sync::atomic::AtomicU64;
 use crate::runtime::{Listener, Observation, Runtime, SlowLog};
 use crate::state::State;
 use crate::tls::{SecureListener, SecureNet};
 use crate::types::Error;
 
-/// Logins that may wait for each slot: about as many as are served before the first of them times out.
-const LOGINS_PER_SLOT: usize = 64;
 /// Slow reads that may wait for each slot.
 const READS_PER_SLOT: usize = 1024;
 
@@ -45,21 +43,16 @@ impl<R: Runtime> Node<R> {
         let storage = Storage::<R>::open(&disk, &config).await?;
         let published = publish_recovered_state(&identity, &storage);
         let consensus_config = consensus_config(&config, &identity, &storage, &disk)?;
-        let token_ttl = Duration::from_millis(config.auth_token_ttl_ms);
-        let tokens = Arc::new(Mutex::new(Tokens::new(token_ttl, storage.recovered.last)));
-        let (granted, metrics) = (Arc::new(Notify::new()), Metrics::new(config.extensive_metrics));
-        let space = Arc::new(Space::new(config.quota_bytes, &published.view()));
-        let integrity = Arc::<Integrity>::default();
-        let sink = NodeApplySink::<R>::new(
-            published.clone(),
-            granted.clone(),
-            tokens.clone(),
-            metrics.clone(),
-            space.clone(),
-            integrity.clone(),
-        );
+        let sink = Arc::new(NodeApplySink {
+            lessor: Arc::new(Lessor::new(R::rng("lease ids"))),
+            logins: Arc::new(Logins::new(&config, jwt, storage.recovered.last)),
+            metrics: Metrics::new(config.extensive_metrics),
+            space: Arc::new(Space::new(identity.member_id, config.quota_bytes, &published.view())),
+            integrity: Arc::<Integrity>::default(),
+            published,
+        });
         let storage = storage.for_consensus(&disk);
-        let opened = Consensus::open(consensus_config, net.clone(), listeners, storage, Arc::new(sink));
+        let opened = Consensus::open(consensus_config, net.clone(), listeners, storage, sink.clone());
         let consensus = opened.await.map_err(OpenError::from)?;
         let (read_budget, request_budget) = budgets::<R>(&config);
         let node = Node {
@@ -68,24 +61,19 @@ impl<R: Runtime> Node<R> {
                 cluster_id: identity.cluster_id,
                 member_id: identity.member_id,
                 directory: identity.directory,
-                published,
-                metrics,
+                published: sink.published.clone(),
+                metrics: sink.metrics.clone(),
                 consensus,
                 backlog: backup::Backlog::default(),
-                space,
-                integrity,
+                logins: sink.logins.clone(),
+                lessor: sink.lessor.clone(),
+                space: sink.space.clone(),
+                integrity: sink.integrity.clone(),
                 slow_requests: slow_requests(&config),
                 read_budget,
                 request_budget,
-                lease_queues: LeaseQueues::default(),
                 connections: AtomicU64::new(0),
-                lease_ids: Mutex::new(R::rng("lease ids")),
-                tokens,
-                jwt,
-                hashing: WorkSlots::new(config.hashes_at_a_time, LOGINS_PER_SLOT),
                 slow_reads: WorkSlots::new(config.slow_reads_at_a_time, READS_PER_SLOT),
-                secrets: Mutex::new(R::rng("secrets")),
-                granted,
                 config,
                 disk,
                 net,
@@ -105,15 +93,14 @@ fn slow_requests(config: &NodeConfig) -> SlowLog {
 /// Starts the tasks that end when the node stops.
 fn start_tasks<R: Runtime>(node: &Node<R>) {
     members::background::start(node);
-    if let Some(jwt) = node.inner.jwt.clone() {
-        R::spawn("token keys", jwt.follow_files()).detach();
-    }
+    node.inner.logins.follow_keys();
     R::spawn("auto compaction", auto_compaction::run(node.clone())).detach();
     if node.inner.config.backup.is_some() {
         R::spawn("backup", backup::run(node.clone())).detach();
     }
     R::spawn("space", space::run(node.clone())).detach();
     R::spawn("integrity", integrity::run(node.clone())).detach();
+    peer_requests::install(node);
     lease::start(node);
 }
 

@@ -90,7 +90,7 @@ impl<R: Runtime> Node<R> {
         let needed_bytes = command.space_bytes();
         // A repeated write must get the outcome of the first attempt, which only the log tells.
         if needed_bytes > 0 && !self.inner.space.has_space(needed_bytes) && context.client.is_none() {
-            self.check_space(needed_bytes, context).await?;
+            self.space_guard().admit(needed_bytes, context).await?;
         }
         let deadline = self.deadline(context);
         let name = name(&command);

@@ -23,11 +23,9 @@ impl<R: Runtime> Node<R> {
         self.inner.published.gauges(&mut gauges);
         self.inner.read_budget.gauges("node.read_budget_bytes", &mut gauges);
         self.inner.request_budget.gauges("node.request_budget_bytes", &mut gauges);
-        self.inner.lease_queues.gauges(&mut gauges);
+        self.inner.lessor.gauges(&mut gauges);
         gauges.add("node.queued_lock_clients", Arc::strong_count(&self.inner.queued_clients) - 1);
-        self.inner.tokens().gauges(&mut gauges);
-        let names = ["auth.passwords_hashed", "auth.logins_waiting"];
-        self.inner.hashing.gauges(names, &mut gauges);
+        self.inner.logins.gauges(&mut gauges);
         self.inner.slow_reads.gauges(["node.slow_reads", "node.slow_reads_waiting"], &mut gauges);
         self.inner.backlog.gauges(&mut gauges);
         self.inner.consensus.gauges(&mut gauges);

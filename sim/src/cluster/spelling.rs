@@ -1,5 +1,5 @@
 //! The ways in which operators give the same flags: on the command line, in variables or in a configuration file. All
-//! of them must mean the same (`cluster:configuration`).
+//! of them must mean the same.
 
 use etched::embed::{Config, Error};
 

@@ -35,6 +35,7 @@ fn decode(input: &mut Input<'_>) -> (Scenario, u64, Plan) {
     let fates = [KeepAlive, Expire, KeepAliveLate, Revoke, Lock].into_iter().zip(0..);
     let leases = fates.filter(|(_, at)| bit(*at) == 1).map(|(fate, _)| (fate, 1)).collect();
     let scenario = Scenario {
+        flags: Default::default(),
         locks_without_lease: false,
         encrypted: false,
         about: "a run of the fuzzer".to_string(),

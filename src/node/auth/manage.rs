@@ -1,10 +1,7 @@
 //! The management of users and roles. Changes are checked when they are applied, queries on the view that
 //! answers them.
 
-use rand_chacha::rand_core::Rng;
-
 use super::Password;
-use super::password::{self, MAX_CLIENT_COST};
 use crate::node::Node;
 use crate::node::api::{Header, RequestContext};
 use crate::runtime::Runtime;
@@ -104,16 +101,6 @@ impl<R: Runtime> Node<R> {
     /// Errors: as [`Node::permit_admin`]; PasswordTooLong; InvalidAuthMgmt for a hash of too high a cost.
     async fn hash(&self, user: &str, password: Password, context: RequestContext) -> Result<Vec<u8>, Error> {
         self.permit_admin(context)?;
-        let cost = self.inner.config.bcrypt_cost;
-        let plain = match password {
-            Password::Plain(plain) => plain,
-            Password::Hash(hash) => {
-                let is_costly = password::cost(&hash).is_some_and(|given| given > cost.max(MAX_CLIENT_COST));
-                return if is_costly { Err(Error::InvalidAuthMgmt) } else { Ok(hash) };
-            }
-        };
-        let mut salt = [0; 16];
-        self.inner.secrets().fill_bytes(&mut salt);
-        self.hashing(user, context, move || password::hash(&plain, cost, salt)).await?
+        self.inner.logins.hash(self.reader(), user, password, context).await
     }
 }

@@ -30,7 +30,7 @@ impl LeaseClock {
 
 /// A reading of the leader's clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct ClockReading {
+pub(in crate::node) struct ClockReading {
     /// A member must apply this index before it uses the reading; `None` for an empty log.
     pub index: Option<u64>,
     /// The clock in milliseconds.

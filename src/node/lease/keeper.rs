@@ -17,12 +17,13 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
-use super::super::Node;
 use super::super::api::RequestContext;
+use super::super::handles::{Proposer, Reader};
 use super::clock::LeaseClock;
-use super::leader::{KeepAlives, respond};
+use super::leader::{KeepAlives, Lessor, respond};
 use crate::codec::peer::Refusal;
 use crate::lease::Leases;
+use crate::raft::Consensus;
 use crate::runtime::channel::batch_queue::respond_to_all;
 use crate::runtime::{Either, Instant, Runtime, select};
 use crate::types::limits::MAX_TICK_RENEWALS;
@@ -39,120 +40,135 @@ const GATHER: Duration = Duration::from_millis(2);
 /// Pause after a failed proposal or read.
 const RETRY: Duration = Duration::from_millis(10);
 
-/// Keeps leases whenever this member leads.
-pub(super) async fn run<R: Runtime>(node: &Node<R>) -> Infallible {
-    let leadership = node.inner.consensus.leadership();
-    loop {
-        let term = wait_to_lead(node).await;
-        let deposed = async {
-            mutant!(DeposedLeaderTicks => std::future::pending::<()>().await);
-            leadership.deposed(term).await;
-        };
-        select(deposed, run_as_leader(node, term)).await;
-        if !mutant!(ClockRunsOn) {
-            node.inner.lease_queues.set_clock(None);
-        }
-    }
+/// The lease keeper of one member.
+pub(super) struct Keeper<'a, R: Runtime> {
+    pub lessor: &'a Lessor,
+    /// Tells whether the member leads.
+    pub consensus: &'a Consensus<R>,
+    pub state: Reader<'a, R>,
+    pub log: Proposer<'a, R>,
 }
 
-/// Waits until this member leads, and refuses keep-alives meanwhile. Returns the term.
-async fn wait_to_lead<R: Runtime>(node: &Node<R>) -> u64 {
-    let queues = &node.inner.lease_queues;
-    let refusing = async {
+impl<R: Runtime> Keeper<'_, R> {
+    /// Keeps leases whenever this member leads.
+    pub(super) async fn run(&self) -> Infallible {
+        let leadership = self.consensus.leadership();
         loop {
-            queues.keep_alives.wait_for(1).await;
-            respond_to_all(queues.take_keep_alives(), &Err(Refusal::NotLeader));
-        }
-    };
-    let elected: Either<u64, Infallible> =
-        select(node.inner.consensus.leadership().elected(), refusing).await;
-    match elected {
-        Either::First(term) => term,
-        Either::Second(never) => match never {},
-    }
-}
-
-/// Proposes ticks. The caller drops this future when this member does not lead `term` any more.
-async fn run_as_leader<R: Runtime>(node: &Node<R>, term: u64) -> Infallible {
-    let (consensus, queues) = (&node.inner.consensus, &node.inner.lease_queues);
-    let mut schedule = Schedule { clock: continue_clock(node, term).await, last: None, applied: None };
-    let mut expected = 1;
-    queues.set_clock(Some(schedule.clock));
-    #[cfg(mutants)]
-    let wall_start = R::wall_time();
-    loop {
-        let keep_alives = gather(node, expected).await;
-        let (now, view, applied) = (R::now(), node.view(), consensus.status().applied_index);
-        let next = schedule.next(view.leases(), applied, now);
-        let is_due = next.is_some_and(|next| next.due <= now);
-        if keep_alives.is_empty() && !is_due {
-            wait(node, next.map(|next| next.check), view.leases().has_pending()).await;
-            continue;
-        }
-        drop(view);
-        schedule.last = Some(now);
-        let renewed: Vec<LeaseId> = keep_alives.iter().map(|queued| queued.request).collect();
-        mutant!(NewLeaderRenewsAll =>
-            let renewed = super::super::mutants::renew_all(node, renewed, schedule.applied));
-        let clock_ms = schedule.clock.at(R::now());
-        mutant!(LeaseWallClock =>
-            let clock_ms = schedule.clock.clock_ms + super::super::mutants::elapsed_ms::<R>(wall_start));
-        let count = renewed.len();
-        let tick = LeaseTick { term, clock_ms, renewed };
-        match node.propose_as_leader(Command::LeaseTick(tick)).await.and_then(|applied| applied.response) {
-            Ok(Response::LeaseTick(response)) => respond(keep_alives, &response.ttls),
-            Ok(_) | Err(Error::Stopped) => respond_to_all(keep_alives, &Err(Refusal::Stopped)),
-            Err(_) => {
-                sometimes!("a leader loses its term with keep-alives in a tick", !keep_alives.is_empty());
-                respond_to_all(keep_alives, &Err(Refusal::NotLeader));
-                R::sleep(RETRY).await;
+            let term = self.wait_to_lead().await;
+            let deposed = async {
+                mutant!(DeposedLeaderTicks => std::future::pending::<()>().await);
+                leadership.deposed(term).await;
+            };
+            select(deposed, self.run_as_leader(term)).await;
+            if !mutant!(ClockRunsOn) {
+                self.lessor.set_clock(None);
             }
         }
-        // Clients that renew continuously send the next keep-alive right after the response.
-        expected = count + queues.keep_alives.len();
-        schedule.applied = consensus.status().applied_index;
     }
-}
 
-/// Takes the queued keep-alives, once `expected` are queued or [`GATHER`] has passed. Returns at once if
-/// none is queued.
-async fn gather<R: Runtime>(node: &Node<R>, expected: usize) -> KeepAlives {
-    let queues = &node.inner.lease_queues;
-    if !queues.keep_alives.is_empty() {
-        let enough = queues.keep_alives.wait_for(expected.min(MAX_TICK_RENEWALS));
-        select(enough, R::sleep(GATHER)).await;
+    /// Waits until this member leads, and refuses keep-alives meanwhile. Returns the term.
+    async fn wait_to_lead(&self) -> u64 {
+        let queues = self.lessor;
+        let refusing = async {
+            loop {
+                queues.keep_alives.wait_for(1).await;
+                respond_to_all(queues.take_keep_alives(), &Err(Refusal::NotLeader));
+            }
+        };
+        let elected: Either<u64, Infallible> = select(self.consensus.leadership().elected(), refusing).await;
+        match elected {
+            Either::First(term) => term,
+            Either::Second(never) => match never {},
+        }
     }
-    queues.take_keep_alives()
-}
 
-/// The clock of a new leader. It continues from the last tick of earlier terms.
-async fn continue_clock<R: Runtime>(node: &Node<R>, term: u64) -> LeaseClock {
-    loop {
-        if let Ok(view) = node.read_barrier(RequestContext::default()).await {
-            mutant!(ClockRunsOn => if let Some(old) = node.inner.lease_queues.clock() {
-                return LeaseClock { term, ..old };
-            });
-            return LeaseClock { term, clock_ms: view.leases().clock(), started: R::now() };
+    /// Proposes ticks. The caller drops this future when this member does not lead `term` any more.
+    async fn run_as_leader(&self, term: u64) -> Infallible {
+        let (consensus, queues) = (self.consensus, self.lessor);
+        let mut schedule = Schedule { clock: self.continue_clock(term).await, last: None, applied: None };
+        let mut expected = 1;
+        queues.set_clock(Some(schedule.clock));
+        #[cfg(mutants)]
+        let wall_start = R::wall_time();
+        loop {
+            let keep_alives = self.gather(expected).await;
+            let (now, view, applied) = (R::now(), self.state.view(), consensus.status().applied_index);
+            let next = schedule.next(view.leases(), applied, now);
+            let is_due = next.is_some_and(|next| next.due <= now);
+            if keep_alives.is_empty() && !is_due {
+                self.wait(next.map(|next| next.check), view.leases().has_pending()).await;
+                continue;
+            }
+            drop(view);
+            schedule.last = Some(now);
+            let renewed: Vec<LeaseId> = keep_alives.iter().map(|queued| queued.request).collect();
+            mutant!(NewLeaderRenewsAll =>
+                let renewed = super::super::mutants::renew_all(&self.state.view(), renewed, schedule.applied));
+            let clock_ms = schedule.clock.at(R::now());
+            mutant!(LeaseWallClock =>
+                let clock_ms = schedule.clock.clock_ms + super::super::mutants::elapsed_ms::<R>(wall_start));
+            let count = renewed.len();
+            let tick = LeaseTick { term, clock_ms, renewed };
+            match self
+                .log
+                .propose_as_leader(Command::LeaseTick(tick))
+                .await
+                .and_then(|applied| applied.response)
+            {
+                Ok(Response::LeaseTick(response)) => respond(keep_alives, &response.ttls),
+                Ok(_) | Err(Error::Stopped) => respond_to_all(keep_alives, &Err(Refusal::Stopped)),
+                Err(_) => {
+                    sometimes!("a leader loses its term with keep-alives in a tick", !keep_alives.is_empty());
+                    respond_to_all(keep_alives, &Err(Refusal::NotLeader));
+                    R::sleep(RETRY).await;
+                }
+            }
+            // Clients that renew continuously send the next keep-alive right after the response.
+            expected = count + queues.keep_alives.len();
+            schedule.applied = consensus.status().applied_index;
         }
-        R::sleep(RETRY).await;
     }
-}
 
-/// Waits for a keep-alive, for a grant unless one is unsettled already, or until `check`.
-async fn wait<R: Runtime>(node: &Node<R>, check: Option<Instant>, has_unsettled: bool) {
-    let granted = async {
-        match has_unsettled {
-            true => std::future::pending().await,
-            false => node.inner.granted.notified().await,
+    /// Takes the queued keep-alives, once `expected` are queued or [`GATHER`] has passed. Returns at once if
+    /// none is queued.
+    async fn gather(&self, expected: usize) -> KeepAlives {
+        let queues = self.lessor;
+        if !queues.keep_alives.is_empty() {
+            let enough = queues.keep_alives.wait_for(expected.min(MAX_TICK_RENEWALS));
+            select(enough, R::sleep(GATHER)).await;
         }
-    };
-    let time = async {
-        match check {
-            Some(check) => R::sleep_until(check).await,
-            None => std::future::pending().await,
+        queues.take_keep_alives()
+    }
+
+    /// The clock of a new leader. It continues from the last tick of earlier terms.
+    async fn continue_clock(&self, term: u64) -> LeaseClock {
+        loop {
+            if let Ok(view) = self.state.barrier(RequestContext::default()).await {
+                mutant!(ClockRunsOn => if let Some(old) = self.lessor.clock() {
+                    return LeaseClock { term, ..old };
+                });
+                return LeaseClock { term, clock_ms: view.leases().clock(), started: R::now() };
+            }
+            R::sleep(RETRY).await;
         }
-    };
-    select(node.inner.lease_queues.keep_alives.wait_for(1), select(granted, time)).await;
+    }
+
+    /// Waits for a keep-alive, for a grant unless one is unsettled already, or until `check`.
+    async fn wait(&self, check: Option<Instant>, has_unsettled: bool) {
+        let granted = async {
+            match has_unsettled {
+                true => std::future::pending().await,
+                false => self.lessor.granted.notified().await,
+            }
+        };
+        let time = async {
+            match check {
+                Some(check) => R::sleep_until(check).await,
+                None => std::future::pending().await,
+            }
+        };
+        select(self.lessor.keep_alives.wait_for(1), select(granted, time)).await;
+    }
 }
 
 /// Decides when ticks are due.

@@ -4,17 +4,18 @@
 //! so an acknowledged renewal survives a change of leader. A follower forwards its queued requests in one
 //! message.
 
-use std::sync::{Mutex, Weak};
+use std::sync::Mutex;
 
-use futures_util::future::BoxFuture;
+use rand_chacha::ChaCha8Rng;
+use rand_chacha::rand_core::Rng;
 
-use super::super::{Inner, Node};
 use super::clock::{ClockReading, LeaseClock};
 use crate::codec::peer::{Refusal, Reply, Request};
-use crate::raft::{CallError, LeaderRequest, NodeRequestHandler};
+use crate::raft::{CallError, Consensus, LeaderRequest};
 use crate::runtime::channel::batch_queue::{Queued, respond_to_all};
-use crate::runtime::channel::{BatchQueue, oneshot};
+use crate::runtime::channel::{BatchQueue, Notify, oneshot};
 use crate::runtime::{Instant, Runtime, lock, timeout};
+use crate::state::View;
 use crate::types::limits::MAX_TICK_RENEWALS;
 use crate::types::{Gauges, LeaseId};
 
@@ -23,9 +24,8 @@ pub(super) type KeepAliveOutcome = Result<i64, Refusal>;
 /// Keep-alives taken from a queue.
 pub(super) type KeepAlives = Vec<Queued<LeaseId, KeepAliveOutcome>>;
 
-/// Lease requests that wait for the leader.
-#[derive(Default)]
-pub(in crate::node) struct LeaseQueues {
+/// What a member knows of leases beyond the replicated state: requests that wait for the leader, and its clock.
+pub(in crate::node) struct Lessor {
     /// Keep-alives for the keeper of this member, which refuses them unless the member leads.
     pub(super) keep_alives: BatchQueue<LeaseId, KeepAliveOutcome>,
     /// Keep-alives for another member.
@@ -34,9 +34,41 @@ pub(in crate::node) struct LeaseQueues {
     forwarded_readings: BatchQueue<(), Result<ClockReading, Refusal>>,
     /// The running lease clock while this member leads.
     clock: Mutex<Option<LeaseClock>>,
+    /// Wakes the keeper after a grant, until the next tick starts the new lease.
+    pub(super) granted: Notify,
+    /// Source of ids, for grants without one.
+    ids: Mutex<ChaCha8Rng>,
 }
 
-impl LeaseQueues {
+impl Lessor {
+    pub fn new(ids: ChaCha8Rng) -> Self {
+        Lessor {
+            keep_alives: BatchQueue::default(),
+            forwarded_keep_alives: BatchQueue::default(),
+            forwarded_readings: BatchQueue::default(),
+            clock: Mutex::default(),
+            granted: Notify::new(),
+            ids: Mutex::new(ids),
+        }
+    }
+
+    /// Notes a published state.
+    pub fn published(&self, view: &View) {
+        if view.leases().has_pending() && !mutant!(GrantWakesNobody) {
+            self.granted.notify_one();
+        }
+    }
+
+    pub(super) fn pick_id(&self) -> LeaseId {
+        let mut rng = lock(&self.ids);
+        loop {
+            let id = (rng.next_u64() >> 1).cast_signed();
+            if id != 0 {
+                return id;
+            }
+        }
+    }
+
     /// Takes as many keep-alives as one tick may renew.
     pub(super) fn take_keep_alives(&self) -> KeepAlives {
         self.keep_alives.take_queued(MAX_TICK_RENEWALS)
@@ -67,7 +99,7 @@ impl LeaseQueues {
 
 /// Renews a lease.
 struct KeepAlive<'a> {
-    queues: &'a LeaseQueues,
+    queues: &'a Lessor,
     id: LeaseId,
 }
 
@@ -84,26 +116,34 @@ impl LeaderRequest for KeepAlive<'_> {
 }
 
 /// Reads the leader's lease clock.
-pub(super) struct ReadLeaseClock<'a, R: Runtime>(pub &'a Node<R>);
+pub(super) struct ReadLeaseClock<'a, R: Runtime>(pub LeaseLeader<'a, R>);
 
 impl<R: Runtime> LeaderRequest for ReadLeaseClock<'_, R> {
     type Response = ClockReading;
 
     async fn serve(&self) -> Result<ClockReading, Refusal> {
-        self.0.read_own_lease_clock().await
+        self.0.read_own_clock().await
     }
 
     async fn forward(&self, _leader: u64) -> Result<ClockReading, Refusal> {
-        self.0.inner.lease_queues.forwarded_readings.push(()).await.unwrap_or(Err(Refusal::Stopped))
+        self.0.lessor.forwarded_readings.push(()).await.unwrap_or(Err(Refusal::Stopped))
     }
 }
 
-impl<R: Runtime> Node<R> {
+/// The way to the leader's lessor, which may be this member's own.
+#[derive(Clone, Copy)]
+pub(in crate::node) struct LeaseLeader<'a, R: Runtime> {
+    pub(super) lessor: &'a Lessor,
+    pub(super) consensus: &'a Consensus<R>,
+    pub(super) member_id: u64,
+}
+
+impl<R: Runtime> LeaseLeader<'_, R> {
     /// Hands a keep-alive to the leader, once. `None` without a known leader. The outcome may be a refusal.
     pub(super) fn submit_keep_alive(&self, id: LeaseId) -> Option<oneshot::Receiver<KeepAliveOutcome>> {
-        let queues = &self.inner.lease_queues;
-        let leader = self.inner.consensus.leadership().leader()?;
-        let is_own = leader == self.inner.member_id;
+        let queues = self.lessor;
+        let leader = self.consensus.leadership().leader()?;
+        let is_own = leader == self.member_id;
         let queue = if is_own { &queues.keep_alives } else { &queues.forwarded_keep_alives };
         Some(queue.push(id))
     }
@@ -131,16 +171,16 @@ impl<R: Runtime> Node<R> {
         id: LeaseId,
         deadline: Instant,
     ) -> Result<i64, CallError> {
-        let request = KeepAlive { queues: &self.inner.lease_queues, id };
-        self.inner.consensus.call_leader(&request, deadline).await
+        let request = KeepAlive { queues: self.lessor, id };
+        self.consensus.call_leader(&request, deadline).await
     }
 
     /// Reads this member's lease clock, if a quorum confirms that it leads.
-    async fn read_own_lease_clock(&self) -> Result<ClockReading, Refusal> {
-        let consensus = &self.inner.consensus;
+    pub async fn read_own_clock(&self) -> Result<ClockReading, Refusal> {
+        let consensus = self.consensus;
         let index = consensus.read_index_here().await?;
         let term = consensus.leadership().term();
-        let clock = self.inner.lease_queues.clock().filter(|clock| clock.term == term);
+        let clock = self.lessor.clock().filter(|clock| clock.term == term);
         mutant!(TtlWithoutClock => if clock.is_none() { return Ok(ClockReading { index, clock_ms: 0 }) });
         let clock = clock.ok_or(Refusal::NotLeader)?;
         let clock_ms = clock.at(R::now());
@@ -149,11 +189,11 @@ impl<R: Runtime> Node<R> {
     }
 
     /// Renews leases for another member. Returns their granted TTLs.
-    async fn keep_alive_for_peer(&self, ids: Vec<LeaseId>) -> Result<Vec<i64>, Refusal> {
-        if !self.inner.consensus.leadership().is_leader() {
+    pub async fn keep_alive_for_peer(&self, ids: Vec<LeaseId>) -> Result<Vec<i64>, Refusal> {
+        if !self.consensus.leadership().is_leader() {
             return Err(Refusal::NotLeader);
         }
-        let outcomes = self.inner.lease_queues.keep_alives.push_all(ids);
+        let outcomes = self.lessor.keep_alives.push_all(ids);
         let mut ttls = Vec::with_capacity(outcomes.len());
         for outcome in outcomes {
             ttls.push(outcome.await.unwrap_or(Err(Refusal::Stopped))?);
@@ -162,34 +202,12 @@ impl<R: Runtime> Node<R> {
     }
 }
 
-/// Serves lease requests that other members forward to this one. The reference is weak, because the
-/// node's consensus owns this handler.
-pub(super) struct PeerRequests<R: Runtime>(pub Weak<Inner<R>>);
-
-impl<R: Runtime> NodeRequestHandler for PeerRequests<R> {
-    fn handle(&self, request: Request) -> BoxFuture<'static, Reply> {
-        let node = self.0.upgrade().map(|inner| Node { inner, user_name: None });
-        Box::pin(async move {
-            let Some(node) = node else { return Reply::Failed("the member is stopping".to_string()) };
-            match request {
-                Request::LeaseKeepAlive(ids) => Reply::LeaseKeepAlive(node.keep_alive_for_peer(ids).await),
-                Request::LeaseClock => {
-                    let reading = node.read_own_lease_clock().await;
-                    Reply::LeaseClock(reading.map(|reading| (reading.index, reading.clock_ms)))
-                }
-                Request::Digest(index) => Reply::Digest(node.digest_at(index).await),
-                _ => Reply::Failed("this link does not accept such a request".to_string()),
-            }
-        })
-    }
-}
-
 /// Forwards keep-alives to the leader. Runs until its task is dropped.
-pub(super) async fn forward_keep_alives<R: Runtime>(node: Node<R>) {
+pub(super) async fn forward_keep_alives<R: Runtime>(leader: LeaseLeader<'_, R>) {
     loop {
-        let batch = node.inner.lease_queues.forwarded_keep_alives.take(MAX_TICK_RENEWALS).await;
+        let batch = leader.lessor.forwarded_keep_alives.take(MAX_TICK_RENEWALS).await;
         let ids: Vec<LeaseId> = batch.iter().map(|queued| queued.request).collect();
-        let ttls = match node.inner.consensus.send_to_leader(Request::LeaseKeepAlive(ids)).await {
+        let ttls = match leader.consensus.send_to_leader(Request::LeaseKeepAlive(ids)).await {
             Some(Reply::LeaseKeepAlive(Ok(ttls))) if ttls.len() == batch.len() => Ok(ttls),
             Some(Reply::LeaseKeepAlive(Err(refusal))) => Err(refusal),
             _ => Err(Refusal::NotLeader),
@@ -205,10 +223,10 @@ pub(super) async fn forward_keep_alives<R: Runtime>(node: Node<R>) {
 }
 
 /// Forwards readings of the lease clock to the leader. Runs until its task is dropped.
-pub(super) async fn forward_readings<R: Runtime>(node: Node<R>) {
+pub(super) async fn forward_readings<R: Runtime>(leader: LeaseLeader<'_, R>) {
     loop {
-        let batch = node.inner.lease_queues.forwarded_readings.take(usize::MAX).await;
-        let reading = match node.inner.consensus.send_to_leader(Request::LeaseClock).await {
+        let batch = leader.lessor.forwarded_readings.take(usize::MAX).await;
+        let reading = match leader.consensus.send_to_leader(Request::LeaseClock).await {
             Some(Reply::LeaseClock(reading)) => reading,
             _ => Err(Refusal::NotLeader),
         };

@@ -5,22 +5,21 @@ mod keeper;
 mod leader;
 mod session;
 
-pub(super) use leader::LeaseQueues;
+pub(super) use leader::Lessor;
 pub use session::{KeepAliveResponse, KeepAliveSession};
 
 use std::convert::Infallible;
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use leader::{PeerRequests, ReadLeaseClock};
-use rand_chacha::rand_core::Rng;
+use keeper::Keeper;
+use leader::{LeaseLeader, ReadLeaseClock};
 
 use super::Node;
 use super::api::{Header, RequestContext};
 use crate::lease::Leases;
 use crate::raft::CallError;
-use crate::runtime::{Either, Runtime, lock, select};
+use crate::runtime::{Either, Runtime, select};
 use crate::state::View;
 use crate::types::limits::{MAX_LEASE_TTL_S, min_lease_ttl_s};
 use crate::types::{Access, Command, Error, LeaseGrantResponse, LeaseId, LeaseTimeToLiveResponse};
@@ -30,16 +29,17 @@ const LATE_LOOK: Duration = Duration::from_millis(2500);
 
 /// Starts the lease tasks of a member. They end when the member stops.
 pub(super) fn start<R: Runtime>(node: &Node<R>) {
-    node.inner.consensus.install_node_handler(PeerRequests(Arc::downgrade(&node.inner)));
-    let node = node.clone();
+    let [node, for_keep_alives, for_readings] = [(); 3].map(|()| node.clone());
+    let keep_alives = async move { leader::forward_keep_alives(for_keep_alives.lease_leader()).await };
+    let readings = async move { leader::forward_readings(for_readings.lease_leader()).await };
     let run = async move {
-        let forwarding = [
-            R::spawn("forwarded keep-alives", leader::forward_keep_alives(node.clone())),
-            R::spawn("forwarded lease clock", leader::forward_readings(node.clone())),
-        ];
-        let _: Either<(), Infallible> = select(node.inner.consensus.stopped(), keeper::run(&node)).await;
+        let forwarding =
+            [R::spawn("forwarded keep-alives", keep_alives), R::spawn("forwarded lease clock", readings)];
+        let (lessor, consensus) = (&*node.inner.lessor, &node.inner.consensus);
+        let keeper = Keeper { lessor, consensus, state: node.reader(), log: node.proposer() };
+        let _: Either<(), Infallible> = select(consensus.stopped(), keeper.run()).await;
         drop(forwarding);
-        node.inner.lease_queues.close();
+        lessor.close();
     };
     R::spawn("leases", run).detach();
 }
@@ -68,7 +68,7 @@ impl<R: Runtime> Node<R> {
             return Err(Error::LeaseTtlTooLarge);
         }
         let ttl = ttl.max(min_lease_ttl_s(self.inner.config.election_timeout_ms));
-        let id = if id == 0 { self.pick_lease_id() } else { id };
+        let id = if id == 0 { self.inner.lessor.pick_id() } else { id };
         let (_, header) = self.propose(Command::LeaseGrant { id, ttl }, context).await?;
         Ok((LeaseGrantResponse { id, ttl }, header))
     }
@@ -97,7 +97,7 @@ impl<R: Runtime> Node<R> {
         }
         let header = self.header(view.revision());
         drop(view);
-        let renewed = self.keep_alive_by_leader(id, self.deadline(context)).await;
+        let renewed = self.lease_leader().keep_alive_by_leader(id, self.deadline(context)).await;
         Ok((renewed.map_err(|error| self.lease_error(error, context))?, header))
     }
 
@@ -116,7 +116,8 @@ impl<R: Runtime> Node<R> {
         let deadline = self.deadline(context);
         let fail = |error| self.lease_error(error, context);
         let consensus = &self.inner.consensus;
-        let reading = consensus.call_leader(&ReadLeaseClock(self), deadline).await.map_err(fail)?;
+        let reading =
+            consensus.call_leader(&ReadLeaseClock(self.lease_leader()), deadline).await.map_err(fail)?;
         if let Some(index) = reading.index {
             consensus.wait_applied(index, deadline).await.map_err(fail)?;
         }
@@ -157,14 +158,9 @@ impl<R: Runtime> Node<R> {
         (!view.auth().is_enabled()).then(|| view.revision())
     }
 
-    fn pick_lease_id(&self) -> LeaseId {
-        let mut rng = lock(&self.inner.lease_ids);
-        loop {
-            let id = (rng.next_u64() >> 1).cast_signed();
-            if id != 0 {
-                return id;
-            }
-        }
+    pub(super) fn lease_leader(&self) -> LeaseLeader<'_, R> {
+        let inner = &self.inner;
+        LeaseLeader { lessor: &inner.lessor, consensus: &inner.consensus, member_id: inner.member_id }
     }
 
     fn lease_error(&self, error: CallError, context: RequestContext) -> Error {

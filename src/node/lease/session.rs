@@ -83,7 +83,7 @@ impl<R: Runtime> KeepAliveSession<R> {
     pub fn keep_alive(&mut self, id: LeaseId) {
         if self.token.is_none()
             && let Some(revision) = self.node.unchecked_revision()
-            && let Some(outcome) = self.node.submit_keep_alive(id)
+            && let Some(outcome) = self.node.lease_leader().submit_keep_alive(id)
         {
             let (header, deadline) = (self.node.header(revision), self.node.deadline(self.context));
             self.submitted.push_back(Submitted { id, header, deadline, outcome });
@@ -133,7 +133,7 @@ impl<R: Runtime> KeepAliveSession<R> {
         for Submitted { id, header, deadline, outcome } in self.submitted.drain(..) {
             let (node, context) = (self.node.clone(), self.context);
             self.calls.push_back(Box::pin(async move {
-                let renewed = node.finish_keep_alive(outcome, id, deadline).await;
+                let renewed = node.lease_leader().finish_keep_alive(outcome, id, deadline).await;
                 let ttl = renewed.map_err(|error| node.lease_error(error, context))?;
                 Ok(KeepAliveResponse { id, ttl, header })
             }));

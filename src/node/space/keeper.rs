@@ -3,8 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use super::guard::SpaceGuard;
 use super::machine::{DiskSpace, Machine};
-use crate::node::Node;
+use crate::node::NodeConfig;
+use crate::raft::Consensus;
 use crate::runtime::sync::atomic::Ordering;
 use crate::runtime::{Disk, Instant, Runtime, select, timeout};
 use crate::types::{AlarmCause, AlarmKind};
@@ -22,105 +24,117 @@ const RESERVED_SEGMENTS: u64 = 2;
 /// Part of the machine's memory that a quota may have. Requests, responses and the operating system need some, too.
 const QUOTA_PERCENT: u64 = 80;
 
-/// Runs until the node stops.
-pub(in crate::node) async fn run<R: Runtime>(node: Node<R>) {
-    let mut machine = Machine::default();
-    let mut silent = BTreeMap::new();
-    warn_of_quota(&node).await;
-    while !node.is_stopping() {
-        let shortage = look(&node, &mut machine).await;
-        node.inner.space.is_machine_short.store(shortage.is_some(), Ordering::Relaxed);
-        keep_alarm(&node, shortage).await;
-        if node.leads() {
-            clear_alarms_of_silent_members(&node, &mut silent).await;
-            yield_leadership(&node).await;
-        } else {
-            silent.clear();
-        }
-        let woken = select(R::sleep(INTERVAL), node.inner.space.exceeded.notified());
-        select(node.stopping(), woken).await;
-    }
+/// The space keeper of one member.
+pub(super) struct Keeper<'a, R: Runtime> {
+    pub guard: SpaceGuard<'a, R>,
+    /// Tells whether the member leads, and whom it reaches.
+    pub consensus: &'a Consensus<R>,
+    pub disk: &'a R::Disk,
+    pub config: &'a NodeConfig,
 }
 
-/// Says if the store may outgrow the machine before it reaches the quota.
-async fn warn_of_quota<R: Runtime>(node: &Node<R>) {
-    let quota = node.inner.space.quota;
-    let Ok(Some(memory)) = R::spawn_blocking("memory", R::memory).await else { return };
-    let fitting = memory.total_bytes / 100 * QUOTA_PERCENT;
-    if quota > fitting {
-        tracing::warn!(
-            quota = node.config().quota_bytes,
-            memory = memory.total_bytes,
-            "data is held in memory, and the quota does not fit into it; set --quota-backend-bytes to {fitting} or \
-             less, or use a machine with more memory"
-        );
-    }
-}
-
-/// The shortage of the machine. What cannot be read is not short.
-async fn look<R: Runtime>(node: &Node<R>, machine: &mut Machine) -> Option<AlarmCause> {
-    let memory = R::spawn_blocking("memory", R::memory).await.ok().flatten();
-    // The log may be on another disk.
-    let (data, log) =
-        (node.inner.disk.free_bytes("").await, node.inner.disk.free_bytes(wal::DIRECTORY).await);
-    let free_bytes = data.ok().into_iter().chain(log.ok()).min();
-    let reserve_bytes = node.config().segment_bytes * RESERVED_SEGMENTS;
-    let disk = free_bytes.map(|free_bytes| DiskSpace { free_bytes, reserve_bytes });
-    machine.shortage(memory, node.view().size_bytes(), disk)
-}
-
-/// Raises this member's alarm, changes its cause, or ends it.
-async fn keep_alarm<R: Runtime>(node: &Node<R>, shortage: Option<AlarmCause>) {
-    let (view, space) = (node.view(), &node.inner.space);
-    let active = view.alarms().get(AlarmKind::NO_SPACE, node.inner.member_id).map(|alarm| alarm.cause);
-    let has_exceeded = space.has_exceeded.swap(false, Ordering::Relaxed);
-    // An operator may have ended the alarm. Then the store has to grow before it is raised again.
-    let is_over_quota = match active {
-        Some(AlarmCause::Quota) => !space.is_released(view.size_bytes()),
-        _ => has_exceeded && !space.is_released(view.size_bytes()),
-    };
-    mutant!(AlarmNeverEnds if active == Some(AlarmCause::Quota) => return);
-    let needed = match shortage {
-        Some(AlarmCause::Memory) => shortage,
-        _ if is_over_quota => Some(AlarmCause::Quota),
-        _ => shortage,
-    };
-    drop(view);
-    match (active, needed) {
-        (Some(AlarmCause::Operator), _) => {}
-        (Some(_), None) => node.clear_alarm(node.inner.member_id).await,
-        (_, Some(needed)) if active != Some(needed) => node.raise_alarm(needed).await,
-        _ => {}
-    }
-}
-
-/// Ends the alarms of members that this leader has not reached for [`LOST`]. `silent` has the time since when.
-async fn clear_alarms_of_silent_members<R: Runtime>(node: &Node<R>, silent: &mut BTreeMap<u64, Instant>) {
-    let now = R::now();
-    let own = node.inner.member_id;
-    let raised: Vec<u64> = {
-        let view = node.view();
-        let of_others = view.alarms().iter().filter(|alarm| {
-            alarm.kind == AlarmKind::NO_SPACE && alarm.cause != AlarmCause::Operator && alarm.member != own
-        });
-        of_others.map(|alarm| alarm.member).collect()
-    };
-    silent.retain(|member, _| raised.contains(member) && !node.inner.consensus.is_connected(*member));
-    for member in raised {
-        if node.inner.consensus.is_connected(member) {
-            continue;
-        }
-        if now - *silent.entry(member).or_insert(now) >= LOST {
-            sometimes!("the leader ends the alarm of a member that is down");
-            node.clear_alarm(member).await;
+impl<R: Runtime> Keeper<'_, R> {
+    /// Runs until its future is dropped.
+    pub async fn run(&self) {
+        let mut machine = Machine::default();
+        let mut silent = BTreeMap::new();
+        self.warn_of_quota().await;
+        loop {
+            let shortage = self.look(&mut machine).await;
+            self.guard.space.is_machine_short.store(shortage.is_some(), Ordering::Relaxed);
+            self.keep_alarm(shortage).await;
+            if self.consensus.status().leader == Some(self.guard.space.member_id) {
+                self.clear_alarms_of_silent_members(&mut silent).await;
+                self.yield_leadership().await;
+            } else {
+                silent.clear();
+            }
+            select(R::sleep(INTERVAL), self.guard.space.exceeded.notified()).await;
         }
     }
-}
 
-/// Gives leadership away while this member's log has no space: it would hold what it cannot write in memory.
-async fn yield_leadership<R: Runtime>(node: &Node<R>) {
-    if node.inner.consensus.is_log_full() {
-        sometimes!("a leader's disk is full");
-        let _ = timeout::<R, _>(TRANSFER_TIMEOUT, node.inner.consensus.transfer_leadership()).await;
+    /// Says if the store may outgrow the machine before it reaches the quota.
+    async fn warn_of_quota(&self) {
+        let quota = self.guard.space.quota;
+        let Ok(Some(memory)) = R::spawn_blocking("memory", R::memory).await else { return };
+        let fitting = memory.total_bytes / 100 * QUOTA_PERCENT;
+        if quota > fitting {
+            tracing::warn!(
+                quota = self.config.quota_bytes,
+                memory = memory.total_bytes,
+                "data is held in memory, and the quota does not fit into it; set --quota-backend-bytes to {fitting} or \
+                 less, or use a machine with more memory"
+            );
+        }
+    }
+
+    /// The shortage of the machine. What cannot be read is not short.
+    async fn look(&self, machine: &mut Machine) -> Option<AlarmCause> {
+        let memory = R::spawn_blocking("memory", R::memory).await.ok().flatten();
+        // The log may be on another disk.
+        let (data, log) = (self.disk.free_bytes("").await, self.disk.free_bytes(wal::DIRECTORY).await);
+        let free_bytes = data.ok().into_iter().chain(log.ok()).min();
+        let reserve_bytes = self.config.segment_bytes * RESERVED_SEGMENTS;
+        let disk = free_bytes.map(|free_bytes| DiskSpace { free_bytes, reserve_bytes });
+        machine.shortage(memory, self.guard.state.view().size_bytes(), disk)
+    }
+
+    /// Raises this member's alarm, changes its cause, or ends it.
+    async fn keep_alarm(&self, shortage: Option<AlarmCause>) {
+        let (view, space) = (self.guard.state.view(), self.guard.space);
+        let active =
+            view.alarms().get(AlarmKind::NO_SPACE, self.guard.space.member_id).map(|alarm| alarm.cause);
+        let has_exceeded = space.has_exceeded.swap(false, Ordering::Relaxed);
+        // An operator may have ended the alarm. Then the store has to grow before it is raised again.
+        let is_over_quota = match active {
+            Some(AlarmCause::Quota) => !space.is_released(view.size_bytes()),
+            _ => has_exceeded && !space.is_released(view.size_bytes()),
+        };
+        mutant!(AlarmNeverEnds if active == Some(AlarmCause::Quota) => return);
+        let needed = match shortage {
+            Some(AlarmCause::Memory) => shortage,
+            _ if is_over_quota => Some(AlarmCause::Quota),
+            _ => shortage,
+        };
+        drop(view);
+        match (active, needed) {
+            (Some(AlarmCause::Operator), _) => {}
+            (Some(_), None) => self.guard.clear_alarm(self.guard.space.member_id).await,
+            (_, Some(needed)) if active != Some(needed) => self.guard.raise_alarm(needed).await,
+            _ => {}
+        }
+    }
+
+    /// Ends the alarms of members that this leader has not reached for [`LOST`]. `silent` has the time since when.
+    async fn clear_alarms_of_silent_members(&self, silent: &mut BTreeMap<u64, Instant>) {
+        let now = R::now();
+        let own = self.guard.space.member_id;
+        let raised: Vec<u64> = {
+            let view = self.guard.state.view();
+            let of_others = view.alarms().iter().filter(|alarm| {
+                alarm.kind == AlarmKind::NO_SPACE
+                    && alarm.cause != AlarmCause::Operator
+                    && alarm.member != own
+            });
+            of_others.map(|alarm| alarm.member).collect()
+        };
+        silent.retain(|member, _| raised.contains(member) && !self.consensus.is_connected(*member));
+        for member in raised {
+            if self.consensus.is_connected(member) {
+                continue;
+            }
+            if now - *silent.entry(member).or_insert(now) >= LOST {
+                sometimes!("the leader ends the alarm of a member that is down");
+                self.guard.clear_alarm(member).await;
+            }
+        }
+    }
+
+    /// Gives leadership away while this member's log has no space: it would hold what it cannot write in memory.
+    async fn yield_leadership(&self) {
+        if self.consensus.is_log_full() {
+            sometimes!("a leader's disk is full");
+            let _ = timeout::<R, _>(TRANSFER_TIMEOUT, self.consensus.transfer_leadership()).await;
+        }
     }
 }

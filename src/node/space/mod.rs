@@ -5,20 +5,18 @@
 //! the log from writes that would be refused anyway.
 
 mod alarms;
+mod guard;
 mod keeper;
 mod machine;
 
-pub(super) use keeper::run;
-
-use futures_util::future::BoxFuture;
+use guard::SpaceGuard;
+use keeper::Keeper;
 
 use super::Node;
-use super::api::RequestContext;
 use crate::runtime::channel::Notify;
 use crate::runtime::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use crate::runtime::{Runtime, timeout};
+use crate::runtime::{Runtime, select};
 use crate::state::View;
-use crate::types::{AlarmCause, Error};
 
 /// An alarm because of the quota ends once the store is smaller than this percentage of the quota.
 const RELEASE_PERCENT: u64 = 95;
@@ -27,6 +25,7 @@ const LOW_PERCENT: u64 = 80;
 
 /// The quota, and what the member knows of its use.
 pub(super) struct Space {
+    member_id: u64,
     /// `u64::MAX` without a quota.
     quota: u64,
     /// Size of the newest published state.
@@ -45,9 +44,10 @@ pub(super) struct Space {
 
 impl Space {
     /// `quota_bytes` is as in the configuration. `view` is the recovered state.
-    pub fn new(quota_bytes: i64, view: &View) -> Self {
+    pub fn new(member_id: u64, quota_bytes: i64, view: &View) -> Self {
         mutant!(QuotaIgnored => let quota_bytes = -1);
         Space {
+            member_id,
             quota: u64::try_from(quota_bytes).ok().filter(|quota| *quota > 0).unwrap_or(u64::MAX),
             used: AtomicU64::new(view.size_bytes()),
             is_refusing: AtomicBool::new(view.is_out_of_space()),
@@ -92,36 +92,19 @@ impl Space {
 }
 
 impl<R: Runtime> Node<R> {
-    /// Decides on a write that needs `bytes` and for which [`Space::has_space`] is false. Raises the alarm before it
-    /// refuses the write, unless the store has space and only this write is too large.
-    ///
-    /// The future has a box, so that other writes do not pay for its size. Errors: NoSpace; Timeout and
-    /// DeadlineExceeded, if writes were refused and no quorum confirms that they still are.
-    pub(super) fn check_space(
-        &self,
-        bytes: usize,
-        context: RequestContext,
-    ) -> BoxFuture<'_, Result<(), Error>> {
-        Box::pin(async move {
-            let mut view = self.view();
-            if view.is_out_of_space() {
-                // The client may know that the alarm has ended.
-                view = self.read_barrier(context).await?;
-                sometimes!("a member learns that writes are allowed again", !view.is_out_of_space());
-                if view.is_out_of_space() {
-                    return Err(Error::NoSpace);
-                }
-            }
-            let (space, used) = (&self.inner.space, view.size_bytes());
-            if space.fits(used, bytes) {
-                return Ok(());
-            }
-            if !space.is_released(used) {
-                // Without a quorum the alarm has to wait, but the write is refused nevertheless.
-                let left = self.deadline(context) - R::now();
-                let _ = timeout::<R, _>(left, self.raise_alarm(AlarmCause::Quota)).await;
-            }
-            Err(Error::NoSpace)
-        })
+    pub(super) fn space_guard(&self) -> SpaceGuard<'_, R> {
+        SpaceGuard { space: &self.inner.space, state: self.reader(), log: self.proposer() }
     }
+}
+
+/// Runs the space keeper until the node stops.
+pub(super) async fn run<R: Runtime>(node: Node<R>) {
+    let inner = &node.inner;
+    let keeper = Keeper {
+        guard: node.space_guard(),
+        consensus: &inner.consensus,
+        disk: &inner.disk,
+        config: &inner.config,
+    };
+    select(node.stopping(), keeper.run()).await;
 }

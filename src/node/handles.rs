@@ -1,0 +1,72 @@
+//! What logins, leases and space may ask of their member. Each of them owns its state, and reaches the replicated
+//! state through these handles alone.
+
+use std::future::Future;
+
+use super::Node;
+use super::api::{Header, RequestContext};
+use crate::raft::CallError;
+use crate::runtime::{Instant, Runtime};
+use crate::state::{Applied, View};
+use crate::types::{Command, Error, Response};
+
+/// Reads the replicated state.
+#[derive(Clone, Copy)]
+pub(super) struct Reader<'a, R: Runtime>(&'a Node<R>);
+
+/// Changes the replicated state, through the log.
+#[derive(Clone, Copy)]
+pub(super) struct Proposer<'a, R: Runtime>(&'a Node<R>);
+
+impl<R: Runtime> Node<R> {
+    pub(super) fn reader(&self) -> Reader<'_, R> {
+        Reader(self)
+    }
+
+    pub(super) fn proposer(&self) -> Proposer<'_, R> {
+        Proposer(self)
+    }
+}
+
+impl<R: Runtime> Reader<'_, R> {
+    /// See [`Node::view`].
+    pub fn view(self) -> View {
+        self.0.view()
+    }
+
+    /// See [`Node::read_barrier`].
+    pub fn barrier(self, context: RequestContext) -> impl Future<Output = Result<View, Error>> {
+        self.0.read_barrier(context)
+    }
+
+    /// Waits until this member has applied the log entry at `index`.
+    pub fn applied(self, index: u64, context: RequestContext) -> impl Future<Output = Result<(), CallError>> {
+        self.0.inner.consensus.wait_applied(index, self.deadline(context))
+    }
+
+    /// See [`Node::deadline`].
+    pub fn deadline(self, context: RequestContext) -> Instant {
+        self.0.deadline(context)
+    }
+
+    /// See [`Node::timed_out`].
+    pub fn timed_out(self, context: RequestContext) -> Error {
+        self.0.timed_out(context)
+    }
+}
+
+impl<R: Runtime> Proposer<'_, R> {
+    /// See [`Node::propose`].
+    pub fn propose(
+        self,
+        command: Command,
+        context: RequestContext,
+    ) -> impl Future<Output = Result<(Response, Header), Error>> {
+        self.0.propose(command, context)
+    }
+
+    /// See [`Node::propose_as_leader`].
+    pub fn propose_as_leader(self, command: Command) -> impl Future<Output = Result<Applied, Error>> {
+        self.0.propose_as_leader(command)
+    }
+}

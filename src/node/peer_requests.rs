@@ -1,0 +1,37 @@
+//! Requests of other members that consensus hands to the node.
+
+use std::sync::{Arc, Weak};
+
+use futures_util::future::BoxFuture;
+
+use super::{Inner, Node};
+use crate::codec::peer::{Reply, Request};
+use crate::raft::NodeRequestHandler;
+use crate::runtime::Runtime;
+
+pub(super) fn install<R: Runtime>(node: &Node<R>) {
+    node.inner.consensus.install_node_handler(PeerRequests(Arc::downgrade(&node.inner)));
+}
+
+/// The reference is weak, because the node's consensus owns this handler.
+struct PeerRequests<R: Runtime>(Weak<Inner<R>>);
+
+impl<R: Runtime> NodeRequestHandler for PeerRequests<R> {
+    fn handle(&self, request: Request) -> BoxFuture<'static, Reply> {
+        let node = self.0.upgrade().map(|inner| Node { inner, user_name: None });
+        Box::pin(async move {
+            let Some(node) = node else { return Reply::Failed("the member is stopping".to_string()) };
+            match request {
+                Request::LeaseKeepAlive(ids) => {
+                    Reply::LeaseKeepAlive(node.lease_leader().keep_alive_for_peer(ids).await)
+                }
+                Request::LeaseClock => {
+                    let reading = node.lease_leader().read_own_clock().await;
+                    Reply::LeaseClock(reading.map(|reading| (reading.index, reading.clock_ms)))
+                }
+                Request::Digest(index) => Reply::Digest(node.digest_at(index).await),
+                _ => Reply::Failed("this link does not accept such a request".to_string()),
+            }
+        })
+    }
+}

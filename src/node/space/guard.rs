@@ -1,0 +1,89 @@
+//! A member's own alarm NOSPACE, and the writes that it refuses before they are logged.
+
+use futures_util::future::BoxFuture;
+
+use super::Space;
+use crate::node::api::RequestContext;
+use crate::node::handles::{Proposer, Reader};
+use crate::runtime::{Runtime, timeout};
+use crate::types::{Alarm, AlarmCause, AlarmChange, AlarmKind, Command, Error};
+
+/// A member's [`Space`] with the means to act on it.
+#[derive(Clone, Copy)]
+pub(in crate::node) struct SpaceGuard<'a, R: Runtime> {
+    pub(super) space: &'a Space,
+    pub(super) state: Reader<'a, R>,
+    pub(super) log: Proposer<'a, R>,
+}
+
+impl<'a, R: Runtime> SpaceGuard<'a, R> {
+    /// Decides on a write that needs `bytes` and for which [`Space::has_space`] is false. Raises the alarm before it
+    /// refuses the write, unless the store has space and only this write is too large.
+    ///
+    /// The future has a box, so that other writes do not pay for its size. Errors: NoSpace; Timeout and
+    /// DeadlineExceeded, if writes were refused and no quorum confirms that they still are.
+    pub fn admit(self, bytes: usize, context: RequestContext) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            let mut view = self.state.view();
+            if view.is_out_of_space() {
+                // The client may know that the alarm has ended.
+                view = self.state.barrier(context).await?;
+                sometimes!("a member learns that writes are allowed again", !view.is_out_of_space());
+                if view.is_out_of_space() {
+                    return Err(Error::NoSpace);
+                }
+            }
+            let (space, used) = (self.space, view.size_bytes());
+            if space.fits(used, bytes) {
+                return Ok(());
+            }
+            if !space.is_released(used) {
+                // Without a quorum the alarm has to wait, but the write is refused nevertheless.
+                let left = self.state.deadline(context) - R::now();
+                let _ = timeout::<R, _>(left, self.raise_alarm(AlarmCause::Quota)).await;
+            }
+            Err(Error::NoSpace)
+        })
+    }
+
+    /// Raises the alarm NOSPACE for this member. One alarm is enough to stop writes, except that full disks are counted.
+    pub(super) async fn raise_alarm(&self, cause: AlarmCause) {
+        let _one_at_a_time = self.space.raising.lock().await;
+        if cause != AlarmCause::Disk && self.state.view().is_out_of_space() {
+            return;
+        }
+        let alarm = Alarm { kind: AlarmKind::NO_SPACE, member: self.space.member_id, cause };
+        let change = Command::Alarm(AlarmChange::Raise(alarm));
+        let (used, quota) = (self.state.view().size_bytes(), self.space.quota);
+        match self.log.propose(change, RequestContext::default()).await {
+            Ok(_) => tracing::warn!(used, quota, "{}", explanation(cause)),
+            Err(error) => tracing::warn!(%error, "cannot raise the alarm NOSPACE"),
+        }
+    }
+
+    /// Ends the alarm NOSPACE that `member` has raised itself.
+    pub(super) async fn clear_alarm(&self, member: u64) {
+        let change = AlarmChange::Clear { kind: AlarmKind::NO_SPACE, member };
+        match self.log.propose(Command::Alarm(change), RequestContext::default()).await {
+            Ok(_) => {
+                tracing::info!(member = format!("{member:x}"), "there is space again; alarm NOSPACE ended")
+            }
+            Err(error) => tracing::warn!(%error, "cannot end the alarm NOSPACE; will retry"),
+        }
+    }
+}
+
+/// What has happened, and what to do.
+fn explanation(cause: AlarmCause) -> &'static str {
+    match cause {
+        AlarmCause::Operator | AlarmCause::Quota => {
+            "the storage quota is used up, so writes are refused; delete keys, compact, or raise --quota-backend-bytes"
+        }
+        AlarmCause::Memory => {
+            "memory runs short, so writes are refused; delete keys, compact, or give this machine more memory"
+        }
+        AlarmCause::Disk => {
+            "the disk is nearly full; free some space. Writes are refused once too few members have any"
+        }
+    }
+}
