@@ -76,7 +76,7 @@ const NAMED_IN: &[(&str, &[&str])] = &[
     ("openraft_rt", &["raft"]),
     ("bincode", &["codec"]),
     ("serde", &["codec"]),
-    ("serde_json", &["backup", "jwt", "config", "cli", "server"]),
+    ("serde_json", &["backup", "jwt", "config", "embed", "cli", "server"]),
     ("redb", &["checkpoint"]),
     ("tonic", &["server", "grpc_client"]),
     ("hyper", &["server", "grpc_client", "s3"]),
