@@ -39,6 +39,7 @@ impl AppliedIndex {
     pub fn advance(&self, index: u64) {
         let ready = {
             let mut state = self.lock();
+            assert!(state.index <= Some(index), "the applied index never decreases");
             state.index = Some(index);
             let first_later = index.saturating_add(1);
             mutant!(ReadWakesOneEntryEarly if state.waiters.keys().any(|(index, _)| *index == first_later) =>

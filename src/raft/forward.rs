@@ -53,6 +53,7 @@ impl<R: Runtime> RaftMember<R> {
 
     async fn forward_batch(self: Arc<Self>, batch: Batch) {
         let Some(leader) = batch.first().map(|queued| queued.request.leader) else { return };
+        assert!(batch.iter().all(|queued| queued.request.leader == leader), "a batch is for one leader");
         let (envelopes, senders): (Vec<_>, Vec<_>) =
             batch.into_iter().map(|queued| (queued.request.envelope, queued.response)).unzip();
         let reply = match self.peers.link(leader, Purpose::Forward) {

@@ -40,7 +40,7 @@ impl RecentEntries {
     }
 
     pub(super) fn push(&mut self, entry: LogEntry) {
-        debug_assert_eq!(entry.position.index, self.end());
+        assert_eq!(entry.position.index, self.end(), "the recent entries have no gaps");
         self.bytes += entry_bytes(&entry);
         self.entries.push_back(entry);
     }

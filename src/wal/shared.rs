@@ -153,10 +153,10 @@ impl<R: Runtime> Log<R> {
             .idle_limit(2);
     }
 
-    /// Checks the invariants of the fields in debug builds.
+    /// Checks the invariants of the fields.
     fn check(&self) {
-        debug_assert_eq!(self.index.first(), next_index(self.state.purged));
-        debug_assert_eq!(self.index.end(), next_index(self.state.last));
-        debug_assert_eq!(self.recent.end(), self.index.end());
+        assert_eq!(self.index.first(), next_index(self.state.purged));
+        assert_eq!(self.index.end(), next_index(self.state.last));
+        assert_eq!(self.recent.end(), self.index.end());
     }
 }

@@ -27,7 +27,7 @@ pub(super) struct WriteBatch {
 impl WriteBatch {
     /// An empty batch for the end of the segment at `tail`. `state` is the log's state there.
     pub(super) fn new(tail: &Tail, state: LogState) -> Self {
-        debug_assert_eq!(
+        assert_eq!(
             tail.durable, tail.end,
             "a batch is only written after the one before it is durable"
         );

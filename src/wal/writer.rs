@@ -86,7 +86,7 @@ impl<R: Runtime> ActiveSegment<R> {
 
     /// Writes the bytes of a batch at the segment's end and syncs the file.
     async fn write_sync(&mut self, bytes: Vec<u8>) -> io::Result<()> {
-        debug_assert_eq!(self.partial_sector.len(), offset_in_sector(self.tail.end));
+        assert_eq!(self.partial_sector.len(), offset_in_sector(self.tail.end));
         let offset = file_range(self.tail.end..self.tail.end).start;
         self.partial_sector.extend_from_slice(&bytes);
         let sectors = stamped(self.tail.generation, &self.partial_sector);
@@ -185,7 +185,7 @@ impl<R: Runtime> Writer<R> {
             let builder = std::mem::replace(&mut batch.builder, BatchBuilder::new(0, 0, 0, 0));
             let (bytes, crc) = builder.finish();
             let end = active.tail.end + u32::try_from(bytes.len()).expect("segments are below 4 GiB");
-            debug_assert!(end <= active.capacity, "a batch must fit into its segment");
+            assert!(end <= active.capacity, "a batch must fit into its segment");
             self.shared.written_bytes.add_size(bytes.len());
             let began = R::now();
             let written = active.write_sync(bytes).await;
@@ -262,7 +262,7 @@ impl<R: Runtime> Writer<R> {
         // generation in a file with another name.
         self.disk.sync_dir("").await?;
         let (bytes, crc) = self.first_batch(generation, previous, length).finish();
-        debug_assert!(bytes.len() <= FIRST_BATCH_BYTES);
+        assert!(bytes.len() <= FIRST_BATCH_BYTES);
         let tail = Tail { generation, end: 0, durable: 0, crc };
         let mut active = ActiveSegment {
             file: file.clone(),
@@ -277,7 +277,7 @@ impl<R: Runtime> Writer<R> {
         self.newest.set(generation).await?;
         if let Some(full) = full {
             let Tail { generation, end, .. } = full.tail;
-            debug_assert!(self.full.back().is_none_or(|last| last.generation + 1 == generation));
+            assert!(self.full.back().is_none_or(|last| last.generation + 1 == generation));
             self.full.push_back(ReplayedSegment { generation, end, max_index: full.max_index });
         }
         self.shared.lock().files.insert(generation, file);
@@ -313,6 +313,8 @@ impl<R: Runtime> Writer<R> {
             if self.full.front().is_some_and(|oldest| oldest.max_index == purged.map(|index| index + 1)) =>
             let purged = purged.map(|index| index + 1));
         while let Some(oldest) = self.full.pop_front_if(|oldest| oldest.max_index <= purged) {
+            let next = self.full.front().map(|next| next.generation);
+            assert!(next.is_none_or(|next| next == oldest.generation + 1), "segments are released in order");
             let name = segment_name(oldest.generation);
             self.shared.lock().files.remove(&oldest.generation);
             if self.options.max_wals == 0 || self.spares.len() < self.options.max_wals {

@@ -60,6 +60,7 @@ impl<H: History> CatchUp<H> {
         for (examined, kv) in self.history.changes(self.from).enumerate() {
             let main = kv.fields().mod_revision;
             if main != last {
+                assert!(main > last, "history is read in revision order");
                 let is_full = examined >= STEP_RECORDS || bytes >= STEP_BYTES || revisions >= STEP_REVISIONS;
                 if is_full || examined > 0 && buggify!("short catch-up step") {
                     sometimes!("a catch-up takes several steps");

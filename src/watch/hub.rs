@@ -79,7 +79,8 @@ impl<H: History> Hub<H> {
         if index == self.sessions.len() {
             self.sessions.push(None);
         }
-        self.sessions[index] = Some(Session::default());
+        let replaced = self.sessions[index].replace(Session::default());
+        assert!(replaced.is_none(), "a free id has no stream");
         SessionId(index)
     }
 
@@ -91,6 +92,7 @@ impl<H: History> Hub<H> {
                 self.remove_watcher(watcher);
             }
             self.free_sessions.push(id.0);
+            assert!(self.counts().0 > 0 || self.queued_bytes == 0, "nothing is queued without a stream");
         }
     }
 
@@ -127,7 +129,9 @@ impl<H: History> Hub<H> {
             self.watchers.push(None);
         }
         let session = self.sessions[watcher.session].as_mut().expect("a watcher's stream is open");
-        session.watchers.insert(watcher.watch_id, number);
+        let replaced = session.watchers.insert(watcher.watch_id, number);
+        assert!(replaced.is_none(), "watch ids are unique within a stream");
+        assert!(self.watchers[number].is_none(), "a free number has no watcher");
         if watcher.lagging {
             session.lagging.push_back(number);
         }

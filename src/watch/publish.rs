@@ -17,9 +17,13 @@ impl<H: History> Hub<H> {
     pub fn publish(&mut self, history: H, events: &[Event]) -> Vec<SessionId> {
         let mut touched = Vec::new();
         let mut matches = Vec::new();
+        let mut published = self.history.revision();
         for revision in events.chunk_by(|a, b| a.kv.fields().mod_revision == b.kv.fields().mod_revision) {
+            let before = std::mem::replace(&mut published, revision[0].kv.fields().mod_revision);
+            assert!(before < published, "revisions are published once, in order");
             self.publish_revision(revision, &mut matches, &mut touched);
         }
+        assert!(published <= history.revision(), "the history has all published revisions");
         let is_compacted = history.compact_revision() > self.history.compact_revision();
         self.history = history;
         if is_compacted {
@@ -173,6 +177,8 @@ impl<H: History> Hub<H> {
         for (watch_id, next) in first_dropped {
             let number = session.watchers[&watch_id];
             let watcher = self.watchers[number].as_mut().expect("a session's watcher exists");
+            let was_queued = next < watcher.next || mutant!(SnapshotRewindsWatchers);
+            assert!(was_queued, "shedding never moves a watcher forward");
             watcher.next = next;
             if !std::mem::replace(&mut watcher.lagging, true) {
                 session.lagging.push_back(number);

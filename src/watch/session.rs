@@ -103,6 +103,7 @@ impl Session {
     pub fn pop(&mut self) -> Option<(WatchOutput, usize)> {
         let QueuedMessage { output, bytes } = self.queue.pop_front()?;
         self.queued_bytes -= bytes;
+        assert!(self.queued_bytes == 0 || !self.queue.is_empty(), "an empty queue has no bytes");
         self.taken += 1;
         self.shrink();
         Some((output, bytes))

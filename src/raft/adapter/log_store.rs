@@ -140,6 +140,8 @@ impl<R: Runtime> RaftLogStorage<TypeConfig<R>> for LogStore<R> {
     }
 
     async fn save_vote(&mut self, vote: &RaftVote) -> io::Result<()> {
+        let is_current = self.wal.vote().is_none_or(|saved| saved.term <= vote.leader_id.term);
+        assert!(is_current, "the term of the vote never decreases");
         self.election_pause.around::<R, _>(self.wal.save_vote(type_config::vote(vote))).await
     }
 

@@ -61,6 +61,7 @@ where
         match self.replies.poll_next_unpin(cx) {
             Poll::Ready(Some((size, reply))) => {
                 self.bytes -= size;
+                assert!(self.bytes == 0 || !self.replies.is_empty(), "only unanswered appends count");
                 Poll::Ready(Some(reply))
             }
             Poll::Ready(None) if self.appends.is_none() => Poll::Ready(None),

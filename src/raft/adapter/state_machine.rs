@@ -111,6 +111,10 @@ fn apply<R: Runtime>(
     sink: &dyn ApplySink,
 ) -> (LogPosition, Option<AppliedEntry>) {
     let position = type_config::position(&entry.log_id);
+    assert!(
+        replica.applied.is_none_or(|last| last.index < position.index),
+        "entries are applied once, in order"
+    );
     let command = match entry.payload {
         EntryPayload::Blank => None,
         EntryPayload::Normal(proposal) => Some(proposal),
