@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use etched_testkit::Request;
 use etched_testkit::histogram::Histogram;
 
-use crate::check::{Awaited, Checked, Checks, Outcome, RequestNumber, Violation};
+use crate::check::{Awaited, Checked, Checks, Outcome, RequestNumber, Timing, Violation};
 use crate::counters::{Counter, Counters};
 use crate::timeline::{Event, Timeline};
 use crate::world::{NodeId, World};
@@ -27,6 +27,8 @@ pub struct RunContext {
     settled_ns: Arc<AtomicU64>,
     /// Whether clients wait at the end of the run for everything that is to come.
     pub judges_silence: bool,
+    /// The members' timers and the usual delays.
+    pub timing: Timing,
     checks: Arc<Mutex<Checks>>,
     violation: Arc<Mutex<Option<Violation>>>,
     counters: Arc<Mutex<Counters>>,
@@ -47,6 +49,7 @@ impl RunContext {
             members: members.to_vec(),
             until_ns,
             judges_silence: checks.judges_silence(),
+            timing: checks.timing(),
             settled_ns: Arc::new(AtomicU64::new(u64::MAX)),
             checks: Arc::new(Mutex::new(checks)),
             violation: Arc::default(),
@@ -112,7 +115,8 @@ impl RunContext {
             return self.is_over();
         }
         let settled_ns = self.settled_ns.load(Ordering::Relaxed);
-        self.is_broken() || self.world.now_ns() >= settled_ns.saturating_add(LAST_READS_NS)
+        self.is_broken()
+            || self.world.now_ns() >= settled_ns.saturating_add(LAST_READS_NS + self.timing.delay_ns())
     }
 
     /// Reports that a client waits for a response of `member`, until the returned guard is dropped.

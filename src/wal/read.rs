@@ -46,7 +46,8 @@ pub(super) async fn read<R: Runtime>(
         }
     }
     entries.extend(plan.recent);
-    let is_consecutive = entries.iter().enumerate().all(|(at, entry)| entry.position.index == from + at as u64);
+    let is_consecutive =
+        entries.iter().enumerate().all(|(at, entry)| entry.position.index == from + at as u64);
     assert!(is_consecutive, "a read returns consecutive entries from {from} on");
     Ok(entries)
 }

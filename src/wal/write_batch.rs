@@ -27,10 +27,7 @@ pub(super) struct WriteBatch {
 impl WriteBatch {
     /// An empty batch for the end of the segment at `tail`. `state` is the log's state there.
     pub(super) fn new(tail: &Tail, state: LogState) -> Self {
-        assert_eq!(
-            tail.durable, tail.end,
-            "a batch is only written after the one before it is durable"
-        );
+        assert_eq!(tail.durable, tail.end, "a batch is only written after the one before it is durable");
         WriteBatch {
             builder: BatchBuilder::new(tail.generation, tail.end, tail.durable, tail.crc),
             state,

@@ -43,8 +43,8 @@ pub use pre_vote::Link;
 pub use resources::{check_growth, check_idle, check_limits};
 pub use response::{HeaderRevision, Recipient, error_code};
 pub use silence::RANGE;
-pub use silence::limits::{PROGRESS_INTERVAL_MS, SETTLE_NS};
-pub use silence::{Awaited, RequestNumber};
+pub use silence::limits::{PROGRESS_INTERVAL_MS, SETTLE_NS, Timing};
+pub use silence::{Awaited, Demand, JudgedTime, RequestNumber};
 pub(crate) use violation::violation;
 pub use violation::{Checked, Violation};
 

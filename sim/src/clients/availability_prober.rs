@@ -1,4 +1,5 @@
-//! Clients that write to one member each, all the time. They show whether a healthy majority serves.
+//! Clients that write to one member each whenever no other client has for a while. They show whether a healthy majority
+//! serves.
 
 use std::time::Duration;
 
@@ -7,25 +8,32 @@ use etched::runtime::Runtime;
 use etched_proto::etcdserverpb as pb;
 use etched_testkit::Request;
 
-use super::session::{CallOptions, Session};
-use crate::check::Outcome;
+use super::auth_user::Root;
 use crate::run_context::RunContext;
 use crate::world::{NodeId, SimRuntime};
 
-const INTERVAL: Duration = Duration::from_millis(500);
+/// Pause after an attempt.
+const RETRY: Duration = Duration::from_millis(250);
+/// Time after which a prober tries again, without the delays of the run.
 const TIMEOUT: Duration = Duration::from_millis(1000);
 
-/// A client that writes to the member with this index until the run is over.
-pub async fn run(context: RunContext, node: NodeId, number: u64, member: usize) {
-    let mut session = Session::new(&context, node, number);
-    session.use_member(member);
+/// Probes the member with this index until the run is over. `rate` is that of the other clients: a quiet scenario
+/// stays quiet as long as its members serve.
+pub async fn run(context: RunContext, node: NodeId, number: u64, member: usize, rate: u32) {
+    let interval_ns = 5_000_000_000 / u64::from(rate.clamp(1, 10));
+    let (world, probed) = (&context.world, context.members[member].0);
+    let timeout = TIMEOUT + Duration::from_nanos(context.timing.delay_ns());
+    let mut root = Root::new(&context, node, number);
     while !context.is_over() {
-        let key = Bytes::from(format!("available/{member}"));
-        let put = Request::Put(pb::PutRequest { key, ..Default::default() });
-        let options = CallOptions { timeout: TIMEOUT, ..CallOptions::default() };
-        if !matches!(session.call_with(put, options).await, Some(Outcome::Response(_))) {
-            session.use_member(member);
+        let served_ns = context.checks().last_served_ns(probed);
+        if served_ns.is_none_or(|served_ns| world.now_ns() >= served_ns + interval_ns) {
+            context.checks().on_probe(world.now_ns(), probed);
+            let key = Bytes::from(format!("available/{member}"));
+            let put = Request::Put(pb::PutRequest { key, ..Default::default() });
+            if let Some(outcome) = root.call_at(member, put, timeout).await {
+                context.checks().on_probe_end(world.now_ns(), probed, &outcome);
+            }
         }
-        SimRuntime::sleep(INTERVAL).await;
+        SimRuntime::sleep(RETRY).await;
     }
 }

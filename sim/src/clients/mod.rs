@@ -22,6 +22,7 @@ use operator::{backup, downgrader, maintenance, member_replacer};
 use crate::cluster::Cluster;
 use crate::run_context::RunContext;
 use crate::scenario::Scenario;
+use crate::scenario::exemptions::Exemption;
 use crate::scenario::plan::Plan;
 use crate::scenario::variation::Variation;
 use crate::world::NodeId;
@@ -98,9 +99,11 @@ fn start_operators(start: &mut Start<'_>, cluster: &Cluster, scenario: &Scenario
     for _ in 0..scenario.backup_clients {
         start.client(backup::run);
     }
-    if scenario.probes_availability() {
+    if !scenario.is_exempt(Exemption::Availability) {
         for member in 0..start.run.members.len() {
-            start.client(|run, node, number| availability_prober::run(run, node, number, member));
+            start.client(|run, node, number| {
+                availability_prober::run(run, node, number, member, scenario.rate)
+            });
         }
     }
     if scenario.downgrades {

@@ -16,7 +16,7 @@ const FROZEN_PPM: i64 = -990_000;
 
 fn set_rate(nemesis: &Nemesis, member: u32, ppm: i64) -> Option<NodeId> {
     let node = nemesis.member(member)?;
-    nemesis.impair(node);
+    nemesis.run.checks().on_clock_rate(nemesis.run.world.now_ns(), node.0, ppm);
     nemesis.run.world.clock(node).set_rate_ppm(ppm);
     Some(node)
 }
@@ -70,7 +70,12 @@ impl Inject for ClockFreeze {
 
     fn inject(&self, nemesis: &Nemesis, until_ns: u64) {
         let Some(node) = set_rate(nemesis, self.member, FROZEN_PPM) else { return };
-        nemesis.run.world.call_at(until_ns, move |world| world.clock(node).set_rate_ppm(0));
+        let later = nemesis.clone();
+        nemesis.run.world.call_at(until_ns, move |_| {
+            if !later.run.is_over() {
+                set_rate(&later, node.0, 0);
+            }
+        });
     }
 }
 

@@ -137,7 +137,7 @@ pub fn limit_links(run: &RunContext, usual_links: UsualLinks) {
         for to in run.members.iter().filter(|to| *to != from) {
             run.world.net().set_bandwidth(*from, *to, usual_links.bytes_per_second);
             if usual_links.bytes_per_second.is_some() {
-                run.checks().on_link_change(run.world.now_ns(), from.0, to.0, Link::Impaired);
+                run.checks().on_link_limited(run.world.now_ns(), from.0, to.0);
             }
         }
     }

@@ -1,6 +1,7 @@
 //! Runs seeds: one in this process ([`run_seed`]), or many in processes of their own ([`process`]). Each
 //! other file is a command of `cargo sim`.
 
+mod availability;
 pub(crate) mod campaign;
 pub(crate) mod corpus;
 pub(crate) mod coverage;

@@ -7,6 +7,7 @@ use etched::mutants::{self, Mutant};
 use etched::runtime::{Observation, Runtime};
 use etched::types::DAMAGED_RECORD;
 
+use super::availability::{self, AvailabilityReport};
 use super::failure::replay_command;
 use super::probe::probe_stop;
 use super::recovery::recover;
@@ -20,6 +21,7 @@ use crate::names::name_members;
 use crate::resources;
 use crate::run_context::RunContext;
 use crate::scenario::Scenario;
+use crate::scenario::exemptions::Exemption;
 use crate::scenario::plan::{self, Plan};
 use crate::scenario::variation::Variation;
 use crate::timeline::{Event, Timeline};
@@ -93,6 +95,7 @@ pub fn run(name: &str, scenario: &Scenario, seed: u64, options: RunOptions) -> V
         histogram: context.histogram(),
         ..Verdict::default()
     };
+    verdict.availability = AvailabilityReport::new(scenario, context.checks().judged_time());
     verdict.set_violation(first_violation(&context, ended));
     verdict.message = name_members(&verdict.message, member_ids);
     verdict
@@ -107,10 +110,11 @@ fn check_config(cluster: &Cluster, scenario: &Scenario, plan: &Plan) -> CheckCon
         kept_revisions: plan.cluster.retention.kept_revisions(),
         max_request_bytes: Some(plan.cluster.max_request_bytes),
         quota_bytes: scenario.quota_bytes.and_then(|quota| u64::try_from(quota).ok()),
-        silence: scenario.judges_silence,
+        silence: !scenario.is_exempt(Exemption::ResponseTimes),
         buggify: scenario.buggify,
-        availability: scenario.probes_availability(),
-        large_values: plan.has_large_values() || scenario.sync_ms.is_some(),
+        availability: availability::demand(scenario),
+        timing: availability::timing(scenario, plan, usual_disk(scenario).sync),
+        large_values: plan.has_large_values(),
         report_delay_ns: 0,
     }
 }

@@ -6,6 +6,7 @@ use std::fmt::Write;
 use etched_testkit::histogram::Histogram;
 use serde::{Deserialize, Serialize};
 
+use super::availability::AvailabilityReport;
 use super::coverage::Coverage;
 use super::verdict::Verdict;
 use crate::counters::{Counter, Counters};
@@ -27,6 +28,8 @@ pub struct Summary {
     faults: BTreeMap<FaultKind, FaultCount>,
     pub simulated_ms: u64,
     counters: Counters,
+    #[serde(default)]
+    availability: AvailabilityReport,
     pub coverage: Coverage,
     pub histogram: Histogram,
 }
@@ -56,6 +59,7 @@ impl Summary {
         }
         self.simulated_ms += verdict.simulated_ms;
         self.counters.add_all(&verdict.counters);
+        self.availability.add(&verdict.availability);
         self.coverage.add(verdict);
         self.histogram.add_all(&verdict.histogram);
     }
@@ -73,6 +77,7 @@ impl Summary {
         }
         self.simulated_ms += other.simulated_ms;
         self.counters.add_all(&other.counters);
+        self.availability.add(&other.availability);
         self.coverage.merge(&other.coverage);
         self.histogram.add_all(&other.histogram);
     }
@@ -120,6 +125,7 @@ impl Summary {
         }
         let (seeds, failures, seconds) = (self.seeds, self.failures(), self.simulated_ms / 1000);
         let _ = writeln!(text, "  {}", self.counters);
+        let _ = writeln!(text, "{}", self.availability);
         let _ = writeln!(text, "  {} marks of rare branches hit (cargo sim coverage)", self.coverage.len());
         let _ = write!(text, "{name}: {seeds} seeds, {failures} failed, {seconds} simulated seconds");
         text

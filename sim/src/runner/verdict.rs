@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use etched_testkit::histogram::Histogram;
 use serde::{Deserialize, Serialize};
 
+use super::availability::AvailabilityReport;
 use crate::check::Violation;
 use crate::counters::Counters;
 
@@ -40,6 +41,8 @@ pub struct Verdict {
     /// The store's revision at the end.
     pub revision: i64,
     pub counters: Counters,
+    #[serde(default)]
+    pub availability: AvailabilityReport,
     /// How often the active mutant's hook was executed.
     pub reached: u64,
     /// The `sometimes!` marks that were hit, with their counts.

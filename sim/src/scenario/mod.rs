@@ -1,5 +1,6 @@
 //! The input of a run: a scenario from its file, and the plan that a seed draws from it.
 
+pub(crate) mod exemptions;
 pub(crate) mod files;
 pub(crate) mod plan;
 pub(crate) mod shape;
@@ -112,9 +113,12 @@ pub struct Scenario {
     /// certificates.
     #[serde(default)]
     pub encrypted: bool,
-    /// Whether the checks judge what never comes, and how long clients wait.
+    /// Deprecated: `false` stands for the exemptions `availability` and `response_times`.
     #[serde(default = "yes")]
     pub judges_silence: bool,
+    /// What the checks do not demand, each with its reason.
+    #[serde(default)]
+    pub exemptions: BTreeMap<exemptions::Exemption, String>,
     /// Greatest share of operations whose client may not know the outcome, over a sweep.
     #[serde(default = "default_unknown_percent")]
     pub max_unknown_percent: u64,
@@ -124,14 +128,6 @@ pub struct Scenario {
     /// Mean time between two faults of a kind. Absent kinds never happen.
     #[serde(default)]
     pub faults: BTreeMap<FaultKind, u64>,
-}
-
-impl Scenario {
-    /// Whether clients probe each member while faults run. Scenarios with little load stay as quiet as they are, and
-    /// the probers have no user.
-    pub fn probes_availability(&self) -> bool {
-        self.judges_silence && !self.faults.is_empty() && self.auth_users == 0 && self.rate >= 10
-    }
 }
 
 /// A weakness of Etched that is known and not repaired yet.
@@ -168,6 +164,7 @@ fn parse(text: &str) -> Result<Scenario, String> {
     if scenario.clients + scenario.auth_users == 0 || scenario.rate == 0 {
         return Err("rate and the sum of clients and auth_users must be at least 1".to_string());
     }
+    scenario.check_exemptions()?;
     Ok(scenario)
 }
 

@@ -26,7 +26,8 @@ use super::operation::{OpId, Outcome};
 use super::pre_vote::{Link, PreVote};
 use super::raft::Raft;
 use super::response::Headers;
-use super::silence::{ActiveFaults, Availability, NoLeader, Requests};
+use super::silence::limits::Timing;
+use super::silence::{ActiveFaults, Availability, Demand, NoLeader, Requests};
 use super::space::Space;
 use super::violation::{Checked, Violation, violation};
 use super::watch::Watches;
@@ -52,8 +53,10 @@ pub struct CheckConfig {
     pub silence: bool,
     /// Whether members show unusual but correct behaviour, which may be slow, until the faults end.
     pub buggify: bool,
-    /// Whether clients write to every member all the time, for `cluster:availability`.
-    pub availability: bool,
+    /// When a healthy majority has to serve, for `cluster:availability`.
+    pub availability: Demand,
+    /// Timers and delays, by which the time limits grow.
+    pub timing: Timing,
     /// Whether some values are so large that their transfer takes seconds.
     pub large_values: bool,
     /// For real processes: time by which a report may come later than what it tells of.
@@ -78,7 +81,7 @@ pub struct Checks {
     faults: ActiveFaults,
     judges_silence: bool,
     requests: Requests,
-    availability: Option<Availability>,
+    availability: Availability,
     no_leader: NoLeader,
     space: Space,
     divergence: Divergence,
@@ -89,7 +92,7 @@ impl Checks {
     /// The checks of a new run.
     pub fn new(config: &CheckConfig) -> Self {
         let pre_vote = config.pre_vote_settle_ns.map(|settle| PreVote::new(&config.voters, settle));
-        let mut faults = ActiveFaults::new(&config.voters, config.buggify);
+        let mut faults = ActiveFaults::new(&config.voters, config.buggify).with_timing(config.timing);
         if config.large_values {
             faults.allow_large_values();
         }
@@ -110,7 +113,7 @@ impl Checks {
             faults,
             judges_silence: config.silence,
             requests: Requests::default(),
-            availability: config.availability.then(Availability::default),
+            availability: Availability::new(config.availability),
             no_leader: NoLeader::default(),
             space: Space::new(config.quota_bytes),
             divergence: Divergence::default(),
@@ -127,6 +130,7 @@ impl Checks {
 
     /// A member reported an observation. `time_ns` is true time.
     pub fn on_observation(&mut self, time_ns: u64, node: u32, observation: &Observation) -> Checked {
+        self.availability.observe(time_ns, node, observation);
         self.no_leader.observe(time_ns, node, observation);
         let checked = self.divergence.observe(node, observation);
         let checked = checked.and_then(|()| self.observe(time_ns, node, observation));
@@ -213,9 +217,24 @@ impl Checks {
 
     /// A fault on a link began or ended.
     pub fn on_link_change(&mut self, time_ns: u64, from: u32, to: u32, link: Link) {
+        self.availability.topology.link(time_ns, from, to, link);
+        self.faults.link(time_ns, from, to, link == Link::Good);
+        self.heartbeats_change(time_ns, from, to, link);
+    }
+
+    /// A link has little bandwidth for the whole run. Heartbeats may be late, and [`Timing`] allows for the rest.
+    pub fn on_link_limited(&mut self, time_ns: u64, from: u32, to: u32) {
+        // Without limits on response times the link may be overloaded, so the cluster is never calm.
+        if !self.judges_silence {
+            self.faults.link(time_ns, from, to, false);
+        }
+        self.heartbeats_change(time_ns, from, to, Link::Impaired);
+    }
+
+    /// Tells the checks that depend on timely heartbeats about a link.
+    fn heartbeats_change(&mut self, time_ns: u64, from: u32, to: u32, link: Link) {
         self.leases.link(time_ns, from, to, link == Link::Good);
         self.no_leader.link(time_ns, from, to, link);
-        self.faults.link(time_ns, from, to, link == Link::Good);
         if let Some(pre_vote) = &mut self.pre_vote {
             pre_vote.link(time_ns, from, to, link);
         }
@@ -232,6 +251,7 @@ impl Checks {
 
     /// A member begins to stop gracefully. A leader transfers its leadership.
     pub fn on_stop(&mut self, node: u32) {
+        self.faults.stops(node);
         if let Some(pre_vote) = &mut self.pre_vote {
             pre_vote.stops(node);
         }
@@ -301,7 +321,7 @@ impl Checks {
     pub fn on_heal(&mut self, time_ns: u64) {
         self.faults.healed(time_ns);
         // The clients that write to every member have ended. From here on `cluster:liveness` holds.
-        self.availability = None;
+        self.availability.end();
         self.leases.healed(time_ns);
     }
 

@@ -1,8 +1,9 @@
 //! Events that tell what clients wait for, and which faults excuse a missing response.
 
 use super::Checks;
-use crate::check::operation::Outcome;
-use crate::check::silence::{Awaited, RequestNumber};
+use crate::check::operation::{NO_SPACE, Outcome};
+use crate::check::silence::limits::Timing;
+use crate::check::silence::{Awaited, JudgedTime, RequestNumber};
 use crate::check::violation::Checked;
 
 impl Checks {
@@ -21,15 +22,56 @@ impl Checks {
         self.faults.disturbed(time_ns);
     }
 
-    /// A write of a client ended. One that the quota refuses is served, too.
-    pub fn on_write_end(&mut self, time_ns: u64, outcome: &Outcome) {
-        let is_served = match outcome {
+    /// The timers and delays of the run.
+    pub fn timing(&self) -> Timing {
+        self.faults.timing()
+    }
+
+    /// For how long availability was judged so far.
+    pub fn judged_time(&self) -> JudgedTime {
+        self.availability.time()
+    }
+
+    /// A fault makes the clock of `node` run `ppm` off the true rate.
+    pub fn on_clock_rate(&mut self, time_ns: u64, node: u32, ppm: i64) {
+        self.on_node_health(time_ns, node, false);
+        self.availability.topology.clock(node, ppm);
+    }
+
+    /// Whether a write with this outcome was served. One that an active alarm refuses was.
+    fn is_served(&self, outcome: &Outcome) -> bool {
+        let alarms = self.history.model().alarms();
+        match outcome {
             Outcome::Response(_) => true,
-            Outcome::Failure(failure) => self.space.may_refuse(failure),
+            Outcome::Failure(failure) if failure.text == NO_SPACE => {
+                alarms.no_space || self.space.may_refuse(failure)
+            }
+            Outcome::Failure(failure) => alarms.corrupt && failure.text == "etcdserver: corrupt cluster",
             Outcome::Unknown => false,
-        };
-        if let Some(availability) = self.availability.as_mut().filter(|_| is_served) {
-            availability.served(time_ns);
+        }
+    }
+
+    /// A write of a client ended.
+    pub fn on_write_end(&mut self, time_ns: u64, outcome: &Outcome) {
+        if self.is_served(outcome) {
+            self.availability.served(time_ns);
+        }
+    }
+
+    /// When the member of `node` last served a write.
+    pub fn last_served_ns(&self, node: u32) -> Option<u64> {
+        self.availability.last_served_ns(node)
+    }
+
+    /// A prober tries to write through `node`, and goes on until that member serves a write.
+    pub fn on_probe(&mut self, time_ns: u64, node: u32) {
+        self.availability.probed(time_ns, node);
+    }
+
+    /// One of these attempts ended.
+    pub fn on_probe_end(&mut self, time_ns: u64, node: u32, outcome: &Outcome) {
+        if self.is_served(outcome) {
+            self.availability.served_by(time_ns, node);
         }
     }
 
@@ -40,17 +82,20 @@ impl Checks {
 
     /// The write `request` of a client succeeded.
     pub fn on_written(&mut self, time_ns: u64, request: RequestNumber) -> Checked {
-        match self.availability {
-            Some(_) => self.requests.written(&self.faults, time_ns, request),
-            None => Ok(()),
+        if let Some(node) = self.requests.member_of(request) {
+            self.availability.served_by(time_ns, node);
+        }
+        match self.availability.is_probed() && self.judges_silence {
+            true => self.requests.written(&self.faults, time_ns, request),
+            false => Ok(()),
         }
     }
 
     /// A member responded to `request` that it has stopped.
     pub fn on_stopped(&self, request: RequestNumber) -> Checked {
-        match self.availability {
-            Some(_) => self.requests.stopped(&self.faults, request),
-            None => Ok(()),
+        match self.availability.is_probed() {
+            true => self.requests.stopped(&self.faults, request),
+            false => Ok(()),
         }
     }
 
@@ -126,11 +171,9 @@ impl Checks {
         self.leases.check_expired_after_heal(time_ns)?;
         self.divergence.check(time_ns)?;
         self.space.check(self.history.model(), &self.faults, time_ns)?;
+        self.availability.check(&self.faults, time_ns)?;
         if !self.judges_silence {
             return Ok(());
-        }
-        if let Some(availability) = &mut self.availability {
-            availability.check(&self.faults, time_ns)?;
         }
         self.requests.check(&self.history, &self.faults, time_ns)?;
         self.watches.check_silence(self.history.model(), &self.faults, time_ns)

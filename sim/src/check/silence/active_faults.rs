@@ -2,16 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::limits::SETTLE_NS;
-use super::majority::HealthyMajority;
+use super::limits::Timing;
 
 /// Faults and running members. Faults of one node or link may overlap, so they are counted.
 #[derive(Debug, Default)]
 pub struct ActiveFaults {
     /// The members that must run. Those that refuse damaged data are taken out.
     voters: BTreeSet<u32>,
-    /// Members that are a majority of the whole cluster.
-    quorum: usize,
+    timing: Timing,
     nodes: BTreeMap<u32, u32>,
     links: BTreeMap<(u32, u32), u32>,
     /// Nodes whose member has recovered and not exited since.
@@ -20,10 +18,10 @@ pub struct ActiveFaults {
     serving: BTreeMap<u32, u64>,
     /// The last exit of each node's member.
     exits: BTreeMap<u32, u64>,
-    /// The last change of each node and link.
+    /// The last change of each node.
     node_changes: BTreeMap<u32, u64>,
-    link_changes: BTreeMap<(u32, u32), u64>,
-    majority: Option<HealthyMajority>,
+    /// Running members that have begun a graceful stop.
+    stopping: BTreeSet<u32>,
     /// Term and node of the newest leader.
     leader: (u64, u32),
     /// The last fault of the leader at that time, or of the network.
@@ -53,12 +51,15 @@ fn count<K: Ord>(counts: &mut BTreeMap<K, u32>, key: K, is_good: bool) -> bool {
 
 impl ActiveFaults {
     pub fn new(voters: &[u32], has_buggify: bool) -> Self {
-        ActiveFaults {
-            voters: voters.iter().copied().collect(),
-            quorum: voters.len() / 2 + 1,
-            has_buggify,
-            ..ActiveFaults::default()
-        }
+        ActiveFaults { voters: voters.iter().copied().collect(), has_buggify, ..ActiveFaults::default() }
+    }
+
+    pub fn with_timing(self, timing: Timing) -> Self {
+        ActiveFaults { timing, ..self }
+    }
+
+    pub fn timing(&self) -> Timing {
+        self.timing
     }
 
     /// Some values are so large that their transfer takes seconds.
@@ -87,11 +88,9 @@ impl ActiveFaults {
     pub fn link(&mut self, time_ns: u64, from: u32, to: u32, is_good: bool) {
         if count(&mut self.links, (from, to), is_good) {
             self.changed_ns = time_ns;
-            self.link_changes.insert((from, to), time_ns);
             if [from, to].contains(&self.leader.1) {
                 self.disturbed_ns = time_ns;
             }
-            self.majority = self.find_majority();
         }
     }
 
@@ -112,11 +111,19 @@ impl ActiveFaults {
         self.serving.insert(node, time_ns);
     }
 
+    /// The member of `node` begins a graceful stop.
+    pub fn stops(&mut self, node: u32) {
+        if self.running.contains(&node) {
+            self.stopping.insert(node);
+        }
+    }
+
     /// The process of `node` ended. The end of a client is no fault.
     pub fn exited(&mut self, time_ns: u64, node: u32) {
         if !self.running.remove(&node) && !self.voters.contains(&node) {
             return;
         }
+        self.stopping.remove(&node);
         self.exits.insert(node, time_ns);
         self.node_changed(time_ns, node);
     }
@@ -127,7 +134,6 @@ impl ActiveFaults {
         if node == self.leader.1 {
             self.disturbed_ns = time_ns;
         }
-        self.majority = self.find_majority();
     }
 
     /// A fault of a moment, which may cause an election: reset connections, or a jump of a clock.
@@ -148,21 +154,20 @@ impl ActiveFaults {
     /// All faults end.
     pub fn healed(&mut self, time_ns: u64) {
         let is_calm = self.calm_since().is_some() && self.ends_ns <= time_ns;
-        let (nodes, links) = (std::mem::take(&mut self.nodes), std::mem::take(&mut self.links));
+        let nodes = std::mem::take(&mut self.nodes);
         self.node_changes.extend(nodes.into_keys().map(|node| (node, time_ns)));
-        self.link_changes.extend(links.into_keys().map(|link| (link, time_ns)));
+        self.links.clear();
         self.has_buggify = false;
         if !is_calm {
             (self.changed_ns, self.ends_ns, self.disturbed_ns) = (time_ns, time_ns, time_ns);
         }
-        self.majority = self.find_majority();
     }
 
     /// The time from which on the cluster has to meet all expectations. `None` during faults, and until all members
     /// have started.
     pub fn calm_since(&self) -> Option<u64> {
         let is_calm = self.nodes.is_empty() && self.links.is_empty() && self.voters.is_subset(&self.running);
-        is_calm.then_some(self.changed_ns.max(self.ends_ns) + SETTLE_NS)
+        is_calm.then_some(self.changed_ns.max(self.ends_ns) + self.timing.settle_ns())
     }
 
     /// Whether members show unusual but correct behaviour, which may be slow.
@@ -172,7 +177,13 @@ impl ActiveFaults {
 
     /// Whether the member of `node` runs and has no fault. Its links may have.
     pub fn is_healthy(&self, node: u32) -> bool {
-        self.running.contains(&node) && !self.nodes.contains_key(&node)
+        self.faults_of(node) == Some(0)
+    }
+
+    /// The number of faults of a running member. A graceful stop counts as one.
+    pub(super) fn faults_of(&self, node: u32) -> Option<u32> {
+        let faults = self.nodes.get(&node).copied().unwrap_or(0) + u32::from(self.stopping.contains(&node));
+        self.running.contains(&node).then_some(faults)
     }
 
     /// The last time at which a fault of the node began or ended, or its member started or exited.
@@ -180,35 +191,14 @@ impl ActiveFaults {
         self.node_changes.get(&node).copied().unwrap_or(0)
     }
 
-    /// The last change of a link; `None` if it has a fault.
-    pub fn link_good_since(&self, from: u32, to: u32) -> Option<u64> {
-        let is_good = !self.links.contains_key(&(from, to));
-        is_good.then(|| self.link_changes.get(&(from, to)).copied().unwrap_or(0))
-    }
-
-    fn find_majority(&self) -> Option<HealthyMajority> {
-        let healthy = self.voters.iter().filter(|node| self.is_healthy(**node));
-        let healthy: Vec<(u32, u64)> = healthy.map(|node| (*node, self.node_changed_ns(*node))).collect();
-        HealthyMajority::find(self.quorum, &healthy, |from, to| self.link_good_since(from, to))
-    }
-
-    /// The majority that must serve.
-    pub fn majority(&self) -> Option<&HealthyMajority> {
-        self.majority.as_ref()
+    /// The node of the newest leader, which may have failed since.
+    pub(super) fn leader(&self) -> u32 {
+        self.leader.1
     }
 
     /// The last fault that may have cost the cluster its leader.
     pub fn disturbed_ns(&self) -> u64 {
         self.disturbed_ns
-    }
-
-    /// Whether a leader with faults can still reach one of these members, which then elect no other leader.
-    pub fn is_led_from_outside(&self, majority: &HealthyMajority) -> bool {
-        let (_, leader) = self.leader;
-        let is_reached = |node: &u32| !self.links.contains_key(&(leader, *node));
-        self.running.contains(&leader)
-            && !majority.members.contains(&leader)
-            && majority.members.iter().any(is_reached)
     }
 
     /// Whether the member of `node` has served clients without interruption since `time_ns`. After a power cut a client may

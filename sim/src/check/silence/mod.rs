@@ -14,7 +14,7 @@ mod no_leader;
 mod requests;
 
 pub use active_faults::ActiveFaults;
-pub use availability::Availability;
+pub use availability::{Availability, Demand, JudgedTime};
 pub use awaited_items::AwaitedItems;
 pub(crate) use no_leader::NoLeader;
 pub use requests::{Awaited, RANGE, RequestNumber, Requests};

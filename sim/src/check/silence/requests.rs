@@ -84,10 +84,15 @@ impl Requests {
         }
     }
 
+    /// The member that has received an open request.
+    pub fn member_of(&self, request: RequestNumber) -> Option<u32> {
+        self.open.get(&request).map(|open| open.member)
+    }
+
     /// The write `request` succeeded, so its member reaches a leader. Earlier reads at that member cannot go on waiting,
     /// whatever faults are active.
     pub fn written(&mut self, faults: &ActiveFaults, time_ns: u64, request: RequestNumber) -> Checked {
-        let Some(member) = self.open.get(&request).map(|write| write.member) else { return Ok(()) };
+        let Some(member) = self.member_of(request) else { return Ok(()) };
         for (_, read) in self.open.range_mut(..request) {
             let is_read = matches!(read.awaited, Awaited::Response(RANGE) | Awaited::Deadline(RANGE, _));
             if !is_read || read.member != member || !faults.has_run_since(member, read.sent_ns) {
@@ -96,7 +101,7 @@ impl Requests {
             let recent = read.overtaken_ns.filter(|(_, last_ns)| time_ns - last_ns <= GAP_NS);
             let first_ns = recent.map_or(time_ns, |(first_ns, _)| first_ns);
             read.overtaken_ns = Some((first_ns, time_ns));
-            if time_ns - first_ns > RESPONSE_NS && !faults.has_large_values() {
+            if time_ns - first_ns > RESPONSE_NS + faults.timing().delay_ns() && !faults.has_large_values() {
                 violation!(
                     "cluster:response-time",
                     "client {} waits at member {member} for a range that it sent at {:.3} s, although that member has \
@@ -169,7 +174,9 @@ impl Requests {
         let due =
             served.filter_map(|(number, request)| Some((*number, request.awaited.due(history, faults)?)));
         self.due.update(time_ns, due.collect::<Vec<_>>());
-        let limit_ns = |(number, _)| self.open.get(&number).map_or(u64::MAX, |open| open.awaited.limit_ns());
+        let delay_ns = faults.timing().delay_ns();
+        let limit_ns =
+            |(number, _)| self.open.get(&number).map_or(u64::MAX, |open| open.awaited.limit_ns() + delay_ns);
         let Some(((number, _), waited_ns)) = self.due.overdue(time_ns, calm_ns, limit_ns) else {
             return Ok(());
         };

@@ -87,6 +87,7 @@ impl Watches {
             Awaited::Notification(..) => NOTIFICATION_NS,
             _ => EVENT_NS,
         };
+        let limit_ns = |item| limit_ns(item) + faults.timing().delay_ns();
         for (number, stream) in &mut self.streams {
             let Some((node, opened_ns)) = stream.waits.opened else { continue };
             // A stream that was opened while its member started counts from its first response on.

@@ -5,6 +5,7 @@ mod admin;
 mod changes;
 mod coordination;
 mod requests;
+mod root;
 mod rpcs;
 mod tokens;
 
@@ -23,6 +24,7 @@ use crate::world::{NodeId, SimRuntime};
 use tokens::HeldToken;
 
 pub use admin::run as run_admin;
+pub use root::Root;
 
 const KEYS: [&str; 5] = ["u/1", "u/2", "u/3", "v/1", "v/2"];
 /// Ranges of requests and of permissions.

@@ -1,0 +1,86 @@
+//! What the checks do not demand in a scenario: its table `[exemptions]`.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use super::Scenario;
+
+const DEPRECATED: &str = "`judges_silence = false` (deprecated: list the exemptions in `[exemptions]`)";
+
+/// A demand that a scenario may waive, with a reason.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Exemption {
+    /// No write has to succeed until the faults end.
+    Availability,
+    /// No write has to succeed while the leader has a quorum, but only with a faulty member or a slow link in it.
+    HalfFailedLeader,
+    /// Single responses and events have no time limit.
+    ResponseTimes,
+}
+
+impl fmt::Display for Exemption {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(match self {
+            Exemption::Availability => "availability",
+            Exemption::HalfFailedLeader => "half_failed_leader",
+            Exemption::ResponseTimes => "response_times",
+        })
+    }
+}
+
+impl Scenario {
+    /// All exemptions with their reasons.
+    pub fn all_exemptions(&self) -> BTreeMap<Exemption, String> {
+        let mut all = self.exemptions.clone();
+        if !self.judges_silence {
+            for exemption in [Exemption::Availability, Exemption::ResponseTimes] {
+                all.entry(exemption).or_insert_with(|| DEPRECATED.to_owned());
+            }
+        }
+        all
+    }
+
+    pub fn is_exempt(&self, exemption: Exemption) -> bool {
+        self.all_exemptions().contains_key(&exemption)
+    }
+
+    /// Every exemption needs a reason.
+    pub(super) fn check_exemptions(&self) -> Result<(), String> {
+        match self.exemptions.iter().find(|(_, reason)| reason.trim().is_empty()) {
+            Some((name, _)) => {
+                Err(format!("`{name}` in [exemptions] has no reason; say why the scenario needs it"))
+            }
+            None => Ok(()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parse(rest: &str) -> Result<Scenario, String> {
+        let head =
+            "about = 'x'\nclients = 1\nwatchers = 0\nrate = 1\nduration_ms = 1000\nliveness_ms = 30000\n";
+        crate::scenario::parse(&format!("{head}{rest}"))
+    }
+
+    #[test]
+    fn an_exemption_needs_a_known_name_and_a_reason() {
+        let scenario = parse("[exemptions]\nresponse_times = 'overload'").expect("valid");
+        assert!(scenario.is_exempt(Exemption::ResponseTimes) && !scenario.is_exempt(Exemption::Availability));
+        let error = parse("[exemptions]\nspeed = 'x'").expect_err("unknown name");
+        assert!(error.contains("speed") && error.contains("half_failed_leader"), "{error}");
+        let error = parse("[exemptions]\navailability = ' '").expect_err("no reason");
+        assert!(error.contains("`availability` in [exemptions] has no reason"), "{error}");
+    }
+
+    #[test]
+    fn the_deprecated_key_stands_for_two_exemptions() {
+        let all = parse("judges_silence = false").expect("valid").all_exemptions();
+        assert!(all.into_keys().eq([Exemption::Availability, Exemption::ResponseTimes]));
+    }
+}
