@@ -1,9 +1,31 @@
 //! Mutants of the state machine.
 
-use crate::mvcc::Write;
-use crate::types::{Command, Error, Event, KeyValue, LeaseId, LeaseTick, LeaseTickResponse, Response};
+use std::cell::RefCell;
 
-use super::State;
+use crate::mvcc::Write;
+use crate::types::{
+    Command, Digest, Envelope, Error, Event, KeyValue, LeaseId, LeaseTick, LeaseTickResponse, Response,
+};
+
+use super::{State, View};
+
+/// A fault in a member's state machine. It is called with the log index before each command is applied, and may change
+/// the command or apply others first. It ends when it returns true.
+pub type Tamper = Box<dyn FnMut(u64, &mut State, &mut Envelope) -> bool + Send + Sync>;
+
+thread_local! {
+    static DIGESTED: RefCell<Option<View>> = const { RefCell::new(None) };
+}
+
+/// Notes the state whose digest is being read.
+pub(super) fn digested(state: &State) {
+    DIGESTED.set(Some(state.view()));
+}
+
+/// The state behind the digest that a member has just reported in an observation.
+pub fn state_behind(digest: Digest) -> Option<View> {
+    DIGESTED.take().filter(|view| view.digest() == digest)
+}
 
 impl State {
     /// Flips a bit in the value of a live record, as a fault of the memory would.

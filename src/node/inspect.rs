@@ -33,6 +33,18 @@ impl<R: Runtime> Node<R> {
         self.inner.consensus.change_state(State::diverge);
     }
 
+    /// Makes this member apply its log wrongly.
+    #[cfg(mutants)]
+    pub fn tamper(&self, tamper: crate::state::Tamper) {
+        self.inner.consensus.tamper(tamper);
+    }
+
+    /// Makes a checkpoint due now.
+    #[cfg(mutants)]
+    pub fn request_checkpoint(&self) {
+        self.inner.consensus.request_checkpoint();
+    }
+
     /// Flips a bit in the value of a key, as a fault of the memory would.
     #[cfg(mutants)]
     pub fn flip_bit(&self, choice: u64) {

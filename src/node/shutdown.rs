@@ -1,6 +1,6 @@
 //! Graceful stop (docs/OPERATIONS.md). When it begins, the API layer rejects new streams. Then the node
 //! transfers leadership, drains proposals and the queues of locks and elections, ends watches, and stops
-//! Raft, which syncs the log and saves a checkpoint. The data directory is unlocked when the node is dropped.
+//! Raft, which syncs the log. The data directory is unlocked when the node is dropped.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -38,7 +38,7 @@ impl<R: Runtime> Node<R> {
         if self.inner.stopping.send_if_modified(|stopping| !std::mem::replace(stopping, true)) {
             let _ = timeout::<R, _>(TRANSFER_TIMEOUT, self.inner.consensus.transfer_leadership()).await;
             let deadline = R::now() + DRAIN_TIMEOUT;
-            while !self.is_drained() && R::now() < deadline {
+            while !self.is_drained() && R::now() < deadline && !mutant!(StopSkipsDrain) {
                 R::sleep(DRAIN_POLL).await;
             }
             self.inner.published.stop();

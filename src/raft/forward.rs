@@ -61,6 +61,7 @@ impl<R: Runtime> RaftMember<R> {
             Err(error) => Err(error),
         };
         sometimes!("a link breaks while it forwards proposals", matches!(reply, Err(LinkError::Broken(_))));
+        mutant!(ForwardingEnds if reply.is_err() => self.forwarded_proposals.close());
         let (mut outcomes, otherwise) = match reply {
             Ok(Reply::Forwarded(outcomes)) => (outcomes.into_iter(), Refusal::Unknown),
             Err(LinkError::Broken(_)) if mutant!(LostProposalRetried) => {

@@ -197,6 +197,7 @@ impl<R: Runtime> Consensus<R> {
         member.reads.close();
         member.forwarded_proposals.close();
         member.peers.close();
+        mutant!(StopSkipsSync => return);
         let _ = member.wal.flush().await;
     }
 }
@@ -296,5 +297,7 @@ pub(super) fn recover(loaded: Option<Loaded>) -> Result<ReplicaState, ConsensusE
         lowered_at: None,
         is_removing,
         loaded: Some(loaded),
+        #[cfg(mutants)]
+        tamper: None,
     })
 }

@@ -84,7 +84,7 @@ impl<R: Runtime> Consensus<R> {
     /// nothing on a member that does not lead.
     pub async fn transfer_leadership(&self) {
         let leadership = &self.member.leadership;
-        if !leadership.is_leader() {
+        if !leadership.is_leader() || mutant!(StopKeepsLeadership) {
             return;
         }
         let successor = {

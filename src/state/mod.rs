@@ -32,6 +32,8 @@ mod tests;
 pub use crate::members::Members;
 pub use crate::mvcc::{CompactionStep, HashKv, is_cut};
 pub use alarms::Alarms;
+#[cfg(mutants)]
+pub use mutants::{Tamper, state_behind};
 pub use range_walk::RangeWalk;
 pub use restore::RestoreError;
 pub use view::View;

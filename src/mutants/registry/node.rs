@@ -78,6 +78,10 @@ mutants! {
     KeepAliveTtlsReversed => "keep-alive-ttls-reversed", "leases", [];
     /// A member that stops does not end its idle watch streams.
     StopWakesNoWatch => "stop-wakes-no-watch", "everything", ["cluster:graceful-stop"];
+    /// A stopping member does not wait for its pending proposals.
+    StopSkipsDrain => "stop-skips-drain", "graceful-stops", ["cluster:graceful-stop"];
+    /// A stopping member leaves the keys of its waiting clients in the queues of locks.
+    StopLeavesQueueKeys => "stop-leaves-queue-keys", "graceful-stops", ["cluster:graceful-stop"];
     /// A client gets a lock although its own key was deleted while it waited (etcd #11456).
     LockGrantedAfterExpiry => "lock-granted-after-expiry", "leases", [];
     /// The size limit of requests does not apply to writes.
@@ -118,6 +122,12 @@ mutants! {
     AlarmNeverEnds => "alarm-never-ends", "quota", ["kv:space-released", "cluster:liveness"];
     /// Members do not compare the digests of their states.
     DigestsNotCompared => "digests-not-compared", "differing-data", ["cluster:divergence-ends"];
+    /// Writes go on although no majority has the same data.
+    CorruptAlarmNotRaised => "corrupt-alarm-not-raised", "split-data", ["cluster:corrupt-alarm"];
+    /// `InitialCorruptCheck` has no effect.
+    InitialCheckSkipped => "initial-check-skipped", "wrong-member", ["cluster:divergence-ends"];
+    /// A member that was excluded for its data takes part again after a restart.
+    WrongDataReturns => "wrong-data-returns", "wrong-member", ["cluster:divergence-ends"];
     /// A member whose data differs from that of the others refuses clients, but still votes.
     DivergedMemberVotes => "diverged-member-votes", "differing-data", ["cluster:divergence-ends"];
 }

@@ -52,6 +52,12 @@ mutants! {
     SlowRedial => "slow-redial", "silence", [
         "cluster:availability", "cluster:response-time", "raft:pre-vote",
     ];
+    /// A member forwards no proposals any more once a leader has failed it. The others serve.
+    ForwardingEnds => "forwarding-ends", "idle", ["cluster:availability", "cluster:response-time"];
+    /// A stopping leader leaves it to an election to find its successor.
+    StopKeepsLeadership => "stop-keeps-leadership", "graceful-stops", ["cluster:graceful-stop"];
+    /// A stopping member does not sync its log.
+    StopSkipsSync => "stop-skips-sync", "graceful-stops", ["cluster:graceful-stop"];
     /// A slow link gets all data at once, so that heartbeats wait behind it.
     SlowLinkFilled => "slow-link-filled", "narrow-links", ["cluster:liveness", "watch:progress"];
     /// A connection of a member that has restarted stays open.

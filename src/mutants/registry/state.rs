@@ -1,6 +1,10 @@
 //! The mutants of the state machine.
 
 mutants! {
+    /// The digest leaves out the values of keys.
+    DigestIgnoresValues => "digest-ignores-values", "wrong-member", ["cluster:complete-digest"];
+    /// The digest leaves out where the range of a permission ends.
+    DigestIgnoresRangeEnds => "digest-ignores-range-ends", "wrong-member", ["cluster:complete-digest"];
     /// The keys of a due lease are deleted, but a keep-alive in the same tick still saves the lease (etcd
     /// #14758).
     KeysGoBeforeLease => "keys-go-before-lease", "leases", ["lease:stays-ended", "lease:atomic"];

@@ -120,6 +120,7 @@ async fn raise_alarm<R: Runtime>(node: &Node<R>, index: u64) {
         return;
     }
     sometimes!("no majority of the members has the same data");
+    mutant!(CorruptAlarmNotRaised => return);
     let alarm = Alarm { kind: AlarmKind::CORRUPT, member: 0, cause: AlarmCause::Operator };
     let raised = node.propose(Command::Alarm(AlarmChange::Raise(alarm)), RequestContext::default()).await;
     if let Err(error) = raised {

@@ -103,6 +103,7 @@ impl<R: Runtime> Node<R> {
     /// Waits until the other members have confirmed this member's data. Gives up after [`CONFIRM_TIMEOUT`], unless the
     /// data is known to be wrong.
     pub(super) async fn confirm_data(&self) {
+        mutant!(InitialCheckSkipped => return);
         let deadline = R::now() + CONFIRM_TIMEOUT;
         while !self.inner.integrity.is_confirmed.load(Ordering::Relaxed) {
             if self.has_diverged() {
@@ -141,7 +142,9 @@ impl<R: Runtime> Node<R> {
              \"Members\")"
         );
         // The others refuse another directory, so a restart cannot bring the data back into the cluster.
-        if let Err(error) = identity::disown::<R>(&inner.disk).await {
+        if !mutant!(WrongDataReturns)
+            && let Err(error) = identity::disown::<R>(&inner.disk).await
+        {
             tracing::error!(%error, "the data directory is not marked as unusable; do not start this member again");
         }
         let _ = timeout::<R, _>(TRANSFER_TIMEOUT, inner.consensus.transfer_leadership()).await;

@@ -64,6 +64,9 @@ pub struct ReplicaState {
     /// The checkpoint that was loaded, until openraft runs. During recovery openraft applies entries
     /// again; the checkpoint does not hold them, so they must not count as a snapshot, nor be purged.
     pub loaded: Option<SnapshotMeta>,
+    /// A fault that waits for a suitable entry.
+    #[cfg(mutants)]
+    pub tamper: Option<crate::state::Tamper>,
 }
 
 impl ReplicaState {

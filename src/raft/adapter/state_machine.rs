@@ -138,6 +138,8 @@ fn apply_command<R: Runtime>(
     let name = || format!("log entry {} of term {}", position.index, position.term);
     let envelope = envelope::decode(encoded)
         .unwrap_or_else(|error| R::crash(&format!("{} cannot be applied: {error}", name())));
+    #[cfg(mutants)]
+    let envelope = crate::raft::mutants::tamper(replica, position.index, envelope);
     let request_id = envelope.request_id;
     let (compact_revision, level) = (replica.state.compact_revision(), replica.state.level());
     let refused = refusals::<R>(&replica.state);

@@ -84,6 +84,7 @@ pub(in crate::state) fn record(record: &KeyValue) -> Digest {
     hasher.number(fields.version);
     hasher.number(fields.lease);
     hasher.bytes(record.key());
+    mutant!(DigestIgnoresValues => return hasher.finish());
     hasher.bytes(record.value());
     hasher.finish()
 }
@@ -161,6 +162,7 @@ pub(in crate::state) fn role(role: &Role) -> Digest {
     for permission in &role.permissions {
         hasher.word(u64::from(permission.access.reads()) | u64::from(permission.access.writes()) << 1);
         hasher.bytes(&permission.range.key);
+        mutant!(DigestIgnoresRangeEnds => continue);
         hasher.bytes(&permission.range.range_end);
     }
     hasher.finish()

@@ -76,6 +76,8 @@ struct Scalars {
 impl State {
     /// The digest of the state.
     pub fn digest(&self) -> Digest {
+        #[cfg(mutants)]
+        super::mutants::digested(self);
         self.accumulators.digest(&self.scalars())
     }
 
