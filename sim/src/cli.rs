@@ -7,14 +7,16 @@ use std::time::Duration;
 
 use etched::mutants::Mutant;
 
+use crate::build_info::{Build, program, shell_word};
 use crate::runner::campaign::{self, CampaignOptions};
+use crate::runner::entry::Entry;
 use crate::runner::mutants::MutantOptions;
 use crate::runner::run_seed::RunOptions;
 use crate::runner::verdict::{COMMAND_ERROR, GOOD};
 use crate::runner::{
-    SweepOptions, corpus, coverage, determinism, explain, fresh, mutants, replay, shrink, sweep,
+    SweepOptions, corpus, coverage, determinism, explain, failure, fresh, mutants, replay, shrink, sweep,
 };
-use crate::scenario::files;
+use crate::scenario::files::{self, ScenarioFile};
 use crate::{chaos, names, recorded};
 
 /// Exit code of `check` and `chaos` if something is violated.
@@ -29,16 +31,16 @@ Begin with:
   cargo sim list                       show the scenarios
 
 Commands:
-  run [SCENARIO] --seeds A..B          run the seeds from A to B, both included
+  run [SCENARIO]... [--seeds A..B]     run the seeds from A to B, both included (0..19), in each scenario in turn
   replay SEED [SCENARIO]               run one seed and show its faults and its verdict
-  replay FILE                          run the plan in FILE: of scenarios/corpus/ or of a failure's folder
+  replay FILE                          run a failure's folder, a plan (JSON), or seed 0 of a scenario (TOML)
   explain SEED [SCENARIO]              run one seed and explain its violation: the events that led to it
-  explain FILE                         the same for the plan in FILE
+  explain FILE                         the same for a folder, a plan or a scenario
   shrink SEED|FILE [SCENARIO]          make a failing plan minimal, for at most --seconds N (60)
-  promote FILE [--about TEXT]          keep a failing plan in scenarios/corpus/
-  fresh [COMMIT]                       run seeds that follow from a commit (HEAD) for a minute
+  promote FILE [--about TEXT]          keep a failing script or plan in scenarios/corpus/
+  fresh [COMMIT]                       run seeds that follow from a commit (this build's) for a minute
   campaign FOLDER [SCENARIO]...        run seeds of all scenarios for hours, and go on after a stop; sums them up
-  corpus                               run the plans that once found a bug
+  corpus                               prove that each regression passes, and fails with its bug
   mutants [--seeds A..B]               add known bugs to Etched, one by one, until a check finds each
   coverage [SCENARIO]... --seeds A..B  list the rare branches of Etched that the seeds reach
   meta [SCENARIO] --seeds A..B         run each seed twice and compare both runs event by event
@@ -50,6 +52,10 @@ Options:
   --seeds A..B     a range, or one seed; decimal, or hexadecimal with 0x
   --jobs N         seeds that run at the same time (2)
   --mutant ID      add a known bug to Etched; `cargo sim mutants` prints the ids
+  --all            run, coverage: all built-in scenarios except the corpus
+  --fail-fast      run: stop at the first failure
+  --cpu-seconds N  run: stop once the seeds have used this much CPU time
+  --version        print the commit of this build
   --trace          replay: write every event of the run to a file
   --html FILE      explain, check, chaos: write a page with a picture of the run, for any browser
   --server FILE    chaos: the program (target/release/etched)
@@ -62,15 +68,20 @@ Options:
   --histogram      run: show the outcomes of the clients' requests
   --json           run, mutants: print one JSON line for each seed or mutant
 
-SCENARIO is `everything` if not given. A failed seed leaves a folder in failures/ with its plan, verdict
-and trace. The exit code names the kind of failure: 10 an invariant of a member, 11 a wrong response,
+SCENARIO is a built-in name (`everything` if not given) or the path of a file, random or scripted: see
+docs/scenarios.md. A failed seed leaves a folder in failures/ with its scenario, plan, commit, verdict and
+trace. The exit code names the kind of failure: 10 an invariant of a member, 11 a wrong response,
 12 no recovery after the faults, 13 two different runs of one seed, 14 too few events to prove much, 101 a panic.";
 
 const COMMANDS: [&str; 14] = [
     "run", "replay", "explain", "shrink", "promote", "fresh", "campaign", "corpus", "mutants", "coverage",
     "meta", "list", "check", "chaos",
 ];
-const OPTIONS: [&str; 15] = [
+const OPTIONS: &[&str] = &[
+    "--all",
+    "--fail-fast",
+    "--cpu-seconds",
+    "--version",
     "--seeds",
     "--jobs",
     "--seconds",
@@ -98,6 +109,9 @@ struct Arguments {
     /// For `campaign`: the time limit, and which part of how many runs.
     limit: Option<Duration>,
     part: Option<(u64, u64)>,
+    /// For `run` and `coverage`: all built-in scenarios.
+    all: bool,
+    stop: sweep::Stop,
     json: bool,
     histogram: bool,
     strict: bool,
@@ -126,13 +140,17 @@ struct Arguments {
 pub fn main() -> ExitCode {
     let words: Vec<String> = std::env::args().skip(1).collect();
     if words.is_empty() || words.iter().any(|word| matches!(word.as_str(), "--help" | "-h" | "help")) {
-        println!("{USAGE}");
+        println!("{}", USAGE.replace("cargo sim", &program()));
+        return ExitCode::SUCCESS;
+    }
+    if words.iter().any(|word| word == "--version") {
+        println!("etched-sim, {}", Build::current());
         return ExitCode::SUCCESS;
     }
     match parse(words).and_then(|arguments| dispatch(&arguments)) {
         Ok(code) => ExitCode::from(u8::try_from(code).unwrap_or(1)),
         Err(error) => {
-            eprintln!("cargo sim: {error}\n`cargo sim --help` shows the commands.");
+            eprintln!("{0}: {error}\n`{0} --help` shows the commands.", program());
             ExitCode::from(COMMAND_ERROR as u8)
         }
     }
@@ -149,6 +167,9 @@ fn parse(words: Vec<String>) -> Result<Arguments, String> {
             "--seconds" => arguments.seconds = Some(number(&value()?)?),
             "--for" => arguments.limit = Some(time(&value()?)?),
             "--part" => arguments.part = Some(part(&value()?)?),
+            "--all" => arguments.all = true,
+            "--fail-fast" => arguments.stop.at_failure = true,
+            "--cpu-seconds" => arguments.stop.cpu_seconds = Some(number(&value()?)?),
             "--json" => arguments.json = true,
             "--histogram" => arguments.histogram = true,
             "--strict" => arguments.strict = true,
@@ -164,7 +185,9 @@ fn parse(words: Vec<String>) -> Result<Arguments, String> {
             "--mutant" | "--plant" => arguments.mutant = Some(mutant(&value()?)?),
             "--only" => arguments.only = mutants_named(&value()?)?,
             "--report" => arguments.report = Some(PathBuf::from(value()?)),
-            flag if flag.starts_with('-') => return Err(names::unknown("option", flag, OPTIONS)),
+            flag if flag.starts_with('-') => {
+                return Err(names::unknown("option", flag, OPTIONS.iter().copied()));
+            }
             _ => arguments.words.push(word),
         }
     }
@@ -231,39 +254,34 @@ fn dispatch(arguments: &Arguments) -> Result<i32, String> {
     let options = SweepOptions { jobs: arguments.jobs.unwrap_or(2), json, histogram, mutant };
     match command {
         "list" => list(),
-        "run" => sweep::run(scenario, seeds()?, options),
+        "run" => {
+            let last = if arguments.stop.cpu_seconds.is_some() { u64::MAX } else { 19 };
+            sweep::run(
+                &scenarios(arguments, &["everything"])?,
+                seeds().unwrap_or(0..=last),
+                arguments.stop,
+                options,
+            )
+        }
         "meta" => determinism::run(scenario, seeds()?, mutant),
         "mutants" => mutants::run(&mutant_options(arguments), options),
-        "coverage" => {
-            let default = ["everything".to_string(), "users".to_string()];
-            let given = &arguments.words[1..];
-            coverage::run(if given.is_empty() { &default } else { given }, &seeds()?, options)
-        }
+        "coverage" => coverage::run(&scenarios(arguments, &["everything", "users"])?, &seeds()?, options),
         "campaign" => {
             let folder = word(1).ok_or("campaign needs a folder for its results")?;
             campaign::run(Path::new(folder), &campaign_options(arguments), options)
         }
-        "corpus" => corpus::run(mutant),
+        "corpus" => corpus::run(mutant, arguments.seeds.clone()),
         "fresh" => {
             let limit = Duration::from_secs(arguments.seconds.unwrap_or(60));
-            fresh::run(word(1).unwrap_or("HEAD"), limit, arguments.strict, options)
+            fresh::run(word(1), limit, arguments.strict, options)
         }
-        "replay" => {
-            let run = word(1).ok_or("replay needs a seed or a file")?;
-            if Path::new(run).is_file() {
-                return replay::file(Path::new(run), mutant, arguments.trace);
-            }
-            let plan = arguments.plan.as_deref();
-            replay::seed(word(2).unwrap_or("everything"), number(run)?, plan, mutant, arguments.trace)
+        "replay" => replay::run(named_run(arguments)?, mutant, arguments.trace),
+        "explain" => {
+            let operands: Vec<String> = arguments.words[1..].iter().map(shell_word).collect();
+            explain::run(&named_run(arguments)?, &operands.join(" "), mutant, arguments.html.as_deref())
         }
-        "explain" => explain(word(1), word(2), arguments),
         "shrink" => {
-            let run = word(1).ok_or("shrink needs a seed or a file")?;
-            let limit = Duration::from_secs(arguments.seconds.unwrap_or(60));
-            if Path::new(run).is_file() {
-                return shrink::file(Path::new(run), limit, options);
-            }
-            shrink::seed(word(2).unwrap_or("everything"), number(run)?, limit, options)
+            shrink::run(named_run(arguments)?, Duration::from_secs(arguments.seconds.unwrap_or(60)), options)
         }
         "promote" => {
             corpus::promote(Path::new(word(1).ok_or("promote needs a file")?), arguments.about.clone())
@@ -280,13 +298,35 @@ fn dispatch(arguments: &Arguments) -> Result<i32, String> {
     }
 }
 
-fn explain(run: Option<&str>, scenario: Option<&str>, arguments: &Arguments) -> Result<i32, String> {
-    let run = run.ok_or("explain needs a seed or a file")?;
-    let (mutant, html) = (arguments.mutant, arguments.html.as_deref());
-    if Path::new(run).is_file() {
-        return explain::file(Path::new(run), mutant, html);
+/// The scenarios that the operands and `--all` name, or else `default`.
+fn scenarios(arguments: &Arguments, default: &[&str]) -> Result<Vec<String>, String> {
+    let mut names = arguments.words[1..].to_vec();
+    if arguments.all {
+        names.extend(files::all()?.into_iter().map(|file| file.name));
     }
-    explain::seed(scenario.unwrap_or("everything"), number(run)?, mutant, html)
+    Ok(if names.is_empty() { default.iter().map(|name| name.to_string()).collect() } else { names })
+}
+
+/// The run that the operands name: a seed, a scenario or both, a plan's file, or a failure's folder.
+fn named_run(arguments: &Arguments) -> Result<Entry, String> {
+    let first = arguments.words.get(1).ok_or(format!("{} needs a seed or a file", arguments.words[0]))?;
+    let (path, second) = (Path::new(first), arguments.words.get(2).map(String::as_str));
+    let file = if path.is_dir() { path.join(failure::PLAN_FILE) } else { path.to_owned() };
+    if ScenarioFile::open(&file).is_ok_and(|file| file.is_plan()) {
+        return Entry::read(&file).inspect(Entry::warn_of_other_build);
+    }
+    let (scenario, seed) = match (number(first), second) {
+        (Ok(seed), _) => (second.unwrap_or("everything"), seed),
+        (Err(_), Some(seed)) => (first.as_str(), number(seed)?),
+        (Err(_), None) => (first.as_str(), arguments.seeds.as_ref().map_or(0, |seeds| *seeds.start())),
+    };
+    let mut entry = Entry::draw(scenario, seed, None)?;
+    if let Some(path) = &arguments.plan {
+        entry.plan = Entry::read(path).inspect(Entry::warn_of_other_build)?.plan;
+    } else if let Some(recorded) = failure::recorded(scenario, seed) {
+        recorded.warn_of_other_build();
+    }
+    Ok(entry)
 }
 
 /// A command for runs of real processes. Its exit code is 0 or 1.
@@ -322,7 +362,7 @@ fn mutant_options(arguments: &Arguments) -> MutantOptions {
 
 fn list() -> Result<i32, String> {
     let mut subject = String::new();
-    for file in files::all()? {
+    for file in files::all()?.into_iter().chain(files::corpus()?).filter(|file| !file.is_plan()) {
         if file.subject != subject {
             println!("{}{}", if subject.is_empty() { "" } else { "\n" }, file.subject);
             subject.clone_from(&file.subject);

@@ -8,6 +8,7 @@ compile_error!(
      which replaces the committed flags (or add `--cfg madsim` to it)."
 );
 
+mod build_info;
 mod chaos;
 #[doc(hidden)]
 pub mod check;
@@ -17,6 +18,7 @@ mod cluster;
 mod counters;
 mod faults;
 pub mod fuzz;
+mod git;
 mod names;
 mod recorded;
 mod resources;

@@ -15,6 +15,15 @@ pub fn unknown<'a>(what: &str, given: &str, known: impl IntoIterator<Item = &'a 
     format!("unknown {what} {given:?}; known are {}", known.join(", "))
 }
 
+/// Checks that `given` is among the labels in the source, each of which comes with its file.
+pub fn check_label(what: &str, given: &str, labels: &[(&str, &str)]) -> Result<(), String> {
+    if labels.iter().any(|(_, label)| *label == given) {
+        return Ok(());
+    }
+    let closest = labels.iter().map(|(_, label)| *label).min_by_key(|label| distance(given, label));
+    Err(format!("unknown {what} {given:?}; the closest is {:?}", closest.unwrap_or_default()))
+}
+
 /// The number of characters to insert, delete or replace to get from `a` to `b`.
 fn distance(a: &str, b: &str) -> usize {
     let b: Vec<char> = b.chars().collect();

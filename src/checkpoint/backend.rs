@@ -56,5 +56,6 @@ pub(super) fn open<F: BlockFile>(
     builder.set_cache_size(CACHE_BYTES);
     // redb verifies all page checksums now. Otherwise damage would surface as a panic in a later transaction.
     builder.set_check_integrity_on_open(true);
+    mutant!(FreePagesTrusted => builder.set_check_integrity_on_open(false););
     builder.create_with_backend(Backend { file, on_failed_sync }).map_err(CheckpointError::database)
 }

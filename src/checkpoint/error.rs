@@ -60,6 +60,7 @@ impl CheckpointError {
         match self {
             CheckpointError::Io { .. } => true,
             CheckpointError::Database(redb::Error::Io(error)) => {
+                mutant!(DamagedHeaderIsIoError => return true);
                 !matches!(error.kind(), io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof)
             }
             _ => false,

@@ -70,6 +70,7 @@ impl Deref for OpenDatabase {
 impl Drop for OpenDatabase {
     fn drop(&mut self) {
         let database = self.0.take();
+        mutant!(FreePagesTrusted => return drop(database));
         if let Err(error) = guarded(|| {
             drop(database);
             Ok(())

@@ -27,7 +27,7 @@ pub(crate) mod registry;
 #[cfg(mutants)]
 pub use buggify::{buggify, set_buggify};
 #[cfg(mutants)]
-pub use registry::{Mutant, activate};
+pub use registry::{Mutant, activate, in_simulator};
 
 /// A hook for the mutant `$id`. It has no effect in the product.
 #[cfg(not(mutants))]

@@ -5,8 +5,9 @@ use std::path::{Path, PathBuf};
 
 use super::faults::is_possible;
 use super::run::{ChaosOptions, run};
-use crate::runner::corpus::{self, Entry};
-use crate::scenario::{Scenario, files, plan};
+use crate::build_info;
+use crate::runner::entry::Entry;
+use crate::scenario::{Scenario, files};
 
 /// Runs the plan of a file, or the plans that seeds draw from a scenario. Returns whether nothing was violated.
 pub fn chaos(
@@ -18,33 +19,41 @@ pub fn chaos(
     let server = server.map_or_else(default_server, Path::to_owned);
     if !server.is_file() {
         let build = "cargo build --release -p etched";
-        return Err(format!("there is no program {}; build it with `{build}`", server.display()));
+        return Err(format!(
+            "there is no program {}; build it with `{build}` or name it with --server",
+            server.display()
+        ));
     }
-    if Path::new(operand).is_file() {
-        let entry = corpus::read(Path::new(operand))?;
-        return one(&entry, &files::load(&entry.scenario)?, &server, html);
+    if Path::new(operand).is_file() && files::ScenarioFile::open(Path::new(operand))?.is_plan() {
+        let entry = Entry::read(Path::new(operand))?;
+        return one(&entry, &entry.load_scenario()?, &server, html);
     }
     let scenario = files::load(operand)?;
     let mut is_good = true;
     for seed in seeds {
-        let plan = plan::draw(&scenario, seed);
-        let entry = Entry { about: String::new(), scenario: operand.to_string(), seed, mutant: None, plan };
+        let entry = Entry::draw(operand, seed, None)?;
         is_good &= one(&entry, &scenario, &server, html)?;
     }
     Ok(is_good)
 }
 
-/// The release build of the product.
+/// The release build of the product, or the binary that is installed beside the simulator.
 fn default_server() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../target/release/etched")
+    match build_info::checkout() {
+        Some(checkout) => checkout.join("target/release/etched"),
+        None => std::env::current_exe().unwrap_or_default().with_file_name("etched"),
+    }
 }
 
 /// One run. Its folder stays if something was violated.
 fn one(entry: &Entry, scenario: &Scenario, server: &Path, html: Option<&Path>) -> Result<bool, String> {
+    if !entry.plan.steps.is_empty() {
+        return Err(format!("{} has steps, which only a simulated run can follow", entry.scenario));
+    }
     let mut plan = entry.plan.clone();
     plan.faults.retain(|fault| is_possible(fault.fault.kind()));
     let left_out = entry.plan.faults.len() - plan.faults.len();
-    let (name, seed) = (&entry.scenario, entry.seed);
+    let (name, seed) = (files::short_name(&entry.scenario), entry.seed);
     println!(
         "{name} seed {seed}: {} members, {} faults, {left_out} that only a simulated machine can have",
         plan.cluster.members,
@@ -66,6 +75,10 @@ fn one(entry: &Entry, scenario: &Scenario, server: &Path, html: Option<&Path>) -
     if let Err(error) = result {
         println!("{error}");
     }
-    println!("Traces, history and logs are in {}. `cargo sim check` judges them again.", folder.display());
+    println!(
+        "Traces, history and logs are in {}. `{} check` judges them again.",
+        folder.display(),
+        build_info::program()
+    );
     Ok(false)
 }

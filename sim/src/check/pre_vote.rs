@@ -91,13 +91,18 @@ impl PreVote {
 
     /// The node's member stops gracefully. If it leads, its successor starts an election without a pre-vote.
     pub fn stops(&mut self, node: u32) {
+        if etched::mutants::in_simulator("handover-needs-pre-vote") {
+            self.leading.remove(&node);
+        }
         self.handovers.extend(self.leading.remove(&node).map(|term| term + 1));
         self.leader.take_if(|leader| leader.node == node);
     }
 
     /// The node's member ended.
     pub fn exited(&mut self, node: u32) {
-        self.running.remove(&node);
+        if !etched::mutants::in_simulator("exited-leader-counts") {
+            self.running.remove(&node);
+        }
         self.leading.remove(&node);
     }
 

@@ -4,6 +4,7 @@
 //! To add a fault, write the struct in the file of its subject and add a line to the end of the list below.
 
 mod clocks;
+mod damaged_file;
 mod disks;
 mod impairments;
 mod lost_data;
@@ -21,6 +22,7 @@ use serde::{Deserialize, Serialize};
 use crate::world::rng::RandomStream;
 
 use clocks::{ClockDrift, ClockFreeze, ClockJump, ClockRate};
+use damaged_file::DamageFile;
 use disks::{BitRot, DiskError, FullDisk, SlowDisk, SlowSync};
 use lost_data::{DamagedTail, OldCopy, Wipe};
 use memory::ShortMemory;
@@ -157,6 +159,7 @@ faults! {
     "diverge": Diverge,
     "flip_bit": FlipBit,
     "rot_checkpoint": RotCheckpoint,
+    "damage_file": DamageFile,
 }
 
 #[cfg(test)]

@@ -56,15 +56,18 @@ impl Nemesis {
             if self.run.is_over() {
                 return;
             }
-            world.note(NodeId::SUPERVISOR, &format!("{fault} for {for_ms} ms"));
-            let until_ns = world.now_ns() + for_ms * 1_000_000;
-            self.run.record(|| Event::Fault {
-                fault: serde_json::to_value(&fault).unwrap_or_default(),
-                until_ns,
-            });
-            self.run.checks().on_fault(world.now_ns(), until_ns);
-            fault.inject(&self, until_ns);
+            self.inject(&fault, for_ms);
         }
+    }
+
+    /// Begins a fault now.
+    pub fn inject(&self, fault: &Fault, for_ms: u64) {
+        let world = &self.run.world;
+        world.note(NodeId::SUPERVISOR, &format!("{fault} for {for_ms} ms"));
+        let until_ns = world.now_ns() + for_ms * 1_000_000;
+        self.run.record(|| Event::Fault { fault: serde_json::to_value(fault).unwrap_or_default(), until_ns });
+        self.run.checks().on_fault(world.now_ns(), until_ns);
+        fault.inject(self, until_ns);
     }
 
     /// The member with this number, or the leader. `None` if no member leads.
@@ -148,7 +151,7 @@ pub fn heal(run: &RunContext, cluster: &Cluster, usual_links: UsualLinks) {
     let world = &run.world;
     world.net().heal();
     // The scheduled ends of faults that outlast the run come too late for the checks.
-    for from in &cluster.members {
+    for from in cluster.members.iter().filter(|_| !etched::mutants::in_simulator("heal-not-reported")) {
         for to in cluster.members.iter().filter(|to| *to != from) {
             run.checks().on_link_change(world.now_ns(), from.0, to.0, Link::Good);
         }

@@ -22,7 +22,7 @@ pub fn check(paths: &[PathBuf], html: Option<&Path>) -> Result<bool, String> {
     println!("{report}");
     if let Some(path) = html {
         let names: Vec<String> = paths.iter().map(|path| path.display().to_string()).collect();
-        let command = format!("cargo sim check {}", names.join(" "));
+        let command = format!("{} check {}", crate::build_info::program(), names.join(" "));
         let title = RunTitle { scenario: "recorded run".to_string(), command, ..RunTitle::default() };
         std::fs::write(path, page(&recording, &report, &title))
             .map_err(|error| format!("cannot write {}: {error}", path.display()))?;

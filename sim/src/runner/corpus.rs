@@ -1,135 +1,175 @@
-//! `cargo sim corpus`: runs the plans in `scenarios/corpus/`, each of which once found a bug. `cargo sim
-//! promote` adds a plan.
+//! `cargo sim corpus`: proves that each regression in `scenarios/corpus/` passes without its bug and fails with it.
+//! `cargo sim promote` adds one.
 //!
-//! A plan outlasts a seed: a seed means another run after every change of its random choices.
+//! A regression is a script, which survives changes of the code, or the plan of one seed, which may not.
 
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
 use etched::mutants::Mutant;
-use serde::{Deserialize, Serialize};
 
+use super::entry::Entry;
+use super::failure;
 use super::process::SeedProcess;
-use super::verdict::{GOOD, INVARIANT};
-use crate::scenario::files;
-use crate::scenario::plan::Plan;
+use super::verdict::{GOOD, INVARIANT, Verdict};
+use crate::build_info;
+use crate::scenario::files::{self, ScenarioFile};
 
-/// A plan with its context, as in `plan.json` of a failure's folder.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Entry {
-    /// The bug in a sentence.
-    pub about: String,
-    pub scenario: String,
-    /// Seed of all choices that the plan leaves open.
-    pub seed: u64,
-    /// The mutant that has the same bug.
-    #[serde(default)]
-    pub mutant: Option<String>,
-    pub plan: Plan,
+/// The seeds in which a script must hit its bug. A good script hits it in most of them.
+const SEEDS: RangeInclusive<u64> = 0..=7;
+
+/// A file of the corpus, ready to run.
+struct Case {
+    /// Name or path of the scenario.
+    scenario: String,
+    /// Replaces the plan that a seed draws.
+    plan: Option<Entry>,
+    mutant: Option<Mutant>,
+    /// The invariant that the mutant must violate; `None` for any.
+    violates: Option<String>,
 }
 
-impl Entry {
-    /// The mutant that the entry names.
-    pub fn mutant(&self) -> Result<Option<Mutant>, String> {
-        let Some(id) = &self.mutant else { return Ok(None) };
-        let found = Mutant::find(id);
-        found.map(Some).ok_or_else(|| format!("Etched has no mutant {id:?} any more"))
-    }
-
-    /// Writes the entry to a file that [`read`] accepts.
-    pub fn write(&self, path: &Path) -> Result<(), String> {
-        let text = serde_json::to_string_pretty(self).map_err(|error| error.to_string())?;
-        std::fs::write(path, text + "\n").map_err(|error| format!("cannot write {}: {error}", path.display()))
-    }
+/// Why a case is not as it should be, with the run that shows it.
+struct Refutation {
+    reason: String,
+    verdict: Verdict,
+    mutant: Option<Mutant>,
 }
 
-/// Reads one entry.
-pub fn read(path: &Path) -> Result<Entry, String> {
-    let shown = path.display();
-    let text = std::fs::read_to_string(path).map_err(|error| format!("cannot read {shown}: {error}"))?;
-    serde_json::from_str(&text).map_err(|error| format!("{shown}: {error}"))
-}
-
-/// Starts a process that runs the entry in the file `path`.
-pub fn start(entry: &Entry, path: &Path, mutant: Option<Mutant>) -> Result<SeedProcess, String> {
-    SeedProcess::start(&entry.scenario, entry.seed, mutant, &["--plan", &path.display().to_string()])
-}
-
-/// Copies the plan of a file into the corpus. The plan must fail with its mutant, and only with it, or fail
-/// without a mutant if the file names none.
-pub fn promote(path: &Path, about: Option<String>) -> Result<i32, String> {
-    let mut entry = read(path)?;
-    let mutant = entry.mutant()?;
-    let verdict = start(&entry, path, mutant)?.wait()?;
-    if verdict.is_good() {
-        let condition = mutant.map_or(String::new(), |mutant| format!(" with the mutant {}", mutant.id()));
-        return Err(format!("{} does not fail{condition}, so it proves nothing", path.display()));
-    }
-    if mutant.is_some() && !start(&entry, path, None)?.wait()?.is_good() {
-        return Err(format!(
-            "{} also fails without its mutant: remove \"mutant\" from the file if it shows a bug of Etched",
-            path.display()
-        ));
-    }
-    entry.about = about.unwrap_or(entry.about);
-    let promoted = free_path(&files::folder().join("corpus"), &entry_name(&entry, &verdict.checker));
-    entry.write(&promoted)?;
-    println!("{}: {}\nwritten to {}", verdict.checker, entry.about, promoted.display());
-    Ok(GOOD)
-}
-
-/// The mutant's name, or that of the violated invariant and the scenario: `no-stale-read-partitions`.
-fn entry_name(entry: &Entry, invariant: &str) -> String {
-    let invariant = invariant.rsplit(':').next().unwrap_or(invariant);
-    entry.mutant.clone().unwrap_or_else(|| format!("{invariant}-{}", entry.scenario))
-}
-
-/// The path of a new entry. A number follows the name if it is taken.
-fn free_path(folder: &Path, name: &str) -> PathBuf {
-    let numbered = (2..).map(|number| format!("{name}-{number}"));
-    let mut paths = std::iter::once(name.to_string()).chain(numbered).map(|name| folder.join(name + ".json"));
-    paths.find(|path| !path.exists()).unwrap_or_default()
-}
-
-/// The files of the entries in `folder` and its subfolders, sorted.
-fn entries_below(folder: &Path) -> Result<Vec<PathBuf>, String> {
-    let failed = |error: std::io::Error| format!("cannot read {}: {error}", folder.display());
-    let mut paths = files::files_in(folder, "json")?;
-    for child in std::fs::read_dir(folder).map_err(failed)? {
-        let child = child.map_err(failed)?.path();
-        if child.is_dir() {
-            paths.extend(entries_below(&child)?);
+impl Case {
+    /// `operand` names a script on the command line.
+    fn new(file: &ScenarioFile, operand: &str) -> Result<Case, String> {
+        if file.is_plan() {
+            let entry = Entry::parse(file)?;
+            let (scenario, mutant) = (entry.scenario.clone(), entry.mutant()?);
+            return Ok(Case { scenario, plan: Some(entry), mutant, violates: None });
         }
+        let missing =
+            || format!("{} needs a [regression] table with `mutant` and `violates`", file.path.display());
+        let regression = file.read()?.regression.ok_or_else(missing)?;
+        let mutant = Some(regression.mutant()?);
+        Ok(Case { scenario: operand.to_owned(), plan: None, mutant, violates: Some(regression.violates) })
     }
-    paths.sort();
-    Ok(paths)
+
+    fn run(&self, seed: u64, mutant: Option<Mutant>) -> Result<Verdict, String> {
+        let Some(entry) = &self.plan else {
+            return SeedProcess::start(&self.scenario, seed, mutant, &[])?.wait();
+        };
+        // A plan that is compiled in has no file.
+        let path = self.plan_file(seed)?;
+        entry.write(&path)?;
+        entry.start(&path, mutant)?.wait()
+    }
+
+    fn plan_file(&self, seed: u64) -> Result<PathBuf, String> {
+        Ok(failure::folder(&self.scenario, seed)?.join("corpus.json"))
+    }
+
+    /// Runs seeds with and without the mutant until one fails as expected. All must pass without it.
+    fn prove(&self, seeds: RangeInclusive<u64>) -> Result<Result<String, Refutation>, String> {
+        let mut verdict = Verdict::default();
+        for seed in self.plan.as_ref().map_or(seeds, |entry| entry.seed..=entry.seed) {
+            verdict = self.run(seed, None)?;
+            if !verdict.is_good() {
+                return Ok(Err(Refutation {
+                    reason: "fails without a mutant".to_owned(),
+                    verdict,
+                    mutant: None,
+                }));
+            }
+            let Some(mutant) = self.mutant else { return Ok(Ok("passes, but has no mutant".to_owned())) };
+            verdict = self.run(seed, Some(mutant))?;
+            if !verdict.is_good() && self.violates.as_ref().is_none_or(|name| *name == verdict.checker) {
+                return Ok(Ok(format!(
+                    "seed {seed} passes, and violates {} with {}",
+                    verdict.checker,
+                    mutant.id()
+                )));
+            }
+        }
+        let reason =
+            format!("does not violate {} with its mutant", self.violates.as_deref().unwrap_or("anything"));
+        Ok(Err(Refutation { reason, verdict, mutant: self.mutant }))
+    }
+
+    fn describe(&self, refutation: &Refutation) -> Result<String, String> {
+        let Refutation { reason, verdict, mutant } = refutation;
+        let replay = match self.plan {
+            Some(_) => failure::replay_file_command(&self.plan_file(verdict.seed)?, *mutant),
+            None => failure::replay_command(&self.scenario, verdict.seed, *mutant),
+        };
+        let outcome = match verdict.is_good() {
+            true => "passes".to_owned(),
+            false => format!("violates {}: {}", verdict.checker, verdict.message),
+        };
+        Ok(format!("{reason}; seed {} {outcome}\n  {replay} --trace", verdict.seed))
+    }
 }
 
-/// Runs all entries, which must succeed. With a mutant, runs the entries of its bug, which must fail.
-pub fn run(mutant: Option<Mutant>) -> Result<i32, String> {
-    let mut worst = GOOD;
-    let (mut expected, mut unexpected) = (0, 0);
-    for path in entries_below(&files::folder().join("corpus"))? {
-        let entry = read(&path)?;
-        if mutant.is_some_and(|mutant| entry.mutant.as_deref() != Some(mutant.id())) {
+/// Proves all regressions, or those of one mutant.
+pub fn run(mutant: Option<Mutant>, seeds: Option<RangeInclusive<u64>>) -> Result<i32, String> {
+    let (mut worst, mut expected, mut unexpected) = (GOOD, 0, 0);
+    for file in files::corpus()? {
+        let case = Case::new(&file, &file.name)?;
+        if mutant.is_some() && mutant != case.mutant {
             continue;
         }
-        let verdict = start(&entry, &path, mutant)?.wait()?;
-        let outcome = match verdict.is_good() {
-            true => "good".to_string(),
-            false => format!("{}: {}", verdict.checker, verdict.message),
-        };
-        println!("{:30} {outcome}", path.file_stem().unwrap_or_default().to_string_lossy());
-        if verdict.is_good() == mutant.is_none() {
-            expected += 1;
-        } else {
-            unexpected += 1;
-            println!("  cargo sim replay {} --trace", path.display());
-            worst = worst.max(verdict.code.max(INVARIANT));
+        match case.prove(seeds.clone().unwrap_or(SEEDS))? {
+            Ok(proof) => {
+                expected += 1;
+                println!("{:30} {proof}", file.name);
+            }
+            Err(refutation) => {
+                unexpected += 1;
+                println!("{:30} FAILED: {}", file.name, case.describe(&refutation)?);
+                worst = worst.max(refutation.verdict.code.max(INVARIANT));
+            }
         }
     }
     println!("corpus: {expected} as expected, {unexpected} not");
     Ok(worst)
+}
+
+/// Copies a script or a plan into the corpus. It must fail with its mutant, and only with it. A plan that names no
+/// mutant must fail without one.
+pub fn promote(path: &Path, about: Option<String>) -> Result<i32, String> {
+    let folder = build_info::checkout().unwrap_or(Path::new(".")).join("scenarios/corpus");
+    if !folder.is_dir() {
+        return Err("promote writes to scenarios/corpus/; run it in a checkout of Etched".to_owned());
+    }
+    let (file, shown) = (ScenarioFile::open(path)?, path.display().to_string());
+    let case = Case::new(&file, &shown)?;
+    let name = match (case.prove(SEEDS)?, case.mutant) {
+        (Ok(_), Some(mutant)) => mutant.id().to_owned(),
+        (Ok(_), None) => return Err(format!("{shown} does not fail, so it proves nothing")),
+        (Err(refutation), Some(_)) => return Err(format!("{shown} {}", case.describe(&refutation)?)),
+        (Err(Refutation { verdict, .. }), None) => {
+            let invariant = verdict.checker.rsplit(':').next().unwrap_or_default();
+            format!("{invariant}-{}", files::short_name(&case.scenario))
+        }
+    };
+    let promoted;
+    if let Some(entry) = case.plan {
+        promoted = free_path(&folder, &name, "json");
+        Entry { about: about.unwrap_or(entry.about), build: None, ..entry }.write(&promoted)?;
+    } else {
+        promoted = free_path(&folder, &file.name, "toml");
+        std::fs::write(&promoted, file.text)
+            .map_err(|error| format!("cannot write {}: {error}", promoted.display()))?;
+    }
+    println!("written to {}", promoted.display());
+    Ok(GOOD)
+}
+
+/// The path of a new regression. A number follows the name if it is taken.
+fn free_path(folder: &Path, name: &str, extension: &str) -> PathBuf {
+    let name = name.replace('.', "-");
+    let numbered = (2..).map(|number| format!("{name}-{number}"));
+    let names = std::iter::once(name.clone()).chain(numbered).filter(|name| files::find(name).is_err());
+    names
+        .map(|name| folder.join(name).with_extension(extension))
+        .find(|path| !path.exists())
+        .unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -137,11 +177,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_entry_is_valid_and_names_a_scenario_and_a_mutant_that_exist() {
-        for path in entries_below(&files::folder().join("corpus")).expect("a folder") {
-            let entry = read(&path).expect("valid");
-            files::load(&entry.scenario).expect("its scenario");
-            entry.mutant().expect("its mutant");
+    fn every_regression_is_valid() {
+        for file in files::corpus().expect("readable") {
+            let case = Case::new(&file, &file.name).expect("valid");
+            case.plan.iter().for_each(|entry| drop(entry.load_scenario().expect("its scenario")));
         }
     }
 }

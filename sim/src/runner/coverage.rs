@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::ops::{ControlFlow, RangeInclusive};
-use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
@@ -38,8 +37,8 @@ impl Coverage {
     }
 
     /// All marks of the source by file, with the number of seeds that hit each.
-    pub fn text(&self) -> Result<String, String> {
-        Ok(self.report(&declared()?).0)
+    pub fn text(&self) -> String {
+        self.report(&declared()).0
     }
 
     /// The number of marks that were hit.
@@ -76,7 +75,7 @@ pub fn run(scenarios: &[String], seeds: &RangeInclusive<u64>, options: SweepOpti
             Ok(ControlFlow::Continue(()))
         })?;
     }
-    let (text, missed) = coverage.report(&declared()?);
+    let (text, missed) = coverage.report(&declared());
     println!("{text}");
     Ok(if missed > 0 && coverage.seeds >= MIN_SEEDS { VACUOUS } else { GOOD })
 }
@@ -89,33 +88,9 @@ struct Mark {
 }
 
 /// All marks in the source of the product and of the simulator.
-fn declared() -> Result<Vec<Mark>, String> {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    let mut marks = Vec::new();
-    let mut folders: Vec<PathBuf> = ["src", "sim/src"].map(|folder| root.join(folder)).into();
-    while let Some(folder) = folders.pop() {
-        let failed = |error: std::io::Error| format!("cannot read {}: {error}", folder.display());
-        for entry in std::fs::read_dir(&folder).map_err(failed)? {
-            let path = entry.map_err(failed)?.path();
-            if path.is_dir() {
-                folders.push(path);
-            } else if path.extension().is_some_and(|extension| extension == "rs") {
-                let source = std::fs::read_to_string(&path).map_err(failed)?;
-                let file = path.strip_prefix(&root).unwrap_or(&path).display().to_string();
-                marks
-                    .extend(marks_in(&source).map(|text| Mark { file: file.clone(), text: text.to_owned() }));
-            }
-        }
-    }
-    marks.sort();
-    Ok(marks)
-}
-
-/// The texts of the marks in a file: the string that follows the macro's name.
-fn marks_in(source: &str) -> impl Iterator<Item = &str> {
-    // In one piece, the macro's name would be a mark itself.
-    let calls = source.split(concat!("sometimes", "!(")).skip(1);
-    calls.filter_map(|call| call.trim_start().strip_prefix('"')?.split_once('"').map(|(text, _)| text))
+fn declared() -> Vec<Mark> {
+    let marks = crate::build_info::get().marks.iter();
+    marks.map(|(file, text)| Mark { file: file.to_string(), text: text.to_string() }).collect()
 }
 
 #[cfg(test)]
@@ -125,16 +100,14 @@ mod tests {
 
     #[test]
     fn every_mark_has_a_text_of_its_own() {
-        let marks = declared().expect("readable");
+        let marks = declared();
         let texts: BTreeSet<&str> = marks.iter().map(|mark| mark.text.as_str()).collect();
         assert_eq!(texts.len(), marks.len());
     }
 
     #[test]
     fn marks_without_hits_are_reported() {
-        let source = ["sometimes!", "(\"a\", x > 1); sometimes!", "(\n  \"b\",\n y)"].concat();
-        let marks: Vec<Mark> =
-            marks_in(&source).map(|text| Mark { file: "f".into(), text: text.into() }).collect();
+        let marks = ["a", "b"].map(|text| Mark { file: "f".into(), text: text.into() });
         let mut coverage = Coverage::default();
         let marks_of_seed = BTreeMap::from([("a".to_owned(), 7)]);
         coverage.add(&Verdict { marks: marks_of_seed, ..Verdict::default() });

@@ -6,6 +6,7 @@ use std::io::Write;
 use etched::mutants::Mutant;
 
 use super::process::SeedProcess;
+use super::progress::Progress;
 use super::verdict::{DETERMINISM, GOOD};
 use crate::scenario::files;
 
@@ -13,10 +14,13 @@ use crate::scenario::files;
 pub fn run(name: &str, seeds: impl Iterator<Item = u64>, mutant: Option<Mutant>) -> Result<i32, String> {
     files::load(name)?;
     let (mut pairs, mut differing) = (0, 0);
+    let mut progress = Progress::start();
     for seed in seeds {
+        progress.show(&format!("{pairs} pairs, {differing} differ"));
         let first = SeedProcess::start(name, seed, mutant, &[])?;
         let second = SeedProcess::start_disturbed(name, seed, mutant, &[])?;
         let (first, second) = (first.wait()?, second.wait()?);
+        progress.clear();
         pairs += 1;
         if (&first.digest, first.trace_events, first.code)
             != (&second.digest, second.trace_events, second.code)
@@ -24,8 +28,6 @@ pub fn run(name: &str, seeds: impl Iterator<Item = u64>, mutant: Option<Mutant>)
             differing += 1;
             println!("seed {seed}: {} and {} differ", first.digest, second.digest);
             println!("  {}", first_difference(name, seed, mutant)?);
-        } else if pairs % 25 == 0 {
-            eprintln!("{pairs} pairs, {differing} differ");
         }
         std::io::stdout().flush().map_err(|error| error.to_string())?;
     }
@@ -36,7 +38,8 @@ pub fn run(name: &str, seeds: impl Iterator<Item = u64>, mutant: Option<Mutant>)
 /// Runs a seed twice more with its trace as text and returns the first line that differs.
 fn first_difference(name: &str, seed: u64, mutant: Option<Mutant>) -> Result<String, String> {
     let folder = std::env::temp_dir();
-    let paths = ["a", "b"].map(|side| folder.join(format!("etched-{name}-{seed}-{side}.trace")));
+    let short = files::short_name(name);
+    let paths = ["a", "b"].map(|side| folder.join(format!("etched-{short}-{seed}-{side}.trace")));
     let mut texts = Vec::new();
     let starts = [SeedProcess::start, SeedProcess::start_disturbed];
     for (path, start) in paths.iter().zip(starts) {

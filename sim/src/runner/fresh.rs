@@ -1,23 +1,36 @@
 //! `cargo sim fresh`: runs seeds that follow from a commit's hash, so that every commit runs new ones.
 
+use std::path::Path;
 use std::time::Duration;
 
 use super::verdict::GOOD;
-use super::{SweepOptions, failure, sweep};
+use super::{SweepOptions, sweep};
+use crate::build_info::Build;
+use crate::git;
 use crate::world::RealDeadline;
 
 /// Seeds of one commit. No other commit with another beginning of its hash has one of them.
 const SEEDS_PER_COMMIT: u64 = 10_000;
 
-/// Runs seeds of `revision` until `limit` has passed. Returns 0, or the code of the worst failure if the
+/// Runs seeds of `revision`, or of this build, until `limit` has passed. Returns 0, or the code of the worst failure if the
 /// command is strict.
-pub fn run(revision: &str, limit: Duration, is_strict: bool, options: SweepOptions) -> Result<i32, String> {
-    let commit = failure::commit_hash(revision)?;
+pub fn run(
+    revision: Option<&str>,
+    limit: Duration,
+    is_strict: bool,
+    options: SweepOptions,
+) -> Result<i32, String> {
+    let commit = match (revision, Build::current()) {
+        (Some(revision), _) => git::output(Path::new("."), &["rev-parse", "--verify", "--quiet", revision])
+            .ok_or_else(|| format!("git knows no revision {revision:?}"))?,
+        (None, build) if first_seed(&build.commit).is_ok() => build.commit,
+        (None, build) => build.source_hash,
+    };
     let first = first_seed(&commit)?;
     println!("commit {commit}: seeds from {first}, for {} seconds", limit.as_secs());
     let deadline = RealDeadline::after(limit);
     let seeds = (first..first + SEEDS_PER_COMMIT).take_while(|_| !deadline.has_passed());
-    let code = sweep::run("everything", seeds, options)?;
+    let code = sweep::run(&["everything".to_owned()], seeds, sweep::Stop::default(), options)?;
     Ok(if is_strict { code } else { GOOD })
 }
 

@@ -8,7 +8,9 @@ use std::process::{Child, Command, Stdio};
 use etched::mutants::Mutant;
 
 use super::SweepOptions;
+use super::progress::Progress;
 use super::verdict::{COMMAND_ERROR, PANIC, Verdict};
+use crate::scenario::files;
 use crate::world::SIMULATOR_PANIC;
 
 /// A process that runs one seed with the hidden command `one`.
@@ -38,7 +40,10 @@ impl SeedProcess {
         mutant: Option<Mutant>,
         arguments: &[&str],
     ) -> Result<Self, String> {
-        let mut command = command(scenario, seed, mutant, arguments)?;
+        let absolute =
+            std::path::absolute(scenario).map_err(|error| error.to_string())?.display().to_string();
+        let operand = if files::is_path(scenario) { &absolute } else { scenario };
+        let mut command = command(operand, seed, mutant, arguments)?;
         command.args(["--disturbance", &seed.to_string()]).env_clear().current_dir(std::env::temp_dir());
         command.envs([("LANG", "tr_TR.UTF-8"), ("LC_ALL", "tr_TR.UTF-8"), ("TZ", "Pacific/Chatham")]);
         command.env("FILLER", "x".repeat(1 + seed as usize % 5000));
@@ -114,21 +119,45 @@ fn command(scenario: &str, seed: u64, mutant: Option<Mutant>, arguments: &[&str]
 /// Runs seeds, `options.jobs` at a time, and passes the verdicts to `judge` in order, until it breaks.
 pub fn run_seeds(
     scenario: &str,
-    mut seeds: impl Iterator<Item = u64>,
+    seeds: impl Iterator<Item = u64>,
+    options: SweepOptions,
+    judge: impl FnMut(Verdict) -> Result<ControlFlow<()>, String>,
+) -> Result<(), String> {
+    let total = known_length(&seeds);
+    run_all(seeds.map(|seed| (scenario, seed)), total, options, judge)
+}
+
+/// The number of seeds, unless something else may end them.
+pub fn known_length(seeds: &impl Iterator<Item = u64>) -> Option<usize> {
+    let (least, most) = seeds.size_hint();
+    most.filter(|most| *most == least)
+}
+
+/// As [`run_seeds`], for pairs of scenario and seed. `total` is their number.
+pub fn run_all<'a>(
+    mut runs: impl Iterator<Item = (&'a str, u64)>,
+    total: Option<usize>,
     options: SweepOptions,
     mut judge: impl FnMut(Verdict) -> Result<ControlFlow<()>, String>,
 ) -> Result<(), String> {
-    let mut running = VecDeque::new();
-    let mut flow = ControlFlow::Continue(());
+    let total = total.map_or(String::new(), |total| format!(" of {total}"));
+    let (mut running, mut progress) = (VecDeque::new(), Progress::start());
+    let (mut done, mut failed) = (0_u64, 0);
     loop {
-        while flow.is_continue() && running.len() < options.jobs {
-            let Some(seed) = seeds.next() else { break };
+        while running.len() < options.jobs
+            && let Some((scenario, seed)) = runs.next()
+        {
             running.push_back(SeedProcess::start(scenario, seed, options.mutant, &[])?);
         }
         let Some(next) = running.pop_front() else { return Ok(()) };
+        progress
+            .show(&format!("{done}{total} seeds, {failed} failed; at {} seed {}", next.scenario, next.seed));
         let verdict = next.wait()?;
-        if flow.is_continue() {
-            flow = judge(verdict)?;
+        progress.clear();
+        done += 1;
+        failed += u64::from(!verdict.is_good());
+        if judge(verdict)?.is_break() {
+            return running.into_iter().try_for_each(SeedProcess::stop);
         }
     }
 }

@@ -4,56 +4,38 @@ use std::path::Path;
 
 use etched::mutants::Mutant;
 
+use super::entry::Entry;
+use super::failure;
 use super::run_seed::{self, RunOptions};
 use super::verdict::Verdict;
-use super::{corpus, failure};
-use crate::scenario::plan::{self, Plan};
-use crate::scenario::{Scenario, files};
+use crate::faults::TimedFault;
+use crate::scenario::files;
 use crate::timeline::{self, Timeline};
 
-/// Runs a seed with the plan in `plan_file`, or else the one that it draws.
-pub fn seed(
-    name: &str,
-    seed: u64,
-    plan_file: Option<&Path>,
-    mutant: Option<Mutant>,
-    with_trace: bool,
-) -> Result<i32, String> {
-    let scenario = files::load(name)?;
-    let plan = match plan_file {
-        Some(path) => corpus::read(path)?.plan,
-        None => plan::draw(&scenario, seed),
-    };
-    replay(name, &scenario, seed, plan, mutant, with_trace)
+fn print_fault(fault: &TimedFault) {
+    println!("  {:6} ms  {} for {} ms", fault.at_ms, fault.fault, fault.for_ms);
 }
 
-/// Runs the plan of a file: of the corpus, or of a failure's folder.
-pub fn file(path: &Path, mutant: Option<Mutant>, with_trace: bool) -> Result<i32, String> {
-    let entry = corpus::read(path)?;
-    let scenario = files::load(&entry.scenario)?;
-    println!("{}", entry.about);
-    replay(&entry.scenario, &scenario, entry.seed, entry.plan, mutant, with_trace)
-}
-
-fn replay(
-    name: &str,
-    scenario: &Scenario,
-    seed: u64,
-    plan: Plan,
-    mutant: Option<Mutant>,
-    with_trace: bool,
-) -> Result<i32, String> {
-    println!("{name} seed {seed}: {:?}, {:?} network", plan.workload, plan.network);
-    for fault in &plan.faults {
-        println!("  {:6} ms  {} for {} ms", fault.at_ms, fault.fault, fault.for_ms);
+/// Runs a plan. The mutant that the entry names is active only if it is given.
+pub fn run(entry: Entry, mutant: Option<Mutant>, with_trace: bool) -> Result<i32, String> {
+    let scenario = &entry.load_scenario()?;
+    let (name, seed, plan) = (&entry.scenario, entry.seed, entry.plan);
+    if !entry.about.is_empty() {
+        println!("{}", entry.about);
     }
+    if let Some(id) = entry.mutant.filter(|_| mutant.is_none()) {
+        eprintln!("note: this run failed with --mutant {id}, and now runs without it");
+    }
+    println!("{name} seed {seed}: {:?}, {:?} network", plan.workload, plan.network);
+    plan.faults.iter().for_each(print_fault);
     let trace_file = match with_trace {
         true => Some(failure::folder(name, seed)?.join("trace.txt")),
         false => None,
     };
     let options =
         RunOptions { mutant, trace_file: trace_file.clone(), plan: Some(plan), ..RunOptions::default() };
-    let verdict = run_seed::run(name, scenario, seed, options);
+    let mut verdict = run_seed::run(name, scenario, seed, options);
+    verdict.scripted.drain(..).for_each(|fault| print_fault(&fault.timed));
     println!("{}", serde_json::to_string_pretty(&verdict).map_err(|error| error.to_string())?);
     if let Some(path) = trace_file {
         println!("trace in {}", path.display());
@@ -70,8 +52,10 @@ pub fn one(
     picture: Option<(&Path, u64)>,
     options: RunOptions,
 ) -> Result<i32, String> {
-    let scenario = files::load(name)?;
-    let plan = plan_file.map(corpus::read).transpose()?.map(|entry| entry.plan);
+    let (scenario, plan) = match plan_file.map(Entry::read).transpose()? {
+        Some(entry) => (entry.load_scenario()?, Some(entry.plan)),
+        None => (files::load(name)?, None),
+    };
     let timeline = picture.map_or_else(Timeline::default, |_| Timeline::recording_for_page());
     let options = RunOptions { plan, timeline: timeline.clone(), ..options };
     let verdict: Verdict = run_seed::run(name, &scenario, seed, options);

@@ -11,6 +11,7 @@ use super::availability::{self, AvailabilityReport};
 use super::failure::replay_command;
 use super::probe::probe_stop;
 use super::recovery::recover;
+use super::script::Script;
 use super::verdict::Verdict;
 use crate::check::{CheckConfig, Checks, EndState, MisconfiguredMember, Violation};
 use crate::clients::start_clients;
@@ -57,12 +58,13 @@ pub fn run(name: &str, scenario: &Scenario, seed: u64, options: RunOptions) -> V
         short_reads_ppm: plan.short_reads_ppm,
         buggify: scenario.buggify,
         disk: if scenario.sync_from_ms == 0 { usual_disk(scenario) } else { DiskFaults::default() },
+        clock_offset_max_ns: u64::from(scenario.max_uptime_ms) * 1_000_000,
         disturbance: options.disturbance,
         trace_file: options.trace_file,
         facts: options.timeline.facts(),
-        ..WorldConfig::default()
     };
     let world = World::new(seed, config);
+    world.force_buggify(&scenario.buggify_sites);
     let sizes = ClusterOptions {
         shape: plan.cluster.clone(),
         snapshot_count: scenario.snapshot_count,
@@ -78,7 +80,8 @@ pub fn run(name: &str, scenario: &Scenario, seed: u64, options: RunOptions) -> V
     let context = RunContext::new(&world, &cluster.members, checks, until_ns, options.timeline);
     connect_checks(&context, &cluster);
     let (run, members) = (context.clone(), cluster.clone());
-    let ended = world.run(async move { simulate(&run, &members, scenario, &plan).await });
+    let script = &Script::default();
+    let ended = world.run(async move { simulate(&run, &members, scenario, &plan, script).await });
     cluster.clear();
     let revision = context.checks().revision();
     let member_ids = context.checks().member_ids();
@@ -89,6 +92,7 @@ pub fn run(name: &str, scenario: &Scenario, seed: u64, options: RunOptions) -> V
         trace_events: world.trace_events(),
         simulated_ms: world.now_ns() / 1_000_000,
         revision,
+        scripted: script.injected(),
         counters: all_counters(&context),
         reached: options.mutant.map_or(0, Mutant::reached),
         marks: mutants::marks::hits().into_iter().map(|(mark, count)| (mark.to_string(), count)).collect(),
@@ -172,6 +176,7 @@ async fn simulate(
     cluster: &Cluster,
     scenario: &Scenario,
     plan: &Plan,
+    script: &Script,
 ) -> Result<Vec<EndState>, Violation> {
     let world = &run.world;
     start_members(run, cluster, scenario);
@@ -187,6 +192,7 @@ async fn simulate(
         impairments,
         wrong_data: Default::default(),
     };
+    script.start(&nemesis, &plan.steps);
     let _nemesis = SimRuntime::spawn("nemesis", nemesis.run(plan.faults.clone()));
     let clients = start_clients(run, cluster, scenario, plan);
     let kept_revision =

@@ -49,7 +49,7 @@ impl Summary {
             failed.entry(verdict.checker.clone()).or_default().push(verdict.seed);
         }
         let mut times: BTreeMap<FaultKind, u64> = BTreeMap::new();
-        for timed in &plan.faults {
+        for timed in plan.faults.iter().chain(verdict.scripted.iter().map(|fault| &fault.timed)) {
             *times.entry(timed.fault.kind()).or_default() += 1;
         }
         for (kind, times) in times {
@@ -126,7 +126,12 @@ impl Summary {
         let (seeds, failures, seconds) = (self.seeds, self.failures(), self.simulated_ms / 1000);
         let _ = writeln!(text, "  {}", self.counters);
         let _ = writeln!(text, "{}", self.availability);
-        let _ = writeln!(text, "  {} marks of rare branches hit (cargo sim coverage)", self.coverage.len());
+        let _ = writeln!(
+            text,
+            "  {} marks of rare branches hit ({} coverage)",
+            self.coverage.len(),
+            crate::build_info::program()
+        );
         let _ = write!(text, "{name}: {seeds} seeds, {failures} failed, {seconds} simulated seconds");
         text
     }

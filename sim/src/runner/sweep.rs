@@ -1,8 +1,8 @@
-//! `cargo sim run`: runs seeds of one scenario and sums their verdicts up.
+//! `cargo sim run`: runs seeds of scenarios and sums their verdicts up.
 
 use std::ops::ControlFlow;
 
-use super::process::run_seeds;
+use super::process::{children_cpu_ms, known_length, run_all};
 use super::summary::{Summary, is_expected};
 use super::verdict::{GOOD, VACUOUS};
 use super::{SweepOptions, outcomes};
@@ -12,15 +12,54 @@ use crate::scenario::{ExpectedFailure, Scenario, files, plan};
 /// Failed seeds that run a second time to write their traces. The traces of the others come from `replay`.
 const TRACED_FAILURES: usize = 3;
 
-/// Runs seeds. Returns the exit code: that of the worst failure.
-pub fn run(name: &str, seeds: impl Iterator<Item = u64>, options: SweepOptions) -> Result<i32, String> {
-    let scenario = files::load(name)?;
-    let mut sweep = Sweep { scenario: &scenario, options, summary: Summary::default(), worst: GOOD };
-    run_seeds(name, seeds, options, |verdict| {
+/// What ends a sweep before its last seed.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Stop {
+    pub at_failure: bool,
+    /// No seed starts once the finished ones have used this much CPU time.
+    pub cpu_seconds: Option<u64>,
+}
+
+/// Runs each seed in all scenarios in turn. Returns the exit code: that of the worst failure.
+pub fn run(
+    names: &[String],
+    seeds: impl Iterator<Item = u64>,
+    stop: Stop,
+    options: SweepOptions,
+) -> Result<i32, String> {
+    let scenarios = names.iter().map(|name| files::load(name)).collect::<Result<Vec<_>, _>>()?;
+    let sweep = |scenario| Sweep { scenario, options, summary: Summary::default(), worst: GOOD, cpu_ms: 0 };
+    let mut sweeps: Vec<Sweep<'_>> = scenarios.iter().map(sweep).collect();
+    let total = known_length(&seeds).and_then(|seeds| seeds.checked_mul(names.len()));
+    // `cargo run` passes on the time of the compiler.
+    let cpu_at_start = children_cpu_ms();
+    let runs = seeds.flat_map(|seed| names.iter().map(move |name| (name.as_str(), seed)));
+    let runs = runs.take_while(|_| {
+        stop.cpu_seconds.is_none_or(|limit| (children_cpu_ms() - cpu_at_start) / 1000 < limit)
+    });
+    let (mut done, mut cpu_before) = (0, cpu_at_start);
+    run_all(runs, total, options, |verdict| {
+        let sweep = &mut sweeps[done % names.len()];
+        sweep.cpu_ms += children_cpu_ms() - cpu_before;
         sweep.add(&verdict)?;
-        Ok(ControlFlow::Continue(()))
+        (done, cpu_before) = (done + 1, children_cpu_ms());
+        Ok(if stop.at_failure && sweep.worst != GOOD {
+            ControlFlow::Break(())
+        } else {
+            ControlFlow::Continue(())
+        })
     })?;
-    sweep.end(name)
+    let failed: usize = sweeps.iter().map(|sweep| sweep.summary.failures()).sum();
+    let cpu_seconds = sweeps.iter().map(|sweep| sweep.cpu_ms).sum::<u64>() as f64 / 1000.0;
+    let worst_failure = sweeps.iter().map(|sweep| sweep.worst).max().filter(|code| *code != GOOD);
+    let mut worst = GOOD;
+    for (sweep, name) in sweeps.into_iter().zip(names).take(done.max(1)) {
+        worst = worst.max(sweep.end(name)?);
+    }
+    if names.len() > 1 && !options.json {
+        println!("total: {done} seeds, {failed} failed, {cpu_seconds:.1} CPU seconds");
+    }
+    Ok(worst_failure.unwrap_or(worst))
 }
 
 struct Sweep<'a> {
@@ -29,6 +68,7 @@ struct Sweep<'a> {
     summary: Summary,
     /// The greatest exit code so far.
     worst: i32,
+    cpu_ms: u64,
 }
 
 impl Sweep<'_> {
@@ -44,15 +84,13 @@ impl Sweep<'_> {
             self.worst = self.worst.max(verdict.code);
             let with_trace = self.summary.failures() <= TRACED_FAILURES;
             failure::report(verdict, self.options.mutant, with_trace)?;
-        } else if !self.options.json && self.summary.seeds.is_multiple_of(50) {
-            eprintln!("{} seeds, {} failed", self.summary.seeds, self.summary.failures());
         }
         Ok(())
     }
 
     fn end(self, name: &str) -> Result<i32, String> {
         if !self.options.json {
-            println!("{}", self.summary.text(name));
+            println!("{}, {:.1} CPU seconds", self.summary.text(name), self.cpu_ms as f64 / 1000.0);
             if self.options.histogram {
                 println!("{}", outcomes::text(&self.summary.histogram));
             }

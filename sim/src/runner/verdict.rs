@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::availability::AvailabilityReport;
 use crate::check::Violation;
 use crate::counters::Counters;
+use crate::faults::TimedFault;
 
 /// Exit codes of `cargo sim`.
 pub const GOOD: i32 = 0;
@@ -24,6 +25,17 @@ pub const DETERMINISM: i32 = 13;
 /// No seed failed, but too little happened to prove much.
 pub const VACUOUS: i32 = 14;
 pub const PANIC: i32 = 101;
+
+/// The invariant that a run violates if a step of its script never runs.
+pub const UNFINISHED_SCRIPT: &str = "cluster:script-completed";
+
+/// A fault that a script has injected.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ScriptedFault {
+    /// The number of its step.
+    pub step: u64,
+    pub timed: TimedFault,
+}
 
 /// The result of one seed, printed as one JSON line.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -43,6 +55,8 @@ pub struct Verdict {
     pub counters: Counters,
     #[serde(default)]
     pub availability: AvailabilityReport,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub scripted: Vec<ScriptedFault>,
     /// How often the active mutant's hook was executed.
     pub reached: u64,
     /// The `sometimes!` marks that were hit, with their counts.
@@ -70,6 +84,7 @@ fn code_of(invariant: &str) -> i32 {
     match invariant {
         "cluster:no-panic" => PANIC,
         "cluster:liveness" => LIVENESS,
+        UNFINISHED_SCRIPT => VACUOUS,
         _ if CLIENT_VISIBLE.iter().any(|area| invariant.starts_with(area)) => HISTORY,
         _ => INVARIANT,
     }

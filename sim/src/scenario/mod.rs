@@ -3,27 +3,36 @@
 pub(crate) mod exemptions;
 pub(crate) mod files;
 pub(crate) mod plan;
+pub(crate) mod script;
 pub(crate) mod shape;
 pub(crate) mod variation;
 
 use std::collections::BTreeMap;
+use std::num::NonZeroU16;
 
+use etched::mutants::Mutant;
 use serde::{Deserialize, Serialize};
+use toml::Spanned;
 
 use crate::faults::FaultKind;
+use crate::{build_info, names};
+use script::{PlannedStep, Step};
 
 /// One scenario. Times are milliseconds of true (virtual) time.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Scenario {
     /// One line for `cargo sim list`.
+    #[serde(default)]
     pub about: String,
     /// Members of the cluster. Without this number each seed has 1, 3 or 5.
     #[serde(default)]
     pub members: Option<u32>,
     /// Clients that read and write.
+    #[serde(default = "default_clients")]
     pub clients: u32,
     /// Clients that watch.
+    #[serde(default)]
     pub watchers: u32,
     /// Whether some watchers request progress and cancel a watch in one frame while events arrive.
     #[serde(default)]
@@ -59,10 +68,19 @@ pub struct Scenario {
     #[serde(default)]
     pub auth_stays_disabled: bool,
     /// Operations a second of each client.
+    #[serde(default = "default_rate")]
     pub rate: u32,
+    /// Weights of their operations, if they are not the usual ones.
+    #[serde(default)]
+    pub workload: Option<plan::Workload>,
+    /// Weights of what lease holders do with a lease, if they are not the usual ones.
+    #[serde(default)]
+    pub lease_fates: Option<BTreeMap<plan::LeaseFate, u32>>,
     /// Length of the phase with faults.
+    #[serde(default = "default_duration_ms")]
     pub duration_ms: u64,
     /// Time after that phase in which the cluster must recover.
+    #[serde(default = "default_liveness_ms")]
     pub liveness_ms: u64,
     /// Whether each seed leaves some kinds of faults and operations out.
     #[serde(default)]
@@ -70,9 +88,30 @@ pub struct Scenario {
     /// Whether each seed varies the members' settings and the clients' behaviour.
     #[serde(default = "yes")]
     pub varied: bool,
+    /// Variations that all seeds have.
+    #[serde(default)]
+    pub variations: Vec<variation::Variation>,
     /// Whether the buggify sites of the product may fire.
     #[serde(default = "yes")]
     pub buggify: bool,
+    /// Buggify sites that are active in all seeds.
+    #[serde(default)]
+    pub buggify_sites: Vec<String>,
+    /// Greatest value at which a machine's monotonic clock starts.
+    #[serde(default = "default_uptime_ms")]
+    pub max_uptime_ms: u32,
+    /// The script as it stands in the file.
+    #[serde(default, rename = "step")]
+    steps: Vec<Spanned<Step>>,
+    /// How often the script runs.
+    #[serde(default)]
+    rounds: Option<NonZeroU16>,
+    /// The script with its repetitions written out.
+    #[serde(skip)]
+    pub script: Vec<PlannedStep>,
+    /// The bug that a scenario of the corpus brings out.
+    #[serde(default)]
+    pub regression: Option<Regression>,
     /// Applied entries between checkpoints.
     #[serde(default = "default_snapshot_count")]
     pub snapshot_count: u64,
@@ -139,6 +178,43 @@ pub struct ExpectedFailure {
     pub reason: String,
 }
 
+/// A bug that was fixed.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Regression {
+    /// Id of the mutant that has the bug.
+    mutant: String,
+    /// The invariant that the bug violates.
+    pub violates: String,
+}
+
+impl Regression {
+    pub fn mutant(&self) -> Result<Mutant, String> {
+        Mutant::find(&self.mutant)
+            .ok_or_else(|| names::unknown("mutant", &self.mutant, Mutant::all().map(|known| known.id())))
+    }
+}
+
+fn default_clients() -> u32 {
+    2
+}
+
+fn default_rate() -> u32 {
+    10
+}
+
+fn default_duration_ms() -> u64 {
+    20_000
+}
+
+fn default_liveness_ms() -> u64 {
+    30_000
+}
+
+fn default_uptime_ms() -> u32 {
+    3_600_000
+}
+
 fn yes() -> bool {
     true
 }
@@ -157,15 +233,51 @@ fn default_catchup_entries() -> u64 {
 
 /// Reads a scenario's text. An unknown key is an error that names its line.
 fn parse(text: &str) -> Result<Scenario, String> {
-    let scenario: Scenario = toml::from_str(text).map_err(|error| error.to_string())?;
+    let mut scenario: Scenario = toml::from_str(text).map_err(|error| error.to_string())?;
     if scenario.members.is_some_and(|members| !(1..=9).contains(&members)) {
         return Err("members must be 1 to 9".to_string());
     }
-    if scenario.clients + scenario.auth_users == 0 || scenario.rate == 0 {
+    if scenario.clients.max(scenario.auth_users) == 0 || scenario.rate == 0 {
         return Err("rate and the sum of clients and auth_users must be at least 1".to_string());
     }
     scenario.check_exemptions()?;
+    check_limits(&scenario)?;
+    for site in &scenario.buggify_sites {
+        names::check_label("buggify site", site, build_info::get().buggify_sites)?;
+    }
+    if !scenario.steps.is_empty() {
+        // Unless the file says otherwise, nothing unusual happens besides the script.
+        let keys: toml::Table = toml::from_str(text).map_err(|error| error.to_string())?;
+        scenario.varied &= keys.contains_key("varied");
+        scenario.buggify &= keys.contains_key("buggify");
+        let members = *scenario.members.get_or_insert(3);
+        scenario.script =
+            script::expand(text, &scenario.steps, scenario.rounds, members, scenario.duration_ms)?;
+    }
     Ok(scenario)
+}
+
+/// Refuses numbers with which no run could work.
+fn check_limits(scenario: &Scenario) -> Result<(), String> {
+    const DAY_MS: u64 = 86_400_000;
+    let sum = |weights: Vec<u32>| weights.into_iter().map(u64::from).sum::<u64>();
+    let workload = scenario.workload.map(|of| vec![of.put, of.range, of.delete_range, of.txn, of.compact]);
+    let fates = scenario.lease_fates.as_ref().map(|fates| fates.values().copied().collect());
+    let limits = [
+        ("duration_ms", Some(scenario.duration_ms), 0..=DAY_MS),
+        ("liveness_ms", Some(scenario.liveness_ms), 0..=DAY_MS),
+        ("stagger_ms", Some(scenario.stagger_ms), 0..=DAY_MS),
+        ("sync_ms", scenario.sync_ms, 0..=DAY_MS),
+        ("sync_from_ms", Some(scenario.sync_from_ms), 0..=DAY_MS),
+        ("link_bytes_per_second", scenario.link_bytes_per_second, 1..=1_000_000_000_000),
+        ("each time in [faults]", scenario.faults.values().copied().max(), 0..=1000 * DAY_MS),
+        ("the sum of workload", workload.map(sum), 1..=1_000_000),
+        ("the sum of lease_fates", fates.map(sum), 1..=1_000_000),
+    ];
+    match limits.iter().find(|(_, value, range)| value.is_some_and(|value| !range.contains(&value))) {
+        Some((what, _, range)) => Err(format!("{what} must be {} to {}", range.start(), range.end())),
+        None => Ok(()),
+    }
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use super::script::PlannedStep;
 use super::variation::{self, Variation};
 use super::{Scenario, shape};
 use crate::cluster::ClusterShape;
@@ -47,11 +48,14 @@ pub struct Plan {
     pub end_ms: Option<u64>,
     /// The faults in order of time.
     pub faults: Vec<TimedFault>,
+    /// The script, which runs beside these faults.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub steps: Vec<PlannedStep>,
 }
 
 /// Weights of the operations of clients that read and write.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, default)]
 pub struct Workload {
     pub put: u32,
     pub range: u32,
@@ -118,9 +122,12 @@ pub fn draw(scenario: &Scenario, seed: u64) -> Plan {
     Plan {
         without,
         cluster,
-        variations: variation::draw(scenario, stream("plan.variations")),
-        workload: draw_workload(scenario, stream("plan")),
-        leases: draw_leases(scenario, stream("plan.leases")),
+        variations: variation::draw(scenario, stream("plan.variations"))
+            .into_iter()
+            .chain(scenario.variations.iter().copied())
+            .collect(),
+        workload: scenario.workload.unwrap_or_else(|| draw_workload(scenario, stream("plan"))),
+        leases: scenario.lease_fates.clone().unwrap_or_else(|| draw_leases(scenario, stream("plan.leases"))),
         retries: is_in(scenario.retrying_writers, "plan.retries"),
         elections: is_in(scenario.election_observers, "plan.elections"),
         users: is_in(scenario.auth_users, "plan.users"),
@@ -129,6 +136,7 @@ pub fn draw(scenario: &Scenario, seed: u64) -> Plan {
         without_watchers: false,
         end_ms: None,
         faults,
+        steps: scenario.script.clone(),
     }
 }
 

@@ -15,13 +15,15 @@ const FIRE_PPM: u32 = 250_000;
 pub(super) struct Buggify {
     seed: u64,
     enabled: bool,
+    /// Sites that are active in every run, even if the others are disabled.
+    forced: Vec<String>,
     /// Whether each site is active in this run, and its random stream.
     sites: BTreeMap<&'static str, (bool, RandomStream)>,
 }
 
 impl Buggify {
     pub(super) fn new(seed: u64, enabled: bool) -> Buggify {
-        Buggify { seed, enabled, sites: BTreeMap::new() }
+        Buggify { seed, enabled, forced: Vec::new(), sites: BTreeMap::new() }
     }
 
     fn decide(&mut self, name: &'static str) -> bool {
@@ -30,7 +32,8 @@ impl Buggify {
             let mut stream = RandomStream::new(seed, "buggify", 0, 0, label_hash(name));
             (stream.chance_ppm(ACTIVE_PPM), stream)
         });
-        self.enabled && *is_active && stream.chance_ppm(FIRE_PPM)
+        let is_forced = self.forced.iter().any(|site| site == name);
+        (is_forced || self.enabled && *is_active) && stream.chance_ppm(FIRE_PPM)
     }
 }
 
@@ -46,6 +49,13 @@ pub(super) fn install() {
 impl World {
     /// Allows or forbids sites to fire.
     pub fn set_buggify(&self, enabled: bool) {
-        lock(&self.state.buggify).enabled = enabled;
+        let mut buggify = lock(&self.state.buggify);
+        buggify.enabled = enabled;
+        buggify.forced.clear();
+    }
+
+    /// Activates these sites until the next call of [`World::set_buggify`].
+    pub(crate) fn force_buggify(&self, sites: &[String]) {
+        lock(&self.state.buggify).forced = sites.to_vec();
     }
 }

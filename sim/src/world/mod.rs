@@ -10,6 +10,7 @@
 mod deprecated;
 pub use deprecated::*;
 
+mod activity;
 mod atlas;
 mod blocking;
 mod buggify;
@@ -28,6 +29,7 @@ mod runtime;
 mod timers;
 pub mod trace;
 
+pub(crate) use activity::Activity;
 pub use atlas::FaultAtlas;
 pub use clock::ClockControl;
 pub use disk::{DiskControl, DiskFaults, SimDisk, SyncEvent};
@@ -114,6 +116,7 @@ struct Hooks {
     observer: Option<Observer>,
     death: Option<DeathHook>,
     sync: Option<SyncHook>,
+    activity: Option<activity::ActivityHook>,
 }
 
 /// All state of a world, shared by its handles.

@@ -6,7 +6,7 @@ use etched::runtime::Observation;
 
 use super::process_id::ProcessId;
 use super::trace::EventKind;
-use super::{Death, NodeId, SyncEvent, World, WorldState, lock};
+use super::{Activity, Death, NodeId, SyncEvent, World, WorldState, lock};
 
 /// One observation with its origin and time.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,6 +29,7 @@ impl WorldState {
         self.trace(EventKind::Observation, process.node, &observation, |line| {
             line.push_str(&format!("{observation:?}"));
         });
+        self.report(NodeId(process.node), Activity::Observed(&observation));
         let taken = lock(&self.hooks).observer.take();
         if let Some(mut observer) = taken {
             let (node, incarnation) = (NodeId(process.node), process.incarnation);
@@ -38,6 +39,7 @@ impl WorldState {
     }
 
     pub(super) fn record_death(&self, death: Death) {
+        self.report(death.node, Activity::Exited);
         let taken = lock(&self.hooks).death.take();
         if let Some(mut hook) = taken {
             hook(&death);
@@ -47,6 +49,7 @@ impl WorldState {
     }
 
     pub(super) fn synced(&self, event: &SyncEvent<'_>) {
+        self.report(event.node, Activity::Synced(event.path));
         let taken = lock(&self.hooks).sync.take();
         if let Some(mut hook) = taken {
             hook(event);

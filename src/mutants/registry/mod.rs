@@ -36,6 +36,7 @@ mod mvcc;
 mod node;
 mod raft;
 mod server;
+mod simulator;
 mod state;
 mod tls;
 mod wal;
@@ -47,7 +48,7 @@ pub(crate) use {
 };
 
 /// All mutants by module.
-const MODULES: [&[Mutant]; 14] = [
+const MODULES: &[&[Mutant]] = &[
     auth::ALL,
     backup::ALL,
     checkpoint::ALL,
@@ -58,6 +59,7 @@ const MODULES: [&[Mutant]; 14] = [
     node::ALL,
     raft::ALL,
     server::ALL,
+    simulator::ALL,
     state::ALL,
     tls::ALL,
     wal::ALL,
@@ -98,7 +100,7 @@ pub struct Mutant(&'static Definition);
 impl Mutant {
     /// All mutants, sorted by module.
     pub fn all() -> impl Iterator<Item = Mutant> + Clone {
-        MODULES.into_iter().flatten().copied()
+        MODULES.iter().copied().flatten().copied()
     }
 
     /// The mutant with this id.
@@ -150,6 +152,11 @@ impl fmt::Debug for Mutant {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.id())
     }
+}
+
+/// The hook of a mutant of the simulator itself: whether the one with this id is active.
+pub fn in_simulator(id: &str) -> bool {
+    simulator::ALL.iter().find(|mutant| mutant.id() == id).expect("a mutant of the simulator").0.reach()
 }
 
 /// Activates `mutant`, or none, in this process. Called before the members start.

@@ -18,7 +18,7 @@ mutants! {
     GrantingPreVote => "granting-pre-vote", "partitions", ["raft:pre-vote"];
     /// The reply to an append also confirms later appends that end at the same entry (openraft
     /// 0.10.0-alpha.37).
-    AnswerCoversLaterAppends => "answer-covers-later-appends", "late-answers", [
+    AnswerCoversLaterAppends => "answer-covers-later-appends", "stale-read-after-pause", [
         "kv:no-stale-read", "raft:linearizable-read",
     ];
     /// Reads rely on the leader's lease, although clocks may differ in speed.

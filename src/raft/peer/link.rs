@@ -234,6 +234,7 @@ impl<R: Runtime> Dialer<R> {
         let greeted = R::now();
         writer.write_all(&peer::encode_hello(&hello)).await?;
         writer.flush().await?;
+        sometimes!("a member sends its hello to a peer");
         let mut reader = FrameReader::new(reader);
         let invalid = |reason: String| io::Error::new(io::ErrorKind::InvalidData, reason);
         let (kind, payload) = reader.next().await?;
@@ -319,6 +320,11 @@ impl<R: Runtime> Connection<R> {
                 if queued.request == Request::Ping {
                     unanswered.ping.get_or_insert((number, R::now()));
                 }
+                sometimes!(
+                    "a leader sends an append with entries",
+                    matches!(&queued.request, Request::Append { entries, .. } if !entries.is_empty())
+                );
+                sometimes!("a leader sends the end of a snapshot", queued.request == Request::SnapshotEnd);
                 let frame = peer::encode_request(number, &queued.request);
                 if bytes.is_empty() { bytes = frame } else { bytes.extend_from_slice(&frame) }
             }

@@ -12,10 +12,12 @@ use std::path::Path;
 use std::time::Duration;
 
 use self::part::{Failure, Part};
+use super::entry::Entry;
 use super::process::run_seeds;
 use super::summary::is_expected;
 use super::verdict::{GOOD, Verdict};
-use super::{SweepOptions, corpus, failure, shrink};
+use super::{SweepOptions, failure, shrink};
+use crate::build_info::Build;
 use crate::scenario::{files, plan};
 use crate::world::RealDeadline;
 
@@ -41,7 +43,7 @@ pub struct CampaignOptions {
 pub fn run(folder: &Path, options: &CampaignOptions, sweep: SweepOptions) -> Result<i32, String> {
     std::fs::create_dir_all(folder)
         .map_err(|error| format!("cannot create {}: {error}", folder.display()))?;
-    let commit = failure::commit_hash("HEAD")?;
+    let commit = Build::current().commit;
     let mut part = Part::open(folder, &commit, options)?;
     let deadline = options.limit.map(RealDeadline::after);
     while !deadline.is_some_and(RealDeadline::has_passed)
@@ -91,9 +93,9 @@ fn run_batch(
 /// Makes the plan of a failed seed minimal, and keeps it in the campaign's folder. Returns the file's name.
 fn shrink(folder: &Path, verdict: &Verdict, options: SweepOptions) -> Result<Option<String>, String> {
     let Verdict { scenario, seed, .. } = verdict;
-    shrink::seed(scenario, *seed, SHRINK_LIMIT, options)?;
-    let entry = corpus::read(&failure::folder(scenario, *seed)?.join("shrunk.json"))?;
-    let name = format!("{scenario}-{seed}.json");
+    shrink::run(Entry::draw(scenario, *seed, options.mutant)?, SHRINK_LIMIT, options)?;
+    let entry = Entry::read(&failure::folder(scenario, *seed)?.join("shrunk.json"))?;
+    let name = format!("{}-{seed}.json", files::short_name(scenario));
     entry.write(&folder.join(&name))?;
     Ok(Some(name))
 }

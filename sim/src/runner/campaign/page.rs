@@ -55,7 +55,7 @@ fn text(folder: &Path, parts: &[Part]) -> Result<String, String> {
         // Writing into a string cannot fail.
         let _ = writeln!(text, "| {name} | {} | {} | {} |", it.seeds, time(it.simulated_ms), it.failures());
     }
-    let _ = write!(text, "\n## Rare branches\n\n```text\n{}\n```\n", coverage.text()?);
+    let _ = write!(text, "\n## Rare branches\n\n```text\n{}\n```\n", coverage.text());
     Ok(text)
 }
 
@@ -74,7 +74,11 @@ fn failed_check(folder: &Path, checker: &str, failures: &[&Failure]) -> Result<S
         Some(shrunk) => folder.join(shrunk).display().to_string(),
         None => format!("{seed} {scenario}"),
     };
-    let _ = write!(text, "{message}\n\n```sh\ncargo sim explain {run} --html failure.html\n```\n");
+    let _ = write!(
+        text,
+        "{message}\n\n```sh\n{} explain {run} --html failure.html\n```\n",
+        crate::build_info::program()
+    );
     if shrunk.is_some() {
         let plan = corpus::read(Path::new(&run))?.plan;
         let _ = writeln!(text, "\nThe smallest plan that fails has {} faults:\n", plan.faults.len());

@@ -10,32 +10,19 @@ use std::path::Path;
 use etched::mutants::Mutant;
 
 use self::needed_fault::Trials;
-use super::corpus::{self, Entry};
+use super::entry::Entry;
+use super::failure;
 use super::run_seed::{self, RunOptions};
 use super::verdict::{PANIC, Verdict};
-use crate::scenario::{files, plan};
 use crate::timeline::{Report, RunTitle, Timeline, page};
 use crate::world::{SIMULATOR_PANIC, panic_text};
 
-/// Explains the violation of a seed, with the plan that it draws.
-pub fn seed(name: &str, seed: u64, mutant: Option<Mutant>, html: Option<&Path>) -> Result<i32, String> {
-    let plan = plan::draw(&files::load(name)?, seed);
-    let about = String::new();
-    let entry = Entry { about, scenario: name.to_string(), seed, mutant: None, plan };
-    explain(&entry, &format!("{seed} {name}"), mutant, html)
-}
-
-/// Explains the violation of the plan of a file. Without `mutant`, the mutant of the file is active.
-pub fn file(path: &Path, mutant: Option<Mutant>, html: Option<&Path>) -> Result<i32, String> {
-    let entry = corpus::read(path)?;
-    let of_file = entry.mutant.as_deref().and_then(Mutant::find);
-    explain(&entry, &path.display().to_string(), mutant.or(of_file), html)
-}
-
-/// `operand` is what the command line names the run by.
-fn explain(entry: &Entry, operand: &str, mutant: Option<Mutant>, html: Option<&Path>) -> Result<i32, String> {
+/// Explains the violation of a run, which the command line names by `operand`. Without `mutant`, that of the entry
+/// is active.
+pub fn run(entry: &Entry, operand: &str, mutant: Option<Mutant>, html: Option<&Path>) -> Result<i32, String> {
     let Entry { scenario: name, seed, plan, .. } = entry;
-    let scenario = files::load(name)?;
+    let scenario = entry.load_scenario()?;
+    let mutant = mutant.or(entry.mutant.as_deref().and_then(Mutant::find));
     let timeline = if html.is_some() { Timeline::recording_for_page() } else { Timeline::recording() };
     let (plan, recorder) = (Some(plan.clone()), timeline.clone());
     let options = RunOptions { mutant, plan, timeline: recorder, ..RunOptions::default() };
@@ -58,13 +45,12 @@ fn explain(entry: &Entry, operand: &str, mutant: Option<Mutant>, html: Option<&P
     print(&format!("{heading}\n{report}"));
     if let Some(path) = html {
         let end_ns = report.end_ns;
-        let flag = mutant.map_or(String::new(), |mutant| format!(" --mutant {}", mutant.id()));
         let title = RunTitle {
             scenario: name.clone(),
             seed: *seed,
             mutant: mutant.map(|mutant| mutant.id().to_string()),
-            command: format!("cargo sim explain {operand}{flag}"),
-            needed_fault: Trials { entry, mutant, end_ns, page: path }.find()?,
+            command: failure::command(&format!("explain {operand}"), mutant),
+            needed_fault: Trials { entry, mutant, end_ns, page: path }.find(&verdict.scripted)?,
         };
         std::fs::write(path, page(&recording, &report, &title))
             .map_err(|error| format!("cannot write {}: {error}", path.display()))?;

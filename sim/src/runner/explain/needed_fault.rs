@@ -6,8 +6,10 @@ use etched::mutants::Mutant;
 use serde_json::Value;
 
 use crate::faults::TimedFault;
-use crate::runner::corpus::Entry;
+use crate::runner::entry::Entry;
 use crate::runner::process::SeedProcess;
+use crate::runner::verdict::{ScriptedFault, UNFINISHED_SCRIPT};
+use crate::scenario::plan::Plan;
 use crate::timeline::NeededFault;
 
 /// Faults that are left out, one by one, the last one first.
@@ -27,15 +29,23 @@ pub struct Trials<'a> {
 
 impl Trials<'_> {
     /// Finds the last fault without which the run passes.
-    pub fn find(&self) -> Result<NeededFault, String> {
-        if self.passes_without(None)?.is_none() {
+    pub fn find(&self, scripted: &[ScriptedFault]) -> Result<NeededFault, String> {
+        let plan = &self.entry.plan;
+        if self.passes(Plan { faults: Vec::new(), steps: Vec::new(), ..plan.clone() })?.is_none() {
             return Ok(NeededFault::None);
         }
-        let faults = &self.entry.plan.faults;
-        let begun = faults.iter().filter(|fault| fault.at_ms <= self.end_ns / 1_000_000).count();
-        for position in (0..begun).rev().take(MAX_TRIALS) {
-            if let Some(passing) = self.passes_without(Some(position))? {
-                let TimedFault { at_ms, fault, .. } = &faults[position];
+        let of_steps = scripted.iter().map(|fault| (&fault.timed, Some(fault.step)));
+        let mut begun: Vec<_> = plan.faults.iter().map(|timed| (timed, None)).chain(of_steps).collect();
+        begun.retain(|(timed, _)| timed.at_ms <= self.end_ns / 1_000_000);
+        begun.sort_by_key(|(timed, _)| timed.at_ms);
+        for (timed, step) in begun.into_iter().rev().take(MAX_TRIALS) {
+            let mut without = plan.clone();
+            match without.steps.iter_mut().find(|planned| Some(planned.number) == step) {
+                Some(planned) => planned.step.fault = None,
+                None => without.faults.retain(|other| other != timed),
+            }
+            if let Some(passing) = self.passes(without)? {
+                let TimedFault { at_ms, fault, .. } = timed;
                 let fault = serde_json::to_value(fault).map_err(|error| error.to_string())?;
                 return Ok(NeededFault::Fault { at_ms: *at_ms, fault, passing });
             }
@@ -43,14 +53,10 @@ impl Trials<'_> {
         Ok(NeededFault::Unknown)
     }
 
-    /// Leaves out one fault, or all. Returns the picture of the run if it passes.
-    fn passes_without(&self, position: Option<usize>) -> Result<Option<Value>, String> {
+    /// Returns the picture of the run if it passes.
+    fn passes(&self, plan: Plan) -> Result<Option<Value>, String> {
+        let mut trial = Entry { plan, ..self.entry.clone() };
         let (plan, picture) = (self.file("trial.json"), self.file("picture.json"));
-        let mut trial = self.entry.clone();
-        match position {
-            Some(position) => drop(trial.plan.faults.remove(position)),
-            None => trial.plan.faults.clear(),
-        }
         let end_ms = self.end_ns / 1_000_000 + MARGIN_MS;
         trial.plan.end_ms = Some(trial.plan.end_ms.unwrap_or(u64::MAX).min(end_ms));
         trial.write(&plan)?;
@@ -63,7 +69,9 @@ impl Trials<'_> {
             // A run that panics leaves no picture.
             let _ = std::fs::remove_file(file);
         }
-        Ok(verdict.is_good().then(|| serde_json::from_str(&text).unwrap_or_default()))
+        // Later steps may wait for an effect of the fault that was left out.
+        let passes = verdict.is_good() || verdict.checker == UNFINISHED_SCRIPT;
+        Ok(passes.then(|| serde_json::from_str(&text).unwrap_or_default()))
     }
 
     fn file(&self, ending: &str) -> PathBuf {

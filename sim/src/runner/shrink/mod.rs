@@ -3,43 +3,33 @@
 mod reduce;
 mod trials;
 
-use std::path::Path;
 use std::time::Duration;
-
-use etched::mutants::Mutant;
 
 use self::reduce::Reduction;
 use self::trials::Trials;
-use super::corpus::{self, Entry};
-use super::verdict::GOOD;
+use super::entry::Entry;
+use super::verdict::{GOOD, UNFINISHED_SCRIPT};
 use super::{SweepOptions, failure};
-use crate::scenario::plan::{self, Plan};
-use crate::scenario::{Scenario, files};
+use crate::build_info::Build;
+use crate::scenario::Scenario;
+use crate::scenario::plan::Plan;
 use crate::world::RealDeadline;
 
 /// Time that a run continues after the violation of the plan before. A simpler plan may fail later.
 const MARGIN_MS: u64 = 3000;
 
-/// Shrinks the plan that a seed draws.
-pub fn seed(name: &str, seed: u64, limit: Duration, options: SweepOptions) -> Result<i32, String> {
-    let plan = plan::draw(&files::load(name)?, seed);
-    let mutant = options.mutant.map(|mutant| mutant.id().to_string());
-    shrink(Entry { about: String::new(), scenario: name.to_string(), seed, mutant, plan }, limit, options)
-}
-
-/// Shrinks the plan of a file, with the mutant that the file names unless the options name another.
-pub fn file(path: &Path, limit: Duration, options: SweepOptions) -> Result<i32, String> {
-    let mut entry = corpus::read(path)?;
+/// Shrinks a plan, with the mutant that the entry names unless the options name another.
+pub fn run(mut entry: Entry, limit: Duration, options: SweepOptions) -> Result<i32, String> {
     if let Some(mutant) = options.mutant {
         entry.mutant = Some(mutant.id().to_string());
     }
-    let mutant = entry.mutant()?;
-    shrink(entry, limit, SweepOptions { mutant, ..options })
-}
-
-fn shrink(mut entry: Entry, limit: Duration, options: SweepOptions) -> Result<i32, String> {
-    let scenario = files::load(&entry.scenario)?;
+    let options = SweepOptions { mutant: entry.mutant()?, ..options };
+    let scenario = entry.load_scenario()?;
+    entry.build = Some(Build::current());
     let mut trials = Trials::begin(&entry, RealDeadline::after(limit), options)?;
+    if trials.failure.checker == UNFINISHED_SCRIPT {
+        return Err(format!("there is nothing to shrink: {}", trials.failure.message));
+    }
     println!("{} seed {} violates {}", entry.scenario, entry.seed, trials.failure.checker);
     entry.plan.without.clear();
     entry.plan = reduce(entry.plan, &scenario, &mut trials)?;
@@ -49,13 +39,17 @@ fn shrink(mut entry: Entry, limit: Duration, options: SweepOptions) -> Result<i3
     if trials.is_out_of_time() {
         println!("stopped after {} seconds; --seconds allows more", limit.as_secs());
     }
-    println!("{}\n  {}", entry.about, replay_command(&path, options.mutant));
+    for planned in &entry.plan.steps {
+        println!("  line {}: {}", planned.line, planned.step);
+    }
+    println!("{}\n  {}", entry.about, failure::replay_file_command(&path, options.mutant));
     Ok(GOOD)
 }
 
 fn reduce(plan: Plan, scenario: &Scenario, trials: &mut Trials) -> Result<Plan, String> {
     type Pass<'a> = fn(&mut Reduction<'a, Trials>) -> Result<(), String>;
-    let passes: [Pass<'_>; 3] = [Reduction::drop_faults, Reduction::drop_clients, Reduction::simplify];
+    let passes: [Pass<'_>; 4] =
+        [Reduction::drop_steps, Reduction::drop_faults, Reduction::drop_clients, Reduction::simplify];
     let mut shown = plan.clone();
     let mut reduction = Reduction { plan, oracle: trials };
     end_early(&mut reduction, scenario, MARGIN_MS)?;
@@ -96,9 +90,10 @@ fn report(shown: &mut Plan, plan: &Plan, scenario: &Scenario, trials: u64) {
     if shown == plan {
         return;
     }
-    let faults = match (shown.faults.len(), plan.faults.len()) {
-        (before, after) if before == after => format!("{after} faults"),
-        (before, after) => format!("{before} faults -> {after}"),
+    let unit = if shown.steps.is_empty() { "faults" } else { "steps" };
+    let faults = match (shown.faults.len() + shown.steps.len(), plan.faults.len() + plan.steps.len()) {
+        (before, after) if before == after => format!("{after} {unit}"),
+        (before, after) => format!("{before} {unit} -> {after}"),
     };
     let end_ms = plan.end_ms.unwrap_or(scenario.duration_ms);
     println!("  {faults}, clients: {}, {end_ms} ms, {trials} trials", clients(plan, scenario));
@@ -116,9 +111,4 @@ fn clients(plan: &Plan, scenario: &Scenario) -> String {
         ("auth users", scenario.auth_users > 0),
     ];
     kinds.iter().filter(|(_, present)| *present).map(|(kind, _)| *kind).collect::<Vec<_>>().join(", ")
-}
-
-fn replay_command(path: &Path, mutant: Option<Mutant>) -> String {
-    let mutant = mutant.map_or(String::new(), |mutant| format!(" --mutant {}", mutant.id()));
-    format!("cargo sim replay {}{mutant}", path.display())
 }

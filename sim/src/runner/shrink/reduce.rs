@@ -1,11 +1,13 @@
 //! Reduction of a failing plan. An oracle decides which simpler plans still fail.
 
 use crate::cluster::ClusterShape;
-use crate::faults::TimedFault;
 use crate::scenario::plan::{NetworkProfile, Plan, Workload};
 
 /// A change that makes a plan simpler, or leaves it as it is.
 type Edit = Box<dyn Fn(&mut Plan)>;
+
+/// The faults or the steps of a plan.
+type List<T> = fn(&mut Plan) -> &mut Vec<T>;
 
 /// Decides which plans fail.
 pub trait Oracle {
@@ -21,13 +23,21 @@ pub struct Reduction<'a, O> {
 }
 
 impl<O: Oracle> Reduction<'_, O> {
-    /// Drops all faults, then halves, quarters and so on, then single faults until each is necessary.
     pub fn drop_faults(&mut self) -> Result<(), String> {
-        let mut size = self.plan.faults.len();
-        while !self.plan.faults.is_empty() {
-            let before = self.plan.faults.len();
-            self.apply(self.plan.faults.chunks(size).map(drop_chunk).collect())?;
-            if size == 1 && self.plan.faults.len() == before {
+        self.drop_items(|plan| &mut plan.faults)
+    }
+
+    pub fn drop_steps(&mut self) -> Result<(), String> {
+        self.drop_items(|plan| &mut plan.steps)
+    }
+
+    /// Drops all items of a list, then halves, quarters and so on, then single ones until each is necessary.
+    fn drop_items<T: Clone + PartialEq + 'static>(&mut self, list: List<T>) -> Result<(), String> {
+        let mut size = list(&mut self.plan).len();
+        while !list(&mut self.plan).is_empty() {
+            let before = list(&mut self.plan).clone();
+            self.apply(before.chunks(size).map(|chunk| drop_chunk(list, chunk)).collect())?;
+            if size == 1 && *list(&mut self.plan) == before {
                 break;
             }
             size = size.div_ceil(2);
@@ -108,9 +118,9 @@ impl<O: Oracle> Reduction<'_, O> {
     }
 }
 
-fn drop_chunk(chunk: &[TimedFault]) -> Edit {
+fn drop_chunk<T: Clone + PartialEq + 'static>(list: List<T>, chunk: &[T]) -> Edit {
     let chunk = chunk.to_vec();
-    Box::new(move |plan| plan.faults.retain(|fault| !chunk.contains(fault)))
+    Box::new(move |plan| list(plan).retain(|item| !chunk.contains(item)))
 }
 
 /// Sets the weight of an operation to 0, unless it is the only operation.

@@ -4,8 +4,9 @@ use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 
 use super::reduce::Oracle;
-use crate::runner::corpus::{self, Entry};
+use crate::runner::entry::Entry;
 use crate::runner::process::SeedProcess;
+use crate::runner::progress::Progress;
 use crate::runner::verdict::Verdict;
 use crate::runner::{SweepOptions, failure};
 use crate::scenario::plan::Plan;
@@ -52,6 +53,7 @@ impl Trials {
 impl Oracle for Trials {
     /// Runs the candidates in order, several at a time.
     fn first_failing(&mut self, candidates: &[Plan]) -> Result<Option<usize>, String> {
+        let mut progress = Progress::start();
         let mut waiting = candidates.iter().enumerate();
         let mut running: VecDeque<(usize, Trial)> = VecDeque::new();
         loop {
@@ -63,6 +65,7 @@ impl Oracle for Trials {
                 running.push_back((position, Trial::start(&self.entry, position, self.options)?));
             }
             let Some((position, trial)) = running.pop_front() else { return Ok(None) };
+            progress.show(&format!("trial {}", self.count + 1));
             let verdict = trial.wait()?;
             self.count += 1;
             if verdict.checker == self.failure.checker {
@@ -86,7 +89,7 @@ impl Trial {
         let Entry { scenario, seed, .. } = entry;
         let file = failure::folder(scenario, *seed)?.join(format!("trial-{position}.json"));
         entry.write(&file)?;
-        let process = corpus::start(entry, &file, options.mutant)?;
+        let process = entry.start(&file, options.mutant)?;
         Ok(Trial { process, file })
     }
 

@@ -8,7 +8,7 @@ use etched::runtime::{BlockFile, Disk, File, OpenMode};
 use super::{DiskNode, NameChange, SyncEvent};
 use crate::world::blocking::add_delay;
 use crate::world::process_id::ProcessId;
-use crate::world::{Fact, NodeId, WorldState};
+use crate::world::{Activity, Fact, NodeId, WorldState};
 
 /// One directory of a node's disk.
 #[derive(Clone)]
@@ -238,7 +238,9 @@ impl Disk for SimDisk {
         let id = medium.file(&from)?;
         let fact = || Fact::Renamed { node: NodeId(self.disk.node), path: to.clone() };
         self.disk.facts.add(self.world.true_now(), fact);
-        medium.rename(NameChange::Rename(from, to, id));
+        medium.rename(NameChange::Rename(from, to.clone(), id));
+        drop(medium);
+        self.world.report(NodeId(self.disk.node), Activity::Renamed(&to));
         Ok(())
     }
 

@@ -149,7 +149,9 @@ impl DiskNode {
 
     /// Fails if the process that opened the file has ended.
     fn check_owner(world: &WorldState, owner: Option<ProcessId>) -> io::Result<()> {
-        if owner.is_some_and(|owner| !world.is_alive(owner)) {
+        if owner.is_some_and(|owner| !world.is_alive(owner))
+            && !etched::mutants::in_simulator("dead-process-keeps-files")
+        {
             return Err(io::Error::other("the process that opened it has ended"));
         }
         Ok(())

@@ -294,6 +294,9 @@ impl World {
 
     /// Runs `look` as code of `node`: its clock is the node's.
     pub fn look<T>(&self, node: NodeId, look: impl FnOnce() -> T) -> T {
+        if etched::mutants::in_simulator("inspected-by-true-time") {
+            return look();
+        }
         let _enter = enter(self.state.latest_process(node.0));
         look()
     }

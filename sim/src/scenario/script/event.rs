@@ -1,0 +1,82 @@
+//! The events that a step can wait for.
+
+use etched::runtime::{Observation, Role};
+use serde::{Deserialize, Serialize};
+
+use crate::world::Activity;
+
+/// Something that a member has done; see docs/scenarios.md.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Event {
+    Started,
+    Exited,
+    Campaigned,
+    Voted,
+    Elected,
+    SentHello,
+    SentAppend,
+    SentSnapshot,
+    Appended,
+    Acknowledged,
+    Committed,
+    Applied,
+    BeganRead,
+    GrantedLease,
+    ExpiredLease,
+    Compacted,
+    Checkpointed,
+    InstalledSnapshot,
+    TruncatedLog,
+    PurgedLog,
+    RenamedFile,
+    SyncedFile,
+}
+
+/// Events that the product reports by a mark.
+const MARKS: [(&str, Event); 3] = [
+    ("a member sends its hello to a peer", Event::SentHello),
+    ("a leader sends an append with entries", Event::SentAppend),
+    ("a leader sends the end of a snapshot", Event::SentSnapshot),
+];
+
+impl Event {
+    pub fn of(activity: Activity<'_>) -> Option<Event> {
+        match activity {
+            Activity::Observed(observation) => Event::observed(observation),
+            Activity::Marked(mark) => MARKS.iter().find(|(text, _)| *text == mark).map(|(_, event)| *event),
+            Activity::Renamed(_) => Some(Event::RenamedFile),
+            Activity::Synced(_) => Some(Event::SyncedFile),
+            Activity::Exited => Some(Event::Exited),
+        }
+    }
+
+    fn observed(observation: &Observation) -> Option<Event> {
+        Some(match observation {
+            Observation::Recovered { .. } => Event::Started,
+            Observation::RoleChanged { role: Role::Candidate, .. } => Event::Campaigned,
+            Observation::RoleChanged { role: Role::Leader, .. } => Event::Elected,
+            Observation::VoteGranted { .. } => Event::Voted,
+            Observation::Appended(_) => Event::Appended,
+            Observation::AppendAcknowledged(_) => Event::Acknowledged,
+            Observation::Committed(_) => Event::Committed,
+            Observation::Applied { .. } => Event::Applied,
+            Observation::ReadBegan { .. } => Event::BeganRead,
+            Observation::LeaseGranted { .. } => Event::GrantedLease,
+            Observation::LeaseTicked { expired, .. } if !expired.is_empty() => Event::ExpiredLease,
+            Observation::Compacted { .. } => Event::Compacted,
+            Observation::Checkpointed { .. } => Event::Checkpointed,
+            Observation::SnapshotInstalled { .. } => Event::InstalledSnapshot,
+            Observation::Truncated(_) => Event::TruncatedLog,
+            Observation::Purged(_) => Event::PurgedLog,
+            _ => return None,
+        })
+    }
+}
+
+#[test]
+fn the_marks_of_events_exist() {
+    for (mark, _) in MARKS {
+        assert!(crate::build_info::get().marks.iter().any(|(_, text)| *text == mark), "{mark}");
+    }
+}

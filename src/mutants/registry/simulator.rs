@@ -1,0 +1,14 @@
+//! Former bugs of the simulator itself, each of which raised a false alarm. Their hooks are in `sim/src/`.
+
+mutants! {
+    /// The simulator asks a member whether it leads by true time instead of the member's own clock.
+    InspectedByTrueTime => "inspected-by-true-time", "leader-with-a-slow-clock", ["cluster:liveness"];
+    /// The checks do not learn that the end of the faults has mended a cut link.
+    HealNotReported => "heal-not-reported", "pre-vote-after-heal", ["raft:pre-vote"];
+    /// The check of pre-votes counts a leader that refuses to start as running.
+    ExitedLeaderCounts => "exited-leader-counts", "leader-refuses-to-start", ["raft:pre-vote"];
+    /// The check of pre-votes demands one from the successor of a stopping leader.
+    HandoverNeedsPreVote => "handover-needs-pre-vote", "handover-without-pre-vote", ["raft:pre-vote"];
+    /// The files of a killed process stay usable, so it closes its database during the next start.
+    DeadProcessKeepsFiles => "dead-process-keeps-files", "killed-process-closes-database", ["cluster:no-panic"];
+}
