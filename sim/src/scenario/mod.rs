@@ -102,10 +102,10 @@ pub struct Scenario {
     pub max_uptime_ms: u32,
     /// The script as it stands in the file.
     #[serde(default, rename = "step")]
-    steps: Vec<Spanned<Step>>,
+    pub steps: Vec<Spanned<Step>>,
     /// How often the script runs.
     #[serde(default)]
-    rounds: Option<NonZeroU16>,
+    pub rounds: Option<NonZeroU16>,
     /// The script with its repetitions written out.
     #[serde(skip)]
     pub script: Vec<PlannedStep>,

@@ -5,8 +5,8 @@ use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
 use super::part::{Failure, Part, read_all, replace};
-use crate::runner::corpus;
 use crate::runner::coverage::Coverage;
+use crate::runner::entry::Entry;
 use crate::runner::summary::Summary;
 
 /// Seeds listed for each check.
@@ -80,7 +80,7 @@ fn failed_check(folder: &Path, checker: &str, failures: &[&Failure]) -> Result<S
         crate::build_info::program()
     );
     if shrunk.is_some() {
-        let plan = corpus::read(Path::new(&run))?.plan;
+        let plan = Entry::read(Path::new(&run))?.plan;
         let _ = writeln!(text, "\nThe smallest plan that fails has {} faults:\n", plan.faults.len());
         for timed in &plan.faults {
             let _ = writeln!(text, "- after {} ms for {} ms: {}", timed.at_ms, timed.for_ms, timed.fault);
