@@ -2,8 +2,6 @@
 //!
 //! The same input is the same run.
 
-use std::collections::BTreeMap;
-
 use crate::faults::{Draw, Fault, FaultKind, TimedFault};
 use crate::runner::run_seed::{self, RunOptions};
 use crate::scenario::Scenario;
@@ -73,7 +71,7 @@ fn decode(input: &mut Input<'_>) -> (Scenario, u64, Plan) {
         max_unknown_percent: 100,
         misconfigured_member: false,
         bootstrap_deaths: switches & 32 != 0,
-        faults: BTreeMap::new(),
+        ..Scenario::default()
     };
     let mut weight = |weight: u32| weight * input.below(4) as u32;
     let workload =

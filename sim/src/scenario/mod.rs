@@ -169,6 +169,12 @@ pub struct Scenario {
     pub faults: BTreeMap<FaultKind, u64>,
 }
 
+impl Default for Scenario {
+    fn default() -> Self {
+        parse("").expect("every key is optional")
+    }
+}
+
 /// A weakness of Etched that is known and not repaired yet.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

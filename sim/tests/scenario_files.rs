@@ -1,0 +1,138 @@
+//! An installed simulator runs a user's scenario files, outside the checkout.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+/// A folder with the binary, which is not where cargo built it and finds no git.
+struct Installation(PathBuf);
+
+impl Installation {
+    fn new(name: &str) -> Installation {
+        let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{name}-{}", std::process::id()));
+        fs::create_dir_all(&folder).expect("created");
+        fs::hard_link(env!("CARGO_BIN_EXE_etched-sim"), folder.join("etched-sim")).expect("linked");
+        Installation(folder)
+    }
+
+    fn write(&self, file: &str, text: &str) {
+        fs::write(self.0.join(file), text).expect("written");
+    }
+
+    /// Runs a command, and checks its exit code and parts of its output, which it returns.
+    #[track_caller]
+    fn expect(&self, arguments: &str, code: i32, parts: &[&str]) -> String {
+        let mut command = Command::new("etched-sim");
+        command.args(arguments.split(' ')).current_dir(&self.0).env_clear().env("PATH", &self.0);
+        let output = command.output().expect("the simulator runs");
+        let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        assert_eq!(output.status.code(), Some(code), "{arguments}: {text}");
+        for part in parts {
+            assert!(text.contains(part), "{arguments}: no {part:?} in {text}");
+        }
+        text
+    }
+}
+
+impl Drop for Installation {
+    fn drop(&mut self) {
+        let _ = fs::remove_dir_all(&self.0);
+    }
+}
+
+const SMALL: &str = "members = 1\nduration_ms = 3000\nvaried = false\nsnapshot_count = 10\n";
+
+#[test]
+fn the_examples_of_the_manual_work() {
+    let sim = Installation::new("manual");
+    let blocks = include_str!("../../docs/scenarios.md").split("```toml\n").skip(1);
+    for (file, block) in ["incident.toml", "random.toml"].into_iter().zip(blocks) {
+        sim.write(file, block.split("```").next().expect("a block"));
+    }
+    sim.expect("replay incident.toml", 0, &["pause {", "power_cut {"]);
+    sim.expect("run random.toml --cpu-seconds 0", 0, &["0 seeds"]);
+}
+
+#[test]
+fn scenarios_regressions_and_marks_are_compiled_in() {
+    let sim = Installation::new("built-in");
+    sim.write("small.toml", SMALL);
+    sim.expect("list", 0, &["everything", "stale-read-after-pause"]);
+    sim.expect("corpus --mutant rename-trusted", 0, &["1 as expected, 0 not"]);
+    sim.expect("coverage small.toml --seeds 0", 0, &["a read arrives during a quorum round"]);
+    assert!(!sim.expect("--help", 0, &["etched-sim list"]).contains("cargo sim"));
+}
+
+#[test]
+fn a_failure_needs_only_its_folder_and_knows_its_build() {
+    let sim = Installation::new("failure");
+    let steps = "[[step]]\ndo = 'pause'\non = 'leader'\nfor_ms = 1\n\
+                 [[step]]\nwhen = 'renamed_file'\nfile = 'state.redb'\ndo = 'kill'\nfor_ms = 1\n";
+    sim.write("bug.toml", &format!("{SMALL}{steps}"));
+    sim.write("small.toml", SMALL);
+    let told = ["etched-sim replay 0 bug.toml --mutant rename-trusted", "total: 2 seeds, 1 failed"];
+    sim.expect("run small.toml bug.toml --fail-fast --mutant rename-trusted", 10, &told);
+    sim.expect("shrink bug.toml --mutant rename-trusted", 0, &["2 steps -> 1", "line 9:"]);
+
+    fs::remove_file(sim.0.join("bug.toml")).expect("removed");
+    fs::rename(sim.0.join("failures/bug-0"), sim.0.join("moved")).expect("moved");
+    assert!(!sim.expect("explain moved", 10, &["raft:crash-recovery"]).contains("another build"));
+    let plan = fs::read_to_string(sim.0.join("moved/shrunk.json")).expect("written");
+    sim.write("older.json", &plan.replace("\"source_hash\": \"", "\"source_hash\": \"0"));
+    sim.expect("replay older.json --mutant rename-trusted", 10, &["another build", "recorded: commit "]);
+
+    sim.expect("promote moved/plan.json", 2, &["in a checkout"]);
+    fs::create_dir_all(sim.0.join("scenarios/corpus")).expect("created");
+    sim.expect("promote moved/plan.json", 0, &["scenarios/corpus/rename-trusted.json"]);
+}
+
+#[test]
+fn a_regression_that_misses_its_bug_is_refused() {
+    let sim = Installation::new("harmless");
+    fs::create_dir_all(sim.0.join("scenarios/corpus")).expect("created");
+    let regression = "[regression]\nmutant = 'rename-trusted'\nviolates = 'raft:pre-vote'\n";
+    sim.write("harmless.toml", &format!("members = 1\nvaried = false\nduration_ms = 100\n{regression}"));
+    sim.expect("promote harmless.toml", 2, &["does not violate raft:pre-vote"]);
+}
+
+#[test]
+fn a_plan_of_a_release_still_runs() {
+    let sim = Installation::new("released");
+    let plan = r#"{"about": "old", "scenario": "calm", "seed": 1, "plan": {"without": [], "end_ms": 2000,
+        "workload": {"put": 1, "range": 0, "delete_range": 0, "txn": 0, "compact": 0},
+        "faults": [{"at_ms": 1500, "for_ms": 100, "fault": {"kill": {"member": 2}}}]}}"#;
+    sim.write("plan.json", plan);
+    sim.expect("replay plan.json", 0, &["1500 ms  kill"]);
+}
+
+#[test]
+fn a_step_that_never_runs_fails_the_run() {
+    let sim = Installation::new("unfinished");
+    for wait in ["when = 'installed_snapshot'", "on = 'follower'", "member = 'follower'"] {
+        sim.write("never.toml", &format!("{SMALL}[[step]]\n{wait}\ndo = 'kill'\n"));
+        sim.expect("replay never.toml", 14, &["cluster:script-completed", "line 5"]);
+    }
+}
+
+#[test]
+fn a_mistake_is_reported_with_file_and_line() {
+    let sim = Installation::new("mistakes");
+    for (step, line, advice) in [
+        ("when = 'sent'", "line 3", "sent_append"),
+        ("do = 'freeze'", "line 3", "pause"),
+        ("repeat = 0", "line 3", "nonzero"),
+        ("wen = 'elected'", "line 2", "known are when"),
+        ("on = 'laeder'", "line 2", "known are leader"),
+        ("on = 'n4'", "line 2", "unknown member"),
+        ("on = 'any'\nas = 'leader'", "line 2", "another name"),
+        ("do = 'kill'", "line 2", "needs `on` or `member`"),
+        ("do = 'clock_rate'\non = 'n1'\nppm = 'slow'", "line 2", "`ppm`: invalid type"),
+        ("do = 'clock_rate'\non = 'n1'\nppm = -1000000", "line 2", "is not between"),
+        ("mark = 'a link is slow'", "line 2", "a link becomes slow"),
+        ("after_ms = 5000\nrepeat = 4", "line 2", "raise `duration_ms`"),
+    ] {
+        sim.write("bad.toml", &format!("members = 3\n[[step]]\n{step}\n"));
+        sim.expect("run bad.toml", 2, &["bad.toml", line, advice]);
+    }
+    sim.expect("replay missing.toml", 2, &["cannot read missing.toml"]);
+}
