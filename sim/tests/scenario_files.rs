@@ -90,7 +90,7 @@ fn a_failure_needs_only_its_folder_and_knows_its_build() {
 fn a_regression_that_misses_its_bug_is_refused() {
     let sim = Installation::new("harmless");
     fs::create_dir_all(sim.0.join("scenarios/corpus")).expect("created");
-    let regression = "[regression]\nmutant = 'rename-trusted'\nviolates = 'raft:pre-vote'\n";
+    let regression = "[regression]\nmutant = 'rename-trusted'\nviolates = ['raft:pre-vote']\n";
     sim.write("harmless.toml", &format!("members = 1\nvaried = false\nduration_ms = 100\n{regression}"));
     sim.expect("promote harmless.toml", 2, &["does not violate raft:pre-vote"]);
 }

@@ -24,6 +24,7 @@ thread_local! {
 /// cleans up after the first, ends the process, so it is logged.
 pub(super) fn guarded<T>(work: impl FnOnce() -> Result<T, CheckpointError>) -> Result<T, CheckpointError> {
     static INSTALL_HOOK: Once = Once::new();
+    mutant!(FreePagesTrusted => return work());
     INSTALL_HOOK.call_once(|| {
         let default_hook = take_hook();
         set_hook(Box::new(move |info| {
@@ -70,7 +71,6 @@ impl Deref for OpenDatabase {
 impl Drop for OpenDatabase {
     fn drop(&mut self) {
         let database = self.0.take();
-        mutant!(FreePagesTrusted => return drop(database));
         if let Err(error) = guarded(|| {
             drop(database);
             Ok(())

@@ -25,8 +25,8 @@ struct Case {
     /// Replaces the plan that a seed draws.
     plan: Option<Entry>,
     mutant: Option<Mutant>,
-    /// The invariant that the mutant must violate; `None` for any.
-    violates: Option<String>,
+    /// The mutant must violate one of these invariants; `None` for any.
+    violates: Option<Vec<String>>,
 }
 
 /// Why a case is not as it should be, with the run that shows it.
@@ -79,7 +79,9 @@ impl Case {
             }
             let Some(mutant) = self.mutant else { return Ok(Ok("passes, but has no mutant".to_owned())) };
             verdict = self.run(seed, Some(mutant))?;
-            if !verdict.is_good() && self.violates.as_ref().is_none_or(|name| *name == verdict.checker) {
+            if !verdict.is_good()
+                && self.violates.as_ref().is_none_or(|names| names.contains(&verdict.checker))
+            {
                 return Ok(Ok(format!(
                     "seed {seed} passes, and violates {} with {}",
                     verdict.checker,
@@ -87,8 +89,8 @@ impl Case {
                 )));
             }
         }
-        let reason =
-            format!("does not violate {} with its mutant", self.violates.as_deref().unwrap_or("anything"));
+        let expected = self.violates.as_ref().map_or("anything".to_owned(), |names| names.join(" or "));
+        let reason = format!("does not violate {} with its mutant", expected);
         Ok(Err(Refutation { reason, verdict, mutant: self.mutant }))
     }
 

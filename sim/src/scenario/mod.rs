@@ -190,8 +190,8 @@ pub struct ExpectedFailure {
 pub struct Regression {
     /// Id of the mutant that has the bug.
     mutant: String,
-    /// The invariant that the bug violates.
-    pub violates: String,
+    /// A run with the mutant must violate one of these invariants.
+    pub violates: Vec<String>,
 }
 
 impl Regression {

@@ -12,8 +12,10 @@ mutants! {
     /// A checkpoint leaves out all but the first change of the first revision after the previous one.
     LargeTxnSavedInPart => "large-txn-saved-in-part", "everything", [];
     /// A checkpoint with a damaged header is taken for a failing disk.
-    DamagedHeaderIsIoError => "damaged-header-is-io-error", "rotten-checkpoint-header", ["cluster:liveness"];
-    /// A start does not verify the pages of redb's own bookkeeping, and a panic at the close is not caught.
+    DamagedHeaderIsIoError => "damaged-header-is-io-error", "rotten-checkpoint-header", [
+        "cluster:liveness", "watch:progress",
+    ];
+    /// A start does not verify the pages of redb's own bookkeeping, and its panics on them are not caught.
     FreePagesTrusted => "free-pages-trusted", "damaged-free-pages", ["cluster:no-panic"];
     /// A checkpoint keeps leases that have ended.
     EndedLeaseSaved => "ended-lease-saved", "everything", [];

@@ -10,5 +10,7 @@ mutants! {
     /// The check of pre-votes demands one from the successor of a stopping leader.
     HandoverNeedsPreVote => "handover-needs-pre-vote", "handover-without-pre-vote", ["raft:pre-vote"];
     /// The files of a killed process stay usable, so it closes its database during the next start.
-    DeadProcessKeepsFiles => "dead-process-keeps-files", "killed-process-closes-database", ["cluster:no-panic"];
+    DeadProcessKeepsFiles => "dead-process-keeps-files", "killed-process-closes-database", [
+        "cluster:script-completed",
+    ];
 }
