@@ -1,5 +1,5 @@
 //! `kv:linearizability`: the algorithm of Wing, Gong and Lowe searches for an order of a small history that
-//! respects real time and the model. It knows neither the log nor revisions, so it cross-checks
+//! respects real time and the model. It takes the order from neither the log nor revisions, so it cross-checks
 //! [`super::History`].
 
 use std::collections::BTreeSet;
@@ -48,6 +48,14 @@ pub fn check(history: &[Operation]) -> Checked {
         }
         if seen.len() > MAX_STATES {
             return Ok(());
+        }
+        // Revisions never go back. Without this cut, a dead end tries all orders of the writes with unknown outcomes.
+        let is_overtaken = |at: &usize| match &operations[*at].outcome {
+            Outcome::Response(response) => (1..model.revision()).contains(&response.revision()),
+            Outcome::Failure(_) | Outcome::Unknown => false,
+        };
+        if pending.iter().filter(|at| operations[**at].returned.is_some()).any(is_overtaken) {
+            continue;
         }
         let first_return = pending.iter().filter_map(|at| operations[*at].returned).min().unwrap_or(u64::MAX);
         // The last candidate pushed is tried first, so operations that returned early come first.
