@@ -66,7 +66,6 @@ fn decode(input: &mut Input<'_>) -> (Scenario, u64, Plan) {
         replaces_members: false,
         downgrades: false,
         judges_silence: false,
-        exemptions: BTreeMap::new(),
         continuous_backup: false,
         max_unknown_percent: 100,
         misconfigured_member: false,
