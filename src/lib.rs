@@ -56,6 +56,8 @@ pub mod runtime;
 pub mod s3;
 pub mod server;
 pub mod state;
+#[cfg(test)]
+mod tests;
 pub mod tls;
 pub mod types;
 pub mod wal;

@@ -1,11 +1,12 @@
-//! The program of a member on its host, with the calls of the production `main`.
+//! A member's process on its host.
 
+use std::path::Path;
 use std::sync::Arc;
 
-use etched::node::{EndReason, Node, NodeConfig};
-use etched::runtime::{Either, Net, Runtime, select};
-use etched::server::{ServerOptions, serve};
-use etched::tls::{SecureNet, TlsSettings};
+use etched::cli::Options;
+use etched::embed::{Config, Exit, Host, Member, PlainDirectory};
+use etched::node::NodeConfig;
+use etched::runtime::{Either, select};
 use tokio::task::LocalSet;
 
 use crate::disk::SimDisk;
@@ -22,6 +23,37 @@ pub struct MemberConfig {
     pub listen_client: String,
 }
 
+/// turmoil's TCP sends nothing again: after a partition, a connection is silent for ever. madsim's sends again, but only
+/// after the partition. So both ends look for silence more often than by default.
+const KEEP_ALIVE: [&str; 3] =
+    ["--grpc-keepalive-min-time=100ms", "--grpc-keepalive-interval=4s", "--grpc-keepalive-timeout=2s"];
+
+/// A host with one disk.
+#[derive(Clone)]
+struct SimHost<S: Simulator>(SimDisk<S>);
+
+impl<S: Simulator> etched::runtime::Machine for SimHost<S> {
+    type Runtime = SimRuntime<S>;
+
+    fn net(&self) -> S::Net {
+        S::Net::default()
+    }
+}
+
+impl<S: Simulator> Host for SimHost<S> {
+    type Directory = PlainDirectory<SimDisk<S>>;
+    type Workers = ();
+
+    /// The settings always name the cluster.
+    fn knows_its_cluster(&self, _data_dir: &Path) -> bool {
+        false
+    }
+
+    async fn claim(&self, _options: &Options) -> Result<Self::Directory, String> {
+        Ok(PlainDirectory(self.0.clone()))
+    }
+}
+
 /// Runs the member until it ends by itself. Errors: it cannot go on.
 pub async fn run<S: Simulator>(machine: Arc<Machine>, config: MemberConfig) -> Result<(), String> {
     let disk = SimDisk::<S>::new(machine.disk_after_power_cut(), machine.sync_time());
@@ -29,7 +61,7 @@ pub async fn run<S: Simulator>(machine: Arc<Machine>, config: MemberConfig) -> R
         let process = Process::new(machine.clone(), S::now());
         let program = run_process(process.clone(), config.clone(), disk.clone());
         match Running::new(process, program).await {
-            Ok(EndReason::Replaced) => tracing::info!(host = machine.name(), "the member starts again"),
+            Ok(Exit::Restart) => tracing::info!(host = machine.name(), "the member starts again"),
             Ok(_) => return Ok(()),
             Err(reason) => return Err(format!("etcd member {} ended: {reason}", machine.name())),
         }
@@ -41,50 +73,18 @@ async fn run_process<S: Simulator>(
     process: Arc<Process>,
     config: MemberConfig,
     disk: SimDisk<S>,
-) -> Result<EndReason, String> {
+) -> Result<Exit, String> {
     let tasks = LocalSet::new();
     let program = async {
-        let serving = SimRuntime::<S>::spawn("member", serve_member(config, disk));
-        match select(process.failed(), serving).await {
+        let listen = format!("--listen-client-urls={}", config.listen_client);
+        let flags = KEEP_ALIVE.map(str::to_owned).into_iter().chain([listen]).collect();
+        let mut read = Config::read(SimHost(disk), flags, Vec::new()).map_err(|error| error.to_string())?;
+        (read.options.node, read.options.server.preface_timeout_ms) = (config.node, 5000);
+        let member = Member::start(read);
+        match select(process.failed(), member.ended()).await {
             Either::First(reason) => Err(reason),
-            Either::Second(ended) => ended.unwrap_or_else(|error| Err(error.to_string())),
+            Either::Second(end) => end.map_err(|error| error.to_string()),
         }
     };
     tasks.run_until(program).await
-}
-
-/// Opens the member and serves its clients until it must end.
-async fn serve_member<S: Simulator>(config: MemberConfig, disk: SimDisk<S>) -> Result<EndReason, String> {
-    let net = SecureNet::<SimRuntime<S>>::new(S::Net::default(), TlsSettings::default())
-        .map_err(|error| error.to_string())?;
-    let address = &config.listen_client;
-    let listener =
-        net.listen(address).await.map_err(|error| format!("cannot listen on {address}: {error}"))?;
-    let opened = Node::<SimRuntime<S>>::open(config.node, S::Net::default(), disk).await;
-    let member = opened.map_err(|error| error.to_string())?;
-    let served = member.clone();
-    let _server = SimRuntime::<S>::spawn("server", async move {
-        served.ready().await;
-        serve::<SimRuntime<S>, _>(served, listener, server_options()).await;
-    });
-    match member.must_end().await {
-        (EndReason::LostData, reason) => Err(reason),
-        (end, reason) => {
-            tracing::warn!("{reason}");
-            member.stop().await;
-            Ok(end)
-        }
-    }
-}
-
-/// turmoil's TCP sends nothing again: after a partition, a connection is silent for ever. madsim's sends again, but only
-/// after the partition. So both ends look for silence more often than etcd's settings allow.
-fn server_options() -> ServerOptions {
-    ServerOptions {
-        keep_alive_min_time_ms: 100,
-        keep_alive_interval_ms: 4000,
-        keep_alive_timeout_ms: 2000,
-        preface_timeout_ms: 5000,
-        ..ServerOptions::default()
-    }
 }

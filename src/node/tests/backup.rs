@@ -33,8 +33,8 @@ async fn saved(name: &str) -> Content {
 
 impl Cluster {
     async fn restore(&self, n: usize, content: &Content) -> Restored {
-        let disk = OsDisk::open(&self.root.join(format!("n{n}")), true).expect("a directory");
-        restore::<OsRuntime>(&disk, &self.configs[n], content.clone()).await.expect("restored")
+        let disk = TestDisk::at(&self.root.join(format!("n{n}")));
+        restore::<TestRuntime>(&disk, &self.configs[n], content.clone()).await.expect("restored")
     }
 }
 
@@ -77,7 +77,9 @@ fn a_member_that_joins_a_restored_cluster_receives_the_data() {
         let urls = cluster.configs[1].initial_cluster[1].peer_urls.clone();
         first.member_add(urls, false, RequestContext::default()).await.expect("added");
         let second = cluster.start(1).await;
-        timeout::<OsRuntime, _>(Duration::from_secs(10), second.ready()).await.expect("the member is ready");
+        timeout::<TestRuntime, _>(Duration::from_secs(10), second.ready())
+            .await
+            .expect("the member is ready");
         assert_eq!(get(&second, "b").await.as_deref(), Some(b"2".as_slice()));
         for node in [second, first] {
             node.stop().await;
@@ -97,9 +99,11 @@ fn other_data_makes_another_cluster() {
         assert_ne!(cluster.restore(2, &other).await.cluster_id, first.cluster_id);
         // Without the last file the restore was interrupted.
         std::fs::remove_file(cluster.root.join("n0/identity")).expect("there");
-        let disk = OsDisk::open(&cluster.root.join("n0"), true).expect("a directory");
-        let error =
-            Node::<OsRuntime>::open(cluster.configs[0].clone(), OsNet, disk).await.err().expect("refused");
+        let disk = TestDisk::at(&cluster.root.join("n0"));
+        let error = Node::<TestRuntime>::open(cluster.configs[0].clone(), TestNet, disk)
+            .await
+            .err()
+            .expect("refused");
         assert!(error.to_string().contains("incomplete"), "{error}");
     });
 }

@@ -16,7 +16,7 @@ impl Cluster {
     /// Saves a backup in a directory of its own, which all members share.
     fn back_up(&mut self, key: Option<&BackupKey>) {
         let store = |name: &str| {
-            let disk = OsDisk::open(&self.root.join("backup"), true).expect("a directory");
+            let disk = TestDisk::at(&self.root.join("backup"));
             Arc::new(Directory::new(disk, name))
         };
         let stores: Vec<_> = self.configs.iter().map(|config| store(&config.name)).collect();
@@ -33,7 +33,7 @@ impl Cluster {
 
     fn archive(&self) -> Archive {
         let settings = self.configs[0].backup.clone().expect("a backup");
-        Archive::new::<OsRuntime>(settings.store, settings.key)
+        Archive::new::<TestRuntime>(settings.store, settings.key)
     }
 
     /// The newest state in the backup, as soon as it has `revision`.
@@ -44,13 +44,13 @@ impl Cluster {
                 Ok(restored) if restored.view.revision() >= revision => return restored,
                 other => last = Some(other.map(|restored| restored.view.revision())),
             }
-            OsRuntime::sleep(Duration::from_millis(100)).await;
+            TestRuntime::sleep(Duration::from_millis(100)).await;
         }
         panic!("the backup does not get revision {revision}: {last:?}");
     }
 }
 
-async fn write(node: &Node<OsRuntime>, numbers: std::ops::Range<u32>) -> Vec<(i64, Digest)> {
+async fn write(node: &Node<TestRuntime>, numbers: std::ops::Range<u32>) -> Vec<(i64, Digest)> {
     let mut states = Vec::new();
     for number in numbers {
         let value = number.to_string();
@@ -58,7 +58,7 @@ async fn write(node: &Node<OsRuntime>, numbers: std::ops::Range<u32>) -> Vec<(i6
         let view = node.view();
         assert_eq!(view.revision(), header.revision);
         states.push((header.revision, view.digest()));
-        OsRuntime::sleep(Duration::from_millis(7)).await;
+        TestRuntime::sleep(Duration::from_millis(7)).await;
     }
     states
 }
@@ -107,8 +107,8 @@ fn a_cluster_restored_from_a_backup_goes_on() {
         let restored = restore_backup(&source.archive(), None, Target::Revision(revision)).await;
         let content = Content::of(&restored.expect("restored").view);
         let cluster = Cluster::new("continuous-restored", 1);
-        let disk = OsDisk::open(&cluster.root.join("n0"), true).expect("a directory");
-        restore::<OsRuntime>(&disk, &cluster.configs[0], content).await.expect("written");
+        let disk = TestDisk::at(&cluster.root.join("n0"));
+        restore::<TestRuntime>(&disk, &cluster.configs[0], content).await.expect("written");
         drop(disk);
         let node = cluster.start(0).await;
         assert_eq!(get(&node, "a").await.as_deref(), Some(b"10".as_slice()));
@@ -163,7 +163,7 @@ fn an_empty_cluster_does_not_hide_the_backup_of_the_lost_one() {
     block_on(async {
         let (node, archive) = (cluster.start(0).await, cluster.archive());
         while status(&archive).await.expect("readable").len() < 2 {
-            OsRuntime::sleep(Duration::from_millis(INTERVAL_MS)).await;
+            TestRuntime::sleep(Duration::from_millis(INTERVAL_MS)).await;
         }
         let error = restore_backup(&archive, None, Target::Newest).await.expect_err("two clusters");
         assert!(error.contains("--cluster-id"), "{error}");

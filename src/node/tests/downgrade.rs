@@ -9,11 +9,11 @@ const OLDER: ClusterVersion = ClusterVersion { major: 3, minor: 6 };
 const PRESENT: ClusterVersion = ClusterVersion { major: 3, minor: 7 };
 
 /// Stops member `n` and starts it again with another version of the program.
-async fn replace(cluster: &mut Cluster, nodes: &mut Vec<Node<OsRuntime>>, n: usize, newest_level: u32) {
+async fn replace(cluster: &mut Cluster, nodes: &mut Vec<Node<TestRuntime>>, n: usize, newest_level: u32) {
     let old = nodes.remove(n);
     old.stop().await;
     drop(old);
-    OsRuntime::sleep(Duration::from_millis(50)).await;
+    TestRuntime::sleep(Duration::from_millis(50)).await;
     cluster.configs[n].newest_level = newest_level;
     let new = cluster.start(n).await;
     new.ready().await;
@@ -35,7 +35,7 @@ fn members_go_back_to_the_previous_version() {
         assert_eq!(version, PRESENT);
         assert_eq!(nodes[1].enable_downgrade("3.6", NONE).await.err(), Some(Error::DowngradeInProgress));
         assert_eq!(nodes[1].versions(), Versions { cluster: OLDER, storage: PRESENT });
-        let is_ready = |node: &Node<OsRuntime>| node.versions().storage == OLDER;
+        let is_ready = |node: &Node<TestRuntime>| node.versions().storage == OLDER;
         wait_until("the lower level", || nodes.iter().all(is_ready)).await;
         assert_eq!(nodes[0].view().level(), DOWNGRADE_LEVEL);
         replace(&mut cluster, &mut nodes, 0, DOWNGRADE_LEVEL).await;
@@ -58,11 +58,11 @@ fn a_member_that_has_missed_the_downgrade_votes_for_an_older_member() {
         let mut nodes = vec![cluster.start(0).await, cluster.start(1).await, cluster.start(2).await];
         wait_until("the upgrade", || nodes.iter().all(|node| node.view().level() == MAX_LEVEL)).await;
         // Time for a checkpoint, so that the last member restarts at the newer level.
-        OsRuntime::sleep(Duration::from_secs(1)).await;
+        TestRuntime::sleep(Duration::from_secs(1)).await;
         nodes.remove(2).stop().await;
         nodes[0].enable_downgrade("3.6", NONE).await.expect("enabled");
         // The leader waits for one request timeout.
-        OsRuntime::sleep(Duration::from_secs(7)).await;
+        TestRuntime::sleep(Duration::from_secs(7)).await;
         wait_until("the lower level", || nodes[0].versions().storage == OLDER).await;
         replace(&mut cluster, &mut nodes, 0, DOWNGRADE_LEVEL).await;
         nodes.remove(1).stop().await;

@@ -6,7 +6,7 @@ use crate::runtime::timeout;
 use crate::types::{AlarmKind, Error};
 
 /// The started members of a cluster. The data of the first one is different.
-async fn with_other_data(cluster: &Cluster, size: usize) -> Vec<Node<OsRuntime>> {
+async fn with_other_data(cluster: &Cluster, size: usize) -> Vec<Node<TestRuntime>> {
     let mut nodes = Vec::new();
     for n in 0..size {
         nodes.push(cluster.start(n).await);
@@ -20,13 +20,13 @@ async fn with_other_data(cluster: &Cluster, size: usize) -> Vec<Node<OsRuntime>>
 }
 
 /// Writes through `node` until `holds`, at most five seconds.
-async fn write_until(node: &Node<OsRuntime>, what: &str, holds: impl Fn() -> bool) {
-    let begin = OsRuntime::now();
+async fn write_until(node: &Node<TestRuntime>, what: &str, holds: impl Fn() -> bool) {
+    let begin = TestRuntime::now();
     while !holds() {
-        assert!(OsRuntime::now() - begin < Duration::from_secs(5), "{what} takes too long");
+        assert!(TestRuntime::now() - begin < Duration::from_secs(5), "{what} takes too long");
         // Fails while the cluster elects another leader, or refuses writes.
-        let _ = timeout::<OsRuntime, _>(Duration::from_millis(100), node.put(put("k", "2"), NONE)).await;
-        OsRuntime::sleep(Duration::from_millis(10)).await;
+        let _ = timeout::<TestRuntime, _>(Duration::from_millis(100), node.put(put("k", "2"), NONE)).await;
+        TestRuntime::sleep(Duration::from_millis(10)).await;
     }
 }
 
@@ -42,13 +42,13 @@ fn a_member_with_other_data_leaves_the_cluster_and_does_not_return() {
         let range = RangeRequest::newest(KeyRange::single(b"k".to_vec()));
         assert_eq!(other.range(range, NONE).await.err(), Some(Error::Stopped));
         assert!(other.metrics_page().text().contains("\netched_data_differs 1\n"));
-        assert!(timeout::<OsRuntime, _>(Duration::from_millis(50), other.must_end()).await.is_none());
+        assert!(timeout::<TestRuntime, _>(Duration::from_millis(50), other.must_end()).await.is_none());
         other.stop().await;
         drop(other);
-        OsRuntime::sleep(Duration::from_millis(50)).await;
+        TestRuntime::sleep(Duration::from_millis(50)).await;
         let again = cluster.start(0).await;
         let (reason, _) =
-            timeout::<OsRuntime, _>(Duration::from_secs(10), again.must_end()).await.expect("told");
+            timeout::<TestRuntime, _>(Duration::from_secs(10), again.must_end()).await.expect("told");
         assert_eq!(reason, EndReason::LostData);
     });
 }

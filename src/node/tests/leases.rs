@@ -11,7 +11,7 @@ use crate::types::{Error, LeaseId};
 const TTL: i64 = 1;
 
 /// Starts all members with short timeouts.
-async fn start_members(cluster: &mut Cluster) -> Vec<Node<OsRuntime>> {
+async fn start_members(cluster: &mut Cluster) -> Vec<Node<TestRuntime>> {
     let mut nodes = Vec::new();
     for config in &mut cluster.configs {
         (config.election_timeout_ms, config.heartbeat_interval_ms) = (600, 60);
@@ -23,30 +23,30 @@ async fn start_members(cluster: &mut Cluster) -> Vec<Node<OsRuntime>> {
 }
 
 /// Puts a key with a lease.
-async fn attach(node: &Node<OsRuntime>, key: &str, lease: LeaseId) {
+async fn attach(node: &Node<TestRuntime>, key: &str, lease: LeaseId) {
     let request = PutRequest { lease, ..put(key, "v") };
     node.put(request, RequestContext::default()).await.expect("a put");
 }
 
-async fn wait_until_deleted(node: &Node<OsRuntime>, key: &str) {
+async fn wait_until_deleted(node: &Node<TestRuntime>, key: &str) {
     while get(node, key).await.is_some() {
-        OsRuntime::sleep(Duration::from_millis(10)).await;
+        TestRuntime::sleep(Duration::from_millis(10)).await;
     }
 }
 
 /// The index of the leader in `nodes`. Waits until there is one.
-async fn leader(nodes: &[Node<OsRuntime>]) -> usize {
+async fn leader(nodes: &[Node<TestRuntime>]) -> usize {
     loop {
         let leader = nodes[0].inspect_status().0.leader;
         if let Some(at) = nodes.iter().position(|node| node.member_id() == leader) {
             return at;
         }
-        OsRuntime::sleep(Duration::from_millis(10)).await;
+        TestRuntime::sleep(Duration::from_millis(10)).await;
     }
 }
 
 /// Starts three members and grants lease 7 with a TTL of 1,000 s. Returns the index of the leader as well.
-async fn start_with_lease(name: &str) -> (Cluster, Vec<Node<OsRuntime>>, usize) {
+async fn start_with_lease(name: &str) -> (Cluster, Vec<Node<TestRuntime>>, usize) {
     let mut cluster = Cluster::new(name, 3);
     let nodes = start_members(&mut cluster).await;
     let at = leader(&nodes).await;
@@ -54,9 +54,9 @@ async fn start_with_lease(name: &str) -> (Cluster, Vec<Node<OsRuntime>>, usize) 
     (cluster, nodes, at)
 }
 
-async fn next_response(stream: &mut KeepAliveSession<OsRuntime>) -> Result<KeepAliveResponse, Error> {
+async fn next_response(stream: &mut KeepAliveSession<TestRuntime>) -> Result<KeepAliveResponse, Error> {
     let response = poll_fn(|cx| stream.poll_response(cx));
-    timeout::<OsRuntime, _>(Duration::from_secs(20), response).await.expect("a response in time")
+    timeout::<TestRuntime, _>(Duration::from_secs(20), response).await.expect("a response in time")
 }
 
 /// etcd:L1, etcd:L3, etcd:L4, etcd:L6, etcd:L7.
@@ -99,23 +99,19 @@ fn keep_alives_through_a_follower_prevent_expiry() {
         let follower = &nodes[(leader(&nodes).await + 1) % 3];
         let (granted, _) = follower.lease_grant(7, TTL, context).await.expect("a grant");
         attach(follower, "k", granted.id).await;
-        let begun = OsRuntime::now();
+        let begun = TestRuntime::now();
         let mut last_renewal = begun;
-        while OsRuntime::now() - begun < Duration::from_millis(2500) {
-            last_renewal = OsRuntime::now();
+        while TestRuntime::now() - begun < Duration::from_millis(2500) {
+            last_renewal = TestRuntime::now();
             let (ttl, _) = follower.lease_keep_alive(7, context).await.expect("a response");
-            // On an overloaded machine the lease may expire before the next keep-alive.
-            if ttl == 0 {
-                assert!(OsRuntime::now() - begun > Duration::from_secs(1));
-                return;
-            }
             assert_eq!(ttl, TTL);
             let (found, _) = follower.lease_time_to_live(7, false, context).await.expect("a response");
-            assert!(found.is_none_or(|found| found.ttl <= TTL));
-            OsRuntime::sleep(Duration::from_millis(300)).await;
+            assert!(found.is_some_and(|found| found.ttl <= TTL));
+            TestRuntime::sleep(Duration::from_millis(300)).await;
         }
         wait_until_deleted(follower, "k").await;
-        assert!(OsRuntime::now() - last_renewal >= Duration::from_secs(1));
+        let lived = TestRuntime::now() - last_renewal;
+        assert!((1000..1200).contains(&lived.as_millis()), "{lived:?}");
         for node in &nodes {
             node.stop().await;
         }
@@ -158,7 +154,7 @@ fn keep_alives_without_a_quorum_time_out() {
         for other in [1, 2] {
             nodes[(at + other) % 3].stop().await;
         }
-        let begun = OsRuntime::now();
+        let begun = TestRuntime::now();
         let deadline = Some(begun + Duration::from_millis(400));
         let mut stream =
             nodes[at].keep_alive_session(RequestContext { deadline, ..RequestContext::default() }, None);
@@ -166,7 +162,7 @@ fn keep_alives_without_a_quorum_time_out() {
         for _ in 0..3 {
             assert_eq!(next_response(&mut stream).await.err(), Some(Error::DeadlineExceeded));
         }
-        assert!(OsRuntime::now() - begun >= Duration::from_millis(400));
+        assert!(TestRuntime::now() - begun >= Duration::from_millis(400));
         nodes[at].stop().await;
     });
 }
@@ -182,12 +178,12 @@ fn a_stopping_member_fails_keep_alives_immediately() {
         let mut stream = nodes[at].keep_alive_session(RequestContext::default(), None);
         stream.keep_alive(7);
         nodes[at].stop().await;
-        let begun = OsRuntime::now();
+        let begun = TestRuntime::now();
         stream.keep_alive(8);
         for _ in 0..2 {
             assert_eq!(next_response(&mut stream).await.err(), Some(Error::Stopped));
         }
-        assert!(OsRuntime::now() - begun < Duration::from_secs(2));
+        assert!(TestRuntime::now() - begun < Duration::from_secs(2));
     });
 }
 
@@ -200,13 +196,13 @@ fn a_leader_change_shortens_no_lease_and_expiry_continues() {
         let context = RequestContext::default();
         let at = leader(&nodes).await;
         let other = &nodes[(at + 1) % 3];
-        let called = OsRuntime::now();
+        let called = TestRuntime::now();
         other.lease_grant(7, 2, context).await.expect("a grant");
         attach(other, "k", 7).await;
         other.lease_grant(8, 1000, context).await.expect("a grant");
         nodes[at].stop().await;
         wait_until_deleted(other, "k").await;
-        assert!(OsRuntime::now() - called >= Duration::from_secs(2));
+        assert!(TestRuntime::now() - called >= Duration::from_secs(2));
         let (found, _) = other.lease_time_to_live(8, false, context).await.expect("a response");
         assert!(found.expect("the lease exists").ttl > 900);
         for node in &nodes {
@@ -230,10 +226,10 @@ fn leases_keep_their_remaining_ttl_after_a_restart() {
         drop(nodes);
         // A checkpoint in progress keeps the data directory locked a little longer.
         let node = loop {
-            let disk = OsDisk::open(&cluster.root.join("n0"), true).expect("a directory");
-            match Node::<OsRuntime>::open(cluster.configs[0].clone(), OsNet, disk).await {
+            let disk = TestDisk::at(&cluster.root.join("n0"));
+            match Node::<TestRuntime>::open(cluster.configs[0].clone(), TestNet, disk).await {
                 Ok(node) => break node,
-                Err(OpenError::Disk(_)) => OsRuntime::sleep(Duration::from_millis(10)).await,
+                Err(OpenError::Disk(_)) => TestRuntime::sleep(Duration::from_millis(10)).await,
                 Err(error) => panic!("{error}"),
             }
         };

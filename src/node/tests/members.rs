@@ -13,7 +13,7 @@ pub(super) async fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
         if holds() {
             return;
         }
-        OsRuntime::sleep(Duration::from_millis(10)).await;
+        TestRuntime::sleep(Duration::from_millis(10)).await;
     }
     panic!("{what} takes too long");
 }
@@ -36,11 +36,13 @@ impl Cluster {
     }
 
     /// Adds and starts member `n` through `node`.
-    async fn join(&self, node: &Node<OsRuntime>, n: usize, is_learner: bool) -> Node<OsRuntime> {
+    async fn join(&self, node: &Node<TestRuntime>, n: usize, is_learner: bool) -> Node<TestRuntime> {
         let (added, _, _) = node.member_add(self.peer_urls(n), is_learner, NONE).await.expect("added");
         let joined = self.start(n).await;
         assert_eq!((joined.member_id(), joined.cluster_id()), (added.id, node.cluster_id()));
-        timeout::<OsRuntime, _>(Duration::from_secs(10), joined.ready()).await.expect("the member is ready");
+        timeout::<TestRuntime, _>(Duration::from_secs(10), joined.ready())
+            .await
+            .expect("the member is ready");
         joined
     }
 
@@ -49,7 +51,7 @@ impl Cluster {
     }
 }
 
-fn voters(node: &Node<OsRuntime>) -> usize {
+fn voters(node: &Node<TestRuntime>) -> usize {
     let members = node.view().members();
     members.iter().filter(|member| node.inner.consensus.is_voter(member.id)).count()
 }
@@ -70,7 +72,7 @@ fn a_cluster_grows_to_three_members_and_shrinks_to_the_last_one() {
         let (members, _) = first.member_remove(first.member_id(), NONE).await.expect("removed");
         assert!(members.len() == 2 && members.iter().all(|member| member.id != first.member_id()));
         let (reason, _) =
-            timeout::<OsRuntime, _>(Duration::from_secs(10), first.must_end()).await.expect("told");
+            timeout::<TestRuntime, _>(Duration::from_secs(10), first.must_end()).await.expect("told");
         assert_eq!(reason, EndReason::Removed);
         first.stop().await;
         third.put(put("k", "3"), NONE).await.expect("a put without the first member");
@@ -129,7 +131,7 @@ fn a_learner_serves_stale_reads_until_it_is_promoted() {
 }
 
 /// Three members that have started, of which the third then loses its data and starts again.
-async fn with_an_emptied_member(cluster: &Cluster) -> (Vec<Node<OsRuntime>>, Node<OsRuntime>) {
+async fn with_an_emptied_member(cluster: &Cluster) -> (Vec<Node<TestRuntime>>, Node<TestRuntime>) {
     let mut nodes = Vec::new();
     for n in 0..3 {
         nodes.push(cluster.start(n).await);
@@ -140,7 +142,7 @@ async fn with_an_emptied_member(cluster: &Cluster) -> (Vec<Node<OsRuntime>>, Nod
     let wiped = nodes.remove(2);
     wiped.stop().await;
     drop(wiped);
-    OsRuntime::sleep(Duration::from_millis(50)).await;
+    TestRuntime::sleep(Duration::from_millis(50)).await;
     cluster.wipe(2);
     (nodes, cluster.start(2).await)
 }
@@ -151,7 +153,7 @@ fn a_member_with_an_emptied_directory_is_refused() {
         let cluster = Cluster::new("wiped", 3);
         let (nodes, wiped) = with_an_emptied_member(&cluster).await;
         let (reason, text) =
-            timeout::<OsRuntime, _>(Duration::from_secs(10), wiped.must_end()).await.expect("told");
+            timeout::<TestRuntime, _>(Duration::from_secs(10), wiped.must_end()).await.expect("told");
         assert_eq!(reason, EndReason::LostData);
         assert!(text.contains("already been bootstrapped") && text.contains("member remove"), "{text}");
         nodes[0].put(put("k", "1"), NONE).await.expect("the others go on");
@@ -166,14 +168,14 @@ fn a_member_with_an_emptied_directory_is_replaced_at_its_request() {
         let (nodes, wiped) = with_an_emptied_member(&cluster).await;
         nodes[0].put(put("k", "1"), NONE).await.expect("the others go on");
         let (reason, _) =
-            timeout::<OsRuntime, _>(Duration::from_secs(40), wiped.must_end()).await.expect("replaced");
+            timeout::<TestRuntime, _>(Duration::from_secs(40), wiped.must_end()).await.expect("replaced");
         assert_eq!(reason, EndReason::Replaced);
         let lost = wiped.member_id();
         wiped.stop().await;
         drop(wiped);
-        OsRuntime::sleep(Duration::from_millis(50)).await;
+        TestRuntime::sleep(Duration::from_millis(50)).await;
         let replacement = cluster.start(2).await;
-        timeout::<OsRuntime, _>(Duration::from_secs(10), replacement.ready()).await.expect("it joins");
+        timeout::<TestRuntime, _>(Duration::from_secs(10), replacement.ready()).await.expect("it joins");
         assert_eq!(get(&replacement, "k").await.as_deref(), Some(b"1".as_slice()));
         wait_until("the promotion", || voters(&nodes[0]) == 3).await;
         assert!(replacement.view().members().iter().all(|member| member.id != lost));
@@ -188,7 +190,7 @@ fn a_member_that_waits_for_its_replacement_takes_no_part() {
         cluster.configs[2].replace_lost_member = true;
         let (_nodes, wiped) = with_an_emptied_member(&cluster).await;
         let waiting = wiped.clone();
-        let _waiting = OsRuntime::spawn("end", async move { waiting.must_end().await });
+        let _waiting = TestRuntime::spawn("end", async move { waiting.must_end().await });
         assert_eq!(wiped.put(put("k", "1"), NONE).await.err(), Some(Error::Stopped));
     });
 }
@@ -201,15 +203,15 @@ fn a_checkpoint_without_a_log_starts_only_by_force() {
         let node = cluster.start(0).await;
         for _ in 0..50 {
             node.put(put("k", "1"), NONE).await.expect("a put");
-            OsRuntime::sleep(Duration::from_millis(20)).await;
+            TestRuntime::sleep(Duration::from_millis(20)).await;
         }
         node.stop().await;
         drop(node);
         let directory = cluster.root.join("n0");
         std::fs::remove_dir_all(directory.join(crate::wal::DIRECTORY)).expect("a log");
         let _ = std::fs::remove_file(directory.join(crate::wal::NEWEST_SEGMENT));
-        let disk = OsDisk::open(&directory, true).expect("a directory");
-        let refused = Node::<OsRuntime>::open(cluster.configs[0].clone(), OsNet, disk).await.err();
+        let disk = TestDisk::at(&directory);
+        let refused = Node::<TestRuntime>::open(cluster.configs[0].clone(), TestNet, disk).await.err();
         assert!(refused.expect("refused").to_string().contains("--force-new-cluster"));
         cluster.configs[0].force_new_cluster = true;
         let node = cluster.start(0).await;
@@ -230,7 +232,7 @@ fn one_of_three_members_goes_on_alone_and_keeps_its_data() {
         for node in nodes {
             node.stop().await;
         }
-        OsRuntime::sleep(Duration::from_millis(50)).await;
+        TestRuntime::sleep(Duration::from_millis(50)).await;
         cluster.configs[1].force_new_cluster = true;
         let alone = cluster.start(1).await;
         assert_eq!(get(&alone, "k").await.as_deref(), Some(b"1".as_slice()));
@@ -239,7 +241,7 @@ fn one_of_three_members_goes_on_alone_and_keeps_its_data() {
         assert_eq!(ids, [alone.member_id()]);
         let other = cluster.start(0).await;
         let (reason, _) =
-            timeout::<OsRuntime, _>(Duration::from_secs(10), other.must_end()).await.expect("told");
+            timeout::<TestRuntime, _>(Duration::from_secs(10), other.must_end()).await.expect("told");
         assert_eq!(reason, EndReason::Removed);
     });
 }

@@ -1,4 +1,4 @@
-//! Clusters on the production runtime, with real sockets and files.
+//! Clusters in virtual time.
 
 mod backup;
 mod certificates;
@@ -11,16 +11,10 @@ mod new_cluster;
 
 use std::time::Duration;
 
-use etched_testkit::free_port;
-
 use super::api::{RequestContext, WatchCreate, WatchOutput};
 use super::*;
-use crate::os::{OsDisk, OsNet, OsRuntime};
+use crate::tests::{TestDisk, TestNet, TestRuntime, block_on};
 use crate::types::{KeyRange, PutRequest, RangeRequest};
-
-fn block_on<T>(future: impl Future<Output = T>) -> T {
-    tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime").block_on(future)
-}
 
 /// The configurations of a cluster's members, and their data directories.
 struct Cluster {
@@ -32,7 +26,7 @@ impl Cluster {
     fn new(name: &str, size: usize) -> Self {
         let root = std::env::temp_dir().join(format!("etched-node-{}-{name}", std::process::id()));
         let _ = std::fs::remove_dir_all(&root);
-        let ports: Vec<String> = (0..size).map(|_| format!("127.0.0.1:{}", free_port())).collect();
+        let ports: Vec<String> = (0..size).map(|_| format!("127.0.0.1:{}", TestNet::free_port())).collect();
         let member = |(n, address): (usize, &String)| InitialMember {
             name: format!("n{n}"),
             peer_urls: vec![format!("http://{address}")],
@@ -47,9 +41,9 @@ impl Cluster {
         Cluster { configs: (0..size).map(config).collect(), root }
     }
 
-    async fn start(&self, n: usize) -> Node<OsRuntime> {
-        let disk = OsDisk::open(&self.root.join(format!("n{n}")), true).expect("a directory");
-        Node::open(self.configs[n].clone(), OsNet, disk).await.expect("the node opens")
+    async fn start(&self, n: usize) -> Node<TestRuntime> {
+        let disk = TestDisk::at(&self.root.join(format!("n{n}")));
+        Node::open(self.configs[n].clone(), TestNet, disk).await.expect("the node opens")
     }
 }
 
@@ -64,7 +58,7 @@ fn put(key: &str, value: &str) -> PutRequest {
     PutRequest { key, value, ..PutRequest::default() }
 }
 
-async fn get(node: &Node<OsRuntime>, key: &str) -> Option<Vec<u8>> {
+async fn get(node: &Node<TestRuntime>, key: &str) -> Option<Vec<u8>> {
     let request = RangeRequest::newest(KeyRange::single(key.as_bytes().to_vec()));
     let (response, _) = node.range(request, RequestContext::default()).await.expect("a read");
     response.kvs.first().map(|kv| kv.value().to_vec())
@@ -122,12 +116,12 @@ fn three_members_agree_and_survive_the_loss_of_the_leader() {
         assert!(matches!(created[..], [WatchOutput::Created { .. }]));
         nodes[at].stop().await;
         let other = &nodes[(at + 2) % 3];
-        let stopped = OsRuntime::now();
+        let stopped = TestRuntime::now();
         other
             .put(put("after", "x"), RequestContext::default())
             .await
             .expect("a put after the leader stopped");
-        assert!(OsRuntime::now() - stopped < Duration::from_secs(5));
+        assert!(TestRuntime::now() - stopped < Duration::from_secs(5));
         let outputs = session.next(1).await.expect("an event");
         let [WatchOutput::Events { events, .. }] = &outputs[..] else { panic!("{outputs:?}") };
         assert_eq!(events.as_slice()[0].kv().value(), b"x");
@@ -135,7 +129,7 @@ fn three_members_agree_and_survive_the_loss_of_the_leader() {
             let others = nodes.iter().filter(|node| node.member_id() != leader);
             others.map(|node| node.view().digest()).collect::<Vec<_>>()
         };
-        OsRuntime::sleep(Duration::from_millis(300)).await;
+        TestRuntime::sleep(Duration::from_millis(300)).await;
         let digests = digests().await;
         assert_eq!(digests[0], digests[1]);
     });

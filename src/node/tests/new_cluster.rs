@@ -7,14 +7,14 @@ use crate::types::{Alarm, AlarmCause, AlarmChange, AlarmKind, Error};
 
 const QUOTA_BYTES: i64 = 100_000;
 
-async fn two_of_three(name: &str) -> (Cluster, [Node<OsRuntime>; 2]) {
+async fn two_of_three(name: &str) -> (Cluster, [Node<TestRuntime>; 2]) {
     let mut cluster = Cluster::new(name, 3);
     cluster.configs.iter_mut().for_each(|config| config.quota_bytes = QUOTA_BYTES);
     let nodes = [cluster.start(0).await, cluster.start(1).await];
     (cluster, nodes)
 }
 
-async fn assert_quota_holds(node: &Node<OsRuntime>) {
+async fn assert_quota_holds(node: &Node<TestRuntime>) {
     let too_large = put("k", &"x".repeat(200_000));
     assert_eq!(node.put(too_large, NONE).await.err(), Some(Error::NoSpace));
     node.ready().await;
@@ -66,10 +66,10 @@ fn members_compare_their_data() {
         let (_cluster, nodes) = two_of_three("first-comparison").await;
         nodes[0].put(put("k", "1"), NONE).await.expect("a put");
         nodes[0].diverge();
-        let deadline = OsRuntime::now() + Duration::from_secs(30);
+        let deadline = TestRuntime::now() + Duration::from_secs(30);
         while nodes[1].put(put("k", "2"), NONE).await.err() != Some(Error::Corrupt) {
-            assert!(OsRuntime::now() < deadline, "no alarm CORRUPT");
-            OsRuntime::sleep(Duration::from_millis(200)).await;
+            assert!(TestRuntime::now() < deadline, "no alarm CORRUPT");
+            TestRuntime::sleep(Duration::from_millis(200)).await;
         }
     });
 }

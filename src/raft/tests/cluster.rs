@@ -4,19 +4,18 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use etched_testkit::free_port;
 use openraft::async_runtime::watch::WatchReceiver;
 
 use super::{Directory, block_on};
 use crate::checkpoint::Checkpoint;
 use crate::codec::envelope;
 use crate::codec::peer::{DataDirectory, Purpose, Reply, Request};
-use crate::os::{OsNet, OsRuntime};
 use crate::raft::{
     AppliedEntry, ApplySink, ChangeRules, Consensus, ConsensusConfig, ConsensusStorage, RemovalPace, Start,
 };
 use crate::runtime::{Instant, Net, Runtime};
 use crate::state::View;
+use crate::tests::{TestNet, TestRuntime};
 use crate::tls::{SecureNet, TlsSettings};
 use crate::types::{Command, Envelope, Member, PutRequest, RequestId};
 use crate::wal::{Wal, WalOptions};
@@ -59,16 +58,16 @@ pub(super) struct Cluster {
 }
 
 pub(super) struct Running {
-    pub(super) consensus: Consensus<OsRuntime>,
+    pub(super) consensus: Consensus<TestRuntime>,
     pub(super) recorder: Arc<Recorder>,
-    wal: Wal<OsRuntime>,
+    wal: Wal<TestRuntime>,
 }
 
 impl Cluster {
     pub(super) fn new(name: &str, size: u64) -> Self {
         let member = |id| Member {
             id,
-            peer_urls: vec![format!("http://127.0.0.1:{}", free_port())],
+            peer_urls: vec![format!("http://127.0.0.1:{}", TestNet::free_port())],
             ..Member::default()
         };
         Cluster {
@@ -84,7 +83,7 @@ impl Cluster {
         let (wal, recovered) = Wal::open(disk.clone(), options).await.expect("a log");
         let (checkpoint, loaded) = Checkpoint::open(disk.clone()).await.expect("a checkpoint");
         let address = self.members[at].peer_urls[0].trim_start_matches("http://");
-        let net = SecureNet::new(OsNet, TlsSettings::default()).expect("no files");
+        let net = SecureNet::new(TestNet, TlsSettings::default()).expect("no files");
         let listener = net.listen(address).await.expect("a listener");
         let config = ConsensusConfig {
             member_id: self.members[at].id,
@@ -121,7 +120,7 @@ impl Cluster {
 }
 
 pub(super) fn soon() -> Instant {
-    OsRuntime::now() + Duration::from_secs(5)
+    TestRuntime::now() + Duration::from_secs(5)
 }
 
 pub(super) fn proposal(sequence: u64) -> bytes::Bytes {
@@ -137,12 +136,12 @@ pub(super) fn proposal(sequence: u64) -> bytes::Bytes {
 pub(super) async fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
     let until = soon() + Duration::from_secs(5);
     while !holds() {
-        assert!(OsRuntime::now() < until, "{what} takes too long");
-        OsRuntime::sleep(Duration::from_millis(5)).await;
+        assert!(TestRuntime::now() < until, "{what} takes too long");
+        TestRuntime::sleep(Duration::from_millis(5)).await;
     }
 }
 
-/// Waits for a leader. A busy machine may delay the heartbeats of an existing one.
+/// Waits for a leader.
 async fn leader(running: &[Running]) -> u64 {
     let mut found = None;
     wait_until("a leader", || {
@@ -159,7 +158,7 @@ fn an_idle_single_member_reports_itself_as_leader() {
         let cluster = Cluster::new("alone", 1);
         let running = cluster.start(0).await;
         running.consensus.propose(proposal(1), soon()).await.expect("a proposal");
-        OsRuntime::sleep(Duration::from_millis(700)).await;
+        TestRuntime::sleep(Duration::from_millis(700)).await;
         assert_eq!(running.consensus.status().leader, Some(1));
         let status = running.consensus.status();
         assert_eq!(status.committed_index, status.applied_index);
@@ -239,7 +238,7 @@ fn only_the_checkpoint_counts_as_a_snapshot_after_a_restart() {
         running.wal.flush().await.expect("a sync");
         // The member ends without a graceful stop.
         drop((running, replica));
-        OsRuntime::sleep(Duration::from_millis(50)).await;
+        TestRuntime::sleep(Duration::from_millis(50)).await;
         let running = cluster.start(0).await;
         wait_until("recovery", || running.recorder.digest() == digest).await;
         wait_until("a leader", || running.consensus.status().leader.is_some()).await;
@@ -255,7 +254,7 @@ fn members_of_another_cluster_never_exchange_a_vote() {
         let mut cluster = Cluster::new("two-clusters", 2);
         cluster.cluster_ids[1] = 8;
         let running = cluster.start_all().await;
-        OsRuntime::sleep(Duration::from_millis(1500)).await;
+        TestRuntime::sleep(Duration::from_millis(1500)).await;
         for member in &running {
             let status = member.consensus.status();
             assert_eq!((status.leader, status.term), (None, 1), "neither member has left the first term");
@@ -273,7 +272,7 @@ fn a_forwarded_proposal_that_does_not_decode_is_refused() {
         let follower = &running[usize::try_from(leader % 2).expect("small")].consensus.member;
         let link = follower.peers.link(leader, Purpose::Forward).expect("a link");
         let request = Request::Forward(vec![bytes::Bytes::from_static(b"garbage")]);
-        let reply = link.call::<OsRuntime>(request, Duration::from_secs(5)).await.expect("a reply");
+        let reply = link.call::<TestRuntime>(request, Duration::from_secs(5)).await.expect("a reply");
         assert!(matches!(reply, Reply::Failed(why) if why.contains("does not decode")));
         running[0].consensus.propose(proposal(2), soon()).await.expect("the cluster still accepts proposals");
     });

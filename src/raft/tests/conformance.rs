@@ -17,6 +17,7 @@ use crate::raft::adapter::state_machine::StateMachine;
 use crate::raft::adapter::type_config::TypeConfig;
 use crate::raft::open::recover;
 use crate::raft::peer::Roster;
+use crate::tests::TestRuntime;
 use crate::types::LogPosition;
 use crate::wal::{Wal, WalOptions};
 
@@ -40,10 +41,11 @@ fn runtime() {
 /// Creates stores in a directory.
 struct Builder(Directory);
 
-impl StoreBuilder<TypeConfig<OsRuntime>, LogStore<OsRuntime>, StateMachine<OsRuntime>> for Builder {
+impl StoreBuilder<TypeConfig<TestRuntime>, LogStore<TestRuntime>, StateMachine<TestRuntime>> for Builder {
     async fn build(
         &self,
-    ) -> Result<((), LogStore<OsRuntime>, StateMachine<OsRuntime>), StorageError<TypeConfig<OsRuntime>>> {
+    ) -> Result<((), LogStore<TestRuntime>, StateMachine<TestRuntime>), StorageError<TypeConfig<TestRuntime>>>
+    {
         let disk = self.0.disk();
         let roster = Arc::new(Roster::open(disk.clone(), 1, || 0).await.expect("no contacts"));
         let options = WalOptions { segment_bytes: 64 * 1024, ..WalOptions::default() };
@@ -62,7 +64,7 @@ impl StoreBuilder<TypeConfig<OsRuntime>, LogStore<OsRuntime>, StateMachine<OsRun
     }
 }
 
-type Checks = Suite<TypeConfig<OsRuntime>, LogStore<OsRuntime>, StateMachine<OsRuntime>, Builder, ()>;
+type Checks = Suite<TypeConfig<TestRuntime>, LogStore<TestRuntime>, StateMachine<TestRuntime>, Builder, ()>;
 
 /// One test for each of openraft's checks. Left out are checks whose log begins in the middle: the
 /// write-ahead log begins at 0 or after a purge.

@@ -6,13 +6,9 @@ mod transcript;
 
 use std::path::PathBuf;
 
-use crate::os::OsDisk;
 use crate::raft::{AppliedEntry, ApplySink};
 use crate::state::View;
-
-fn block_on<T>(future: impl Future<Output = T>) -> T {
-    tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime").block_on(future)
-}
+use crate::tests::{TestDisk, block_on};
 
 /// A temporary directory, removed on drop.
 struct Directory(PathBuf);
@@ -25,8 +21,8 @@ impl Directory {
         Directory(path)
     }
 
-    fn disk(&self) -> OsDisk {
-        OsDisk::open(&self.0, true).expect("a directory")
+    fn disk(&self) -> TestDisk {
+        TestDisk::at(&self.0)
     }
 }
 

@@ -5,8 +5,8 @@ use std::fmt::Write;
 
 use super::block_on;
 use super::cluster::{Cluster, Running, proposal, soon, wait_until};
-use crate::os::OsRuntime;
 use crate::runtime::memory::transcript;
+use crate::tests::TestRuntime;
 
 #[test]
 fn failover() {
@@ -123,5 +123,5 @@ impl Run {
 
 fn now_and(milliseconds: u64) -> crate::runtime::Instant {
     use crate::runtime::Runtime;
-    OsRuntime::now() + std::time::Duration::from_millis(milliseconds)
+    TestRuntime::now() + std::time::Duration::from_millis(milliseconds)
 }

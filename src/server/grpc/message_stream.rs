@@ -123,7 +123,7 @@ mod tests {
     use super::*;
     use crate::node::sharing::budget::Limits;
     use crate::server::grpc::framing::message_prefix;
-    use crate::server::tests::block_on;
+    use crate::tests::block_on;
     use crate::types::Error;
 
     /// Reads messages of at most 12 bytes from `bytes`, received in frames of `frame_bytes`. Returns their

@@ -211,8 +211,8 @@ mod tests {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
     use super::*;
-    use crate::os::OsRuntime;
-    use crate::server::tests::block_on;
+    use crate::tests::TestRuntime;
+    use crate::tests::block_on;
 
     #[test]
     fn go_away_is_one_frame() {
@@ -225,7 +225,7 @@ mod tests {
         block_on(async {
             let (near, mut far) = tokio::io::duplex(1 << 20);
             let policy = PingPolicy::new(Duration::from_secs(5));
-            let mut stream = PingEnforcer::<OsRuntime, _>::new(near, policy, LastReceived::new());
+            let mut stream = PingEnforcer::<TestRuntime, _>::new(near, policy, LastReceived::new());
             far.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n").await.expect("the preface");
             far.write_all(&b"\0\0\0\x04\0\0\0\0\0".repeat(10_000)).await.expect("settings");
             let read_in_turn = poll_fn(|cx| {
@@ -250,7 +250,7 @@ mod tests {
         block_on(async {
             let (near, mut far) = tokio::io::duplex(4096);
             let policy = PingPolicy::new(Duration::from_secs(5));
-            let mut stream = PingEnforcer::<OsRuntime, _>::new(near, policy, LastReceived::new());
+            let mut stream = PingEnforcer::<TestRuntime, _>::new(near, policy, LastReceived::new());
             let data = b"\x00\x00\x04\x00\x00\x00\x00\x00\x01word";
             stream.write_all(&data[..10]).await.expect("half a frame");
             far.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n").await.expect("the preface");

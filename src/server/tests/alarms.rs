@@ -97,7 +97,7 @@ fn writes_go_on_after_space_was_made() {
         let revision = status.header.expect("a header").revision;
         kv.compact(pb::CompactionRequest { revision, physical: false }).await.expect("a compaction");
         while kv.put(put("a", &value)).await.is_err() {
-            OsRuntime::sleep(Duration::from_millis(50)).await;
+            TestRuntime::sleep(Duration::from_millis(50)).await;
         }
         assert_eq!(alarm(&mut maintenance, AlarmAction::Get, 0, 0).await, []);
         // A write that never fits is refused alone.

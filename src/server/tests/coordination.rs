@@ -32,7 +32,7 @@ fn unknown(text: &str) -> (Code, String) {
 
 /// Polls `future` for a while. True if it is still pending then.
 async fn is_waiting<F: Future + Unpin>(future: &mut F) -> bool {
-    timeout::<OsRuntime, _>(Duration::from_millis(150), future).await.is_none()
+    timeout::<TestRuntime, _>(Duration::from_millis(150), future).await.is_none()
 }
 
 /// Keys below `name`, oldest first.
@@ -115,7 +115,7 @@ fn a_client_that_loses_its_key_fails_without_waiting_for_the_holder() {
             let id = lease(&member, 600).await;
             let lose_keys = async {
                 while queue(&member, "l").await.len() + queue(&member, "e").await.len() < 4 {
-                    OsRuntime::sleep(Duration::from_millis(10)).await;
+                    TestRuntime::sleep(Duration::from_millis(10)).await;
                 }
                 if is_revoked {
                     return revoke(&member, id).await;
@@ -227,11 +227,11 @@ fn clients_that_give_up_leave_the_queue() {
             assert!(is_waiting(&mut waiting).await);
         }
         while queue(&member, "l").await.len() > 1 {
-            OsRuntime::sleep(Duration::from_millis(5)).await;
+            TestRuntime::sleep(Duration::from_millis(5)).await;
         }
         // The lease that the member granted for the last client is revoked.
         while member.node.leases(RequestContext::default()).expect("a list").0.len() > 3 {
-            OsRuntime::sleep(Duration::from_millis(5)).await;
+            TestRuntime::sleep(Duration::from_millis(5)).await;
         }
         // The lease of a client is revoked while it waits.
         let mut kc = client();

@@ -13,7 +13,7 @@ const DIFFERENT: [&str; 4] = ["cluster_id", "member_id", "raft_term", "token"];
 
 /// Sends an HTTP/1.1 request, and reads the status and `lines` lines of the body.
 async fn exchange(member: &Member, head: &str, body: &str, lines: usize) -> Vec<String> {
-    let stream = OsNet.dial(&member.address).await.expect("a connection");
+    let stream = TestNet.dial(&member.address).await.expect("a connection");
     let mut stream = BufReader::new(stream);
     let request = format!("{head}host: x\r\ncontent-length: {}\r\n\r\n{body}", body.len());
     stream.write_all(request.as_bytes()).await.expect("sent");
@@ -88,7 +88,7 @@ fn responses_are_those_of_etcd() {
 
 /// Sends a POST with `body` and returns the whole response.
 async fn post(member: &Member, path: &str, headers: &str, body: &str) -> String {
-    let mut stream = OsNet.dial(&member.address).await.expect("a connection");
+    let mut stream = TestNet.dial(&member.address).await.expect("a connection");
     let length = body.len();
     let head =
         format!("POST {path} HTTP/1.1\r\nconnection: close\r\ncontent-length: {length}\r\n{headers}\r\n");
@@ -134,13 +134,13 @@ fn large_responses_arrive_whole_or_end_in_time() {
         assert_eq!(response.matches("{\"key\":").count(), 20_000);
         assert!(response.ends_with("],\"count\":\"20000\"}\r\n0\r\n\r\n"));
         // A client that does not read.
-        let mut unread = OsNet.dial(&member.address).await.expect("a connection");
+        let mut unread = TestNet.dial(&member.address).await.expect("a connection");
         let request = format!("POST /v3/kv/range HTTP/1.1\r\ncontent-length: {}\r\n\r\n{all}", all.len());
         unread.write_all(request.as_bytes()).await.expect("sent");
         let taken = || member.node.gauges().get("node.read_budget_bytes").expect("a gauge");
         for is_taken in [true, false] {
             while (taken() > 0) != is_taken {
-                OsRuntime::sleep(Duration::from_millis(1)).await;
+                TestRuntime::sleep(Duration::from_millis(1)).await;
             }
         }
         let mut rest = Vec::new();
@@ -188,10 +188,10 @@ fn a_stream_may_pause_between_its_messages() {
     block_on(async {
         let short = |config: &mut NodeConfig| config.transfer_timeout_ms = 200;
         let member = Member::with("gateway-pause", 1, short, ServerOptions::default()).await;
-        let mut stream = OsNet.dial(&member.address).await.expect("a connection");
+        let mut stream = TestNet.dial(&member.address).await.expect("a connection");
         let head = "POST /v3/lease/keepalive HTTP/1.1\r\nconnection: close\r\ncontent-length: 18\r\n\r\n";
         stream.write_all(format!("{head}{{\"ID\":7}}\n").as_bytes()).await.expect("sent");
-        OsRuntime::sleep(Duration::from_millis(800)).await;
+        TestRuntime::sleep(Duration::from_millis(800)).await;
         stream.write_all(b"{\"ID\":8}\n").await.expect("sent");
         let mut response = String::new();
         stream.read_to_string(&mut response).await.expect("a response");
@@ -210,12 +210,12 @@ fn time_and_memory_of_a_request_are_bounded() {
         assert!(response.contains("too many values"), "{response}");
         // A complete message in a body that does not end.
         let put = format!(r#"{{"key":"YQ==","value":"{}"}}"#, "AAAA".repeat(100_000));
-        let mut stream = OsNet.dial(&member.address).await.expect("a connection");
+        let mut stream = TestNet.dial(&member.address).await.expect("a connection");
         let request = format!("POST /v3/kv/put HTTP/1.1\r\ncontent-length: 500000\r\n\r\n{put}");
         stream.write_all(request.as_bytes()).await.expect("sent");
-        OsRuntime::sleep(Duration::from_millis(500)).await;
+        TestRuntime::sleep(Duration::from_millis(500)).await;
         while member.node.gauges().get("node.request_budget_bytes") < Some(300_000) {
-            OsRuntime::sleep(Duration::from_millis(10)).await;
+            TestRuntime::sleep(Duration::from_millis(10)).await;
         }
         drop(stream);
         member.stop().await;

@@ -85,10 +85,10 @@ fn grpc_health_watch() {
         let mut stream = health.watch(check("")).await.expect("a stream").into_inner();
         let first = stream.message().await.expect("no error").expect("a message");
         assert_eq!(first.status(), ServingStatus::Serving);
-        let begin = OsRuntime::now();
+        let begin = TestRuntime::now();
         let (second, ()) = futures_util::join!(stream.message(), member.stop());
         let second = second.expect("no error").expect("a message");
         assert_eq!(second.status(), ServingStatus::NotServing);
-        assert!(OsRuntime::now() - begin < Duration::from_secs(4));
+        assert!(TestRuntime::now() - begin < Duration::from_secs(4));
     });
 }

@@ -114,7 +114,7 @@ fn canceling_many_requests_at_once_keeps_the_connection() {
                 async move { kv.put(put(&format!("k{n}"), "v")).await }
             });
             let all = futures_util::future::join_all(requests);
-            timeout::<OsRuntime, _>(Duration::from_micros(300), all).await;
+            timeout::<TestRuntime, _>(Duration::from_micros(300), all).await;
         }
         kv.clone().put(put("a", "1")).await.expect("a put on the same connection");
         member.stop().await;

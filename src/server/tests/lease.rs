@@ -119,9 +119,9 @@ fn requests_before_an_invalid_one_are_answered() {
     block_on(async {
         let member = Member::start("keep-alive-bad", 1).await;
         let granted = client(&member).await.lease_grant(grant(7, 60)).await.expect("a grant").into_inner();
-        let stream = OsNet.dial(&member.address).await.expect("a connection");
+        let stream = TestNet.dial(&member.address).await.expect("a connection");
         let (mut requests, connection) = h2::client::handshake(stream).await.expect("a server");
-        let _connection = OsRuntime::spawn("client", connection);
+        let _connection = TestRuntime::spawn("client", connection);
         for _ in 0..20 {
             let request = http::Request::post("http://member/etcdserverpb.Lease/LeaseKeepAlive")
                 .header("content-type", "application/grpc");

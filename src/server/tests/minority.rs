@@ -25,22 +25,14 @@ async fn end<T>(stream: Result<tonic::Response<tonic::Streaming<T>>, Status>) ->
 #[test]
 fn two_of_five_have_no_leader_until_a_third_member_arrives() {
     block_on(async {
-        let initial: Vec<InitialMember> = (0..5)
-            .map(|n| InitialMember {
-                name: format!("n{n}"),
-                peer_urls: vec![format!("http://127.0.0.1:{}", etched_testkit::free_port())],
-            })
-            .collect();
-        let start = async |n: usize| {
-            let config = config(&format!("n{n}"), initial.clone());
-            Member::open(&format!("minority-{n}"), config, ServerOptions::default()).await
+        let initial = initial_members(5);
+        let start = async |names: &[&str]| {
+            let configs = names.iter().map(|name| config(name, initial.clone())).collect();
+            Member::open_all("minority", configs, &ServerOptions::default()).await
         };
-        let mut members = [start(0).await, start(1).await, start(2).await];
-        for member in &members {
-            member.node.ready().await;
-        }
+        let mut members = start(&["n0", "n1", "n2"]).await;
         members.sort_by_cached_key(|member| member.node.leads());
-        let [lost, follower, leader] = members;
+        let [lost, follower, leader] = [(); 3].map(|()| members.remove(0));
         let (channel, mut kv) = (follower.channel().await, follower.kv().await);
         let create = pb::WatchCreateRequest { key: "k".into(), ..Default::default() };
         let request_union = Some(pb::watch_request::RequestUnion::CreateRequest(create));
@@ -64,8 +56,7 @@ fn two_of_five_have_no_leader_until_a_third_member_arrives() {
             assert!(http1(&member.address, "GET /metrics").await.contains("\netcd_server_has_leader 0\n"));
         }
 
-        let third = start(3).await;
-        third.node.ready().await;
+        let third = start(&["n3"]).await.remove(0);
         follower.node.ready().await;
         kv.put(requiring_leader(put("k", "2"))).await.expect("a put with a quorum");
         for member in [leader, follower, third] {

@@ -1,4 +1,4 @@
-//! The client API of whole members over real sockets, mostly tested with the generated clients.
+//! The client API of whole members in virtual time, mostly tested with the generated clients.
 
 mod alarms;
 mod auth;
@@ -17,7 +17,6 @@ mod ranges;
 mod retries;
 mod watch;
 
-use std::future::Future;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -27,31 +26,22 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tonic::{Code, Status};
 
 use super::{ServerOptions, serve};
+use crate::embed::{self, Config, Exit};
 use crate::grpc_client::GrpcChannel;
 use crate::node::{InitialMember, Node, NodeConfig};
-use crate::os::{OsDisk, OsNet, OsRuntime};
-use crate::runtime::{Listener, Net, Runtime, Task, timeout};
-
-/// Runs a test. Panics after a minute.
-pub(super) fn block_on<T>(future: impl Future<Output = T>) -> T {
-    tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()
-        .expect("a runtime")
-        .block_on(timeout::<OsRuntime, _>(Duration::from_secs(60), future))
-        .expect("the test ends in time")
-}
+use crate::runtime::{Listener, Net, Runtime, timeout};
+use crate::tests::{TestHost, TestNet, TestRuntime, block_on};
 
 /// A running member that serves clients.
 struct Member {
-    node: Node<OsRuntime>,
+    node: Node<TestRuntime>,
     address: String,
-    server: Task<()>,
+    running: embed::Member<TestRuntime>,
     data_dir: PathBuf,
 }
 
 impl Member {
-    /// Starts one member of a cluster of `size`. Without the others it has no leader.
+    /// Starts a cluster of `size` and stops all members but one. Without the others it has no leader.
     async fn start(name: &str, size: usize) -> Member {
         Member::with(name, size, |_| {}, ServerOptions::default()).await
     }
@@ -63,61 +53,61 @@ impl Member {
         change: impl FnOnce(&mut NodeConfig),
         options: ServerOptions,
     ) -> Member {
-        let mut config = config("n0", initial_members(size).await);
-        change(&mut config);
-        Member::open(name, config, options).await
+        let initial = initial_members(size);
+        let mut configs: Vec<NodeConfig> =
+            initial.iter().map(|it| config(&it.name, initial.clone())).collect();
+        change(&mut configs[0]);
+        let mut members = Member::open_all(name, configs, &options).await;
+        for other in members.split_off(1) {
+            other.stop().await;
+        }
+        let member = members.remove(0);
+        while size > 1 && member.node.has_leader() {
+            TestRuntime::sleep(Duration::from_millis(100)).await;
+        }
+        member
     }
 
     /// Starts the three members of one cluster.
     async fn cluster(name: &str) -> Vec<Member> {
-        let initial = initial_members(3).await;
-        let mut members = Vec::new();
-        for n in 0..3 {
-            let config = config(&format!("n{n}"), initial.clone());
-            members.push(Member::open(&format!("{name}-{n}"), config, ServerOptions::default()).await);
-        }
-        members
+        let initial = initial_members(3);
+        let configs = initial.iter().map(|it| config(&it.name, initial.clone())).collect();
+        Member::open_all(name, configs, &ServerOptions::default()).await
     }
 
-    /// Starts a member with an empty data directory. `name` must be unique among all tests.
-    async fn open(name: &str, mut config: NodeConfig, options: ServerOptions) -> Member {
-        let data_dir = std::env::temp_dir().join(format!("etched-server-{}-{name}", std::process::id()));
-        let _ = std::fs::remove_dir_all(&data_dir);
-        let own = config.initial_cluster.iter().find(|member| member.name == config.name);
-        config.listen_peer = vec![own.expect("a member").peer_urls[0].replace("http://", "")];
-        let disk = OsDisk::open(&data_dir, true).expect("a directory");
-        let node = Node::<OsRuntime>::open(config, OsNet, disk).await.expect("the node opens");
-        Member::serve(node, data_dir, options).await
+    /// Starts members with empty data directories. `name` must be unique among all tests.
+    async fn open_all(name: &str, configs: Vec<NodeConfig>, options: &ServerOptions) -> Vec<Member> {
+        let open = |config: NodeConfig| {
+            let folder = format!("etched-server-{}-{name}-{}", std::process::id(), config.name);
+            let data_dir = std::env::temp_dir().join(folder);
+            let _ = std::fs::remove_dir_all(&data_dir);
+            Member::open(data_dir, config, options.clone())
+        };
+        futures_util::future::join_all(configs.into_iter().map(open)).await
     }
 
-    async fn serve(node: Node<OsRuntime>, data_dir: PathBuf, options: ServerOptions) -> Member {
-        let listener = OsNet.listen("127.0.0.1:0").await.expect("a port");
-        let address = listener.local_address();
-        let server = OsRuntime::spawn("server", serve(node.clone(), listener, options));
-        Member { node, address, server, data_dir }
+    async fn open(data_dir: PathBuf, node: NodeConfig, server: ServerOptions) -> Member {
+        let flags = vec![
+            format!("--data-dir={}", data_dir.display()),
+            "--listen-client-urls=http://127.0.0.1:0".to_owned(),
+        ];
+        let mut config = Config::read(TestHost, flags, Vec::new()).expect("valid flags");
+        (config.options.node, config.options.server) = (node, server);
+        let running = embed::Member::start(config);
+        let address = running.ready().await.expect("the member starts").remove(0);
+        Member { node: running.node().await.expect("it runs"), address, running, data_dir }
     }
 
     /// Stops the member and starts it again with its data. All clients must be dropped.
     async fn restart(self) -> Member {
-        let (data_dir, config) = (self.data_dir, self.node.config().clone());
-        self.node.stop().await;
-        self.server.await.expect("the server ends with its node");
+        let config = self.node.config().clone();
+        assert_eq!(self.running.stop().await, Ok(Exit::Stopped));
         drop(self.node);
-        loop {
-            let disk = OsDisk::open(&data_dir, true).expect("a directory");
-            match Node::<OsRuntime>::open(config.clone(), OsNet, disk).await {
-                Ok(node) => return Member::serve(node, data_dir, ServerOptions::default()).await,
-                // The old node holds the lock of the directory until its last connection is closed.
-                Err(error) if error.to_string().contains("in use") => {
-                    OsRuntime::sleep(Duration::from_millis(20)).await;
-                }
-                Err(error) => panic!("{error}"),
-            }
-        }
+        Member::open(self.data_dir, config, ServerOptions::default()).await
     }
 
     async fn channel(&self) -> GrpcChannel {
-        GrpcChannel::connect::<OsRuntime>(&OsNet, &self.address).await.expect("a connection")
+        GrpcChannel::connect::<TestRuntime>(&TestNet, &self.address).await.expect("a connection")
     }
 
     async fn kv(&self) -> KvClient<GrpcChannel> {
@@ -125,33 +115,29 @@ impl Member {
     }
 
     async fn stop(self) {
-        self.node.stop().await;
-        self.server.await.expect("the server ends with its node");
+        assert_eq!(self.running.stop().await, Ok(Exit::Stopped));
         let _ = std::fs::remove_dir_all(self.data_dir);
     }
 }
 
 fn config(name: &str, initial: Vec<InitialMember>) -> NodeConfig {
-    NodeConfig { segment_bytes: 8 << 20, ..NodeConfig::new(name, initial) }
+    let listen_peer = initial.iter().find(|member| member.name == name).expect("a member").peer_urls.clone();
+    NodeConfig { listen_peer, segment_bytes: 8 << 20, ..NodeConfig::new(name, initial) }
 }
 
 /// Members `n0`, `n1` ... on free ports.
-async fn initial_members(count: usize) -> Vec<InitialMember> {
-    let mut listeners = Vec::new();
-    for _ in 0..count {
-        listeners.push(OsNet.listen("127.0.0.1:0").await.expect("a port"));
-    }
-    let urls = listeners.iter().map(|listener| vec![format!("http://{}", listener.local_address())]);
-    urls.enumerate().map(|(n, peer_urls)| InitialMember { name: format!("n{n}"), peer_urls }).collect()
+fn initial_members(count: usize) -> Vec<InitialMember> {
+    let url = || format!("http://127.0.0.1:{}", TestNet::free_port());
+    (0..count).map(|n| InitialMember { name: format!("n{n}"), peer_urls: vec![url()] }).collect()
 }
 
 /// Sends an HTTP/1.1 request and returns the response as text.
 async fn http1(address: &str, method_and_path: &str) -> String {
-    let mut stream = OsNet.dial(address).await.expect("a connection");
+    let mut stream = TestNet.dial(address).await.expect("a connection");
     let request = format!("{method_and_path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n");
     // The first byte arrives alone, so that protocol detection has to wait.
     stream.write_all(&request.as_bytes()[..1]).await.expect("sent");
-    OsRuntime::sleep(Duration::from_millis(5)).await;
+    TestRuntime::sleep(Duration::from_millis(5)).await;
     stream.write_all(&request.as_bytes()[1..]).await.expect("sent");
     let mut response = String::new();
     stream.read_to_string(&mut response).await.expect("a response");

@@ -145,11 +145,11 @@ fn checks_have_names() {
 fn a_monitoring_port_needs_no_quorum() {
     block_on(async {
         let member = Member::start("monitoring", 3).await;
-        let listener = OsNet.listen("127.0.0.1:0").await.expect("a port");
+        let listener = TestNet.listen("127.0.0.1:0").await.expect("a port");
         let address = listener.local_address();
         let (opened, opening) = crate::runtime::channel::watch::channel(None);
         let server =
-            OsRuntime::spawn("monitoring", serve_monitoring(opening, listener, ServerOptions::default()));
+            TestRuntime::spawn("monitoring", serve_monitoring(opening, listener, ServerOptions::default()));
         assert!(http1(&address, "GET /livez").await.starts_with("HTTP/1.1 200 "), "before the node is open");
         assert!(http1(&address, "GET /readyz").await.starts_with("HTTP/1.1 503 "));
         assert!(opened.send(Some(member.node.clone())).is_ok());

@@ -210,7 +210,7 @@ fn reads_past_the_budget_are_refused() {
             drop(slow);
             while let Err(status) = kv.range(all()).await {
                 assert_eq!(status.code(), Code::ResourceExhausted);
-                OsRuntime::sleep(Duration::from_millis(5)).await;
+                TestRuntime::sleep(Duration::from_millis(5)).await;
             }
         }
         member.stop().await;
@@ -246,13 +246,14 @@ fn unread_responses_end_in_time() {
         // One is too large for the client's windows, the other fits into them but not into those of a client
         // that closes them.
         let unread = send_without_reading(member.channel().await, "Range", &all()).await;
-        let closed =
-            GrpcChannel::with_window::<OsRuntime>(&OsNet, &member.address, 0).await.expect("a connection");
+        let closed = GrpcChannel::with_window::<TestRuntime>(&TestNet, &member.address, 0)
+            .await
+            .expect("a connection");
         let small = pb::RangeRequest { limit: 20, ..all() };
         let blocked = send_without_reading(closed, "Range", &small).await;
         assert!(taken() > MAX_CHUNKED_BYTES);
         while taken() > 0 {
-            OsRuntime::sleep(Duration::from_millis(5)).await;
+            TestRuntime::sleep(Duration::from_millis(5)).await;
         }
         drop((unread, blocked));
         member.stop().await;
@@ -274,7 +275,7 @@ fn ranges_of_a_transaction_do_not_delay_writes() {
         let request = pb::TxnRequest { success, ..Default::default() };
         let mut other = kv.clone();
         let reading =
-            OsRuntime::spawn("txn", async move { other.txn(request).await.expect("a transaction") });
+            TestRuntime::spawn("txn", async move { other.txn(request).await.expect("a transaction") });
         while kv.range(get("x")).await.expect("a read").into_inner().count == 0 {}
         for _ in 0..10 {
             kv.put(put("x", "2")).await.expect("a put");

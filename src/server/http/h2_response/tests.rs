@@ -13,10 +13,10 @@ use http_body_util::StreamBody;
 use tokio::io::duplex;
 
 use super::*;
-use crate::os::OsRuntime;
 use crate::runtime::channel::{mpsc, oneshot};
 use crate::runtime::{Runtime, timeout};
-use crate::server::tests::block_on;
+use crate::tests::TestRuntime;
+use crate::tests::block_on;
 
 /// Enough time for all tasks to become idle.
 const SETTLE: Duration = Duration::from_millis(20);
@@ -53,16 +53,16 @@ where
     let (near, far) = duplex(1 << 16);
     let polls = Arc::new(AtomicUsize::new(0));
     let counter = Arc::clone(&polls);
-    OsRuntime::spawn_detached("server", async move {
+    TestRuntime::spawn_detached("server", async move {
         let mut connection = h2::server::handshake(near).await.expect("a client");
         let (request, respond) = connection.accept().await.expect("a request").expect("no error");
         let future = ResponseTask::new(handler(request.into_body()), respond);
-        OsRuntime::spawn_detached("response", CountPolls { future, polls: counter });
+        TestRuntime::spawn_detached("response", CountPolls { future, polls: counter });
         while connection.accept().await.is_some() {}
     });
     let builder = h2::client::Builder::new().initial_window_size(window).clone();
     let (mut requests, connection) = builder.handshake::<_, Bytes>(far).await.expect("a server");
-    OsRuntime::spawn_detached("client", async move { connection.await.expect("no error") });
+    TestRuntime::spawn_detached("client", async move { connection.await.expect("no error") });
     let (response, request) = requests.send_request(Request::new(()), false).expect("sent");
     Call { response, request, polls }
 }
@@ -106,11 +106,11 @@ fn a_message_costs_one_poll() {
         let call = call(|_| async { response }, WINDOW_BYTES).await;
         let mut body = call.response.await.expect("a response").into_body();
         for _ in 0..5 {
-            OsRuntime::sleep(SETTLE).await;
+            TestRuntime::sleep(SETTLE).await;
             let polls = call.polls.load(Ordering::Relaxed);
             messages.send(Bytes::from_static(b"data")).await.expect("an open body");
             assert_eq!(next_data(&mut body).await.as_deref(), Some(&b"data"[..]));
-            OsRuntime::sleep(SETTLE).await;
+            TestRuntime::sleep(SETTLE).await;
             assert_eq!(call.polls.load(Ordering::Relaxed), polls + 1);
         }
     });
@@ -127,7 +127,7 @@ fn flow_control_blocks_the_body() {
             messages.send(message.clone()).await.expect("an open body");
         }
         drop(messages);
-        OsRuntime::sleep(SETTLE).await;
+        TestRuntime::sleep(SETTLE).await;
         // The window takes two and a half messages. The fourth waits for capacity.
         assert_eq!(frames.load(Ordering::Relaxed), 4);
         let mut received = Vec::new();
@@ -148,7 +148,7 @@ fn canceling_drops_the_handler() {
             std::future::pending::<Response<String>>().await
         };
         let call = call(handler, 10).await;
-        OsRuntime::sleep(SETTLE).await;
+        TestRuntime::sleep(SETTLE).await;
         drop((call.response, call.request));
         assert!(dropped.await.is_err());
     });
@@ -165,7 +165,7 @@ fn canceling_drops_the_body() {
             for _ in 0..count {
                 messages.send(Bytes::from_static(b"data")).await.expect("an open body");
             }
-            OsRuntime::sleep(SETTLE).await;
+            TestRuntime::sleep(SETTLE).await;
             assert!(!messages.is_closed());
             drop((body, call.request));
             messages.closed().await;
@@ -228,11 +228,11 @@ fn an_idle_body_is_polled_once_for_a_message() {
         let (mut call, polls, _dropped) = call_echo().await;
         let mut body = call.response.await.expect("a response").into_body();
         for message in ["some", "more"] {
-            OsRuntime::sleep(SETTLE).await;
+            TestRuntime::sleep(SETTLE).await;
             let before = polls.load(Ordering::Relaxed);
             call.request.send_data(message.into(), false).expect("sent");
             assert_eq!(next_data(&mut body).await.as_deref(), Some(message.as_bytes()));
-            OsRuntime::sleep(SETTLE).await;
+            TestRuntime::sleep(SETTLE).await;
             assert_eq!(polls.load(Ordering::Relaxed), before + 1);
         }
     });
@@ -246,13 +246,13 @@ fn an_idle_body_receives_messages_while_data_waits_for_capacity() {
         let mut body = call.response.await.expect("a response").into_body();
         for message in ["this", "that", "then"] {
             call.request.send_data(message.into(), false).expect("sent");
-            OsRuntime::sleep(SETTLE).await;
+            TestRuntime::sleep(SETTLE).await;
         }
         for message in ["this", "that", "then"] {
-            let data = timeout::<OsRuntime, _>(Duration::from_secs(9), next_data(&mut body)).await;
+            let data = timeout::<TestRuntime, _>(Duration::from_secs(9), next_data(&mut body)).await;
             assert_eq!(data.expect("in time").as_deref(), Some(message.as_bytes()));
         }
         drop((body, call.request));
-        assert!(timeout::<OsRuntime, _>(Duration::from_secs(9), dropped).await.is_some());
+        assert!(timeout::<TestRuntime, _>(Duration::from_secs(9), dropped).await.is_some());
     });
 }

@@ -7,7 +7,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
 
 use super::*;
 use crate::runtime::{Either, select};
-use crate::server::tests::block_on;
+use crate::tests::block_on;
 
 /// The server's end and the client's end of a connection that buffers `capacity` bytes, and the batcher.
 fn connected(

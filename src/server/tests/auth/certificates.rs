@@ -24,8 +24,8 @@ fn settings(folder: &std::path::Path, name: &str, issued: &Issued, authority: &A
     }
 }
 
-fn secure(settings: TlsSettings) -> SecureNet<OsRuntime> {
-    SecureNet::new(OsNet, settings).expect("usable files")
+fn secure(settings: TlsSettings) -> SecureNet<TestRuntime> {
+    SecureNet::new(TestNet, settings).expect("usable files")
 }
 
 #[test]
@@ -38,11 +38,11 @@ fn the_common_name_is_the_user_of_requests_without_a_token() {
         let listener = secure(server).listen("https://127.0.0.1:0").await.expect("a port");
         let address = format!("https://{}", listener.local_address());
         let serving = serve(member.node.clone(), listener, ServerOptions::default());
-        let serving = OsRuntime::spawn("server", serving);
+        let serving = TestRuntime::spawn("server", serving);
         let mut clients = Vec::new();
         for name in ["ann", "nobody", ""] {
             let client = settings(&folder, name, &authority.issue(name, &[]), &authority);
-            let channel = GrpcChannel::connect::<OsRuntime>(&secure(client), &address).await;
+            let channel = GrpcChannel::connect::<TestRuntime>(&secure(client), &address).await;
             clients.push(KvClient::new(channel.expect("a connection")));
         }
         let put = |key: &str| pb::PutRequest { key: key.to_string().into(), ..Default::default() };

@@ -231,10 +231,10 @@ fn a_revoked_token_loses_its_place_in_a_queue() {
         let held =
             LockClient::new(channel.clone()).lock(with(&root, lock())).await.expect("free").into_inner();
         let mut waiting = LockClient::new(channel.clone());
-        let waiting = OsRuntime::spawn("waiting", async move { waiting.lock(with(&ann, lock())).await });
+        let waiting = TestRuntime::spawn("waiting", async move { waiting.lock(with(&ann, lock())).await });
         let below = || pb::RangeRequest { key: "b/".into(), range_end: "b0".into(), ..Default::default() };
         while member.kv().await.range(with(&root, below())).await.expect("all").into_inner().count < 2 {
-            OsRuntime::sleep(Duration::from_millis(5)).await;
+            TestRuntime::sleep(Duration::from_millis(5)).await;
         }
         let name = "ann".to_string();
         let change = pb::AuthUserChangePasswordRequest { name, password: "new".into(), ..Default::default() };

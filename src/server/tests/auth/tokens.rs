@@ -88,10 +88,10 @@ fn unused_tokens_expire() {
         let token = login(&mut auth, "ann").await;
         let mut kv = member.kv().await;
         for _ in 0..4 {
-            OsRuntime::sleep(Duration::from_millis(200)).await;
+            TestRuntime::sleep(Duration::from_millis(200)).await;
             kv.range(with(&token, get("a"))).await.expect("used in time");
         }
-        OsRuntime::sleep(Duration::from_millis(450)).await;
+        TestRuntime::sleep(Duration::from_millis(450)).await;
         assert_eq!(
             refusal(kv.range(with(&token, get("a"))).await),
             refused_with(Code::Unauthenticated, BAD_TOKEN)
@@ -111,11 +111,11 @@ fn wrong_passwords_do_not_keep_others_out() {
             .map(|n| {
                 let guess = pb::AuthenticateRequest { name: "root".into(), password: format!("guess {n}") };
                 let mut guessing = guessing.clone();
-                OsRuntime::spawn("guess", async move { guessing.authenticate(guess).await.map(drop) })
+                TestRuntime::spawn("guess", async move { guessing.authenticate(guess).await.map(drop) })
             })
             .collect();
         while member.node.gauges().get("auth.logins_waiting") < Some(64) {
-            OsRuntime::sleep(Duration::from_millis(1)).await;
+            TestRuntime::sleep(Duration::from_millis(1)).await;
         }
         for _ in 0..3 {
             login(&mut auth, "ann").await;

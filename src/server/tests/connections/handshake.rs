@@ -12,13 +12,13 @@ fn the_preface_has_a_timeout() {
         let preface = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0";
         let partial = [0, 2, 24, 32].map(|length| &preface[..length]);
         for start in partial.into_iter().chain([b"GET /health HTTP/1.1\r\n".as_slice()]) {
-            let mut stream = OsNet.dial(&member.address).await.expect("a connection");
+            let mut stream = TestNet.dial(&member.address).await.expect("a connection");
             stream.write_all(start).await.expect("sent");
-            let begin = OsRuntime::now();
+            let begin = TestRuntime::now();
             let mut rest = Vec::new();
-            let closed = timeout::<OsRuntime, _>(Duration::from_secs(20), stream.read_to_end(&mut rest));
+            let closed = timeout::<TestRuntime, _>(Duration::from_secs(20), stream.read_to_end(&mut rest));
             let _ = closed.await.expect("the connection ends");
-            let after = OsRuntime::now() - begin;
+            let after = TestRuntime::now() - begin;
             assert!(after >= Duration::from_millis(250), "{start:?}: {after:?}");
         }
         complete.write_all(&ping()).await.expect("sent");
@@ -32,7 +32,7 @@ fn garbage_ends_only_its_own_connection() {
     block_on(async {
         let member = Member::start("garbage", 1).await;
         for garbage in [b"\x00\xff\x16\x03\x01garbage\r\n\r\n".as_slice(), b"PRI * HTTP/2.0\r\n\r\nXX", b""] {
-            let mut stream = OsNet.dial(&member.address).await.expect("a connection");
+            let mut stream = TestNet.dial(&member.address).await.expect("a connection");
             stream.write_all(garbage).await.expect("sent");
             stream.shutdown().await.expect("a shutdown");
             // Returns when the server closes the connection, with or without a response.
@@ -47,10 +47,10 @@ fn garbage_ends_only_its_own_connection() {
 fn silent_connections_do_not_delay_a_stop() {
     block_on(async {
         let member = Member::start("silent", 1).await;
-        let _silent = OsNet.dial(&member.address).await.expect("a connection");
+        let _silent = TestNet.dial(&member.address).await.expect("a connection");
         member.kv().await.put(put("a", "1")).await.expect("a put");
-        let begin = OsRuntime::now();
+        let begin = TestRuntime::now();
         member.stop().await;
-        assert!(OsRuntime::now() - begin < Duration::from_secs(4));
+        assert!(TestRuntime::now() - begin < Duration::from_secs(4));
     });
 }

@@ -12,7 +12,7 @@ fn dead_connections_are_closed() {
         };
         let member = Member::with("dead", 1, |_| {}, options).await;
         let (mut dead, mut alive) = (connect(&member).await, connect(&member).await);
-        let responding = OsRuntime::spawn("alive", async move {
+        let responding = TestRuntime::spawn("alive", async move {
             while let Some(received) = read_frame(&mut alive).await {
                 if received.is_ping() {
                     let mut pong = frame(PING, 0, &received.payload);
@@ -26,8 +26,8 @@ fn dead_connections_are_closed() {
             pings += u32::from(frame.is_ping());
         }
         assert!(pings > 0);
-        OsRuntime::sleep(Duration::from_millis(200)).await;
-        let closed = timeout::<OsRuntime, _>(Duration::from_millis(1), responding).await;
+        TestRuntime::sleep(Duration::from_millis(200)).await;
+        let closed = timeout::<TestRuntime, _>(Duration::from_millis(1), responding).await;
         assert!(closed.is_none(), "a client that responds keeps its connection");
         member.stop().await;
     });
@@ -47,7 +47,7 @@ fn active_clients_are_not_pinged() {
         stream.write_all(&open_stream(1, "/etcdserverpb.KV/Put")).await.expect("sent");
         // The client sends frames for three intervals.
         for _ in 0..30 {
-            OsRuntime::sleep(Duration::from_millis(50)).await;
+            TestRuntime::sleep(Duration::from_millis(50)).await;
             stream.write_all(&ping()).await.expect("sent");
             while let Some(frame) = read_frame(&mut stream).await {
                 assert!(!frame.is_ping());
@@ -57,9 +57,9 @@ fn active_clients_are_not_pinged() {
             }
         }
         // The first ping comes one interval after the last frame.
-        let idle_since = OsRuntime::now();
+        let idle_since = TestRuntime::now();
         while read_frame(&mut stream).await.expect("a ping").kind != PING {}
-        let after = OsRuntime::now() - idle_since;
+        let after = TestRuntime::now() - idle_since;
         assert!(after >= Duration::from_millis(450), "{after:?}");
         member.stop().await;
     });

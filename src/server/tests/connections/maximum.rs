@@ -10,7 +10,7 @@ fn unused_connections_give_way() {
         let mut first = member.kv().await;
         first.put(put("a", "1")).await.expect("a put");
         let (mut silent, _idle) =
-            (connect(&member).await, OsNet.dial(&member.address).await.expect("a connection"));
+            (connect(&member).await, TestNet.dial(&member.address).await.expect("a connection"));
         let mut second = member.kv().await;
         second.put(put("a", "2")).await.expect("a put of a new client");
         while read_frame(&mut silent).await.is_some() {}

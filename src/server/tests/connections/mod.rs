@@ -64,7 +64,7 @@ fn open_stream(id: u8, path: &str) -> Vec<u8> {
 
 /// Connects and sends the preface with empty SETTINGS.
 async fn connect(member: &Member) -> impl Stream + use<> {
-    let mut stream = OsNet.dial(&member.address).await.expect("a connection");
+    let mut stream = TestNet.dial(&member.address).await.expect("a connection");
     stream.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n").await.expect("sent");
     stream.write_all(&frame(SETTINGS, 0, &[])).await.expect("sent");
     stream

@@ -17,7 +17,7 @@ async fn wait_for_charge(member: &Member, is_expected: impl Fn(usize) -> bool) {
         if is_expected(charged_bytes(member)) {
             return;
         }
-        OsRuntime::sleep(Duration::from_millis(5)).await;
+        TestRuntime::sleep(Duration::from_millis(5)).await;
     }
     panic!("{} bytes are charged", charged_bytes(member));
 }
@@ -35,7 +35,7 @@ fn announced_bytes_take_no_memory() {
                 stream.write_all(&frame(DATA, id, ANNOUNCEMENT)).await.expect("sent");
             }
             wait_for_charge(&member, |bytes| bytes >= 51 * 8 * 1024).await;
-            OsRuntime::sleep(Duration::from_millis(20)).await;
+            TestRuntime::sleep(Duration::from_millis(20)).await;
             assert!(charged_bytes(&member) < 51 * 100 * 1024, "{method}: {}", charged_bytes(&member));
             drop(stream);
             wait_for_charge(&member, |bytes| bytes == 0).await;
@@ -66,7 +66,7 @@ fn unfinished_requests_leave_memory_to_others() {
             for id in (1..=41).step_by(2) {
                 begin_put(stream, id, 3).await;
                 // The connection's window has space for some of them.
-                OsRuntime::sleep(Duration::from_millis(2)).await;
+                TestRuntime::sleep(Duration::from_millis(2)).await;
             }
         }
         wait_for_charge(&member, |bytes| bytes > 1_800_000).await;
@@ -90,7 +90,7 @@ fn a_request_must_arrive_in_time() {
         let member = Member::with("late-request", 1, short, ServerOptions::default()).await;
         for method in [PUT, "/etcdserverpb.Watch/Watch", "/etcdserverpb.Cluster/MemberList"] {
             let mut stream = connect(&member).await;
-            let began = OsRuntime::now();
+            let began = TestRuntime::now();
             stream.write_all(&open_stream(1, method)).await.expect("sent");
             stream.write_all(&frame(DATA, 1, ANNOUNCEMENT)).await.expect("sent");
             let refusal = loop {
@@ -102,7 +102,7 @@ fn a_request_must_arrive_in_time() {
                 }
             };
             assert!(!refusal.payload.is_empty());
-            assert!(OsRuntime::now() - began >= Duration::from_millis(350), "{method}");
+            assert!(TestRuntime::now() - began >= Duration::from_millis(350), "{method}");
         }
         member.stop().await;
     });

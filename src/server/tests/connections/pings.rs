@@ -65,7 +65,7 @@ fn open_streams_and_responses_allow_pings() {
         stream.write_all(&open_stream(1, PUT)).await.expect("sent");
         for _ in 0..8 {
             assert_eq!(send_ping(&mut stream).await, Ok(()));
-            OsRuntime::sleep(Duration::from_millis(25)).await;
+            TestRuntime::sleep(Duration::from_millis(25)).await;
         }
         // Each response allows one more ping. The requests end without a message, so they fail at once.
         for id in (3..40).step_by(2) {

@@ -118,11 +118,11 @@ fn requests_without_a_leader() {
         let request = put_with_metadata("client-api-version", version);
         let invalid = refused_with(Code::InvalidArgument, "etcdserver: invalid client api version");
         assert_eq!(refusal(kv.put(request).await), invalid);
-        let begin = OsRuntime::now();
+        let begin = TestRuntime::now();
         let request = put_with_metadata("grpc-timeout", MetadataValue::from_static("200m"));
         let expired = refused_with(Code::DeadlineExceeded, "context deadline exceeded");
         assert_eq!(refusal(kv.put(request).await), expired);
-        let after = OsRuntime::now() - begin;
+        let after = TestRuntime::now() - begin;
         assert!(after >= Duration::from_millis(200) && after < Duration::from_secs(3), "{after:?}");
         member.stop().await;
     });

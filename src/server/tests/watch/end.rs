@@ -48,7 +48,7 @@ fn a_half_closed_stream_goes_on() {
         for revision in first..first + 5 {
             let response = next().await;
             assert_eq!(response.events[0].kv.as_ref().expect("a record").mod_revision, revision);
-            OsRuntime::sleep(Duration::from_millis(30)).await;
+            TestRuntime::sleep(Duration::from_millis(30)).await;
             client.put(put("a", "2")).await.expect("a put");
         }
         member.stop().await;
@@ -70,11 +70,11 @@ fn streams_end_when_the_member_stops() {
         let member = Member::start("w23", 1).await;
         let mut stream = Stream::open(&member).await;
         assert!(stream.create(on("a", "")).await.created);
-        let begin = OsRuntime::now();
+        let begin = TestRuntime::now();
         let (end, ()) = futures_util::join!(stream.end(), member.stop());
         // etcd's Go client resumes its watches after this code and gives them up after most others.
         assert_eq!(end, refused_with(Code::Unavailable, "etcdserver: server stopped"));
-        assert!(OsRuntime::now() - begin < Duration::from_secs(4));
+        assert!(TestRuntime::now() - begin < Duration::from_secs(4));
     });
 }
 
@@ -146,7 +146,7 @@ fn a_client_that_does_not_read_is_held_back() {
             let mut before = usize::MAX;
             while sent.get() != before {
                 before = sent.get();
-                OsRuntime::sleep(Duration::from_millis(200)).await;
+                TestRuntime::sleep(Duration::from_millis(200)).await;
             }
             assert!(before < REQUESTS - 1, "the server read all requests");
             for _ in 0..REQUESTS {

@@ -15,7 +15,7 @@ fn quiet_watchers_get_progress() {
         let member = member_with_interval("w18", 1).await;
         let mut client = member.kv().await;
         let mut stream = Stream::open(&member).await;
-        let begin = OsRuntime::now();
+        let begin = TestRuntime::now();
         assert!(stream.create(on("a", "")).await.created);
         let create = pb::WatchCreateRequest { progress_notify: true, ..on("b", "") };
         assert_eq!(stream.create(create.clone()).await.watch_id, 1);
@@ -30,7 +30,7 @@ fn quiet_watchers_get_progress() {
                 "the only watcher that wants progress and has reached its start"
             );
             assert!(header(&progress) <= 2);
-            assert!(OsRuntime::now() - begin >= Duration::from_millis(100) * n);
+            assert!(TestRuntime::now() - begin >= Duration::from_millis(100) * n);
         }
         assert_eq!(header(&stream.next().await), 2);
         member.stop().await;
@@ -47,12 +47,12 @@ fn busy_watchers_are_skipped() {
         let create = pb::WatchCreateRequest { progress_notify: true, ..on("a", "") };
         assert!(stream.create(create).await.created);
         client.put(put("a", "1")).await.expect("a put");
-        let begin = OsRuntime::now();
+        let begin = TestRuntime::now();
         assert_eq!(stream.next().await.events.len(), 1);
         let progress = stream.next().await;
         assert!(is_progress(&progress) && progress.watch_id == 0);
         // The first tick after the event was skipped, so this is the second: one interval at least.
-        assert!(OsRuntime::now() - begin >= Duration::from_millis(400));
+        assert!(TestRuntime::now() - begin >= Duration::from_millis(400));
         member.stop().await;
     });
 }
