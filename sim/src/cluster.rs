@@ -2,11 +2,12 @@
 
 pub mod backup;
 pub mod certificates;
+pub mod discovery;
 pub mod flags;
 pub mod host;
 mod process;
 mod shape;
-mod spelling;
+pub mod spelling;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -121,7 +122,8 @@ impl Cluster {
         if self.moves_members && has_restarted {
             self.set_flag(node, "advertise-client-urls", &client_urls(node, true).join(","));
         }
-        let mut config = spelling::plainly(&self.host(node), &self.flags(node))?;
+        let mut random = self.world.stream("spelling", self.world.now_ns() + u64::from(node.0));
+        let mut config = spelling::randomly(&self.host(node), &self.flags(node), &mut random)?;
         flags::scale_down(&mut config.options, shape);
         if let Some((options, backup)) = config.options.backup.as_mut().zip(self.backup.as_ref()) {
             options.bases = backup.bases;

@@ -20,7 +20,9 @@ pub fn read(
     read_file: impl FnOnce(&str) -> io::Result<String>,
 ) -> FlagValues {
     // An empty variable counts as unset.
-    let is_set = |(name, value): &(String, String)| name.starts_with("ETCD_") && !value.is_empty();
+    let is_set = |(name, value): &(String, String)| {
+        name.starts_with("ETCD_") && (!value.is_empty() || mutant!(EmptyVariableCounts))
+    };
     let variables: Vec<(String, String)> = variables.into_iter().filter(is_set).collect();
     let mut values = read_arguments(arguments.into_iter());
     let variable = variables.iter().find(|(name, _)| name == FILE_VARIABLE).map(|(_, value)| value.as_str());

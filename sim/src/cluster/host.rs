@@ -5,7 +5,7 @@ use std::path::Path;
 
 use etched::cli::Options;
 use etched::embed::{Host, PlainDirectory};
-use etched::runtime::{Disk, Machine};
+use etched::runtime::{Disk, Machine, Runtime};
 
 use crate::world::{NodeId, SimDisk, SimNet, SimRuntime, World};
 
@@ -28,6 +28,11 @@ fn locate(path: &Path) -> Option<(NodeId, &str)> {
     Some((NodeId(number.parse().ok()?), inside))
 }
 
+/// Sets host and port of each SRV record of `name`.
+pub fn set_services(world: &World, name: &str, records: Vec<(String, u16)>) {
+    world.write_file(&format!("dns/{name}"), serde_json::json!(records).to_string().into_bytes());
+}
+
 impl Machine for SimHost {
     type Runtime = SimRuntime;
 
@@ -43,6 +48,15 @@ impl Machine for SimHost {
         let (node, inside) = locate(path).ok_or(io::ErrorKind::NotFound)?;
         let disk = self.world.disk_of(node);
         Ok(if inside.is_empty() { disk } else { disk.subdirectory(inside) })
+    }
+
+    /// As from a name server, the records come in varying order.
+    async fn services(&self, name: &str) -> io::Result<Vec<(String, u16)>> {
+        let Ok(zone) = SimRuntime::read_file(&format!("dns/{name}")) else { return Ok(Vec::new()) };
+        let mut records: Vec<(String, u16)> = serde_json::from_slice(&zone)?;
+        let first = self.node.0 as usize % records.len();
+        records.rotate_left(first);
+        Ok(records)
     }
 
     fn write_file(&self, path: &str, content: &[u8], _mode: u32) -> io::Result<()> {

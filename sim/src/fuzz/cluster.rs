@@ -34,6 +34,7 @@ fn decode(input: &mut Input<'_>) -> (Scenario, u64, Plan) {
     let leases = fates.filter(|(_, at)| bit(*at) == 1).map(|(fate, _)| (fate, 1)).collect();
     let scenario = Scenario {
         flags: Default::default(),
+        discovery: false,
         locks_without_lease: false,
         encrypted: false,
         about: "a run of the fuzzer".to_string(),

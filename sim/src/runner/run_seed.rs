@@ -15,7 +15,7 @@ use super::script::Script;
 use super::verdict::Verdict;
 use crate::check::{CheckConfig, Checks, EndState, MisconfiguredMember, Violation};
 use crate::clients::start_clients;
-use crate::cluster::{Cluster, ClusterOptions, backup, is_refusal};
+use crate::cluster::{Cluster, ClusterOptions, backup, discovery, is_refusal, spelling};
 use crate::counters::{Counter, Counters};
 use crate::faults::{Impairments, Nemesis, UsualLinks, heal, limit_links};
 use crate::names::name_members;
@@ -136,6 +136,9 @@ fn connect_checks(context: &RunContext, cluster: &Cluster) {
     let mut misconfigured = MisconfiguredMember::default();
     context.world.set_observer(Box::new(move |seen| {
         let Seen { node, observation, .. } = seen;
+        if discovery::is_registry(&members, *node) {
+            return;
+        }
         run.record(|| Event::Observation { node: *node, observation: observation.clone() });
         if members.is_misconfigured(seen.node) {
             return run.judge(misconfigured.on_own_observation(&seen.observation));
@@ -151,7 +154,7 @@ fn connect_checks(context: &RunContext, cluster: &Cluster) {
     }));
     let (run, members) = (context.clone(), cluster.clone());
     context.world.set_sync_hook(Box::new(move |event| {
-        if !members.is_misconfigured(event.node) {
+        if !members.is_misconfigured(event.node) && !discovery::is_registry(&members, event.node) {
             run.checks().on_disk_sync(event.node.0, event.path, event.image);
         }
     }));
@@ -234,6 +237,11 @@ fn check_leader_reports(run: &RunContext, cluster: &Cluster) {
 /// Schedules the first start of every member.
 fn start_members(run: &RunContext, cluster: &Cluster, scenario: &Scenario) {
     let world = &run.world;
+    if scenario.discovery {
+        discovery::set_up(cluster);
+    }
+    let first = cluster.members[0];
+    run.judge(spelling::check(&cluster.host(first), &cluster.flags(first), &mut world.stream("mistakes", 0)));
     let mut random = world.stream("boot", 0);
     if scenario.misconfigured_member && random.coin() {
         let node = NodeId(1 + random.below(cluster.members.len() as u64) as u32);

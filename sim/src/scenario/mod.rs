@@ -136,6 +136,9 @@ pub struct Scenario {
     /// Whether, in half of the seeds, one member is first started with another initial cluster.
     #[serde(default)]
     pub misconfigured_member: bool,
+    /// Whether members find each other by discovery instead of `--initial-cluster`.
+    #[serde(default)]
+    pub discovery: bool,
     /// Whether members die between the write of their identity file and their first vote.
     #[serde(default)]
     pub bootstrap_deaths: bool,

@@ -30,6 +30,7 @@ mod auth;
 mod backup;
 mod checkpoint;
 mod codec;
+mod config;
 mod lease;
 mod members;
 mod mvcc;
@@ -43,8 +44,8 @@ mod wal;
 mod watch;
 
 pub(crate) use {
-    auth::*, backup::*, checkpoint::*, codec::*, lease::*, members::*, mvcc::*, node::*, raft::*, server::*,
-    state::*, tls::*, wal::*, watch::*,
+    auth::*, backup::*, checkpoint::*, codec::*, config::*, lease::*, members::*, mvcc::*, node::*, raft::*,
+    server::*, state::*, tls::*, wal::*, watch::*,
 };
 
 /// All mutants by module.
@@ -53,6 +54,7 @@ const MODULES: &[&[Mutant]] = &[
     backup::ALL,
     checkpoint::ALL,
     codec::ALL,
+    config::ALL,
     lease::ALL,
     members::ALL,
     mvcc::ALL,

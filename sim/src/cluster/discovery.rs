@@ -1,0 +1,65 @@
+//! Members that find each other in SRV records or in the registry of another cluster.
+
+use std::time::Duration;
+
+use etched::embed::{Config, Member};
+use etched::grpc_client::KeysClient;
+use etched::runtime::{Machine, Runtime};
+
+use super::host::{SimHost, mount_point, set_services};
+use super::{CLIENT_PORT, Cluster, PEER_PORT, certificates};
+use crate::world::{NodeId, SimRuntime};
+
+/// The name of the machine with the other cluster.
+const REGISTRY: &str = "registry";
+const TOKEN: &str = "8c1f";
+
+/// Replaces `--initial-cluster` of all members by the flags of a discovery.
+pub fn set_up(cluster: &Cluster) {
+    let world = &cluster.world;
+    let mut random = world.stream("discovery", 0);
+    let flags = if random.coin() {
+        let (name, suffix) = if random.coin() { ("blue", "-blue") } else { ("", "") };
+        let service = if certificates::is_encrypted(world) { "etcd-server-ssl" } else { "etcd-server" };
+        let records = cluster.members.iter().map(|node| (node.ip(), PEER_PORT));
+        set_services(world, &format!("_{service}{suffix}._tcp.example.org"), records.collect());
+        [("discovery-srv", "example.org".to_owned()), ("discovery-srv-name", name.to_owned())]
+    } else {
+        let node = world.add_node(REGISTRY);
+        let delay = Duration::from_millis(random.below(1500));
+        world.start(node, run_registry(cluster.host(node), cluster.members.len(), delay));
+        // Nothing listens on the first endpoint.
+        let endpoints = format!("{},http://{}", node.address(1), node.address(CLIENT_PORT));
+        [("discovery-endpoints", endpoints), ("discovery-token", TOKEN.to_owned())]
+    };
+    for node in &cluster.members {
+        cluster.unset_flag(*node, "initial-cluster");
+        flags.iter().for_each(|(name, value)| cluster.set_flag(*node, name, value));
+    }
+}
+
+/// Whether `node` runs the other cluster, which the checks do not judge.
+pub fn is_registry(cluster: &Cluster, node: NodeId) -> bool {
+    !cluster.members.contains(&node) && cluster.world.name(node) == REGISTRY
+}
+
+/// Runs a cluster of one member, in which the operator has announced a cluster of `size`.
+async fn run_registry(host: SimHost, size: usize, delay: Duration) {
+    SimRuntime::sleep(delay).await;
+    let flags = vec![
+        format!("--data-dir={}", mount_point(host.node)),
+        format!("--listen-client-urls=http://{}", host.node.address(CLIENT_PORT)),
+        format!("--listen-peer-urls=http://{}", host.node.address(PEER_PORT)),
+    ];
+    let mut config = Config::read(host.clone(), flags, Vec::new()).expect("valid flags");
+    config.options.node.segment_bytes = 64 * 1024;
+    let member = Member::start(config);
+    let address = member.ready().await.expect("a machine without faults").remove(0);
+    let mut client = KeysClient::connect::<SimRuntime>(&host.net(), &address, None).await.expect("it serves");
+    // A member of a cluster whose token begins like ours.
+    let other = client.put(&format!("/_etcd/registry/{TOKEN}0/members/1"), "other=http://other:2380").await;
+    let own = client.put(&format!("/_etcd/registry/{TOKEN}/_config/size"), &size.to_string()).await;
+    other.and(own).expect("a machine without faults");
+    let end = member.ended().await;
+    panic!("the registry has ended: {end:?}");
+}
