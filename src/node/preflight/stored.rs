@@ -66,7 +66,8 @@ impl Stored {
             }
             // A founder creates the checkpoint's folder after its log, and would begin an empty cluster again.
             None => {
-                !scan.has_segments && identity.is_founder && disk.list(checkpoint::DIRECTORY).await.is_ok()
+                let has_folder = |names: Vec<String>| names.iter().any(|name| name == checkpoint::DIRECTORY);
+                !scan.has_segments && identity.is_founder && disk.list("").await.is_ok_and(has_folder)
             }
         };
         if is_log_lost {
