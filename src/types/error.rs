@@ -178,7 +178,7 @@ errors! {
     /// etcd:ERR56.
     BadLeaderTransferee, FailedPrecondition, "etcdserver: bad leader transferee";
     /// etcd:ERR65.
-    LeaderTransferTimeout, Unavailable, "etcdserver: request timed out, leader transfer took too long";
+    LeaderTransferTimeout, Unknown, "etcdserver: request timed out, leader transfer took too long";
     /// etcd:ERR62.
     RequestCanceled, Canceled, "etcdserver: request canceled";
     /// etcd:ERR63.

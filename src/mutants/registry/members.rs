@@ -29,4 +29,20 @@ mutants! {
     NewVoterStaysLearner => "new-voter-stays-learner", "members", ["cluster:liveness"];
     /// A linearizable MemberList does not wait for a read index.
     StaleMemberList => "stale-member-list", "members", ["cluster:member-list"];
+    /// The quorum of started members that an addition needs is computed without the new voter.
+    NewVoterNotInQuorum => "new-voter-not-in-quorum", "reconfiguration", ["cluster:reconfiguration"];
+    /// A member is added only if all voters are connected, although a quorum would do.
+    AdditionNeedsAllVoters => "addition-needs-all-voters", "reconfiguration", ["cluster:reconfiguration"];
+    /// A connected voter is removed although the connected rest is no quorum.
+    RemovalIgnoresHealth => "removal-ignores-health", "reconfiguration", ["cluster:reconfiguration"];
+    /// A learner is promoted however much of the log it lacks.
+    LaggingLearnerPromoted => "lagging-learner-promoted", "reconfiguration", ["cluster:reconfiguration"];
+    /// MoveLeader succeeds when any other member leads.
+    AnySuccessorCounts => "any-successor-counts", "reconfiguration", ["cluster:reconfiguration"];
+    /// A peer URL may have a path or a space before its port.
+    PathInPeerUrl => "path-in-peer-url", "reconfiguration", ["cluster:reconfiguration"];
+    /// A downgrade may lead to any version.
+    AnyDowngradeTarget => "any-downgrade-target", "downgrades", ["cluster:version"];
+    /// The leader does not end a downgrade that is complete.
+    DowngradeNeverEnds => "downgrade-never-ends", "downgrades", ["cluster:version"];
 }

@@ -44,7 +44,7 @@ impl<R: Runtime> Node<R> {
         self.permit_admin(context)?;
         let target = ClusterVersion::parse(version).ok_or(Error::WrongDowngradeFormat)?;
         let view = self.read_barrier(context).await?;
-        if ClusterVersion::PRESENT.previous() != Some(target) {
+        if ClusterVersion::PRESENT.previous() != Some(target) && !mutant!(AnyDowngradeTarget) {
             return Err(Error::InvalidDowngradeTarget);
         }
         if view.downgrade().is_some() {
@@ -99,6 +99,7 @@ pub async fn end_when_complete<R: Runtime>(node: Node<R>) {
         let Some(downgrade) = node.view().downgrade() else { continue };
         let newest = node.inner.consensus.newest_levels();
         let is_complete = newest.is_some_and(|(_, highest)| highest < downgrade.newer_level);
+        mutant!(DowngradeNeverEnds if is_complete => continue);
         if is_complete
             && node.leads()
             && node.propose_as_leader(Command::Downgrade(DowngradeStep::End)).await.is_ok()

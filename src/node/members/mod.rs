@@ -134,7 +134,9 @@ impl<R: Runtime> Node<R> {
         }
         let limit = Duration::from_millis(request_timeout_ms(self.inner.config.election_timeout_ms));
         let moved = timeout::<R, _>(limit, self.inner.consensus.transfer_leadership_to(target)).await;
-        moved.ok_or(Error::LeaderTransferTimeout)
+        // If the target is down, another member wins the election.
+        let has_moved = self.inner.consensus.status().leader == Some(target) || mutant!(AnySuccessorCounts);
+        moved.filter(|()| has_moved).ok_or(Error::LeaderTransferTimeout)
     }
 
     /// Whether this member is a learner in the member list (etcd:CL10).
@@ -166,9 +168,11 @@ impl<R: Runtime> Node<R> {
 
 /// Errors: BadPeerUrls (etcd:CL1).
 fn checked_urls(mut urls: Vec<String>) -> Result<Vec<String>, Error> {
+    let is_host =
+        |host: &str| !host.is_empty() && (!host.contains(['/', '?', '#', ' ']) || mutant!(PathInPeerUrl));
     let is_valid = |url: &String| {
         let rest = url.strip_prefix("http://").or_else(|| url.strip_prefix("https://"));
-        let port = rest.and_then(|rest| rest.rsplit_once(':')).filter(|(host, _)| !host.is_empty());
+        let port = rest.and_then(|rest| rest.rsplit_once(':')).filter(|(host, _)| is_host(host));
         port.is_some_and(|(_, port)| port.parse::<u16>().is_ok())
     };
     urls.sort();

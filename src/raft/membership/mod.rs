@@ -194,9 +194,9 @@ impl<R: Runtime> RaftMember<R> {
                 }
             }
             MemberChange::Add(_) => {
-                // One more voter restores a cluster of two that has lost a member.
-                let (started, total) = (voters.iter().filter(|(_, started)| *started).count(), voters.len());
-                let is_safe = (started, total) == (1, 2) || started > total / 2;
+                let started = voters.iter().filter(|(_, started)| *started).count();
+                let is_safe = started >= needed_to_grow(voters.len());
+                mutant!(NewVoterNotInQuorum => let is_safe = started > voters.len() / 2);
                 if rules.strict && !is_safe {
                     return Err(Error::NotEnoughStartedMembers);
                 }
@@ -220,9 +220,11 @@ impl<R: Runtime> RaftMember<R> {
         }
     }
 
-    /// Whether all voters have been connected for a while. Errors: Unhealthy.
+    /// Whether enough voters for one more member have been connected for a while. Errors: Unhealthy.
     fn check_health(&self, voters: &[(u64, bool)]) -> Result<(), Error> {
-        let is_healthy = voters.iter().all(|(id, _)| self.is_connected(*id));
+        let connected = voters.iter().filter(|(id, _)| self.is_connected(*id)).count();
+        let is_healthy = connected >= needed_to_grow(voters.len());
+        mutant!(AdditionNeedsAllVoters => let is_healthy = connected == voters.len());
         if is_healthy || !self.change_rules.strict { Ok(()) } else { Err(Error::Unhealthy) }
     }
 
@@ -239,6 +241,7 @@ impl<R: Runtime> RaftMember<R> {
         }
         let is_down = removed != self.local.member_id && self.peers.connected_since(removed).is_none();
         let connected = voters.iter().filter(|(id, _)| self.is_connected(*id)).count();
+        mutant!(RemovalIgnoresHealth => return Ok(()));
         // A member that is down is no part of the active quorum.
         if is_down || connected > 1 + (voters.len() - 1) / 2 { Ok(()) } else { Err(Error::Unhealthy) }
     }
@@ -246,6 +249,7 @@ impl<R: Runtime> RaftMember<R> {
     /// Whether a learner has 90 % of the leader's log (etcd:CL4).
     fn check_progress(&self, learner: u64) -> Result<(), Error> {
         let (matched, last) = self.progress(learner);
+        mutant!(LaggingLearnerPromoted if matched.is_some() => return Ok(()));
         if matched.is_some_and(|matched| matched >= last / 10 * 9) {
             Ok(())
         } else {
@@ -287,6 +291,11 @@ impl<R: Runtime> RaftMember<R> {
             }
         }
     }
+}
+
+/// How many of `voters` make a quorum once there is one more. A cluster of one could never grow by that rule.
+fn needed_to_grow(voters: usize) -> usize {
+    if voters == 1 { 1 } else { voters.div_ceil(2) + 1 }
 }
 
 /// Raft's membership after a change. `None` if no voter would be left: a new one must be promoted first.
