@@ -32,9 +32,11 @@ impl Outcome {
 }
 
 /// Whether the member refused a request before it proposed anything, so that the request never takes effect: too
-/// large, too many requests (etcd:ERR25, etcd:ERR26), or no leader for a client that requires one (etcd:M1).
+/// large, too many requests (etcd:ERR25, etcd:ERR26), no leader for a client that requires one (etcd:M1), or a
+/// learner (etcd:CL10).
 pub(super) fn is_never_proposed(failure: &Failure) -> bool {
-    let refusals = ["request is too large", "too many requests", "no leader"];
+    let refusals =
+        ["request is too large", "too many requests", "no leader", "rpc not supported for learner"];
     failure.text.strip_prefix("etcdserver: ").is_some_and(|text| refusals.contains(&text))
 }
 

@@ -62,7 +62,12 @@ pub fn check(history: &[Operation]) -> Checked {
         let mut candidates: Vec<usize> =
             pending.into_iter().filter(|at| operations[*at].called < first_return).collect();
         candidates.sort_by_key(|at| std::cmp::Reverse(operations[*at].returned.unwrap_or(u64::MAX)));
-        for at in candidates {
+        for (place, at) in candidates.iter().copied().enumerate() {
+            // Equal requests without an outcome are interchangeable, so one of them will do.
+            let is_twin = |other: &usize| operations[*other].request == operations[at].request;
+            if operations[at].returned.is_none() && candidates[..place].iter().any(is_twin) {
+                continue;
+            }
             let mut next = model.clone();
             let response = next.apply(&operations[at].request).map(Response::normalized);
             let fits = match &operations[at].outcome {

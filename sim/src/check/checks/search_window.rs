@@ -3,7 +3,7 @@
 
 use etched_testkit::Request;
 
-use crate::check::operation::{OpId, Outcome, is_ambiguous};
+use crate::check::operation::{OpId, Outcome, is_ambiguous, is_never_proposed};
 use crate::check::violation::Checked;
 use crate::check::wgl::{self, Operation};
 
@@ -64,7 +64,7 @@ impl SearchWindow {
         };
         let is_unknown = match outcome {
             Outcome::Response(_) => false,
-            Outcome::Failure(failure) => is_ambiguous(failure),
+            Outcome::Failure(failure) => is_ambiguous(failure) && !is_never_proposed(failure),
             Outcome::Unknown => true,
         };
         operation.returned = (!is_unknown).then_some(self.clock);
