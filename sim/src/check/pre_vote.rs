@@ -43,6 +43,8 @@ pub struct PreVote {
     running: BTreeSet<u32>,
     healthy_since: BTreeMap<u32, u64>,
     members: BTreeMap<u32, u64>,
+    /// The ids of the voters, as each node knows them.
+    memberships: BTreeMap<u32, Vec<u64>>,
     /// The highest term in which each node was a candidate.
     candidacies: BTreeMap<u32, u64>,
     leader: Option<Leader>,
@@ -64,6 +66,7 @@ impl PreVote {
             running: BTreeSet::new(),
             healthy_since: BTreeMap::new(),
             members: BTreeMap::new(),
+            memberships: BTreeMap::new(),
             candidacies: BTreeMap::new(),
             leader: None,
             leading: BTreeMap::new(),
@@ -128,6 +131,10 @@ impl PreVote {
             Observation::RoleChanged { term, .. } => {
                 self.leader.take_if(|leader| leader.node == node && leader.term <= *term);
             }
+            Observation::Membership(members) => {
+                let voters = members.iter().filter(|member| !member.is_learner);
+                self.memberships.insert(node, voters.map(|member| member.id).collect());
+            }
             Observation::VoteSaved(vote) => {
                 let is_own = vote.voted_for.is_some() && vote.voted_for == self.members.get(&node).copied();
                 if is_own && !vote.committed && self.candidacies.get(&node) < Some(&vote.term) {
@@ -142,6 +149,12 @@ impl PreVote {
 
     /// Enough voters must have been able to grant `node` a pre-vote, unless a leader has handed over to it.
     fn check_candidacy(&mut self, time_ns: u64, node: u32, term: u64) -> Checked {
+        // The candidate asks the voters that it knows.
+        let node_of = |id: &u64| self.members.iter().find(|(_, member)| *member == id).map(|(node, _)| *node);
+        let known = self.memberships.get(&node).filter(|ids| !ids.is_empty());
+        if let Some(voters) = known.and_then(|ids| ids.iter().map(node_of).collect()) {
+            self.voters = voters;
+        }
         let quorum = self.voters.len() / 2 + 1;
         let is_out_of_reach = |voter: &&u32| **voter != node && self.is_out_of_reach(time_ns, node, **voter);
         let mut refusing: BTreeSet<u32> = self.voters.iter().filter(is_out_of_reach).copied().collect();
