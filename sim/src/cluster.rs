@@ -150,6 +150,11 @@ impl Cluster {
         lock(&self.flags).get(&node)?.get(name).cloned()
     }
 
+    /// The client URLs that the member advertises.
+    pub fn client_urls(&self, node: NodeId) -> Vec<String> {
+        self.flag(node, "advertise-client-urls").unwrap_or_default().split(',').map(str::to_owned).collect()
+    }
+
     /// Gives the member a flag from its next start on.
     pub fn set_flag(&self, node: NodeId, name: &str, value: &str) {
         lock(&self.flags).entry(node).or_default().insert(name.to_owned(), value.to_owned());
@@ -331,7 +336,7 @@ impl Cluster {
     /// Whether the member list has the URLs of all open members, and what they have acknowledged.
     pub fn is_published(&self) -> bool {
         let is_listed = |node: &NodeId| {
-            let urls = client_urls(*node, self.moves_members && has_restarted(&self.world, *node));
+            let urls = self.client_urls(*node);
             self.node(*node).is_none_or(|open| {
                 let is_alone = self.members.len() == 1;
                 let is_own = |member: &Member| {

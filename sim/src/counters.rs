@@ -33,6 +33,24 @@ pub enum Counter {
     WatchesRefused,
     /// Applied writes of authenticated users.
     AuthorizedWrites,
+    /// Signed tokens that clients changed or signed themselves.
+    TokensAltered,
+    /// Completed replacements of the key that signs tokens.
+    KeyRotations,
+    /// Requests whose user was that of a certificate.
+    CertificateLogins,
+    /// Handshakes that a member rightly completed.
+    CertificatesAccepted,
+    /// Clients that a member rightly refused in a handshake.
+    CertificatesRefused,
+    /// Servers that a member dialled and rightly refused.
+    ServersRefused,
+    /// Certificate chains whose verdict was compared with that of Go.
+    ChainsTried,
+    CaRotations,
+    MemberChanges,
+    MemberChangesRefused,
+    DowngradeRequests,
     /// Writes of clients that fill the quota which were refused because it was used up.
     RefusalsForSpace,
     /// Earlier revisions that were restored from the continuous backup.

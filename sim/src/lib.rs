@@ -16,6 +16,7 @@ pub mod cli;
 mod clients;
 mod cluster;
 mod counters;
+mod credentials;
 mod faults;
 pub mod fuzz;
 mod git;

@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use etched_testkit::Request;
 use etched_testkit::histogram::Histogram;
 
+use crate::check::circumstances::Circumstances;
 use crate::check::{Awaited, Checked, Checks, Outcome, RequestNumber, Timing, Violation};
 use crate::counters::{Counter, Counters};
 use crate::timeline::{Event, Timeline};
@@ -68,6 +69,11 @@ impl RunContext {
     /// The checks, locked.
     pub fn checks(&self) -> MutexGuard<'_, Checks> {
         lock(&self.checks)
+    }
+
+    /// Who runs and who leads now.
+    pub fn circumstances(&self) -> Circumstances {
+        self.checks().circumstances(self.world.now_ns())
     }
 
     /// Reports an event to the checks and keeps their verdict.

@@ -36,6 +36,7 @@ pub(super) fn verify(method: SignMethod, key: &Key, token: &str, now: i64) -> Op
     }
     let claims = object(claims)?;
     let time = |name: &str, default: f64| claims.get(name).map_or(Some(default), Value::as_f64);
+    mutant!(SignedTokenLastsLonger => let now = now - 1);
     let now = now as f64;
     if now >= time("exp", f64::INFINITY)?.trunc() || now < time("nbf", f64::NEG_INFINITY)?.trunc() {
         return None;

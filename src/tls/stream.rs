@@ -136,6 +136,7 @@ impl<R: Runtime> Accepted<R> {
                 address::check(&net, &parsed, &stream.peer_address()).await?;
             }
             let is_user = endpoint.settings.client_cert_auth && !parsed.subject.common_name.is_empty();
+            mutant!(CertificateAlwaysNamesUser => let is_user = !parsed.subject.common_name.is_empty());
             user_name = is_user.then(|| parsed.subject.common_name.into());
         }
         let stream = TlsAcceptor::from(config).accept_with(stream, |new| *new = session).await?;

@@ -123,7 +123,7 @@ impl Verifier {
                 verify_tls13_signature_with_raw_key(message, &key, signed, &self.algorithms).is_ok()
             }
         };
-        if !is_signed {
+        if !is_signed && !mutant!(KeyPossessionIgnored) {
             let fault = "has a key that is too weak or did not sign the handshake";
             return Err(self.refuse(leaf.refusal(CertificateError::BadSignature, fault)));
         }
@@ -184,7 +184,7 @@ impl ServerCertVerifier for Verifier {
         if !self.conditions.accepts_any_server {
             let checked = self.check(certificate, intermediates, Purpose::Server, now);
             let (leaf, host) = (checked.map_err(|refusal| self.refuse(refusal))?, &self.conditions.host);
-            if !leaf.alt_names().covers(host) {
+            if !leaf.alt_names().covers(host) && !mutant!(ServerNameIgnored) {
                 let fault = format!("is not valid for name {host}; it is for {}", leaf.alt_names().hosts());
                 return Err(self.refuse(leaf.refusal(CertificateError::NotValidForName, fault)));
             }

@@ -14,10 +14,10 @@ mod retrying_writer;
 mod service_response;
 pub(crate) mod session;
 mod space_filler;
-mod untrusted_client;
 pub(crate) mod watcher;
 
 use operator::{backup, downgrader, maintenance, member_replacer};
+use operator::{certificate_rotator, chain_tester, reconfigurer, token_tester};
 
 use crate::cluster::Cluster;
 use crate::run_context::RunContext;
@@ -73,10 +73,7 @@ pub fn start_clients(run: &RunContext, cluster: &Cluster, scenario: &Scenario, p
         }
     }
     if plan.users {
-        let enables = !scenario.auth_stays_disabled;
-        let user = |run, node, number| auth_user::run(run, node, number, enables);
-        let users: Vec<u64> = (0..scenario.auth_users).map(|_| start.client(user)).collect();
-        start.client(|run, node, number| auth_user::run_admin(run, node, number, enables, users));
+        start_users(&mut start, cluster, scenario);
     }
     if varies(Variation::BulkWriter) {
         start.client(|run, node, number| bulk_writer::run(run, node, number, plan.cluster.max_request_bytes));
@@ -91,10 +88,26 @@ pub fn start_clients(run: &RunContext, cluster: &Cluster, scenario: &Scenario, p
     start.clients
 }
 
+/// Starts the users and their administrator. Chooses their credentials, so no member may have started.
+fn start_users(start: &mut Start<'_>, cluster: &Cluster, scenario: &Scenario) {
+    let enables = !scenario.auth_stays_disabled;
+    let certificates = auth_user::choose_certificates(start.run, cluster, scenario);
+    let user = |run, node, number| auth_user::run(run, node, number, enables, certificates);
+    let users: Vec<u64> = (0..scenario.auth_users).map(|_| start.client(user)).collect();
+    start.client(|run, node, number| auth_user::run_admin(run, node, number, enables, users));
+    if enables {
+        start.client(token_tester::run);
+        if let Some(keys) = auth_user::choose_tokens(start.run, cluster, scenario) {
+            start.client(|run, node, _| auth_user::rotate_key(run, node, keys));
+        }
+    }
+}
+
 /// Starts clients that look at the members themselves.
 fn start_operators(start: &mut Start<'_>, cluster: &Cluster, scenario: &Scenario) {
     if scenario.encrypted {
-        start.client(untrusted_client::run);
+        start.client(|run, node, _| certificate_rotator::run(run, node, cluster.clone(), scenario));
+        start.client(chain_tester::run);
     }
     for _ in 0..scenario.backup_clients {
         start.client(backup::run);
@@ -107,11 +120,13 @@ fn start_operators(start: &mut Start<'_>, cluster: &Cluster, scenario: &Scenario
         }
     }
     if scenario.downgrades {
-        start.client(|run, node, number| downgrader::run(run, node, number, cluster.clone()));
+        start.client(|run, node, _| downgrader::run(run, node, cluster.clone()));
     }
-    if scenario.replaces_members {
+    if scenario.reconfigures {
+        start.client(|run, node, _| reconfigurer::run(run, node, cluster.clone()));
+    } else if scenario.replaces_members {
         start.client(|run, node, number| member_replacer::run(run, node, number, cluster.clone()));
-    } else if !scenario.replaces_lost_members {
+    } else if !scenario.replaces_lost_members && !scenario.encrypted {
         // Its checks of the member list expect the first members.
         start.client(maintenance::run);
     }

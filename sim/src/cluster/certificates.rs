@@ -3,71 +3,112 @@
 use etched::tls::{CertificateFiles, FileFlag, SecureNet, TlsSettings};
 use etched_testkit::certificates::Authority;
 
+use super::host::mount_point;
+use super::{CLIENT_PORT, PEER_PORT};
+use crate::check::admission::Files;
+use crate::credentials::certificate::{Certificate, Identity, Signs, bundle};
+use crate::credentials::pem;
 use crate::world::{NodeId, SimRuntime, World};
 
-/// The certificate of the authority that all members trust, and a pinned one that is not a CA.
-const AUTHORITY: &str = "authority.pem";
-const REVOKED: &str = "revoked.crl";
-/// The common name of all members.
-const MEMBER: &str = "member";
+/// The folder of the clients. One with a certificate of its own has that in the folder with its machine's name.
+pub const CLIENTS: &str = "clients";
 
-/// Certificates that a member must refuse.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Invalid {
-    /// There is none.
-    Missing,
-    /// Another authority has signed it.
-    Foreign,
-    /// Its issuer is in the trusted file, but is not a CA.
-    Forged,
-    Revoked,
-    /// Only clients may use it.
+/// The two ports of a member, each with its own flags and files.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Side {
     Client,
+    Peer,
+}
+
+impl Side {
+    pub const BOTH: [Side; 2] = [Side::Client, Side::Peer];
+
+    /// The word in its flags, which is also the common name of those who connect.
+    pub fn name(self) -> &'static str {
+        if self == Side::Client { "client" } else { "peer" }
+    }
+
+    /// A flag that has no prefix on the client side.
+    pub fn flag(self, name: &str) -> String {
+        if self == Side::Client { name.to_owned() } else { format!("peer-{name}") }
+    }
+
+    pub fn port(self) -> u16 {
+        if self == Side::Client { CLIENT_PORT } else { PEER_PORT }
+    }
+
+    /// A host in the certificates of all who connect.
+    pub fn host(self) -> String {
+        format!("{}.allowed.test", self.name())
+    }
+
+    /// The folder of a member's files. `--auto-tls` looks there too, and so finds a key that follows from the seed.
+    pub fn folder(self, member: NodeId) -> String {
+        format!("{}/fixtures/{}", mount_point(member), self.name())
+    }
+
+    /// The CA with which the side begins.
+    pub fn first_ca(self) -> Certificate {
+        Certificate::root(1 + self as u64)
+    }
+
+    /// A certificate for a machine that may connect.
+    pub fn issue(self, issuer: &Certificate, serial: u64, node: NodeId) -> Certificate {
+        issuer.issue(serial, self.name(), vec![node.ip(), self.host()])
+    }
+
+    /// A certificate in the trusted file that is not a CA.
+    pub fn pinned(self) -> Certificate {
+        Certificate { signs: Signs::Nothing, common_name: self.name().to_owned(), ..Certificate::root(3) }
+    }
+
+    /// The files with which a member begins.
+    pub fn first_files(self, member: NodeId) -> Files {
+        let own = self.issue(&self.first_ca(), 10 + 2 * u64::from(member.0) + self as u64, member);
+        Files { own, trusted: vec![self.pinned(), self.first_ca()], revoked: Some(Vec::new()) }
+    }
 }
 
 /// Creates the certificates of the members and of the clients.
 pub fn create(world: &World, members: &[NodeId]) {
-    let (mut authority, mut foreign) = (Authority::new(1), Authority::new(2));
-    let write = |name: &str, issued: etched_testkit::certificates::Issued| {
-        world.write_file(&format!("{name}.pem"), issued.certificate.into_bytes());
-        world.write_file(&format!("{name}.key"), issued.key.into_bytes());
-        issued.serial
-    };
-    let mut pinned = Authority::not_a_ca(3);
-    world.write_file(AUTHORITY, format!("{}{}", authority.certificate, pinned.certificate).into_bytes());
-    write("forged", pinned.issue(MEMBER, &[]));
-    write("client", authority.issue("client", &[]));
-    write("foreign", foreign.issue(MEMBER, &[]));
-    let revoked = write("revoked", authority.issue(MEMBER, &[]));
-    world.write_file(REVOKED, [foreign.revoke(&[]), authority.revoke(&[revoked])].concat());
-    for member in members {
-        write(&member.to_string(), authority.issue(MEMBER, &[&member.ip()]));
+    let nobody = Authority::new(1).revoke(&[]);
+    for (member, side) in members.iter().flat_map(|member| Side::BOTH.map(|side| (*member, side))) {
+        let (folder, files) = (side.folder(member), side.first_files(member));
+        write_identity(world, &folder, &files.own.identity());
+        write_trusted(world, &folder, &files.trusted);
+        world.write_file(&format!("{folder}/revoked.crl"), nobody.clone());
     }
+    write_trusted(world, CLIENTS, &[Side::Client.first_ca()]);
+    name_client(world, CLIENTS, Side::Client.name());
 }
 
-/// Replaces the certificate of a member by a new one.
-pub fn renew(world: &World, member: NodeId, number: u64) {
-    let mut authority = Authority::new(1);
-    // Each number gives another key and serial number.
-    let issued = authority.issue_numbered(1000 + number, MEMBER, &[&member.ip()]);
-    world.write_file(&format!("{member}.pem"), issued.certificate.into_bytes());
-    world.write_file(&format!("{member}.key"), issued.key.into_bytes());
+/// Puts a client's certificate with this common name into `folder`.
+pub fn name_client(world: &World, folder: &str, common_name: &str) {
+    let certificate = Side::Client.first_ca().issue(4, common_name, vec![Side::Client.host()]);
+    write_identity(world, folder, &certificate.identity());
+}
+
+pub fn write_identity(world: &World, folder: &str, identity: &Identity) {
+    world.write_file(&format!("{folder}/cert.pem"), bundle(&identity.chain));
+    world.write_file(&format!("{folder}/key.pem"), pem("PRIVATE KEY", &identity.key).into_bytes());
+}
+
+pub fn write_trusted(world: &World, folder: &str, trusted: &[Certificate]) {
+    let trusted: Vec<Vec<u8>> = trusted.iter().map(Certificate::der).collect();
+    world.write_file(&format!("{folder}/ca.pem"), bundle(&trusted));
 }
 
 /// Whether the connections of this run are encrypted.
 pub fn is_encrypted(world: &World) -> bool {
-    world.has_file(AUTHORITY)
+    world.has_file(&format!("{CLIENTS}/ca.pem"))
 }
 
-fn file(path: String) -> FileFlag {
-    FileFlag { flag: "cert-file", path }
-}
-
-fn settings(certificate: &str) -> TlsSettings {
-    let (certificate, key) = (file(format!("{certificate}.pem")), file(format!("{certificate}.key")));
+/// The settings with the certificate in the folder `own`, and the CAs in the folder `trusted`.
+pub fn settings(own: &str, trusted: &str) -> TlsSettings {
+    let file = |folder: &str, name: &str| FileFlag { flag: "cert-file", path: format!("{folder}/{name}") };
     TlsSettings {
-        certificate: Some(CertificateFiles { certificate, key }),
-        trusted_ca: Some(file(AUTHORITY.to_owned())),
+        certificate: Some(CertificateFiles { certificate: file(own, "cert.pem"), key: file(own, "key.pem") }),
+        trusted_ca: Some(file(trusted, "ca.pem")),
         ..TlsSettings::default()
     }
 }
@@ -77,35 +118,24 @@ pub fn flags(world: &World, member: NodeId) -> Vec<(&'static str, String)> {
     if !is_encrypted(world) {
         return Vec::new();
     }
-    // Without `--client-cert-auth` certificates name no users, whom the checks of permissions would not know.
+    let [client, peer] = Side::BOTH.map(|side| side.folder(member));
     vec![
-        ("cert-file", format!("{member}.pem")),
-        ("key-file", format!("{member}.key")),
-        ("trusted-ca-file", AUTHORITY.to_owned()),
-        ("client-crl-file", REVOKED.to_owned()),
-        ("peer-cert-file", format!("{member}.pem")),
-        ("peer-key-file", format!("{member}.key")),
-        ("peer-trusted-ca-file", AUTHORITY.to_owned()),
-        ("peer-crl-file", REVOKED.to_owned()),
-        ("peer-cert-allowed-cn", MEMBER.to_owned()),
+        ("cert-file", format!("{client}/cert.pem")),
+        ("key-file", format!("{client}/key.pem")),
+        ("trusted-ca-file", format!("{client}/ca.pem")),
+        ("client-crl-file", format!("{client}/revoked.crl")),
+        ("peer-cert-file", format!("{peer}/cert.pem")),
+        ("peer-key-file", format!("{peer}/key.pem")),
+        ("peer-trusted-ca-file", format!("{peer}/ca.pem")),
+        ("peer-crl-file", format!("{peer}/revoked.crl")),
     ]
 }
 
 /// The network of a client on machine `node`.
 pub fn client_net(world: &World, node: NodeId) -> SecureNet<SimRuntime> {
-    let settings = if is_encrypted(world) { settings("client") } else { TlsSettings::default() };
-    SecureNet::new(world.net_of(node), settings).expect("the run's own certificates")
-}
-
-/// The network of a client on machine `node` whose certificate members must refuse.
-pub fn invalid_net(world: &World, node: NodeId, invalid: Invalid) -> SecureNet<SimRuntime> {
-    let settings = match invalid {
-        Invalid::Missing => TlsSettings { certificate: None, ..settings("client") },
-        Invalid::Foreign => settings("foreign"),
-        Invalid::Forged => settings("forged"),
-        Invalid::Revoked => settings("revoked"),
-        Invalid::Client => settings("client"),
-    };
+    let name = world.name(node);
+    let own = if world.has_file(&format!("{name}/cert.pem")) { &name } else { CLIENTS };
+    let settings = if is_encrypted(world) { settings(own, CLIENTS) } else { TlsSettings::default() };
     SecureNet::new(world.net_of(node), settings).expect("the run's own certificates")
 }
 
@@ -113,45 +143,4 @@ pub fn invalid_net(world: &World, node: NodeId, invalid: Invalid) -> SecureNet<S
 pub fn address(world: &World, member: NodeId, port: u16) -> String {
     let scheme = if is_encrypted(world) { "https" } else { "http" };
     format!("{scheme}://{}", member.address(port))
-}
-
-#[cfg(test)]
-mod tests {
-    use std::time::Duration;
-
-    use etched::runtime::{Listener, Net, Runtime, Stream, timeout};
-
-    use super::*;
-    use crate::world::{WorldConfig, isolated};
-
-    /// The time after which a member gives up a client that says nothing, in milliseconds.
-    fn silent_handshake() -> u64 {
-        let world = World::new(1, WorldConfig::default());
-        let member = world.add_node("n1");
-        create(&world, &[member]);
-        let (program, client) = (world.clone(), world.add_node("c1"));
-        world.start(client, async move {
-            SimRuntime::sleep(Duration::from_secs(1)).await;
-            let _silent = program.net_of(client).dial(&member.address(1)).await.expect("a connection");
-            SimRuntime::sleep(Duration::from_secs(60)).await;
-        });
-        let (sender, receiver) = tokio::sync::oneshot::channel();
-        let program = world.clone();
-        world.start(member, async move {
-            let net = SecureNet::<SimRuntime>::new(program.net_of(member), settings(&member.to_string()));
-            let listener = net.expect("certificates").listen(&address(&program, member, 1)).await;
-            let mut stream = listener.expect("a port").accept().await.expect("a connection");
-            let accepted = SimRuntime::now();
-            let established = timeout::<SimRuntime, _>(Duration::from_secs(50), stream.establish()).await;
-            assert!(established.is_some_and(|result| result.is_err()));
-            let _ = sender.send((SimRuntime::now() - accepted).as_millis() as u64);
-        });
-        world.run(async move { receiver.await.expect("the member reports") })
-    }
-
-    #[test]
-    fn a_handshake_has_ten_seconds() {
-        let waited = isolated(silent_handshake);
-        assert!((10_000..10_100).contains(&waited), "{waited} ms");
-    }
 }

@@ -65,6 +65,7 @@ fn decode(input: &mut Input<'_>) -> (Scenario, u64, Plan) {
         stagger_ms: if switches & 16 != 0 { 500 } else { 0 },
         replaces_lost_members: false,
         replaces_members: false,
+        reconfigures: false,
         downgrades: false,
         judges_silence: false,
         continuous_backup: false,

@@ -167,7 +167,16 @@ fn required(scenario: &Scenario) -> Vec<(Counter, f64)> {
             ],
         ),
     ];
-    let present = groups.into_iter().filter(|(clients, ..)| *clients > 0);
+    let operators: [(u32, f64, &[Counter]); 3] = [
+        (scenario.reconfigures.into(), 3.0, &[Counter::MemberChanges, Counter::MemberChangesRefused]),
+        (scenario.downgrades.into(), 5.0, &[Counter::DowngradeRequests]),
+        (
+            scenario.encrypted.into(),
+            20.0,
+            &[Counter::CertificatesAccepted, Counter::CertificatesRefused, Counter::ChainsTried],
+        ),
+    ];
+    let present = groups.into_iter().chain(operators).filter(|(clients, ..)| *clients > 0);
     present.flat_map(|(_, per_seed, counters)| counters.iter().map(move |it| (*it, per_seed))).collect()
 }
 

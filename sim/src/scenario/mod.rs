@@ -148,11 +148,14 @@ pub struct Scenario {
     /// Whether a client replaces members by new ones with empty disks.
     #[serde(default)]
     pub replaces_members: bool,
+    /// Whether an operator changes the membership in all ways, with mistakes.
+    #[serde(default)]
+    pub reconfigures: bool,
     /// Whether a client takes members back to the previous version, and forward again.
     #[serde(default)]
     pub downgrades: bool,
-    /// Whether all connections have TLS. Then a client without a valid certificate tries to connect, and members get new
-    /// certificates.
+    /// Whether all connections have TLS. Then an operator rotates CAs, certificates and revocation lists, and tries
+    /// the members with right and wrong certificates.
     #[serde(default)]
     pub encrypted: bool,
     /// Deprecated: `false` stands for the exemptions `availability` and `response_times`.

@@ -15,7 +15,7 @@ pub fn draw(scenario: &Scenario, mut random: RandomStream) -> ClusterShape {
         return ClusterShape {
             members,
             quota_bytes,
-            flags: scenario.flags.clone(),
+            flags: draw_rules(scenario, &mut random).chain(scenario.flags.clone()).collect(),
             ..ClusterShape::default()
         };
     }
@@ -54,4 +54,12 @@ fn draw_flags(random: &mut RandomStream) -> impl Iterator<Item = (String, String
         let value = random.pick(values)?;
         random.coin().then(|| (name.to_string(), value.to_string()))
     })
+}
+
+/// The flags that restrict changes of the membership.
+fn draw_rules(scenario: &Scenario, random: &mut RandomStream) -> impl Iterator<Item = (String, String)> {
+    let learners = random.coin().then(|| ("max-learners", random.between(2, 3).to_string()));
+    let lenient = (random.below(5) == 0).then(|| ("strict-reconfig-check", "false".to_owned()));
+    let rules = learners.into_iter().chain(lenient).filter(|_| scenario.reconfigures);
+    rules.map(|(name, value)| (name.to_owned(), value))
 }

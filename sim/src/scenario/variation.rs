@@ -56,6 +56,9 @@ const CHANCES: [(Variation, u64); 12] = [
 /// Draws the variations of a seed.
 pub fn draw(scenario: &Scenario, mut random: RandomStream) -> BTreeSet<Variation> {
     let drawn = CHANCES.iter().filter(|(_, percent)| random.below(100) < *percent);
-    let drawn: BTreeSet<Variation> = drawn.map(|(variation, _)| *variation).collect();
+    let mut drawn: BTreeSet<Variation> = drawn.map(|(variation, _)| *variation).collect();
+    // Only with TLS can certificates name users.
+    let has_users = scenario.auth_users > 0 && !scenario.auth_stays_disabled;
+    drawn.extend((has_users && random.below(4) == 0).then_some(Variation::Encrypted));
     if scenario.varied { drawn } else { BTreeSet::new() }
 }

@@ -110,6 +110,17 @@ impl ClockControl {
         });
     }
 
+    /// The node's wall clock now, in nanoseconds since the Unix epoch.
+    pub fn unix_ns(&self) -> u64 {
+        let now_ns = self.world.true_now();
+        self.world.timers().clock(self.node.0).wall(now_ns) as u64
+    }
+
+    /// The same in whole seconds.
+    pub fn unix_seconds(&self) -> i64 {
+        (self.unix_ns() / 1_000_000_000) as i64
+    }
+
     /// The node's monotonic clock now, in nanoseconds.
     pub fn now_ns(&self) -> u64 {
         self.world.local_now(self.node.0)

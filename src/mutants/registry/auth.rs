@@ -22,4 +22,10 @@ mutants! {
     TokenOutlivesUser => "token-outlives-user", "users", ["auth:permissions-enforced"];
     /// Requests that need any valid token are served without one.
     TokenNotNeeded => "token-not-needed", "users", ["auth:permissions-enforced"];
+    /// A signed token is valid for a second after its expiry.
+    SignedTokenLastsLonger => "signed-token-lasts-longer", "users", ["auth:signed-tokens"];
+    /// A signed token stays valid after its user gets a new password.
+    SignedRevisionIgnored => "signed-revision-ignored", "users", ["auth:permissions-enforced"];
+    /// The common name of a certificate is a user even without `--client-cert-auth`.
+    CertificateAlwaysNamesUser => "certificate-always-names-user", "users", ["auth:permissions-enforced"];
 }

@@ -9,4 +9,14 @@ mutants! {
     RevokedCertificateAccepted => "revoked-certificate-accepted", "certificates", ["cluster:valid-certificate"];
     /// Other members may have any name in their certificate.
     CertificateNameIgnored => "certificate-name-ignored", "certificates", ["cluster:valid-certificate"];
+    /// The certificate of a server may be for any host.
+    ServerNameIgnored => "server-name-ignored", "certificates", ["cluster:valid-certificate"];
+    /// A certificate counts without its private key.
+    KeyPossessionIgnored => "key-possession-ignored", "certificates", ["cluster:valid-certificate"];
+    /// The previous revocation list stays in use while the file is damaged.
+    DamagedRevocationsIgnored => "damaged-revocations-ignored", "certificates", ["cluster:valid-certificate"];
+    /// The certificate of a member may be for another address.
+    PeerAddressIgnored => "peer-address-ignored", "certificates", ["cluster:valid-certificate"];
+    /// A chain is valid without the policies that its CAs require.
+    PoliciesIgnored => "policies-ignored", "certificates", ["cluster:valid-certificate"];
 }

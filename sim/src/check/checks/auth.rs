@@ -1,16 +1,27 @@
 //! Events of users, roles and the clients that have one.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 
 use etched_testkit::users::{Change, Rpc};
 use etched_testkit::{Failure, Request};
 
 use super::Checks;
 use crate::check::operation::{OpId, Outcome};
-use crate::check::permission::{Caller, LoginCall, Permissions, RpcCall, RpcOutcome, Token};
+use crate::check::permission::{Caller, LoginCall, Permissions, RpcCall, RpcOutcome, SigningKeys, Token};
 use crate::check::violation::{Checked, Violation};
 
 impl Checks {
+    /// The members sign their tokens.
+    pub(crate) fn on_signing_keys(&mut self, keys: SigningKeys) {
+        self.history.permissions().sign_with(keys);
+    }
+
+    /// From now on each member uses one of these keys.
+    pub(crate) fn on_signing_keys_in_use(&mut self, in_use: RangeInclusive<usize>) {
+        self.history.permissions().use_keys(in_use);
+    }
+
     /// A client is about to log in at `node`. `clocks` are the clocks of all members.
     pub fn on_login_call(
         &mut self,

@@ -15,6 +15,7 @@ use etched_proto::etcdserverpb as pb;
 use etched_testkit::Request;
 use etched_testkit::model::Alarms;
 
+use super::circumstances::Circumstances;
 use super::convergence::{EndState, check_convergence};
 use super::divergence::Divergence;
 use super::election::Elections;
@@ -73,6 +74,7 @@ pub struct Checks {
     leases: Leases,
     locks: Locks,
     elections: Elections,
+    circumstances: Circumstances,
     headers: Headers,
     /// The last reading of each node's own clock, in ns.
     clocks: BTreeMap<u32, u64>,
@@ -106,6 +108,7 @@ impl Checks {
             leases: Leases::with_slack(config.report_delay_ns),
             locks: Locks::default(),
             elections: Elections::default(),
+            circumstances: Circumstances::default(),
             headers: Headers::default(),
             clocks: BTreeMap::new(),
             pre_vote,
@@ -132,6 +135,7 @@ impl Checks {
     pub fn on_observation(&mut self, time_ns: u64, node: u32, observation: &Observation) -> Checked {
         self.availability.observe(time_ns, node, observation);
         self.no_leader.observe(time_ns, node, observation);
+        self.circumstances.observe(time_ns, node, observation);
         let checked = self.divergence.observe(node, observation);
         let checked = checked.and_then(|()| self.observe(time_ns, node, observation));
         self.record(checked)
@@ -257,10 +261,26 @@ impl Checks {
         }
     }
 
+    /// An operator asks the member of `node` to transfer its leadership.
+    pub(crate) fn on_move_leader(&mut self, time_ns: u64, node: u32) {
+        self.on_disturbance(time_ns);
+        if let Some(pre_vote) = &mut self.pre_vote {
+            pre_vote.stops(node);
+        }
+    }
+
+    /// Who runs and who leads at `time_ns`, which is now.
+    pub(crate) fn circumstances(&self, time_ns: u64) -> Circumstances {
+        let mut circumstances = self.circumstances.clone();
+        circumstances.now_ns = time_ns;
+        circumstances
+    }
+
     /// A member ended, by a fault or by itself.
     pub fn on_member_exit(&mut self, time_ns: u64, node: u32) {
         self.no_leader.exited(node);
         self.faults.exited(time_ns, node);
+        self.circumstances.exited(time_ns, node);
         if let Some(pre_vote) = &mut self.pre_vote {
             pre_vote.exited(node);
         }
@@ -319,6 +339,7 @@ impl Checks {
 
     /// All faults have ended. Clients finish what they have begun.
     pub fn on_heal(&mut self, time_ns: u64) {
+        self.circumstances.healed(time_ns);
         self.faults.healed(time_ns);
         // The clients that write to every member have ended. From here on `cluster:liveness` holds.
         self.availability.end();

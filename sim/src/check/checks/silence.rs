@@ -15,6 +15,7 @@ impl Checks {
     /// A fault of the plan begins and ends at `until_ns`.
     pub fn on_fault(&mut self, time_ns: u64, until_ns: u64) {
         self.faults.fault(time_ns, until_ns);
+        self.circumstances.fault(until_ns);
     }
 
     /// Connections were reset, or a clock jumped: an election may follow.

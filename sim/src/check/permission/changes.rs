@@ -40,6 +40,7 @@ impl Permissions {
         let has_no_user = !caller.has_token() || self.may_have_been_disabled(caller);
         let is_right = match refused {
             _ if refused.is_some() && expected == refused.map_or(Ok(()), Err) => true,
+            Some(error) if self.may_refuse_stranger(caller, error) => true,
             None => !is_void && !matches!(expected, Err(DENIED | USER_EMPTY | NO_USER)),
             // The user of a void token may have been deleted, and another one added with its name.
             Some(OLD_REVISION | NO_USER) => is_void,

@@ -98,6 +98,7 @@ impl Permissions {
         let is_older = self.versions[caller.changes_on_member].revision() < self.newest().revision();
         match error {
             _ if matches!(request, Request::LeaseGrant(_)) => false,
+            _ if self.may_refuse_stranger(caller, error) => true,
             USER_EMPTY => {
                 let has_no_user = !caller.has_token() || self.may_have_been_disabled(caller);
                 has_no_user && !matches!(request, Request::Compact(_))

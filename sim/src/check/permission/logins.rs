@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use etched_testkit::Failure;
 use etched_testkit::users::AUTH_FAILED;
 
-use super::Permissions;
-use super::tokens::{Issued, Token};
+use super::tokens::{Issued, Proof, Token};
+use super::{Permissions, SigningKeys};
 use crate::check::operation::is_ambiguous;
 use crate::check::violation::{Violation, violation};
 
@@ -17,6 +17,8 @@ pub struct LoginCall {
     password: String,
     node: u32,
     changes: usize,
+    /// The oldest key that members may have signed with.
+    oldest_key: usize,
     /// The clocks of all members.
     called_ns: BTreeMap<u32, u64>,
 }
@@ -31,7 +33,14 @@ impl Permissions {
         called_ns: BTreeMap<u32, u64>,
     ) -> LoginCall {
         let (name, password) = (name.to_string(), password.to_string());
-        LoginCall { name, password, node, changes: self.versions.len() - 1, called_ns }
+        LoginCall {
+            name,
+            password,
+            node,
+            changes: self.versions.len() - 1,
+            oldest_key: self.oldest_key(),
+            called_ns,
+        }
     }
 
     /// The login ended with a token or an error.
@@ -53,12 +62,41 @@ impl Permissions {
             violation!("auth:permissions-enforced", "{call:?} ended with {outcome:?}");
         }
         let Ok(token) = outcome else { return Ok(None) };
+        if let Some(signing) = &self.signing {
+            let Some(issued) = self.signed_login(signing, call, token) else {
+                violation!(
+                    "auth:signed-tokens",
+                    "{call:?} ended with the key and claims {:?}",
+                    signing.read(token, 0)
+                );
+            };
+            return Ok(Some(Token { issued: Some(issued) }));
+        }
         let Some(index) = token.split_once('.').and_then(|(_, index)| index.parse().ok()) else {
             violation!("auth:permissions-enforced", "{call:?} ended with the token {token}");
         };
         self.tokens.issued(index, call.node, &call.called_ns);
         let changes = self.changes_at(index);
-        Ok(Some(Token { issued: Some(Issued { user: call.name.clone(), changes, index }) }))
+        Ok(Some(Token {
+            issued: Some(Issued { user: call.name.clone(), changes, proof: Proof::Logged(index) }),
+        }))
+    }
+
+    /// The login that a signed token stands for. `None` if the token does not fit the call.
+    fn signed_login(&self, signing: &SigningKeys, call: &LoginCall, token: &str) -> Option<Issued> {
+        let (key, claims) = signing.read(token, call.oldest_key)?;
+        let changes = (call.changes..self.versions.len()).find(|changes| {
+            let users = &self.versions[*changes];
+            claims["revision"] == users.revision() && users.log_in(&call.name, &call.password).is_ok()
+        })?;
+        let [earliest, latest] = [*call.called_ns.get(&call.node)?, self.tokens.now(call.node)]
+            .map(|at| signing.expiry(call.node, at));
+        let expires = claims["exp"].as_u64().filter(|expires| (earliest..=latest).contains(expires))?;
+        (claims["username"] == call.name).then(|| Issued {
+            user: call.name.clone(),
+            changes,
+            proof: Proof::Signed { key, expires },
+        })
     }
 }
 

@@ -7,10 +7,12 @@
 //! For a linearizable one this range begins with the changes that were committed at the call, for others with
 //! the changes that the member had applied.
 
+mod certificates;
 mod changes;
 mod log;
 mod logins;
 mod rpcs;
+mod signed;
 mod tokens;
 
 use std::collections::BTreeMap;
@@ -25,8 +27,9 @@ use super::operation::{OpId, Outcome, is_ambiguous};
 use changes::RequestedChange;
 pub use logins::LoginCall;
 pub use rpcs::{RpcCall, RpcOutcome};
-use tokens::Tokens;
+pub(crate) use signed::SigningKeys;
 pub use tokens::{AUTH_TOKEN_TTL_MS, Token};
+use tokens::{Proof, Tokens};
 
 /// The user behind a request, and what its member knew when the request was called.
 #[derive(Clone, Debug, Default)]
@@ -45,12 +48,18 @@ pub struct Caller {
     changes_at_call: usize,
     /// Whether the token must have expired on the member.
     is_expired: bool,
+    /// The oldest key for signed tokens that the member may have used.
+    oldest_key: usize,
 }
 
 impl Caller {
     /// Whether the request has a token.
     pub(super) fn has_token(&self) -> bool {
         self.token.is_some()
+    }
+
+    fn proof(&self) -> Option<Proof> {
+        Some(self.token.as_ref()?.issued.as_ref()?.proof)
     }
 
     /// The user of the token.
@@ -91,6 +100,8 @@ pub struct Permissions {
     /// Errors about callers with which members are about to refuse entries, by index.
     refused: BTreeMap<u64, &'static str>,
     tokens: Tokens,
+    /// `None` with simple tokens.
+    signing: Option<SigningKeys>,
     counts: PermissionCounts,
 }
 
@@ -105,6 +116,7 @@ impl Default for Permissions {
             proposed: BTreeMap::new(),
             refused: BTreeMap::new(),
             tokens: Tokens::default(),
+            signing: None,
             counts: PermissionCounts::default(),
         }
     }
@@ -165,7 +177,12 @@ impl Permissions {
             applied_on_member,
             changes_on_member: self.changes_at(applied_on_member),
             changes_at_call: self.versions.len() - 1,
-            is_expired: issued.is_some_and(|issued| self.tokens.is_expired(node, issued.index)),
+            is_expired: issued.is_some_and(|issued| match issued.proof {
+                Proof::Logged(index) => self.tokens.is_expired(node, index),
+                Proof::Signed { expires, .. } => self.has_passed(node, expires),
+                Proof::Certificate => false,
+            }),
+            oldest_key: self.oldest_key(),
         }
     }
 
@@ -178,7 +195,11 @@ impl Permissions {
             (issued.changes + 1..=changes).contains(change)
                 && of.as_ref().is_none_or(|user| *user == issued.user)
         };
-        caller.is_expired || self.revoked.iter().any(revokes)
+        match issued.proof {
+            Proof::Certificate => false,
+            Proof::Signed { key, .. } if !self.possible_keys(caller).contains(&key) => true,
+            _ => caller.is_expired || self.revoked.iter().any(revokes),
+        }
     }
 
     /// The outcome of a request with these `needs` that is decided after `changes` changes.
@@ -202,6 +223,7 @@ impl Permissions {
         let first = if is_linearizable { caller.changes_at_call } else { caller.changes_on_member };
         match outcome {
             Err(USER_EMPTY) => self.may_be_user_empty(caller),
+            Err(error) if self.may_refuse_stranger(caller, error) => true,
             Err(INVALID_TOKEN) => self.may_be_invalid_token(caller),
             _ => (first..self.versions.len())
                 .any(|changes| needs.iter().any(|needs| self.verdict(changes, caller, needs) == outcome)),
@@ -225,8 +247,13 @@ impl Permissions {
 
     /// Whether the error InvalidAuthToken is right: the token is void, or the member may not know it.
     fn may_be_invalid_token(&self, caller: &Caller) -> bool {
-        let issued = caller.token.as_ref().and_then(|token| token.issued.as_ref());
-        let is_known = issued.is_some_and(|issued| self.tokens.must_know(caller, issued.index));
+        let is_known = caller.proof().is_some_and(|proof| match proof {
+            Proof::Logged(index) => self.tokens.must_know(caller, index),
+            Proof::Signed { key, expires } => {
+                self.possible_keys(caller) == (key..=key) && !self.has_passed(caller.node, expires)
+            }
+            Proof::Certificate => true,
+        });
         caller.has_token()
             && self.may_have_been_enabled(caller)
             && (!is_known || self.is_void(caller, self.versions.len() - 1))
@@ -252,14 +279,14 @@ impl Permissions {
 
     /// The request of `caller` ended for its client.
     pub(super) fn request_ended(&mut self, caller: &Caller, outcome: &Outcome) {
-        let Some(issued) = caller.token.as_ref().and_then(|token| token.issued.as_ref()) else { return };
+        let Some(Proof::Logged(index)) = caller.proof() else { return };
         let is_accepted = match outcome {
             Outcome::Response(_) => Some(true),
             Outcome::Failure(failure) if failure.text == INVALID_TOKEN => Some(false),
             Outcome::Failure(failure) if is_refusal(failure) || !is_ambiguous(failure) => Some(true),
             Outcome::Failure(_) | Outcome::Unknown => None,
         };
-        self.tokens.used(caller, issued.index, is_accepted);
+        self.tokens.used(caller, index, is_accepted);
     }
 }
 

@@ -22,11 +22,36 @@ pub(super) struct Issued {
     pub user: String,
     /// Number of changes of users when the client received the token.
     pub changes: usize,
-    /// Log index of the login, the second part of the token.
-    pub index: u64,
+    pub proof: Proof,
+}
+
+/// Why a member believes in the user.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Proof {
+    /// A simple token, with the log index of its login.
+    Logged(u64),
+    /// A JWT, with the number of its key and its expiry in Unix seconds.
+    Signed { key: usize, expires: u64 },
+    /// The common name of the client's certificate (etcd:A16).
+    Certificate,
 }
 
 impl Token {
+    /// What stands in for a token when a certificate names the user.
+    pub(crate) fn certificate(user: &str) -> Self {
+        Token { issued: Some(Issued { user: user.to_owned(), changes: 0, proof: Proof::Certificate }) }
+    }
+
+    /// A token for the same login, with another key or expiry.
+    pub(crate) fn signed_anew(&self, key: usize, expires: u64) -> Self {
+        Token {
+            issued: self
+                .issued
+                .clone()
+                .map(|issued| Issued { proof: Proof::Signed { key, expires }, ..issued }),
+        }
+    }
+
     /// A token that no member has issued.
     pub fn forged() -> Self {
         Token { issued: None }
@@ -70,7 +95,7 @@ impl Tokens {
         self.clocks.insert(node, local_ns);
     }
 
-    fn now(&self, node: u32) -> u64 {
+    pub fn now(&self, node: u32) -> u64 {
         self.clocks.get(&node).copied().unwrap_or(0)
     }
 

@@ -4,6 +4,7 @@
 mod admin;
 mod changes;
 mod coordination;
+mod credentials;
 mod requests;
 mod root;
 mod rpcs;
@@ -17,13 +18,16 @@ use etched_testkit::Failure;
 use etched_testkit::users::{INVALID_TOKEN, USER_EMPTY};
 
 use super::session::Session;
-use crate::check::{Caller, Outcome};
+use crate::check::{Caller, Outcome, Token};
+use crate::counters::Counter;
 use crate::run_context::RunContext;
 use crate::world::rng::RandomStream;
 use crate::world::{NodeId, SimRuntime};
+use credentials::Certificates;
 use tokens::HeldToken;
 
 pub use admin::run as run_admin;
+pub use credentials::{choose_certificates, choose_tokens, rotate_key};
 pub use root::Root;
 
 const KEYS: [&str; 5] = ["u/1", "u/2", "u/3", "v/1", "v/2"];
@@ -59,6 +63,8 @@ struct AuthUser {
     enables: bool,
     /// The password that the client uses next, as an index in [`tokens::passwords_of`].
     password: usize,
+    /// The user of requests without a token.
+    certificate: Option<Token>,
     /// The newest token.
     token: Option<HeldToken>,
     /// Earlier tokens, which may be void.
@@ -70,12 +76,17 @@ struct AuthUser {
 }
 
 /// A client that sends requests as its user until the run is over.
-pub async fn run(context: RunContext, node: NodeId, number: u64, enables: bool) {
-    let mut user = AuthUser::new(&context, node, number, enables, user_name(number));
+pub async fn run(context: RunContext, node: NodeId, number: u64, enables: bool, certificates: Certificates) {
+    let certificate = certificates.issue(&context, node, &user_name(number));
+    let mut user =
+        AuthUser { certificate, ..AuthUser::new(&context, node, number, enables, user_name(number)) };
     while !context.is_over() {
         let pause = 1 + user.random.below(90);
         SimRuntime::sleep(Duration::from_millis(pause)).await;
         match user.random.below(24) {
+            0 if certificates != Certificates::Shared && user.random.below(4) == 0 => {
+                user.try_gateway(node).await
+            }
             0..13 => user.request().await,
             13..19 => user.rpc().await,
             19 => user.change_without_right().await,
@@ -93,6 +104,7 @@ impl AuthUser {
             random: RandomStream::new(context.world.seed(), "auth user", node.0, 0, 0),
             enables,
             password: 0,
+            certificate: None,
             token: None,
             old_tokens: Vec::new(),
             leases: Vec::new(),
@@ -104,7 +116,13 @@ impl AuthUser {
     fn caller(&self, token: Option<&HeldToken>) -> Caller {
         self.session.observe_clock();
         let member = self.session.member().0;
-        self.session.run.checks().caller(token.map(|token| &token.known), member)
+        self.session
+            .run
+            .count(Counter::CertificateLogins, (token.is_none() && self.certificate.is_some()).into());
+        self.session
+            .run
+            .checks()
+            .caller(token.map(|token| &token.known).or(self.certificate.as_ref()), member)
     }
 
     /// Reacts to the outcome of a request with `token`: logs in again after the newest one is void, uses
@@ -116,7 +134,9 @@ impl AuthUser {
             Outcome::Unknown => return self.session.next_member(),
         };
         let is_newest = token == self.token.as_ref();
-        if is_newest && (text.ends_with(INVALID_TOKEN) || text.ends_with(USER_EMPTY)) {
+        // Nobody asks a user with a certificate for a token.
+        let wants_token = token.is_none() && self.certificate.is_some() && self.random.below(4) == 0;
+        if is_newest && (wants_token || text.ends_with(INVALID_TOKEN) || text.ends_with(USER_EMPTY)) {
             self.log_in().await;
         } else if self.random.below(20) == 0 {
             self.session.next_member();

@@ -100,6 +100,8 @@ impl AuthUser {
                 Some(HeldToken { text, known: Token::forged() })
             }
             2..5 => self.random.pick(&self.old_tokens).cloned().or_else(|| self.token.clone()),
+            5 | 6 => self.draw_signed_token().or_else(|| self.token.clone()),
+            7..13 if self.certificate.is_some() => None,
             _ => self.token.clone(),
         }
     }

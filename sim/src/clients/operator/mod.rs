@@ -2,9 +2,14 @@
 //! are its modules.
 
 pub(super) mod backup;
+pub(super) mod certificate_rotator;
+pub(super) mod chain_tester;
 pub(super) mod downgrader;
 pub(super) mod maintenance;
 pub(super) mod member_replacer;
+pub(super) mod reconfigurer;
+mod requests;
+pub(super) mod token_tester;
 
 use std::time::Duration;
 
@@ -18,6 +23,8 @@ use crate::clients::session::{CALL_TIMEOUT, Session};
 use crate::run_context::RunContext;
 use crate::world::rng::RandomStream;
 use crate::world::{NodeId, SimRuntime};
+pub(super) use requests::connect;
+use requests::{ended, pause};
 
 /// A client that calls a random method of a random member until the run is over.
 pub async fn run(context: RunContext, node: NodeId, number: u64) {

@@ -24,6 +24,11 @@ pub struct NetControl {
 }
 
 impl NetControl {
+    /// Gives the machine one more name in the DNS. A reverse lookup returns the first of them.
+    pub fn add_name(&self, node: NodeId, name: &str) {
+        self.world.net().hosts[node.0 as usize].aliases.push(name.to_owned());
+    }
+
     fn fault(&self, what: &'static str, nodes: &[&[NodeId]], act: impl FnOnce(&mut NetState)) {
         act(&mut self.world.net());
         let cut_links = || Fact::CutLinks(self.world.net().cut_links());

@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 use std::io;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::task::Poll;
 
@@ -48,7 +49,10 @@ fn resolve(net: &NetState, own: u32, address: &str) -> io::Result<(u32, u16)> {
     if matches!(host, "localhost" | "127.0.0.1" | "[::1]" | "0.0.0.0" | "[::]" | "") {
         return Ok((own, port));
     }
-    let by_name = net.hosts.iter().position(|known| known.name == host);
+    let by_name = net
+        .hosts
+        .iter()
+        .position(|known| known.name == host || known.aliases.iter().any(|alias| alias == host));
     let found = by_name.or_else(|| (0..net.hosts.len()).find(|n| NodeId(*n as u32).ip() == host));
     match found {
         Some(node) if node != 0 => Ok((node as u32, port)),
@@ -134,6 +138,17 @@ impl Net for SimNet {
         net.listeners.insert((node, port), state);
         drop(net);
         Ok(SimListener { world: self.world.clone(), node, port, generation })
+    }
+
+    async fn addresses(&self, host: &str) -> io::Result<Vec<IpAddr>> {
+        let (node, _) = resolve(&self.world.net(), self.node, &format!("{host}:0"))?;
+        Ok(NodeId(node).ip().parse().into_iter().collect())
+    }
+
+    async fn names(&self, address: IpAddr) -> io::Result<Vec<String>> {
+        let net = self.world.net();
+        let (node, _) = resolve(&net, self.node, &format!("{address}:0"))?;
+        Ok(net.hosts[node as usize].aliases.iter().take(1).map(|name| format!("{name}.")).collect())
     }
 
     async fn dial(&self, address: &str) -> io::Result<SimStream> {

@@ -75,6 +75,8 @@ struct ListenerState {
 
 struct Host {
     name: String,
+    /// Further names in the DNS. A reverse lookup returns the first.
+    aliases: Vec<String>,
     up: bool,
     incarnation: u32,
     next_port: u16,
@@ -149,7 +151,13 @@ impl NetState {
 
     pub(super) fn add_node(&mut self, name: &str) {
         let new = self.hosts.len() as u32;
-        self.hosts.push(Host { name: name.to_string(), up: true, incarnation: 0, next_port: 32768 });
+        self.hosts.push(Host {
+            name: name.to_string(),
+            aliases: Vec::new(),
+            up: true,
+            incarnation: 0,
+            next_port: 32768,
+        });
         for (from, row) in self.links.iter_mut().enumerate() {
             row.push(Link::new(self.seed, from as u32, new, self.latency));
         }

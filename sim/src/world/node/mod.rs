@@ -263,6 +263,11 @@ impl World {
         self.set_paused(node, false);
     }
 
+    /// Whether the node is paused.
+    pub fn is_paused(&self, node: NodeId) -> bool {
+        self.state.nodes()[node.0 as usize].paused
+    }
+
     fn set_paused(&self, node: NodeId, paused: bool) {
         let id = {
             let mut nodes = self.state.nodes();

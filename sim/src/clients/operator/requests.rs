@@ -1,0 +1,38 @@
+//! Requests as `etcdctl` sends them: each on a new connection, with a time limit.
+
+use std::time::Duration;
+
+use etched::grpc_client::GrpcChannel;
+use etched::runtime::{Runtime, timeout};
+use tonic::Status;
+
+use crate::clients::session::CALL_TIMEOUT;
+use crate::cluster::{CLIENT_PORT, certificates};
+use crate::run_context::RunContext;
+use crate::world::{NodeId, SimRuntime};
+
+const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
+
+pub async fn pause(milliseconds: u64) {
+    SimRuntime::sleep(Duration::from_millis(milliseconds)).await;
+}
+
+/// A connection from machine `node` to `member`, if that serves clients.
+pub async fn connect(run: &RunContext, node: NodeId, member: NodeId) -> Option<GrpcChannel> {
+    let began_ns = run.world.now_ns();
+    let net = certificates::client_net(&run.world, node);
+    let address = certificates::address(&run.world, member, CLIENT_PORT);
+    let dialled =
+        timeout::<SimRuntime, _>(CONNECT_TIMEOUT, GrpcChannel::connect::<SimRuntime>(&net, &address));
+    let channel = dialled.await?.ok()?;
+    let now = run.circumstances();
+    now.has_served_since(now.id_of(member.0)?, began_ns).then_some(channel)
+}
+
+/// The response, or the text of the error, whose code is checked.
+pub async fn ended<T>(run: &RunContext, call: impl Future<Output = Result<T, Status>>) -> Result<T, String> {
+    timeout::<SimRuntime, _>(CALL_TIMEOUT, call).await.ok_or("no response")?.map_err(|status| {
+        run.check(|checks| checks.on_error(&status, false));
+        status.message().to_owned()
+    })
+}
