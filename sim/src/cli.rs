@@ -367,7 +367,7 @@ fn list() -> Result<i32, String> {
             println!("{}{}", if subject.is_empty() { "" } else { "\n" }, file.subject);
             subject.clone_from(&file.subject);
         }
-        println!("  {:14} {}", file.name, file.read()?.about);
+        println!("  {:30} {}", file.name, file.read()?.about);
     }
     Ok(GOOD)
 }

@@ -6,6 +6,7 @@
 mod clocks;
 mod damaged_file;
 mod disks;
+mod downgrade;
 mod impairments;
 mod lost_data;
 mod memory;
@@ -24,6 +25,7 @@ use crate::world::rng::RandomStream;
 use clocks::{ClockDrift, ClockFreeze, ClockJump, ClockRate};
 use damaged_file::DamageFile;
 use disks::{BitRot, DiskError, FullDisk, SlowDisk, SlowSync};
+use downgrade::{EnableDowngrade, InstallOlder};
 use lost_data::{DamagedTail, OldCopy, Wipe};
 use memory::ShortMemory;
 use network::{Isolate, NarrowLink, OneWay, Partition, Reset, SlowLink};
@@ -85,6 +87,11 @@ macro_rules! faults {
             /// Whether the member must be rebuilt from the others afterwards.
             pub fn needs_rebuild(self) -> bool {
                 matches!(self, FaultKind::Wipe | FaultKind::OldCopy | FaultKind::DamagedTail | FaultKind::Diverge)
+            }
+
+            /// Whether it makes no sense at a random time.
+            pub fn needs_script(self) -> bool {
+                matches!(self, FaultKind::EnableDowngrade | FaultKind::InstallOlder)
             }
 
             /// Draws a fault of this kind.
@@ -160,6 +167,8 @@ faults! {
     "flip_bit": FlipBit,
     "rot_checkpoint": RotCheckpoint,
     "damage_file": DamageFile,
+    "enable_downgrade": EnableDowngrade,
+    "install_older": InstallOlder,
 }
 
 #[cfg(test)]

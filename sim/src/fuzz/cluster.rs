@@ -95,7 +95,8 @@ fn faults(input: &mut Input<'_>) -> Vec<TimedFault> {
 
 /// A fault of any kind, whose parameters follow from two bytes.
 fn fault(kind: u8, input: &mut Input<'_>) -> Fault {
-    let kinds: Vec<FaultKind> = FaultKind::ALL.iter().copied().filter(|kind| !kind.needs_rebuild()).collect();
+    let kinds: Vec<FaultKind> =
+        FaultKind::ALL.iter().copied().filter(|kind| !kind.needs_rebuild() && !kind.needs_script()).collect();
     let kind = kinds[usize::from(kind) % kinds.len()];
     let mut random = RandomStream::new(input.half().into(), "fuzz.fault", 0, 0, 0);
     kind.draw(&mut Draw { members: MEMBERS, random: &mut random })

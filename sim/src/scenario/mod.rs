@@ -254,6 +254,9 @@ fn parse(text: &str) -> Result<Scenario, String> {
     }
     scenario.check_exemptions()?;
     check_limits(&scenario)?;
+    if let Some(kind) = scenario.faults.keys().find(|kind| kind.needs_script()) {
+        return Err(format!("`{kind}` cannot be in [faults]; use it in a [[step]]"));
+    }
     for site in &scenario.buggify_sites {
         names::check_label("buggify site", site, build_info::get().buggify_sites)?;
     }

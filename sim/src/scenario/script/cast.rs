@@ -31,6 +31,7 @@ impl Cast {
     /// Follows starts, exits and changes of role.
     pub fn update(&mut self, node: NodeId, activity: Activity<'_>) {
         match activity {
+            _ if !self.members.contains(&node) => {}
             Activity::Observed(Observation::Recovered { .. }) => self.running.extend([node]),
             Activity::Observed(Observation::RoleChanged { term, role, .. }) => {
                 self.leading.remove(&node);

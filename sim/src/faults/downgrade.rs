@@ -1,0 +1,50 @@
+//! The two actions of an operator's downgrade. They only work in the right order, so they are for scripts.
+
+use etched::node::api::RequestContext;
+use etched::runtime::Runtime;
+use serde::{Deserialize, Serialize};
+
+use super::{Draw, Inject, Nemesis};
+use crate::world::SimRuntime;
+
+/// Asks a member to prepare the cluster for the previous version.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct EnableDowngrade {
+    member: u32,
+}
+
+impl Inject for EnableDowngrade {
+    fn draw(draw: &mut Draw<'_>) -> Self {
+        EnableDowngrade { member: draw.member() }
+    }
+
+    fn inject(&self, nemesis: &Nemesis, _: u64) {
+        let Some(node) = nemesis.member(self.member) else { return };
+        let Some(open) = nemesis.cluster.node(node) else { return };
+        let world = nemesis.run.world.clone();
+        let request = async move {
+            if let Err(error) = open.enable_downgrade("3.6", RequestContext::default()).await {
+                world.log(node, || format!("the downgrade is refused: {error:?}"));
+            }
+        };
+        nemesis.run.world.look(node, || SimRuntime::spawn("enable downgrade", request).detach());
+    }
+}
+
+/// Gives a member the previous version from its next start on.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct InstallOlder {
+    member: u32,
+}
+
+impl Inject for InstallOlder {
+    fn draw(draw: &mut Draw<'_>) -> Self {
+        InstallOlder { member: draw.member() }
+    }
+
+    fn inject(&self, nemesis: &Nemesis, _: u64) {
+        if let Some(node) = nemesis.member(self.member) {
+            nemesis.cluster.set_older(node, true);
+        }
+    }
+}
