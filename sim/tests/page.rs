@@ -11,7 +11,7 @@ const MUTANT: &str = "failed-read-index-counts-as-empty-log";
 fn page_of_a_failure() -> (String, Value) {
     let path = std::env::temp_dir().join(format!("etched-page-{}.html", std::process::id()));
     let mut command = Command::new(env!("CARGO_BIN_EXE_etched-sim"));
-    command.args(["explain", "5", "everything", "--mutant", MUTANT, "--html"]).arg(&path);
+    command.args(["explain", "tests/page.toml", "--mutant", MUTANT, "--html"]).arg(&path);
     let output = command.output().expect("the simulator runs");
     assert_eq!(output.status.code(), Some(10), "{}", String::from_utf8_lossy(&output.stderr));
     let page = std::fs::read_to_string(&path).expect("a page");
@@ -48,11 +48,11 @@ fn the_page_of_a_failure_has_its_check_members_and_last_fault() {
     let needed = data["needed_fault"].as_u64().expect("the run needs a fault") as usize;
     let fault = &list(&data, "faults")[needed];
     assert!(fault[0].as_u64() <= Some(end));
-    assert_eq!(fault[2], "kill leader n4");
+    assert!(fault[2].as_str().is_some_and(|text| text.starts_with("isolate n")), "{fault}");
     assert!(data["passing"]["faults"].as_array().is_some_and(|faults| !faults.contains(fault)));
     assert!(
         list(&data, "messages").iter().any(|message| message[4] == 1),
-        "the killed member receives nothing"
+        "the isolated member receives nothing"
     );
     let told = |part: &str| {
         list(&data, "story").iter().any(|line| line[2].as_str().is_some_and(|text| text.contains(part)))
