@@ -325,20 +325,30 @@ pub async fn status(archive: &Archive) -> Result<Vec<Span>, String> {
             if begin.is_none() && has_base(&objects) {
                 begin = Some((time(section.time_ms), section.revision));
             }
-            let Some(last) = objects.last() else { continue };
-            let last = if matches!(last, Object::Log { .. }) { *last } else { objects[0] };
-            let piece = match archive.read_piece(history, section, last).await {
-                Err(error) if is_unusable(&error) => {
-                    unusable = Some(failed(error));
-                    continue;
-                }
-                read => read.map_err(failed)?,
-            };
-            let mark = piece.marks.last().map(|mark| (time(mark.time_ms), mark.revision));
-            end = mark.max(end);
+            match last_mark(archive, history, section, &objects).await {
+                Err(error) if is_unusable(&error) => unusable = Some(failed(error)),
+                read => end = end.max(read.map_err(failed)?.map(|mark| (time(mark.time_ms), mark.revision))),
+            }
         }
         let cluster_id = history.cluster_id;
         spans.extend(begin.zip(end).map(|(begin, end)| Span { cluster_id, begin, end }));
     }
     unusable.filter(|_| spans.is_empty()).map_or(Ok(spans), Err)
+}
+
+/// The last mark among the `objects` of a section. An upload in several pieces may have one in its last piece only.
+async fn last_mark(
+    archive: &Archive,
+    history: History,
+    section: Section,
+    objects: &[Object],
+) -> std::io::Result<Option<Mark>> {
+    for object in objects.iter().rev() {
+        if !matches!(object, Object::Base { part: 1.., .. })
+            && let Some(mark) = archive.read_piece(history, section, *object).await?.marks.pop()
+        {
+            return Ok(Some(mark));
+        }
+    }
+    Ok(None)
 }

@@ -285,3 +285,20 @@ fn a_later_mark_outweighs_that_of_a_leader_with_wrong_data() {
     })
     .expect("no crash");
 }
+
+#[test]
+fn the_status_ends_at_the_last_mark_of_an_interrupted_upload() {
+    run(async {
+        let mut source = Source::new(None).await;
+        source.put(1);
+        source.save(1).await;
+        let previous = source.last;
+        source.put(2);
+        let piece = LogPiece { previous, marks: Vec::new(), entries: vec![source.unsaved.remove(0).0] };
+        source.write(Object::Log { first: 2, last: 2 }, piece::encode(&piece)).await;
+        let spans = status(&source.archive).await.expect("readable");
+        let [Span { end, .. }] = spans[..] else { panic!("{spans:?}") };
+        assert_eq!(end.1, 2);
+    })
+    .expect("no crash");
+}
