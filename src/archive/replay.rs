@@ -77,6 +77,7 @@ impl Replay {
             let Some(mark) = marks.next_if(|mark| mark.index == entry.position.index) else { continue };
             self.confirmed = self.check(mark);
             if matches!(self.target, Target::Time(time_ms) if mark.time_ms > time_ms) {
+                mutant!(RestoreOvershootsTime => return Ok(true));
                 self.return_to_mark();
                 return Ok(true);
             }

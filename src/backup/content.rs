@@ -61,7 +61,10 @@ impl Content {
         let StateMeta { revision, compact_revision, lease_clock, auth, .. } = view.meta();
         // The lease clock of the new cluster begins at 0, where no deadline may be.
         let remaining = |deadline: u64| deadline.saturating_sub(lease_clock).max(1);
-        let lease = |lease: LeaseRecord| LeaseRecord { deadline: lease.deadline.map(remaining), ..lease };
+        let lease = |lease: LeaseRecord| LeaseRecord {
+            deadline: lease.deadline.map(remaining).filter(|_| !mutant!(RestoreRenewsLeases)),
+            ..lease
+        };
         Content {
             revision,
             compact_revision,

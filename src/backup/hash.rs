@@ -41,7 +41,7 @@ impl<'s, S: Source + ?Sized> Data<'s, S> {
         }
         let mut stored = [0; HASH_BYTES as usize];
         self.file.read(length, &mut stored)?;
-        if hash.finish().as_ref() != stored {
+        if hash.finish().as_ref() != stored && !mutant!(SnapshotHashIgnored) {
             return Err(FileError::Damaged("its data does not have the hash at its end".to_owned()));
         }
         Ok(())

@@ -13,3 +13,5 @@ pub use crate::config::arguments::read;
 pub use crate::config::options::{Options, parse};
 pub use crate::config::values::FlagValues;
 pub use run::main;
+#[cfg(mutants)]
+pub use util::{UtilHost, run_util};

@@ -146,7 +146,7 @@ impl<R: Runtime> Bucket<R> {
             let inside = listing.names.iter().filter_map(|name| name.strip_prefix(&prefix));
             names.extend(inside.map(|name| name.trim_end_matches('/').to_owned()));
             next = listing.next;
-            if next.is_none() {
+            if next.is_none() || mutant!(BucketListsOnePage) {
                 break;
             }
         }

@@ -2,41 +2,34 @@
 //! from it.
 
 use super::flags::{Given, Takes};
+use super::host::UtilHost;
 use super::new_directory;
 use crate::archive::{Archive, Span, Target, restore, status};
 use crate::backup::{Content, DEFAULT_BUMP};
 use crate::config::backup::{BackupUrl, read_key};
-use crate::os::{OsHost, OsRuntime};
 use crate::runtime::WallTime;
 
 const KEY_FILE: &str = "backup-key-file";
 const CLUSTER_ID: &str = "cluster-id";
 const AT: &str = "at";
 
-/// Opens the backup that the arguments name, and calls `work` with it.
-fn with_archive<T>(
-    given: &Given,
-    usage: &str,
-    work: impl AsyncFnOnce(Archive) -> Result<T, String>,
-) -> Result<T, String> {
+/// Opens the backup that the arguments name.
+fn open<H: UtilHost>(host: &H, given: &Given, usage: &str) -> Result<Archive, String> {
     let [url] = &given.paths[..] else { return Err(format!("give one URL: {usage}")) };
     let url = BackupUrl::parse(url).map_err(|forms| format!("the URL must be {forms}, not {url:?}"))?;
     if let BackupUrl::Directory(path) = &url
-        && !path.is_dir()
+        && !host.is_dir(path)
     {
         return Err(format!("there is no directory {}", path.display()));
     }
-    let key = given.text(KEY_FILE).map(|path| read_key::<OsRuntime>(path.as_ref())).transpose()?;
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let runtime = runtime.map_err(|error| format!("cannot start the async runtime: {error}"))?;
-    runtime.block_on(async { work(Archive::new::<OsRuntime>(url.open(&OsHost, "restore")?, key)).await })
+    let key = given.text(KEY_FILE).map(|path| read_key::<H::Runtime>(path.as_ref())).transpose()?;
+    Ok(Archive::new::<H::Runtime>(url.open(host, "restore")?, key))
 }
 
 /// The text to print. Errors: one line.
-pub(super) fn run_status(arguments: &[&str]) -> Result<String, String> {
+pub(super) async fn run_status(host: &impl UtilHost, arguments: &[&str]) -> Result<String, String> {
     let given = Given::read(arguments, &[(KEY_FILE, Takes::Value)])?;
-    let spans =
-        with_archive(&given, "etched util backup status URL", async |archive| status(&archive).await)?;
+    let spans = status(&open(host, &given, "etched util backup status URL")?).await?;
     if spans.is_empty() {
         return Err("there is no complete backup here".to_owned());
     }
@@ -48,7 +41,7 @@ pub(super) fn run_status(arguments: &[&str]) -> Result<String, String> {
 }
 
 /// The text to print. Errors: one line for each problem.
-pub(super) fn run_restore(arguments: &[&str]) -> Result<String, String> {
+pub(super) async fn run_restore(host: &impl UtilHost, arguments: &[&str]) -> Result<String, String> {
     let own = [KEY_FILE, CLUSTER_ID, AT].map(|name| (name, Takes::Value));
     let given = Given::read(arguments, &new_directory::flags(&own))?;
     let target = given.text(AT).map_or(Ok(Target::Newest), target)?;
@@ -57,9 +50,9 @@ pub(super) fn run_restore(arguments: &[&str]) -> Result<String, String> {
     });
     let cluster_id = cluster_id.transpose()?;
     let bump = new_directory::bump(&given, DEFAULT_BUMP)?;
-    let options = new_directory::options(&given)?;
+    let options = new_directory::options(host, &given)?;
     let usage = "etched util backup restore URL --at=REVISION|TIME --data-dir=DIR";
-    let restored = with_archive(&given, usage, async |archive| restore(&archive, cluster_id, target).await)?;
+    let restored = restore(&open(host, &given, usage)?, cluster_id, target).await?;
     let mut text = format!(
         "Restored revision {} of cluster {:x}, its state since {}.\n",
         restored.view.revision(),
@@ -70,7 +63,7 @@ pub(super) fn run_restore(arguments: &[&str]) -> Result<String, String> {
         text +=
             "The backup has a newer part, which cannot be restored because its first base is not complete.\n";
     }
-    Ok(text + &new_directory::write(Content::of(&restored.view), bump, &options)?)
+    Ok(text + &new_directory::write(host, Content::of(&restored.view), bump, &options).await?)
 }
 
 /// A revision or a time.
@@ -87,6 +80,8 @@ fn target(text: &str) -> Result<Target, String> {
 
 #[cfg(test)]
 mod tests {
+    use futures_util::FutureExt;
+
     use super::*;
 
     #[test]
@@ -100,7 +95,9 @@ mod tests {
 
     #[test]
     fn bad_input_gets_one_line() {
-        let error = |arguments: &[&str]| run_status(arguments).expect_err("an error");
+        let error = |arguments: &[&str]| {
+            run_status(&crate::os::OsHost, arguments).now_or_never().expect("no I/O").expect_err("an error")
+        };
         assert!(error(&[]).contains("URL"));
         assert!(error(&["/tmp"]).contains("file:///"));
         assert!(error(&["file:///no/such/directory"]).contains("/no/such/directory"));

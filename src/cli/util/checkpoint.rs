@@ -5,24 +5,28 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
+use super::host::UtilHost;
 use super::to_json::{alarm, auth, bytes, member, membership, position};
 use super::{DumpError, Lines, folder};
 use crate::checkpoint::{DIRECTORY, FILE, Row, read_rows};
 use crate::codec::membership as memberships;
 use crate::codec::meta::Meta;
-use crate::os::{OverlayFile, is_locked};
 use crate::types::{KeyValue, LeaseRecord};
 
 /// Writes one line for each row. `directory` is a data directory or its `checkpoint` folder.
-pub(super) fn dump<W: Write>(directory: &Path, lines: &mut Lines<W>) -> Result<(), DumpError> {
-    if is_locked(&directory.join("LOCK")) {
+pub(super) fn dump<W: Write>(
+    host: &impl UtilHost,
+    directory: &Path,
+    lines: &mut Lines<W>,
+) -> Result<(), DumpError> {
+    if host.is_locked(&directory.join("LOCK")) {
         return Err(DumpError::Input(format!(
             "{} is in use; stop the member first, or dump a copy of the directory",
             directory.display()
         )));
     }
-    let path = folder(directory, DIRECTORY).join(FILE);
-    let file = OverlayFile::open(&path).map_err(|error| {
+    let path = folder(host, directory, DIRECTORY).join(FILE);
+    let file = host.open_file(&path).map_err(|error| {
         let path = path.display();
         DumpError::Input(format!(
             "cannot read {path}: {error}; a member creates it with its first checkpoint"

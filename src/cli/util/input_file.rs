@@ -3,24 +3,24 @@
 use std::io;
 use std::path::Path;
 
+use super::host::UtilHost;
 use crate::bbolt::Source;
-use crate::os::OverlayFile;
 use crate::runtime::BlockFile;
 
 /// A file that is open for reading.
-pub(super) struct InputFile {
-    file: OverlayFile,
+pub(super) struct InputFile<F> {
+    file: F,
     length: u64,
 }
 
-impl InputFile {
+impl<F: BlockFile> InputFile<F> {
     /// Errors: one line with the path.
-    pub fn open(path: &Path) -> Result<InputFile, String> {
+    pub fn open(host: &impl UtilHost<File = F>, path: &Path) -> Result<Self, String> {
         let open = || {
-            if path.is_dir() {
+            if host.is_dir(path) {
                 return Err(io::ErrorKind::IsADirectory.into());
             }
-            let file = OverlayFile::open(path)?;
+            let file = host.open_file(path)?;
             let length = file.len()?;
             Ok(InputFile { file, length })
         };
@@ -28,7 +28,7 @@ impl InputFile {
     }
 }
 
-impl Source for InputFile {
+impl<F: BlockFile> Source for InputFile<F> {
     fn file_bytes(&self) -> u64 {
         self.length
     }

@@ -7,6 +7,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
+use super::host::UtilHost;
 use super::to_json::command::envelope;
 use super::to_json::{self, bytes, position, vote};
 use super::{DumpError, Lines, folder};
@@ -18,17 +19,21 @@ use crate::wal::{DIRECTORY, Replay, WalError, is_started, parse_segment_name, se
 
 /// Writes one line for each record, and lines for gaps, torn batches and damage. `directory` is a data directory or
 /// its `wal` folder. Only damage makes the exit status non-zero: gaps and torn batches are what a crash leaves.
-pub(super) fn dump<W: Write>(directory: &Path, lines: &mut Lines<W>) -> Result<(), DumpError> {
-    let folder = folder(directory, DIRECTORY);
+pub(super) fn dump<W: Write>(
+    host: &impl UtilHost,
+    directory: &Path,
+    lines: &mut Lines<W>,
+) -> Result<(), DumpError> {
+    let folder = folder(host, directory, DIRECTORY);
     let mut replay = Replay::default();
     let (mut previous, mut oldest): (Option<u64>, Option<u64>) = (None, None);
-    let generations = generations(&folder)?;
-    if format_1::is_used(&folder, &generations)? {
-        return format_1::dump(&folder, &generations, lines);
+    let generations = generations(host, &folder)?;
+    if format_1::is_used(host, &folder, &generations)? {
+        return format_1::dump(host, &folder, &generations, lines);
     }
     for generation in &generations {
         let name = segment_name(*generation);
-        let read = std::fs::read(folder.join(&name));
+        let read = host.read(&folder.join(&name));
         let bytes = read.map_err(|error| DumpError::Input(format!("cannot read {name}: {error}")))?;
         let image = SegmentImage::new(bytes);
         if Some(generation) == generations.last() && !is_started(*generation, &image) {
@@ -54,16 +59,13 @@ pub(super) fn dump<W: Write>(directory: &Path, lines: &mut Lines<W>) -> Result<(
     Ok(())
 }
 
-fn generations(folder: &Path) -> Result<Vec<u64>, DumpError> {
+fn generations(host: &impl UtilHost, folder: &Path) -> Result<Vec<u64>, DumpError> {
     let failed = |error: io::Error| {
         let message = format!("cannot list {}: {error}; give a member's data directory", folder.display());
         DumpError::Input(message)
     };
-    let mut generations = Vec::new();
-    for entry in std::fs::read_dir(folder).map_err(failed)? {
-        let name = entry.map_err(failed)?.file_name();
-        generations.extend(name.to_str().and_then(parse_segment_name));
-    }
+    let names = host.list(folder).map_err(failed)?;
+    let mut generations: Vec<u64> = names.iter().filter_map(|name| parse_segment_name(name)).collect();
     if generations.is_empty() {
         let message = format!("{} holds no log; give a member's data directory", folder.display());
         return Err(DumpError::Input(message));

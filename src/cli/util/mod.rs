@@ -8,6 +8,7 @@
 mod backup;
 mod checkpoint;
 mod flags;
+mod host;
 mod input_file;
 mod log;
 mod migrate;
@@ -26,12 +27,16 @@ use std::process::ExitCode;
 
 use serde_json::Value;
 
+use crate::embed::directories::MEMBER;
+use crate::os::OsHost;
+pub use host::UtilHost;
+
 const USAGE: &str = "usage: etched util snapshot status FILE, etched util snapshot restore FILE --data-dir=DIR, \
     etched util backup status URL, etched util backup restore URL --at=REVISION|TIME --data-dir=DIR, \
     etched util migrate ETCD_DATA_DIR --data-dir=DIR, etched util recover DIR..., etched util log dump DIR, or \
     etched util checkpoint dump DIR";
 
-/// Why a dump ended early.
+/// Why a command ended early.
 #[derive(Debug)]
 enum DumpError {
     /// The output was closed or is full.
@@ -57,6 +62,11 @@ impl<W: Write> Lines<W> {
         writeln!(self.out, "{line}")
     }
 
+    /// Prints the text of a command, or passes on why it failed.
+    fn print(&mut self, text: Result<String, String>) -> Result<(), DumpError> {
+        Ok(self.out.write_all(text.map_err(DumpError::Input)?.as_bytes())?)
+    }
+
     fn damage(&mut self, line: &Value) -> io::Result<()> {
         self.damaged = true;
         self.put(line)
@@ -66,52 +76,43 @@ impl<W: Write> Lines<W> {
 /// Runs `etched util ...` with the arguments after `util`.
 pub(super) fn run(arguments: &[String]) -> ExitCode {
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
-    let mut lines = Lines { out: BufWriter::new(io::stdout().lock()), damaged: false };
-    let dumped = match arguments.as_slice() {
-        ["log", "dump", directory] => log::dump(Path::new(directory), &mut lines),
-        ["recover", rest @ ..] => return print(recover::run(rest)),
-        ["snapshot", "status", rest @ ..] => return print(status::run(rest)),
-        ["snapshot", "restore", rest @ ..] => return print(restore::run(rest)),
-        ["backup", "status", rest @ ..] => return print(backup::run_status(rest)),
-        ["backup", "restore", rest @ ..] | ["restore", rest @ ..] => return print(backup::run_restore(rest)),
-        ["migrate", rest @ ..] => return print(migrate::run(rest)),
-        ["checkpoint", "dump", directory] => checkpoint::dump(Path::new(directory), &mut lines),
-        _ => {
-            eprintln!("etched util: {USAGE}");
-            return ExitCode::from(2);
-        }
+    let (code, error) = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
+        Ok(runtime) => runtime.block_on(run_util(&OsHost, &arguments, BufWriter::new(io::stdout()))),
+        Err(error) => (1, Some(format!("cannot start the async runtime: {error}"))),
     };
-    match dumped.and_then(|()| Ok(lines.out.flush()?)) {
-        Ok(()) => ExitCode::from(u8::from(lines.damaged)),
-        // The reader closed the pipe, as `head` does.
-        Err(DumpError::Output(error)) if error.kind() == io::ErrorKind::BrokenPipe => ExitCode::SUCCESS,
-        Err(DumpError::Output(error)) => {
-            eprintln!("etched util: cannot write the dump: {error}");
-            ExitCode::from(1)
-        }
-        Err(DumpError::Input(error)) => {
-            eprintln!("etched util: {error}");
-            ExitCode::from(1)
-        }
+    if let Some(error) = error {
+        eprintln!("etched util: {error}");
     }
+    ExitCode::from(code)
 }
 
-/// Prints the text of a command, or the reason why it failed.
-fn print(result: Result<String, String>) -> ExitCode {
-    match result {
-        Ok(text) => {
-            print!("{text}");
-            ExitCode::SUCCESS
+/// Runs a command on `host` and prints to `out`. Returns the exit code, and the message for standard error.
+pub async fn run_util<H: UtilHost, W: Write>(host: &H, arguments: &[&str], out: W) -> (u8, Option<String>) {
+    let mut lines = Lines { out, damaged: false };
+    let printed = match arguments {
+        ["log", "dump", directory] => log::dump(host, Path::new(directory), &mut lines),
+        ["checkpoint", "dump", directory] => checkpoint::dump(host, Path::new(directory), &mut lines),
+        ["recover", rest @ ..] => lines.print(recover::run(host, rest).await),
+        ["snapshot", "status", rest @ ..] => lines.print(status::run(host, rest)),
+        ["snapshot", "restore", rest @ ..] => lines.print(restore::run(host, rest).await),
+        ["backup", "status", rest @ ..] => lines.print(backup::run_status(host, rest).await),
+        ["backup", "restore", rest @ ..] | ["restore", rest @ ..] => {
+            lines.print(backup::run_restore(host, rest).await)
         }
-        Err(error) => {
-            eprintln!("etched util: {error}");
-            ExitCode::from(1)
-        }
+        ["migrate", rest @ ..] => lines.print(migrate::run(host, rest).await),
+        _ => return (2, Some(USAGE.to_owned())),
+    };
+    match printed.and_then(|()| Ok(lines.out.flush()?)) {
+        Ok(()) => (u8::from(lines.damaged), None),
+        // The reader closed the pipe, as `head` does.
+        Err(DumpError::Output(error)) if error.kind() == io::ErrorKind::BrokenPipe => (0, None),
+        Err(DumpError::Output(error)) => (1, Some(format!("cannot write the output: {error}"))),
+        Err(DumpError::Input(error)) => (1, Some(error)),
     }
 }
 
 /// The folder `name` of the member in `directory`, or `directory` itself if it has no such folder.
-fn folder(directory: &Path, name: &str) -> PathBuf {
-    let inside = [directory.join(name), directory.join(crate::embed::directories::MEMBER).join(name)];
-    inside.into_iter().find(|inside| inside.is_dir()).unwrap_or_else(|| directory.to_path_buf())
+fn folder(host: &impl UtilHost, directory: &Path, name: &str) -> PathBuf {
+    let inside = [directory.join(name), directory.join(MEMBER).join(name)];
+    inside.into_iter().find(|inside| host.is_dir(inside)).unwrap_or_else(|| directory.to_path_buf())
 }

@@ -1,12 +1,12 @@
 //! The data directory of a member that begins with the data of etcd, and the flags that describe the member.
 
 use super::flags::{Given, Takes};
+use super::host::UtilHost;
 use crate::backup::Content;
 use crate::config::options::{self, Options};
 use crate::config::{arguments, member_list};
-use crate::embed::{DataDirectory, directories};
+use crate::embed::DataDirectory;
 use crate::node::{Restored, restore};
-use crate::os::OsRuntime;
 
 /// The flag that names the directory.
 pub(super) const DATA_DIR: &str = "data-dir";
@@ -27,11 +27,13 @@ pub(super) fn flags(own: &[(&'static str, Takes)]) -> Vec<(&'static str, Takes)>
 }
 
 /// The member, as `etched` would read its flags.
-pub(super) fn options(given: &Given) -> Result<Options, String> {
+pub(super) fn options(host: &impl UtilHost, given: &Given) -> Result<Options, String> {
     let member = MEMBER_FLAGS.iter().filter_map(|name| Some(format!("--{name}={}", given.text(name)?)));
-    let values = arguments::read(member, [], |path| std::fs::read_to_string(path));
-    let options = options::parse(&values, |_| false).map_err(|problems| problems.join("\netched util: "))?;
-    if directories::is_unused(&options.data_dir) { Ok(options) } else { Err(not_empty(&options)) }
+    let values = arguments::read(member, [], |_| Err(std::io::ErrorKind::Unsupported.into()));
+    let mut options = options::parse_for(&values, host.processors(), |_| false)
+        .map_err(|problems| problems.join("\netched util: "))?;
+    host.adjust(&mut options);
+    if host.is_unused(&options.data_dir) { Ok(options) } else { Err(not_empty(&options)) }
 }
 
 fn not_empty(options: &Options) -> String {
@@ -54,28 +56,26 @@ pub(super) fn bump(given: &Given, default: u64) -> Result<u64, String> {
     }
 }
 
-/// Runs work on data directories.
-pub(super) fn block_on<T>(work: impl Future<Output = Result<T, String>>) -> Result<T, String> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    runtime.map_err(|error| format!("cannot start the async runtime: {error}"))?.block_on(work)
-}
-
 /// Raises the revision by `bump`, writes the data directory, and returns the text to print.
-pub(super) fn write(mut content: Content, bump: u64, options: &Options) -> Result<String, String> {
+pub(super) async fn write<H: UtilHost>(
+    host: &H,
+    mut content: Content,
+    bump: u64,
+    options: &Options,
+) -> Result<String, String> {
     let found = content.revision;
     if bump > 0 {
         content.raise_revision(bump)?;
     }
     let (revision, path) = (content.revision, options.data_dir.display());
-    let Restored { member_id, cluster_id } = block_on(async {
-        let mut claim = directories::Claim::take(options).await?;
-        // Another process may have used the directory while the data was read.
-        if directories::has_member(&options.data_dir) {
-            return Err(not_empty(options));
-        }
-        let restored = restore::<OsRuntime>(&claim.arrange()?, &options.node, content).await;
-        restored.inspect(|_| claim.keep()).map_err(|error| error.to_string())
-    })?;
+    let mut claim = host.claim(options).await?;
+    // Another process may have used the directory while the data was read.
+    if host.has_member(&options.data_dir) {
+        return Err(not_empty(options));
+    }
+    let restored = restore::<H::Runtime>(&claim.arrange()?, &options.node, content).await;
+    let Restored { member_id, cluster_id } = restored.map_err(|error| error.to_string())?;
+    claim.keep();
     let members: Vec<String> = options.node.initial_cluster.iter().map(member_list::write).collect();
     let next = match &members[..] {
         [only] => {

@@ -3,54 +3,51 @@
 use std::path::Path;
 
 use super::flags::Given;
+use super::host::UtilHost;
 use super::new_directory::{self, DATA_DIR};
 use crate::backup::DEFAULT_BUMP;
 use crate::config::member_list;
-use crate::embed::directories;
 use crate::node::{InitialMember, Survivor, migration, shell_word};
-use crate::os::{OsDisk, OsRuntime};
-use crate::runtime::Disk;
+use crate::runtime::{Disk, DiskOf, Runtime};
 use crate::wal::{Repair, WalError, repair};
 use crate::{checkpoint, wal};
 
 /// The text to print. Errors: one line with the remedy.
-pub(super) fn run(arguments: &[&str]) -> Result<String, String> {
+pub(super) async fn run(host: &impl UtilHost, arguments: &[&str]) -> Result<String, String> {
     let given = Given::read(arguments, &new_directory::flags(&[]))?;
     match (&given.paths[..], given.text(DATA_DIR)) {
         ([], _) => Err("give the data directories that are left: etched util recover DIR...".to_owned()),
         (paths @ [path], None) => {
-            let repaired = repair_log(path)?;
-            let survivors = read_all(paths).map_err(|error| format!("{repaired}{error}"))?;
+            let repaired = repair_log(host, path).await?;
+            let survivors = read_all(host, paths).await.map_err(|error| format!("{repaired}{error}"))?;
             Ok(repaired + &compare(&survivors))
         }
-        (paths, None) => Ok(compare(&read_all(paths)?)),
-        (paths, Some(_)) => begin_anew(&given, paths),
+        (paths, None) => Ok(compare(&read_all(host, paths).await?)),
+        (paths, Some(_)) => begin_anew(host, &given, paths).await,
     }
 }
 
 /// The data directory of a member.
-fn open(path: &str) -> Result<OsDisk, String> {
-    OsDisk::open(&directories::stopped_member(Path::new(path))?, true)
+fn open<H: UtilHost>(host: &H, path: &str) -> Result<DiskOf<H>, String> {
+    host.directory(&host.stopped_member(Path::new(path))?)
         .map_err(|error| format!("cannot open {path}: {error}"))
 }
 
 /// Removes the damaged end of a log.
-fn repair_log(shown: &str) -> Result<String, String> {
-    let Repair { found, last } = new_directory::block_on(async {
-        let disk = open(shown)?;
-        let locked = disk.lock("LOCK").await;
-        locked.map_err(|error| format!("cannot lock {shown}: {error}; stop the member that uses it"))?;
-        if let Some(repair) = migration::repair(&disk).await.map_err(|error| error.to_string())? {
-            return Ok(repair);
-        }
-        let hopeless = |error: &WalError| {
-            format!("the log in {shown} cannot be repaired: {error}; replace this member or restore a backup")
-        };
-        if let Some(error) = total_loss(&disk).await {
-            return Err(hopeless(&error));
-        }
-        repair::<OsRuntime>(&disk).await.map_err(|error| hopeless(&error))
-    })?;
+async fn repair_log<H: UtilHost>(host: &H, shown: &str) -> Result<String, String> {
+    let disk = open(host, shown)?;
+    let locked = disk.lock("LOCK").await;
+    locked.map_err(|error| format!("cannot lock {shown}: {error}; stop the member that uses it"))?;
+    let hopeless = |error: WalError| {
+        format!("the log in {shown} cannot be repaired: {error}; replace this member or restore a backup")
+    };
+    let Repair { found, last } = match migration::repair(&disk).await.map_err(|error| error.to_string())? {
+        Some(repair) => repair,
+        None => match total_loss::<H::Runtime>(&disk).await {
+            Some(error) => return Err(hopeless(error)),
+            None => repair::<H::Runtime>(&disk).await.map_err(hopeless)?,
+        },
+    };
     if found.is_empty() {
         return Ok("The log has no damage. Nothing was changed.\n".to_owned());
     }
@@ -63,9 +60,8 @@ fn repair_log(shown: &str) -> Result<String, String> {
 }
 
 /// The damage, if a repair would leave neither a log nor a checkpoint.
-async fn total_loss(disk: &OsDisk) -> Option<WalError> {
-    let error =
-        wal::scan::read::<OsRuntime>(disk, &disk.subdirectory(wal::DIRECTORY), u64::MAX).await.err()?;
+async fn total_loss<R: Runtime>(disk: &R::Disk) -> Option<WalError> {
+    let error = wal::scan::read::<R>(disk, &disk.subdirectory(wal::DIRECTORY), u64::MAX).await.err()?;
     let leaves_nothing = match &error {
         WalError::Corrupt { file, offset: 0, .. } => wal::parse_segment_name(file) == Some(1),
         other => matches!(other, WalError::Deleted { newest: 0, .. }),
@@ -112,18 +108,15 @@ impl Survivors {
     }
 }
 
-fn read_all(paths: &[String]) -> Result<Survivors, String> {
-    let mut found = new_directory::block_on(async {
-        let mut found = Vec::new();
-        for path in paths {
-            let survivor = Survivor::read::<OsRuntime>(&open(path)?).await;
-            let survivor = survivor.map_err(|error| error.to_string())?;
-            found.push((path.clone(), survivor));
-        }
-        Ok::<_, String>(found)
-    })?;
+async fn read_all<H: UtilHost>(host: &H, paths: &[String]) -> Result<Survivors, String> {
+    let mut found = Vec::new();
+    for path in paths {
+        let survivor = Survivor::read::<H::Runtime>(&open(host, path)?).await;
+        found.push((path.clone(), survivor.map_err(|error| error.to_string())?));
+    }
     // As in an election: the higher last term wins, then the longer log.
     found.sort_by_key(|(_, survivor)| std::cmp::Reverse(survivor.last.map(|last| (last.term, last.index))));
+    mutant!(RecoverTakesOldestLog => found.reverse());
     let mut clusters = found.iter().map(|(path, it)| (path, it.cluster_id)).filter(|(_, id)| *id != 0);
     if let Some((first, cluster)) = clusters.next()
         && let Some((path, other)) = clusters.find(|(_, other)| *other != cluster)
@@ -166,13 +159,13 @@ fn compare(survivors: &Survivors) -> String {
 }
 
 /// Writes a data directory of a new cluster with the data of the newest log.
-fn begin_anew(given: &Given, paths: &[String]) -> Result<String, String> {
-    let options = new_directory::options(given)?;
-    let survivors = read_all(paths)?;
+async fn begin_anew(host: &impl UtilHost, given: &Given, paths: &[String]) -> Result<String, String> {
+    let options = new_directory::options(host, given)?;
+    let survivors = read_all(host, paths).await?;
     // Clients that have seen a lost revision must not see its number again with other data. No directory proves
     // that it is not an old copy.
     let bump = new_directory::bump(given, DEFAULT_BUMP)?;
-    let written = new_directory::write(survivors.newest().content(), bump, &options)?;
+    let written = new_directory::write(host, survivors.newest().content(), bump, &options).await?;
     Ok(format!("Data of {}. {}\n{written}", survivors.found[0].0, survivors.loss()))
 }
 

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use super::flags::{Given, Takes};
+use super::host::UtilHost;
 use super::input_file::InputFile;
 use super::new_directory;
 use crate::backup::{Content, DEFAULT_BUMP, Data};
@@ -12,14 +13,14 @@ const FLAGS: [(&str, Takes); 2] =
     [(SKIP_HASH_CHECK, Takes::Switch), ("initial-memory-map-size", Takes::Value)];
 
 /// The text to print. Errors: one line for each problem.
-pub(super) fn run(arguments: &[&str]) -> Result<String, String> {
+pub(super) async fn run(host: &impl UtilHost, arguments: &[&str]) -> Result<String, String> {
     let given = Given::read(arguments, &new_directory::flags(&FLAGS))?;
     let [path] = &given.paths[..] else {
         return Err("give one file: etched util snapshot restore FILE --data-dir DIR".to_owned());
     };
     let bump = new_directory::bump(&given, DEFAULT_BUMP)?;
-    let options = new_directory::options(&given)?;
-    let file = InputFile::open(Path::new(path))?;
+    let options = new_directory::options(host, &given)?;
+    let file = InputFile::open(host, Path::new(path))?;
     let data = Data::of(&file);
     if !given.is_on(SKIP_HASH_CHECK)? {
         data.check_hash().map_err(|error| {
@@ -29,5 +30,5 @@ pub(super) fn run(arguments: &[&str]) -> Result<String, String> {
         })?;
     }
     let content = Content::read(&data).map_err(|error| format!("{path} cannot be restored: {error}"))?;
-    new_directory::write(content, bump, &options)
+    new_directory::write(host, content, bump, &options).await
 }

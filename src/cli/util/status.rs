@@ -5,13 +5,14 @@ use std::path::Path;
 use serde_json::json;
 
 use super::flags::{Given, Takes};
+use super::host::UtilHost;
 use super::input_file::InputFile;
 use crate::backup::{self, Data, Status};
 
 const FLAGS: [(&str, Takes); 2] = [("write-out", Takes::Value), ("w", Takes::Value)];
 
 /// The text to print. Errors: one line.
-pub(super) fn run(arguments: &[&str]) -> Result<String, String> {
+pub(super) fn run(host: &impl UtilHost, arguments: &[&str]) -> Result<String, String> {
     let given = Given::read(arguments, &FLAGS)?;
     let [path] = &given.paths[..] else {
         return Err("give one file: etched util snapshot status FILE".to_owned());
@@ -24,7 +25,7 @@ pub(super) fn run(arguments: &[&str]) -> Result<String, String> {
         "table" => table,
         other => return Err(format!("--write-out must be simple, fields, json or table, not {other:?}")),
     };
-    let file = InputFile::open(Path::new(path))?;
+    let file = InputFile::open(host, Path::new(path))?;
     let status = backup::status(&Data::of(&file));
     let status = status.map_err(|error| format!("{path} is no snapshot of etcd: {error}"))?;
     Ok(show(&status) + "\n")
@@ -104,7 +105,7 @@ mod tests {
 
     #[test]
     fn bad_input_gets_one_line() {
-        let error = |arguments: &[&str]| run(arguments).expect_err("an error");
+        let error = |arguments: &[&str]| run(&crate::os::OsHost, arguments).expect_err("an error");
         assert!(error(&[]).contains("FILE"));
         assert!(error(&["x", "--write-out=protobuf"]).contains("protobuf"));
         assert!(error(&["/no/such/file"]).contains("/no/such/file"));

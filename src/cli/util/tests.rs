@@ -70,11 +70,11 @@ async fn write_log(root: &Path) {
 }
 
 fn dumped(
-    dump: impl Fn(&Path, &mut Lines<Vec<u8>>) -> Result<(), DumpError>,
+    dump: impl Fn(&OsHost, &Path, &mut Lines<Vec<u8>>) -> Result<(), DumpError>,
     root: &Path,
 ) -> (Vec<Value>, bool) {
     let mut lines = Lines { out: Vec::new(), damaged: false };
-    dump(root, &mut lines).expect("readable");
+    dump(&OsHost, root, &mut lines).expect("readable");
     let text = String::from_utf8(lines.out).expect("text");
     let values = text.lines().map(|line| serde_json::from_str(line).expect("one JSON object a line"));
     (values.collect(), lines.damaged)
@@ -184,7 +184,7 @@ fn an_empty_directory_is_reported_in_one_line() {
     std::fs::create_dir_all(&root).expect("create");
     let mut lines = Lines { out: Vec::new(), damaged: false };
     for dump in [log::dump, checkpoint::dump] {
-        match dump(&root, &mut lines) {
+        match dump(&OsHost, &root, &mut lines) {
             Err(DumpError::Input(error)) => assert!(!error.contains('\n'), "{error}"),
             other => panic!("{other:?}"),
         }

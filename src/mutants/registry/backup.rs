@@ -11,5 +11,27 @@ mutants! {
     /// The log that belongs to a base begins after the upload of the base, so writes during the upload are missing.
     BackupLogAfterBase => "backup-log-after-base", "snapshots", ["kv:backup"];
     /// Only the newest base is kept, whatever the retention is.
-    RetentionIgnored => "retention-ignored", "snapshots", ["kv:backup"];
+    RetentionIgnored => "retention-ignored", "restores", ["kv:backup"];
+    /// Nothing is ever removed from the backup.
+    OldBasesStay => "old-bases-stay", "restores", ["kv:backup"];
+    /// The log is uploaded in every fourth interval only.
+    BackupLags => "backup-lags", "restores", ["kv:backup"];
+    /// All objects of an encrypted backup have the same salt, and so the same key and nonce.
+    BackupSaltRepeats => "backup-salt-repeats", "restores", ["kv:backup"];
+    /// The list of a bucket ends after its first page.
+    BucketListsOnePage => "bucket-lists-one-page", "restores", ["kv:backup", "kv:restore", "cluster:runbook"];
+    /// The restore of a time includes the writes up to the next mark.
+    RestoreOvershootsTime => "restore-overshoots-time", "restores", ["kv:restore", "kv:backup"];
+    /// A restore gives each lease its whole TTL again.
+    RestoreRenewsLeases => "restore-renews-leases", "restores", ["kv:restore", "kv:backup"];
+    /// A snapshot file says that authentication is disabled.
+    SnapshotDisablesAuth => "snapshot-disables-auth", "restored-users", ["kv:snapshot"];
+    /// The hash of a snapshot file is not compared with its data.
+    SnapshotHashIgnored => "snapshot-hash-ignored", "restores", ["cluster:mistake-refused"];
+    /// The id of a restored cluster does not depend on its data, so members from different snapshots form one.
+    RestoredIdIgnoresData => "restored-id-ignores-data", "restores", ["cluster:mistake-refused", "cluster:no-panic"];
+    /// `etched util recover` goes on with the member that lags most.
+    RecoverTakesOldestLog => "recover-takes-oldest-log", "quorum-loss", ["cluster:runbook"];
+    /// A migration from format 1 completes before the new names of its files are durable.
+    MigrationSwitchNotSynced => "migration-switch-not-synced", "format-1", ["kv:restore", "cluster:runbook"];
 }

@@ -41,6 +41,7 @@ pub async fn restore<R: Runtime>(
         .map_err(|error| OpenError::Damaged(format!("the snapshot cannot be restored: {error}")))?;
     let ids: Vec<u64> = identity.members.iter().map(|member| member.id).collect();
     identity.cluster_id = id::restored_cluster_id(&ids, state.digest());
+    mutant!(RestoredIdIgnoresData => identity.cluster_id = id::restored_cluster_id(&ids, 0));
     let first = LogPosition::default();
     let membership =
         Membership { log: Some(first), configs: vec![ids.into_iter().collect()], ..Membership::default() };

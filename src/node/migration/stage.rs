@@ -59,7 +59,9 @@ pub(super) async fn switch<D: Disk>(disk: &D, segments: u64) -> io::Result<()> {
             }
         }
     }
-    sync_folders(disk).await?;
+    if !mutant!(MigrationSwitchNotSynced) {
+        sync_folders(disk).await?;
+    }
     disk.rename(&format!("{IDENTITY}{STAGED}"), IDENTITY).await?;
     disk.sync_dir("").await
 }

@@ -6,7 +6,7 @@ use std::path::Path;
 use serde_json::{Value, json};
 
 use super::line;
-use crate::cli::util::{DumpError, Lines};
+use crate::cli::util::{DumpError, Lines, UtilHost};
 use crate::codec::format_1::batch::Segment;
 use crate::codec::format_1::{convert_entry, decode_envelope};
 use crate::codec::log::{EntryRef, PayloadKind, Record, batch_at};
@@ -14,17 +14,16 @@ use crate::codec::{CodecError, envelope};
 use crate::node::migration::LogReader;
 use crate::wal::{WalError, segment_name};
 
-fn read(folder: &Path, generation: u64) -> Result<Vec<u8>, DumpError> {
+fn read(host: &impl UtilHost, folder: &Path, generation: u64) -> Result<Vec<u8>, DumpError> {
     let name = segment_name(generation);
-    std::fs::read(folder.join(&name))
-        .map_err(|error| DumpError::Input(format!("cannot read {name}: {error}")))
+    host.read(&folder.join(&name)).map_err(|error| DumpError::Input(format!("cannot read {name}: {error}")))
 }
 
 /// Whether the segments `generations` in `folder` have format 1.
-pub(super) fn is_used(folder: &Path, generations: &[u64]) -> Result<bool, DumpError> {
+pub(super) fn is_used(host: &impl UtilHost, folder: &Path, generations: &[u64]) -> Result<bool, DumpError> {
     let (mut has_old, mut has_new) = (false, false);
     for &generation in generations {
-        let bytes = read(folder, generation)?;
+        let bytes = read(host, folder, generation)?;
         // A first batch of format 2 ends before the first sector stamp.
         if batch_at(generation, &bytes, 0).is_ok() {
             has_new = true;
@@ -43,13 +42,14 @@ pub(super) fn is_used(folder: &Path, generations: &[u64]) -> Result<bool, DumpEr
 
 /// Writes the same kinds of lines as for format 2.
 pub(super) fn dump<W: Write>(
+    host: &impl UtilHost,
     folder: &Path,
     generations: &[u64],
     lines: &mut Lines<W>,
 ) -> Result<(), DumpError> {
     let (mut reader, mut oldest) = (LogReader::default(), None);
     for (at, &generation) in generations.iter().enumerate() {
-        let (name, bytes) = (segment_name(generation), read(folder, generation)?);
+        let (name, bytes) = (segment_name(generation), read(host, folder, generation)?);
         let segment = Segment { generation, bytes: &bytes };
         if at + 1 == generations.len() && !segment.is_started() {
             lines.put(

@@ -4,10 +4,9 @@ use std::path::PathBuf;
 
 use etched_testkit::free_port;
 
-use super::run;
 use crate::node::api::RequestContext;
 use crate::node::{InitialMember, Node, NodeConfig};
-use crate::os::{OsDisk, OsNet, OsRuntime};
+use crate::os::{OsDisk, OsHost, OsNet, OsRuntime};
 use crate::types::{KeyRange, PutRequest, RangeRequest};
 
 struct Cluster {
@@ -47,6 +46,10 @@ impl Drop for Cluster {
 
 fn block_on<T>(future: impl Future<Output = T>) -> T {
     tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime").block_on(future)
+}
+
+fn run(arguments: &[&str]) -> Result<String, String> {
+    block_on(super::run(&OsHost, arguments))
 }
 
 async fn put(node: &Node<OsRuntime>, value: &'static [u8]) {

@@ -18,6 +18,7 @@ impl<R: Runtime> Uploader<'_, R> {
     async fn remove(&mut self) -> io::Result<()> {
         let retention_ms = i64::try_from(self.settings.retention_ms).unwrap_or(i64::MAX);
         mutant!(RetentionIgnored => let retention_ms = 0);
+        mutant!(OldBasesStay => return Ok(()));
         let now_ms = i64::try_from(R::wall_time().0 / 1_000_000).unwrap_or(i64::MAX);
         let mut histories = self.archive.histories().await?;
         histories.retain(|history| history.cluster_id == self.cluster_id);

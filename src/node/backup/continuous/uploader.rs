@@ -68,6 +68,7 @@ impl<'a, R: Runtime> Uploader<'a, R> {
                 self.remove_old().await;
             }
             self.backlog.sampled.notified().await;
+            mutant!(BackupLags => R::sleep(Duration::from_millis(4 * self.settings.interval_ms)).await);
             self.upload_log(None).await;
         }
     }
