@@ -22,7 +22,7 @@ use etched_proto::etcdserverpb as pb;
 use crate::check::EndState;
 use crate::run_context::lock;
 use crate::world::{Cause, NodeId, SimRuntime, World};
-use backup::Backup;
+use backup::{Backup, BackupPlan};
 use flags::{Flags, client_urls, initial_cluster};
 use host::SimHost;
 use process::{CANNOT_GO_ON, StopSignals, run_member};
@@ -51,8 +51,8 @@ pub struct ClusterOptions {
     pub replaces_lost_members: bool,
     /// Whether members advertise one more client URL from their second start on.
     pub moves_members: bool,
-    /// Whether the members save a continuous backup.
-    pub has_backup: bool,
+    /// The members' continuous backup, if they save one.
+    pub backup: Option<BackupPlan>,
     /// Whether all connections are encrypted.
     pub is_encrypted: bool,
 }
@@ -98,7 +98,7 @@ impl Cluster {
             retired: Arc::default(),
             signals: StopSignals::default(),
             moves_members: options.moves_members,
-            backup: options.has_backup.then(|| Backup::new(world)),
+            backup: options.backup.map(|plan| Backup::new(world, plan, &members)),
         };
         if options.is_encrypted {
             certificates::create(world, &members);
@@ -126,13 +126,23 @@ impl Cluster {
         let mut config = spelling::randomly(&self.host(node), &self.flags(node), &mut random)?;
         flags::scale_down(&mut config.options, shape);
         if let Some((options, backup)) = config.options.backup.as_mut().zip(self.backup.as_ref()) {
-            options.bases = backup.bases;
+            options.bases = backup.plan.bases;
         }
         // Upgrades are rolling: a member runs the newer version from its second start on.
         if (self.moves_members && !has_restarted) || lock(&self.older).contains(&node) {
             config.options.node.newest_level = limits::MAX_LEVEL - 1;
         }
         Ok(config)
+    }
+
+    /// The continuous backup, if the members save one.
+    pub fn backup(&self) -> Option<&Backup> {
+        self.backup.as_ref()
+    }
+
+    /// Whether each machine has a member.
+    pub fn is_complete(&self) -> bool {
+        lock(&self.retired).is_empty()
     }
 
     /// The machine `node`.

@@ -55,6 +55,20 @@ pub enum Counter {
     RefusalsForSpace,
     /// Earlier revisions that were restored from the continuous backup.
     RestoredRevisions,
+    /// Times that were restored from it.
+    RestoredTimes,
+    /// Moments at which its lag was judged.
+    BackupLagsJudged,
+    SnapshotFilesJudged,
+    /// Data directories that a command wrote and that were compared with the model.
+    RestoredStates,
+    /// Clusters that went on after a disaster.
+    DisastersSurvived,
+    /// Logs with uncommitted entries that `etched util recover` read.
+    UncommittedLogsRecovered,
+    LogsRepaired,
+    /// Wrong commands and starts.
+    MistakesRefused,
 }
 
 /// Counts by counter. Absent counters are 0.

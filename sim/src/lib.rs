@@ -17,6 +17,7 @@ mod clients;
 mod cluster;
 mod counters;
 mod credentials;
+mod disaster;
 mod faults;
 pub mod fuzz;
 mod git;

@@ -1,6 +1,6 @@
 //! The state that all parts of one run share.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -35,6 +35,7 @@ pub struct RunContext {
     counters: Arc<Mutex<Counters>>,
     histogram: Arc<Mutex<Histogram>>,
     leases: Arc<Mutex<BTreeSet<i64>>>,
+    snapshots: Arc<Mutex<BTreeMap<u64, Vec<u8>>>>,
     timeline: Timeline,
 }
 
@@ -57,6 +58,7 @@ impl RunContext {
             counters: Arc::default(),
             histogram: Arc::default(),
             leases: Arc::default(),
+            snapshots: Arc::default(),
             timeline,
         }
     }
@@ -154,6 +156,11 @@ impl RunContext {
     /// The outcomes so far.
     pub fn histogram(&self) -> Histogram {
         lock(&self.histogram).clone()
+    }
+
+    /// The newest snapshot files that clients have saved, by the index of their state.
+    pub fn snapshots(&self) -> MutexGuard<'_, BTreeMap<u64, Vec<u8>>> {
+        lock(&self.snapshots)
     }
 
     /// Ids of the leases that clients hold now. Other clients use them too.

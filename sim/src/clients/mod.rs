@@ -126,7 +126,7 @@ fn start_operators(start: &mut Start<'_>, cluster: &Cluster, scenario: &Scenario
         start.client(|run, node, _| reconfigurer::run(run, node, cluster.clone()));
     } else if scenario.replaces_members {
         start.client(|run, node, number| member_replacer::run(run, node, number, cluster.clone()));
-    } else if !scenario.replaces_lost_members && !scenario.encrypted {
+    } else if !scenario.replaces_lost_members && !scenario.encrypted && cluster.is_complete() {
         // Its checks of the member list expect the first members.
         start.client(maintenance::run);
     }

@@ -8,7 +8,7 @@ use etched::runtime::{Machine, Runtime};
 
 use super::host::{SimHost, mount_point, set_services};
 use super::{CLIENT_PORT, Cluster, PEER_PORT, certificates};
-use crate::world::{NodeId, SimRuntime};
+use crate::world::SimRuntime;
 
 /// The name of the machine with the other cluster.
 const REGISTRY: &str = "registry";
@@ -36,11 +36,6 @@ pub fn set_up(cluster: &Cluster) {
         cluster.unset_flag(*node, "initial-cluster");
         flags.iter().for_each(|(name, value)| cluster.set_flag(*node, name, value));
     }
-}
-
-/// Whether `node` runs the other cluster, which the checks do not judge.
-pub fn is_registry(cluster: &Cluster, node: NodeId) -> bool {
-    !cluster.members.contains(&node) && cluster.world.name(node) == REGISTRY
 }
 
 /// Runs a cluster of one member, in which the operator has announced a cluster of `size`.

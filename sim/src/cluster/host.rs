@@ -22,7 +22,7 @@ pub fn mount_point(node: NodeId) -> String {
 }
 
 /// The machine whose disk has `path`, and the path on that disk.
-fn locate(path: &Path) -> Option<(NodeId, &str)> {
+pub fn locate(path: &Path) -> Option<(NodeId, &str)> {
     let path = path.to_str()?.strip_prefix("/mnt/n")?;
     let (number, inside) = path.split_once('/').unwrap_or((path, ""));
     Some((NodeId(number.parse().ok()?), inside))
@@ -31,6 +31,11 @@ fn locate(path: &Path) -> Option<(NodeId, &str)> {
 /// Sets host and port of each SRV record of `name`.
 pub fn set_services(world: &World, name: &str, records: Vec<(String, u16)>) {
     world.write_file(&format!("dns/{name}"), serde_json::json!(records).to_string().into_bytes());
+}
+
+/// Sets an environment variable on all machines.
+pub fn set_variable(world: &World, name: &str, value: &str) {
+    world.write_file(&format!("environment/{name}"), value.into());
 }
 
 impl Machine for SimHost {
@@ -42,6 +47,10 @@ impl Machine for SimHost {
 
     fn open_file_limit(&self) -> io::Result<u64> {
         Ok(1024)
+    }
+
+    fn variable(&self, name: &str) -> Option<String> {
+        String::from_utf8(SimRuntime::read_file(&format!("environment/{name}")).ok()?).ok()
     }
 
     fn directory(&self, path: &Path) -> io::Result<SimDisk> {

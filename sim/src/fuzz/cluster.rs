@@ -69,6 +69,7 @@ fn decode(input: &mut Input<'_>) -> (Scenario, u64, Plan) {
         downgrades: false,
         judges_silence: false,
         continuous_backup: false,
+        runbooks: Vec::new(),
         max_unknown_percent: 100,
         misconfigured_member: false,
         bootstrap_deaths: switches & 32 != 0,

@@ -7,6 +7,7 @@ pub(crate) mod corpus;
 pub(crate) mod coverage;
 pub(crate) mod determinism;
 pub(crate) mod entry;
+mod eras;
 pub(crate) mod explain;
 pub(crate) mod failure;
 pub(crate) mod fresh;

@@ -8,6 +8,7 @@ use etched::runtime::{Observation, Runtime};
 use etched::types::DAMAGED_RECORD;
 
 use super::availability::{self, AvailabilityReport};
+use super::eras::{self, Era};
 use super::failure::replay_command;
 use super::probe::probe_stop;
 use super::recovery::recover;
@@ -17,6 +18,7 @@ use crate::check::{CheckConfig, Checks, EndState, MisconfiguredMember, Violation
 use crate::clients::start_clients;
 use crate::cluster::{Cluster, ClusterOptions, backup, discovery, is_refusal, spelling};
 use crate::counters::{Counter, Counters};
+use crate::disaster::{Remains, check_final_backup};
 use crate::faults::{Impairments, Nemesis, UsualLinks, heal, limit_links};
 use crate::names::name_members;
 use crate::resources;
@@ -26,7 +28,7 @@ use crate::scenario::exemptions::Exemption;
 use crate::scenario::plan::{self, Plan};
 use crate::scenario::variation::Variation;
 use crate::timeline::{Event, Timeline};
-use crate::world::rng::Latency;
+use crate::world::rng::{Latency, RandomStream};
 use crate::world::{
     Cause, Death, DiskFaults, NodeId, Seen, SimRuntime, World, WorldConfig, set_replay_command,
 };
@@ -52,7 +54,36 @@ pub struct RunOptions {
 pub fn run(name: &str, scenario: &Scenario, seed: u64, options: RunOptions) -> Verdict {
     mutants::activate(options.mutant);
     set_replay_command(replay_command(name, seed, options.mutant));
-    let plan = options.plan.unwrap_or_else(|| plan::draw(scenario, seed));
+    let (plan, options) = (&options.plan.clone().unwrap_or_else(|| plan::draw(scenario, seed)), &options);
+    let Some(runbook) = RandomStream::new(seed, "plan.runbook", 0, 0, 0).pick(&scenario.runbooks) else {
+        return run_era(name, scenario, seed, options, plan, Era::Whole).0;
+    };
+    let (mut verdict, remains) = run_era(name, scenario, seed, options, plan, Era::BeforeDisaster);
+    let Some(remains) = remains else { return verdict };
+    let (world, cluster) = build(scenario, seed, options, plan, Era::Runbook);
+    world.set_buggify(false);
+    let followed = world.run(remains.follow(*runbook, &cluster));
+    cluster.clear();
+    verdict.digest = format!("{:032x}", remains.run.world.trace_hash() ^ world.trace_hash());
+    verdict.trace_events += world.trace_events();
+    let Ok(Some(handover)) = &followed else {
+        verdict.set_violation(followed.err());
+        return with_counts(verdict, &remains.run, options);
+    };
+    // `explain` shows the last era.
+    options.timeline.take();
+    let (last, _) = run_era(name, scenario, seed, options, plan, Era::AfterDisaster(handover));
+    eras::combine(&with_counts(verdict, &remains.run, options), last)
+}
+
+/// A world with the machines of the members.
+fn build(
+    scenario: &Scenario,
+    seed: u64,
+    options: &RunOptions,
+    plan: &Plan,
+    era: Era<'_>,
+) -> (World, Cluster) {
     let config = WorldConfig {
         latency: plan.network.latency(),
         short_reads_ppm: plan.short_reads_ppm,
@@ -60,10 +91,11 @@ pub fn run(name: &str, scenario: &Scenario, seed: u64, options: RunOptions) -> V
         disk: if scenario.sync_from_ms == 0 { usual_disk(scenario) } else { DiskFaults::default() },
         clock_offset_max_ns: u64::from(scenario.max_uptime_ms) * 1_000_000,
         disturbance: options.disturbance,
-        trace_file: options.trace_file,
-        facts: options.timeline.facts(),
+        trace_file: options.trace_file.clone(),
+        continues_trace: era.number() > 0,
+        facts: if matches!(era, Era::Runbook) { Default::default() } else { options.timeline.facts() },
     };
-    let world = World::new(seed, config);
+    let world = World::new(era.seed(seed), config);
     world.force_buggify(&scenario.buggify_sites);
     let sizes = ClusterOptions {
         shape: plan.cluster.clone(),
@@ -71,21 +103,35 @@ pub fn run(name: &str, scenario: &Scenario, seed: u64, options: RunOptions) -> V
         catchup_entries: scenario.catchup_entries,
         replaces_lost_members: scenario.replaces_lost_members,
         moves_members: plan.variations.contains(&Variation::MovedMembers),
-        has_backup: scenario.continuous_backup || plan.variations.contains(&Variation::Backup),
+        backup: era.backup(scenario, seed, plan),
         is_encrypted: scenario.encrypted || plan.variations.contains(&Variation::Encrypted),
     };
     let cluster = Cluster::new(&world, sizes);
+    (world, cluster)
+}
+
+/// Runs a cluster with its clients and faults. Also returns what a disaster has left of it.
+fn run_era(
+    name: &str,
+    scenario: &Scenario,
+    seed: u64,
+    options: &RunOptions,
+    plan: &Plan,
+    era: Era<'_>,
+) -> (Verdict, Option<Remains>) {
+    let plan = era.plan(scenario, seed, plan);
+    let (world, cluster) = build(scenario, seed, options, &plan, era);
     let checks = Checks::new(&check_config(&cluster, scenario, &plan));
     let until_ns = plan.end_ms.unwrap_or(scenario.duration_ms) * 1_000_000;
-    let context = RunContext::new(&world, &cluster.members, checks, until_ns, options.timeline);
+    let context = RunContext::new(&world, &cluster.members, checks, until_ns, options.timeline.clone());
     connect_checks(&context, &cluster);
     let (run, members) = (context.clone(), cluster.clone());
     let script = &Script::default();
-    let ended = world.run(async move { simulate(&run, &members, scenario, &plan, script).await });
+    let ended = world.run(async move { simulate(&run, &members, scenario, &plan, script, era).await });
     cluster.clear();
     let revision = context.checks().revision();
     let member_ids = context.checks().member_ids();
-    let mut verdict = Verdict {
+    let verdict = Verdict {
         scenario: name.to_string(),
         seed,
         digest: format!("{:032x}", world.trace_hash()),
@@ -93,16 +139,28 @@ pub fn run(name: &str, scenario: &Scenario, seed: u64, options: RunOptions) -> V
         simulated_ms: world.now_ns() / 1_000_000,
         revision,
         scripted: script.injected(),
-        counters: all_counters(&context),
-        reached: options.mutant.map_or(0, Mutant::reached),
-        marks: mutants::marks::hits().into_iter().map(|(mark, count)| (mark.to_string(), count)).collect(),
         histogram: context.histogram(),
         ..Verdict::default()
     };
+    let mut verdict = with_counts(verdict, &context, options);
     verdict.availability = AvailabilityReport::new(scenario, context.checks().judged_time());
+    let ended = match ended {
+        Ok(End::Lost(remains)) => return (verdict, Some(*remains)),
+        Ok(End::Recovered(end_states)) => Ok(end_states),
+        Err(violation) => Err(violation),
+    };
     verdict.set_violation(first_violation(&context, ended));
     verdict.message = name_members(&verdict.message, member_ids);
-    verdict
+    (verdict, None)
+}
+
+fn with_counts(verdict: Verdict, context: &RunContext, options: &RunOptions) -> Verdict {
+    Verdict {
+        counters: all_counters(context),
+        reached: options.mutant.map_or(0, Mutant::reached),
+        marks: mutants::marks::hits().into_iter().map(|(mark, count)| (mark.to_string(), count)).collect(),
+        ..verdict
+    }
 }
 
 fn check_config(cluster: &Cluster, scenario: &Scenario, plan: &Plan) -> CheckConfig {
@@ -136,7 +194,8 @@ fn connect_checks(context: &RunContext, cluster: &Cluster) {
     let mut misconfigured = MisconfiguredMember::default();
     context.world.set_observer(Box::new(move |seen| {
         let Seen { node, observation, .. } = seen;
-        if discovery::is_registry(&members, *node) {
+        // The operator's commands and the registry for discovery report, too.
+        if !members.members.contains(node) {
             return;
         }
         run.record(|| Event::Observation { node: *node, observation: observation.clone() });
@@ -154,7 +213,7 @@ fn connect_checks(context: &RunContext, cluster: &Cluster) {
     }));
     let (run, members) = (context.clone(), cluster.clone());
     context.world.set_sync_hook(Box::new(move |event| {
-        if !members.is_misconfigured(event.node) && !discovery::is_registry(&members, event.node) {
+        if members.members.contains(&event.node) && !members.is_misconfigured(event.node) {
             run.checks().on_disk_sync(event.node.0, event.path, event.image);
         }
     }));
@@ -173,6 +232,12 @@ fn observe(run: &RunContext, seen: &Seen) {
     run.check(|checks| checks.on_observation(seen.time_ns, seen.node.0, &seen.observation));
 }
 
+/// How the run of a cluster has ended.
+enum End {
+    Recovered(Vec<EndState>),
+    Lost(Box<Remains>),
+}
+
 /// The whole run. The error is a violation that no check of an event found.
 async fn simulate(
     run: &RunContext,
@@ -180,8 +245,10 @@ async fn simulate(
     scenario: &Scenario,
     plan: &Plan,
     script: &Script,
-) -> Result<Vec<EndState>, Violation> {
+    era: Era<'_>,
+) -> Result<End, Violation> {
     let world = &run.world;
+    let operator = era.handover().map(|handover| handover.install(run, cluster));
     start_members(run, cluster, scenario);
     let _keep_alive = SimRuntime::spawn("keep alive", cluster.clone().keep_alive());
     let usual_links =
@@ -197,9 +264,9 @@ async fn simulate(
     };
     script.start(&nemesis, &plan.steps);
     let _nemesis = SimRuntime::spawn("nemesis", nemesis.run(plan.faults.clone()));
-    let clients = start_clients(run, cluster, scenario, plan);
-    let kept_revision =
-        SimRuntime::spawn("kept revision", backup::kept_revision(run.clone(), cluster.clone()));
+    let mut clients = start_clients(run, cluster, scenario, plan);
+    clients.writers.extend(operator);
+    let _backup = SimRuntime::spawn("backup monitor", backup::monitor(run.clone(), cluster.clone()));
     if scenario.sync_from_ms > 0 {
         world.sleep(Duration::from_millis(scenario.sync_from_ms)).await;
         cluster.members.iter().for_each(|node| world.disk(*node).set_usual(usual_disk(scenario)));
@@ -210,18 +277,20 @@ async fn simulate(
         resources::check_running(run, cluster);
         check_leader_reports(run, cluster);
     }
-    if run.is_broken() {
-        return Ok(Vec::new());
+    run.violation().map_or(Ok(()), Err)?;
+    if matches!(era, Era::BeforeDisaster) {
+        return Ok(End::Lost(Box::new(Remains::of(run, cluster))));
     }
     // Links that stay slow are reported as faults after this.
     run.checks().on_heal(world.now_ns());
     heal(run, cluster, usual_links);
     let end_states = recover(run, cluster, scenario, &clients).await?;
     resources::check_recovered(run, cluster).await?;
-    backup::check(run, cluster, kept_revision.await.ok().flatten()).await?;
+    era.handover().map_or(Ok(()), |handover| handover.check_end(run, cluster))?;
+    check_final_backup(run, cluster).await?;
     resources::trace_metrics(run, cluster);
     probe_stop(run, cluster).await?;
-    Ok(end_states)
+    Ok(End::Recovered(end_states))
 }
 
 /// Tells the checks whether each open member reports a leader.

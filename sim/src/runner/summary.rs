@@ -13,6 +13,7 @@ use crate::counters::{Counter, Counters};
 use crate::faults::FaultKind;
 use crate::scenario::Scenario;
 use crate::scenario::plan::Plan;
+use crate::scenario::runbook::Runbook;
 
 /// Sweeps with fewer seeds may miss any event by chance.
 const MIN_SEEDS: u64 = 20;
@@ -145,7 +146,8 @@ pub fn is_expected(scenario: &Scenario, verdict: &Verdict) -> bool {
 
 /// The counters that the clients of a scenario must raise, with their least mean a seed.
 fn required(scenario: &Scenario) -> Vec<(Counter, f64)> {
-    let groups: [(u32, f64, &[Counter]); 7] = [
+    let follows = |runbook| u32::from(scenario.runbooks.contains(&runbook));
+    let groups: [(u32, f64, &[Counter]); _] = [
         (scenario.clients, 20.0, &[Counter::Operations]),
         (scenario.watchers, 5.0, &[Counter::WatchEvents]),
         (
@@ -153,6 +155,14 @@ fn required(scenario: &Scenario) -> Vec<(Counter, f64)> {
             0.25,
             &[Counter::LeasesGranted, Counter::LeasesRenewed, Counter::LeasesRevoked, Counter::LeasesExpired],
         ),
+        (scenario.backup_clients, 1.0, &[Counter::SnapshotFilesJudged]),
+        (scenario.runbooks.len() as u32, 1.0, &[Counter::RestoredStates, Counter::MistakesRefused]),
+        (
+            follows(Runbook::RestoreBackup),
+            0.5,
+            &[Counter::DisastersSurvived, Counter::RestoredTimes, Counter::BackupLagsJudged],
+        ),
+        (follows(Runbook::Recover), 0.5, &[Counter::DisastersSurvived, Counter::LogsRepaired]),
         (scenario.space_fillers, 2.0, &[Counter::RefusalsForSpace]),
         (scenario.election_observers, 0.1, &[Counter::ElectionsWon, Counter::LeadersObserved]),
         (scenario.retrying_writers, 0.1, &[Counter::RetriedWrites]),

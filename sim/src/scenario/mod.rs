@@ -3,6 +3,7 @@
 pub(crate) mod exemptions;
 pub(crate) mod files;
 pub(crate) mod plan;
+pub(crate) mod runbook;
 pub(crate) mod script;
 pub(crate) mod shape;
 pub(crate) mod variation;
@@ -61,6 +62,10 @@ pub struct Scenario {
     /// Whether the members save a continuous backup in all seeds.
     #[serde(default)]
     pub continuous_backup: bool,
+    /// With any of these, the cluster is lost at the end of the phase with faults. Each seed has an operator follow one of
+    /// them, and goes on with the new cluster.
+    #[serde(default)]
+    pub runbooks: Vec<runbook::Runbook>,
     /// Clients that authenticate. If there are any, one more client administers users and roles.
     #[serde(default)]
     pub auth_users: u32,
@@ -257,6 +262,7 @@ fn parse(text: &str) -> Result<Scenario, String> {
     if let Some(kind) = scenario.faults.keys().find(|kind| kind.needs_script()) {
         return Err(format!("`{kind}` cannot be in [faults]; use it in a [[step]]"));
     }
+    check_runbooks(&scenario)?;
     for site in &scenario.buggify_sites {
         names::check_label("buggify site", site, build_info::get().buggify_sites)?;
     }
@@ -270,6 +276,25 @@ fn parse(text: &str) -> Result<Scenario, String> {
             script::expand(text, &scenario.steps, scenario.rounds, members, scenario.duration_ms)?;
     }
     Ok(scenario)
+}
+
+/// Refuses runbooks that would have nothing to restore, or that meet other members than the first.
+fn check_runbooks(scenario: &Scenario) -> Result<(), String> {
+    use runbook::Runbook::{RestoreBackup, RestoreSnapshot, StartEmpty};
+    let changes_members = scenario.replaces_members
+        || scenario.replaces_lost_members
+        || scenario.reconfigures
+        || scenario.misconfigured_member;
+    let problem = scenario.runbooks.iter().find_map(|runbook| match runbook {
+        RestoreSnapshot if scenario.backup_clients == 0 => {
+            Some("restore_snapshot needs backup_clients = 1 or more")
+        }
+        RestoreBackup | StartEmpty if !scenario.continuous_backup => {
+            Some("restore_backup and start_empty need continuous_backup = true")
+        }
+        _ => changes_members.then_some("remove the keys that replace or misconfigure members"),
+    });
+    problem.map_or(Ok(()), |problem| Err(format!("runbooks: {problem}")))
 }
 
 /// Refuses numbers with which no run could work.

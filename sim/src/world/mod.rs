@@ -32,7 +32,7 @@ pub mod trace;
 pub(crate) use activity::Activity;
 pub use atlas::FaultAtlas;
 pub use clock::ClockControl;
-pub use disk::{DiskControl, DiskFaults, SimDisk, SyncEvent};
+pub use disk::{DiskControl, DiskFaults, Files, SimDisk, SyncEvent};
 pub use facts::{Fact, FactLog, Facts, Message};
 pub use net::{NetControl, OpenConnection, SimNet};
 pub use node::{Cause, Death, SIMULATOR_PANIC, panic_text, set_replay_command};
@@ -83,6 +83,8 @@ pub struct WorldConfig {
     pub disturbance: Option<u64>,
     /// Write every traced event as text to this file (slow).
     pub trace_file: Option<PathBuf>,
+    /// Whether that file has the trace of an earlier world of the run.
+    pub continues_trace: bool,
     /// Records what the page of a failure shows.
     pub facts: Facts,
 }
@@ -97,6 +99,7 @@ impl Default for WorldConfig {
             short_reads_ppm: 0,
             disturbance: None,
             trace_file: None,
+            continues_trace: false,
             facts: Facts::default(),
         }
     }
@@ -232,7 +235,7 @@ impl World {
         let mut trace = Trace::new(config.disturbance.map(Disturbance::new));
         if let Some(path) = &config.trace_file {
             trace
-                .write_text_to(path)
+                .write_text_to(path, config.continues_trace)
                 .unwrap_or_else(|e| panic!("cannot create trace file {}: {e}", path.display()));
         }
         let state = Arc::new(WorldState {

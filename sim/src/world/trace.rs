@@ -114,9 +114,13 @@ impl Trace {
     }
 
     /// Writes every event as one line of text, too. Slow; for finding a divergence.
-    pub fn write_text_to(&mut self, path: &Path) -> std::io::Result<()> {
+    pub fn write_text_to(&mut self, path: &Path, appends: bool) -> std::io::Result<()> {
         #[expect(clippy::disallowed_types, reason = "the trace file is the simulator's own output")]
-        let file = std::fs::File::create(path)?;
+        let file = if appends {
+            std::fs::File::options().append(true).open(path)?
+        } else {
+            std::fs::File::create(path)?
+        };
         self.text = Some(Text { file: std::io::BufWriter::new(file), line: String::new() });
         Ok(())
     }

@@ -88,6 +88,7 @@ impl Checks {
         if change == Change::Enable {
             self.close_search();
         }
+        self.ledger.change_requested(op, &change);
         self.history.permissions().change_requested(op, caller, change);
     }
 

@@ -5,6 +5,7 @@ mod auth;
 mod coordination;
 mod reported;
 mod responses;
+mod restored;
 mod search_window;
 mod silence;
 
@@ -27,6 +28,7 @@ use super::operation::{OpId, Outcome};
 use super::pre_vote::{Link, PreVote};
 use super::raft::Raft;
 use super::response::Headers;
+use super::restored::Ledger;
 use super::silence::limits::Timing;
 use super::silence::{ActiveFaults, Availability, Demand, NoLeader, Requests};
 use super::space::Space;
@@ -70,6 +72,7 @@ pub struct Checks {
     raft: Raft,
     history: History,
     kv_hashes: KvHashes,
+    ledger: Ledger,
     watches: Watches,
     leases: Leases,
     locks: Locks,
@@ -104,6 +107,7 @@ impl Checks {
                 .limited_to(config.max_request_bytes)
                 .with_quota(config.quota_bytes),
             kv_hashes: KvHashes::default(),
+            ledger: Ledger::default(),
             watches: Watches::default(),
             leases: Leases::with_slack(config.report_delay_ns),
             locks: Locks::default(),
@@ -136,13 +140,14 @@ impl Checks {
         self.availability.observe(time_ns, node, observation);
         self.no_leader.observe(time_ns, node, observation);
         self.circumstances.observe(time_ns, node, observation);
+        self.ledger.observe(observation);
+        self.headers.observe(node, observation);
         let checked = self.divergence.observe(node, observation);
         let checked = checked.and_then(|()| self.observe(time_ns, node, observation));
         self.record(checked)
     }
 
     fn observe(&mut self, time_ns: u64, node: u32, observation: &Observation) -> Checked {
-        self.headers.observe(node, observation);
         self.raft.observe(node, observation)?;
         if let Some(pre_vote) = &mut self.pre_vote {
             pre_vote.observe(time_ns, node, observation)?;
@@ -186,6 +191,7 @@ impl Checks {
             Observation::Applied { position, request_id, revision, .. } => {
                 self.history.applied(*position, *request_id, *revision)?;
                 let changes = self.history.take_lease_changes();
+                self.ledger.applied(time_ns, *position, self.history.state(), &changes);
                 if self.history.server_made_changes() {
                     self.close_search();
                 }

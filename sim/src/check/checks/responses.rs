@@ -1,15 +1,12 @@
 //! Events of responses of all services, and of the services Cluster and Maintenance.
 
-use etched::backup::Content;
-use etched::bbolt::FileError;
 use etched_proto::etcdserverpb as pb;
 use tonic::Status;
 
 use super::Checks;
 use crate::check::ranges::{COMPACTED, FUTURE};
 use crate::check::response::{HeaderRevision, Recipient, error_code};
-use crate::check::snapshot_file;
-use crate::check::violation::{Checked, Violation, violation};
+use crate::check::violation::{Checked, violation};
 
 impl Checks {
     /// `node` with its state now, when client number `client` is about to send a request to it.
@@ -70,23 +67,6 @@ impl Checks {
             }
         };
         self.record(checked)
-    }
-
-    /// A client has saved a snapshot of `node`, which is this file or damaged.
-    pub fn on_snapshot_file(&mut self, node: u32, file: &Result<Content, FileError>) -> Checked {
-        let checked = match file {
-            Ok(file) => snapshot_file::check(self.history.model(), &format!("a snapshot of n{node}"), file),
-            Err(error) => {
-                Err(Violation::new("kv:snapshot", format!("a snapshot of n{node} is damaged: {error}")))
-            }
-        };
-        self.record(checked)
-    }
-
-    /// This state was restored from the continuous backup.
-    pub fn on_backup(&mut self, restored: &Content) -> Checked {
-        let checked = snapshot_file::check(self.history.model(), "the backup", restored);
-        self.record(checked.map_err(|violation| Violation::new("kv:backup", violation.message)))
     }
 
     /// Nodes of the members with their ids in the etcd API.

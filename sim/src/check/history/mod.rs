@@ -11,6 +11,7 @@
 
 mod alarms;
 mod coordination;
+mod inherit;
 mod lease_change;
 mod repeats;
 mod responses;

@@ -50,6 +50,13 @@ pub(super) struct Clock {
 }
 
 impl Clock {
+    /// The clock of a cluster whose replicated lease clock begins at `clock_ms`.
+    pub fn continuing(clock_ms: u64, elapsed_ns: u64) -> Clock {
+        let last = TimedTick { term: 0, clock_ms, node: 0, incarnation: 0, local_ns: 0, proposed_ns: 0 };
+        let elapsed = Elapsed { at_least: elapsed_ns, at_most: elapsed_ns };
+        Clock { elapsed, last: Some(last), ..Clock::default() }
+    }
+
     pub fn elapsed(&self) -> Elapsed {
         self.elapsed
     }

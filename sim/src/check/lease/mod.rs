@@ -7,6 +7,7 @@
 mod atomic;
 mod clock;
 mod clock_handover;
+mod inherit;
 mod list_order;
 mod no_early_expiry;
 mod queries;

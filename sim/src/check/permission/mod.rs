@@ -155,7 +155,12 @@ impl Permissions {
         }
     }
 
-    fn newest(&self) -> &Users {
+    /// The cluster begins with these users.
+    pub(super) fn inherit(&mut self, users: &Users) {
+        self.versions = vec![users.clone()];
+    }
+
+    pub(super) fn newest(&self) -> &Users {
         self.versions.last().expect("the first version is always there")
     }
 

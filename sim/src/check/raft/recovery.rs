@@ -9,6 +9,17 @@ use crate::check::violation::{Checked, violation};
 const KEEPS_ACKNOWLEDGED: &str = "raft:recovery-keeps-acknowledged";
 
 impl Raft {
+    /// The cluster begins with data in which all entries up to `last` count as committed.
+    pub(in crate::check) fn inherit(&mut self, last: LogPosition) {
+        self.commit = Some(last);
+        for replica in self.replicas.values_mut() {
+            // A repair has cut the log off before the end of the checkpoint.
+            if replica.disk.last().is_some_and(|end| end < last) {
+                replica.checkpoint = Some(last.index);
+            }
+        }
+    }
+
     /// `raft:recovery-keeps-acknowledged`, and `raft:monotonic-state` for the incarnation.
     pub(super) fn recovered(
         &mut self,

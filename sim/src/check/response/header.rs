@@ -61,7 +61,7 @@ impl Recipient {
 #[derive(Debug, Default)]
 pub struct Headers {
     /// That of the first response.
-    cluster_id: Option<u64>,
+    pub(in crate::check) cluster_id: Option<u64>,
     /// By node.
     members: BTreeMap<u32, MemberState>,
     /// All member ids that each node has had.

@@ -83,9 +83,11 @@ pub fn choose_tokens(run: &RunContext, cluster: &Cluster, scenario: &Scenario) -
         let public = if has_public { format!(",pub-key={PUBLIC_KEY}") } else { String::new() };
         let flag = format!("jwt,sign-method={method},priv-key={PRIVATE_KEY},ttl={ttl_seconds}s{public}");
         cluster.set_flag(*member, "auth-token", &flag);
-        // Members that share tokens need clocks that roughly agree.
+        // Members that share tokens need clocks that roughly agree. A backup that is examined has set them exactly.
         let clock = run.world.clock(*member);
-        clock.jump_wall(random.below(1_000_000_000) as i64 - clock.now_ns() as i64);
+        if cluster.backup().is_none_or(|backup| !backup.plan.is_examined) {
+            clock.jump_wall(random.below(1_000_000_000) as i64 - clock.now_ns() as i64);
+        }
         epochs_ns.insert(member.0, clock.unix_ns() - clock.now_ns());
     }
     run.checks().on_signing_keys(SigningKeys::new(keys.clone(), ttl_seconds, epochs_ns));

@@ -2,13 +2,15 @@
 
 use std::time::Duration;
 
-use etched::backup::{Content, Data};
 use etched::runtime::{Runtime, timeout};
 use etched_proto::etcdserverpb as pb;
+use etched_proto::etcdserverpb::auth_client::AuthClient;
 use etched_proto::etcdserverpb::maintenance_client::MaintenanceClient;
 use tonic::Status;
 
+use crate::check::Violation;
 use crate::clients::session::Session;
+use crate::counters::Counter;
 use crate::run_context::RunContext;
 use crate::world::rng::RandomStream;
 use crate::world::{NodeId, SimRuntime};
@@ -34,16 +36,44 @@ pub async fn run(context: RunContext, node: NodeId, number: u64) {
 /// Saves a snapshot, with `pause` before each message.
 async fn save(session: &mut Session, pause: Duration) -> Result<(), Status> {
     let Some(channel) = session.connect().await else { return Ok(()) };
-    let member = session.member().0;
-    let mut stream = MaintenanceClient::new(channel).snapshot(pb::SnapshotRequest {}).await?.into_inner();
-    let mut file = Vec::new();
+    let (run, mut request) = (&session.run, tonic::Request::new(pb::SnapshotRequest {}));
+    if let Some(password) = root_password(run) {
+        let login = pb::AuthenticateRequest { name: "root".to_owned(), password };
+        let token = AuthClient::new(channel.clone()).authenticate(login).await?.into_inner().token;
+        request.metadata_mut().insert("token", token.parse().expect("tokens are text"));
+    }
+    let recipient = session.recipient();
+    let mut stream = MaintenanceClient::new(channel).snapshot(request).await?.into_inner();
+    let (mut file, mut announced) = (Vec::new(), Vec::new());
     loop {
         SimRuntime::sleep(pause).await;
         let Some(message) = stream.message().await? else { break };
         file.extend_from_slice(&message.blob);
+        announced.push(file.len() + message.remaining_bytes as usize);
     }
-    let data = Data::of(&file[..]);
-    let content = data.check_hash().and_then(|()| Content::read(&data));
-    session.run.check(|checks| checks.on_snapshot_file(member, &content));
+    // The hash has a message of its own, and is not among the remaining bytes (etcd:MA10).
+    if announced.pop() != Some(file.len()) || announced.iter().any(|length| length + 32 != file.len()) {
+        let message = format!("the messages of a snapshot of {} bytes announce {announced:?}", file.len());
+        run.judge(Err(Violation::new("kv:snapshot", message)));
+    }
+    let checked = run.checks().on_snapshot_file(&recipient, &file);
+    run.judge(checked.map(|index| keep(run, index, file)));
     Ok(())
+}
+
+/// `None` while authentication is disabled.
+fn root_password(run: &RunContext) -> Option<String> {
+    let users = run.checks().ledger().range(..).next_back()?.users.clone();
+    let (_, password, _) = users.all_users().find(|(name, ..)| users.is_enabled() && *name == "root")?;
+    password.map(str::to_owned)
+}
+
+/// Keeps the two newest files for a restore.
+fn keep(run: &RunContext, index: u64, file: Vec<u8>) {
+    run.count(Counter::SnapshotFilesJudged, 1);
+    let mut snapshots = run.snapshots();
+    snapshots.insert(index, file);
+    if snapshots.len() > 2 {
+        snapshots.pop_first();
+    }
 }

@@ -1,5 +1,6 @@
 //! Control of a disk by the runner: delays, errors, power cuts and bit rot.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::DiskNode;
@@ -42,6 +43,9 @@ impl Default for DiskFaults {
 /// A copy of a disk's durable content.
 #[derive(Clone, Debug)]
 pub struct DiskCopy(Vec<(String, Vec<u8>)>);
+
+/// The contents of files by path.
+pub type Files = BTreeMap<String, Vec<u8>>;
 
 /// Controls one node's disk.
 pub struct DiskControl {
@@ -104,6 +108,31 @@ impl DiskControl {
             medium.names.insert(path.clone(), id);
             medium.durable_names.insert(path, id);
         }
+    }
+
+    /// The files as a power cut that loses all it can would leave them.
+    pub fn durable_files(&self) -> Files {
+        self.copy().0.into_iter().collect()
+    }
+
+    /// The synced bytes of all files, under the names that they have now.
+    pub fn synced_files(&self) -> Files {
+        let medium = self.disk.medium();
+        medium
+            .names
+            .iter()
+            .map(|(path, id)| (path.clone(), medium.contents[*id].durable().to_vec()))
+            .collect()
+    }
+
+    /// Replaces all files.
+    pub fn set_files(&self, files: &Files) {
+        self.restore(DiskCopy(files.clone().into_iter().collect()));
+    }
+
+    /// The number of operations that have begun.
+    pub fn operations(&self) -> u64 {
+        self.disk.medium().operations
     }
 
     /// Changes the delays of the disk for good.

@@ -9,7 +9,7 @@ mod handles;
 #[cfg(test)]
 mod tests;
 
-pub use control::{DiskControl, DiskFaults};
+pub use control::{DiskControl, DiskFaults, Files};
 pub use handles::SimDisk;
 
 use std::collections::BTreeMap;

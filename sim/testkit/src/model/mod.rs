@@ -5,6 +5,7 @@ mod alarms;
 mod errors;
 pub mod form;
 mod read;
+mod restore;
 mod txn;
 
 use std::collections::BTreeMap;

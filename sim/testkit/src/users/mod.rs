@@ -4,6 +4,7 @@ mod cover;
 mod deprecated;
 mod needs;
 mod queries;
+mod restore;
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,0 +1,137 @@
+//! "Move from etcd": `etched util migrate`. No etcd runs here, so its directory is a snapshot as the database, and a log
+//! that is written below in etcd's format.
+
+use prost::encoding::{bytes, uint64};
+
+use super::console::SPACE;
+use super::new_directory::{DEFAULT_BUMP, NEW, Restore, Saved};
+use super::operator::Operator;
+use crate::check::Checked;
+use crate::check::restored::SnapshotFile;
+use crate::cluster::flags::initial_cluster;
+use crate::world::{Files, NodeId};
+
+const LOG: &str = "etcd/member/wal/0000000000000000-0000000000000000.wal";
+/// Fields of etcd's `InternalRaftRequest`: those that change keys, leases, users or roles, and some that do not.
+const WRITES: [u32; 12] = [4, 5, 6, 7, 8, 9, 1000, 1011, 1100, 1105, 1200, 1204];
+const OTHERS: [u32; 5] = [3, 10, 11, 1012, 1300];
+
+/// A protobuf message with these numbers and one field of bytes.
+fn message(numbers: &[(u32, u64)], (field, data): (u32, Vec<u8>)) -> Vec<u8> {
+    let mut encoded = Vec::new();
+    numbers.iter().for_each(|(field, number)| uint64::encode(*field, number, &mut encoded));
+    bytes::encode(field, &data, &mut encoded);
+    encoded
+}
+
+#[derive(Clone, Default)]
+struct Log {
+    file: Vec<u8>,
+    checksum: u32,
+}
+
+impl Log {
+    fn record(&mut self, kind: u64, data: Vec<u8>) {
+        self.checksum = crc32c::crc32c_append(self.checksum, &data);
+        let record = message(&[(1, kind), (2, self.checksum.into())], (3, data));
+        let padding = record.len().next_multiple_of(8) - record.len();
+        let mark = if padding > 0 { (0x80 | padding as u64) << 56 } else { 0 };
+        self.file
+            .extend([&(record.len() as u64 | mark).to_le_bytes()[..], &record, &vec![0; padding]].concat());
+    }
+
+    fn request(&mut self, term: u64, index: u64, field: u32) {
+        self.record(2, message(&[(2, term), (3, index)], (4, message(&[(1, 77)], (field, vec![0; 8])))));
+    }
+}
+
+impl Operator {
+    /// Migrates a stopped etcd that has the data of `snapshot`, the state after entry `index`.
+    pub async fn migrate_from_etcd(&mut self, snapshot: &[u8], index: u64) -> Checked {
+        let (node, founders) = (self.any_member(), self.cluster.members.clone());
+        let file = SnapshotFile::open(snapshot).expect("the file was checked");
+        if file.member_names().len() < founders.len() {
+            return Ok(());
+        }
+        let (applied, (mut log, mut files)) = (file.consistent_index(), self.etcd_directory(node));
+        files.insert("etcd/member/snap/db".to_owned(), snapshot[..snapshot.len() - 32].to_vec());
+        // Two writes that were never committed, and that the next leader replaces.
+        [applied, applied + 1, applied + 9].into_iter().for_each(|index| log.request(2, index, WRITES[0]));
+        (applied + 1..).zip(OTHERS).for_each(|(index, field)| log.request(3, index, field));
+        let with = |log: &[u8]| {
+            files.clone().into_iter().chain([(LOG.to_owned(), [log, &[0; 64]].concat())]).collect::<Files>()
+        };
+        let (etcd, new, token) =
+            (self.console.path("etcd"), self.console.path(NEW), self.token(node).replace(' ', SPACE));
+        let command = format!("migrate {etcd} --data-dir={new} --initial-cluster-token={token}");
+        let restore = Restore {
+            command: command.clone(),
+            inputs: with(&log.file),
+            saved: Saved::Snapshot(index),
+            bump: 0,
+            founders,
+        };
+        let other = self.any_member();
+        for (member, flags) in [(node, String::new()), (other, format!("--name={other}"))] {
+            self.verify(
+                &restore,
+                member,
+                self.succeed(&format!("{command} {flags}"), &restore.inputs).await?,
+            )
+            .await?;
+        }
+        if restore.founders.len() > 1 {
+            let (url, alone) = (self.peer_url(node), initial_cluster(&self.world, &[node]));
+            let split = format!(
+                "{command} --name={node} --initial-advertise-peer-urls={url} --initial-cluster={alone}"
+            );
+            self.refuse("flags that would split the cluster", &split, &restore.inputs).await?;
+        }
+        self.refuse("a missing log", &command, &files).await?;
+        let mut damaged = log.file.clone();
+        damaged[log.file.len() - 8] ^= 1;
+        self.refuse("a damaged log", &command, &with(&damaged)).await?;
+        for _ in 0..3 {
+            log.request(4, applied + 1, self.pick(&WRITES));
+            self.refuse("a write that is in etcd's log alone", &command, &with(&log.file)).await?;
+        }
+        let lossy = Restore {
+            command: command + " --ignore-log",
+            inputs: with(&log.file),
+            bump: DEFAULT_BUMP,
+            ..restore
+        };
+        self.write(&lossy, node).await.map(drop)
+    }
+
+    /// The start of the log of `owner`. The members are in its first entries, in a logged snapshot, or in a file.
+    fn etcd_directory(&mut self, owner: NodeId) -> (Log, Files) {
+        let (mut log, mut files) =
+            (Log { file: Vec::new(), checksum: self.random.word() as u32 }, Files::new());
+        log.record(4, Vec::new());
+        let mut metadata = Vec::new();
+        uint64::encode(1, &self.member_id(owner), &mut metadata);
+        log.record(1, metadata);
+        let members: Vec<_> =
+            self.cluster.members.iter().map(|it| (self.member_id(*it), self.peer_url(*it))).collect();
+        let voters = message(&members.iter().map(|(id, _)| (1, *id)).collect::<Vec<_>>(), (2, Vec::new()));
+        match self.random.below(3) {
+            0 => log.record(5, message(&[(1, 1), (2, 1)], (3, voters))),
+            1 => {
+                let file = [1, 2, 2].into_iter().fold(voters, |inner, field| message(&[], (field, inner)));
+                files.insert("etcd/member/snap/0000000000000001-0000000000000001.snap".to_owned(), file);
+            }
+            _ => {
+                // One more founder, which was removed later.
+                let removed = (7, "http://removed.invalid:2380".to_owned());
+                let changes = members.iter().chain([&removed]).map(|it| (1, 0, it)).chain([(2, 1, &removed)]);
+                for (index, (term, kind, (id, url))) in (1..).zip(changes) {
+                    let member = format!(r#"{{"id":{id},"peerURLs":["{url}"]}}"#).into_bytes();
+                    let change = message(&[(2, kind), (3, *id)], (4, member));
+                    log.record(2, message(&[(1, 1), (2, term), (3, index)], (4, change)));
+                }
+            }
+        }
+        (log, files)
+    }
+}

@@ -1,0 +1,81 @@
+//! Disasters, and the operator who follows their runbooks (docs/OPERATIONS.md) with the real `etched util` commands.
+//!
+//! A run with a runbook has three parts, each in a world of its own:
+//!
+//! 1. An ordinary run, which ends as one machine after the other loses power. It leaves [`Remains`].
+//! 2. The [`Operator`] follows the runbook, makes mistakes, and checks each result against the model.
+//! 3. Another ordinary run, whose cluster and checks begin with the operator's [`Handover`].
+
+mod backup;
+mod console;
+mod damaged_log;
+mod dumps;
+mod format_1;
+mod from_etcd;
+mod handover;
+mod new_directory;
+mod operator;
+mod quorum_loss;
+mod snapshot;
+mod util_host;
+mod wrong_starts;
+
+use std::collections::BTreeMap;
+
+use serde_json::json;
+
+use crate::check::Violation;
+use crate::cluster::Cluster;
+use crate::cluster::backup::BackupCopy;
+use crate::faults::TimedFault;
+use crate::run_context::RunContext;
+use crate::scenario::runbook::Runbook;
+use crate::world::rng::RandomStream;
+use crate::world::{Files, NodeId};
+pub use backup::check_final_backup;
+pub use handover::Handover;
+use operator::Operator;
+
+const FORCE: &str = "force-new-cluster";
+
+/// Power cuts of all members shortly before `end_ms`, so that the logs differ and have uncommitted entries.
+pub fn last_faults(seed: u64, members: u32, end_ms: u64) -> Vec<TimedFault> {
+    let mut random = RandomStream::new(seed, "disaster", 0, 0, 0);
+    let cut = |member| {
+        let fault =
+            serde_json::from_value(json!({ "power_cut": { "member": member } })).expect("a known fault");
+        TimedFault { at_ms: end_ms.saturating_sub(random.below(1200)), for_ms: 60_000, fault }
+    };
+    (1..=members).map(cut).collect()
+}
+
+/// What is left of a cluster.
+pub struct Remains {
+    /// The run that has ended, with the model and the saved snapshots.
+    pub run: RunContext,
+    disks: BTreeMap<NodeId, Files>,
+    backup: Option<BackupCopy>,
+}
+
+impl Remains {
+    /// Cuts the power of all members.
+    pub fn of(run: &RunContext, cluster: &Cluster) -> Remains {
+        cluster.members.iter().for_each(|node| run.world.power_cut(*node));
+        let disks = cluster.members.iter().map(|node| (*node, run.world.disk(*node).durable_files()));
+        Remains { run: run.clone(), disks: disks.collect(), backup: cluster.backup().map(|it| it.copy()) }
+    }
+
+    /// Follows `runbook` on the idle machines of `cluster`. `None` if there is nothing to go on with, such as no snapshot.
+    pub async fn follow(&self, runbook: Runbook, cluster: &Cluster) -> Result<Option<Handover>, Violation> {
+        let mut operator = Operator::new(&self.run, cluster, "kv:restore");
+        let handover = match runbook {
+            Runbook::RestoreSnapshot => operator.restore_snapshot(self).await?,
+            Runbook::RestoreBackup => operator.restore_backup(self).await?,
+            Runbook::Recover => operator.recover(self).await?,
+            Runbook::ForceNewCluster => operator.force_new_cluster(self).await?,
+            Runbook::StartEmpty => Handover::empty(self),
+            Runbook::UpgradeFormat1 => operator.upgrade_format_1().await.map(|()| None)?,
+        };
+        operator.check_panics().map(|()| handover)
+    }
+}

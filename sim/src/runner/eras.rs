@@ -1,0 +1,85 @@
+//! The parts of a run. One with a disaster has three, each in a world of its own (`disaster/`).
+
+use super::verdict::Verdict;
+use crate::cluster::backup::BackupPlan;
+use crate::disaster::{Handover, last_faults};
+use crate::faults::FaultKind;
+use crate::scenario::Scenario;
+use crate::scenario::plan::{NetworkProfile, Plan};
+use crate::scenario::variation::Variation;
+
+#[derive(Clone, Copy)]
+pub enum Era<'a> {
+    /// All of a run without a disaster.
+    Whole,
+    BeforeDisaster,
+    Runbook,
+    AfterDisaster(&'a Handover),
+}
+
+impl<'a> Era<'a> {
+    /// The number of earlier worlds.
+    pub fn number(self) -> u64 {
+        match self {
+            Era::Whole | Era::BeforeDisaster => 0,
+            Era::Runbook => 1,
+            Era::AfterDisaster(_) => 2,
+        }
+    }
+
+    pub fn handover(self) -> Option<&'a Handover> {
+        if let Era::AfterDisaster(handover) = self { Some(handover) } else { None }
+    }
+
+    /// The seed of this era's world.
+    pub fn seed(self, seed: u64) -> u64 {
+        seed ^ (self.number() << 60)
+    }
+
+    /// The first cluster meets the faults of the run's `plan` and the disaster, the second one two thirds of the faults.
+    pub fn plan(self, scenario: &Scenario, seed: u64, plan: &Plan) -> Plan {
+        let mut plan = plan.clone();
+        if matches!(self, Era::BeforeDisaster) {
+            plan.faults.extend(last_faults(
+                seed,
+                plan.cluster.members,
+                plan.end_ms.unwrap_or(scenario.duration_ms),
+            ));
+            plan.faults.sort_by_key(|fault| fault.at_ms);
+        }
+        if self.handover().is_some() {
+            plan.end_ms = Some(plan.end_ms.unwrap_or(scenario.duration_ms) * 2 / 3);
+            plan.steps.clear();
+        }
+        plan
+    }
+
+    /// All eras have the same backup.
+    pub fn backup(self, scenario: &Scenario, seed: u64, plan: &Plan) -> Option<BackupPlan> {
+        use FaultKind::{ClockDrift, ClockFreeze, ClockJump, ClockRate};
+        let has_right_clocks = plan
+            .faults
+            .iter()
+            .all(|it| ![ClockDrift, ClockFreeze, ClockJump, ClockRate].contains(&it.fault.kind()));
+        let is_fast = !scenario.varied
+            && !plan.has_large_values()
+            && plan.network == NetworkProfile::Rack
+            && scenario.sync_ms.is_none();
+        let start_ms = if self.handover().is_some() { scenario.duration_ms as i64 + 2000 } else { 0 };
+        (scenario.continuous_backup || plan.variations.contains(&Variation::Backup))
+            .then(|| BackupPlan { start_ms, ..BackupPlan::draw(seed, has_right_clocks && is_fast) })
+    }
+}
+
+/// The verdict of a whole run, from that of its first two worlds and that of the last.
+pub fn combine(earlier: &Verdict, mut last: Verdict) -> Verdict {
+    let digest = |verdict: &Verdict| u128::from_str_radix(&verdict.digest, 16).unwrap_or(0);
+    last.digest = format!("{:032x}", digest(earlier) ^ digest(&last));
+    last.scripted.clone_from(&earlier.scripted);
+    last.trace_events += earlier.trace_events;
+    last.counters.add_all(&earlier.counters);
+    if !last.message.is_empty() {
+        last.message += " (in the cluster after the disaster)";
+    }
+    last
+}
