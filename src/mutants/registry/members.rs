@@ -44,5 +44,5 @@ mutants! {
     /// A downgrade may lead to any version.
     AnyDowngradeTarget => "any-downgrade-target", "downgrades", ["cluster:version"];
     /// The leader does not end a downgrade that is complete.
-    DowngradeNeverEnds => "downgrade-never-ends", "downgrades", ["cluster:version"];
+    DowngradeNeverEnds => "downgrade-never-ends", "versions", ["cluster:version"];
 }

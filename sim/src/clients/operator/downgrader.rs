@@ -116,7 +116,7 @@ impl Downgrader {
                 "all members support level {MAX_LEVEL}, but the cluster stays below it"
             );
         }
-        Ok(has_risen && is_due)
+        Ok(has_risen)
     }
 
     /// The leader ends the downgrade once all members run the older version. It looks every five seconds.

@@ -105,13 +105,19 @@ impl Reconfigurer {
         Ok(())
     }
 
-    /// Stops a learner, and promotes it while it falls behind.
+    /// Stops a learner, and promotes it once it has fallen behind.
     pub(super) async fn promote_lagging(&mut self, node: NodeId, id: u64) -> Checked {
-        // The log grows steadily, so the learner lacks up to a fifth of it.
-        let down_ms = self.random.below(self.run.world.now_ns() / 4_000_000);
-        self.restart(node, down_ms + 200);
-        pause(down_ms).await;
-        self.request(Change::Promote(id)).await.map(drop)
+        self.restart(node, 8000);
+        let held = self.run.circumstances().life(id).map_or(0, |life| life.last_index);
+        // Just beyond the tenth of the log that a learner may lack.
+        let has_grown = |now: &Circumstances| {
+            let leader = now.steady_leader(now.now_ns).and_then(|leader| now.life(leader));
+            leader.is_some_and(|leader| leader.last_index * 9 > (held + 12) * 10)
+        };
+        self.wait(7, has_grown).await;
+        self.request(Change::Promote(id)).await?;
+        self.restart(node, 0);
+        Ok(())
     }
 
     /// Restarts a member: after an outage, with other client URLs, or at other peer URLs.
