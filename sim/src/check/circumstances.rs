@@ -33,6 +33,8 @@ struct Leader {
 #[derive(Clone, Debug, Default)]
 pub struct Circumstances {
     pub now_ns: u64,
+    /// Whether a request may wait for seconds behind a large value.
+    pub has_large_values: bool,
     lives: BTreeMap<u64, Life>,
     /// The last member id of each node.
     ids: BTreeMap<u32, u64>,
@@ -149,6 +151,7 @@ impl Circumstances {
 
     /// Whether a request that its client gave up at `time_ns` has either taken effect, or never will.
     pub fn has_drained(&self, time_ns: u64) -> bool {
-        self.now_ns >= time_ns + SECOND && self.is_settled_since(self.now_ns - SECOND)
+        let wait_ns = if self.has_large_values { 7 * SECOND } else { SECOND };
+        self.now_ns >= time_ns + wait_ns && self.is_settled_since(self.now_ns - wait_ns)
     }
 }

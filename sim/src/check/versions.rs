@@ -82,7 +82,7 @@ impl Versions {
         };
         let is_unknown =
             outcome.is_err_and(|error| ![WRONG_FORMAT, INVALID_TARGET, IN_PROGRESS].contains(&error));
-        if is_unknown && !after.is_settled_since(before.now_ns) {
+        if is_unknown && (after.has_large_values || !after.is_settled_since(before.now_ns)) {
             if fault.is_none() && action != DowngradeAction::Validate {
                 self.doubt_ns = Some(after.now_ns);
             }

@@ -279,6 +279,7 @@ impl Checks {
     pub(crate) fn circumstances(&self, time_ns: u64) -> Circumstances {
         let mut circumstances = self.circumstances.clone();
         circumstances.now_ns = time_ns;
+        circumstances.has_large_values = self.faults.has_large_values();
         circumstances
     }
 

@@ -142,6 +142,7 @@ impl Membership {
         } else {
             // The leader closes its connections to a member that it has removed.
             *change == Change::Remove(*recipient)
+                || after.has_large_values
                 || !(after.is_settled_since(before.now_ns)
                     && after.is_reachable_since(*recipient, before.now_ns))
         };

@@ -20,13 +20,18 @@ pub async fn pause(milliseconds: u64) {
 /// A connection from machine `node` to `member`, if that serves clients.
 pub async fn connect(run: &RunContext, node: NodeId, member: NodeId) -> Option<GrpcChannel> {
     let began_ns = run.world.now_ns();
+    let serves = || {
+        let now = run.circumstances();
+        now.id_of(member.0).is_some_and(|id| now.has_served_since(id, began_ns))
+    };
+    if !serves() {
+        return None;
+    }
     let net = certificates::client_net(&run.world, node);
     let address = certificates::address(&run.world, member, CLIENT_PORT);
     let dialled =
         timeout::<SimRuntime, _>(CONNECT_TIMEOUT, GrpcChannel::connect::<SimRuntime>(&net, &address));
-    let channel = dialled.await?.ok()?;
-    let now = run.circumstances();
-    now.has_served_since(now.id_of(member.0)?, began_ns).then_some(channel)
+    dialled.await?.ok().filter(|_| serves())
 }
 
 /// The response, or the text of the error, whose code is checked.

@@ -128,6 +128,9 @@ impl Rotator {
         if clock.unix_seconds() != first_second {
             return Ok(outcome.ok());
         }
+        // At the end of the run the operator's learner is removed, and the members hang up on it.
+        let is_wanted = applicant.usage == Usage::Client || !self.run.is_over();
+        let must_last = is_wanted && is_undisturbed(&self.run, member, began_ns);
         match (outcome, policy.admit(files, applicant, first_second)) {
             (Ok(_), Err(reason)) => {
                 violation!(
@@ -137,7 +140,7 @@ impl Rotator {
                 )
             }
             (Ok(stream), Ok(())) => return self.check_session(port, &stream).map(|()| Some(stream)),
-            (Err(error), _) if !is_rejection(&error) && !is_undisturbed(&self.run, member, began_ns) => {}
+            (Err(error), _) if !is_rejection(&error) && !must_last => {}
             (Err(error), Ok(())) => {
                 violation!(
                     CHECK,
