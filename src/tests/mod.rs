@@ -29,9 +29,13 @@ use crate::runtime::{
 const FIRST_INSTANT: Instant = Instant(1_000_000_000);
 /// The time of day then: 2026-01-01, in nanoseconds.
 const EPOCH_NS: i128 = 1_767_225_600_000_000_000;
+/// The time that any blocking work takes.
+const BLOCKING_TIME: Duration = Duration::from_millis(5);
 
 thread_local! {
     static STARTED: Cell<Option<tokio::time::Instant>> = const { Cell::new(None) };
+    /// Each reading of the clock takes a nanosecond, so no two are equal.
+    static READINGS: Cell<Duration> = const { Cell::new(Duration::ZERO) };
     static GENERATORS: Cell<u64> = const { Cell::new(0) };
 }
 
@@ -60,7 +64,7 @@ impl Runtime for TestRuntime {
     type Sleep = tokio::time::Sleep;
 
     fn now() -> Instant {
-        FIRST_INSTANT + started().elapsed()
+        FIRST_INSTANT + started().elapsed() + READINGS.replace(READINGS.get() + Duration::from_nanos(1))
     }
 
     fn wall_time() -> WallTime {
@@ -68,7 +72,7 @@ impl Runtime for TestRuntime {
     }
 
     fn sleep_until(deadline: Instant) -> Self::Sleep {
-        tokio::time::sleep_until(started() + (deadline - FIRST_INSTANT))
+        tokio::time::sleep_until(started() + (deadline - (FIRST_INSTANT + READINGS.get())))
     }
 
     fn spawn_raw(name: &'static str, future: BoxFuture<'static, ()>) -> AbortOnDrop {
@@ -80,7 +84,10 @@ impl Runtime for TestRuntime {
         T: Send + 'static,
         F: FnOnce() -> T + Send + 'static,
     {
-        Self::spawn(name, async { work() })
+        Self::spawn(name, async {
+            Self::sleep(BLOCKING_TIME).await;
+            work()
+        })
     }
 
     fn yield_to_io(cx: &mut Context<'_>) {

@@ -10,7 +10,7 @@ use tokio::sync::mpsc;
 use crate::runtime::{Listener, Net, Stream};
 
 /// What a connection holds in each direction.
-const BUFFER_BYTES: usize = 256 * 1024;
+const BUFFER_BYTES: usize = 2 << 20;
 const BACKLOG: usize = 4096;
 
 thread_local! {

@@ -276,7 +276,9 @@ fn ranges_of_a_transaction_do_not_delay_writes() {
         let mut other = kv.clone();
         let reading =
             TestRuntime::spawn("txn", async move { other.txn(request).await.expect("a transaction") });
-        while kv.range(get("x")).await.expect("a read").into_inner().count == 0 {}
+        while kv.range(get("x")).await.expect("a read").into_inner().count == 0 {
+            TestRuntime::sleep(Duration::from_millis(1)).await;
+        }
         for _ in 0..10 {
             kv.put(put("x", "2")).await.expect("a put");
         }
