@@ -31,6 +31,36 @@ mutants! {
     StreamSkipsTenthRecord => "stream-skips-tenth-record", "everything", ["kv:correct-response"];
     /// The read budget of a large response is not released.
     ReadBudgetLost => "read-budget-lost", "everything", ["cluster:no-leak"];
+    /// The gateway writes 64-bit numbers without quotes.
+    GatewayNumbersUnquoted => "gateway-numbers-unquoted", "gateway", ["cluster:gateway"];
+    /// The metrics count the successful calls of the gateway as canceled.
+    GatewayCallsCountAsCanceled => "gateway-calls-count-as-canceled", "protocol", ["cluster:metrics"];
+    /// A watch of the gateway stays after its HTTP/1.1 client has disconnected.
+    GatewayWatchOutlivesClient => "gateway-watch-outlives-client", "gateway", ["cluster:no-leak"];
+    /// RoleGrantPermission checks its argument before the deadline, the leader and the token.
+    PermissionBeforeMetadata => "permission-before-metadata", "outages", ["cluster:health"];
+    /// With both alarms, a put fails with NoSpace instead of Corrupt.
+    NoSpaceHidesCorrupt => "no-space-hides-corrupt", "alarms", ["kv:correct-response", "cluster:alarms"];
+    /// Health.Check answers a client that requires a leader, although there is none.
+    HealthIgnoresRequiredLeader => "health-ignores-required-leader", "monitoring", ["cluster:health"];
+    /// `/livez?exclude=NAME` runs the check nevertheless.
+    LivezIgnoresExclude => "livez-ignores-exclude", "monitoring", ["cluster:health"];
+    /// `/readyz` passes without a linearizable read.
+    ReadyWithoutQuorum => "ready-without-quorum", "monitoring", ["cluster:health"];
+    /// The metrics count a keep-alive of an unknown lease as a renewal.
+    FailedRenewalsCounted => "failed-renewals-counted", "monitoring", ["cluster:metrics"];
+    /// A member without a leader also refuses clients that do not require one.
+    LeaderAlwaysRequired => "leader-always-required", "monitoring", ["cluster:refusal-cause"];
+    /// A stream of Health.Watch that requires a leader stays open without one.
+    HealthWatchOutlivesLeader => "health-watch-outlives-leader", "outages", ["cluster:health"];
+    /// A gRPC message of exactly the largest size is refused.
+    LargestMessageRefused => "largest-message-refused", "protocol", ["cluster:limits"];
+    /// A `grpc-timeout` may have nine digits.
+    LongTimeoutAccepted => "long-timeout-accepted", "protocol", ["cluster:protocol"];
+    /// A client's third ping strike is tolerated.
+    ThirdStrikeTolerated => "third-strike-tolerated", "limits", ["cluster:limits"];
+    /// A full disk of one member stops the writes of all.
+    OneFullDiskStopsWrites => "one-full-disk-stops-writes", "alarms", ["cluster:alarms"];
     /// Records without values keep their leases.
     KeysOnlyWithLease => "keys-only-with-lease", "leases", ["kv:correct-response"];
     /// The header of a read has the revision that was read, not the current one.

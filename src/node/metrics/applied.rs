@@ -59,7 +59,9 @@ impl AppliedCounts {
                 self.deletes.add_size(applied.events.len());
             }
             (Command::LeaseTick(_), Response::LeaseTick(tick)) => {
-                self.renewed_leases.add_size(tick.ttls.iter().filter(|ttl| **ttl > 0).count());
+                self.renewed_leases.add_size(
+                    tick.ttls.iter().filter(|ttl| **ttl > 0 || mutant!(FailedRenewalsCounted)).count(),
+                );
                 self.revoked_leases.add_size(tick.expired.len());
                 self.expired_leases.add_size(tick.expired.len());
                 self.deletes.add_size(applied.events.len());

@@ -136,6 +136,7 @@ fn write_value(kind: &Kind, payload: &Payload, bytes: &[u8], text: TextForm, int
         (Kind::Bool, Payload::Number(value)) => (*value != 0).to_string(),
         // The lower half of a negative number is the number.
         (Kind::Int32, Payload::Number(value)) => (*value as i32).to_string(),
+        (Kind::Int64, Payload::Number(value)) if mutant!(GatewayNumbersUnquoted) => value.to_string(),
         (Kind::Int64, Payload::Number(value)) => format!("\"{}\"", *value as i64),
         (Kind::Uint64, Payload::Number(value)) => format!("\"{value}\""),
         (Kind::Enum(names), Payload::Number(value)) => match names.get_value(*value as i32) {

@@ -31,7 +31,7 @@ pub fn message_length(mut bytes: &[u8], max_bytes: usize) -> Result<Option<usize
         other => return Err(Status::internal(format!("grpc: received unexpected payload format {other}"))),
     }
     let length = bytes.get_u32() as usize;
-    if length > max_bytes {
+    if length > max_bytes || mutant!(LargestMessageRefused if length == max_bytes) {
         let text = format!("grpc: received message larger than max ({length} vs. {max_bytes})");
         return Err(Status::resource_exhausted(text));
     }

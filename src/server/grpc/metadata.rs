@@ -115,6 +115,7 @@ fn malformed_timeout(value: &[u8]) -> Status {
 pub fn parse_timeout(text: &str) -> Option<Duration> {
     let split = text.len().checked_sub(1)?;
     let (digits, unit) = (text.get(..split)?, text.get(split..)?);
+    mutant!(LongTimeoutAccepted if digits.len() == 9 => let digits = &digits[..8]);
     if digits.is_empty() || digits.len() > 8 || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
         return None;
     }

@@ -49,7 +49,7 @@ impl PingPolicy {
         if since_last.is_some_and(|since_last| since_last < min_time) {
             self.strikes += 1;
         }
-        self.strikes <= MAX_STRIKES
+        self.strikes <= MAX_STRIKES || mutant!(ThirdStrikeTolerated if self.strikes == 3)
     }
 
     /// Records a frame from the client that is not a ping.

@@ -57,6 +57,7 @@ impl Call {
             other => return Err(unknown_method(other)),
         };
         let metadata = MetadataMap::from_headers(parts.headers);
+        mutant!(LeaderAlwaysRequired if !node.has_leader() => return Err(status(Error::NoLeader)));
         let context = RequestContext {
             client: client_sequence(&metadata).map_err(status)?,
             connection: body.connection(),
