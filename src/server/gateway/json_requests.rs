@@ -8,7 +8,7 @@ use bytes::{Bytes, BytesMut};
 use http_body::{Body, Frame};
 use prost::Message;
 use prost_reflect::{DeserializeOptions, DynamicMessage, MessageDescriptor};
-use tonic::Status;
+use tonic::{Code, Status};
 
 use super::object_end::ObjectEnd;
 use crate::node::Node;
@@ -177,10 +177,15 @@ impl Body for ConvertedBody {
             return Poll::Ready(Some(Ok(Frame::data(first))));
         }
         let Some(rest) = &mut this.rest else { return Poll::Ready(None) };
-        let next = ready!(rest.poll_next(cx)).ok().flatten();
-        if next.is_none() {
-            this.rest = None;
-        }
-        Poll::Ready(next.map(|message| Ok(Frame::data(message))))
+        let end = match ready!(rest.poll_next(cx)) {
+            Ok(Some(message)) => return Poll::Ready(Some(Ok(Frame::data(message)))),
+            // Over HTTP/1.1 nothing else tells a watch that its client is gone.
+            Err(gone) if gone.code() == Code::Cancelled && !mutant!(GatewayWatchOutlivesClient) => {
+                Some(Err(gone.into()))
+            }
+            Ok(None) | Err(_) => None,
+        };
+        this.rest = None;
+        Poll::Ready(end)
     }
 }

@@ -36,6 +36,10 @@ pub async fn json_response(
         Err(refused) => return error_response(&refused, is_stream),
     };
     let is_complete = !is_stream && messages.writer.is_none();
+    if is_complete && !mutant!(GatewayCallsCountAsCanceled) {
+        // The metrics count a call whose status is not read as canceled.
+        let _ = poll_fn(|cx| messages.poll_next(cx)).await;
+    }
     let mut response = Response::new(match is_complete {
         true => Body::new(Full::new(first)),
         false => Body::new(JsonBody { first: Some(first), rest: Some(messages) }),
