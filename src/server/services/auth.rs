@@ -178,9 +178,11 @@ impl<R: Runtime> pb::auth_server::Auth for Auth<R> {
         &self,
         request: Request<pb::AuthRoleGrantPermissionRequest>,
     ) -> Result<Response<pb::AuthRoleGrantPermissionResponse>, Status> {
+        mutant!(PermissionBeforeMetadata => convert::permission(request.get_ref().perm.as_ref()).map_err(status)?;);
+        let context = context(&self.0, request.metadata()).await?;
         let permission = convert::permission(request.get_ref().perm.as_ref()).map_err(status)?;
         let command = AuthCommand::RoleGrantPermission { role: request.get_ref().name.clone(), permission };
-        let header = self.change(&request, command).await?;
+        let header = self.0.auth_change(command, context).await.map_err(status)?;
         Ok(Response::new(pb::AuthRoleGrantPermissionResponse { header: Some(response_header(&header)) }))
     }
 

@@ -1,5 +1,5 @@
 //! grpc.health.v1.Health. Only the service "" is known. It is serving until the member stops,
-//! or its data differs from that of the others.
+//! or its data differs from that of the others. As in etcd, it needs no token, but honours the other metadata (etcd:M1).
 
 use etched_proto::health as pb;
 use futures_util::stream::unfold;
@@ -7,8 +7,11 @@ use pb::health_check_response::ServingStatus;
 use tonic::{Request, Response, Status};
 
 use crate::node::Node;
-use crate::runtime::Runtime;
+use crate::runtime::{Either, Runtime, select};
+use crate::server::grpc::metadata::{anonymous_context, requires_leader};
 use crate::server::grpc::response::ResponseStream;
+use crate::server::grpc::status::status;
+use crate::server::grpc::stream_deadline::StreamDeadline;
 
 /// The health service of one member.
 pub struct Health<R: Runtime>(pub Node<R>);
@@ -22,12 +25,34 @@ fn serving_status<R: Runtime>(node: &Node<R>) -> ServingStatus {
     if is_serving { ServingStatus::Serving } else { ServingStatus::NotServing }
 }
 
+/// Waits for the status that follows `last` in a stream. `None` ends the stream.
+async fn next_status<R: Runtime>(
+    node: &Node<R>,
+    is_known: bool,
+    last: Option<ServingStatus>,
+) -> Option<ServingStatus> {
+    match last {
+        None => {}
+        Some(ServingStatus::Serving) => node.stops_serving().await,
+        // The status does not change any more, but clients expect the stream to stay open.
+        Some(ServingStatus::ServiceUnknown) => {
+            node.stopping().await;
+            return None;
+        }
+        Some(_) => return None,
+    }
+    Some(if is_known { serving_status(node) } else { ServingStatus::ServiceUnknown })
+}
+
 #[tonic::async_trait]
 impl<R: Runtime> pb::health_server::Health for Health<R> {
     async fn check(
         &self,
         request: Request<pb::HealthCheckRequest>,
     ) -> Result<Response<pb::HealthCheckResponse>, Status> {
+        if !mutant!(HealthIgnoresRequiredLeader) {
+            anonymous_context(&self.0, request.metadata())?;
+        }
         if !request.into_inner().service.is_empty() {
             return Err(Status::not_found("unknown service"));
         }
@@ -36,8 +61,9 @@ impl<R: Runtime> pb::health_server::Health for Health<R> {
 
     async fn list(
         &self,
-        _: Request<pb::HealthListRequest>,
+        request: Request<pb::HealthListRequest>,
     ) -> Result<Response<pb::HealthListResponse>, Status> {
+        anonymous_context(&self.0, request.metadata())?;
         let statuses = [(String::new(), response(serving_status(&self.0)))].into_iter().collect();
         Ok(Response::new(pb::HealthListResponse { statuses }))
     }
@@ -48,20 +74,17 @@ impl<R: Runtime> pb::health_server::Health for Health<R> {
         &self,
         request: Request<pb::HealthCheckRequest>,
     ) -> Result<Response<Self::WatchStream>, Status> {
-        let known = request.into_inner().service.is_empty();
-        let stream = unfold((self.0.clone(), None), move |(node, last)| async move {
-            match last {
-                None => {}
-                Some(ServingStatus::Serving) => node.stops_serving().await,
-                // The status does not change any more, but clients expect the stream to stay open.
-                Some(ServingStatus::ServiceUnknown) => {
-                    node.stopping().await;
-                    return None;
-                }
-                Some(_) => return None,
-            }
-            let next = if known { serving_status(&node) } else { ServingStatus::ServiceUnknown };
-            Some((Ok(response(next)), (node, Some(next))))
+        let context = anonymous_context(&self.0, request.metadata())?;
+        let needs_leader = requires_leader(request.metadata()) && !mutant!(HealthWatchOutlivesLeader);
+        let deadline = StreamDeadline::new(&self.0, context.deadline, needs_leader);
+        let is_known = request.into_inner().service.is_empty();
+        let stream = unfold(Some((self.0.clone(), deadline, None)), move |state| async move {
+            let (node, mut deadline, last) = state?;
+            let next = match select(next_status(&node, is_known, last), deadline.expired(&node)).await {
+                Either::First(next) => next?,
+                Either::Second(error) => return Some((Err(status(error)), None)),
+            };
+            Some((Ok(response(next)), Some((node, deadline, Some(next)))))
         });
         Ok(Response::new(Box::pin(stream)))
     }

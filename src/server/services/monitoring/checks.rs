@@ -55,6 +55,7 @@ impl Check {
             }
             // A member that responds can also read its own state.
             Check::SerializableRead => Ok(()),
+            Check::LinearizableRead if mutant!(ReadyWithoutQuorum) => Ok(()),
             Check::LinearizableRead => node.check_linearizable_reads().await.map_err(|error| error.text()),
             Check::NonLearner if node.is_learner() => Err("not supported for learner"),
             Check::NonLearner => Ok(()),
@@ -79,9 +80,10 @@ pub async fn serve<R: Runtime>(
     checks: Checks,
     query: &str,
 ) -> Response<Full<Bytes>> {
-    let is_excluded = |check: &Check| {
-        checks.checks.len() > 1 && parameters(query).any(|parameter| parameter == ("exclude", check.name()))
-    };
+    // The path of a single check ignores `exclude`.
+    let is_group = path.ends_with(checks.kind) && !mutant!(LivezIgnoresExclude if checks.kind == "livez");
+    let is_excluded =
+        |check: &Check| is_group && parameters(query).any(|parameter| parameter == ("exclude", check.name()));
     let (mut report, mut has_failed) = (String::new(), false);
     for check in checks.checks.iter().filter(|check| !is_excluded(check)) {
         let (name, result) = (check.name(), check.run(node).await);
