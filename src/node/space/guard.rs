@@ -20,7 +20,7 @@ impl<'a, R: Runtime> SpaceGuard<'a, R> {
     /// Decides on a write that needs `bytes` and for which [`Space::has_space`] is false. Raises the alarm before it
     /// refuses the write, unless the store has space and only this write is too large.
     ///
-    /// The future has a box, so that other writes do not pay for its size. Errors: NoSpace; Timeout and
+    /// The future has a box, so that other writes do not pay for its size. Errors: NoSpace, Corrupt; Timeout and
     /// DeadlineExceeded, if writes were refused and no quorum confirms that they still are.
     pub fn admit(self, bytes: usize, context: RequestContext) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async move {
@@ -29,6 +29,9 @@ impl<'a, R: Runtime> SpaceGuard<'a, R> {
                 // The client may know that the alarm has ended.
                 view = self.state.barrier(context).await?;
                 sometimes!("a member learns that writes are allowed again", !view.is_out_of_space());
+                if view.alarms().has(AlarmKind::CORRUPT) && !mutant!(NoSpaceHidesCorrupt) {
+                    return Err(Error::Corrupt);
+                }
                 if view.is_out_of_space() {
                     return Err(Error::NoSpace);
                 }
