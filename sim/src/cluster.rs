@@ -23,10 +23,11 @@ use crate::check::EndState;
 use crate::run_context::lock;
 use crate::world::{Cause, NodeId, SimRuntime, World};
 use backup::{Backup, BackupPlan};
+pub use flags::PREFACE_TIMEOUT_MS;
 use flags::{Flags, client_urls, initial_cluster};
 use host::SimHost;
 use process::{CANNOT_GO_ON, StopSignals, run_member};
-pub use shape::{ClusterShape, Retention};
+pub use shape::{Bounds, ClusterShape, Retention};
 
 /// The port for clients.
 pub const CLIENT_PORT: u16 = 2379;
@@ -76,6 +77,8 @@ pub struct Cluster {
     /// Members that were removed from the cluster. They stay down until they join it again.
     retired: Arc<Mutex<BTreeSet<NodeId>>>,
     signals: StopSignals,
+    /// The limit of open files on all machines.
+    open_files: u64,
     moves_members: bool,
     /// The continuous backup.
     backup: Option<Backup>,
@@ -97,6 +100,7 @@ impl Cluster {
             flags: Arc::default(),
             retired: Arc::default(),
             signals: StopSignals::default(),
+            open_files: options.shape.bounds.unwrap_or_default().open_files,
             moves_members: options.moves_members,
             backup: options.backup.map(|plan| Backup::new(world, plan, &members)),
         };
@@ -147,7 +151,7 @@ impl Cluster {
 
     /// The machine `node`.
     pub fn host(&self, node: NodeId) -> SimHost {
-        SimHost { world: self.world.clone(), node }
+        SimHost { world: self.world.clone(), node, open_files: self.open_files }
     }
 
     /// The flags of the member's next start.

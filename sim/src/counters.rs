@@ -53,6 +53,20 @@ pub enum Counter {
     DowngradeRequests,
     /// Writes of clients that fill the quota which were refused because it was used up.
     RefusalsForSpace,
+    /// Errors that do not follow from the data, and whose cause was checked.
+    RefusalsJudged,
+    /// Responses of the JSON gateway.
+    GatewayCalls,
+    /// Health checks and statuses that were compared with the truth.
+    HealthChecksJudged,
+    /// Those that rightly reported a problem.
+    ProblemsReported,
+    /// Pages of metrics that were compared with the truth.
+    MetricsPagesJudged,
+    /// Answers that a drill compared with the expected ones.
+    DrillAnswers,
+    /// Drills whose exercises all fit into the run.
+    DrillsCompleted,
     /// Earlier revisions that were restored from the continuous backup.
     RestoredRevisions,
     /// Times that were restored from it.

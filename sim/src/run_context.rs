@@ -8,6 +8,7 @@ use etched_testkit::Request;
 use etched_testkit::histogram::Histogram;
 
 use crate::check::circumstances::Circumstances;
+use crate::check::monitoring::Moment;
 use crate::check::{Awaited, Checked, Checks, Outcome, RequestNumber, Timing, Violation};
 use crate::counters::{Counter, Counters};
 use crate::timeline::{Event, Timeline};
@@ -36,6 +37,7 @@ pub struct RunContext {
     histogram: Arc<Mutex<Histogram>>,
     leases: Arc<Mutex<BTreeSet<i64>>>,
     snapshots: Arc<Mutex<BTreeMap<u64, Vec<u8>>>>,
+    gateway_clients: Arc<Mutex<BTreeMap<NodeId, http::Version>>>,
     timeline: Timeline,
 }
 
@@ -59,6 +61,7 @@ impl RunContext {
             histogram: Arc::default(),
             leases: Arc::default(),
             snapshots: Arc::default(),
+            gateway_clients: Arc::default(),
             timeline,
         }
     }
@@ -133,6 +136,12 @@ impl RunContext {
         ExpectedResponse { run: self.clone(), request }
     }
 
+    /// What the checks know of `member` now.
+    pub fn moment(&self, member: NodeId) -> Moment {
+        let (time_ns, local_ns) = (self.world.now_ns(), self.world.clock(member).now_ns());
+        self.checks().moment(time_ns, member.0, local_ns)
+    }
+
     /// Adds to a counter.
     pub fn count(&self, counter: Counter, count: u64) {
         lock(&self.counters).add(counter, count);
@@ -143,8 +152,10 @@ impl RunContext {
         lock(&self.counters).clone()
     }
 
-    /// Adds the outcome of a request to the histogram.
+    /// Adds the outcome of a request to the counters and the histogram.
     pub fn note_outcome(&self, request: &Request, outcome: &Outcome) {
+        self.count(Counter::Operations, 1);
+        self.count(Counter::UnknownOutcomes, u64::from(outcome.is_unknown()));
         let mut histogram = lock(&self.histogram);
         match outcome {
             Outcome::Response(response) => histogram.note(request, Ok(response)),
@@ -161,6 +172,11 @@ impl RunContext {
     /// The newest snapshot files that clients have saved, by the index of their state.
     pub fn snapshots(&self) -> MutexGuard<'_, BTreeMap<u64, Vec<u8>>> {
         lock(&self.snapshots)
+    }
+
+    /// The machines whose clients use the JSON gateway, with their versions of HTTP.
+    pub fn gateway_clients(&self) -> MutexGuard<'_, BTreeMap<NodeId, http::Version>> {
+        lock(&self.gateway_clients)
     }
 
     /// Ids of the leases that clients hold now. Other clients use them too.

@@ -29,6 +29,9 @@ mod tests;
 
 use std::time::Duration;
 
+/// hyper's I/O traits for a stream, for the simulator's HTTP clients.
+#[cfg(mutants)]
+pub use self::http::hyper_adapter::HyperIo as HyperStream;
 pub use listener::{serve, serve_monitoring};
 
 /// Limits of client connections.

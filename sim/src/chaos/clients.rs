@@ -10,6 +10,7 @@ use etched_testkit::{Request, Response};
 use super::context::ChaosRun;
 use crate::check::Outcome;
 use crate::clients::session::{CALL_TIMEOUT, Metadata, outcome_of, send};
+use crate::clients::transport::Channel;
 use crate::recorded::Entry;
 use crate::scenario::plan::Workload;
 use crate::world::rng::{RandomStream, chacha};
@@ -38,7 +39,7 @@ pub async fn run(run: ChaosRun, seed: u64, number: u64, rate: u32, workload: Wor
         let request = generator.request(&hint);
         run.record(Entry::Call { op, member: number_of_member, request: request.clone() });
         let metadata = Metadata::new(op);
-        let response = send(connection, request.clone(), false, &metadata);
+        let response = send(Channel::Grpc(connection), request.clone(), false, &metadata);
         let outcome = match timeout::<OsRuntime, _>(CALL_TIMEOUT, response).await {
             Some(Ok(response)) => Outcome::Response(response),
             Some(Err(status)) => outcome_of(&status),

@@ -1,19 +1,22 @@
-//! The clients of a run. They speak gRPC over the simulated network and report calls and responses to the
+//! The clients of a run. They speak gRPC or JSON over the simulated network and report calls and responses to the
 //! checks.
 
 mod auth_user;
 mod availability_prober;
 mod bulk_writer;
+mod drill;
 mod election_observer;
 mod exchange;
 mod greedy;
 mod kv;
 mod lease_holder;
+mod monitor;
 mod operator;
 mod retrying_writer;
 mod service_response;
 pub(crate) mod session;
 mod space_filler;
+pub(crate) mod transport;
 pub(crate) mod watcher;
 
 use operator::{backup, downgrader, maintenance, member_replacer};
@@ -39,6 +42,18 @@ pub struct Clients {
 /// Starts all clients, each on a machine of its own.
 pub fn start_clients(run: &RunContext, cluster: &Cluster, scenario: &Scenario, plan: &Plan) -> Clients {
     let mut start = Start { run, clients: Clients::default() };
+    match scenario.drill.filter(|drill| drill.fits(&plan.cluster)) {
+        Some(drill) => {
+            start.client(|run, node, number| {
+                drill::run(run, node, number, cluster.clone(), plan.cluster.clone(), drill)
+            });
+        }
+        None => start_workloads(&mut start, cluster, scenario, plan),
+    }
+    start.clients
+}
+
+fn start_workloads(start: &mut Start<'_>, cluster: &Cluster, scenario: &Scenario, plan: &Plan) {
     let varies = |variation| plan.variations.contains(&variation);
     for _ in 0..scenario.clients {
         start.client(|run, node, number| kv::run(run, node, number, kv::Load::new(scenario.rate, plan)));
@@ -73,7 +88,12 @@ pub fn start_clients(run: &RunContext, cluster: &Cluster, scenario: &Scenario, p
         }
     }
     if plan.users {
-        start_users(&mut start, cluster, scenario);
+        start_users(start, cluster, scenario);
+    }
+    // The gateway refuses clients whose certificates name a user (etcd:A16).
+    let has_named_clients = cluster.flag(cluster.members[0], "client-cert-auth").is_some();
+    if (scenario.gateway || varies(Variation::Gateway)) && !has_named_clients {
+        start.move_to_gateway();
     }
     if varies(Variation::BulkWriter) {
         start.client(|run, node, number| bulk_writer::run(run, node, number, plan.cluster.max_request_bytes));
@@ -84,8 +104,10 @@ pub fn start_clients(run: &RunContext, cluster: &Cluster, scenario: &Scenario, p
     if varies(Variation::Operator) {
         start.client(operator::run);
     }
-    start_operators(&mut start, cluster, scenario);
-    start.clients
+    for _ in 0..scenario.monitors.max(u32::from(varies(Variation::Monitor))) {
+        start.client(|run, node, _| monitor::run(run, node, cluster.clone(), scenario.encrypted));
+    }
+    start_operators(start, cluster, scenario);
 }
 
 /// Starts the users and their administrator. Chooses their credentials, so no member may have started.
@@ -146,6 +168,16 @@ impl Start<'_> {
         let (number, node) = self.start(program);
         self.clients.writers.push(node);
         number
+    }
+
+    /// Lets two in three of the clients so far use the JSON gateway.
+    fn move_to_gateway(&self) {
+        let mut random = self.run.world.stream("gateway clients", 0);
+        for node in self.clients.writers.iter().chain(&self.clients.readers) {
+            let version =
+                [http::Version::HTTP_11, http::Version::HTTP_2].get(random.below(3) as usize).copied();
+            self.run.gateway_clients().extend(version.map(|version| (*node, version)));
+        }
     }
 
     /// Starts a client with streams.

@@ -3,7 +3,6 @@
 
 use std::time::Duration;
 
-use etched::grpc_client::GrpcChannel;
 use etched::runtime::timeout;
 use etched::tls::SecureNet;
 use etched::types::limits::{ELECTION_TIMEOUT_MS, request_timeout_ms};
@@ -16,6 +15,9 @@ use tonic::{Status, Streaming};
 use super::exchange::Exchange;
 pub use super::exchange::outcome_of;
 use super::service_response::ServiceResponse;
+use super::transport::{Channel, WINDOW_BYTES};
+use crate::check::monitoring::Moment;
+use crate::check::refusal::Refusal;
 use crate::check::{Awaited, Caller, HeaderRevision, OpId, Outcome, RANGE, Recipient};
 use crate::cluster::{CLIENT_PORT, certificates};
 use crate::counters::Counter;
@@ -25,7 +27,6 @@ use crate::world::{NodeId, SimRuntime};
 
 /// Deadline of a call.
 pub const CALL_TIMEOUT: Duration = Duration::from_millis(3000);
-const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
 /// Time limit of a request without a deadline, in the member (etcd:N5).
 const MEMBER_TIMEOUT: Duration = Duration::from_millis(request_timeout_ms(ELECTION_TIMEOUT_MS));
 /// Time for which a client waits beyond that limit. The checks demand an end before.
@@ -41,7 +42,7 @@ pub struct Session {
     net: SecureNet<SimRuntime>,
     /// Index of the member in use.
     member: usize,
-    channel: Option<GrpcChannel>,
+    channel: Option<Channel>,
     /// Number of the last operation.
     sequence: u64,
 }
@@ -99,13 +100,12 @@ impl Session {
     }
 
     /// The connection to the member in use. If it cannot be made, the next member is used from now on.
-    pub async fn connect(&mut self) -> Option<GrpcChannel> {
+    pub async fn connect(&mut self) -> Option<Channel> {
         if self.channel.is_none() {
             let address = certificates::address(&self.run.world, self.member(), CLIENT_PORT);
-            let dial = GrpcChannel::connect::<SimRuntime>(&self.net, &address);
-            match timeout::<SimRuntime, _>(CONNECT_TIMEOUT, dial).await {
-                Some(Ok(channel)) => self.channel = Some(channel),
-                _ => self.next_member(),
+            self.channel = Channel::connect(&self.run, self.node, &self.net, &address, WINDOW_BYTES).await;
+            if self.channel.is_none() {
+                self.next_member();
             }
         }
         self.channel.clone()
@@ -142,9 +142,8 @@ impl Session {
         } else {
             self.run.checks().on_call(op, self.client, request.clone());
         }
-        let node = self.node;
         let mut exchange = self.exchange(op, || (&request).into());
-        self.run.world.log(node, || format!("call {op} at {}: {request:?}", self.member()));
+        self.run.world.log(self.node, || format!("call {op} at {}: {request:?}", self.member()));
         let is_write = !request.is_read();
         // Some clients wait until the member gives up.
         let is_patient =
@@ -152,6 +151,7 @@ impl Session {
         let limit = if is_patient { Some(MEMBER_TIMEOUT) } else { deadline };
         let patience = if is_patient { MEMBER_TIMEOUT + GRACE } else { options.timeout };
         let expected = self.expect_end(name_of(&request), limit);
+        let sent = self.run.moment(self.member());
         let response = send(channel, request.clone(), is_streamed, &metadata);
         let result = timeout::<SimRuntime, _>(patience, response).await;
         self.run.check(|checks| match &result {
@@ -170,13 +170,14 @@ impl Session {
             Some(Err(status)) => outcome_of(&status),
             None => Outcome::Unknown,
         };
+        if let Outcome::Failure(failure) = &outcome {
+            self.judge_refusal(&Refusal { request: &request, deadline, requires_leader, failure }, &sent);
+        }
         if is_write {
             self.run.checks().on_write_end(self.run.world.now_ns(), &outcome);
         }
-        self.run.world.log(node, || format!("return {op}: {outcome:?}"));
-        self.run.count(Counter::Operations, 1);
+        self.run.world.log(self.node, || format!("return {op}: {outcome:?}"));
         self.run.note_outcome(&request, &outcome);
-        self.run.count(Counter::UnknownOutcomes, u64::from(outcome.is_unknown()));
         self.observe_clock();
         self.run.check(|checks| checks.on_return(op, outcome.clone()));
         if let Outcome::Response(response) = &outcome {
@@ -186,6 +187,14 @@ impl Session {
             exchange.judge(response, revision);
         }
         Some(outcome)
+    }
+
+    /// Checks the cause of an error that the member in use has just returned.
+    fn judge_refusal(&self, refusal: &Refusal<'_>, sent: &Moment) {
+        let received = self.run.moment(self.member());
+        let judged = self.run.checks().on_refusal(refusal, sent, &received);
+        self.run.count(Counter::RefusalsJudged, u64::from(judged == Ok(true)));
+        self.run.judge(judged.map(drop));
     }
 
     /// Reports the clock of the member in use to the checks.
@@ -301,11 +310,13 @@ impl Metadata {
 
 /// Sends a request and waits for its response.
 pub async fn send(
-    channel: GrpcChannel,
+    channel: Channel,
     request: Request,
     is_streamed: bool,
     metadata: &Metadata,
 ) -> Result<Response, Status> {
+    // The gateway has no RangeStream.
+    let is_streamed = is_streamed && matches!(channel, Channel::Grpc(_));
     let mut lease = LeaseClient::new(channel.clone());
     let mut kv = KvClient::new(channel).max_decoding_message_size(usize::MAX);
     macro_rules! call {

@@ -9,6 +9,9 @@ use super::{CLIENT_PORT, ClusterOptions, ClusterShape, METRICS_PORT, PEER_PORT, 
 use crate::check::{AUTH_TOKEN_TTL_MS, PROGRESS_INTERVAL_MS};
 use crate::world::{NodeId, World};
 
+/// Time for each step of a client's handshake.
+pub const PREFACE_TIMEOUT_MS: u64 = 5000;
+
 /// Values by the names of flags, without dashes.
 pub type Flags = BTreeMap<String, String>;
 
@@ -52,7 +55,12 @@ pub fn first(world: &World, node: NodeId, members: &[NodeId], options: &ClusterO
 pub fn scale_down(options: &mut Options, shape: &ClusterShape) {
     options.node.segment_bytes = shape.segment_bytes;
     options.node.revision_compaction_interval_ms = 1500;
-    options.server.preface_timeout_ms = 5000;
+    options.server.preface_timeout_ms = PREFACE_TIMEOUT_MS;
+    if let Some(bounds) = shape.bounds {
+        options.node.read_budget_bytes = bounds.read_budget_bytes;
+        options.node.request_budget_bytes = bounds.request_budget_bytes;
+        options.node.transfer_timeout_ms = bounds.transfer_timeout_ms;
+    }
 }
 
 /// The value of `--initial-cluster`.

@@ -14,6 +14,7 @@ use crate::world::{NodeId, SimDisk, SimNet, SimRuntime, World};
 pub struct SimHost {
     pub world: World,
     pub node: NodeId,
+    pub open_files: u64,
 }
 
 /// The path of a machine's disk.
@@ -46,7 +47,7 @@ impl Machine for SimHost {
     }
 
     fn open_file_limit(&self) -> io::Result<u64> {
-        Ok(1024)
+        Ok(self.open_files)
     }
 
     fn variable(&self, name: &str) -> Option<String> {

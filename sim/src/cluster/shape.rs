@@ -19,6 +19,9 @@ pub struct ClusterShape {
     pub compaction_batch_limit: usize,
     /// The revisions that automatic compaction keeps.
     pub retention: Retention,
+    /// Smaller bounds than those of production.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub bounds: Option<Bounds>,
     /// Further flags, by their names without dashes.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub flags: BTreeMap<String, String>,
@@ -35,6 +38,28 @@ pub enum Retention {
     Milliseconds(u64),
     /// This number of revisions.
     Revisions(i64),
+}
+
+/// Bounds of a member that have no flag.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Bounds {
+    /// The machine's limit of open files.
+    pub open_files: u64,
+    pub read_budget_bytes: usize,
+    pub request_budget_bytes: usize,
+    pub transfer_timeout_ms: u64,
+}
+
+impl Default for Bounds {
+    fn default() -> Self {
+        Bounds {
+            open_files: 1024,
+            read_budget_bytes: limits::READ_BUDGET_BYTES,
+            request_budget_bytes: limits::REQUEST_BUDGET_BYTES,
+            transfer_timeout_ms: limits::TRANSFER_TIMEOUT_MS,
+        }
+    }
 }
 
 impl Retention {
@@ -56,6 +81,7 @@ impl Default for ClusterShape {
             segment_bytes: 64 * 1024,
             compaction_batch_limit: limits::COMPACTION_BATCH_LIMIT,
             retention: Retention::All,
+            bounds: None,
             flags: BTreeMap::new(),
         }
     }

@@ -66,8 +66,10 @@ impl<'a> Era<'a> {
             && plan.network == NetworkProfile::Rack
             && scenario.sync_ms.is_none();
         let start_ms = if self.handover().is_some() { scenario.duration_ms as i64 + 2000 } else { 0 };
-        (scenario.continuous_backup || plan.variations.contains(&Variation::Backup))
-            .then(|| BackupPlan { start_ms, ..BackupPlan::draw(seed, has_right_clocks && is_fast) })
+        (scenario.continuous_backup || plan.variations.contains(&Variation::Backup)).then(|| BackupPlan {
+            start_ms,
+            ..BackupPlan::draw(seed, has_right_clocks && is_fast && scenario.drill.is_none())
+        })
     }
 }
 

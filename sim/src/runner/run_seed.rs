@@ -266,7 +266,8 @@ async fn simulate(
     let _nemesis = SimRuntime::spawn("nemesis", nemesis.run(plan.faults.clone()));
     let mut clients = start_clients(run, cluster, scenario, plan);
     clients.writers.extend(operator);
-    let _backup = SimRuntime::spawn("backup monitor", backup::monitor(run.clone(), cluster.clone()));
+    let monitor = backup::monitor(run.clone(), cluster.clone(), scenario.drill.is_none());
+    let _backup = SimRuntime::spawn("backup monitor", monitor);
     if scenario.sync_from_ms > 0 {
         world.sleep(Duration::from_millis(scenario.sync_from_ms)).await;
         cluster.members.iter().for_each(|node| world.disk(*node).set_usual(usual_disk(scenario)));

@@ -186,7 +186,12 @@ fn required(scenario: &Scenario) -> Vec<(Counter, f64)> {
             &[Counter::CertificatesAccepted, Counter::CertificatesRefused, Counter::ChainsTried],
         ),
     ];
-    let present = groups.into_iter().chain(operators).filter(|(clients, ..)| *clients > 0);
+    let probes: [(u32, f64, &[Counter]); 3] = [
+        (scenario.gateway.into(), 20.0, &[Counter::GatewayCalls]),
+        (scenario.monitors, 1.0, &[Counter::HealthChecksJudged, Counter::MetricsPagesJudged]),
+        (scenario.drill.is_some().into(), 0.8, &[Counter::DrillsCompleted]),
+    ];
+    let present = groups.into_iter().chain(operators).chain(probes).filter(|(clients, ..)| *clients > 0);
     present.flat_map(|(_, per_seed, counters)| counters.iter().map(move |it| (*it, per_seed))).collect()
 }
 

@@ -1,5 +1,6 @@
 //! The input of a run: a scenario from its file, and the plan that a seed draws from it.
 
+pub(crate) mod drill;
 pub(crate) mod exemptions;
 pub(crate) mod files;
 pub(crate) mod plan;
@@ -53,6 +54,15 @@ pub struct Scenario {
     /// Storage quota of all members, if it is not the default.
     #[serde(default)]
     pub quota_bytes: Option<i64>,
+    /// Whether some clients use the JSON gateway in all seeds.
+    #[serde(default)]
+    pub gateway: bool,
+    /// Clients that read health checks and metrics in all seeds.
+    #[serde(default)]
+    pub monitors: u32,
+    /// A drill, whose client replaces all others.
+    #[serde(default)]
+    pub drill: Option<drill::Drill>,
     /// Clients that observe elections. Without them no lease holder campaigns.
     #[serde(default)]
     pub election_observers: u32,
@@ -254,7 +264,8 @@ fn parse(text: &str) -> Result<Scenario, String> {
     if scenario.members.is_some_and(|members| !(1..=9).contains(&members)) {
         return Err("members must be 1 to 9".to_string());
     }
-    if scenario.clients.max(scenario.auth_users) == 0 || scenario.rate == 0 {
+    scenario.drill.map_or(Ok(()), |drill| drill.check(&scenario))?;
+    if (scenario.clients.max(scenario.auth_users) == 0 && scenario.drill.is_none()) || scenario.rate == 0 {
         return Err("rate and the sum of clients and auth_users must be at least 1".to_string());
     }
     scenario.check_exemptions()?;

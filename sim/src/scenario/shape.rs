@@ -11,6 +11,12 @@ pub fn draw(scenario: &Scenario, mut random: RandomStream) -> ClusterShape {
     let number = *random.pick(&[1, 3, 3, 3, 5]).unwrap_or(&3);
     let members = scenario.members.unwrap_or(number);
     let quota_bytes = scenario.quota_bytes.unwrap_or(limits::QUOTA_BYTES);
+    if let Some(drill) = scenario.drill {
+        let mut shape =
+            ClusterShape { members, quota_bytes, flags: scenario.flags.clone(), ..ClusterShape::default() };
+        drill.vary(&mut shape, &mut random);
+        return shape;
+    }
     if !scenario.varied {
         return ClusterShape {
             members,
@@ -34,6 +40,7 @@ pub fn draw(scenario: &Scenario, mut random: RandomStream) -> ClusterShape {
         segment_bytes: *random.pick(&[8 * 1024, 64 * 1024, 64 * 1024]).unwrap_or(&8192),
         compaction_batch_limit: *random.pick(&[20, 1000, 1000]).unwrap_or(&1000),
         retention,
+        bounds: None,
         flags: draw_flags(&mut random).chain(scenario.flags.clone()).collect(),
     }
 }

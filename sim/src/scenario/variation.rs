@@ -31,6 +31,10 @@ pub enum Variation {
     MovedMembers,
     /// A client that does not finish its requests and does not read responses.
     GreedyClient,
+    /// Clients that use the JSON gateway.
+    Gateway,
+    /// A client that reads health checks and metrics.
+    Monitor,
     /// Connections with TLS, on which members and clients show certificates.
     Encrypted,
     /// Members that save a continuous backup.
@@ -38,7 +42,7 @@ pub enum Variation {
 }
 
 /// Each variation with its chance in percent.
-const CHANCES: [(Variation, u64); 12] = [
+const CHANCES: &[(Variation, u64)] = &[
     (Variation::LongValues, 50),
     (Variation::OddKeys, 50),
     (Variation::LongTxns, 40),
@@ -51,6 +55,8 @@ const CHANCES: [(Variation, u64); 12] = [
     (Variation::GreedyClient, 20),
     (Variation::Encrypted, 15),
     (Variation::Backup, 30),
+    (Variation::Gateway, 20),
+    (Variation::Monitor, 40),
 ];
 
 /// Draws the variations of a seed.

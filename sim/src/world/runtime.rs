@@ -5,9 +5,12 @@ use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use etched::runtime::channel::oneshot;
-use etched::runtime::{AbortOnDrop, Instant, MachineMemory, Observation, Runtime, Task, WallTime};
+use etched::runtime::{
+    AbortOnDrop, CpuProfile, Instant, MachineMemory, Observation, ProcessUsage, Runtime, Task, WallTime,
+};
 use futures_util::future::BoxFuture;
 use rand_chacha::ChaCha8Rng;
 
@@ -81,6 +84,27 @@ impl Runtime for SimRuntime {
 
     fn memory() -> Option<MachineMemory> {
         WorldState::with_current(|world| world.nodes()[current_process().node as usize].memory)
+    }
+
+    /// Fixed numbers, each different from the others.
+    fn process_usage() -> Option<ProcessUsage> {
+        Some(ProcessUsage {
+            cpu_seconds: 1.0,
+            start_seconds: 2.0,
+            resident_bytes: 3,
+            virtual_bytes: 4,
+            open_files: 5,
+            max_open_files: 6,
+        })
+    }
+
+    /// A fixed profile.
+    fn profile_cpu(duration: Duration) -> BoxFuture<'static, io::Result<CpuProfile>> {
+        Box::pin(async move {
+            SimRuntime::sleep(duration).await;
+            let functions = vec!["main".to_owned(), "work".to_owned()];
+            Ok(CpuProfile { interval: Duration::from_millis(10), functions, stacks: vec![(vec![1, 0], 3)] })
+        })
     }
 
     fn observing() -> bool {

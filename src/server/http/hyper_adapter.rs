@@ -84,6 +84,7 @@ const READ_BYTES: usize = 16 * 1024;
 pub struct HyperIo<S>(S);
 
 impl<S> HyperIo<S> {
+    /// Wraps `stream`.
     pub fn new(stream: S) -> Self {
         HyperIo(stream)
     }

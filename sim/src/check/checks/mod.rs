@@ -3,6 +3,7 @@
 
 mod auth;
 mod coordination;
+mod monitoring;
 mod reported;
 mod responses;
 mod restored;
@@ -24,6 +25,7 @@ use super::history::{ExpectedEntries, History, store_size};
 use super::kv_hash::KvHashes;
 use super::lease::Leases;
 use super::lock::Locks;
+use super::monitoring::Activity;
 use super::operation::{OpId, Outcome};
 use super::pre_vote::{Link, PreVote};
 use super::raft::Raft;
@@ -79,6 +81,7 @@ pub struct Checks {
     elections: Elections,
     circumstances: Circumstances,
     headers: Headers,
+    activity: Activity,
     /// The last reading of each node's own clock, in ns.
     clocks: BTreeMap<u32, u64>,
     pre_vote: Option<PreVote>,
@@ -114,6 +117,7 @@ impl Checks {
             elections: Elections::default(),
             circumstances: Circumstances::default(),
             headers: Headers::default(),
+            activity: Activity::default(),
             clocks: BTreeMap::new(),
             pre_vote,
             search: config.cross_check.then(SearchWindow::default),
@@ -138,6 +142,7 @@ impl Checks {
     /// A member reported an observation. `time_ns` is true time.
     pub fn on_observation(&mut self, time_ns: u64, node: u32, observation: &Observation) -> Checked {
         self.availability.observe(time_ns, node, observation);
+        self.activity.observe(time_ns, node, observation);
         self.no_leader.observe(time_ns, node, observation);
         self.circumstances.observe(time_ns, node, observation);
         self.ledger.observe(observation);
@@ -288,6 +293,7 @@ impl Checks {
         self.no_leader.exited(node);
         self.faults.exited(time_ns, node);
         self.circumstances.exited(time_ns, node);
+        self.activity.exited(node);
         if let Some(pre_vote) = &mut self.pre_vote {
             pre_vote.exited(node);
         }

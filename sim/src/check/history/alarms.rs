@@ -17,6 +17,11 @@ impl History {
         History { quota_bytes, ..self }
     }
 
+    /// The limit of a request and the quota, as far as they are known.
+    pub(crate) fn limits(&self) -> (Option<usize>, Option<u64>) {
+        (self.max_request_bytes, self.quota_bytes)
+    }
+
     /// A member reports that the entry at `index`, which it is about to apply, changes the writes that are refused.
     pub fn alarms_changed(&mut self, index: u64, alarms: Alarms) {
         if index >= self.next_index {

@@ -1,6 +1,5 @@
 //! Changes of users and roles, by the administrator and by users who may not make them.
 
-use etched::grpc_client::GrpcChannel;
 use etched::runtime::timeout;
 use etched_proto::authpb;
 use etched_proto::authpb::permission::Type;
@@ -13,6 +12,7 @@ use super::tokens::{HeldToken, passwords_of};
 use super::{AuthUser, ROLES};
 use crate::check::Outcome;
 use crate::clients::session::{CALL_TIMEOUT, Metadata, outcome_of};
+use crate::clients::transport::Channel;
 use crate::world::SimRuntime;
 
 impl AuthUser {
@@ -80,7 +80,7 @@ impl AuthUser {
 }
 
 async fn send(
-    mut auth: AuthClient<GrpcChannel>,
+    mut auth: AuthClient<Channel>,
     change: &Change,
     metadata: &Metadata,
 ) -> Result<(), tonic::Status> {

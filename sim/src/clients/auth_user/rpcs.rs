@@ -1,6 +1,5 @@
 //! RPCs that do not go through the log.
 
-use etched::grpc_client::GrpcChannel;
 use etched::runtime::timeout;
 use etched_proto::authpb::permission::Type;
 use etched_proto::etcdserverpb as pb;
@@ -22,6 +21,7 @@ use super::tokens::HeldToken;
 use super::{AuthUser, ROLES, WITHOUT_PASSWORD};
 use crate::check::{Outcome, RpcOutcome};
 use crate::clients::session::{CALL_TIMEOUT, Metadata, outcome_of};
+use crate::clients::transport::Channel;
 use crate::world::SimRuntime;
 
 impl AuthUser {
@@ -110,7 +110,7 @@ fn open_stream<T: Send + 'static>(message: T) -> impl Stream<Item = T> + Send + 
     iter([message]).chain(pending())
 }
 
-async fn send(channel: GrpcChannel, rpc: &Rpc, metadata: &Metadata) -> Result<RpcOutcome, Status> {
+async fn send(channel: Channel, rpc: &Rpc, metadata: &Metadata) -> Result<RpcOutcome, Status> {
     match rpc {
         Rpc::Watch(range) => return watch(channel, range, metadata).await,
         Rpc::Leader(_) | Rpc::Observe(_) => return election(channel, rpc, metadata).await,
@@ -155,7 +155,7 @@ async fn send(channel: GrpcChannel, rpc: &Rpc, metadata: &Metadata) -> Result<Rp
 
 /// Creates a watch and closes it. A refusal is part of the response (etcd:W12).
 async fn watch(
-    channel: GrpcChannel,
+    channel: Channel,
     (key, range_end): &(Vec<u8>, Vec<u8>),
     metadata: &Metadata,
 ) -> Result<RpcOutcome, Status> {
@@ -180,7 +180,7 @@ async fn watch(
     Ok(RpcOutcome::Failure(Failure::new(code.unwrap_or(Code::Ok), text)))
 }
 
-async fn election(channel: GrpcChannel, rpc: &Rpc, metadata: &Metadata) -> Result<RpcOutcome, Status> {
+async fn election(channel: Channel, rpc: &Rpc, metadata: &Metadata) -> Result<RpcOutcome, Status> {
     let mut client = ElectionClient::new(channel);
     match rpc {
         Rpc::Leader(name) => {
@@ -196,7 +196,7 @@ async fn election(channel: GrpcChannel, rpc: &Rpc, metadata: &Metadata) -> Resul
     Ok(RpcOutcome::Done)
 }
 
-async fn lease(channel: GrpcChannel, rpc: &Rpc, metadata: &Metadata) -> Result<RpcOutcome, Status> {
+async fn lease(channel: Channel, rpc: &Rpc, metadata: &Metadata) -> Result<RpcOutcome, Status> {
     let mut client = LeaseClient::new(channel);
     match rpc {
         Rpc::LeaseKeepAlive(id) => {
@@ -216,7 +216,7 @@ async fn lease(channel: GrpcChannel, rpc: &Rpc, metadata: &Metadata) -> Result<R
     Ok(RpcOutcome::Done)
 }
 
-async fn auth(channel: GrpcChannel, rpc: &Rpc, metadata: &Metadata) -> Result<RpcOutcome, Status> {
+async fn auth(channel: Channel, rpc: &Rpc, metadata: &Metadata) -> Result<RpcOutcome, Status> {
     let mut client = AuthClient::new(channel);
     macro_rules! call {
         ($method:ident($message:expr)) => {

@@ -4,19 +4,35 @@ use etched::runtime::channel::mpsc;
 use etched::runtime::timeout;
 use etched_proto::etcdserverpb as pb;
 use etched_proto::etcdserverpb::lease_client::LeaseClient;
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
 use futures_util::stream::poll_fn;
 use tonic::Streaming;
 
 use super::LeaseHolder;
 use crate::check::{Awaited, Violation};
 use crate::clients::session::CALL_TIMEOUT;
+use crate::clients::transport::Channel;
 use crate::timeline::ClientCall;
 use crate::world::SimRuntime;
 
 /// An open keep-alive stream.
 pub struct KeepAliveStream {
     requests: mpsc::Sender<pb::LeaseKeepAliveRequest>,
-    responses: Streaming<pb::LeaseKeepAliveResponse>,
+    responses: Responses,
+}
+
+type Responses = Streaming<pb::LeaseKeepAliveResponse>;
+
+/// A new stream. Through the gateway its responses begin only after the first request.
+fn open(
+    channel: Channel,
+) -> (mpsc::Sender<pb::LeaseKeepAliveRequest>, BoxFuture<'static, Option<Responses>>) {
+    let (requests, mut receiver) = mpsc::channel(16);
+    let outgoing = poll_fn(move |cx| receiver.poll_recv(cx));
+    let responses =
+        async move { Some(LeaseClient::new(channel).lease_keep_alive(outgoing).await.ok()?.into_inner()) };
+    (requests, responses.boxed())
 }
 
 impl LeaseHolder {
@@ -36,13 +52,10 @@ impl LeaseHolder {
     }
 
     async fn keep_all_alive(&mut self, ids: &[i64]) -> Option<()> {
-        if self.keep_alives.is_none() {
-            let channel = self.session.connect().await?;
-            let (requests, mut receiver) = mpsc::channel(16);
-            let outgoing = poll_fn(move |cx| receiver.poll_recv(cx));
-            let responses = LeaseClient::new(channel).lease_keep_alive(outgoing).await.ok()?.into_inner();
-            self.keep_alives = Some(KeepAliveStream { requests, responses });
-        }
+        let (requests, responses) = match self.keep_alives.take() {
+            Some(open) => (open.requests, std::future::ready(Some(open.responses)).boxed()),
+            None => open(self.session.connect().await?),
+        };
         let (client, member) = (self.session.client, self.session.member());
         let mut pending = Vec::new();
         for id in ids {
@@ -52,10 +65,9 @@ impl LeaseHolder {
             let run = &self.session.run;
             let expected = run.expect(client, member, Awaited::KeepAlive(*id));
             pending.push((*id, run.checks().on_keep_alive_call(*id), exchange, expected));
-            let stream = self.keep_alives.as_ref()?;
-            stream.requests.try_send(pb::LeaseKeepAliveRequest { id: *id }).ok()?;
+            requests.try_send(pb::LeaseKeepAliveRequest { id: *id }).ok()?;
         }
-        let KeepAliveStream { requests, mut responses } = self.keep_alives.take()?;
+        let mut responses = responses.await?;
         // Some clients close their side and still wait for the responses.
         let requests = (self.random.below(5) != 0).then_some(requests);
         let run = &self.session.run;

@@ -111,7 +111,7 @@ async fn find(session: &mut Session, replaced: NodeId, urls: &[String]) -> Optio
 /// Calls the member in use. After an error the next member is used, and `None` returned.
 async fn call<T>(
     session: &mut Session,
-    call: impl AsyncFnOnce(ClusterClient<etched::grpc_client::GrpcChannel>) -> Result<T, tonic::Status>,
+    call: impl AsyncFnOnce(ClusterClient<crate::clients::transport::Channel>) -> Result<T, tonic::Status>,
 ) -> Option<T> {
     if let Some(channel) = session.connect().await {
         let response = timeout::<SimRuntime, _>(CALL_TIMEOUT, call(ClusterClient::new(channel))).await;

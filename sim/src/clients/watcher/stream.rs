@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
-use etched::grpc_client::GrpcChannel;
 use etched::runtime::channel::mpsc;
-use etched::runtime::{Either, Runtime, select, timeout};
+use etched::runtime::{Either, Runtime, select};
 use etched_proto::etcdserverpb as pb;
 use etched_proto::etcdserverpb::watch_client::WatchClient;
 use etched_proto::etcdserverpb::watch_request::RequestUnion;
@@ -13,13 +12,13 @@ use tonic::metadata::MetadataValue;
 use tonic::{Status, Streaming};
 
 use crate::check::{HeaderRevision, Recipient};
+use crate::clients::transport::Channel;
 use crate::cluster::{CLIENT_PORT, certificates};
 use crate::counters::Counter;
 use crate::run_context::RunContext;
 use crate::timeline::Event;
 use crate::world::{NodeId, SimRuntime};
 
-const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
 /// Longest wait of [`WatchStream::next`].
 const POLL_INTERVAL: Duration = Duration::from_millis(400);
 
@@ -37,16 +36,10 @@ pub struct WatchStream<'a> {
 }
 
 /// Connects to a member with a flow-control window of `window_bytes`.
-pub async fn connect(
-    run: &RunContext,
-    node: NodeId,
-    member: NodeId,
-    window_bytes: u32,
-) -> Option<GrpcChannel> {
+pub async fn connect(run: &RunContext, node: NodeId, member: NodeId, window_bytes: u32) -> Option<Channel> {
     let (net, address) =
         (certificates::client_net(&run.world, node), certificates::address(&run.world, member, CLIENT_PORT));
-    let dial = GrpcChannel::with_window::<SimRuntime>(&net, &address, window_bytes);
-    timeout::<SimRuntime, _>(CONNECT_TIMEOUT, dial).await?.ok()
+    Channel::connect(run, node, &net, &address, window_bytes).await
 }
 
 impl<'a> WatchStream<'a> {
@@ -56,7 +49,7 @@ impl<'a> WatchStream<'a> {
         run: &'a RunContext,
         node: NodeId,
         member: NodeId,
-        channel: GrpcChannel,
+        channel: Channel,
         number: u64,
         creates: Vec<pb::WatchCreateRequest>,
         requires_leader: bool,

@@ -105,7 +105,7 @@ impl Backup {
     }
 
     /// Lets this share of the store's operations fail.
-    fn set_error_ppm(&self, error_ppm: u32) {
+    pub fn set_error_ppm(&self, error_ppm: u32) {
         match &self.store {
             Store::FileServer { node, .. } => {
                 let faults = DiskFaults { error_ppm, sync_error_ppm: error_ppm, ..DiskFaults::default() };

@@ -39,8 +39,8 @@ struct Monitor {
     outage_ms: i64,
 }
 
-/// Runs until it is dropped.
-pub async fn monitor(run: RunContext, cluster: Cluster) {
+/// Runs until it is dropped. A drill causes the outages of the store itself.
+pub async fn monitor(run: RunContext, cluster: Cluster, causes_outages: bool) {
     let Some(backup) = cluster.backup().cloned() else { return };
     let (plan, mut random) = (backup.plan, run.world.stream("backup outages", 0));
     let catalog = backup.catalog();
@@ -51,6 +51,9 @@ pub async fn monitor(run: RunContext, cluster: Cluster) {
         monitor.now_ms = plan.wall_ms(monitor.run.world.now_ns());
         let checked = monitor.poll();
         monitor.run.judge(checked);
+        if !causes_outages {
+            continue;
+        }
         let may_fail = !monitor.run.is_over() && !monitor.catalog.bases.is_empty();
         if may_fail && random.below(50) == 0 {
             monitor.outage_ms = monitor.now_ms + 200 * random.between(1, 12) as i64;

@@ -141,6 +141,11 @@ impl DiskControl {
         self.end_faults();
     }
 
+    /// Makes the disk report this much free space, whatever is written. `None` for the true number.
+    pub fn report_free(&self, bytes: Option<u64>) {
+        self.disk.medium().reported_free = bytes;
+    }
+
     /// Replaces delays and faults by the usual ones.
     pub fn end_faults(&self) {
         let mut medium = self.disk.medium();

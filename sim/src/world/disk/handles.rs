@@ -304,7 +304,7 @@ impl Disk for SimDisk {
     async fn free_bytes(&self, _path: &str) -> io::Result<u64> {
         let medium = self.disk.medium();
         let capacity = medium.faults.capacity_bytes.unwrap_or(u64::MAX);
-        Ok(capacity.saturating_sub(medium.used_bytes()))
+        Ok(medium.reported_free.unwrap_or(capacity.saturating_sub(medium.used_bytes())))
     }
 
     fn display(&self) -> String {

@@ -49,6 +49,8 @@ struct Medium {
     faults: DiskFaults,
     /// Delays and faults without a fault of the nemesis.
     usual: DiskFaults,
+    /// The free space that the disk reports, whatever is written.
+    reported_free: Option<u64>,
     operations: u64,
     /// The power is cut when this many operations have begun.
     cut_at: Option<u64>,
@@ -79,6 +81,7 @@ impl DiskNode {
             faults: world.config.disk.clone(),
             usual: world.config.disk.clone(),
             operations: 0,
+            reported_free: None,
             cut_at: None,
             cut: false,
             locked: None,

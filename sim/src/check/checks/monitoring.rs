@@ -1,0 +1,40 @@
+//! Events of clients that judge what a member says about itself.
+
+use std::time::Duration;
+
+use super::Checks;
+use crate::check::monitoring::Moment;
+use crate::check::refusal::Refusal;
+use crate::check::violation::Violation;
+
+impl Checks {
+    /// What is known of the member of `node` now. `local_ns` is its own clock.
+    pub(crate) fn moment(&self, time_ns: u64, node: u32, local_ns: u64) -> Moment {
+        let timing = self.timing();
+        // Heartbeats must not wait behind other messages or for a disk.
+        let is_calm = self.judges_silence
+            && timing.backlog_ns + timing.sync_ns < timing.election_ns / 10
+            && !self.faults.has_large_values()
+            && self.faults.calm_since().is_some_and(|since| since <= time_ns);
+        let is_steady = is_calm && self.activity.has_settled_leader(time_ns, node);
+        let has_buggify = self.faults.has_buggify();
+        Moment {
+            node,
+            local_ns,
+            is_steady,
+            has_buggify,
+            request_timeout: Duration::from_nanos(timing.request_ns()),
+            process: self.activity.process(node),
+        }
+    }
+
+    /// A request to the store failed. Returns whether the cause of the error was judged here.
+    pub(crate) fn on_refusal(
+        &self,
+        refusal: &Refusal<'_>,
+        sent: &Moment,
+        received: &Moment,
+    ) -> Result<bool, Violation> {
+        refusal.check(&self.history, &self.activity, sent, received)
+    }
+}

@@ -1,0 +1,104 @@
+//! The client of a drill. It goes through the exercises in a random order. Each sets up a situation, hits a documented
+//! boundary from both sides, and leaves the cluster healthy.
+
+mod alarms;
+mod budgets;
+mod connections;
+mod counts;
+mod examiner;
+mod frames;
+mod grpc;
+mod outages;
+mod sizes;
+mod web;
+
+use std::time::Duration;
+
+use etched::runtime::timeout;
+use futures_util::future::BoxFuture;
+
+use crate::check::{Checked, Violation};
+use crate::cluster::{Cluster, ClusterShape};
+use crate::counters::Counter;
+use crate::run_context::RunContext;
+use crate::scenario::drill::Drill;
+use crate::world::{NodeId, SimRuntime};
+use examiner::{Examiner, pause};
+
+struct Exercise {
+    name: &'static str,
+    invariant: &'static str,
+    run: fn(&mut Examiner) -> BoxFuture<'_, Checked>,
+}
+
+macro_rules! exercises {
+    ($($invariant:literal: $($run:path),+;)+) => {
+        vec![$($(Exercise { name: stringify!($run), invariant: $invariant, run: |it| Box::pin($run(it)) },)+)+]
+    };
+}
+
+fn exercises(drill: Drill) -> Vec<Exercise> {
+    match drill {
+        Drill::Protocol => exercises! {
+            "cluster:protocol": grpc::framing, grpc::heads, grpc::arguments, grpc::numbered_writes;
+            "cluster:protocol": web::paths, web::hosts, web::origins, web::profiles;
+            "cluster:deadline": grpc::deadlines;
+            "cluster:gateway": web::json_bodies, web::json_streams;
+            "cluster:limits": sizes::messages, sizes::json, sizes::proposals, sizes::transactions, sizes::leases;
+            "cluster:limits": budgets::scrapes;
+            "cluster:metrics": counts::methods, counts::store, counts::streams, counts::probes, counts::times;
+        },
+        Drill::Limits => exercises! {
+            "cluster:limits": connections::numbers, connections::streams, connections::pings;
+            "cluster:limits": connections::silent_clients, budgets::requests, budgets::reads, budgets::transfers;
+        },
+        Drill::Alarms => exercises! {
+            "cluster:alarms": alarms::by_operator, alarms::quota, alarms::runbook, alarms::memory, alarms::disks;
+            "cluster:alarms": alarms::lost_member, alarms::most;
+        },
+        Drill::Outages => exercises! {
+            "cluster:health": outages::isolation, outages::restart;
+            "cluster:metrics": outages::peers, outages::backup;
+            "cluster:limits": outages::pending_proposals;
+        },
+    }
+}
+
+/// Runs the drill, or as much of it as fits into the run.
+pub async fn run(
+    context: RunContext,
+    node: NodeId,
+    number: u64,
+    cluster: Cluster,
+    shape: ClusterShape,
+    drill: Drill,
+) {
+    let mut examiner = Examiner::new(&context, &cluster, shape, node, number);
+    let left = Duration::from_nanos(context.until_ns.saturating_sub(context.world.now_ns()));
+    let ended = timeout::<SimRuntime, _>(left, examine(&mut examiner, exercises(drill))).await;
+    match ended {
+        Some(checked) => context.judge(checked),
+        None => {
+            cluster.backup().inspect(|backup| backup.set_error_ppm(0));
+            pause(500).await;
+            // What cannot be undone keeps the cluster from recovering, and is reported there.
+            while alarms::clear(&mut examiner).await.is_err() {
+                pause(500).await;
+            }
+        }
+    }
+}
+
+async fn examine(it: &mut Examiner, mut exercises: Vec<Exercise>) -> Checked {
+    while !exercises.is_empty() {
+        let Exercise { name, invariant, run } =
+            exercises.swap_remove(it.random.below(exercises.len() as u64) as usize);
+        it.begin(invariant).await?;
+        it.run.world.note(it.node, name);
+        run(it)
+            .await
+            .map_err(|failed| Violation::new(failed.checker, format!("{name}: {}", failed.message)))?;
+    }
+    it.run.count(Counter::DrillsCompleted, 1);
+    Ok(())
+}
