@@ -39,12 +39,14 @@ mutants! {
     GatewayWatchOutlivesClient => "gateway-watch-outlives-client", "gateway", ["cluster:no-leak"];
     /// RoleGrantPermission checks its argument before the deadline, the leader and the token.
     PermissionBeforeMetadata => "permission-before-metadata", "outages", ["cluster:health"];
+    /// The lag of a new cluster's backup counts from the first sample, not from the first write.
+    FirstBackupLagTooShort => "first-backup-lag-too-short", "outages", ["cluster:metrics"];
     /// With both alarms, a put fails with NoSpace instead of Corrupt.
     NoSpaceHidesCorrupt => "no-space-hides-corrupt", "alarms", ["kv:correct-response", "cluster:alarms"];
     /// Health.Check answers a client that requires a leader, although there is none.
-    HealthIgnoresRequiredLeader => "health-ignores-required-leader", "monitoring", ["cluster:health"];
+    HealthIgnoresRequiredLeader => "health-ignores-required-leader", "outages", ["cluster:health"];
     /// `/livez?exclude=NAME` runs the check nevertheless.
-    LivezIgnoresExclude => "livez-ignores-exclude", "monitoring", ["cluster:health"];
+    LivezIgnoresExclude => "livez-ignores-exclude", "protocol", ["cluster:health"];
     /// `/readyz` passes without a linearizable read.
     ReadyWithoutQuorum => "ready-without-quorum", "monitoring", ["cluster:health"];
     /// The metrics count a keep-alive of an unknown lease as a renewal.

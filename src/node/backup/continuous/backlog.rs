@@ -49,6 +49,12 @@ impl Backlog {
         lock(&self.state)
     }
 
+    /// Notes the start of the member. A new one has nothing to sample yet, but the lag of its first writes counts from here.
+    pub fn begin<R: Runtime>(&self) {
+        mutant!(FirstBackupLagTooShort => return);
+        self.lock().sampled = Some(R::now());
+    }
+
     /// Notes the time at which this state was applied. Returns its mark.
     pub fn sample<R: Runtime>(&self, applied: &AppliedState) -> Mark {
         let mark = Mark {

@@ -31,6 +31,7 @@ pub(in crate::node) async fn run<R: Runtime>(node: Node<R>) {
 /// Notes what is applied, once in each interval.
 async fn sample<R: Runtime>(node: &Node<R>, settings: &BackupSettings) {
     let (backlog, consensus) = (&node.inner.backlog, &node.inner.consensus);
+    backlog.begin::<R>();
     loop {
         if let Some(applied) = consensus.applied_state() {
             backlog.sample::<R>(&applied);
