@@ -349,6 +349,7 @@ async fn last_mark(
         {
             return Ok(Some(mark));
         }
+        mutant!(StatusNeedsLastMark if matches!(object, Object::Log { .. }) => break);
     }
     Ok(None)
 }

@@ -40,6 +40,11 @@ impl Source<'_> {
         format!("{}{key}", self.url)
     }
 
+    /// The folder of a base and its log.
+    fn section(&self, Base { history, index, revision, time_ms }: Base) -> String {
+        format!("{:016x}-{history:06}/{index:020}-{revision:019}-{time_ms:014}/", self.copy.cluster_id)
+    }
+
     fn has_other_clusters(&self) -> bool {
         let own = format!("{:016x}", self.copy.cluster_id);
         self.copy.objects.keys().any(|name| name.contains('/') && !name.starts_with(&own))
@@ -111,6 +116,7 @@ impl Operator {
             for _ in 0..3 {
                 self.restore_damaged_backup(source, &all).await?;
             }
+            self.interrupt_upload(source, base).await?;
             backup.stage(&copy.objects);
         }
         Ok(restores.into_iter().flatten().collect())
@@ -249,6 +255,17 @@ impl Operator {
         }
     }
 
+    /// A backup has a status even if its last upload has stopped after a short piece.
+    async fn interrupt_upload(&self, source: &Source<'_>, base: Base) -> Checked {
+        let (section, mut objects) = (source.section(base), source.copy.objects.clone());
+        let mut pieces = source.catalog.pieces_after(base);
+        let Some((index, _)) = pieces.find(|(first, last)| first == last) else { return Ok(()) };
+        let last = format!("{section}log-{index:020}-{index:020}");
+        objects.retain(|name, _| name.starts_with(&section) && *name <= last);
+        source.backup.stage(&objects);
+        self.succeed(&format!("backup status {}", source.place()), &Files::new()).await.map(drop)
+    }
+
     /// Only the right key and cluster id open the backup, and an encrypted one shows nothing.
     async fn check_encryption(&self, source: &Source<'_>, all: &Restore) -> Checked {
         let (none, command) = (Files::new(), self.command_for(all, all.founders[0]));
@@ -276,10 +293,7 @@ impl Operator {
 
     /// Damages, removes or overwrites one object. An older base replaces a damaged one; nothing else may be restored.
     async fn restore_damaged_backup(&mut self, source: &Source<'_>, all: &Restore) -> Checked {
-        let (Base { history, index, revision, time_ms }, mut objects) =
-            (source.newest, source.copy.objects.clone());
-        let section =
-            format!("{:016x}-{history:06}/{index:020}-{revision:019}-{time_ms:014}/", source.copy.cluster_id);
+        let (section, mut objects) = (source.section(source.newest), source.copy.objects.clone());
         let names: Vec<String> = objects.keys().filter(|name| name.starts_with(&section)).cloned().collect();
         let at = self.random.below(names.len() as u64) as usize;
         let (name, is_base) = (&names[at], names[at].contains("/base-"));
@@ -298,7 +312,7 @@ impl Operator {
         source.backup.stage(&objects);
         let spare =
             source.catalog.base_before(source.newest).filter(|spare| !source.catalog.has_hole(*spare));
-        if is_base && spare.is_some_and(|spare| source.catalog.reach(spare) >= index) {
+        if is_base && spare.is_some_and(|spare| source.catalog.reach(spare) >= source.newest.index) {
             self.write(all, all.founders[0]).await?;
         } else if self.attempt(all).await?.is_none() {
             self.run.count(Counter::MistakesRefused, 1);

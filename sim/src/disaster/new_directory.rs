@@ -248,7 +248,8 @@ impl Operator {
         let (mishap, node) = (self.pick(&[cut, cut, Mishap::DiskErrors]), restore.founders[0]);
         let output = self.console.run(&self.command_for(restore, node), &restore.inputs, mishap).await;
         let directory = output.folder(NEW);
-        if directory.is_empty() && output.code != Some(0) {
+        // The marker of a failed sync is no data: the member is like one that was not restored at all.
+        if directory.keys().all(|path| path == "checkpoint/suspect") && output.code != Some(0) {
             return Ok(());
         }
         let started = self.start(node, &directory).await.map(drop);

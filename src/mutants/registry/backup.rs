@@ -20,6 +20,8 @@ mutants! {
     BackupSaltRepeats => "backup-salt-repeats", "restores", ["kv:backup"];
     /// The list of a bucket ends after its first page.
     BucketListsOnePage => "bucket-lists-one-page", "restores", ["kv:backup", "kv:restore", "cluster:runbook"];
+    /// `etched util backup status` ignores a section whose last piece has no mark. Etched had this bug.
+    StatusNeedsLastMark => "status-needs-last-mark", "restored-users", ["cluster:runbook"];
     /// The restore of a time includes the writes up to the next mark.
     RestoreOvershootsTime => "restore-overshoots-time", "restores", ["kv:restore", "kv:backup"];
     /// A restore gives each lease its whole TTL again.

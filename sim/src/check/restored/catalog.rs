@@ -1,6 +1,7 @@
 //! What a continuous backup can restore, judged from the names of its objects alone (docs/FORMAT.md).
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 
 /// A saved state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -65,6 +66,17 @@ impl Catalog {
     /// Whether the log after `base` has a hole.
     pub fn has_hole(&self, base: Base) -> bool {
         self.pieces_after(base).map(|(_, last)| last).max() > Some(self.reach(base))
+    }
+
+    /// The first entries that an upload has skipped. A hole that ends at a base is none: two leaders that begin a history
+    /// at the same time leave one.
+    pub fn skipped(&self) -> Option<RangeInclusive<u64>> {
+        self.bases.iter().find_map(|base| {
+            let reach = self.reach(*base);
+            let (next, _) = self.pieces_after(*base).find(|(first, _)| *first > reach)?;
+            let has_base = self.sections.keys().any(|it| it.history == base.history && it.index + 1 == next);
+            (!has_base).then_some(reach + 1..=next - 1)
+        })
     }
 
     /// First and last index of the pieces with entries after `base`.

@@ -73,6 +73,9 @@ impl Monitor {
         }
         let before = std::mem::replace(&mut self.catalog, self.backup.catalog());
         self.check_kept(&before)?;
+        if let Some(entries) = self.catalog.skipped() {
+            violation!("kv:backup", "the log in the backup skips the entries {entries:?}");
+        }
         if !self.backup.plan.is_examined {
             return Ok(());
         }
