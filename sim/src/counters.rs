@@ -15,6 +15,14 @@ pub enum Counter {
     UnknownOutcomes,
     /// Numbered writes that were answered at a retry.
     RetriedWrites,
+    /// Stops that were held to the limits of a cluster without faults.
+    GracefulStops,
+    /// Calls of Lock and Campaign that these stops ended.
+    StoppedWaiters,
+    /// Members that were excluded for their wrong data.
+    ExcludedMembers,
+    /// Alarms CORRUPT that were raised because no majority had the same data.
+    CorruptAlarms,
     WatchEvents,
     LeasesGranted,
     /// Renewals by keep-alives.

@@ -21,6 +21,7 @@ mod disaster;
 mod faults;
 pub mod fuzz;
 mod git;
+mod idle_streams;
 mod names;
 mod recorded;
 mod resources;

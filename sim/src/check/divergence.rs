@@ -1,56 +1,127 @@
 //! `cluster:divergence-ends`: a member whose data differs from that of the others notices it soon. From then on it
-//! serves no clients and does not vote.
+//! serves no clients and does not vote, also after a restart. No other member is excluded.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use etched::runtime::Observation;
+use etched::runtime::{Observation, Role};
 
+use super::silence::ActiveFaults;
 use super::violation::{Checked, violation};
 
+const NAME: &str = "cluster:divergence-ends";
 /// Time until the next digest (1 s), and from there until the member has stopped (1 s).
 const LIMIT_NS: u64 = 2_000_000_000;
+/// Election timeouts after a fault or a start until members compare their data again.
+const TIMEOUTS: u64 = 4;
+/// Time for which a member with `InitialCorruptCheck` waits for the others.
+const CONFIRM_NS: u64 = 5_000_000_000;
+
+/// What a fault has done to the data of one member.
+#[derive(Clone, Debug)]
+pub struct WrongData {
+    pub since_ns: u64,
+    /// The first log index after which the state differs.
+    pub index: u64,
+    /// The difference in words.
+    pub what: String,
+    /// Whether later commands may have other outcomes. The member's responses must not reach clients then.
+    pub affects_outcomes: bool,
+    /// Whether its next start has `InitialCorruptCheck`.
+    pub is_checked_at_start: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Phase {
+    Unnoticed,
+    /// It has started at this time with the wrong data in its checkpoint.
+    Restarted(u64),
+    /// A snapshot has replaced the data. An earlier digest may still exclude the member.
+    Overwritten,
+    Excluded,
+    /// It has started again after its exclusion.
+    Returned,
+}
 
 /// Members with other data than the rest.
 #[derive(Debug, Default)]
 pub struct Divergence {
-    /// Members that have not noticed it, with the time since when their data differs. `None` after a restart.
-    unnoticed: BTreeMap<u32, Option<u64>>,
-    /// Members that have.
-    excluded: BTreeSet<u32>,
+    wrong: BTreeMap<u32, (WrongData, Phase)>,
+    member_ids: BTreeMap<u32, u64>,
 }
 
 impl Divergence {
     /// The data of `node` differs from now on.
-    pub fn began(&mut self, time_ns: u64, node: u32) {
-        self.unnoticed.insert(node, Some(time_ns));
+    pub fn began(&mut self, node: u32, data: WrongData) {
+        self.wrong.insert(node, (data, Phase::Unnoticed));
+    }
+
+    fn phase(&self, node: u32) -> Option<Phase> {
+        self.wrong.get(&node).map(|(_, phase)| *phase)
+    }
+
+    /// Whether `node` may say that its data differs.
+    pub fn is_suspect(&self, node: u32) -> bool {
+        self.wrong.contains_key(&node)
+    }
+
+    /// Whether `node` has wrong data and may still serve it.
+    pub fn is_unnoticed(&self, node: u32) -> bool {
+        matches!(self.phase(node), Some(Phase::Unnoticed | Phase::Restarted(_)))
+    }
+
+    pub fn is_excluded(&self, node: u32) -> bool {
+        matches!(self.phase(node), Some(Phase::Excluded | Phase::Returned))
+    }
+
+    /// Whether the outcomes of commands on `node` may differ from the model's.
+    pub fn has_wrong_outcomes(&self, node: u32) -> bool {
+        self.wrong
+            .get(&node)
+            .is_some_and(|(data, phase)| data.affects_outcomes && *phase != Phase::Overwritten)
     }
 
     /// Checks an observation of `node`.
-    pub fn observe(&mut self, node: u32, observation: &Observation) -> Checked {
-        match observation {
-            Observation::Diverged { index } => {
-                if self.unnoticed.remove(&node).is_none() {
-                    violation!(
-                        "cluster:divergence-ends",
-                        "n{node} gives up its data at index {index}, which is right"
-                    );
-                }
-                self.excluded.insert(node);
-            }
-            Observation::Replaced => drop(self.unnoticed.remove(&node)),
-            Observation::Recovered { .. } => {
-                self.excluded.remove(&node);
-                self.unnoticed.entry(node).and_modify(|since| *since = None);
-            }
-            Observation::Answered { .. }
-            | Observation::VoteGranted { .. }
-            | Observation::WaitEnded { .. }
-                if self.excluded.contains(&node) =>
-            {
+    pub fn observe(&mut self, time_ns: u64, node: u32, observation: &Observation) -> Checked {
+        use Phase::{Excluded, Overwritten, Restarted, Returned, Unnoticed};
+        if let Observation::Recovered { member, .. } = observation
+            && self.member_ids.insert(node, *member).is_some_and(|before| before != *member)
+        {
+            self.wrong.remove(&node);
+        }
+        let Some((data, phase)) = self.wrong.get_mut(&node) else {
+            if let Observation::Diverged { index } = observation {
                 violation!(
-                    "cluster:divergence-ends",
-                    "n{node} goes on with data that is wrong: {observation:?}"
+                    NAME,
+                    "n{node} gives up its data at index {index}, although no majority has other data"
                 );
+            }
+            return Ok(());
+        };
+        match (observation, *phase) {
+            (Observation::Diverged { .. }, _) => *phase = Excluded,
+            (Observation::Recovered { .. }, Excluded | Returned) => *phase = Returned,
+            (Observation::Recovered { applied: Some(at), .. }, Unnoticed | Restarted(_))
+                if at.index >= data.index =>
+            {
+                *phase = Restarted(time_ns);
+            }
+            // It applies its log again, this time without the fault.
+            (Observation::Recovered { .. }, _) => drop(self.wrong.remove(&node)),
+            (Observation::SnapshotInstalled { .. }, Unnoticed | Restarted(_)) => *phase = Overwritten,
+            (Observation::Serving, Restarted(start_ns))
+                if data.is_checked_at_start && time_ns < start_ns + CONFIRM_NS =>
+            {
+                violation!(NAME, "n{node} passes InitialCorruptCheck, although {}", data.what);
+            }
+            (
+                Observation::Answered { .. }
+                | Observation::VoteGranted { .. }
+                | Observation::WaitEnded { .. }
+                | Observation::AppendAcknowledged(_),
+                Excluded | Returned,
+            )
+            | (Observation::Serving | Observation::RoleChanged { role: Role::Leader, .. }, Returned) => {
+                violation!(NAME, "n{node} was excluded because {}, but goes on: {observation:?}", data.what);
             }
             _ => {}
         }
@@ -58,15 +129,17 @@ impl Divergence {
     }
 
     /// True time is now `time_ns`.
-    pub fn check(&self, time_ns: u64) -> Checked {
-        let mut unnoticed = self.unnoticed.iter().filter_map(|(node, since)| Some((node, (*since)?)));
-        let overdue = unnoticed.find(|(_, since)| time_ns > since + LIMIT_NS);
-        if let Some((node, since)) = overdue {
-            let waited_ms = (time_ns - since) / 1_000_000;
-            violation!(
-                "cluster:divergence-ends",
-                "n{node} has not noticed for {waited_ms} ms that its data is wrong"
-            );
+    pub fn check(&self, faults: &ActiveFaults, time_ns: u64) -> Checked {
+        let timing = faults.timing();
+        for (node, (data, _)) in self.wrong.iter().filter(|(node, _)| self.is_unnoticed(**node)) {
+            let Some(quiet_ns) = faults.quiet_beside(*node) else { continue };
+            // The fault itself was a change of this node, before its data differed.
+            let own_ns = Some(faults.node_changed_ns(*node)).filter(|changed_ns| *changed_ns > data.since_ns);
+            let comparing_ns = quiet_ns.max(own_ns.unwrap_or(0)) + TIMEOUTS * timing.election_ns;
+            if time_ns > data.since_ns.max(comparing_ns) + LIMIT_NS + timing.delay_ns() {
+                let waited_ms = (time_ns - data.since_ns) / 1_000_000;
+                violation!(NAME, "n{node} has not noticed for {waited_ms} ms that {}", data.what);
+            }
         }
         Ok(())
     }
@@ -74,19 +147,54 @@ impl Divergence {
 
 #[cfg(test)]
 mod tests {
+    use etched::types::LogPosition;
+
     use super::*;
 
+    const SINCE_NS: u64 = 10_000_000_000;
+    const DIVERGED: Observation = Observation::Diverged { index: 9 };
+    const VOTED: Observation = Observation::VoteGranted { term: 1, candidate: 2 };
+
+    /// Node 1 has wrong data from index 5 on, and then reports `observations`.
+    fn judge(observations: &[Observation], waited_ns: u64) -> Checked {
+        let (mut check, mut faults) = (Divergence::default(), ActiveFaults::new(&[1], false));
+        faults.started(0, 1);
+        let what = "role r is extra".to_owned();
+        check.began(
+            1,
+            WrongData {
+                since_ns: SINCE_NS,
+                index: 5,
+                what,
+                affects_outcomes: false,
+                is_checked_at_start: true,
+            },
+        );
+        observations.iter().try_for_each(|observation| check.observe(SINCE_NS, 1, observation))?;
+        check.check(&faults, SINCE_NS + waited_ns)
+    }
+
+    fn recovered(index: u64) -> Observation {
+        let applied = Some(LogPosition { term: 1, leader: 0, index });
+        Observation::Recovered { member: 1, incarnation: 2, applied, digest: 0, last_log: None, vote: None }
+    }
+
     #[test]
-    fn a_member_with_wrong_data_must_stop_in_time() {
-        let mut check = Divergence::default();
-        let diverged = Observation::Diverged { index: 9 };
-        let voted = Observation::VoteGranted { term: 1, candidate: 2 };
-        assert!(check.observe(1, &diverged).is_err(), "its data is right");
-        check.began(5, 1);
-        assert!(check.observe(1, &voted).is_ok() && check.check(LIMIT_NS).is_ok());
-        assert!(check.check(LIMIT_NS + 6).is_err());
-        assert!(check.observe(1, &diverged).is_ok() && check.check(u64::MAX).is_ok());
-        assert!(check.observe(1, &voted).is_err());
-        assert!(check.observe(2, &voted).is_ok());
+    fn a_member_with_wrong_data_must_stop_in_time_and_stay_out() {
+        assert!(judge(&[VOTED], LIMIT_NS).is_ok() && judge(&[DIVERGED], 9 * LIMIT_NS).is_ok());
+        assert!(judge(&[], LIMIT_NS + 1).expect_err("late").message.ends_with("role r is extra"));
+        assert!(judge(&[DIVERGED, VOTED], 0).is_err() && judge(&[DIVERGED, recovered(4), VOTED], 0).is_err());
+    }
+
+    #[test]
+    fn the_checkpoint_decides_whether_a_restarted_member_is_wrong() {
+        assert!(
+            judge(&[recovered(4), Observation::Serving], 0).is_ok()
+                && judge(&[recovered(4), DIVERGED], 0).is_err()
+        );
+        assert!(
+            judge(&[recovered(5), Observation::Serving], 0).is_err()
+                && judge(&[recovered(5), DIVERGED], 0).is_ok()
+        );
     }
 }

@@ -134,6 +134,9 @@ fn start_operators(start: &mut Start<'_>, cluster: &Cluster, scenario: &Scenario
     for _ in 0..scenario.backup_clients {
         start.client(backup::run);
     }
+    if scenario.stops_members {
+        start.client(|run, node, number| operator::stop_drill::run(run, node, number, cluster.clone()));
+    }
     if !scenario.is_exempt(Exemption::Availability) {
         for member in 0..start.run.members.len() {
             start.client(|run, node, number| {

@@ -7,12 +7,14 @@ mod clocks;
 mod damaged_file;
 mod disks;
 mod downgrade;
+mod diverge;
 mod impairments;
 mod lost_data;
 mod memory;
 mod nemesis;
 mod network;
 mod processes;
+mod split_data;
 mod stops;
 mod wrong_data;
 
@@ -26,12 +28,14 @@ use clocks::{ClockDrift, ClockFreeze, ClockJump, ClockRate};
 use damaged_file::DamageFile;
 use disks::{BitRot, DiskError, FullDisk, SlowDisk, SlowSync};
 use downgrade::{EnableDowngrade, InstallOlder};
+use diverge::Diverge;
 use lost_data::{DamagedTail, OldCopy, Wipe};
 use memory::ShortMemory;
 use network::{Isolate, NarrowLink, OneWay, Partition, Reset, SlowLink};
 use processes::{Kill, KillLeader, Pause, PowerCut, PowerCutAll};
+use split_data::SplitData;
 use stops::{RollingRestart, Stop};
-use wrong_data::{Diverge, FlipBit, RotCheckpoint};
+use wrong_data::{FlipBit, RotCheckpoint};
 
 pub use impairments::Impairments;
 pub use nemesis::{Nemesis, TimedFault, UsualLinks, heal, limit_links};
@@ -86,7 +90,7 @@ macro_rules! faults {
 
             /// Whether the member must be rebuilt from the others afterwards.
             pub fn needs_rebuild(self) -> bool {
-                matches!(self, FaultKind::Wipe | FaultKind::OldCopy | FaultKind::DamagedTail | FaultKind::Diverge)
+                matches!(self, FaultKind::Wipe | FaultKind::OldCopy | FaultKind::DamagedTail | FaultKind::Diverge | FaultKind::SplitData)
             }
 
             /// Whether it makes no sense at a random time.
@@ -169,6 +173,7 @@ faults! {
     "damage_file": DamageFile,
     "enable_downgrade": EnableDowngrade,
     "install_older": InstallOlder,
+    "split_data": SplitData,
 }
 
 #[cfg(test)]

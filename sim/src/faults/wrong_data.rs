@@ -12,34 +12,6 @@ use crate::world::NodeId;
 /// Time in which a member finds changed data: the pause between two scrubs, and one scrub.
 const SCRUB_LIMIT: Duration = Duration::from_millis(SCRUB_INTERVAL_MS + 1500);
 
-/// Makes a member's state differ from that of the others, as if it had applied another entry. Clients cannot see the
-/// difference. Has no effect if more than a minority would have wrong data.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Diverge {
-    member: u32,
-}
-
-impl Inject for Diverge {
-    fn draw(draw: &mut Draw<'_>) -> Self {
-        Diverge { member: draw.leader_or_member() }
-    }
-
-    fn inject(&self, nemesis: &Nemesis, _: u64) {
-        let world = &nemesis.run.world;
-        let Some(node) = nemesis.member(self.member) else { return };
-        let Some(open) = nemesis.cluster.node(node) else { return };
-        // Data that a new member still receives would end the difference.
-        let is_current =
-            world.look(node, || open.inspect_vote() && open.has_leader()) && !open.has_diverged();
-        let limit_ns = world.now_ns() + SCRUB_LIMIT.as_nanos() as u64;
-        if is_current && nemesis.begin_wrong_data(node, limit_ns) && world.atlas().claim(node) {
-            nemesis.impair(node);
-            nemesis.run.checks().on_divergence(world.now_ns(), node.0);
-            world.look(node, || open.diverge());
-        }
-    }
-}
-
 /// Flips a bit in a value in a member's memory. Has no effect if more than a minority would have wrong data.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct FlipBit {

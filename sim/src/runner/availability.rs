@@ -32,8 +32,9 @@ pub fn timing(scenario: &Scenario, plan: &Plan, sync: Latency) -> Timing {
     let each_bytes = if is_large { plan.cluster.max_request_bytes as u64 } else { SMALL_BACKLOG_BYTES };
     // A forwarded write crosses two links.
     let backlog_bytes = 2 * u64::from(scenario.clients) * each_bytes;
+    let election_ms = plan.cluster.flags.get("election-timeout").and_then(|ms| ms.parse::<u32>().ok());
     Timing {
-        election_ns: Timing::default().election_ns,
+        election_ns: election_ms.map_or(Timing::default().election_ns, |ms| u64::from(ms) * MS),
         sync_ns: slow_ns(sync),
         latency_ns: slow_ns(plan.network.latency()),
         backlog_ns: scenario.link_bytes_per_second.map_or(0, |rate| backlog_bytes * 1000 / rate.max(1) * MS),

@@ -24,9 +24,7 @@ pub const PROGRESS_LIMIT: Duration = Duration::from_secs(15);
 /// Longest attempt to probe one watch.
 const WATCH_TIMEOUT: Duration = Duration::from_secs(4);
 
-/// Time in which a stopped member must end.
-const STOP_LIMIT: Duration = Duration::from_secs(3);
-/// Longest wait for the watch that is open meanwhile.
+/// Longest wait for the watch that is open during the last stop.
 const IDLE_WATCH_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Sends one put and one linearizable read, each until it is answered.
@@ -125,10 +123,11 @@ pub async fn probe_stop(run: &RunContext, cluster: &Cluster) -> Result<(), Viola
     cluster.start_at(member, u64::MAX);
     run.checks().on_stop(member.0);
     cluster.stop(member);
-    let mut wait = Wait::new(run, STOP_LIMIT);
+    let limit = Duration::from_nanos(run.timing.exit_ns());
+    let mut wait = Wait::new(run, limit);
     while world.is_alive(member) {
         if !wait.next().await {
-            let message = format!("{member} still runs {} s after its stop", STOP_LIMIT.as_secs());
+            let message = format!("{member} still runs {} ms after its stop", limit.as_millis());
             return Err(Violation::new("cluster:graceful-stop", message));
         }
     }

@@ -8,12 +8,13 @@ use std::time::Duration;
 use etched::runtime::Runtime;
 
 use super::probe::{PROGRESS_LIMIT, probe_kv, probe_watches};
+use crate::check::state_difference::difference;
 use crate::check::{EndState, SETTLE_NS, Violation};
 use crate::clients::Clients;
 use crate::cluster::Cluster;
 use crate::run_context::RunContext;
 use crate::scenario::Scenario;
-use crate::world::SimRuntime;
+use crate::world::{NodeId, SimRuntime};
 
 /// Waits until the cluster has recovered. Returns the states of all members that must be equal.
 pub async fn recover(
@@ -43,14 +44,30 @@ pub async fn recover(
         }
         let excused = calm_ns.is_none().then_some("the checks did not learn of the end of all faults");
         let missing = unsettled.or(excused).or_else(|| unread(run, clients, probes > 1));
-        let Some(missing) = missing else { return Ok(cluster.with_hashes(end_states)) };
+        let Some(missing) = missing else {
+            return match first_difference(cluster, &end_states) {
+                Some(what) => Err(Violation::new("cluster:convergence", what)),
+                None => Ok(cluster.with_hashes(end_states)),
+            };
+        };
         if run.world.now_ns() >= deadline_ns {
+            let what =
+                first_difference(cluster, &end_states).map_or_else(String::new, |what| format!("; {what}"));
             let (limit, leaders) = (scenario.liveness_ms, cluster.describe_leaders());
-            let message = format!("{missing} within {limit} ms after the faults: {leaders}");
+            let message = format!("{missing} within {limit} ms after the faults: {leaders}{what}");
             return Err(Violation::new("cluster:liveness", message));
         }
         run.world.sleep(Duration::from_millis(50)).await;
     }
+}
+
+/// What differs between two members that have applied the same log.
+fn first_difference(cluster: &Cluster, end_states: &[EndState]) -> Option<String> {
+    let view = |end: &EndState| Some(cluster.node(NodeId(end.node))?.inspect());
+    end_states.windows(2).filter(|pair| pair[0].applied == pair[1].applied).find_map(|pair| {
+        let what = difference(&view(&pair[1])?, &view(&pair[0])?)?;
+        Some(format!("n{} ends with another state than n{}: {what}", pair[1].node, pair[0].node))
+    })
 }
 
 /// The first condition that does not hold yet. Once all of them hold, nothing is written any more.

@@ -173,6 +173,9 @@ pub struct Scenario {
     /// the members with right and wrong certificates.
     #[serde(default)]
     pub encrypted: bool,
+    /// Whether an operator stops and restarts members, and holds each stop to the limits of a cluster without faults.
+    #[serde(default)]
+    pub stops_members: bool,
     /// Deprecated: `false` stands for the exemptions `availability` and `response_times`.
     #[serde(default = "yes")]
     pub judges_silence: bool,
@@ -285,6 +288,11 @@ fn parse(text: &str) -> Result<Scenario, String> {
         let members = *scenario.members.get_or_insert(3);
         scenario.script =
             script::expand(text, &scenario.steps, scenario.rounds, members, scenario.duration_ms)?;
+    }
+    if scenario.stops_members && !(scenario.faults.is_empty() && scenario.steps.is_empty()) {
+        return Err(
+            "stops_members needs a cluster without faults or steps; with them, use the fault `stop`".to_string()
+        );
     }
     Ok(scenario)
 }

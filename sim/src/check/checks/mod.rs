@@ -4,6 +4,7 @@
 mod auth;
 mod coordination;
 mod monitoring;
+mod integrity;
 mod reported;
 mod responses;
 mod restored;
@@ -147,7 +148,7 @@ impl Checks {
         self.circumstances.observe(time_ns, node, observation);
         self.ledger.observe(observation);
         self.headers.observe(node, observation);
-        let checked = self.divergence.observe(node, observation);
+        let checked = self.divergence.observe(time_ns, node, observation);
         let checked = checked.and_then(|()| self.observe(time_ns, node, observation));
         self.record(checked)
     }
@@ -171,6 +172,14 @@ impl Checks {
             Observation::Proposed { trace: Some(op), .. } => self.history.permissions().proposed(node, *op),
             _ => self.history.permissions().observe(node, observation),
         }
+        if self.divergence.has_wrong_outcomes(node) && !matches!(observation, Observation::Proposed { .. }) {
+            return Ok(());
+        }
+        self.observe_outcome(time_ns, node, observation)
+    }
+
+    /// Follows proposals and their outcomes in the model.
+    fn observe_outcome(&mut self, time_ns: u64, node: u32, observation: &Observation) -> Checked {
         match observation {
             Observation::LeaseGranted { index, id } => {
                 self.history.lease_granted(*index, *id);
@@ -222,12 +231,6 @@ impl Checks {
     /// The disk of `node`, which is down, lost data: it has these files with these durable bytes now.
     pub fn on_disk_replaced(&mut self, node: u32, files: Vec<(String, Vec<u8>)>) {
         self.raft.disk_replaced(node, &files);
-    }
-
-    /// The state of `node` differs from that of the others from now on.
-    pub fn on_divergence(&mut self, time_ns: u64, node: u32) {
-        self.raft.diverged(node);
-        self.divergence.began(time_ns, node);
     }
 
     /// A fault on a link began or ended.

@@ -18,7 +18,7 @@ impl Checks {
     /// The same in a run whose clients are not recorded. It judges consensus and storage alone.
     pub fn on_report_without_clients(&mut self, node: u32, observation: &Observation) -> Checked {
         self.raft.trust(node, observation);
-        let checked = self.divergence.observe(node, observation);
+        let checked = self.divergence.observe(0, node, observation);
         let checked = checked.and_then(|()| self.raft.observe(node, observation));
         self.record(checked)
     }

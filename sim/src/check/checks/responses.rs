@@ -34,6 +34,7 @@ impl Checks {
 
     /// A client received the status of a member.
     pub fn on_status_return(&mut self, recipient: &Recipient, status: &pb::StatusResponse) -> Checked {
+        let status = &self.without_divergence(recipient.node(), status);
         let checked = self.headers.status_returned(&self.headers.process_of(recipient), status);
         self.record(checked)
     }

@@ -170,7 +170,7 @@ impl Checks {
 
     fn check_time(&mut self, time_ns: u64) -> Checked {
         self.leases.check_expired_after_heal(time_ns)?;
-        self.divergence.check(time_ns)?;
+        self.divergence.check(&self.faults, time_ns)?;
         self.space.check(self.history.model(), &self.faults, time_ns)?;
         self.availability.check(&self.faults, time_ns)?;
         if !self.judges_silence {

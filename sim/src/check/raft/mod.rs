@@ -6,6 +6,7 @@
 mod log;
 mod recovery;
 mod reported;
+mod states;
 mod votes;
 
 use std::collections::BTreeMap;
@@ -61,6 +62,7 @@ pub struct Raft {
     /// Chained hash of the log up to (index, term).
     chains: BTreeMap<(u64, u64), u64>,
     agreed: BTreeMap<u64, Agreed>,
+    states: states::States,
     commit: Option<LogPosition>,
     /// The candidate that each member voted for, by node, member and term. A node may have several members in turn.
     votes: BTreeMap<(u32, Option<u64>, u64), u64>,
@@ -273,6 +275,15 @@ impl Raft {
             && *agreed.hash.get_or_insert(hash) != hash
         {
             violation!(invariant, "n{node} applied another command at {position:?} than others");
+        }
+        if let Some(digest) = digest
+            && let Some((other, what)) = self.states.compare(node, position.index, digest, hash.is_none())
+        {
+            violation!(
+                invariant,
+                "n{node} has another state after index {} than n{other} had: {what}",
+                position.index
+            );
         }
         if let Some(digest) = digest
             && *agreed.digest.get_or_insert(digest) != digest

@@ -24,6 +24,8 @@ pub struct ActiveFaults {
     stopping: BTreeSet<u32>,
     /// Term and node of the newest leader.
     leader: (u64, u32),
+    /// The last time at which a fault of a link began or ended, connections were reset or a clock jumped.
+    links_changed_ns: u64,
     /// The last fault of the leader at that time, or of the network.
     disturbed_ns: u64,
     /// The last time at which a fault began or ended, or a member started or exited.
@@ -88,6 +90,7 @@ impl ActiveFaults {
     pub fn link(&mut self, time_ns: u64, from: u32, to: u32, is_good: bool) {
         if count(&mut self.links, (from, to), is_good) {
             self.changed_ns = time_ns;
+            self.links_changed_ns = time_ns;
             if [from, to].contains(&self.leader.1) {
                 self.disturbed_ns = time_ns;
             }
@@ -138,7 +141,7 @@ impl ActiveFaults {
 
     /// A fault of a moment, which may cause an election: reset connections, or a jump of a clock.
     pub fn disturbed(&mut self, time_ns: u64) {
-        self.disturbed_ns = time_ns;
+        (self.disturbed_ns, self.links_changed_ns) = (time_ns, time_ns);
     }
 
     /// The member of `node` leads in `term`.
@@ -156,7 +159,9 @@ impl ActiveFaults {
         let is_calm = self.calm_since().is_some() && self.ends_ns <= time_ns;
         let nodes = std::mem::take(&mut self.nodes);
         self.node_changes.extend(nodes.into_keys().map(|node| (node, time_ns)));
-        self.links.clear();
+        if !std::mem::take(&mut self.links).is_empty() {
+            self.links_changed_ns = time_ns;
+        }
         self.has_buggify = false;
         if !is_calm {
             (self.changed_ns, self.ends_ns, self.disturbed_ns) = (time_ns, time_ns, time_ns);
@@ -189,6 +194,16 @@ impl ActiveFaults {
     /// The last time at which a fault of the node began or ended, or its member started or exited.
     pub fn node_changed_ns(&self, node: u32) -> u64 {
         self.node_changes.get(&node).copied().unwrap_or(0)
+    }
+
+    /// Since when all links and all other members have had no fault. `None` also if `node` is down or has several.
+    pub fn quiet_beside(&self, node: u32) -> Option<u64> {
+        let others = || self.voters.iter().copied().filter(|other| *other != node);
+        let is_quiet = self.links.is_empty()
+            && self.faults_of(node)? <= 1
+            && others().all(|other| self.is_healthy(other));
+        is_quiet
+            .then(|| others().map(|other| self.node_changed_ns(other)).fold(self.links_changed_ns, u64::max))
     }
 
     /// The node of the newest leader, which may have failed since.

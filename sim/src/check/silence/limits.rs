@@ -68,6 +68,17 @@ impl Timing {
         SETTLE_NS.max(5 * self.effective_election_ns()) + self.backlog_ns
     }
 
+    /// Longest request while a member stops gracefully. No election timeout is part of it, only a few pauses between
+    /// retries.
+    pub fn handover_ns(self) -> u64 {
+        80_000_000 + self.delay_ns()
+    }
+
+    /// Time in which a member exits after the signal, in a cluster without faults.
+    pub fn exit_ns(self) -> u64 {
+        self.handover_ns() + self.delay_ns()
+    }
+
     /// Time in which a healthy majority serves a write: a second for clients to ask again, one election timeout for a
     /// leader to notice that it has no quorum, one for its followers, and three for split votes.
     pub fn availability_ns(self) -> u64 {

@@ -10,6 +10,7 @@ pub(super) mod member_replacer;
 pub(super) mod reconfigurer;
 mod requests;
 pub(super) mod token_tester;
+pub(super) mod stop_drill;
 
 use std::time::Duration;
 
