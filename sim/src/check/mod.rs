@@ -35,6 +35,7 @@ mod silence;
 mod space;
 pub(crate) mod versions;
 pub(crate) mod state_difference;
+mod timing;
 mod violation;
 mod watch;
 pub mod wgl;

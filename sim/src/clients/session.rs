@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use etched::runtime::timeout;
 use etched::tls::SecureNet;
-use etched::types::limits::{ELECTION_TIMEOUT_MS, request_timeout_ms};
 use etched_proto::etcdserverpb as pb;
 use etched_proto::etcdserverpb::kv_client::KvClient;
 use etched_proto::etcdserverpb::lease_client::LeaseClient;
@@ -27,9 +26,7 @@ use crate::world::{NodeId, SimRuntime};
 
 /// Deadline of a call.
 pub const CALL_TIMEOUT: Duration = Duration::from_millis(3000);
-/// Time limit of a request without a deadline, in the member (etcd:N5).
-const MEMBER_TIMEOUT: Duration = Duration::from_millis(request_timeout_ms(ELECTION_TIMEOUT_MS));
-/// Time for which a client waits beyond that limit. The checks demand an end before.
+/// Time for which a client waits beyond the member's own limit. The checks demand an end before.
 const GRACE: Duration = Duration::from_secs(2);
 
 /// One client with its connection. It uses one member at a time.
@@ -148,8 +145,9 @@ impl Session {
         // Some clients wait until the member gives up.
         let is_patient =
             self.run.judges_silence && op % 16 == 1 && options.timeout == CALL_TIMEOUT && deadline.is_none();
-        let limit = if is_patient { Some(MEMBER_TIMEOUT) } else { deadline };
-        let patience = if is_patient { MEMBER_TIMEOUT + GRACE } else { options.timeout };
+        let member_timeout = Duration::from_nanos(self.run.timing.request_ns());
+        let limit = if is_patient { Some(member_timeout) } else { deadline };
+        let patience = if is_patient { member_timeout + GRACE } else { options.timeout };
         let expected = self.expect_end(name_of(&request), limit);
         let sent = self.run.moment(self.member());
         let response = send(channel, request.clone(), is_streamed, &metadata);

@@ -164,10 +164,12 @@ fn with_counts(verdict: Verdict, context: &RunContext, options: &RunOptions) -> 
 }
 
 fn check_config(cluster: &Cluster, scenario: &Scenario, plan: &Plan) -> CheckConfig {
+    let timing = availability::timing(scenario, plan, usual_disk(scenario).sync);
     CheckConfig {
         voters: cluster.members.iter().map(|node| node.0).collect(),
         // Heartbeats wait for a disk that has become slow, so its member may lose contact with the leader.
-        pre_vote_settle_ns: (scenario.sync_from_ms == 0).then_some(PRE_VOTE_SETTLE_NS),
+        pre_vote_settle_ns: (scenario.sync_from_ms == 0)
+            .then_some(PRE_VOTE_SETTLE_NS.max(3 * timing.election_ns)),
         cross_check: true,
         kept_revisions: plan.cluster.retention.kept_revisions(),
         max_request_bytes: Some(plan.cluster.max_request_bytes),
@@ -175,7 +177,7 @@ fn check_config(cluster: &Cluster, scenario: &Scenario, plan: &Plan) -> CheckCon
         silence: !scenario.is_exempt(Exemption::ResponseTimes),
         buggify: scenario.buggify,
         availability: availability::demand(scenario),
-        timing: availability::timing(scenario, plan, usual_disk(scenario).sync),
+        timing,
         large_values: plan.has_large_values(),
         report_delay_ns: 0,
     }

@@ -48,6 +48,8 @@ pub fn draw(scenario: &Scenario, mut random: RandomStream) -> ClusterShape {
 /// Flags that seeds vary, with values besides the default.
 const VARIED_FLAGS: &[(&str, &[&str])] = &[
     ("compaction-sleep-interval", &["1ms", "0"]),
+    ("election-timeout", &["700", "1400"]),
+    ("heartbeat-interval", &["70", "140"]),
     ("initial-cluster-token", &["production", "etcd cluster/1"]),
     ("max-wals", &["1", "2"]),
     ("metrics", &["extensive"]),

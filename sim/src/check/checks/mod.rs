@@ -108,6 +108,7 @@ impl Checks {
         Checks {
             raft: Raft::new(&config.voters),
             history: History::keeping(config.kept_revisions)
+                .with_timing(config.timing)
                 .limited_to(config.max_request_bytes)
                 .with_quota(config.quota_bytes),
             kv_hashes: KvHashes::default(),

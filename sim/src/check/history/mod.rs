@@ -20,7 +20,6 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use etched::types::limits::{ELECTION_TIMEOUT_MS, min_lease_ttl_s};
 use etched::types::{LogPosition, RequestId};
 use etched_proto::etcdserverpb as pb;
 use etched_testkit::model::{Alarms, Model};
@@ -28,6 +27,7 @@ use etched_testkit::{Failure, Request, Response};
 
 use super::operation::{OpId, Outcome, Point, is_ambiguous, is_never_proposed};
 use super::permission::{Caller, Permissions, is_refusal};
+use super::timing::Timing;
 use super::violation::{Checked, violation};
 pub use alarms::store_size;
 pub use lease_change::LeaseChange;
@@ -90,6 +90,7 @@ pub struct History {
     expired: BTreeMap<u64, Vec<i64>>,
     /// The lease that an entry grants, by the entry's index.
     granted: BTreeMap<u64, i64>,
+    timing: Timing,
     /// The revision to which an entry compacts, by the entry's index.
     compacted: BTreeMap<u64, i64>,
     client_table: ClientTable,
@@ -109,6 +110,11 @@ pub struct History {
 }
 
 impl History {
+    /// The same history for members with these timers.
+    pub fn with_timing(self, timing: Timing) -> Self {
+        History { timing, ..self }
+    }
+
     /// The model after the whole committed log.
     pub fn model(&self) -> &Model {
         &self.model
@@ -287,7 +293,7 @@ impl History {
         // A grant that the alarm refuses reports no id, and the model refuses it with any.
         let granted =
             self.granted.remove(&position.index).or(self.model.alarms().no_space.then_some(i64::MAX));
-        let Some(request) = as_logged(&call.request, granted) else {
+        let Some(request) = as_logged(&call.request, granted, self.timing) else {
             violation!(
                 "kv:correct-response",
                 "{op} {call}, applied at {position:?}, was granted lease {granted:?}"
@@ -362,10 +368,10 @@ impl History {
 
 /// The request as the member logs it: a lease has the id that the member chose, if the client left the
 /// choice to it, and at least the shortest TTL (etcd:L1, etcd:L3). `None` if the chosen id is not valid.
-fn as_logged(request: &Request, granted: Option<i64>) -> Option<Cow<'_, Request>> {
+fn as_logged(request: &Request, granted: Option<i64>, timing: Timing) -> Option<Cow<'_, Request>> {
     let Request::LeaseGrant(grant) = request else { return Some(Cow::Borrowed(request)) };
     let id = if grant.id == 0 { granted.filter(|id| *id > 0)? } else { grant.id };
-    let ttl = grant.ttl.max(min_lease_ttl_s(ELECTION_TIMEOUT_MS));
+    let ttl = grant.ttl.max(timing.shortest_ttl_s());
     Some(Cow::Owned(Request::LeaseGrant(pb::LeaseGrantRequest { id, ttl })))
 }
 

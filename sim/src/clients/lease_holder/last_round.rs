@@ -8,7 +8,6 @@ use etched::runtime::Runtime;
 use super::election::ELECTIONS;
 use super::lock::LOCKS;
 use super::{LeaseFate, LeaseHolder};
-use crate::check::SETTLE_NS;
 use crate::world::SimRuntime;
 
 /// Pause after a failed attempt, for example because a member is still starting.
@@ -20,7 +19,7 @@ impl LeaseHolder {
             return;
         }
         // Before this time the checks excuse silence.
-        SimRuntime::sleep(Duration::from_nanos(SETTLE_NS)).await;
+        SimRuntime::sleep(Duration::from_nanos(self.session.run.timing.settle_ns())).await;
         // Some clients give up first, and must leave the queue.
         self.is_impatient = self.random.coin();
         if self.habits.campaigns {
