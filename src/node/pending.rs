@@ -23,16 +23,27 @@ pub struct PendingProposals {
     /// Invariant: the sum of `bytes` in `by_sequence`.
     bytes: usize,
     by_sequence: BTreeMap<u64, PendingProposal>,
+    is_closed: bool,
 }
 
 impl PendingProposals {
     pub fn new(member: u64, incarnation: u64) -> Self {
-        PendingProposals { member, incarnation, next_sequence: 1, bytes: 0, by_sequence: BTreeMap::new() }
+        PendingProposals {
+            member,
+            incarnation,
+            next_sequence: 1,
+            bytes: 0,
+            by_sequence: BTreeMap::new(),
+            is_closed: false,
+        }
     }
 
     /// Adds a client's proposal. The receiver gets the outcome when this member applies the proposal. Errors:
-    /// TooManyRequests if too many are pending (etcd:ERR26).
+    /// TooManyRequests if too many are pending (etcd:ERR26); Stopped.
     pub fn register(&mut self) -> Result<(RequestId, oneshot::Receiver<Applied>), Error> {
+        if self.is_closed {
+            return Err(Error::Stopped);
+        }
         if self.by_sequence.len() >= MAX_PENDING_PROPOSALS {
             return Err(Error::TooManyRequests);
         }
@@ -78,6 +89,13 @@ impl PendingProposals {
         let given_up = self.remove(request_id);
         sometimes!("a client gives up a write before its outcome is known", given_up.is_some());
         given_up.is_some()
+    }
+
+    /// Fails pending and later proposals, because this member applies nothing more.
+    pub fn close(&mut self) {
+        mutant!(LateWriteOutlastsStop => return);
+        self.by_sequence.clear();
+        (self.bytes, self.is_closed) = (0, true);
     }
 
     /// Number of pending proposals.

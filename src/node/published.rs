@@ -85,8 +85,9 @@ impl Published {
         self.hub().gauges(gauges);
     }
 
-    /// Ends all watch streams.
+    /// Ends all proposals and watch streams.
     pub fn stop(&self) {
+        self.pending().close();
         self.is_stopped.store(true, Ordering::Release);
         mutant!(StopWakesNoWatch if !lock(&self.notifiers).is_empty() => return);
         for notifier in lock(&self.notifiers).values() {

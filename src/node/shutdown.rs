@@ -33,10 +33,21 @@ impl<R: Runtime> Node<R> {
         self.inner.published.pending().len() == 0 && Arc::strong_count(&self.inner.queued_clients) == 1
     }
 
+    /// Transfers leadership, then stays to refuse the writes of followers that do not know the successor yet. They
+    /// repeat a refused write, but not one that is lost with the connection.
+    async fn hand_over(&self) {
+        let consensus = &self.inner.consensus;
+        let was_leader = consensus.leadership().is_leader();
+        consensus.transfer_leadership().await;
+        if was_leader && !consensus.leadership().is_leader() && !mutant!(StopLosesForwardedWrites) {
+            R::sleep(Duration::from_millis(self.inner.config.heartbeat_interval_ms)).await;
+        }
+    }
+
     /// Stops the member. Later requests fail with Stopped. A second call returns at once.
     pub async fn stop(&self) {
         if self.inner.stopping.send_if_modified(|stopping| !std::mem::replace(stopping, true)) {
-            let _ = timeout::<R, _>(TRANSFER_TIMEOUT, self.inner.consensus.transfer_leadership()).await;
+            let _ = timeout::<R, _>(TRANSFER_TIMEOUT, self.hand_over()).await;
             let deadline = R::now() + DRAIN_TIMEOUT;
             while !self.is_drained() && R::now() < deadline && !mutant!(StopSkipsDrain) {
                 R::sleep(DRAIN_POLL).await;

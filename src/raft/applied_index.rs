@@ -14,11 +14,12 @@ struct State {
     /// By awaited index, then by order of arrival. Waiters are woken in this order.
     waiters: BTreeMap<(u64, u64), oneshot::Sender<()>>,
     next_waiter: u64,
+    is_closed: bool,
 }
 
 impl AppliedIndex {
     pub fn new(index: Option<u64>) -> Self {
-        AppliedIndex(Mutex::new(State { index, waiters: BTreeMap::new(), next_waiter: 0 }))
+        AppliedIndex(Mutex::new(State { index, waiters: BTreeMap::new(), next_waiter: 0, is_closed: false }))
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
@@ -53,6 +54,14 @@ impl AppliedIndex {
         }
     }
 
+    /// Fails waiting and later reads, because nothing more is applied.
+    pub fn close(&self) {
+        mutant!(ReadOutlastsStop => return);
+        let mut state = self.lock();
+        state.is_closed = true;
+        state.waiters.clear();
+    }
+
     /// A channel that receives once `index` is applied; `None` if it is applied already.
     pub fn wait(&self, index: u64) -> Option<oneshot::Receiver<()>> {
         let mut state = self.lock();
@@ -60,6 +69,9 @@ impl AppliedIndex {
             return None;
         }
         let (sender, receiver) = oneshot::channel();
+        if state.is_closed {
+            return Some(receiver);
+        }
         let number = state.next_waiter;
         state.next_waiter += 1;
         // Without this, abandoned waiters would accumulate while the member applies nothing.

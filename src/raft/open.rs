@@ -195,6 +195,7 @@ impl<R: Runtime> Consensus<R> {
         let tasks = std::mem::take(&mut *lock(&self.tasks));
         drop(tasks);
         member.reads.close();
+        member.replica.applied.close();
         member.forwarded_proposals.close();
         member.peers.close();
         mutant!(StopSkipsSync => return);

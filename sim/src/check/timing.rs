@@ -61,9 +61,10 @@ impl Timing {
         80_000_000 + self.delay_ns()
     }
 
-    /// Time in which a member exits after the signal, in a cluster without faults.
+    /// Time in which a member exits after the signal, in a cluster without faults. A leader stays for one heartbeat
+    /// interval, which is a fifth of the election timeout at most.
     pub fn exit_ns(self) -> u64 {
-        self.handover_ns() + self.delay_ns()
+        self.handover_ns() + self.election_ns / 5 + self.delay_ns()
     }
 
     /// Time in which a healthy majority serves a write: a second for clients to ask again, one election timeout for a

@@ -78,6 +78,10 @@ mutants! {
     KeepAliveTtlsReversed => "keep-alive-ttls-reversed", "leases", [];
     /// A member that stops does not end its idle watch streams.
     StopWakesNoWatch => "stop-wakes-no-watch", "everything", ["cluster:graceful-stop"];
+    /// A write that arrives just after a stopping member has drained its proposals waits for its timeout.
+    LateWriteOutlastsStop => "late-write-outlasts-stop", "graceful-stops", ["cluster:graceful-stop"];
+    /// A stopping leader exits while followers still forward writes to it.
+    StopLosesForwardedWrites => "stop-loses-forwarded-writes", "graceful-stops", ["cluster:graceful-stop"];
     /// A stopping member does not wait for its pending proposals.
     StopSkipsDrain => "stop-skips-drain", "graceful-stops", ["cluster:graceful-stop"];
     /// A stopping member leaves the keys of its waiting clients in the queues of locks.
@@ -121,7 +125,7 @@ mutants! {
     /// A member never ends the alarm that it raised because of its quota.
     AlarmNeverEnds => "alarm-never-ends", "quota", ["kv:space-released", "cluster:liveness"];
     /// Members do not compare the digests of their states.
-    DigestsNotCompared => "digests-not-compared", "differing-data", ["cluster:divergence-ends"];
+    DigestsNotCompared => "digests-not-compared", "wrong-member", ["cluster:divergence-ends"];
     /// Writes go on although no majority has the same data.
     CorruptAlarmNotRaised => "corrupt-alarm-not-raised", "split-data", ["cluster:corrupt-alarm"];
     /// `InitialCorruptCheck` has no effect.
@@ -129,5 +133,5 @@ mutants! {
     /// A member that was excluded for its data takes part again after a restart.
     WrongDataReturns => "wrong-data-returns", "wrong-member", ["cluster:divergence-ends"];
     /// A member whose data differs from that of the others refuses clients, but still votes.
-    DivergedMemberVotes => "diverged-member-votes", "differing-data", ["cluster:divergence-ends"];
+    DivergedMemberVotes => "diverged-member-votes", "wrong-member", ["cluster:divergence-ends"];
 }

@@ -11,7 +11,9 @@ mutants! {
         "kv:no-stale-read", "raft:linearizable-read",
     ];
     /// A new election begins while slow disks still save the votes of the last one.
-    ElectionsOvertakeSlowDisks => "elections-overtake-slow-disks", "slowing-disks", ["cluster:liveness"];
+    ElectionsOvertakeSlowDisks => "elections-overtake-slow-disks", "slowing-disks", [
+        "cluster:liveness", "cluster:availability", "cluster:response-time",
+    ];
     /// A leader without a quorum keeps sending heartbeats, so the members that it reaches report a leader.
     HeartbeatsWithoutQuorum => "heartbeats-without-quorum", "minorities", ["cluster:no-leader"];
     /// Every pre-vote is granted.
@@ -56,10 +58,14 @@ mutants! {
     ForwardingEnds => "forwarding-ends", "idle", ["cluster:availability", "cluster:response-time"];
     /// A stopping leader leaves it to an election to find its successor.
     StopKeepsLeadership => "stop-keeps-leadership", "graceful-stops", ["cluster:graceful-stop"];
+    /// A read waits for an entry that its stopped member will never apply.
+    ReadOutlastsStop => "read-outlasts-stop", "graceful-stops", ["cluster:graceful-stop"];
     /// A stopping member does not sync its log.
     StopSkipsSync => "stop-skips-sync", "graceful-stops", ["cluster:graceful-stop"];
     /// A slow link gets all data at once, so that heartbeats wait behind it.
-    SlowLinkFilled => "slow-link-filled", "narrow-links", ["cluster:liveness", "watch:progress"];
+    SlowLinkFilled => "slow-link-filled", "narrow-links", [
+        "cluster:liveness", "watch:progress", "cluster:availability",
+    ];
     /// A connection of a member that has restarted stays open.
     PeerConnectionStays => "peer-connection-stays", "power-cut", ["cluster:no-leak"];
     /// The log is purged after the first checkpoint only.

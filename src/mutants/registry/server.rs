@@ -1,6 +1,8 @@
 //! The mutants of the API layer.
 
 mutants! {
+    /// A stopping member waits for idle streams of keep-alives.
+    KeepAlivesDelayStop => "keep-alives-delay-stop", "graceful-stops", ["cluster:graceful-stop"];
     /// The refusal of a watch has watch id 0, so the client closes the wrong watch (etcd #14562).
     RefusalNamesWatchZero => "refusal-names-watch-zero", "calm", ["watch:cancel"];
     /// The delete of a range returns no previous records.

@@ -56,7 +56,7 @@ pub async fn run(run: RunContext, node: NodeId, number: u64, cluster: Cluster) {
     loop {
         SimRuntime::sleep(Duration::from_millis(100 + drill.random.below(400))).await;
         // The end of the run starts all members, so a stop must be over by then.
-        if run.is_broken() || run.world.now_ns() + 4 * run.timing.exit_ns() >= run.until_ns {
+        if run.is_broken() || run.world.now_ns() + 2 * run.timing.exit_ns() >= run.until_ns {
             return;
         }
         let leader = run.members.iter().position(|member| Some(*member) == drill.cluster.leader());
@@ -103,11 +103,11 @@ impl Drill {
         let channel = self.session.connect().await?;
         let signal_ns = run.world.now_ns() + 2 * run.timing.delay_ns();
         let mut calls = Vec::new();
-        // Without writers, only the waiting calls hold the stop back.
-        let is_loaded = self.random.below(4) != 0;
+        // With few witnesses the member is drained at once, while their next requests are on the way.
+        let load = self.random.below(2 + EXTRA_WITNESSES as u64) as usize;
         for (at, witness) in self.witnesses.iter_mut().enumerate() {
             witness.use_member(if at < run.members.len() { at } else { member });
-            if is_loaded || witness.member() != node {
+            if witness.member() != node || (at + 1).saturating_sub(run.members.len()) < load {
                 calls.push(witness_calls(witness, node, signal_ns));
             }
         }
@@ -207,7 +207,7 @@ async fn signal(run: &RunContext, cluster: &Cluster, node: NodeId, signal_ns: u6
     )
 }
 
-/// Writes and reads without a pause, from just before the signal until `stopping` has exited or a call fails.
+/// Writes and reads from just before the signal until `stopping` has exited or a call fails.
 async fn witness_calls(session: &mut Session, stopping: NodeId, signal_ns: u64) -> Vec<WitnessedCall> {
     let (run, member) = (session.run.clone(), session.member().0);
     let key = format!("stop/witness/{}", session.client);
@@ -228,6 +228,10 @@ async fn witness_calls(session: &mut Session, stopping: NodeId, signal_ns: u64) 
             took_ns: run.world.now_ns() - sent_ns,
             outcome,
         });
+        if sent_ns > signal_ns + run.timing.delay_ns() {
+            // The handover is past, and more load would only slow the simulation down.
+            SimRuntime::sleep(20 * POLL).await;
+        }
         if is_last || has_failed || sent_ns > signal_ns + run.timing.exit_ns() {
             return calls;
         }

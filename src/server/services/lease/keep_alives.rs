@@ -8,6 +8,9 @@ use std::task::{Context, Poll};
 
 use bytes::Bytes;
 use etched_proto::etcdserverpb as pb;
+use futures_util::future::BoxFuture;
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
 use http::Response;
 use http_body::Frame;
 use tonic::Status;
@@ -26,6 +29,7 @@ use crate::server::grpc::status::status;
 use crate::server::grpc::stream_deadline::StreamDeadline;
 use crate::server::http::idle_hint::IdleHint;
 use crate::server::http::request_body::RequestBody;
+use crate::types::Error;
 use crate::types::limits::MAX_STREAM_KEEP_ALIVES;
 
 /// The method's path.
@@ -39,12 +43,14 @@ pub fn call<R: Runtime>(
 ) -> Result<Response<Body>, Status> {
     let context = anonymous_context(node, metadata)?;
     let idle_hint = IdleHint::default();
+    let member = node.clone();
     let mut response = grpc_response(KeepAliveBody {
         session: node.keep_alive_session(context, token(metadata).map(Arc::from)),
         writer: ResponseWriter::default(),
         requests: MessageStream::new(PATH, body, node),
         stream_deadline: StreamDeadline::new(node, context.deadline, requires_leader(metadata)),
         node: node.clone(),
+        stop: FuturesUnordered::from_iter([async move { member.stops_serving().await }.boxed()]),
         last: None,
         end: None,
         failure: None,
@@ -64,8 +70,10 @@ struct KeepAliveBody<R: Runtime> {
     writer: ResponseWriter,
     requests: MessageStream<pb::LeaseKeepAliveRequest>,
     stream_deadline: StreamDeadline<R>,
-    /// The end of the stream after the responses to all requests: the client has closed its side, or sent
-    /// a message that cannot be read.
+    /// Completes when the member stops serving. The set polls it only after it was woken.
+    stop: FuturesUnordered<BoxFuture<'static, ()>>,
+    /// The end of the stream after the responses to all requests: the client has closed its side or sent
+    /// a message that cannot be read, or the member stops.
     last: Option<Status>,
     /// The end of the stream after the responses that are ready.
     end: Option<Status>,
@@ -91,6 +99,9 @@ impl<R: Runtime> http_body::Body for KeepAliveBody<R> {
         // Requests are read first, so that no input is left behind when a response is returned.
         let wakes_on_request = this.read(cx);
         let responses = this.take_responses(cx);
+        if this.stop.poll_next_unpin(cx) == Poll::Ready(Some(())) && !mutant!(KeepAlivesDelayStop) {
+            this.last.get_or_insert_with(|| status(Error::Stopped));
+        }
         if this.end.is_none() && (this.session.is_empty() || mutant!(HalfCloseDropsKeepAlives)) {
             this.end = this.last.take();
         }
