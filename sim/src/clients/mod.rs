@@ -107,6 +107,12 @@ fn start_workloads(start: &mut Start<'_>, cluster: &Cluster, scenario: &Scenario
     for _ in 0..scenario.monitors.max(u32::from(varies(Variation::Monitor))) {
         start.client(|run, node, _| monitor::run(run, node, cluster.clone(), scenario.encrypted));
     }
+    if scenario.stops_members {
+        let latency = plan.network.latency();
+        start.client(|run, node, number| {
+            operator::stop_drill::run(run, node, number, cluster.clone(), latency)
+        });
+    }
     start_operators(start, cluster, scenario);
 }
 
@@ -133,9 +139,6 @@ fn start_operators(start: &mut Start<'_>, cluster: &Cluster, scenario: &Scenario
     }
     for _ in 0..scenario.backup_clients {
         start.client(backup::run);
-    }
-    if scenario.stops_members {
-        start.client(|run, node, number| operator::stop_drill::run(run, node, number, cluster.clone()));
     }
     if !scenario.is_exempt(Exemption::Availability) {
         for member in 0..start.run.members.len() {

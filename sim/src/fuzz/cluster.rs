@@ -67,7 +67,6 @@ fn decode(input: &mut Input<'_>) -> (Scenario, u64, Plan) {
         replaces_members: false,
         reconfigures: false,
         downgrades: false,
-        stops_members: false,
         judges_silence: false,
         continuous_backup: false,
         runbooks: Vec::new(),

@@ -147,7 +147,11 @@ pub fn is_expected(scenario: &Scenario, verdict: &Verdict) -> bool {
 /// The counters that the clients of a scenario must raise, with their least mean a seed.
 fn required(scenario: &Scenario) -> Vec<(Counter, f64)> {
     let follows = |runbook| u32::from(scenario.runbooks.contains(&runbook));
+    let has = |kind| u32::from(scenario.faults.contains_key(&kind));
     let groups: [(u32, f64, &[Counter]); _] = [
+        (scenario.stops_members.into(), 2.0, &[Counter::GracefulStops, Counter::StoppedWaiters]),
+        (has(FaultKind::Diverge), 0.2, &[Counter::ExcludedMembers]),
+        (has(FaultKind::SplitData), 0.2, &[Counter::CorruptAlarms]),
         (scenario.clients, 20.0, &[Counter::Operations]),
         (scenario.watchers, 5.0, &[Counter::WatchEvents]),
         (

@@ -290,9 +290,8 @@ fn parse(text: &str) -> Result<Scenario, String> {
             script::expand(text, &scenario.steps, scenario.rounds, members, scenario.duration_ms)?;
     }
     if scenario.stops_members && !(scenario.faults.is_empty() && scenario.steps.is_empty()) {
-        return Err(
-            "stops_members needs a cluster without faults or steps; with them, use the fault `stop`".to_string()
-        );
+        return Err("stops_members needs a cluster without faults or steps; with them, use the fault `stop`"
+            .to_string());
     }
     Ok(scenario)
 }

@@ -9,8 +9,8 @@ pub(super) mod maintenance;
 pub(super) mod member_replacer;
 pub(super) mod reconfigurer;
 mod requests;
-pub(super) mod token_tester;
 pub(super) mod stop_drill;
+pub(super) mod token_tester;
 
 use std::time::Duration;
 

@@ -14,19 +14,23 @@ use futures_util::future::{join, join_all, join3, join4};
 use tonic::Status;
 
 use crate::check::graceful_stop::{Waiter, WitnessedCall, WitnessedStop};
-use crate::check::{Checked, Outcome, Violation};
+use crate::check::{Checked, Outcome, Timing, Violation};
 use crate::clients::session::{Metadata, Session};
 use crate::cluster::Cluster;
 use crate::counters::Counter;
 use crate::idle_streams;
 use crate::run_context::RunContext;
-use crate::world::rng::RandomStream;
-use crate::world::{Cause, NodeId, SimRuntime};
+use crate::world::rng::{Latency, RandomStream};
+use crate::world::{Cause, DiskFaults, NodeId, SimRuntime};
 
 /// Client number of the first witness, above those of the scenario's clients.
 const FIRST_WITNESS: u64 = 800;
-/// Witnesses at the stopping member, besides the one that each member has.
+/// Most writers at the stopping member, whose own witness only reads.
 const EXTRA_WITNESSES: usize = 2;
+/// A sync or message of a member that lags behind the others.
+const LAG: Latency = Latency::uniform_us(10_000, 15_000);
+/// What that member may add to a request.
+const LAG_NS: u64 = 200_000_000;
 const LOCK: &str = "stop/lock";
 const ELECTION: &str = "stop/election";
 const POLL: Duration = Duration::from_millis(1);
@@ -36,27 +40,29 @@ const PATIENCE: Duration = Duration::from_secs(30);
 struct Drill {
     run: RunContext,
     cluster: Cluster,
+    /// The usual delay of a link.
+    latency: Latency,
     random: RandomStream,
     session: Session,
     witnesses: Vec<Session>,
 }
 
 /// Stops and restarts members until the run is over, mostly the leader.
-pub async fn run(run: RunContext, node: NodeId, number: u64, cluster: Cluster) {
+pub async fn run(run: RunContext, node: NodeId, number: u64, cluster: Cluster, latency: Latency) {
     let members = run.members.len();
     let witnesses = (FIRST_WITNESS..)
         .take(members + EXTRA_WITNESSES)
         .map(|client| Session::new(&run, node, client))
         .collect();
     let (random, session) = (run.world.stream("stop drill", 0), Session::new(&run, node, number));
-    let mut drill = Drill { run: run.clone(), cluster, random, session, witnesses };
+    let mut drill = Drill { run: run.clone(), cluster, latency, random, session, witnesses };
     for member in 0..members {
         drill.write_through(member).await;
     }
     loop {
         SimRuntime::sleep(Duration::from_millis(100 + drill.random.below(400))).await;
         // The end of the run starts all members, so a stop must be over by then.
-        if run.is_broken() || run.world.now_ns() + 2 * run.timing.exit_ns() >= run.until_ns {
+        if run.is_broken() || run.world.now_ns() + 2 * (run.timing.exit_ns() + LAG_NS) >= run.until_ns {
             return;
         }
         let leader = run.members.iter().position(|member| Some(*member) == drill.cluster.leader());
@@ -81,13 +87,16 @@ impl Drill {
         for name in [LOCK, ELECTION] {
             self.session.call(put(format!("{name}/owner"))).await?;
         }
+        let timing = self.draw_lag(self.run.members[member]);
         let (stop, revision) = self.stop(member, lease.id).await?;
+        self.run.world.net().set_latency_all(self.latency);
+        self.run.world.disk(self.run.members[member]).end_faults();
         self.run.count(Counter::GracefulStops, 1);
         self.run.count(
             Counter::StoppedWaiters,
             stop.waiters.iter().filter(|waiter| waiter.was_stopped()).count() as u64,
         );
-        if let Err(violation) = stop.check(self.run.timing) {
+        if let Err(violation) = stop.check(timing) {
             return Some(Err(violation));
         }
         if let Err(what) = self.restart(member, revision).await {
@@ -97,19 +106,30 @@ impl Drill {
         Some(Ok(()))
     }
 
+    /// In half of the rounds, slows the disk of `stopping` or a link to it down a little. Returns the round's timing.
+    fn draw_lag(&mut self, stopping: NodeId) -> Timing {
+        let other = self.random.pick(&self.run.members).copied().filter(|other| *other != stopping);
+        match (self.random.below(4), other) {
+            (0, _) => {
+                self.run.world.disk(stopping).set_faults(DiskFaults { sync: LAG, ..DiskFaults::default() })
+            }
+            (1, Some(other)) => self.run.world.net().set_latency(other, stopping, LAG),
+            _ => return self.run.timing,
+        }
+        Timing { backlog_ns: self.run.timing.backlog_ns + LAG_NS, ..self.run.timing }
+    }
+
     /// What the witnesses saw of a stop, and the last revision of the member.
     async fn stop(&mut self, member: usize, lease: i64) -> Option<(WitnessedStop, i64)> {
         let (run, node) = (&self.run, self.run.members[member]);
         let channel = self.session.connect().await?;
         let signal_ns = run.world.now_ns() + 2 * run.timing.delay_ns();
         let mut calls = Vec::new();
-        // With few witnesses the member is drained at once, while their next requests are on the way.
-        let load = self.random.below(2 + EXTRA_WITNESSES as u64) as usize;
-        for (at, witness) in self.witnesses.iter_mut().enumerate() {
+        // With few writers the member is drained at once, while reads wait and further writes are on the way.
+        let writers = self.random.below(1 + EXTRA_WITNESSES as u64) as usize;
+        for (at, witness) in self.witnesses.iter_mut().take(run.members.len() + writers).enumerate() {
             witness.use_member(if at < run.members.len() { at } else { member });
-            if witness.member() != node || (at + 1).saturating_sub(run.members.len()) < load {
-                calls.push(witness_calls(witness, node, signal_ns));
-            }
+            calls.push(witness_calls(witness, node, signal_ns, at != member));
         }
         let streams = join3(
             idle_streams::watch(channel.clone()),
@@ -208,7 +228,12 @@ async fn signal(run: &RunContext, cluster: &Cluster, node: NodeId, signal_ns: u6
 }
 
 /// Writes and reads from just before the signal until `stopping` has exited or a call fails.
-async fn witness_calls(session: &mut Session, stopping: NodeId, signal_ns: u64) -> Vec<WitnessedCall> {
+async fn witness_calls(
+    session: &mut Session,
+    stopping: NodeId,
+    signal_ns: u64,
+    writes: bool,
+) -> Vec<WitnessedCall> {
     let (run, member) = (session.run.clone(), session.member().0);
     let key = format!("stop/witness/{}", session.client);
     session.connect().await;
@@ -216,7 +241,7 @@ async fn witness_calls(session: &mut Session, stopping: NodeId, signal_ns: u64) 
     let mut calls = Vec::new();
     loop {
         let (sent_ns, is_last) = (run.world.now_ns(), !run.world.is_alive(stopping));
-        let is_write = !(session.sequence() + session.client).is_multiple_of(3);
+        let is_write = writes && !(session.sequence() + session.client).is_multiple_of(3);
         let read = || Request::Range(pb::RangeRequest { key: key.clone().into(), ..Default::default() });
         let outcome =
             session.call(if is_write { put(key.clone()) } else { read() }).await.unwrap_or(Outcome::Unknown);
