@@ -1,6 +1,9 @@
 //! Streams without traffic, which a member must end when it stops serving.
 
+use std::time::Duration;
+
 use etched::grpc_client::GrpcChannel;
+use etched::runtime::timeout;
 use etched_proto::etcdserverpb::lease_client::LeaseClient;
 use etched_proto::etcdserverpb::watch_client::WatchClient;
 use etched_proto::etcdserverpb::watch_request::RequestUnion;
@@ -9,6 +12,18 @@ use etched_proto::health::health_client::HealthClient;
 use etched_proto::{etcdserverpb as pb, health};
 use futures_util::{StreamExt, stream};
 use tonic::{Response, Status, Streaming};
+
+use crate::cluster::{CLIENT_PORT, certificates};
+use crate::world::{NodeId, SimRuntime, World};
+
+const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// Connects `machine` to a member by gRPC. The gateway has no health service.
+pub async fn connect(world: &World, machine: NodeId, member: NodeId) -> Option<GrpcChannel> {
+    let (net, address) =
+        (certificates::client_net(world, machine), certificates::address(world, member, CLIENT_PORT));
+    timeout::<SimRuntime, _>(CONNECT_TIMEOUT, GrpcChannel::connect::<SimRuntime>(&net, &address)).await?.ok()
+}
 
 /// Watches a key that nobody writes, and returns how the stream ends.
 pub async fn watch(channel: GrpcChannel) -> Status {

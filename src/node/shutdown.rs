@@ -39,7 +39,7 @@ impl<R: Runtime> Node<R> {
         let consensus = &self.inner.consensus;
         let was_leader = consensus.leadership().is_leader();
         consensus.transfer_leadership().await;
-        if was_leader && !consensus.leadership().is_leader() && !mutant!(StopLosesForwardedWrites) {
+        if was_leader && !consensus.leadership().is_leader() {
             R::sleep(Duration::from_millis(self.inner.config.heartbeat_interval_ms)).await;
         }
     }

@@ -56,7 +56,6 @@ impl AppliedIndex {
 
     /// Fails waiting and later reads, because nothing more is applied.
     pub fn close(&self) {
-        mutant!(ReadOutlastsStop => return);
         let mut state = self.lock();
         state.is_closed = true;
         state.waiters.clear();

@@ -19,7 +19,7 @@ mod space_filler;
 pub(crate) mod transport;
 pub(crate) mod watcher;
 
-use operator::{backup, downgrader, maintenance, member_replacer};
+use operator::{backup, downgrader, maintenance, member_replacer, stop_drill};
 use operator::{certificate_rotator, chain_tester, reconfigurer, token_tester};
 
 use crate::cluster::Cluster;
@@ -108,10 +108,7 @@ fn start_workloads(start: &mut Start<'_>, cluster: &Cluster, scenario: &Scenario
         start.client(|run, node, _| monitor::run(run, node, cluster.clone(), scenario.encrypted));
     }
     if scenario.stops_members {
-        let latency = plan.network.latency();
-        start.client(|run, node, number| {
-            operator::stop_drill::run(run, node, number, cluster.clone(), latency)
-        });
+        start.client(|run, node, number| stop_drill::run(run, node, number, cluster.clone(), plan.network));
     }
     start_operators(start, cluster, scenario);
 }

@@ -145,9 +145,8 @@ impl Session {
         // Some clients wait until the member gives up.
         let is_patient =
             self.run.judges_silence && op % 16 == 1 && options.timeout == CALL_TIMEOUT && deadline.is_none();
-        let member_timeout = Duration::from_nanos(self.run.timing.request_ns());
-        let limit = if is_patient { Some(member_timeout) } else { deadline };
-        let patience = if is_patient { member_timeout + GRACE } else { options.timeout };
+        let limit = is_patient.then(|| Duration::from_nanos(self.run.timing.request_ns())).or(deadline);
+        let patience = limit.filter(|_| is_patient).map_or(options.timeout, |limit| limit + GRACE);
         let expected = self.expect_end(name_of(&request), limit);
         let sent = self.run.moment(self.member());
         let response = send(channel, request.clone(), is_streamed, &metadata);

@@ -3,7 +3,6 @@
 
 use std::time::Duration;
 
-use etched::grpc_client::GrpcChannel;
 use etched::runtime::{Runtime, lock, timeout};
 use etched::state::{State, Tamper};
 use etched::types::{Command, Envelope, PutRequest, RequestOp, TxnRequest};
@@ -17,13 +16,11 @@ use super::{Draw, Inject, Nemesis};
 use crate::check::complete_digest::{self, add_role, add_user, apply};
 use crate::check::state_difference::difference;
 use crate::check::{Checked, WrongData, violation};
-use crate::cluster::{CLIENT_PORT, certificates};
 use crate::counters::Counter;
 use crate::idle_streams;
 use crate::world::{Cause, NodeId, SimRuntime};
 
 const NAME: &str = "cluster:divergence-ends";
-const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
 const POLL: Duration = Duration::from_millis(10);
 /// Time for which the fault waits for a command that it can change.
 const ARMED_NS: u64 = 1_000_000_000;
@@ -148,15 +145,6 @@ impl Nemesis {
             && lock(&self.wrong_data).values().all(|end_ns| *end_ns < world.now_ns())
     }
 
-    /// Connects the machine of an operator to a member.
-    pub(super) async fn connect(&self, operator: NodeId, member: NodeId) -> Option<GrpcChannel> {
-        let net = certificates::client_net(&self.run.world, operator);
-        let address = certificates::address(&self.run.world, member, CLIENT_PORT);
-        timeout::<SimRuntime, _>(CONNECT_TIMEOUT, GrpcChannel::connect::<SimRuntime>(&net, &address))
-            .await?
-            .ok()
-    }
-
     /// Keeps other wrong data from all members until `end_ns`.
     pub(super) fn reserve_data(&self, end_ns: u64) {
         lock(&self.wrong_data).extend(self.cluster.members.iter().map(|member| (*member, end_ns)));
@@ -177,7 +165,7 @@ struct Incident {
 impl Incident {
     async fn run(self) {
         let (run, node) = (&self.nemesis.run, self.node);
-        let Some(channel) = self.nemesis.connect(self.operator, node).await else { return };
+        let Some(channel) = idle_streams::connect(&run.world, self.operator, node).await else { return };
         let streams = join(idle_streams::watch(channel.clone()), idle_streams::reports_not_serving(channel));
         let streams = SimRuntime::spawn("idle streams", streams);
         self.nemesis.impairments.begin_of_member(node);
@@ -268,7 +256,7 @@ impl Incident {
     /// The excluded member has ended its streams, stays up, says why, and serves no data.
     async fn visit(&self, have_streams_ended: bool) -> Checked {
         let (run, node) = (&self.nemesis.run, self.node);
-        let Some(channel) = self.nemesis.connect(self.operator, node).await else {
+        let Some(channel) = idle_streams::connect(&run.world, self.operator, node).await else {
             let death = run.world.deaths().into_iter().rfind(|death| death.node == node);
             if let Some(Cause::Crashed(reason)) = death.map(|death| death.cause) {
                 violation!(NAME, "{node} does not stay up after its exclusion: {reason}");

@@ -15,6 +15,7 @@ use super::{Draw, Inject, Nemesis};
 use crate::check::complete_digest::apply;
 use crate::check::{Checked, violation};
 use crate::counters::Counter;
+use crate::idle_streams::connect;
 use crate::world::{NodeId, SimRuntime};
 
 const NAME: &str = "cluster:corrupt-alarm";
@@ -145,7 +146,8 @@ impl Split {
 
     /// `etcdctl alarm disarm`.
     async fn disarm(&self) -> Option<()> {
-        let mut client = MaintenanceClient::new(self.nemesis.connect(self.operator, self.wrong[0]).await?);
+        let mut client =
+            MaintenanceClient::new(connect(&self.nemesis.run.world, self.operator, self.wrong[0]).await?);
         let active = client.alarm(pb::AlarmRequest::default()).await.ok()?.into_inner().alarms;
         for pb::AlarmMember { member_id, alarm } in active {
             client

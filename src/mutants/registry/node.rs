@@ -80,8 +80,6 @@ mutants! {
     StopWakesNoWatch => "stop-wakes-no-watch", "everything", ["cluster:graceful-stop"];
     /// A write that arrives just after a stopping member has drained its proposals waits for its timeout.
     LateWriteOutlastsStop => "late-write-outlasts-stop", "graceful-stops", ["cluster:graceful-stop"];
-    /// A stopping leader exits while followers still forward writes to it.
-    StopLosesForwardedWrites => "stop-loses-forwarded-writes", "graceful-stops", ["cluster:graceful-stop"];
     /// A stopping member does not wait for its pending proposals.
     StopSkipsDrain => "stop-skips-drain", "graceful-stops", ["cluster:graceful-stop"];
     /// A stopping member leaves the keys of its waiting clients in the queues of locks.

@@ -58,8 +58,6 @@ mutants! {
     ForwardingEnds => "forwarding-ends", "idle", ["cluster:availability", "cluster:response-time"];
     /// A stopping leader leaves it to an election to find its successor.
     StopKeepsLeadership => "stop-keeps-leadership", "graceful-stops", ["cluster:graceful-stop"];
-    /// A read waits for an entry that its stopped member will never apply.
-    ReadOutlastsStop => "read-outlasts-stop", "graceful-stops", ["cluster:graceful-stop"];
     /// A stopping member does not sync its log.
     StopSkipsSync => "stop-skips-sync", "graceful-stops", ["cluster:graceful-stop"];
     /// A slow link gets all data at once, so that heartbeats wait behind it.

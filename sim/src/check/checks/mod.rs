@@ -3,8 +3,8 @@
 
 mod auth;
 mod coordination;
-mod monitoring;
 mod integrity;
+mod monitoring;
 mod reported;
 mod responses;
 mod restored;

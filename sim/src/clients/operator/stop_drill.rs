@@ -20,6 +20,7 @@ use crate::cluster::Cluster;
 use crate::counters::Counter;
 use crate::idle_streams;
 use crate::run_context::RunContext;
+use crate::scenario::plan::NetworkProfile;
 use crate::world::rng::{Latency, RandomStream};
 use crate::world::{Cause, DiskFaults, NodeId, SimRuntime};
 
@@ -40,6 +41,7 @@ const PATIENCE: Duration = Duration::from_secs(30);
 struct Drill {
     run: RunContext,
     cluster: Cluster,
+    machine: NodeId,
     /// The usual delay of a link.
     latency: Latency,
     random: RandomStream,
@@ -48,14 +50,22 @@ struct Drill {
 }
 
 /// Stops and restarts members until the run is over, mostly the leader.
-pub async fn run(run: RunContext, node: NodeId, number: u64, cluster: Cluster, latency: Latency) {
+pub async fn run(run: RunContext, node: NodeId, number: u64, cluster: Cluster, network: NetworkProfile) {
     let members = run.members.len();
     let witnesses = (FIRST_WITNESS..)
         .take(members + EXTRA_WITNESSES)
         .map(|client| Session::new(&run, node, client))
         .collect();
     let (random, session) = (run.world.stream("stop drill", 0), Session::new(&run, node, number));
-    let mut drill = Drill { run: run.clone(), cluster, latency, random, session, witnesses };
+    let mut drill = Drill {
+        run: run.clone(),
+        cluster,
+        machine: node,
+        latency: network.latency(),
+        random,
+        session,
+        witnesses,
+    };
     for member in 0..members {
         drill.write_through(member).await;
     }
@@ -122,7 +132,7 @@ impl Drill {
     /// What the witnesses saw of a stop, and the last revision of the member.
     async fn stop(&mut self, member: usize, lease: i64) -> Option<(WitnessedStop, i64)> {
         let (run, node) = (&self.run, self.run.members[member]);
-        let channel = self.session.connect().await?;
+        let channel = idle_streams::connect(&run.world, self.machine, node).await?;
         let signal_ns = run.world.now_ns() + 2 * run.timing.delay_ns();
         let mut calls = Vec::new();
         // With few writers the member is drained at once, while reads wait and further writes are on the way.
