@@ -208,7 +208,8 @@ async fn acquire<R: Runtime>(
     let is_acquired = outcome.is_ok();
     if response.send(outcome).is_err() || !is_acquired {
         sometimes!("a client stops waiting for a lock");
-        if !mutant!(QueueKeyLeftBehind) && !mutant!(StopLeavesQueueKeys if node.is_stopping()) {
+        mutant!(StopLeavesQueueKeys if node.is_stopping() => return);
+        if !mutant!(QueueKeyLeftBehind) {
             node.leave(&own, context).await;
         }
         end_session(&node, has_own_lease, request.lease, context).await;
