@@ -52,8 +52,8 @@ impl<R: Runtime> Member<R> {
         .await
     }
 
-    /// Stops the member gracefully and waits for its end: it hands over its leadership, answers open requests and saves
-    /// a checkpoint.
+    /// Stops the member gracefully and waits for its end: it hands over its leadership, answers open requests and syncs
+    /// its log.
     pub async fn stop(&self) -> Result<Exit, Error> {
         self.0.request_stop();
         self.ended().await
