@@ -5,7 +5,7 @@ use std::ops::RangeBounds;
 use std::sync::Arc;
 
 use etched::runtime::Observation;
-use etched::types::{LogPosition, RequestId};
+use etched::types::{LeaseTick, LogPosition, RequestId};
 use etched_testkit::model::{Alarms, Model};
 use etched_testkit::users::{Change, Users};
 
@@ -67,6 +67,8 @@ pub struct Ledger {
     /// By index.
     moments: BTreeMap<u64, Moment>,
     leases: Arc<LeaseTable>,
+    /// By index. A member reports the ticks of a batch before any of its entries.
+    ticks: BTreeMap<u64, LeaseTick>,
     users: Arc<Users>,
     /// The highest index at which a member has installed a snapshot.
     pub last_installed: u64,
@@ -96,7 +98,8 @@ impl Ledger {
     pub fn observe(&mut self, observation: &Observation) {
         match observation {
             Observation::LeaseTicked { index, term, clock_ms, renewed, .. } if self.is_new(*index) => {
-                Arc::make_mut(&mut self.leases).tick(*term, *clock_ms, renewed);
+                self.ticks
+                    .insert(*index, LeaseTick { term: *term, clock_ms: *clock_ms, renewed: renewed.clone() });
             }
             Observation::Proposed { request_id, trace: Some(op) } => {
                 self.proposed.extend(self.requested.get(op).map(|change| (*request_id, change.clone())));
@@ -121,6 +124,9 @@ impl Ledger {
     ) {
         if !self.is_new(position.index) {
             return;
+        }
+        if let Some(tick) = self.ticks.remove(&position.index) {
+            Arc::make_mut(&mut self.leases).tick(tick.term, tick.clock_ms, &tick.renewed);
         }
         for change in changes {
             let leases = Arc::make_mut(&mut self.leases);
