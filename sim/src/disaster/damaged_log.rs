@@ -36,6 +36,8 @@ impl Operator {
         }
         let mut before_damage = damaged.clone();
         before_damage.retain(|path, _| *path <= segment);
+        // A batch whose lost end consisted of zeros is whole again once its file has the old length.
+        before_damage.iter_mut().for_each(|(path, image)| image.resize(intact[path].len(), 0));
         let (left, command) = (read_log(&before_damage), format!("recover {path}"));
         let repair = self.console.run(&command, &files, Mishap::None).await;
         // Without the record of a purge, the entries of the removed segments are missing.

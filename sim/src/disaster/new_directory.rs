@@ -133,7 +133,9 @@ impl Operator {
             return Err(wrong(format!("has the members {members:x?}, not {founders:x?}")));
         }
         let cluster_id = u64::from_str_radix(output.between("new cluster ", "."), 16).unwrap_or(0);
-        if self.run.checks().known_cluster_id() == Some(cluster_id) {
+        // The id follows from members and data, so the data with which a restored cluster began gives its id again.
+        let first = self.run.checks().ledger().range(..=index).next().map(|moment| moment.revision);
+        if self.run.checks().known_cluster_id() == Some(cluster_id) && first != Some(view.revision()) {
             return Err(wrong("has the id of the old cluster".to_owned()));
         }
         if output.code == Some(0) {
