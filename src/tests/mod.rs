@@ -29,13 +29,13 @@ use crate::runtime::{
 const FIRST_INSTANT: Instant = Instant(1_000_000_000);
 /// The time of day then: 2026-01-01, in nanoseconds.
 const EPOCH_NS: i128 = 1_767_225_600_000_000_000;
-/// The time that any blocking work takes.
-const BLOCKING_TIME: Duration = Duration::from_millis(5);
 
 thread_local! {
     static STARTED: Cell<Option<tokio::time::Instant>> = const { Cell::new(None) };
     /// Each reading of the clock takes a nanosecond, so no two are equal.
     static READINGS: Cell<Duration> = const { Cell::new(Duration::ZERO) };
+    /// The time that any blocking work takes.
+    pub static BLOCKING_TIME: Cell<Duration> = const { Cell::new(Duration::from_millis(5)) };
     static GENERATORS: Cell<u64> = const { Cell::new(0) };
 }
 
@@ -85,7 +85,7 @@ impl Runtime for TestRuntime {
         F: FnOnce() -> T + Send + 'static,
     {
         Self::spawn(name, async {
-            Self::sleep(BLOCKING_TIME).await;
+            Self::sleep(BLOCKING_TIME.get()).await;
             work()
         })
     }

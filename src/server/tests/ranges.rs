@@ -266,6 +266,7 @@ fn ranges_of_a_transaction_do_not_delay_writes() {
     block_on(async {
         let member = Member::start("txn-ranges", 1).await;
         fill(&member, 20_000, 20).await;
+        crate::tests::BLOCKING_TIME.set(Duration::from_secs(1));
         let mut kv = member.kv().await;
         let op = |request| pb::RequestOp { request: Some(request) };
         let sorted = pb::RangeRequest { sort_order: 2, sort_target: 4, limit: 1, ..all() };
