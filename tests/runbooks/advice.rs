@@ -6,7 +6,11 @@ use crate::site::{Site, command_in};
 
 /// The file below `src/`, the number of commands in its messages, and the tests that follow them.
 const ADVICE: &[(&str, usize, &[&str])] = &[
+    ("cli/util/migrated_members.rs", 1, &["a_learner_of_etcd_is_added_again"]),
+    ("cli/util/recover.rs", 1, &["a_stale_survivor_warns_of_lost_writes_and_begins_a_cluster"]),
     ("config/backup.rs", 1, &["a_backup_key_is_made_as_advised"]),
+    ("config/discovery/registry.rs", 2, &["a_registry_is_set_up_and_its_full_cluster_is_joined"]),
+    ("config/flags/offered.rs", 1, &["a_member_that_was_not_added_is_told_how"]),
     (
         "embed/directories/etcd.rs",
         2,
@@ -28,11 +32,7 @@ const ADVICE: &[(&str, usize, &[&str])] = &[
             "a_reset_needs_the_log_to_go_too",
         ],
     ),
-    ("config/discovery/registry.rs", 2, &["a_registry_is_set_up_and_its_full_cluster_is_joined"]),
-    ("config/flags/offered.rs", 1, &["a_member_that_was_not_added_is_told_how"]),
     ("embed/listeners.rs", 1, &["the_limit_of_open_files_is_raised_as_advised"]),
-    ("cli/util/migrated_members.rs", 1, &["a_learner_of_etcd_is_added_again"]),
-    ("cli/util/recover.rs", 1, &["a_stale_survivor_warns_of_lost_writes_and_begins_a_cluster"]),
     (
         "node/advice/damage.rs",
         3,

@@ -15,6 +15,10 @@ fn damage(site: &Site, file: &str, text: &str) {
 #[test]
 fn a_member_with_a_damaged_log_is_replaced() {
     let mut site = Site::serving("damaged member", 3, &[]);
+    // A follower may serve a value before its own log has it, and a sector's stamp may split the text.
+    while site.try_sh(&format!("grep -q kept d2/{SEGMENT}")).is_err() {
+        site.put(0, "kept");
+    }
     site.kill(2);
     damage(&site, &format!("d2/{SEGMENT}"), "kept");
     let message = site.refused(2, &[], "if the other members have a quorum");
