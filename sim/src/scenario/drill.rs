@@ -68,7 +68,8 @@ impl Drill {
             Drill::Protocol => {
                 shape.max_request_bytes = random.between(8_000, 100_000) as usize;
                 optional = vec![
-                    ("max-txn-ops", random.log_uniform(4, 200).to_string()),
+                    // The nested transaction of `counts` needs five.
+                    ("max-txn-ops", random.log_uniform(5, 200).to_string()),
                     ("enable-grpc-gateway", (random.below(4) != 0).to_string()),
                     ("enable-pprof", (random.below(4) != 0).to_string()),
                     ("metrics", "extensive".to_owned()),
