@@ -43,6 +43,9 @@ impl<R: Runtime> Consensus<R> {
             (data.last_log.map(|at| at.index), data.local_committed.map(|at| at.index))
         };
         let applied_index = self.member.replica.applied.get();
+        // openraft reports its positions a moment after the state machine has acted on them.
+        let (last_index, committed_index) =
+            (last_index.max(applied_index), committed_index.max(applied_index));
         let leader = leadership.active_leader();
         ConsensusStatus { term, role, leader, last_index, committed_index, applied_index }
     }
@@ -80,8 +83,8 @@ impl<R: Runtime> Consensus<R> {
         change(&mut self.member.replica.lock().state);
     }
 
-    /// Transfers leadership to the voter with the longest log, and waits until another member leads. Does
-    /// nothing on a member that does not lead.
+    /// Transfers leadership to the connected voter with the longest log, and waits until another member leads.
+    /// Does nothing on a member that does not lead.
     pub async fn transfer_leadership(&self) {
         let leadership = &self.member.leadership;
         if !leadership.is_leader() || mutant!(StopKeepsLeadership) {
@@ -91,7 +94,9 @@ impl<R: Runtime> Consensus<R> {
             let data = leadership.data.borrow_watched();
             let is_other_voter = |id: u64| id != leadership.member_id && self.is_voter(id);
             let others = data.replication.iter().flatten().filter(|(id, _)| is_other_voter(**id));
-            others.max_by_key(|(id, matched)| (matched.as_ref().map(|at| at.index), **id)).map(|(id, _)| *id)
+            let ranked = others
+                .map(|(id, matched)| (self.is_connected(*id), matched.as_ref().map(|at| at.index), *id));
+            ranked.max().map(|(.., id)| id)
         };
         if let Some(successor) = successor {
             self.transfer_leadership_to(successor).await;

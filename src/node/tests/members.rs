@@ -245,3 +245,25 @@ fn one_of_three_members_goes_on_alone_and_keeps_its_data() {
         assert_eq!(reason, EndReason::Removed);
     });
 }
+
+/// In an idle cluster the log of a dead follower is as long as that of the living one.
+#[test]
+fn a_stopping_leader_hands_over_to_a_connected_member() {
+    block_on(async {
+        let cluster = Cluster::new("handover", 5);
+        let mut nodes = Vec::new();
+        for n in 0..5 {
+            nodes.push(cluster.start(n).await);
+        }
+        nodes[0].put(put("k", "1"), NONE).await.expect("a put");
+        TestRuntime::sleep(Duration::from_secs(5)).await;
+        nodes.sort_by_key(|node| (node.leads(), node.member_id()));
+        let leader = nodes.pop().expect("five members");
+        nodes.pop().expect("four followers").stop().await;
+        TestRuntime::sleep(Duration::from_millis(300)).await;
+        let began = TestRuntime::now();
+        leader.stop().await;
+        assert!(nodes.iter().any(Node::leads));
+        assert!(TestRuntime::now() - began < Duration::from_millis(200));
+    });
+}
