@@ -23,9 +23,9 @@ pub async fn recover(
     scenario: &Scenario,
     clients: &Clients,
 ) -> Result<Vec<EndState>, Violation> {
-    let healed_ns = run.world.now_ns();
-    let deadline_ns = healed_ns + scenario.liveness_ms * 1_000_000;
-    let probes = start_prober(run, cluster, progress_limit(scenario));
+    let (healed_ns, limit_ms) = (run.world.now_ns(), recovery_limit_ms(run, scenario));
+    let deadline_ns = healed_ns + limit_ms * 1_000_000;
+    let probes = start_prober(run, cluster, progress_limit(scenario, limit_ms));
     loop {
         if run.is_broken() {
             return Ok(Vec::new());
@@ -53,8 +53,8 @@ pub async fn recover(
         if run.world.now_ns() >= deadline_ns {
             let what =
                 first_difference(cluster, &end_states).map_or_else(String::new, |what| format!("; {what}"));
-            let (limit, leaders) = (scenario.liveness_ms, cluster.describe_leaders());
-            let message = format!("{missing} within {limit} ms after the faults: {leaders}{what}");
+            let leaders = cluster.describe_leaders();
+            let message = format!("{missing} within {limit_ms} ms after the faults: {leaders}{what}");
             return Err(Violation::new("cluster:liveness", message));
         }
         run.world.sleep(Duration::from_millis(50)).await;
@@ -104,11 +104,18 @@ fn unread(run: &RunContext, clients: &Clients, is_probed: bool) -> Option<&'stat
     clients.readers.iter().any(|node| run.world.is_alive(*node)).then_some("the reading clients did not end")
 }
 
+/// The scenario's limit, which assumes election timeouts of a second. The leader pauses for sixty of them between two
+/// replacements, and waits for ten before each.
+fn recovery_limit_ms(run: &RunContext, scenario: &Scenario) -> u64 {
+    let longer_ms = (run.timing.election_ns / 1_000_000).saturating_sub(1000);
+    scenario.liveness_ms + if scenario.replaces_lost_members { 70 * longer_ms } else { 0 }
+}
+
 /// Time in which each member must serve a watch. A member that has lost its data may have to wait until the leader
 /// replaces another one.
-fn progress_limit(scenario: &Scenario) -> Duration {
+fn progress_limit(scenario: &Scenario, limit_ms: u64) -> Duration {
     match scenario.replaces_lost_members {
-        true => Duration::from_millis(scenario.liveness_ms),
+        true => Duration::from_millis(limit_ms),
         false => PROGRESS_LIMIT,
     }
 }

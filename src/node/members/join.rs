@@ -21,8 +21,8 @@ use crate::types::Member;
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 /// Rounds in which all members are asked. The member that was just added may not be known everywhere.
 const ROUNDS: u32 = 5;
-/// Rounds for a member that is to be replaced. The leader waits until the lost member has been silent for a while.
-pub(super) const REPLACEMENT_ROUNDS: u32 = 60;
+/// Election timeouts for which a member asks to be replaced. The leader may make it wait for sixty.
+const REPLACEMENT_ELECTIONS: u64 = 80;
 /// Pause between two rounds.
 const PAUSE: Duration = Duration::from_secs(1);
 /// Limit of an answer's payload.
@@ -35,7 +35,7 @@ pub(super) async fn join<R: Runtime>(net: &SecureNet<R>, config: &NodeConfig) ->
     let Some(own) = own.first() else { return Err(OpenError::not_in_initial_cluster(&config.name)) };
     let urls: Vec<&String> = others.iter().flat_map(|member| &member.peer_urls).collect();
     let question = question::<R>(&own.peer_urls, config.replace_lost_member);
-    let rounds = if config.replace_lost_member { REPLACEMENT_ROUNDS } else { ROUNDS };
+    let rounds = if config.replace_lost_member { replacement_rounds(config) } else { ROUNDS };
     let cluster = ask_members::<R>(net, &urls, &question, rounds).await.map_err(|reason| {
         OpenError::Config(format!("cannot fetch the cluster from the members in --initial-cluster: {reason}"))
     })?;
@@ -71,6 +71,12 @@ pub(super) async fn ask_members<R: Runtime>(
         }
     }
     Err(last_reason)
+}
+
+/// Rounds for a member that is to be replaced: a minute at least.
+pub(super) fn replacement_rounds(config: &NodeConfig) -> u32 {
+    let patience = Duration::from_millis(config.election_timeout_ms.max(750) * REPLACEMENT_ELECTIONS);
+    patience.div_duration_f64(PAUSE) as u32
 }
 
 async fn ask<R: Runtime>(

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::identity;
-use super::join::{REPLACEMENT_ROUNDS, ask_members, identity_of, question};
+use super::join::{ask_members, identity_of, question, replacement_rounds};
 use crate::codec::peer;
 use crate::node::{Node, advice};
 use crate::runtime::{Either, Observation, Runtime, select};
@@ -98,7 +98,7 @@ impl<R: Runtime> Node<R> {
             self.inner.consensus.stop().await;
         }
         let question = question::<R>(own_urls, has_lost_data);
-        let rounds = if has_lost_data { REPLACEMENT_ROUNDS } else { 1 };
+        let rounds = if has_lost_data { replacement_rounds(&self.inner.config) } else { 1 };
         let cluster = ask_members::<R>(&self.inner.net, &urls, &question, rounds).await?;
         let own_urls: BTreeSet<&String> = own_urls.iter().collect();
         let is_own = |member: &&Member| own_urls == member.peer_urls.iter().collect();
