@@ -48,6 +48,10 @@ impl<R: Runtime> ApplySink for NodeApplySink<R> {
         }
     }
 
+    fn skipped(&self, index: u64) {
+        self.published.pending().cover(index);
+    }
+
     fn installed(&self, view: View) {
         self.space.published(&view);
         let revision = view.revision();

@@ -13,6 +13,8 @@ pub const SMALL_PROPOSAL_BYTES: usize = 1024;
 struct PendingProposal {
     bytes: usize,
     outcome: oneshot::Sender<Applied>,
+    /// Its log index, if the leader has told it.
+    index: Option<u64>,
 }
 
 /// The pending proposals of one incarnation. Count and bytes of clients' proposals are bounded.
@@ -23,6 +25,8 @@ pub struct PendingProposals {
     /// Invariant: the sum of `bytes` in `by_sequence`.
     bytes: usize,
     by_sequence: BTreeMap<u64, PendingProposal>,
+    /// The log index of the last snapshot that this member has installed.
+    covered: Option<u64>,
     is_closed: bool,
 }
 
@@ -34,6 +38,7 @@ impl PendingProposals {
             next_sequence: 1,
             bytes: 0,
             by_sequence: BTreeMap::new(),
+            covered: None,
             is_closed: false,
         }
     }
@@ -68,7 +73,7 @@ impl PendingProposals {
         let sequence = self.next_sequence;
         self.next_sequence += 1;
         let (outcome, receiver) = oneshot::channel();
-        self.by_sequence.insert(sequence, PendingProposal { bytes: 0, outcome });
+        self.by_sequence.insert(sequence, PendingProposal { bytes: 0, outcome, index: None });
         let request_id = RequestId { member: self.member, incarnation: self.incarnation, sequence };
         (request_id, receiver)
     }
@@ -98,6 +103,28 @@ impl PendingProposals {
         (self.bytes, self.is_closed) = (0, true);
     }
 
+    /// Notes the log index at which a proposal was committed.
+    pub fn committed(&mut self, request_id: RequestId, index: u64) {
+        if Some(index) <= self.covered {
+            self.remove(request_id);
+        } else if let Some(proposal) = self.by_sequence.get_mut(&request_id.sequence) {
+            proposal.index = Some(index);
+        }
+    }
+
+    /// Fails the proposals in a snapshot up to `index`: this member never applies them, so no outcome will come.
+    pub fn cover(&mut self, index: u64) {
+        mutant!(CoveredWriteWaits => return);
+        self.covered = Some(index);
+        let covered = self.by_sequence.extract_if(.., |_, it| it.index.is_some_and(|own| own <= index));
+        self.bytes -= covered.map(|(_, proposal)| proposal.bytes).sum::<usize>();
+    }
+
+    /// Whether [`PendingProposals::close`] was called.
+    pub fn is_closed(&self) -> bool {
+        self.is_closed
+    }
+
     /// Number of pending proposals.
     pub fn len(&self) -> usize {
         self.by_sequence.len()
@@ -115,5 +142,26 @@ impl PendingProposals {
         self.bytes -= proposal.bytes;
         debug_assert!(!self.by_sequence.is_empty() || self.bytes == 0);
         Some(proposal)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::runtime::channel::oneshot::error::TryRecvError;
+
+    #[test]
+    fn a_snapshot_ends_the_proposals_that_it_covers() {
+        let mut pending = PendingProposals::new(1, 1);
+        let mut proposals = [(); 4].map(|()| pending.register_own());
+        pending.charge(proposals[0].0, 2000).expect("it fits");
+        pending.committed(proposals[0].0, 10);
+        pending.committed(proposals[1].0, 11);
+        pending.cover(10);
+        // The leader's reply may come after its snapshot.
+        pending.committed(proposals[2].0, 9);
+        let has_ended =
+            proposals.each_mut().map(|(_, it)| matches!(it.try_recv(), Err(TryRecvError::Closed)));
+        assert_eq!((has_ended, pending.bytes), ([true, false, true, false], 0));
     }
 }

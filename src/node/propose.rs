@@ -114,12 +114,15 @@ impl<R: Runtime> Node<R> {
                 Either::Second(Err(_)) if mutant!(AppendedWriteRefused) => {
                     return Err(Error::TooManyRequests);
                 }
-                Either::Second(_) => {
+                Either::Second(accepted) => {
+                    if let Ok(position) = accepted {
+                        self.inner.published.pending().committed(pending.request_id, position.index);
+                    }
                     committed = Some(R::now());
                     outcome.await
                 }
             };
-            applied.map_err(|_| Error::Stopped)
+            applied.map_err(|_| self.without_outcome())
         };
         mutant!(DeadlineIgnored => let deadline = deadline + std::time::Duration::from_secs(10));
         let begin = R::now();
@@ -131,6 +134,16 @@ impl<R: Runtime> Node<R> {
         }
         let applied = in_time.unwrap_or_else(|| Err(self.timed_out(context)))?;
         self.respond(applied, pending.request_id, context).await
+    }
+
+    /// The error of a proposal whose outcome will never come: the member has stopped, or a snapshot has covered it.
+    fn without_outcome(&self) -> Error {
+        if self.inner.published.pending().is_closed() {
+            return Error::Stopped;
+        }
+        sometimes!("a snapshot covers a write whose client waits");
+        self.inner.metrics.failed_proposals.increment();
+        Error::Timeout
     }
 
     /// Counts the time of a request and of its stages, and logs a slow one. `stages` have their names and ends.

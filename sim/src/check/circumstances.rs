@@ -21,6 +21,8 @@ pub struct Life {
     pub exited_ns: u64,
     /// The end of its log.
     pub last_index: u64,
+    /// When it last installed a snapshot.
+    pub snapshot_ns: u64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -61,7 +63,7 @@ impl Circumstances {
                 life.last_index = entries.last().map_or(life.last_index, |entry| entry.position.index);
             }
             Observation::SnapshotInstalled { position, .. } => {
-                life.last_index = life.last_index.max(position.index)
+                (life.last_index, life.snapshot_ns) = (life.last_index.max(position.index), time_ns);
             }
             Observation::Membership(members) => {
                 let voters = members.iter().filter(|member| !member.is_learner);

@@ -7,6 +7,7 @@ use super::silence::limits::Timing;
 use super::violation::{Checked, Violation};
 
 const STOPPED: &str = "etcdserver: server stopped";
+const TIMEOUT: &str = "etcdserver: request timed out";
 const MS: u64 = 1_000_000;
 
 /// A put or a linearizable read around a stop.
@@ -47,6 +48,8 @@ pub struct WitnessedStop {
     pub watch_end: Status,
     /// Whether a watch of the health service went from SERVING to NOT_SERVING.
     pub reported_not_serving: bool,
+    /// When the member last installed a snapshot.
+    pub snapshot_ns: u64,
 }
 
 /// Whether a call ended so that client libraries turn to another member.
@@ -85,6 +88,12 @@ impl WitnessedStop {
             _ if is_here && !had_arrived => return None,
             // Only proposals are drained. A read is safe to repeat elsewhere.
             Outcome::Failure(failure) if is_here && !call.is_write && failure.text == STOPPED => return None,
+            // A snapshot does not tell the outcomes of the writes in it.
+            Outcome::Failure(failure)
+                if is_here && self.snapshot_ns > call.sent_ns && failure.text == TIMEOUT =>
+            {
+                return None;
+            }
             Outcome::Failure(failure) => format!("failed: {}", failure.text),
             Outcome::Unknown => "got no response".to_owned(),
         };
@@ -131,6 +140,7 @@ mod tests {
             waiters: vec![Waiter { key: "a/1".to_owned(), end: Err(stopped.clone()), is_queued: false }],
             watch_end: stopped,
             reported_not_serving: true,
+            snapshot_ns: 0,
         };
         assert_eq!(good.check(Timing::default()), Ok(()));
         let changes: [fn(&mut WitnessedStop); 7] = [

@@ -43,6 +43,8 @@ impl Refusal<'_> {
         let has_cause = match self.failure.text.trim_start_matches("etcdserver: ") {
             "no leader" => self.requires_leader && !is_steady,
             "server stopped" => !is_steady,
+            // A snapshot does not tell the outcomes of the writes in it.
+            "request timed out" if logged > 0 && received.process.snapshots != sent.process.snapshots => true,
             "request timed out" => {
                 waited >= sent.request_timeout
                     && self.deadline.is_none_or(|deadline| deadline >= sent.request_timeout)

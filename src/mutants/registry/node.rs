@@ -132,4 +132,6 @@ mutants! {
     WrongDataReturns => "wrong-data-returns", "wrong-member", ["cluster:divergence-ends"];
     /// A member whose data differs from that of the others refuses clients, but still votes.
     DivergedMemberVotes => "diverged-member-votes", "wrong-member", ["cluster:divergence-ends"];
+    /// A member waits for the outcome of a write that a snapshot has covered.
+    CoveredWriteWaits => "covered-write-waits", "graceful-stops", ["cluster:graceful-stop"];
 }

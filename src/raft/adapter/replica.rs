@@ -33,6 +33,8 @@ pub trait ApplySink: Send + Sync + 'static {
     fn applied(&self, batch: Vec<AppliedEntry>, view: View);
     /// A snapshot replaced the state, or removal freed a part of it; `view` is the state after that.
     fn installed(&self, view: View);
+    /// The entries up to `index` were skipped by the snapshot that was just installed.
+    fn skipped(&self, _index: u64) {}
 }
 
 /// Bounds on the entries applied between two checkpoints.

@@ -288,6 +288,7 @@ impl<R: Runtime> RaftStateMachine<TypeConfig<R>> for StateMachine<R> {
         }
         R::observe(Observation::SnapshotInstalled { position, digest });
         self.replica.sink.installed(view);
+        self.replica.sink.skipped(position.index);
         self.replica.applied.advance(position.index);
         Ok(())
     }

@@ -35,6 +35,7 @@ pub struct Process {
     /// The lease clock of the last tick, unless a snapshot came after it.
     pub lease_clock_ms: Option<u64>,
     pub checkpoints: u64,
+    pub snapshots: u64,
 }
 
 /// A member at one moment.
@@ -96,6 +97,7 @@ impl Activity {
             Observation::Applied { position, .. } => process.applied = position.index + 1,
             Observation::SnapshotInstalled { position, .. } => {
                 (process.applied, process.lease_clock_ms) = (position.index + 1, None);
+                process.snapshots += 1;
             }
             Observation::Published { .. } => {
                 (process.published, process.views) = (process.applied, process.views + 1);

@@ -157,6 +157,8 @@ impl Drill {
                 checks.history().model().keys_of(lease, checks.revision()).any(|own| own == key.as_bytes());
             Waiter { key, end, is_queued }
         };
+        let now = run.circumstances();
+        let snapshot_ns = now.id_of(node.0).and_then(|id| now.life(id)).map_or(0, |life| life.snapshot_ns);
         let (calls, waiters) = (calls.concat(), ends.into_iter().map(waiter).collect());
         Some((
             WitnessedStop {
@@ -167,6 +169,7 @@ impl Drill {
                 waiters,
                 watch_end,
                 reported_not_serving,
+                snapshot_ns,
             },
             revision,
         ))
