@@ -23,6 +23,18 @@ pub(super) fn mark<R: Runtime>(folder: &R::Disk) {
     }
 }
 
+/// Syncs the file of a database that was just closed. redb leaves its last write unsynced then, and reports no errors.
+pub(super) async fn sync_closed<R: Runtime>(folder: &R::Disk) -> Result<(), CheckpointError> {
+    let folder = folder.clone();
+    let synced = R::spawn_blocking("checkpoint", move || {
+        if folder.block_file(MARK, OpenMode::Read).is_ok() {
+            return Err(std::io::Error::other("a sync failed while it was closed"));
+        }
+        folder.block_file(FILE, OpenMode::Write)?.sync().inspect_err(|_| mark::<R>(&folder))
+    });
+    synced.await.map_err(|_| CheckpointError::Stopped)?.map_err(|error| CheckpointError::io(FILE, error))
+}
+
 /// Replaces the database by a durable copy. The new name is durable after the next sync of the folder.
 pub(super) async fn replace_by_copy<R: Runtime>(folder: &R::Disk) -> Result<(), CheckpointError> {
     tracing::warn!("copying the checkpoint, because an earlier sync of it failed");

@@ -156,6 +156,7 @@ impl<R: Runtime> Checkpoint<R> {
             // The next save removes them.
             true => {
                 close::<R>(Arc::new(database)).await?;
+                failed_sync::sync_closed::<R>(&folder).await?;
                 Status::Closed { revision, changes: Changes::default() }
             }
             false => Status::Saved { database: Arc::new(database), revision },

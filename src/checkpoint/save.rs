@@ -40,7 +40,8 @@ pub(super) fn save<R: Runtime>(
     let (mut records, mut unsynced) = (records.peekable(), 0);
     loop {
         let mut transaction = begin(database)?;
-        unsynced += write_rows(&transaction, &mut records)?;
+        let rows = if buggify!("short transaction of a checkpoint") { 3 } else { TRANSACTION_ROWS };
+        unsynced += write_rows(&transaction, records.by_ref().take(rows))?;
         let is_last = records.peek().is_none();
         if is_last || unsynced >= sync_bytes {
             unsynced = 0;
@@ -55,6 +56,9 @@ pub(super) fn save<R: Runtime>(
         commit_seconds.observe_time(R::now() - began);
         if is_last {
             return Ok(());
+        }
+        if sync_bytes == 0 && buggify!("full disk inside a checkpoint") {
+            return Err(CheckpointError::io(super::FILE, std::io::ErrorKind::StorageFull.into()));
         }
     }
 }
@@ -80,11 +84,11 @@ pub(super) fn begin(database: &Database) -> Result<redb::WriteTransaction, Check
 /// Returns the number of written bytes.
 fn write_rows(
     transaction: &redb::WriteTransaction,
-    records: &mut impl Iterator<Item = KeyValue>,
+    records: impl Iterator<Item = KeyValue>,
 ) -> Result<usize, CheckpointError> {
     let mut table = transaction.open_table(ROWS).map_err(CheckpointError::database)?;
     let (mut bytes, mut buffer) = (0, Vec::new());
-    for record in records.take(TRANSACTION_ROWS) {
+    for record in records {
         buffer.clear();
         row::encode(&record, &mut buffer);
         table.insert(&row_key(record.revision()), buffer.as_slice()).map_err(CheckpointError::database)?;

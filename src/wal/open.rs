@@ -30,7 +30,8 @@ pub(super) async fn open<R: Runtime>(
     let SegmentRun { current, obsolete } = newest_run::<R>(&disk, segments).await?;
     let found = current.last().copied().unwrap_or(0);
     newest.check(found)?;
-    if found > newest.generation {
+    // Also if it has that generation, which may be from a cache whose sync failed.
+    if found > 0 {
         newest.set(found).await.map_err(|error| WalError::io(&root.display(), error))?;
     }
     let (mut replay, mut files) = (Replay::default(), BTreeMap::<u64, FileOf<R>>::new());
