@@ -28,4 +28,6 @@ mutants! {
     SignedRevisionIgnored => "signed-revision-ignored", "users", ["auth:permissions-enforced"];
     /// The common name of a certificate is a user even without `--client-cert-auth`.
     CertificateAlwaysNamesUser => "certificate-always-names-user", "users", ["auth:permissions-enforced"];
+    /// MemberPromote needs no permission.
+    AnyUserPromotes => "any-user-promotes", "users", ["auth:permissions-enforced"];
 }

@@ -82,7 +82,9 @@ impl<R: Runtime> Node<R> {
         id: u64,
         context: RequestContext,
     ) -> Result<(Vec<Member>, Header), Error> {
-        self.permit_admin(context)?;
+        if !mutant!(AnyUserPromotes) {
+            self.permit_admin(context)?;
+        }
         let promoted = self.change_members(MemberChange::Promote(id), context).await;
         match &promoted {
             Ok(_) => self.inner.metrics.promotions.increment(),

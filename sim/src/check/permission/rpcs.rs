@@ -10,7 +10,9 @@ use super::{Caller, Permissions, code_of, is_refusal};
 use crate::check::operation::Outcome;
 use crate::check::violation::{Checked, violation};
 
-const NO_LEADER: &str = "election: no leader";
+/// Errors that only a permitted caller may learn.
+const AFTER_PERMISSION: [&str; 3] =
+    ["election: no leader", "etcdserver: member not found", "etcdserver: bad leader transferee"];
 
 /// An RPC that a client has sent.
 #[derive(Clone, Debug)]
@@ -82,7 +84,11 @@ impl Permissions {
                 // An RPC that is open to everyone still refuses a void token.
                 Some(refusal) => (!is_open || refusal.text == INVALID_TOKEN) && end(Err(&refusal.text)),
                 // The member has found the caller permitted.
-                None if failure.code == Code::Unimplemented || failure.text == NO_LEADER => end(Ok(())),
+                None if failure.code == Code::Unimplemented
+                    || AFTER_PERMISSION.contains(&failure.text.as_str()) =>
+                {
+                    end(Ok(()))
+                }
                 None if self.newest().content(&call.rpc).is_some()
                     && failure.code == Code::FailedPrecondition =>
                 {

@@ -1,5 +1,7 @@
 //! Changes of users and roles, by the administrator and by users who may not make them.
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use etched::runtime::timeout;
 use etched_proto::authpb;
 use etched_proto::authpb::permission::Type;
@@ -79,6 +81,15 @@ impl AuthUser {
     }
 }
 
+/// The fields `password` and `hashedPassword`. For half of the users the client hashes the password itself.
+fn plain_or_hashed(name: &str, password: String) -> (String, String) {
+    if password.is_empty() || name.bytes().last().is_none_or(|last| last % 2 == 0) {
+        return (password, String::new());
+    }
+    let hash = bcrypt::hash_with_salt(password, 4, [7; 16]).expect("a valid cost");
+    (String::new(), STANDARD.encode(hash.format_for_version(bcrypt::Version::TwoA)))
+}
+
 async fn send(
     mut auth: AuthClient<Channel>,
     change: &Change,
@@ -94,14 +105,12 @@ async fn send(
         Change::Disable => call!(auth_disable, pb::AuthDisableRequest {}),
         Change::UserAdd(name, password) => {
             let options = Some(authpb::UserAddOptions { no_password: password.is_none() });
-            let password = password.unwrap_or_default();
-            call!(user_add, pb::AuthUserAddRequest { name, password, options, ..Default::default() })
+            let (password, hashed_password) = plain_or_hashed(&name, password.unwrap_or_default());
+            call!(user_add, pb::AuthUserAddRequest { name, password, options, hashed_password })
         }
         Change::UserChangePassword(name, password) => {
-            call!(
-                user_change_password,
-                pb::AuthUserChangePasswordRequest { name, password, ..Default::default() }
-            )
+            let (password, hashed_password) = plain_or_hashed(&name, password);
+            call!(user_change_password, pb::AuthUserChangePasswordRequest { name, password, hashed_password })
         }
         Change::UserDelete(name) => call!(user_delete, pb::AuthUserDeleteRequest { name }),
         Change::UserGrantRole(user, role) => {

@@ -135,7 +135,10 @@ async fn send(channel: Channel, rpc: &Rpc, metadata: &Metadata) -> Result<RpcOut
         }
         Rpc::MemberAdd => call!(cluster.member_add(pb::MemberAddRequest::default())),
         Rpc::MemberRemove => call!(cluster.member_remove(pb::MemberRemoveRequest::default())),
-        Rpc::MemberUpdate => call!(cluster.member_update(pb::MemberUpdateRequest::default())),
+        Rpc::MemberUpdate => {
+            let peer_ur_ls = vec!["http://nobody:2380".to_owned()];
+            call!(cluster.member_update(pb::MemberUpdateRequest { id: 0, peer_ur_ls }))
+        }
         Rpc::MemberPromote => call!(cluster.member_promote(pb::MemberPromoteRequest::default())),
         Rpc::Status => call!(maintenance.status(pb::StatusRequest {})),
         Rpc::AlarmGet => call!(maintenance.alarm(pb::AlarmRequest::default())),

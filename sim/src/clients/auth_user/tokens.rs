@@ -26,7 +26,7 @@ pub(super) struct HeldToken {
 
 /// The passwords that a user has in a run, at different times.
 pub(super) fn passwords_of(name: &str) -> [String; 2] {
-    [name.to_string(), format!("{name}, changed")]
+    [format!("secret of {name}"), format!("secret of {name}, changed")]
 }
 
 impl AuthUser {

@@ -121,10 +121,15 @@ impl Tester {
         let [old, new] = &self.keys;
         let jwt = self.open(Some(&old.private_file), None)?;
         let _reloads = SimRuntime::spawn("token keys", jwt.clone().follow_files());
-        for (content, valid, void, fault) in [
+        let steps = [
             ("", old, new, "an empty file has displaced the key"),
             (new.private_file.as_str(), new, old, "a new key is not in use after five seconds"),
-        ] {
+            (old.private_file.as_str(), old, new, "a key that has returned is not in use after five seconds"),
+        ];
+        // A run has time for two.
+        for (content, valid, void, fault) in
+            steps.into_iter().skip(self.run.world.seed() as usize / 2 % 2).take(2)
+        {
             self.run.world.write_file(PRIVATE, content.into());
             pause(5010).await;
             self.require(accepts(&jwt, valid) && !accepts(&jwt, void), fault)?;
