@@ -23,6 +23,9 @@ impl Stream {
             created: true,
             ..WatchResponse::default()
         };
+        if self.watches.contains_key(&id) {
+            violation!("watch:created", "stream {stream}: {create:?} is accepted although its id is in use");
+        }
         if *response != expected {
             violation!(
                 "watch:created",

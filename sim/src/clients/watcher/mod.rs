@@ -20,7 +20,7 @@ pub const WINDOW_BYTES: u32 = 1024 * 1024;
 /// Lifetime of a stream that only its member or the end of the run closes.
 const ENDLESS: Duration = Duration::from_secs(3600);
 /// The lowest watch id that a client chooses itself.
-const FIRST_CHOSEN_ID: i64 = 100;
+const FIRST_CHOSEN_ID: i64 = 1;
 
 /// Ranges that overlap and contain each other.
 const RANGES: [(&str, &str); 8] =
@@ -171,7 +171,7 @@ fn draw_lifetime(run: &RunContext, random: &mut RandomStream) -> Duration {
     if random.below(6) == 0 || is_last { ENDLESS } else { lifetime }
 }
 
-/// The first requests of a stream: one for each watch, then perhaps an invalid one.
+/// The first requests of a stream: one for each watch, then perhaps invalid ones.
 fn create_requests(
     run: &RunContext,
     watches: &[Watch],
@@ -183,6 +183,8 @@ fn create_requests(
     if habits.errs {
         let (key, range_end) = (b"b".as_slice().into(), b"a".as_slice().into());
         creates.push(pb::WatchCreateRequest { key, range_end, ..Default::default() });
+        // A compaction may have freed the id, and a later cancel would then be ambiguous.
+        creates.extend(creates.iter().find(|create| create.watch_id != 0 && !habits.cancels).cloned());
     }
     creates
 }
@@ -195,7 +197,7 @@ async fn follow(
     habits: &Habits,
     random: &mut RandomStream,
 ) {
-    // Watches by index whose creation has no response yet, in order. The invalid one comes last.
+    // Watches by index whose creation has no response yet, in order. The invalid ones come last.
     let mut uncreated: VecDeque<usize> = (0..watches.len()).collect();
     // Indexes of created watches by watch id.
     let mut ids: BTreeMap<i64, usize> = BTreeMap::new();
