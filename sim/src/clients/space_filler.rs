@@ -33,17 +33,22 @@ pub async fn run(context: RunContext, node: NodeId, number: u64) {
         let put = Request::Put(pb::PutRequest { key, value, ..Default::default() });
         match session.call(put).await {
             Some(Outcome::Failure(failure)) if failure.text == NO_SPACE => {
-                make_space(&context, &mut session, &prefix, &mut random).await;
+                context.count(Counter::RefusalsForSpace, 1);
+                make_space(&mut session, &prefix, &mut random).await;
             }
             Some(Outcome::Response(_)) => {}
             _ => session.next_member(),
         }
     }
+    // The last writes may have used the quota up.
+    while !make_space(&mut session, &prefix, &mut random).await && !context.is_broken() {
+        SimRuntime::sleep(PAUSE).await;
+    }
 }
 
-/// Deletes the client's keys, and compacts if nobody else does. Both must be possible without space.
-async fn make_space(context: &RunContext, session: &mut Session, prefix: &str, random: &mut RandomStream) {
-    context.count(Counter::RefusalsForSpace, 1);
+/// Deletes the client's keys, and compacts if nobody else does. Both must be possible without space. Returns whether
+/// both are done.
+async fn make_space(session: &mut Session, prefix: &str, random: &mut RandomStream) -> bool {
     let mut end = prefix.as_bytes().to_vec();
     end.pop();
     end.push(b'0');
@@ -53,12 +58,17 @@ async fn make_space(context: &RunContext, session: &mut Session, prefix: &str, r
         ..Default::default()
     };
     let Some(Outcome::Response(deleted)) = session.call(Request::DeleteRange(delete)).await else {
-        return session.next_member();
+        session.next_member();
+        return false;
     };
     if random.coin() {
         session.next_member();
     }
     let compact = pb::CompactionRequest { revision: deleted.revision(), physical: false };
     // Another client may have compacted further.
-    let _ = session.call(Request::Compact(compact)).await;
+    match session.call(Request::Compact(compact)).await {
+        Some(Outcome::Response(_)) => true,
+        Some(Outcome::Failure(failure)) => failure.text.ends_with("has been compacted"),
+        _ => false,
+    }
 }

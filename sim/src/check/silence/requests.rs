@@ -48,6 +48,8 @@ struct OpenRequest {
     awaited: Awaited,
     /// The first and the last end of later writes at the same member that have succeeded without a gap.
     overtaken_ns: Option<(u64, u64)>,
+    /// The first check after the client has given up.
+    given_up_ns: Option<u64>,
 }
 
 impl OpenRequest {
@@ -72,8 +74,10 @@ impl Requests {
     /// A client sent a request to `member`.
     pub fn began(&mut self, time_ns: u64, client: u64, member: u32, awaited: Awaited) -> RequestNumber {
         self.last += 1;
-        self.open
-            .insert(self.last, OpenRequest { client, member, sent_ns: time_ns, awaited, overtaken_ns: None });
+        self.open.insert(
+            self.last,
+            OpenRequest { client, member, sent_ns: time_ns, awaited, overtaken_ns: None, given_up_ns: None },
+        );
         self.last
     }
 
@@ -160,7 +164,12 @@ impl Requests {
     pub fn check(&mut self, history: &History, faults: &ActiveFaults, time_ns: u64) -> Checked {
         self.check_deadlines(faults, time_ns)?;
         self.open.retain(|_, open| match &open.awaited {
-            Awaited::Leave(acquire) => lock::is_queued(history, acquire),
+            Awaited::Leave(acquire) => {
+                // The member may grant the lock before the cancellation arrives. The key then stays, as in etcd.
+                let is_recent =
+                    time_ns <= *open.given_up_ns.get_or_insert(time_ns) + faults.timing().delay_ns();
+                lock::is_queued(history, acquire) && !(is_recent && lock::is_wait_over(history, acquire))
+            }
             _ => true,
         });
         let Some(calm_ns) = faults.calm_since().filter(|calm_ns| *calm_ns <= time_ns) else {
