@@ -4,9 +4,11 @@
 mod deprecated;
 pub use deprecated::*;
 
+mod command_line;
 mod logging;
 mod notify;
 mod run;
+mod supervise;
 mod util;
 
 pub use crate::config::arguments::read;
@@ -14,4 +16,9 @@ pub use crate::config::options::{Options, parse};
 pub use crate::config::values::FlagValues;
 pub use run::main;
 #[cfg(mutants)]
-pub use util::{UtilHost, run_util};
+pub use {
+    command_line::{Printed, read_command_line},
+    logging::open_log,
+    supervise::supervise,
+    util::{UtilHost, run_util},
+};

@@ -3,16 +3,15 @@
 use std::os::unix::process::CommandExt;
 use std::process::{Command, ExitCode};
 
-use futures_util::FutureExt;
-use tokio::signal::unix::{Signal, SignalKind, signal};
+use futures_util::{Stream, stream};
+use tokio::signal::unix::{SignalKind, signal};
 
-use super::notify::{READY, STOPPING, notify};
+use super::command_line::{Printed, read_command_line};
+use super::notify::notify;
+use super::supervise::supervise;
 use super::{logging, util};
-use crate::config::flags;
-use crate::embed::{Config, Error, Exit, GIT_SHA, Member, VERSION};
+use crate::embed::{Config, Exit, Member};
 use crate::os::{OsHost, set_trace_file};
-use crate::runtime::{Either, select};
-use crate::types::limits::ETCD_VERSION;
 
 /// Runs the program. Exit codes: 0 after a graceful stop, 1 if the member could not start or failed,
 /// 2 for an invalid command line.
@@ -24,50 +23,18 @@ pub fn main() -> ExitCode {
     if let Some(("util", rest)) = arguments.split_first().map(|(first, rest)| (first.as_str(), rest)) {
         return util::run(rest);
     }
-    let values = <Config>::values(arguments, variables.collect());
-    if values.is_on("help") {
-        print!("{}", flags::help());
-        return ExitCode::SUCCESS;
+    match read_command_line(OsHost, arguments, variables.collect()).map(start) {
+        Ok(Ok(())) => ExitCode::SUCCESS,
+        Ok(Err(error)) => {
+            eprintln!("etched: {error}");
+            ExitCode::FAILURE
+        }
+        Err(Printed { code, out, errors }) => {
+            eprint!("{errors}");
+            print!("{out}");
+            ExitCode::from(code)
+        }
     }
-    if values.is_on("version") {
-        print!("{}", version());
-        return ExitCode::SUCCESS;
-    }
-    match Config::from_values(OsHost, &values) {
-        Ok(config) if values.is_on("check-config") => check(&config),
-        Ok(config) => start(config).map_or_else(|error| fail(1, &error), |()| ExitCode::SUCCESS),
-        Err(error) => refuse(&error),
-    }
-}
-
-fn check(config: &Config) -> ExitCode {
-    for warning in &config.options.warnings {
-        eprintln!("etched: warning: {warning}");
-    }
-    if let Err(error) = config.check() {
-        return refuse(&error);
-    }
-    println!("the configuration is valid");
-    ExitCode::SUCCESS
-}
-
-/// Prints the problems of a configuration.
-fn refuse(error: &Error) -> ExitCode {
-    fail(2, &error.to_string().replace('\n', "\netched: "))
-}
-
-fn fail(code: u8, error: &str) -> ExitCode {
-    eprintln!("etched: {error}");
-    ExitCode::from(code)
-}
-
-/// The lines of `etcd --version`, and Etched's own version.
-fn version() -> String {
-    let (os, arch) = (std::env::consts::OS, std::env::consts::ARCH);
-    format!(
-        "etcd Version: {ETCD_VERSION}\nGit SHA: {GIT_SHA}\nGo Version: none (Rust)\nGo OS/Arch: {os}/{arch}\n\
-         Etched Version: {VERSION}\n"
-    )
 }
 
 fn start(config: Config) -> Result<(), String> {
@@ -80,7 +47,11 @@ fn start(config: Config) -> Result<(), String> {
     // This thread only waits for signals and for the member.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|error| format!("cannot start the async runtime: {error}"))?;
-    match runtime.block_on(supervise(config))? {
+    let supervised = async {
+        let signals = stop_signals().map_err(|error| format!("cannot handle signals: {error}"))?;
+        supervise(&Member::start(config), signals, notify).await
+    };
+    match runtime.block_on(supervised)? {
         Exit::Stopped | Exit::Removed => Ok(()),
         Exit::Restart => Err(start_again()),
     }
@@ -95,55 +66,14 @@ fn start_again() -> String {
     format!("cannot start again: {error}; start this member with the same flags")
 }
 
-/// Runs the member until it ends or a signal stops it, and keeps the service manager informed.
-async fn supervise(config: Config) -> Result<Exit, String> {
-    let mut signals = StopSignals::subscribe()?;
-    let member = Member::start(config);
-    let running = async {
-        if member.ready().await.is_ok() {
-            notify(READY);
-        }
-        member.stopping().await
+/// SIGTERM and SIGINT from now on.
+fn stop_signals() -> std::io::Result<impl Stream<Item = &'static str> + Unpin> {
+    let named = |kind, name| {
+        let received = signal(kind);
+        received.map(|mut it| stream::poll_fn(move |cx| it.poll_recv(cx).map(|got| got.map(|()| name))))
     };
-    match select(signals.next(), running).await {
-        Either::First(signal) => {
-            tracing::info!(signal, "received signal; shutting down");
-            notify(STOPPING);
-            // A recovery may take long, and is as safe to cut short as by a crash.
-            if member.node().now_or_never().is_none() {
-                return Ok(Exit::Stopped);
-            }
-        }
-        Either::Second(Ok(Exit::Restart)) => {}
-        Either::Second(_) => notify(STOPPING),
-    }
-    match select(signals.next(), member.stop()).await {
-        Either::First(again) => {
-            Err(format!("received a second signal ({again}) during shutdown; stopped immediately"))
-        }
-        Either::Second(end) => end.map_err(|error| error.to_string()),
-    }
-}
-
-/// SIGTERM and SIGINT. A signal that arrives between two calls of `next` is kept.
-struct StopSignals {
-    terminate: Signal,
-    interrupt: Signal,
-}
-
-impl StopSignals {
-    fn subscribe() -> Result<StopSignals, String> {
-        let handle = |kind| signal(kind).map_err(|error| format!("cannot handle signals: {error}"));
-        Ok(StopSignals {
-            terminate: handle(SignalKind::terminate())?,
-            interrupt: handle(SignalKind::interrupt())?,
-        })
-    }
-
-    async fn next(&mut self) -> &'static str {
-        match select(self.terminate.recv(), self.interrupt.recv()).await {
-            Either::First(_) => "terminated",
-            Either::Second(_) => "interrupt",
-        }
-    }
+    Ok(stream::select(
+        named(SignalKind::terminate(), "terminated")?,
+        named(SignalKind::interrupt(), "interrupt")?,
+    ))
 }

@@ -12,6 +12,7 @@ mod os_host;
 
 pub use crate::os::OsHost;
 pub use config::Config;
+pub use directories::{Claim, check as check_directories, knows_its_cluster};
 pub use end::{Error, Exit};
 pub use host::{DataDirectory, Host, PlainDirectory, Workers};
 pub(crate) use lifecycle::{GIT_SHA, VERSION};

@@ -14,19 +14,19 @@ use crate::runtime::Task;
 use crate::tls::SecureListener;
 
 impl Host for OsHost {
-    type Directory = Claim;
+    type Directory = Claim<OsHost>;
     type Workers = ConnectionThreads;
 
     fn knows_its_cluster(&self, data_dir: &Path) -> bool {
-        directories::knows_its_cluster(data_dir)
+        directories::knows_its_cluster(self, data_dir)
     }
 
     fn check_directories(&self, options: &Options) -> Result<(), String> {
-        directories::check(options)
+        directories::check(self, options)
     }
 
-    async fn claim(&self, options: &Options) -> Result<Claim, String> {
-        Claim::take(options).await
+    async fn claim(&self, options: &Options) -> Result<Self::Directory, String> {
+        Claim::take(self, options).await
     }
 
     fn launch<T: Send + 'static>(

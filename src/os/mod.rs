@@ -4,6 +4,7 @@
 mod connection_threads;
 mod disk;
 mod dns;
+mod file_system;
 mod group;
 mod host;
 mod memory;
@@ -27,7 +28,6 @@ pub(crate) use group::launch;
 pub use host::OsHost;
 pub use net::{OsListener, OsNet, OsStream};
 pub use open_files::raise_open_file_limit;
-pub(crate) use read_only::PathLock;
 pub use read_only::{OverlayFile, is_locked};
 pub use trace::{machine_time, set_trace_file};
 

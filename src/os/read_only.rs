@@ -16,7 +16,13 @@ pub type OverlayFile = Overlay<ReadOnlyFile>;
 impl OverlayFile {
     /// Opens an existing file.
     pub fn open(path: &Path) -> io::Result<OverlayFile> {
-        Overlay::new(ReadOnlyFile(std::fs::OpenOptions::new().read(true).open(path)?))
+        Overlay::new(ReadOnlyFile::open(path)?)
+    }
+}
+
+impl ReadOnlyFile {
+    pub(super) fn open(path: &Path) -> io::Result<ReadOnlyFile> {
+        std::fs::OpenOptions::new().read(true).open(path).map(ReadOnlyFile)
     }
 }
 
@@ -46,13 +52,13 @@ pub fn is_locked(path: &Path) -> bool {
 
 /// An exclusive lock on a file or folder, which stays as it is. Dropping it releases the lock.
 #[derive(Debug)]
-pub(crate) struct PathLock {
+pub struct PathLock {
     _file: ReadOnlyFile,
 }
 
 impl PathLock {
     /// `None` if another process holds the lock.
-    pub fn take(path: &Path) -> io::Result<Option<PathLock>> {
+    pub(super) fn take(path: &Path) -> io::Result<Option<PathLock>> {
         // NFS locks only files that are open for writing.
         let is_file = path.is_file();
         let file = std::fs::OpenOptions::new().read(true).write(is_file).open(path)?;

@@ -81,7 +81,7 @@ const COMMANDS: [&str; 11] = [
     "'ulimit ",
     "'openssl ",
     "'--name=",
-    "move_aside(&",
+    ".move_aside(",
 ];
 
 /// The Rust files below `folder`, with their paths from there.

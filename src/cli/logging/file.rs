@@ -1,43 +1,40 @@
 //! A log file, which can begin anew when it is full. Names are those of the Go library lumberjack: `etcd.log` becomes
 //! `etcd-2026-01-31T12-00-00.000.log`.
 
-use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use crate::config::log::Rotation;
-use crate::os::OsRuntime;
-use crate::runtime::{Runtime, WallTime};
+use crate::runtime::{FileSystem, Runtime, WallTime};
 
 /// The form of the time in names. A `0` stands for any digit.
 const TIME: &str = "0000-00-00T00-00-00.000";
 const DAY_NS: i128 = 86_400_000_000_000;
 
 /// See the head of this file.
-pub struct LogFile {
+pub struct LogFile<H: FileSystem> {
+    host: H,
     path: PathBuf,
     rotation: Option<Rotation>,
-    file: Box<dyn Write + Send>,
+    file: H::Appender,
     length: u64,
 }
 
-impl LogFile {
+impl<H: FileSystem> LogFile<H> {
     /// Opens the file to append to it. Creates it and its directory if they are missing.
-    pub fn open(path: &Path, rotation: Option<Rotation>) -> io::Result<LogFile> {
-        path.parent().map_or(Ok(()), fs::create_dir_all)?;
+    pub fn open(host: &H, path: &Path, rotation: Option<Rotation>) -> io::Result<Self> {
+        path.parent().map_or(Ok(()), |folder| host.create_folder(folder, 0o777))?;
         // As in etcd, where lumberjack keeps its files private.
         let mode = if rotation.is_some() { 0o600 } else { 0o644 };
-        let file = OpenOptions::new().append(true).create(true).mode(mode).open(path)?;
-        let length = file.metadata()?.len();
-        Ok(LogFile { path: path.to_owned(), rotation, file: Box::new(file), length })
+        let (file, length) = host.append(path, mode)?;
+        Ok(LogFile { host: host.clone(), path: path.to_owned(), rotation, file, length })
     }
 
     /// Gives the full file another name, begins a new one and removes old ones.
     fn begin_anew(&mut self, rotation: Rotation) -> io::Result<()> {
-        let now = OsRuntime::wall_time().0;
-        fs::rename(&self.path, self.full_path(&time(now)))?;
-        *self = LogFile::open(&self.path, self.rotation)?;
+        let now = H::Runtime::wall_time().0;
+        self.host.rename(&self.path, &self.full_path(&time(now)))?;
+        *self = LogFile::open(&self.host, &self.path, self.rotation)?;
         let mut times = self.full_files()?;
         times.sort_unstable_by(|a, b| b.cmp(a));
         let oldest = if rotation.max_days == 0 {
@@ -48,7 +45,7 @@ impl LogFile {
         let max_files = if rotation.max_files == 0 { usize::MAX } else { rotation.max_files };
         for (newer, time) in times.iter().enumerate() {
             if newer >= max_files || *time < oldest {
-                fs::remove_file(self.full_path(time))?;
+                self.host.remove_file(&self.full_path(time))?;
             }
         }
         Ok(())
@@ -72,8 +69,8 @@ impl LogFile {
         let (name, extension) = self.name();
         let folder = self.path.parent().filter(|folder| !folder.as_os_str().is_empty());
         let mut times = Vec::new();
-        for entry in fs::read_dir(folder.unwrap_or(Path::new(".")))? {
-            let file = entry?.file_name().to_string_lossy().into_owned();
+        for path in self.host.list(folder.unwrap_or(Path::new(".")))? {
+            let file = path.file_name().unwrap_or_default().to_string_lossy();
             let time = file.strip_prefix(&name).and_then(|rest| rest.strip_suffix(&extension));
             times.extend(time.filter(|time| is_time(time)).map(str::to_owned));
         }
@@ -81,7 +78,7 @@ impl LogFile {
     }
 }
 
-impl Write for LogFile {
+impl<H: FileSystem> Write for LogFile<H> {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         let length = self.length + line.len() as u64;
         if let Some(rotation) =
@@ -111,7 +108,10 @@ fn is_time(text: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
+    use crate::os::OsHost;
 
     #[test]
     fn a_full_file_is_renamed_and_old_ones_are_removed() {
@@ -123,7 +123,7 @@ mod tests {
             fs::write(folder.join(name), "x").expect("written");
         }
         let rotation = Rotation { max_bytes: 10, max_days: 30, max_files: 0 };
-        let mut file = LogFile::open(&folder.join("etcd.log"), Some(rotation)).expect("opened");
+        let mut file = LogFile::open(&OsHost, &folder.join("etcd.log"), Some(rotation)).expect("opened");
         file.write_all(b"123456\n").expect("written");
         file.write_all(b"abcdef\n").expect("written");
         let read = |name: &str| fs::read_to_string(folder.join(name));

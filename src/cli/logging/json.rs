@@ -10,11 +10,12 @@ use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields};
 use tracing_subscriber::registry::LookupSpan;
 
 use super::source_path;
-use crate::os::OsRuntime;
-use crate::runtime::Runtime;
+use crate::runtime::WallTime;
 
 /// The form of the lines.
-pub struct EtcdJson;
+pub struct EtcdJson {
+    pub clock: fn() -> WallTime,
+}
 
 /// The message and the other fields of a log event.
 struct Fields {
@@ -26,6 +27,9 @@ impl Fields {
     fn put(&mut self, field: &Field, value: Value) {
         if field.name() == "message" {
             self.message = value.as_str().map_or_else(|| value.to_string(), str::to_string);
+        } else if ["level", "ts", "caller", "msg"].contains(&field.name()) && !mutant!(FieldHidesLevel) {
+            // Of two equal keys, readers of JSON keep the last one.
+            self.others.insert(format!("field-{}", field.name()), value);
         } else {
             self.others.insert(field.name().replace('_', "-"), value);
         }
@@ -60,7 +64,7 @@ where
         let mut fields = Fields { message: String::new(), others: Map::new() };
         event.record(&mut fields);
         let level = metadata.level().as_str().to_ascii_lowercase();
-        let time = OsRuntime::wall_time().to_string();
+        let time = (self.clock)().to_string();
         let file = source_path::shortened(metadata.file().unwrap_or("")).trim_start_matches("src/");
         let line = metadata.line().unwrap_or(0);
         let message = Value::from(fields.message);
@@ -69,5 +73,27 @@ where
             write!(out, ",{}:{value}", Value::from(name))?;
         }
         writeln!(out, "}}")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::cli::logging::open_log;
+    use crate::config::log::{LogOutput, LogSettings};
+    use crate::os::OsHost;
+
+    #[test]
+    fn a_field_does_not_hide_the_level_of_its_line() {
+        let path = std::env::temp_dir().join(format!("etched-{}-fields.log", std::process::id()));
+        let settings = LogSettings { outputs: vec![LogOutput::File(path.clone())], ..LogSettings::default() };
+        let log = open_log(&OsHost, &settings).expect("writable");
+        tracing::dispatcher::with_default(&log, || tracing::warn!(level = 2, msg = "other", "raised"));
+        let line: serde_json::Value =
+            serde_json::from_slice(&std::fs::read(&path).expect("there")).expect("JSON");
+        std::fs::remove_file(path).expect("removed");
+        assert_eq!(
+            (&line["level"], &line["msg"], &line["field-level"]),
+            (&"warn".into(), &"raised".into(), &2.into())
+        );
     }
 }

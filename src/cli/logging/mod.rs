@@ -8,29 +8,38 @@ mod source_path;
 
 use std::sync::Mutex;
 
+use tracing::Dispatch;
 use tracing_subscriber::EnvFilter;
+use tracing_subscriber::util::SubscriberInitExt;
 
 use json::EtcdJson;
 use outputs::Outputs;
 pub use panic::abort_on_panic;
 
 use crate::config::log::LogSettings;
+use crate::os::OsHost;
+use crate::runtime::{FileSystem, Runtime};
 
 /// Starts logging. Errors: a file that cannot be written, in one line.
 pub fn start(settings: &LogSettings) -> Result<(), String> {
+    // Fails if a test has already set a subscriber.
+    let _ = open_log(&OsHost, settings)?.try_init();
+    Ok(())
+}
+
+/// The subscriber that writes the log on `host`. Errors: as for [`start`].
+pub fn open_log<H: FileSystem>(host: &H, settings: &LogSettings) -> Result<Dispatch, String> {
     let level = match settings.level.as_str() {
         "panic" | "fatal" => "error",
         other => other,
     };
-    let outputs = Mutex::new(Outputs::open(settings)?);
+    let outputs = Mutex::new(Outputs::open(host, settings)?);
     let subscriber = tracing_subscriber::fmt().with_env_filter(filter(level)).with_writer(outputs);
-    // Fails if a test has already set a subscriber.
-    let _ = if settings.is_json {
-        subscriber.event_format(EtcdJson).try_init()
+    Ok(if settings.is_json {
+        subscriber.event_format(EtcdJson { clock: H::Runtime::wall_time }).into()
     } else {
-        subscriber.with_ansi(false).try_init()
-    };
-    Ok(())
+        subscriber.with_ansi(false).into()
+    })
 }
 
 /// openraft logs in its own terms, so its errors are enough for operators. Its module `raft_inner` calls each request
@@ -46,7 +55,7 @@ mod tests {
 
     use super::*;
     use crate::os::OsRuntime;
-    use crate::runtime::{Runtime, catch};
+    use crate::runtime::catch;
 
     /// Set for the child process, which runs the same test.
     const PANICS: &str = "ETCHED_TEST_PANICS";

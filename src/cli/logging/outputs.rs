@@ -4,19 +4,20 @@ use std::io::{self, Write};
 
 use super::file::LogFile;
 use crate::config::log::{LogOutput, LogSettings};
+use crate::runtime::FileSystem;
 
 /// Writes each line to every output.
 pub struct Outputs(Vec<Box<dyn Write + Send>>);
 
 impl Outputs {
     /// Errors: a file that cannot be written.
-    pub fn open(settings: &LogSettings) -> Result<Outputs, String> {
+    pub fn open(host: &impl FileSystem, settings: &LogSettings) -> Result<Outputs, String> {
         let open = |output: &LogOutput| -> Result<Box<dyn Write + Send>, String> {
             Ok(match output {
                 LogOutput::Stderr => Box::new(io::stderr()),
                 LogOutput::Stdout => Box::new(io::stdout()),
                 LogOutput::File(path) => {
-                    Box::new(LogFile::open(path, settings.rotation).map_err(|error| {
+                    Box::new(LogFile::open(host, path, settings.rotation).map_err(|error| {
                         format!("--log-outputs: cannot write {}: {error}; give another path", path.display())
                     })?)
                 }

@@ -11,6 +11,7 @@ use super::{DumpError, Lines, folder};
 use crate::checkpoint::{DIRECTORY, FILE, Row, read_rows};
 use crate::codec::membership as memberships;
 use crate::codec::meta::Meta;
+use crate::runtime::Overlay;
 use crate::types::{KeyValue, LeaseRecord};
 
 /// Writes one line for each row. `directory` is a data directory or its `checkpoint` folder.
@@ -26,7 +27,7 @@ pub(super) fn dump<W: Write>(
         )));
     }
     let path = folder(host, directory, DIRECTORY).join(FILE);
-    let file = host.open_file(&path).map_err(|error| {
+    let file = host.open_file(&path).and_then(Overlay::new).map_err(|error| {
         let path = path.display();
         DumpError::Input(format!(
             "cannot read {path}: {error}; a member creates it with its first checkpoint"

@@ -64,8 +64,9 @@ fn generations(host: &impl UtilHost, folder: &Path) -> Result<Vec<u64>, DumpErro
         let message = format!("cannot list {}: {error}; give a member's data directory", folder.display());
         DumpError::Input(message)
     };
-    let names = host.list(folder).map_err(failed)?;
-    let mut generations: Vec<u64> = names.iter().filter_map(|name| parse_segment_name(name)).collect();
+    let paths = host.list(folder).map_err(failed)?;
+    let names = paths.iter().filter_map(|path| path.file_name()?.to_str());
+    let mut generations: Vec<u64> = names.filter_map(parse_segment_name).collect();
     if generations.is_empty() {
         let message = format!("{} holds no log; give a member's data directory", folder.display());
         return Err(DumpError::Input(message));

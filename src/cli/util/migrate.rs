@@ -53,7 +53,7 @@ pub(super) async fn run(host: &impl UtilHost, arguments: &[&str]) -> Result<Stri
 
 /// The files in `folder` with this extension, in order.
 fn files_in(host: &impl UtilHost, folder: &Path, extension: &str) -> std::io::Result<Vec<PathBuf>> {
-    let mut files: Vec<PathBuf> = host.list(folder)?.iter().map(|name| folder.join(name)).collect();
+    let mut files = host.list(folder)?;
     files.retain(|path| path.extension().is_some_and(|found| found == extension));
     files.sort();
     Ok(files)

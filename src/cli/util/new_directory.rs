@@ -5,7 +5,7 @@ use super::host::UtilHost;
 use crate::backup::Content;
 use crate::config::options::{self, Options};
 use crate::config::{arguments, member_list};
-use crate::embed::DataDirectory;
+use crate::embed::{DataDirectory, directories};
 use crate::node::{Restored, restore};
 
 /// The flag that names the directory.
@@ -33,7 +33,7 @@ pub(super) fn options(host: &impl UtilHost, given: &Given) -> Result<Options, St
     let mut options = options::parse_for(&values, host.processors(), |_| false)
         .map_err(|problems| problems.join("\netched util: "))?;
     host.adjust(&mut options);
-    if host.is_unused(&options.data_dir) { Ok(options) } else { Err(not_empty(&options)) }
+    if directories::is_unused(host, &options.data_dir) { Ok(options) } else { Err(not_empty(&options)) }
 }
 
 fn not_empty(options: &Options) -> String {
@@ -70,7 +70,7 @@ pub(super) async fn write<H: UtilHost>(
     let (revision, path) = (content.revision, options.data_dir.display());
     let mut claim = host.claim(options).await?;
     // Another process may have used the directory while the data was read.
-    if host.has_member(&options.data_dir) {
+    if directories::has_member(host, &options.data_dir) {
         return Err(not_empty(options));
     }
     let restored = restore::<H::Runtime>(&claim.arrange()?, &options.node, content).await;

@@ -7,6 +7,7 @@ use super::host::UtilHost;
 use super::new_directory::{self, DATA_DIR};
 use crate::backup::DEFAULT_BUMP;
 use crate::config::member_list;
+use crate::embed::directories;
 use crate::node::{InitialMember, Survivor, migration, shell_word};
 use crate::runtime::{Disk, DiskOf, Runtime};
 use crate::wal::{Repair, WalError, repair};
@@ -29,7 +30,7 @@ pub(super) async fn run(host: &impl UtilHost, arguments: &[&str]) -> Result<Stri
 
 /// The data directory of a member.
 fn open<H: UtilHost>(host: &H, path: &str) -> Result<DiskOf<H>, String> {
-    host.directory(&host.stopped_member(Path::new(path))?)
+    host.directory(&directories::stopped_member(host, Path::new(path))?)
         .map_err(|error| format!("cannot open {path}: {error}"))
 }
 

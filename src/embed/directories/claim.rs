@@ -4,97 +4,101 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use super::files::Files;
 use super::layout::{CONTACTS, IDENTITY, LOCK, Layout, NAMES};
-use super::{etcd, files, inspect, log, owner};
+use super::{etcd, inspect, log, owner, unusable};
 use crate::config::options::Options;
 use crate::embed::DataDirectory;
-use crate::os::{OsDisk, OsRuntime, PathLock};
-use crate::runtime::{Disk, Runtime};
+use crate::runtime::{Disk, DiskOf, FileSystem, Runtime};
 use crate::{checkpoint, wal};
 
 /// Time for a member that is just ending.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(3);
 const LOCK_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Directories that no other process uses. Unless [`Claim::keep`] is called, dropping it removes what the start has
+/// Directories that no other process uses. Unless [`DataDirectory::keep`] is called, dropping it removes what the start has
 /// created: folders, automatic certificates, and all of a member that was not there before.
-pub struct Claim {
+pub struct Claim<H: FileSystem> {
     /// Declared first, so that it is dropped under the locks.
-    created: Created,
-    layout: Layout,
+    created: Created<H>,
+    layout: Layout<H>,
     /// The log's folder if it is outside the data directory.
     log: Option<PathBuf>,
     sync: bool,
     /// The lock that released builds take. The node takes it over.
-    lock_file: Option<PathLock>,
-    _folder_locks: Vec<PathLock>,
+    lock_file: Option<H::Lock>,
+    _folder_locks: Vec<H::Lock>,
 }
 
-impl Claim {
+impl<H: FileSystem> Claim<H> {
     /// Errors: a directory that this member must not use, in one line.
-    pub(crate) async fn take(options: &Options) -> Result<Claim, String> {
-        let (top, sync) = (&options.data_dir, options.node.sync);
-        let mut created = Created::default();
+    pub async fn take(host: &H, options: &Options) -> Result<Self, String> {
+        let (files, top, sync) = (&Files::new(host), &options.data_dir, options.node.sync);
+        let mut created = Created::new(files);
         created.folder(top, sync).map_err(|error| unusable(top, &error))?;
-        let mut locks = vec![lock(top, top, "data-dir").await?];
-        let lock_file =
-            match [top.join(LOCK), top.join(super::MEMBER).join(LOCK)].iter().find(|it| it.exists()) {
-                Some(file) => Some(lock(file, top, "data-dir").await?),
-                None => None,
-            };
-        let (mut layout, mut log) = inspect(options)?;
+        let mut locks = vec![lock(host, top, top, "data-dir").await?];
+        let lock_files = [top.join(LOCK), top.join(super::MEMBER).join(LOCK)];
+        let lock_file = match lock_files.iter().find(|file| files.exists(file)) {
+            Some(file) => Some(lock(host, file, top, "data-dir").await?),
+            None => None,
+        };
+        let (mut layout, mut log) = inspect(files, options)?;
         if layout.is_half_moved() {
             layout.arrange().map_err(|error| unusable(top, &error))?;
-            (layout, log) = inspect(options)?;
+            (layout, log) = inspect(files, options)?;
         }
         if let Some(log) = &log {
             created.folder(log, sync).map_err(|error| unusable_log(log, &error))?;
-            if !files::is_same(log, top) {
-                locks.push(lock(log, log, "wal-dir").await?);
+            if !files.is_same(log, top) {
+                locks.push(lock(host, log, log, "wal-dir").await?);
             }
         }
-        created.folders.extend(absent([top.join("fixtures"), layout.member.clone()]));
-        created.paths.extend(absent(["fixtures/client", "fixtures/peer"].map(|name| top.join(name))));
+        created.folders.extend(absent(files, [top.join("fixtures"), layout.member.clone()]));
+        created.paths.extend(absent(files, ["fixtures/client", "fixtures/peer"].map(|name| top.join(name))));
         Ok(Claim { created, layout, log, sync, lock_file, _folder_locks: locks })
     }
 }
 
-impl DataDirectory for Claim {
-    type Disk = OsDisk;
+impl<H: FileSystem> DataDirectory for Claim<H> {
+    type Disk = DiskOf<H>;
 
-    fn disks(&self) -> Result<(OsDisk, OsDisk), String> {
-        let top = &self.layout.top;
-        let disk = OsDisk::open(top, self.sync).map_err(|error| unusable(top, &error))?;
+    fn disks(&self) -> Result<(DiskOf<H>, DiskOf<H>), String> {
+        let (host, top) = (&self.layout.files.host, &self.layout.top);
+        let disk = host.disk(top, self.sync).map_err(|error| unusable(top, &error))?;
         let root = if self.layout.root() == top { disk } else { disk.subdirectory(super::MEMBER) };
         let log = match &self.log {
-            Some(log) => OsDisk::open(log, self.sync).map_err(|error| unusable_log(log, &error))?,
+            Some(log) => host.disk(log, self.sync).map_err(|error| unusable_log(log, &error))?,
             None => root.subdirectory(wal::DIRECTORY),
         };
         Ok((root, log))
     }
 
     /// Bars etcd, too.
-    fn arrange(&mut self) -> Result<OsDisk, String> {
-        let Layout { top, member, .. } = &self.layout;
+    fn arrange(&mut self) -> Result<DiskOf<H>, String> {
+        let Layout { files, top, member, .. } = &self.layout;
         let log = self.log.clone().unwrap_or_else(|| member.join(wal::DIRECTORY));
         // Not `has_member`: data that has lost its identity must survive, too.
         let root = self.layout.root();
-        let has_data = files::has_log(&log) || files::has_log(&root.join(wal::DIRECTORY));
+        let has_data = files.has_log(&log) || files.has_log(&root.join(wal::DIRECTORY));
         if !has_data
             && !self.layout.has_member()
-            && !root.join(checkpoint::DIRECTORY).join(checkpoint::FILE).exists()
+            && !files.exists(&root.join(checkpoint::DIRECTORY).join(checkpoint::FILE))
         {
             let inner =
                 NAMES.into_iter().rev().chain([owner::LOG_ID, etcd::BAR]).map(|name| member.join(name));
             let others = NAMES.map(|name| top.join(name)).into_iter().chain([log.join(owner::FILE)]);
-            self.created.paths.extend(absent(inner.chain(others)));
+            self.created.paths.extend(absent(files, inner.chain(others)));
             self.created.log = Some(log);
         }
         let failed = |error| unusable(top, &error);
-        let disk = OsDisk::open(member, self.sync).map_err(failed)?;
-        etcd::bar(member).and_then(|()| self.layout.arrange()).map_err(failed)?;
+        files.create_folder(member).map_err(failed)?;
+        if self.sync {
+            files.sync_name(member).map_err(failed)?;
+        }
+        let disk = files.host.disk(member, self.sync).map_err(failed)?;
+        etcd::bar(files, member).and_then(|()| self.layout.arrange()).map_err(failed)?;
         if let Some(log) = &self.log {
-            log::attach(member, log).map_err(|error| unusable_log(log, &error))?;
+            log::attach(files, member, log).map_err(|error| unusable_log(log, &error))?;
         }
         self.lock_file = None;
         Ok(disk)
@@ -102,11 +106,11 @@ impl DataDirectory for Claim {
 
     async fn discard_member(&mut self) -> Result<(), String> {
         self.arrange()?;
-        let inner = |name| self.layout.member.join(name);
+        let (files, inner) = (&self.layout.files, |name| self.layout.member.join(name));
         let paths = [checkpoint::DIRECTORY, wal::NEWEST_SEGMENT].map(inner).into_iter();
         let mut paths =
-            paths.chain(files::log_files(&inner(wal::DIRECTORY))).chain([CONTACTS, IDENTITY].map(inner));
-        let removed = paths.try_for_each(|path| files::remove(&path).and_then(|()| files::sync_name(&path)));
+            paths.chain(files.log_files(&inner(wal::DIRECTORY))).chain([CONTACTS, IDENTITY].map(inner));
+        let removed = paths.try_for_each(|path| files.remove(&path).and_then(|()| files.sync_name(&path)));
         removed.map_err(|error| unusable(&self.layout.top, &error))
     }
 
@@ -119,13 +123,6 @@ impl DataDirectory for Claim {
     }
 }
 
-fn unusable(top: &Path, error: &io::Error) -> String {
-    format!(
-        "cannot use data directory {}: {error}; check the path of --data-dir, its permissions and its free space",
-        top.display()
-    )
-}
-
 fn unusable_log(log: &Path, error: &io::Error) -> String {
     format!(
         "--wal-dir: cannot use {} for the log: {error}; check the path, its permissions and its free space",
@@ -134,12 +131,12 @@ fn unusable_log(log: &Path, error: &io::Error) -> String {
 }
 
 /// Locks `path`, which stands for the `folder` that `flag` names.
-async fn lock(path: &Path, folder: &Path, flag: &str) -> Result<PathLock, String> {
-    let (deadline, folder) = (OsRuntime::now() + LOCK_TIMEOUT, folder.display());
+async fn lock<H: FileSystem>(host: &H, path: &Path, folder: &Path, flag: &str) -> Result<H::Lock, String> {
+    let (deadline, folder) = (H::Runtime::now() + LOCK_TIMEOUT, folder.display());
     loop {
-        match PathLock::take(path).map_err(|error| format!("--{flag}: cannot lock {folder}: {error}"))? {
+        match host.lock(path).map_err(|error| format!("--{flag}: cannot lock {folder}: {error}"))? {
             Some(lock) => return Ok(lock),
-            None if OsRuntime::now() < deadline => OsRuntime::sleep(LOCK_INTERVAL).await,
+            None if H::Runtime::now() < deadline => H::Runtime::sleep(LOCK_INTERVAL).await,
             None => {
                 return Err(format!(
                     "directory {folder} is in use by another process; stop the process or change --{flag}"
@@ -149,13 +146,16 @@ async fn lock(path: &Path, folder: &Path, flag: &str) -> Result<PathLock, String
     }
 }
 
-fn absent(paths: impl IntoIterator<Item = PathBuf>) -> impl Iterator<Item = PathBuf> {
-    paths.into_iter().filter(|path| !files::is_present(path))
+fn absent(
+    files: &Files<impl FileSystem>,
+    paths: impl IntoIterator<Item = PathBuf>,
+) -> impl Iterator<Item = PathBuf> {
+    paths.into_iter().filter(|path| !files.is_present(path))
 }
 
 /// What was not there before the start.
-#[derive(Default)]
-struct Created {
+struct Created<H: FileSystem> {
+    files: Files<H>,
     is_kept: bool,
     /// A folder that had no segments.
     log: Option<PathBuf>,
@@ -165,26 +165,32 @@ struct Created {
     folders: Vec<PathBuf>,
 }
 
-impl Created {
+impl<H: FileSystem> Created<H> {
+    fn new(files: &Files<H>) -> Self {
+        Created { files: files.clone(), is_kept: false, log: None, paths: Vec::new(), folders: Vec::new() }
+    }
+
     fn folder(&mut self, path: &Path, sync: bool) -> io::Result<()> {
-        let missing: Vec<PathBuf> = absent(path.ancestors().map(Path::to_path_buf)).collect();
+        let missing: Vec<PathBuf> = absent(&self.files, path.ancestors().map(Path::to_path_buf)).collect();
         self.folders.extend(missing.into_iter().rev());
-        OsDisk::open(path, sync).map(drop)
+        self.files.create_folder(path)?;
+        if sync { self.files.sync_path(path) } else { Ok(()) }
     }
 }
 
-impl Drop for Created {
+impl<H: FileSystem> Drop for Created<H> {
     fn drop(&mut self) {
         if self.is_kept {
             return;
         }
-        let segments = self.log.as_deref().map(files::log_files).unwrap_or_default();
+        let files = &self.files;
+        let segments = self.log.as_deref().map(|log| files.log_files(log)).unwrap_or_default();
         for path in segments.iter().chain(&self.paths) {
-            if let Err(error) = files::remove(path) {
+            if let Err(error) = files.remove(path) {
                 tracing::warn!(path = %path.display(), %error, "cannot remove a file of the refused start");
             }
         }
         // Fails for a folder into which somebody else has put a file.
-        self.folders.iter().rev().for_each(|folder| drop(std::fs::remove_dir(folder)));
+        self.folders.iter().rev().for_each(|folder| drop(files.remove_empty_folder(folder)));
     }
 }

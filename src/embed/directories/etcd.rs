@@ -3,10 +3,11 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::files::{self, move_aside, word};
+use super::files::{Files, word};
 use super::layout::Layout;
 use super::owner;
 use crate::node::shell_word;
+use crate::runtime::FileSystem;
 use crate::wal;
 
 /// etcd 3.4 to 3.7 need a folder of this name in `member/` before they touch anything else, whatever their flags are.
@@ -17,25 +18,27 @@ const BAR_TEXT: &str = "This is a member of Etched. etcd cannot read its data, a
                         etcdutl.\n";
 
 /// Keeps etcd from starting with the folder `member`.
-pub fn bar(member: &Path) -> io::Result<()> {
+pub fn bar(files: &Files<impl FileSystem>, member: &Path) -> io::Result<()> {
     let path = member.join(BAR);
-    if path.is_file() { Ok(()) } else { files::write(&path, BAR_TEXT.as_bytes()) }
+    if files.is_file(&path) { Ok(()) } else { files.write(&path, BAR_TEXT.as_bytes()) }
 }
 
-fn log_files(folder: &Path) -> Vec<PathBuf> {
-    files::list(folder, |name| name.ends_with(".wal") && name != owner::FILE)
+fn log_files(files: &Files<impl FileSystem>, folder: &Path) -> Vec<PathBuf> {
+    files.list(folder, |name| name.ends_with(".wal") && name != owner::FILE)
 }
 
 /// Errors: the data directory or `wal_dir` has data of etcd. `name` is the member's name.
-pub fn check(layout: &Layout, wal_dir: Option<&Path>, name: &str) -> Result<(), String> {
+pub fn check(layout: &Layout<impl FileSystem>, wal_dir: Option<&Path>, name: &str) -> Result<(), String> {
     let (snap, log, top) =
         (layout.member.join(BAR), layout.member.join(wal::DIRECTORY), layout.top.display());
-    let mut found = log_files(&log);
-    if !found.is_empty() && !files::has_log(&log) {
+    let files = &layout.files;
+    let mut found = log_files(files, &log);
+    if !found.is_empty() && !files.has_log(&log) {
         found = vec![log.clone()];
     }
-    let elsewhere = wal_dir.filter(|folder| !files::is_same(folder, &log) && !log_files(folder).is_empty());
-    if snap.is_dir() && !files::is_empty_folder(&snap) {
+    let elsewhere =
+        wal_dir.filter(|folder| !files.is_same(folder, &log) && !log_files(files, folder).is_empty());
+    if files.is_dir(&snap) && !files.is_empty_folder(&snap) {
         found.push(snap);
     }
     if found.is_empty() {
@@ -50,7 +53,7 @@ pub fn check(layout: &Layout, wal_dir: Option<&Path>, name: &str) -> Result<(), 
     }
     if let Some(folder) = elsewhere {
         migrate += &format!(" --etcd-wal-dir={}", word(folder));
-        found.extend(log_files(folder));
+        found.extend(log_files(files, folder));
     }
     migrate += if wal_dir.is_some() {
         " --wal-dir=NEW.wal', then give the new directories"
@@ -63,6 +66,6 @@ pub fn check(layout: &Layout, wal_dir: Option<&Path>, name: &str) -> Result<(), 
     Err(format!(
         "data directory {top} has two stores, one of etcd and one of Etched; to go on with etcd's, run {migrate}; to go \
          on with Etched's, run {}",
-        move_aside(&found, &layout.top)
+        files.move_aside(&found, &layout.top)
     ))
 }

@@ -5,8 +5,9 @@
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
-use super::files::{self, is_present, move_aside};
+use super::files::Files;
 use crate::codec::{contacts, identity};
+use crate::runtime::FileSystem;
 use crate::{checkpoint, wal};
 
 pub const MEMBER: &str = "member";
@@ -38,38 +39,41 @@ enum Step {
 
 /// A data directory as it was found.
 #[derive(Debug)]
-pub struct Layout {
+pub struct Layout<H> {
+    pub files: Files<H>,
     pub top: PathBuf,
     pub member: PathBuf,
     /// One for each of [`NAMES`].
     steps: [Step; 6],
 }
 
-impl Layout {
-    pub fn read(top: &Path) -> Layout {
-        let layout = Layout { top: top.to_path_buf(), member: top.join(MEMBER), steps: [Step::Keep; 6] };
+impl<H: FileSystem> Layout<H> {
+    pub fn read(files: &Files<H>, top: &Path) -> Self {
+        let (files, member) = (files.clone(), top.join(MEMBER));
+        let layout = Layout { files, top: top.to_path_buf(), member, steps: [Step::Keep; 6] };
         Layout { steps: NAMES.map(|name| layout.step(name)), ..layout }
     }
 
     /// Whether `name` at the top is the link into `member/`.
     pub fn is_linked(&self, name: &str) -> bool {
-        self.top.join(name).read_link().is_ok_and(|target| target == Path::new(MEMBER).join(name))
+        self.files
+            .link_target(&self.top.join(name))
+            .is_some_and(|target| target == Path::new(MEMBER).join(name))
     }
 
     fn step(&self, name: &str) -> Step {
-        let (outer, inner) = (self.top.join(name), self.member.join(name));
-        if self.is_linked(name) || inner.read_link().is_ok_and(|target| target == Path::new("..").join(name))
-        {
+        let (files, outer, inner) = (&self.files, self.top.join(name), self.member.join(name));
+        if self.is_linked(name) || files.link_target(&inner) == Some(Path::new("..").join(name)) {
             Step::Keep
-        } else if !is_present(&outer) {
+        } else if !files.is_present(&outer) {
             Step::Link
-        } else if files::is_same(&outer, &inner) {
-            if outer.is_symlink() { Step::Link } else { Step::Keep }
+        } else if files.is_same(&outer, &inner) {
+            if files.link_target(&outer).is_some() { Step::Link } else { Step::Keep }
         } else if REPLACED.contains(&name) && self.is_linked(checkpoint::DIRECTORY) {
             if self.has_lost_its_member() { Step::Link } else { Step::Move }
-        } else if !inner.exists() || files::is_empty_folder(&inner) && !files::is_empty_folder(&outer) {
+        } else if !files.exists(&inner) || files.is_empty_folder(&inner) && !files.is_empty_folder(&outer) {
             Step::Move
-        } else if files::is_contained(&outer, &inner) {
+        } else if files.is_contained(&outer, &inner) {
             // A copy that has followed the links.
             Step::Link
         } else {
@@ -80,11 +84,11 @@ impl Layout {
     /// Whether `member/` was deleted or exchanged after a released build had replaced files at the top.
     fn has_lost_its_member(&self) -> bool {
         let cluster = |folder: &Path| {
-            Some(identity::decode(&std::fs::read(folder.join(IDENTITY)).ok()?).ok()?.cluster_id)
+            Some(identity::decode(&self.files.read(&folder.join(IDENTITY)).ok()?).ok()?.cluster_id)
         };
         let is_exchanged =
             cluster(&self.top).zip(cluster(&self.member)).is_some_and(|(outer, inner)| outer != inner);
-        is_exchanged || NAMES.iter().all(|name| !self.member.join(name).exists())
+        is_exchanged || NAMES.iter().all(|name| !self.files.exists(&self.member.join(name)))
     }
 
     fn names(&self, step: Step) -> impl Iterator<Item = &'static str> {
@@ -101,7 +105,7 @@ impl Layout {
             return Ok(());
         }
         let outer = NAMES.iter().filter(|name| !self.is_linked(name)).map(|name| self.top.join(name));
-        let outer: Vec<PathBuf> = outer.filter(|path| is_present(path)).collect();
+        let outer: Vec<PathBuf> = outer.filter(|path| self.files.is_present(path)).collect();
         let inner = self.names(Step::Conflict).map(|name| self.member.join(name));
         let is_whole = NAMES.iter().all(|name| !self.is_linked(name));
         let inner = if is_whole { vec![self.member.clone()] } else { inner.collect() };
@@ -109,14 +113,14 @@ impl Layout {
             "data directory {} has two stores, one at its top and one in {MEMBER}/; to go on with {MEMBER}/, run {}; \
              to go on with the other, run {}",
             self.top.display(),
-            move_aside(&outer, &self.top),
-            move_aside(&inner, &self.top)
+            self.files.move_aside(&outer, &self.top),
+            self.files.move_aside(&inner, &self.top)
         ))
     }
 
     /// Whether a crash has left some files at the top and some in `member/`.
     pub fn is_half_moved(&self) -> bool {
-        let has_begun = !self.moves(&[IDENTITY]) && self.member.join(IDENTITY).exists();
+        let has_begun = !self.moves(&[IDENTITY]) && self.files.exists(&self.member.join(IDENTITY));
         has_begun && self.moves(&[wal::NEWEST_SEGMENT, wal::DIRECTORY, checkpoint::DIRECTORY])
     }
 
@@ -127,57 +131,57 @@ impl Layout {
     }
 
     pub fn has_member(&self) -> bool {
-        self.root().join(IDENTITY).is_file()
+        self.files.is_file(&self.root().join(IDENTITY))
     }
 
     /// Moves the files into `member/`, which must exist, and links them. After a crash the next start goes on.
     pub fn arrange(&self) -> io::Result<()> {
-        let bar = self.top.join(NEW_IDENTITY);
-        if self.top.join(IDENTITY).exists() && !self.is_linked(IDENTITY) && !bar.is_dir() {
-            files::remove(&bar)?;
-            std::fs::create_dir(&bar).and_then(|()| files::sync_name(&bar))?;
+        let (files, bar) = (&self.files, self.top.join(NEW_IDENTITY));
+        if files.exists(&self.top.join(IDENTITY)) && !self.is_linked(IDENTITY) {
+            if !files.is_dir(&bar) {
+                files.remove(&bar).and_then(|()| files.create_folder(&bar))?;
+            }
+            files.sync_name(&bar)?;
         }
-        self.names(Step::Link).try_for_each(|name| files::remove(&self.top.join(name)))?;
+        self.names(Step::Link).try_for_each(|name| files.remove(&self.top.join(name)))?;
         self.names(Step::Move).try_for_each(|name| self.move_in(name))?;
         // Tools that follow links fail on one that dangles.
-        if !self.member.join(CONTACTS).exists() {
-            files::write(&self.member.join(CONTACTS), &contacts::encode(&Default::default()))?;
+        if !files.exists(&self.member.join(CONTACTS)) {
+            files.write(&self.member.join(CONTACTS), &contacts::encode(&Default::default()))?;
         }
         NAMES
             .iter()
             .rev()
-            .filter(|name| !is_present(&self.top.join(name)))
+            .filter(|name| !files.is_present(&self.top.join(name)))
             .try_for_each(|name| self.link(name))?;
-        if is_present(&self.top.join(IDENTITY)) { files::remove(&bar) } else { Ok(()) }
+        if files.is_present(&self.top.join(IDENTITY)) { files.remove(&bar) } else { files.check_answers() }
     }
 
     fn move_in(&self, name: &str) -> io::Result<()> {
-        let (outer, inner) = (self.top.join(name), self.member.join(name));
-        if let Ok(target) = outer.read_link() {
+        let (files, outer, inner) = (&self.files, self.top.join(name), self.member.join(name));
+        if let Some(target) = files.link_target(&outer) {
             // A relative target has to be found from one level further down.
-            files::link(&inner, &files::resolve(&self.top).join(target))?;
-            std::fs::remove_file(&outer)?;
-            return files::sync_name(&outer);
+            files.link(&inner, &files.resolve(&self.top).join(target))?;
+            files.remove(&outer)?;
+            return files.sync_name(&outer);
         }
-        if inner.is_symlink() {
-            std::fs::remove_file(&inner)?;
+        if files.link_target(&inner).is_some() {
+            files.remove(&inner)?;
         }
-        match std::fs::rename(&outer, &inner) {
+        match files.rename(&outer, &inner) {
             // A mount point stays where it is.
             Err(error)
                 if matches!(error.kind(), ErrorKind::ResourceBusy | ErrorKind::CrossesDevices)
-                    && outer.is_dir() =>
+                    && files.is_dir(&outer) =>
             {
-                files::link(&inner, &Path::new("..").join(name))
+                files.link(&inner, &Path::new("..").join(name))
             }
-            renamed => {
-                renamed.and_then(|()| files::sync_name(&inner)).and_then(|()| files::sync_name(&outer))
-            }
+            renamed => renamed.and_then(|()| files.sync_name(&inner)).and_then(|()| files.sync_name(&outer)),
         }
     }
 
     fn link(&self, name: &str) -> io::Result<()> {
-        match files::link(&self.top.join(name), &Path::new(MEMBER).join(name)) {
+        match self.files.link(&self.top.join(name), &Path::new(MEMBER).join(name)) {
             // A file system without links.
             Err(error) if matches!(error.kind(), ErrorKind::Unsupported | ErrorKind::PermissionDenied) => {
                 tracing::warn!(name, %error, "cannot create a link; older builds cannot open the data directory");
@@ -191,6 +195,7 @@ impl Layout {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::os::OsHost;
 
     #[test]
     fn released_builds_cannot_write_an_identity_until_a_move_is_complete() {
@@ -198,10 +203,13 @@ mod tests {
         std::fs::create_dir_all(&top)
             .and_then(|()| std::fs::write(top.join(IDENTITY), ""))
             .expect("writable");
-        Layout::read(&top).arrange().expect_err("the first move fails without member/");
+        let files = Files::new(&OsHost);
+        Layout::read(&files, &top).arrange().expect_err("the first move fails without member/");
         assert!(std::fs::write(top.join("identity.tmp"), "").is_err());
-        std::fs::create_dir(top.join(MEMBER)).and_then(|()| Layout::read(&top).arrange()).expect("a move");
+        std::fs::create_dir(top.join(MEMBER))
+            .and_then(|()| Layout::read(&files, &top).arrange())
+            .expect("a move");
         assert!(std::fs::write(top.join("identity.tmp"), "").is_ok());
-        files::remove(&top).expect("writable");
+        files.remove(&top).expect("writable");
     }
 }

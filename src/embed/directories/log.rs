@@ -4,23 +4,24 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::files::{self, has_log, move_aside, resolve, word};
+use super::files::{Files, word};
 use super::layout::Layout;
 use super::owner::{self, Relation};
+use crate::runtime::FileSystem;
 use crate::wal;
 
 /// The log's folder if it is outside the data directory. Errors: the log is missing or ambiguous, or is not this
 /// member's alone.
-pub fn locate(layout: &Layout, wal_dir: Option<&Path>) -> Result<Option<PathBuf>, String> {
-    let link = layout.root().join(wal::DIRECTORY);
-    let linked = resolve(&link);
+pub fn locate(layout: &Layout<impl FileSystem>, wal_dir: Option<&Path>) -> Result<Option<PathBuf>, String> {
+    let (files, link) = (&layout.files, layout.root().join(wal::DIRECTORY));
+    let linked = files.resolve(&link);
     let Some(given) = wal_dir.filter(|given| !is_inside(layout, given)) else {
         if is_inside(layout, &linked) {
             return Ok(None);
         }
         return check_linked(layout, &link, &linked, false).map(|()| Some(linked));
     };
-    let named = resolve(given);
+    let named = files.resolve(given);
     if is_inside(layout, &named) {
         return locate(layout, None);
     } else if named == linked {
@@ -31,19 +32,25 @@ pub fn locate(layout: &Layout, wal_dir: Option<&Path>) -> Result<Option<PathBuf>
     } else {
         check_unused(layout, &named)?;
     }
-    Ok(Some(std::path::absolute(given).unwrap_or(named)))
+    Ok(Some(files.host.absolute(given).unwrap_or(named)))
 }
 
 /// Whether `path` is one of the two names that the log has in the data directory.
-fn is_inside(layout: &Layout, path: &Path) -> bool {
-    let parent = std::path::absolute(path).ok().and_then(|path| path.parent().map(resolve));
-    let is_parent = |folder: &&PathBuf| Some(resolve(folder)) == parent;
+fn is_inside(layout: &Layout<impl FileSystem>, path: &Path) -> bool {
+    let files = &layout.files;
+    let parent = files.host.absolute(path).ok().and_then(|path| path.parent().map(|it| files.resolve(it)));
+    let is_parent = |folder: &&PathBuf| Some(files.resolve(folder)) == parent;
     path.ends_with(wal::DIRECTORY) && [&layout.top, &layout.member].iter().any(is_parent)
 }
 
 /// The log is where it was at the last start.
-fn check_linked(layout: &Layout, link: &Path, log: &Path, is_named: bool) -> Result<(), String> {
-    if let Err(error) = std::fs::read_dir(log)
+fn check_linked(
+    layout: &Layout<impl FileSystem>,
+    link: &Path,
+    log: &Path,
+    is_named: bool,
+) -> Result<(), String> {
+    if let Err(error) = layout.files.read_folder(log)
         && layout.has_member()
     {
         return Err(format!(
@@ -57,8 +64,13 @@ fn check_linked(layout: &Layout, link: &Path, log: &Path, is_named: bool) -> Res
     check_owner(layout, link, log, is_named)
 }
 
-fn check_owner(layout: &Layout, link: &Path, log: &Path, is_named: bool) -> Result<(), String> {
-    let (top, shown) = (layout.top.display(), log.display());
+fn check_owner(
+    layout: &Layout<impl FileSystem>,
+    link: &Path,
+    log: &Path,
+    is_named: bool,
+) -> Result<(), String> {
+    let (files, top, shown) = (&layout.files, layout.top.display(), log.display());
     let copy = format!(
         "a copy needs a log of its own: while the original is stopped, run 'cp -a {} NEW && ln -sfn \"$(realpath NEW)\" \
          {}', and give --wal-dir=NEW or no --wal-dir",
@@ -69,10 +81,10 @@ fn check_owner(layout: &Layout, link: &Path, log: &Path, is_named: bool) -> Resu
         Relation::UsedBy(user) => {
             Err(format!("the log {shown} belongs to {}, not to {top}; {copy}", user.display()))
         }
-        Relation::Foreign if has_log(log) => {
+        Relation::Foreign if files.has_log(log) => {
             Err(format!("{shown} has the log of another member; name that of {top} with --wal-dir"))
         }
-        Relation::OfOriginal if has_log(log) && !is_named => Err(format!(
+        Relation::OfOriginal if files.has_log(log) && !is_named => Err(format!(
             "data directory {top} is a copy, but {shown} is the log of its original; if the original is gone for good, \
              start once with --wal-dir={}; otherwise {copy}",
             word(log)
@@ -82,13 +94,14 @@ fn check_owner(layout: &Layout, link: &Path, log: &Path, is_named: bool) -> Resu
 }
 
 /// `--wal-dir` names another folder than `link`: the log was moved or copied there.
-fn check_change(layout: &Layout, link: &Path, named: &Path) -> Result<(), String> {
-    let linked = resolve(link);
+fn check_change(layout: &Layout<impl FileSystem>, link: &Path, named: &Path) -> Result<(), String> {
+    let files = &layout.files;
+    let linked = files.resolve(link);
     let is_inside = is_inside(layout, &linked);
-    let is_own = has_log(&linked) && (is_inside || owner::relation(layout, &linked) == Relation::Own);
+    let is_own = files.has_log(&linked) && (is_inside || owner::relation(layout, &linked) == Relation::Own);
     let (shown, from, to) = (named.display(), word(&linked), word(named));
-    if !has_log(named) {
-        let advice = match (is_own, has_log(&linked)) {
+    if !files.has_log(named) {
+        let advice = match (is_own, files.has_log(&linked)) {
             (true, _) => {
                 format!("remove the flag, or move the log with 'mkdir -p {to} && mv {from}/*.* {to}'")
             }
@@ -102,22 +115,22 @@ fn check_change(layout: &Layout, link: &Path, named: &Path) -> Result<(), String
             "--wal-dir: {shown} has no log (is its disk mounted?), and the last start used {linked}; {advice}"
         ));
     }
-    if is_own && (is_inside || !files::is_contained(&linked, named)) {
+    if is_own && (is_inside || !files.is_contained(&linked, named)) {
         return Err(format!(
             "--wal-dir: {shown} has a log, but this member's is in {}; remove the flag, or if {shown} is a current copy \
              of it, run {}",
             linked.display(),
-            move_aside(&[link.to_path_buf()], &layout.top)
+            files.move_aside(&[link.to_path_buf()], &layout.top)
         ));
     }
     Ok(())
 }
 
 /// A new member is about to begin its log in `named`.
-fn check_unused(layout: &Layout, named: &Path) -> Result<(), String> {
-    let (top, shown) = (layout.top.display(), named.display());
+fn check_unused(layout: &Layout<impl FileSystem>, named: &Path) -> Result<(), String> {
+    let (files, top, shown) = (&layout.files, layout.top.display(), named.display());
     match owner::relation(layout, named) {
-        _ if !has_log(named) => Ok(()),
+        _ if !files.has_log(named) => Ok(()),
         Relation::UsedBy(user) => Err(format!(
             "--wal-dir: {shown} has the log of another member, {}; give another directory",
             user.display()
@@ -125,14 +138,14 @@ fn check_unused(layout: &Layout, named: &Path) -> Result<(), String> {
         _ => Err(format!(
             "--wal-dir: {shown} has the log of another member, for {top} has no data (is its disk mounted?); give \
              another directory, or if that member is gone for good, run {}",
-            move_aside(&files::log_files(named), named)
+            files.move_aside(&files.log_files(named), named)
         )),
     }
 }
 
 /// Makes `log` the log of the folder `member`.
-pub fn attach(member: &Path, log: &Path) -> io::Result<()> {
-    owner::record(member, log)?;
+pub fn attach(files: &Files<impl FileSystem>, member: &Path, log: &Path) -> io::Result<()> {
+    owner::record(files, member, log)?;
     let link = member.join(wal::DIRECTORY);
-    if files::is_same(&link, log) { Ok(()) } else { files::link(&link, log) }
+    if files.is_same(&link, log) { Ok(()) } else { files.link(&link, log) }
 }

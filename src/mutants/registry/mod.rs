@@ -31,6 +31,7 @@ mod backup;
 mod checkpoint;
 mod codec;
 mod config;
+mod embed;
 mod lease;
 mod members;
 mod mvcc;
@@ -44,8 +45,8 @@ mod wal;
 mod watch;
 
 pub(crate) use {
-    auth::*, backup::*, checkpoint::*, codec::*, config::*, lease::*, members::*, mvcc::*, node::*, raft::*,
-    server::*, state::*, tls::*, wal::*, watch::*,
+    auth::*, backup::*, checkpoint::*, codec::*, config::*, embed::*, lease::*, members::*, mvcc::*, node::*,
+    raft::*, server::*, state::*, tls::*, wal::*, watch::*,
 };
 
 /// All mutants by module.
@@ -55,6 +56,7 @@ const MODULES: &[&[Mutant]] = &[
     checkpoint::ALL,
     codec::ALL,
     config::ALL,
+    embed::ALL,
     lease::ALL,
     members::ALL,
     mvcc::ALL,

@@ -105,10 +105,13 @@ pub(in crate::node) async fn claim<R: Runtime>(
 
 /// Checks that a directory without an identity can take a new member.
 pub(in crate::node) async fn check_new<D: Disk>(disk: &D, config: &NodeConfig) -> Result<(), OpenError> {
-    let names = disk.list("").await.unwrap_or_default();
-    for folder in names.iter().filter(|name| [checkpoint::DIRECTORY, wal::DIRECTORY].contains(&name.as_str()))
-    {
-        let files = disk.list(folder).await.unwrap_or_default();
+    for folder in [checkpoint::DIRECTORY, wal::DIRECTORY] {
+        let files = match disk.list(folder).await {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+            listed => listed.map_err(|error| {
+                OpenError::Disk(format!("cannot list {}/{folder}: {error}", disk.display()))
+            })?,
+        };
         if files.iter().any(|name| name.ends_with(".redb") || wal::segment::is_log_file(name)) {
             return Err(Damage::of(disk.display()).no_identity());
         }

@@ -1,0 +1,115 @@
+//! The operating system's files, by path.
+
+use std::fs::{self, DirBuilder, Metadata, OpenOptions};
+use std::io::{self, Write};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, symlink};
+use std::path::{Path, PathBuf};
+use std::time::UNIX_EPOCH;
+
+use super::read_only::{PathLock, ReadOnlyFile, is_locked};
+use super::{OsDisk, OsHost};
+use crate::runtime::{FileKind, FileStatus, FileSystem, WallTime};
+
+fn status(found: Metadata) -> FileStatus {
+    let kind = match found.file_type() {
+        kind if kind.is_file() => FileKind::File,
+        kind if kind.is_dir() => FileKind::Folder,
+        kind if kind.is_symlink() => FileKind::Link,
+        _ => FileKind::Other,
+    };
+    let age = found.created().ok().and_then(|created| created.duration_since(UNIX_EPOCH).ok());
+    FileStatus { kind, inode: found.ino(), created: age.map(|age| WallTime(age.as_nanos().cast_signed())) }
+}
+
+/// The standard library has no stable kind for a loop of links.
+fn name_loop(error: io::Error) -> io::Error {
+    match error.raw_os_error() {
+        Some(libc::ELOOP) => io::Error::new(io::ErrorKind::InvalidInput, error),
+        _ => error,
+    }
+}
+
+impl FileSystem for OsHost {
+    type File = ReadOnlyFile;
+    type Appender = Box<dyn Write + Send>;
+    type Lock = PathLock;
+
+    fn status(&self, path: &Path) -> io::Result<FileStatus> {
+        path.metadata().map(status).map_err(name_loop)
+    }
+
+    fn link_status(&self, path: &Path) -> io::Result<FileStatus> {
+        path.symlink_metadata().map(status).map_err(name_loop)
+    }
+
+    fn read_link(&self, path: &Path) -> io::Result<PathBuf> {
+        path.read_link().map_err(name_loop)
+    }
+
+    fn absolute(&self, path: &Path) -> io::Result<PathBuf> {
+        std::path::absolute(path)
+    }
+
+    fn canonical(&self, path: &Path) -> io::Result<PathBuf> {
+        path.canonicalize().map_err(name_loop)
+    }
+
+    fn list(&self, folder: &Path) -> io::Result<Vec<PathBuf>> {
+        folder.read_dir().map_err(name_loop)?.map(|entry| Ok(entry?.path())).collect()
+    }
+
+    fn open_file(&self, path: &Path) -> io::Result<ReadOnlyFile> {
+        ReadOnlyFile::open(path).map_err(name_loop)
+    }
+
+    fn read(&self, path: &Path) -> io::Result<Vec<u8>> {
+        fs::read(path).map_err(name_loop)
+    }
+
+    fn create_file(&self, path: &Path, content: &[u8]) -> io::Result<()> {
+        let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
+        file.write_all(content).and_then(|()| file.sync_all())
+    }
+
+    fn append(&self, path: &Path, mode: u32) -> io::Result<(Self::Appender, u64)> {
+        let file = OpenOptions::new().append(true).create(true).mode(mode).open(path)?;
+        let length = file.metadata()?.len();
+        Ok((Box::new(file), length))
+    }
+
+    fn create_folder(&self, path: &Path, mode: u32) -> io::Result<()> {
+        DirBuilder::new().recursive(true).mode(mode).create(path)
+    }
+
+    fn create_link(&self, path: &Path, target: &Path) -> io::Result<()> {
+        symlink(target, path)
+    }
+
+    fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
+        fs::rename(from, to)
+    }
+
+    fn remove_file(&self, path: &Path) -> io::Result<()> {
+        fs::remove_file(path)
+    }
+
+    fn remove_folder(&self, path: &Path) -> io::Result<()> {
+        fs::remove_dir(path)
+    }
+
+    fn sync_folder(&self, path: &Path) -> io::Result<()> {
+        OpenOptions::new().read(true).open(path)?.sync_all()
+    }
+
+    fn lock(&self, path: &Path) -> io::Result<Option<PathLock>> {
+        PathLock::take(path)
+    }
+
+    fn is_locked(&self, path: &Path) -> bool {
+        is_locked(path)
+    }
+
+    fn disk(&self, path: &Path, sync: bool) -> io::Result<OsDisk> {
+        OsDisk::open(path, sync)
+    }
+}
