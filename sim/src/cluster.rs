@@ -3,8 +3,10 @@
 pub mod backup;
 pub mod certificates;
 pub mod discovery;
+mod file_system;
 pub mod flags;
 pub mod host;
+mod logs;
 mod process;
 mod shape;
 pub mod spelling;
@@ -13,20 +15,22 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use etched::embed::{Config, Error};
+use etched::cli::Printed;
+use etched::embed::Config;
 use etched::node::Node;
 use etched::node::api::{Header, Status};
 use etched::types::{Member, limits};
 use etched_proto::etcdserverpb as pb;
 
-use crate::check::EndState;
+use crate::check::{Checked, EndState};
 use crate::run_context::lock;
 use crate::world::{Cause, NodeId, SimRuntime, World};
 use backup::{Backup, BackupPlan};
 pub use flags::PREFACE_TIMEOUT_MS;
 use flags::{Flags, client_urls, initial_cluster};
 use host::SimHost;
-use process::{CANNOT_GO_ON, StopSignals, run_member};
+use logs::Logs;
+use process::{CANNOT_GO_ON, ServiceManager};
 pub use shape::{Bounds, ClusterShape, Retention};
 
 /// The port for clients.
@@ -37,8 +41,6 @@ pub const PEER_PORT: u16 = 2380;
 pub const METRICS_PORT: u16 = 2381;
 /// Time until a dead member restarts if no fault keeps it down.
 const RESTART_DELAY_NS: u64 = 300_000_000;
-
-type OpenNodes = Arc<Mutex<BTreeMap<NodeId, Node<SimRuntime>>>>;
 
 /// Sizes that scenarios and seeds choose.
 #[derive(Clone, Debug)]
@@ -56,6 +58,10 @@ pub struct ClusterOptions {
     pub backup: Option<BackupPlan>,
     /// Whether all connections are encrypted.
     pub is_encrypted: bool,
+    /// Whether members have a `--wal-dir`.
+    pub has_log_folder: bool,
+    /// Whether members log to files.
+    pub has_log_files: bool,
 }
 
 /// The members of one run. Cheap to clone.
@@ -63,7 +69,6 @@ pub struct ClusterOptions {
 pub struct Cluster {
     world: World,
     pub members: Vec<NodeId>,
-    open: OpenNodes,
     /// True time at which a dead member restarts.
     restarts: Arc<Mutex<BTreeMap<NodeId, u64>>>,
     /// Members that refused to start because of damaged data. They stay down.
@@ -76,7 +81,10 @@ pub struct Cluster {
     flags: Arc<Mutex<BTreeMap<NodeId, Flags>>>,
     /// Members that were removed from the cluster. They stay down until they join it again.
     retired: Arc<Mutex<BTreeSet<NodeId>>>,
-    signals: StopSignals,
+    /// Members that an operator works on. Nobody else starts them.
+    held: Arc<Mutex<BTreeSet<NodeId>>>,
+    services: ServiceManager,
+    logs: Option<Logs>,
     /// The limit of open files on all machines.
     open_files: u64,
     moves_members: bool,
@@ -92,14 +100,15 @@ impl Cluster {
         let cluster = Cluster {
             world: world.clone(),
             members: members.clone(),
-            open: Arc::default(),
             restarts: Arc::default(),
             refused: Arc::default(),
             misconfigured: Arc::default(),
             older: Arc::default(),
             flags: Arc::default(),
             retired: Arc::default(),
-            signals: StopSignals::default(),
+            held: Arc::default(),
+            services: ServiceManager::default(),
+            logs: options.has_log_files.then(|| Logs::new(world, &members)),
             open_files: options.shape.bounds.unwrap_or_default().open_files,
             moves_members: options.moves_members,
             backup: options.backup.map(|plan| Backup::new(world, plan, &members)),
@@ -112,22 +121,22 @@ impl Cluster {
             flags.extend(cluster.backup.iter().flat_map(Backup::flags).chain(options.shape.flags.clone()));
             lock(&cluster.flags).insert(node, flags);
             let (own, shape) = (cluster.clone(), options.shape.clone());
-            world.set_boot(node, move || {
-                run_member(node, own.config(node, &shape), own.open.clone(), own.signals.clone())
-            });
+            world.set_boot(node, move || own.services.clone().run(own.host(node), own.config(node, &shape)));
         }
         cluster.world.atlas().set_voters(cluster.members.iter().copied());
         cluster
     }
 
     /// The configuration of a member that starts now.
-    fn config(&self, node: NodeId, shape: &ClusterShape) -> Result<Config<SimHost>, Error> {
+    fn config(&self, node: NodeId, shape: &ClusterShape) -> Result<Config<SimHost>, Printed> {
         let has_restarted = has_restarted(&self.world, node);
         if self.moves_members && has_restarted {
             self.set_flag(node, "advertise-client-urls", &client_urls(node, true).join(","));
         }
         let mut random = self.world.stream("spelling", self.world.now_ns() + u64::from(node.0));
-        let mut config = spelling::randomly(&self.host(node), &self.flags(node), &mut random)?;
+        let mut flags = self.flags(node);
+        flags.extend(self.logs.iter().flat_map(|logs| logs.flags(node)));
+        let mut config = spelling::randomly(&self.host(node), &flags, &mut random)?;
         flags::scale_down(&mut config.options, shape);
         if let Some((options, backup)) = config.options.backup.as_mut().zip(self.backup.as_ref()) {
             options.bases = backup.plan.bases;
@@ -181,10 +190,17 @@ impl Cluster {
 
     /// Gives the member another initial cluster from its next start on.
     pub fn misconfigure(&self, node: NodeId) {
-        lock(&self.misconfigured).insert(node);
+        self.set_misconfigured(node, true);
         let left_out = self.members.iter().find(|other| **other != node);
         let rest: Vec<NodeId> = self.members.iter().filter(|it| Some(*it) != left_out).copied().collect();
         self.set_flag(node, "initial-cluster", &initial_cluster(&self.world, &rest));
+    }
+
+    /// Notes whether the member's flags make it a founder of another cluster.
+    pub fn set_misconfigured(&self, node: NodeId, is_misconfigured: bool) {
+        let mut misconfigured = lock(&self.misconfigured);
+        misconfigured.retain(|other| *other != node);
+        misconfigured.extend(is_misconfigured.then_some(node));
     }
 
     /// Whether the member has another initial cluster.
@@ -202,7 +218,7 @@ impl Cluster {
     pub fn repair_config(&self, node: NodeId) {
         self.world.kill(node);
         self.world.disk(node).wipe();
-        lock(&self.misconfigured).remove(&node);
+        self.set_misconfigured(node, false);
         self.set_flag(node, "initial-cluster", &initial_cluster(&self.world, &self.members));
         self.start_at(node, 0);
     }
@@ -242,7 +258,32 @@ impl Cluster {
 
     /// Stops a member gracefully. It goes on for some seconds at most.
     pub fn stop(&self, node: NodeId) {
-        self.signals.send(node);
+        self.services.stop(node);
+    }
+
+    /// Whether the running member has told its service manager that it is ready.
+    pub fn is_ready(&self, node: NodeId) -> bool {
+        self.services.is_ready(node, self.world.incarnation(node))
+    }
+
+    /// Leaves all starts of the member to the caller. Returns whether nobody else had it.
+    pub fn hold(&self, node: NodeId) -> bool {
+        lock(&self.held).insert(node)
+    }
+
+    pub fn release(&self, node: NodeId) {
+        lock(&self.held).remove(&node);
+    }
+
+    pub fn is_held(&self, node: NodeId) -> bool {
+        lock(&self.held).contains(&node)
+    }
+
+    /// `cluster:log`, if the members log to files.
+    pub fn check_logs(&self, had_faults: bool) -> Checked {
+        let Some(logs) = &self.logs else { return Ok(()) };
+        let mut open = self.members.iter().filter_map(|node| Some((*node, self.node(*node)?)));
+        open.try_for_each(|(node, open)| logs.check(node, open.member_id(), had_faults))
     }
 
     /// Starts a dead member at `at_ns` (true time), or at once if that time has passed.
@@ -255,7 +296,8 @@ impl Cluster {
         loop {
             for node in &self.members {
                 let stays_down = lock(&self.refused).contains(node) || lock(&self.retired).contains(node);
-                if self.world.is_alive(*node) || stays_down || self.has_refused(*node) {
+                if self.world.is_alive(*node) || stays_down || self.is_held(*node) || self.has_refused(*node)
+                {
                     continue;
                 }
                 let now = self.world.now_ns();
@@ -271,10 +313,7 @@ impl Cluster {
 
     /// The handle of a member that is running and open.
     pub fn node(&self, node: NodeId) -> Option<Node<SimRuntime>> {
-        if !self.world.is_alive(node) {
-            return None;
-        }
-        lock(&self.open).get(&node).cloned()
+        self.services.node(node, self.world.incarnation(node))
     }
 
     /// The status of an open member, read by the member's own clock.
@@ -375,7 +414,7 @@ impl Cluster {
 
     /// Drops all handles, so that no member outlives the world.
     pub fn clear(&self) {
-        lock(&self.open).clear();
+        self.services.clear();
     }
 }
 
@@ -384,6 +423,7 @@ pub fn is_refusal(cause: &Cause) -> bool {
     let Cause::Crashed(reason) = cause else { return false };
     reason.contains("not usable")
         || reason.contains("start a newer build")
+        || reason.contains("has the log of another member")
         || reason.starts_with(CANNOT_GO_ON)
 }
 

@@ -23,6 +23,8 @@ pub enum Counter {
     ExcludedMembers,
     /// Alarms CORRUPT that were raised because no majority had the same data.
     CorruptAlarms,
+    /// Tasks of an operator at the directories of a member.
+    ChoresDone,
     WatchEvents,
     LeasesGranted,
     /// Renewals by keep-alives.

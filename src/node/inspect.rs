@@ -51,6 +51,17 @@ impl<R: Runtime> Node<R> {
         self.inner.consensus.change_state(|state| state.flip_bit(choice));
     }
 
+    /// Raft's membership and the member list by id, both after the last applied entry.
+    #[cfg(mutants)]
+    pub fn inspect_membership(
+        &self,
+    ) -> Option<(crate::codec::membership::Membership, Vec<crate::types::Member>)> {
+        let applied = self.inner.consensus.applied_state()?;
+        let mut members = applied.view.members();
+        members.sort_by_key(|member| member.id);
+        Some((crate::codec::membership::decode(&applied.membership).unwrap_or_default(), members))
+    }
+
     /// Whether the member votes in Raft.
     pub fn inspect_vote(&self) -> bool {
         self.inner.consensus.is_voter(self.inner.member_id)

@@ -153,7 +153,7 @@ impl<R: Runtime> Writer<R> {
             true => active.free_for_entries(),
             false => active.free(),
         });
-        if free < needed {
+        if free < needed || is_entry && (0..2).all(|_| buggify!("short segment")) {
             match self.next_file(needed).await {
                 Ok(file) => self.start_segment(file).await?,
                 Err(error) if is_disk_full(&error) => return Ok(false),
@@ -274,7 +274,9 @@ impl<R: Runtime> Writer<R> {
         let end = u32::try_from(bytes.len()).expect("a few records");
         active.write_sync(bytes).await?;
         active.tail = Tail { end, durable: end, ..tail };
-        self.newest.set(generation).await?;
+        if !mutant!(NewestSegmentNotMarked if generation > 1) {
+            self.newest.set(generation).await?;
+        }
         if let Some(full) = full {
             let Tail { generation, end, .. } = full.tail;
             assert!(self.full.back().is_none_or(|last| last.generation + 1 == generation));

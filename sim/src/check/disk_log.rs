@@ -29,26 +29,60 @@ pub struct DiskLog {
     truncated: BTreeSet<LogPosition>,
     purged: Option<LogPosition>,
     vote: Option<Vote>,
+    /// The segment in which each entry was last written, by the first index of a run of them.
+    segments: BTreeMap<u64, u64>,
+    /// The generation in the file `newest-segment`, once a sync of it was seen.
+    marked: Option<u64>,
+    /// A later segment that has got an entry.
+    unmarked: Option<u64>,
 }
 
 impl DiskLog {
     /// Reads the new batches of the segment `path` (`.../wal/<16 hex digits>.log`), whose synced bytes are
     /// `image`. Other files are ignored. Each byte is read once.
     pub fn synced(&mut self, path: &str, image: &[u8]) {
+        if path.ends_with("/newest-segment") {
+            self.marked = image.first_chunk().map(|bytes| u64::from_le_bytes(*bytes));
+        }
         let Some(generation) = generation(path) else { return };
+        let last = self.last();
         let (mut at, mut previous) = match self.read_to.get(&generation) {
             Some(read_to) => *read_to,
             None => (0, self.read_to.last_key_value().map_or(0, |(_, (_, crc))| *crc)),
         };
         let is_new = at == 0;
         while let Some((records, crc, end)) = batch(generation, image, at, (at > 0).then_some(previous)) {
-            self.records(&records);
+            self.records(generation, &records);
             (at, previous) = (end, crc);
         }
         if is_new && at == 0 {
             return;
         }
         self.read_to.insert(generation, (at, previous));
+        if !is_new && self.last() > last && self.marked.is_some_and(|marked| marked < generation) {
+            self.unmarked = Some(generation);
+        }
+    }
+
+    /// The segment with the first entry that is not purged.
+    pub fn first_segment(&self) -> Option<u64> {
+        self.segment_of(*self.entries.first_key_value()?.0)
+    }
+
+    /// The number of segments from that of entry `index` on, purged ones included.
+    pub fn segments_from(&self, index: u64) -> u64 {
+        self.segment_of(u64::MAX)
+            .zip(self.segment_of(index))
+            .map_or(0, |(last, first)| last.saturating_sub(first) + 1)
+    }
+
+    fn segment_of(&self, index: u64) -> Option<u64> {
+        self.segments.range(..=index).next_back().map(|(_, segment)| *segment)
+    }
+
+    /// A segment with entries whose deletion no start would notice.
+    pub fn unmarked_segment(&self) -> Option<u64> {
+        self.unmarked
     }
 
     /// Whether this position is in the synced log or was purged from it.
@@ -85,11 +119,17 @@ impl DiskLog {
         self.vote
     }
 
-    fn records(&mut self, mut bytes: &[u8]) {
+    fn records(&mut self, generation: u64, mut bytes: &[u8]) {
         while bytes.len() >= 5 {
             let length = u32_at(bytes, 1) as usize;
             let Some(body) = bytes.get(5..5 + length) else { return };
             self.record(bytes[0], body);
+            if let Some(last) = self.last().filter(|_| bytes[0] == 7) {
+                self.segments.retain(|first, _| *first < last.index);
+                if self.segments.last_key_value().is_none_or(|(_, newest)| *newest != generation) {
+                    self.segments.insert(last.index, generation);
+                }
+            }
             bytes = &bytes[5 + length..];
         }
     }

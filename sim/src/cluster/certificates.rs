@@ -3,7 +3,6 @@
 use etched::tls::{CertificateFiles, FileFlag, SecureNet, TlsSettings};
 use etched_testkit::certificates::Authority;
 
-use super::host::mount_point;
 use super::{CLIENT_PORT, PEER_PORT};
 use crate::check::admission::Files;
 use crate::credentials::certificate::{Certificate, Identity, Signs, bundle};
@@ -44,7 +43,7 @@ impl Side {
 
     /// The folder of a member's files. `--auto-tls` looks there too, and so finds a key that follows from the seed.
     pub fn folder(self, member: NodeId) -> String {
-        format!("{}/fixtures/{}", mount_point(member), self.name())
+        format!("{}/fixtures/{}", member.mount_point(), self.name())
     }
 
     /// The CA with which the side begins.

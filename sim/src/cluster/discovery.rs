@@ -6,7 +6,7 @@ use etched::embed::{Config, Member};
 use etched::grpc_client::KeysClient;
 use etched::runtime::{Machine, Runtime};
 
-use super::host::{SimHost, mount_point, set_services};
+use super::host::{SimHost, set_services};
 use super::{CLIENT_PORT, Cluster, PEER_PORT, certificates};
 use crate::world::SimRuntime;
 
@@ -42,7 +42,7 @@ pub fn set_up(cluster: &Cluster) {
 async fn run_registry(host: SimHost, size: usize, delay: Duration) {
     SimRuntime::sleep(delay).await;
     let flags = vec![
-        format!("--data-dir={}", mount_point(host.node)),
+        format!("--data-dir={}", host.node.mount_point()),
         format!("--listen-client-urls=http://{}", host.node.address(CLIENT_PORT)),
         format!("--listen-peer-urls=http://{}", host.node.address(PEER_PORT)),
     ];

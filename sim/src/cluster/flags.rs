@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use etched::cli::Options;
 
-use super::host::mount_point;
 use super::{CLIENT_PORT, ClusterOptions, ClusterShape, METRICS_PORT, PEER_PORT, Retention, certificates};
 use crate::check::{AUTH_TOKEN_TTL_MS, PROGRESS_INTERVAL_MS};
 use crate::world::{NodeId, World};
@@ -26,7 +25,7 @@ pub fn first(world: &World, node: NodeId, members: &[NodeId], options: &ClusterO
     };
     let flags = [
         ("name", node.to_string()),
-        ("data-dir", mount_point(node)),
+        ("data-dir", node.mount_point()),
         ("listen-client-urls", url(CLIENT_PORT)),
         ("listen-peer-urls", url(PEER_PORT)),
         ("listen-metrics-urls", format!("http://{}", node.address(METRICS_PORT))),
@@ -47,7 +46,8 @@ pub fn first(world: &World, node: NodeId, members: &[NodeId], options: &ClusterO
         ("grpc-keepalive-timeout", "2s".to_owned()),
     ];
     let replaces = options.replaces_lost_members.then(|| ("replace-lost-member", "true".to_owned()));
-    let all = flags.into_iter().chain(replaces).chain(certificates::flags(world, node));
+    let log = options.has_log_folder.then(|| ("wal-dir", format!("{}/log/wal", node.mount_point())));
+    let all = flags.into_iter().chain(replaces).chain(log).chain(certificates::flags(world, node));
     all.map(|(name, value)| (name.to_owned(), value)).collect()
 }
 

@@ -3,10 +3,11 @@
 use std::io;
 use std::path::Path;
 
-use etched::cli::Options;
-use etched::embed::{Host, PlainDirectory};
+use etched::cli::{Options, UtilHost};
+use etched::embed::{self, Claim, Host};
 use etched::runtime::{Disk, Machine, Runtime};
 
+use super::ClusterShape;
 use crate::world::{NodeId, SimDisk, SimNet, SimRuntime, World};
 
 /// The machine `node`. The path `/mnt/nN` is the disk of machine N, on all machines.
@@ -15,11 +16,6 @@ pub struct SimHost {
     pub world: World,
     pub node: NodeId,
     pub open_files: u64,
-}
-
-/// The path of a machine's disk.
-pub fn mount_point(node: NodeId) -> String {
-    format!("/mnt/{node}")
 }
 
 /// The machine whose disk has `path`, and the path on that disk.
@@ -76,19 +72,24 @@ impl Machine for SimHost {
 }
 
 impl Host for SimHost {
-    type Directory = PlainDirectory<SimDisk>;
+    type Directory = Claim<SimHost>;
     type Workers = ();
 
     fn knows_its_cluster(&self, data_dir: &Path) -> bool {
-        locate(data_dir).is_some_and(|(node, inside)| {
-            let identity = Path::new(inside).join("identity");
-            self.world.disk(node).files().iter().any(|file| Path::new(file) == identity)
-        })
+        embed::knows_its_cluster(self, data_dir)
+    }
+
+    fn check_directories(&self, options: &Options) -> Result<(), String> {
+        embed::check_directories(self, options)
     }
 
     async fn claim(&self, options: &Options) -> Result<Self::Directory, String> {
-        let disk = self.directory(&options.data_dir);
-        disk.map(PlainDirectory)
-            .map_err(|error| format!("--data-dir {}: {error}", options.data_dir.display()))
+        Claim::take(self, options).await
+    }
+}
+
+impl UtilHost for SimHost {
+    fn adjust(&self, options: &mut Options) {
+        options.node.segment_bytes = ClusterShape::default().segment_bytes;
     }
 }

@@ -1,8 +1,8 @@
 //! `cluster:configuration`: operators give the same flags on the command line, in variables or in a configuration file,
 //! and all of these must mean the same. A mistake in any of them must stop the start and be named.
 
-use etched::cli::Options;
-use etched::embed::{Config, Error};
+use etched::cli::{Options, Printed, read_command_line};
+use etched::embed::Config;
 use serde_json::{Value, json};
 
 use super::flags::Flags;
@@ -10,7 +10,7 @@ use super::host::SimHost;
 use crate::check::{Checked, Violation};
 use crate::world::rng::RandomStream;
 
-type Read = Result<Config<SimHost>, Error>;
+type Read = Result<Config<SimHost>, Printed>;
 
 /// Flags that a member accepts besides any others, in each spelling.
 const HARMLESS: &[(&str, &str)] = &[
@@ -30,6 +30,7 @@ const MISTAKES: &[(&str, &str)] = &[
     ("advertise-client-urls", "http://a:65536"),
     ("auth-token", "jwt,sign-method=none,priv-key=key"),
     ("auth-token", "jwt,sign-method=HS256"),
+    ("auth-token", "jwt,sign-method=HS256,priv-key=key,ttl=10ms"),
     ("auto-compaction-mode", "hourly"),
     ("auto-compaction-retention", "1 week"),
     ("backup-url", "/var/backups"),
@@ -37,6 +38,7 @@ const MISTAKES: &[(&str, &str)] = &[
     ("cipher-suites", "TLS_RSA_WITH_RC4_128_SHA"),
     ("client-cert-auth", "maybe"),
     ("cors", "example.com"),
+    ("discovery", "https://discovery.invalid/token"),
     ("election-timeout", "4"),
     ("election-timeout", "50001"),
     ("feature-gates", "InitialCorruptCheck"),
@@ -63,6 +65,7 @@ const MEANINGS: &[Meaning] = &[
         matches!(it.node.auto_compaction, Periodic(7_200_000) | Revision(2))
     }),
     ("downgrade-check-time", "1h2m3.5s", |it| it.node.downgrade_check_ms == 3_723_500),
+    ("experimental-initial-corrupt-check", "true", |it| it.node.checks_data_first),
     ("grpc-keepalive-min-time", "0", |it| it.server.keep_alive_min_time_ms == 300_000),
     ("grpc-keepalive-timeout", "0", |it| it.server.keep_alive_interval_ms == 7_200_000),
     ("max-concurrent-streams", "0", |it| it.server.max_concurrent_streams == u32::MAX),
@@ -72,10 +75,29 @@ const MEANINGS: &[Meaning] = &[
     ("watch-progress-notify-interval", "1500us", |it| it.node.progress_interval_ms == 100),
 ];
 
+/// Configuration files as people write them, and a part of their options or of the refusal.
+const FILES: &[(&str, &str)] = &[
+    (
+        "client-transport-security:\n\tauto-tls: true\n",
+        "line 2: found character that cannot start any token; indent",
+    ),
+    ("name: a\nNAME: b\nname: c\n", "name: \"c\""),
+    ("name: a\n---\nname: b\n", "name: \"a\""),
+    ("Log-Outputs: [stdout]\nlog-outputs:\n", "outputs: [Stderr]"),
+    ("ListenClientUrls: [{Host: '127.0.0.1:7'}]\n", "127.0.0.1:7\""),
+    (
+        "listen-peer-urls: https://10.0.0.1:2380\npeer-trusted-ca: ca.pem\npeer:\n  trusted-ca-file: ca.pem\n",
+        "below peer-transport-security",
+    ),
+    ("x: &n b\nname: *n\n", "name: \"b\""),
+    ("tls-min-version: TLS1.3\ntls-max-version: TLS1.2\n", "is greater than --tls-max-version"),
+    ("- name\n", "it has no keys"),
+];
+
 /// Reads `flags` as `--name=value`.
-fn plainly(host: &SimHost, flags: &Flags) -> Read {
+pub fn plainly(host: &SimHost, flags: &Flags) -> Read {
     let arguments = flags.iter().map(|(name, value)| format!("--{name}={value}"));
-    Config::read(host.clone(), arguments.collect(), Vec::new())
+    read_command_line(host.clone(), arguments.collect(), Vec::new())
 }
 
 /// Reads `flags` in a random spelling.
@@ -95,9 +117,7 @@ pub fn check(host: &SimHost, flags: &Flags, random: &mut RandomStream) -> Checke
     let with = |name: &str, value: &str| -> Flags {
         flags.clone().into_iter().chain([(name.to_owned(), value.to_owned())]).collect()
     };
-    if let Err(error) = plainly(host, flags).and_then(|config| config.check()) {
-        return failed(format!("the flags of {} are refused: {error}", host.node));
-    }
+    check_commands(host, flags).and_then(|()| check_files(host)).or_else(failed)?;
     for (name, value) in HARMLESS {
         let flags = with(name, value);
         let (plain, spelled) = (described(plainly(host, &flags)), described(randomly(host, &flags, random)));
@@ -110,7 +130,10 @@ pub fn check(host: &SimHost, flags: &Flags, random: &mut RandomStream) -> Checke
         }
     }
     for (name, value, is_meant) in MEANINGS {
-        if !randomly(host, &with(name, value), random).is_ok_and(|config| is_meant(&config.options)) {
+        let mut flags = with(name, value);
+        // etcd refuses a gate beside its former flag.
+        flags.remove("feature-gates");
+        if !randomly(host, &flags, random).is_ok_and(|config| is_meant(&config.options)) {
             return failed(format!("--{name}={value} does not mean what it means to etcd"));
         }
     }
@@ -124,13 +147,59 @@ pub fn check(host: &SimHost, flags: &Flags, random: &mut RandomStream) -> Checke
         ),
     ];
     for (hint, read) in misspelled {
-        if !read.is_err_and(|error| error.to_string().contains(hint)) {
+        if !read.is_err_and(|error| error.code == 2 && error.errors.contains(hint)) {
             return failed(format!("a misspelled setting is not refused with the hint {hint}"));
         }
     }
     for (name, value) in MISTAKES {
-        if !randomly(host, &with(name, value), random).is_err_and(|error| error.to_string().contains(name)) {
+        if !randomly(host, &with(name, value), random)
+            .is_err_and(|error| error.code == 2 && error.errors.contains(name))
+        {
             return failed(format!("--{name}={value} is not refused by name"));
+        }
+    }
+    Ok(())
+}
+
+/// The flags that print something instead of starting a member.
+fn check_commands(host: &SimHost, flags: &Flags) -> Result<(), String> {
+    let printed = |extra: &[(&str, &str)]| {
+        let extra = extra.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
+        plainly(host, &flags.clone().into_iter().chain(extra).collect()).err().unwrap_or_default()
+    };
+    let valid = printed(&[("check-config", "true"), ("max-snapshots", "3")]);
+    if (valid.code, valid.out.as_str()) != (0, "the configuration is valid\n")
+        || !valid.errors.contains("max-snapshots")
+    {
+        return Err(format!(
+            "--check-config with the flags of {} and one without effect: {valid:?}",
+            host.node
+        ));
+    }
+    let invalid =
+        printed(&[("check-config", "true"), ("auth-token", "jwt,sign-method=RS256,priv-key=lost.pem")]);
+    if invalid.code != 2 || !invalid.errors.contains("lost.pem") || !invalid.out.is_empty() {
+        return Err(format!("--check-config with a missing key file: {invalid:?}"));
+    }
+    let (help, version) = (printed(&[("help", "true")]), printed(&[("version", "true")]));
+    if let Some(name) = flags.keys().find(|name| help.code != 0 || !help.out.contains(&format!("--{name}"))) {
+        return Err(format!("--help does not describe --{name}"));
+    }
+    if version.code != 0 || !version.out.starts_with("etcd Version: 3.7.") {
+        return Err(format!("--version prints {version:?}"));
+    }
+    Ok(())
+}
+
+/// Reads [`FILES`].
+fn check_files(host: &SimHost) -> Result<(), String> {
+    for (text, part) in FILES {
+        host.world.write_file("written.yml", text.as_bytes().to_vec());
+        let read = read_command_line(host.clone(), vec!["--config-file=written.yml".to_owned()], Vec::new());
+        let result =
+            read.map_or_else(|it| format!("refused: {}", it.errors), |it| format!("{:?}", it.options));
+        if !result.contains(part) {
+            return Err(format!("the file {text:?} does not give {part:?}, but {result:.600}"));
         }
     }
     Ok(())
@@ -142,7 +211,7 @@ fn described(read: Read) -> String {
         Ok(config) => {
             format!("{:#?}", Options { warnings: Vec::new(), settings: String::new(), ..config.options })
         }
-        Err(error) => format!("an error: {error}"),
+        Err(error) => format!("an error: {}", error.errors),
     }
 }
 
@@ -163,7 +232,7 @@ fn from_command_line(host: &SimHost, flags: &Flags, random: &mut RandomStream) -
             }
         }
     }
-    Config::read(host.clone(), arguments, variables)
+    read_command_line(host.clone(), arguments, variables)
 }
 
 /// A file in JSON or YAML, beside flags and variables that must be ignored.
@@ -188,7 +257,7 @@ fn from_file(host: &SimHost, flags: &Flags, random: &mut RandomStream) -> Read {
     } else {
         variables.push(("ETCD_CONFIG_FILE".to_owned(), path));
     }
-    Config::read(host.clone(), arguments, variables)
+    read_command_line(host.clone(), arguments, variables)
 }
 
 /// The key of a flag in etcd's file, with dots between sections.

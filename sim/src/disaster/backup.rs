@@ -116,6 +116,7 @@ impl Operator {
             for _ in 0..3 {
                 self.restore_damaged_backup(source, &all).await?;
             }
+            self.restore_from_third_base(source, &all).await?;
             self.interrupt_upload(source, base).await?;
             backup.stage(&copy.objects);
         }
@@ -289,6 +290,25 @@ impl Operator {
             }
         }
         Ok(())
+    }
+
+    /// The newest two bases are damaged, and the one before them replaces both.
+    async fn restore_from_third_base(&mut self, source: &Source<'_>, all: &Restore) -> Checked {
+        let (catalog, mut objects) = (&source.catalog, source.copy.objects.clone());
+        let Some(second) = catalog.base_before(source.newest) else { return Ok(()) };
+        let reaches = |base: &Base| !catalog.has_hole(*base) && catalog.reach(*base) >= source.newest.index;
+        if catalog.base_before(second).filter(reaches).is_none() {
+            return Ok(());
+        }
+        for bases in [second, source.newest].map(|base| source.section(base) + "base-") {
+            objects
+                .iter_mut()
+                .filter(|(name, _)| name.starts_with(&bases))
+                .take(1)
+                .for_each(|it| self.damage(it.1));
+        }
+        source.backup.stage(&objects);
+        self.write(all, all.founders[0]).await.map(drop)
     }
 
     /// Damages, removes or overwrites one object. An older base replaces a damaged one; nothing else may be restored.

@@ -6,11 +6,12 @@ use std::time::Duration;
 
 use etched::checkpoint::Checkpoint;
 use etched::cli::run_util;
+use etched::runtime::Disk;
 use etched::state::View;
 use serde_json::Value;
 
 use crate::check::{Checked, Violation, violation};
-use crate::cluster::host::{SimHost, mount_point};
+use crate::cluster::host::SimHost;
 use crate::run_context::lock;
 use crate::world::{DiskFaults, Files, SimRuntime};
 
@@ -48,7 +49,7 @@ impl Console {
 
     /// The path of a file of [`Console::run`].
     pub fn path(&self, name: impl fmt::Display) -> String {
-        format!("{}/{name}", mount_point(self.0.node))
+        format!("{}/{name}", self.0.node.mount_point())
     }
 
     /// Runs `etched util COMMAND` on a disk with `files`.
@@ -76,7 +77,8 @@ impl Console {
     pub async fn load(&self, directory: &Files) -> Result<View, String> {
         let host = self.0.clone();
         let program = async move {
-            let opened = Checkpoint::<SimRuntime>::open(host.world.disk_of(host.node)).await;
+            let opened =
+                Checkpoint::<SimRuntime>::open(host.world.disk_of(host.node).subdirectory("member")).await;
             opened.map(|(_, loaded)| loaded.map(|it| it.state.view())).map_err(|error| error.to_string())
         };
         let loaded = self.process(directory, Mishap::None, program).await.transpose()?;
@@ -144,7 +146,7 @@ impl Output {
     pub fn folder(&self, folder: impl fmt::Display) -> Files {
         let prefix = format!("{folder}/");
         let inside = |(path, bytes): (&String, &Vec<u8>)| {
-            Some((path.strip_prefix(&prefix)?.to_owned(), bytes.clone()))
+            Some((path.strip_prefix(&prefix).filter(|rest| !rest.is_empty())?.to_owned(), bytes.clone()))
         };
         self.files.iter().filter_map(inside).collect()
     }

@@ -26,7 +26,7 @@ impl Operator {
         if damage == Damage::FlippedBit {
             let dump = self.console.run(&format!("log dump {path}"), &files, Mishap::None).await;
             let first = dump.lines().find(|line| line["kind"] == "damage").unwrap_or_default();
-            if dump.code != Some(1) || first["file"].as_str() != segment.strip_prefix("wal/") {
+            if dump.code != Some(1) || first["file"].as_str() != segment.strip_prefix("member/wal/") {
                 violation!(
                     RUNBOOK,
                     "{segment} is damaged, but `log dump` reports {first} and exits with {:?}",

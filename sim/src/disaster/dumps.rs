@@ -17,7 +17,7 @@ use crate::world::Files;
 /// The paths of the log's segments, in order. Those before a gap were purged, and a power cut has brought them back.
 pub fn segments(directory: &Files) -> Vec<&String> {
     let generation =
-        |path: &String| u64::from_str_radix(path.strip_prefix("wal/")?.strip_suffix(".log")?, 16).ok();
+        |path: &String| u64::from_str_radix(path.strip_prefix("member/wal/")?.strip_suffix(".log")?, 16).ok();
     let all: Vec<&String> = directory.keys().filter(|path| generation(path).is_some()).collect();
     let mut runs = all.chunk_by(|older, newer| generation(older).map(|it| it + 1) == generation(newer));
     runs.next_back().unwrap_or_default().to_vec()
@@ -67,7 +67,7 @@ impl Operator {
 
     /// The last entry in the checkpoint, if there is one.
     pub async fn checkpoint_end(&self, directory: &Files) -> Result<Option<LogPosition>, Violation> {
-        if !directory.contains_key("checkpoint/state.redb") {
+        if !directory.contains_key("member/checkpoint/state.redb") {
             return Ok(None);
         }
         let meta = self.dump("checkpoint", directory).await?.lines().next().unwrap_or_default();

@@ -17,12 +17,11 @@ mod new_directory;
 mod operator;
 mod quorum_loss;
 mod snapshot;
-mod util_host;
 mod wrong_starts;
 
 use std::collections::BTreeMap;
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::check::Violation;
 use crate::cluster::Cluster;
@@ -38,15 +37,21 @@ use operator::Operator;
 
 const FORCE: &str = "force-new-cluster";
 
-/// Power cuts of all members shortly before `end_ms`, so that the logs differ and have uncommitted entries.
+/// Power cuts of all members shortly before `end_ms`, so that the logs differ and have uncommitted entries. In
+/// some seeds a deposed leader has the longest log, because its successor has only just been elected.
 pub fn last_faults(seed: u64, members: u32, end_ms: u64) -> Vec<TimedFault> {
     let mut random = RandomStream::new(seed, "disaster", 0, 0, 0);
-    let cut = |member| {
-        let fault =
-            serde_json::from_value(json!({ "power_cut": { "member": member } })).expect("a known fault");
-        TimedFault { at_ms: end_ms.saturating_sub(random.below(1200)), for_ms: 60_000, fault }
+    let timed = |before_ms: u64, fault: Value| {
+        let fault = serde_json::from_value(fault).expect("a known fault");
+        TimedFault { at_ms: end_ms.saturating_sub(before_ms), for_ms: 60_000, fault }
     };
-    (1..=members).map(cut).collect()
+    let cut = |member| timed(random.below(1200), json!({ "power_cut": { "member": member } }));
+    let mut faults: Vec<TimedFault> = (1..=members).map(cut).collect();
+    if random.below(3) == 0 {
+        faults.push(timed(2600, json!({ "isolate": { "member": 0 } })));
+        faults.push(timed(2300, json!({ "ambush": { "strike": "power_cut_all", "event": "acknowledged" } })));
+    }
+    faults
 }
 
 /// What is left of a cluster.

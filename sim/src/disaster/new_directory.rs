@@ -250,8 +250,9 @@ impl Operator {
         let (mishap, node) = (self.pick(&[cut, cut, Mishap::DiskErrors]), restore.founders[0]);
         let output = self.console.run(&self.command_for(restore, node), &restore.inputs, mishap).await;
         let directory = output.folder(NEW);
-        // The marker of a failed sync is no data: the member is like one that was not restored at all.
-        if directory.keys().all(|path| path == "checkpoint/suspect") && output.code != Some(0) {
+        // Without any data, the member is like one that was not restored at all.
+        let is_data = |path: &String| [".redb", ".log", "/identity"].iter().any(|end| path.ends_with(end));
+        if !directory.keys().any(is_data) && output.code != Some(0) {
             return Ok(());
         }
         let started = self.start(node, &directory).await.map(drop);
@@ -261,7 +262,9 @@ impl Operator {
                 violation!(RUNBOOK, "{node} refuses to start ({reason}) after {output}")
             }
             Err(_) => self.run.count(Counter::MistakesRefused, 1),
-            Ok(()) if directory.contains_key("identity") => drop(self.verify(restore, node, output).await?),
+            Ok(()) if directory.contains_key("member/identity") => {
+                drop(self.verify(restore, node, output).await?)
+            }
             Ok(()) => violation!(MISTAKE, "{node} started with only {:?} after {mishap:?}", directory.keys()),
         }
         Ok(())

@@ -36,7 +36,7 @@ impl Operator {
         let handover = self.restore_cluster(remains, &restore, None).await?;
         // A directory that has lost its identity still has its data.
         let mut inputs = restore.inputs.clone();
-        inputs.remove(&format!("{newest}/identity"));
+        inputs.remove(&format!("{newest}/member/identity"));
         self.write(&Restore { inputs, ..restore.clone() }, newest).await?;
         let (mixed, mut inputs) = (format!("{command} {}", self.console.path("other")), restore.inputs);
         self.refuse("a missing directory", &mixed, &inputs).await?;
@@ -86,7 +86,7 @@ impl Operator {
         }
         self.start_with_wrong_directories(&disks).await?;
         let chosen = self.pick(&disks.keys().copied().collect::<Vec<_>>());
-        disks.retain(|node, _| *node == chosen || self.random.coin());
+        disks.retain(|node, _| *node == chosen || self.random.below(3) > 0);
         for _ in 0..3 {
             let repaired = self.repair_log(chosen, &remains.disks[&chosen]).await?;
             disks.extend(repaired.filter(|_| self.random.below(5) == 0).map(|repaired| (chosen, repaired)));

@@ -64,16 +64,16 @@ impl Operator {
         let needs_checkpoint = read_log(own).purged().is_some();
         for part in ["identity", "wal", "checkpoint"].into_iter().take(2 + usize::from(needs_checkpoint)) {
             let mut directory = own.clone();
-            directory.retain(|path, _| !path.starts_with(part));
+            directory.retain(|path, _| !path.starts_with(&format!("member/{part}")));
             self.refuse_start(&format!("a directory without its {part}"), owner, &directory).await?;
         }
         let mut directory = own.clone();
-        if let Some(identity) = directory.get_mut("identity") {
+        if let Some(identity) = directory.get_mut("member/identity") {
             self.damage(identity);
             self.refuse_start("a damaged identity", owner, &directory).await?;
         }
         let mut directory = own.clone();
-        if let Some(checkpoint) = directory.get_mut("checkpoint/state.redb") {
+        if let Some(checkpoint) = directory.get_mut("member/checkpoint/state.redb") {
             checkpoint.truncate(self.random.between(1, 4096) as usize);
             self.refuse_start("a truncated checkpoint", owner, &directory).await?;
         }

@@ -115,7 +115,9 @@ impl Inject for BitRot {
         nemesis.cluster.start_at(node, until_ns);
         world.kill(node);
         let disk = world.disk(node);
-        let files = disk.files();
+        // Nobody reads these two.
+        let mut files = disk.files();
+        files.retain(|path| !path.ends_with("/LOCK") && !path.ends_with("/snap"));
         let Some(path) = files.get(self.choice as usize % files.len().max(1)) else { return };
         let Some(image) = disk.synced_image(path) else { return };
         let end = if path.ends_with(".log") { durable_until(path, &image) } else { image.len() };

@@ -23,19 +23,25 @@ fn lose(nemesis: &Nemesis, member: u32, until_ns: u64, change: impl FnOnce(&Disk
     nemesis.run.checks().on_disk_replaced(node.0, files.collect());
 }
 
-/// Brings a member back with an empty data directory.
+/// Brings a member back with an empty data directory, or after `rm -rf member` has left only the links.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Wipe {
     member: u32,
+    #[serde(default)]
+    leaves_links: bool,
 }
 
 impl Inject for Wipe {
     fn draw(draw: &mut Draw<'_>) -> Self {
-        Wipe { member: draw.member() }
+        Wipe { member: draw.member(), leaves_links: draw.random.coin() }
     }
 
     fn inject(&self, nemesis: &Nemesis, until_ns: u64) {
-        lose(nemesis, self.member, until_ns, DiskControl::wipe);
+        lose(nemesis, self.member, until_ns, |disk| {
+            let mut left = disk.synced_files();
+            left.retain(|path, _| self.leaves_links && path.ends_with('@') && !path.contains('/'));
+            disk.set_files(&left);
+        });
     }
 }
 

@@ -3,12 +3,16 @@
 //!
 //! To add a fault, write the struct in the file of its subject and add a line to the end of the list below.
 
+mod ambush;
 mod clocks;
 mod damaged_file;
 mod disks;
 mod diverge;
 mod downgrade;
+mod event;
+mod housekeeping;
 mod impairments;
+mod lookout;
 mod lost_data;
 mod memory;
 mod nemesis;
@@ -24,11 +28,13 @@ use serde::{Deserialize, Serialize};
 
 use crate::world::rng::RandomStream;
 
+use ambush::Ambush;
 use clocks::{ClockDrift, ClockFreeze, ClockJump, ClockRate};
 use damaged_file::DamageFile;
 use disks::{BitRot, DiskError, FullDisk, SlowDisk, SlowSync};
 use diverge::Diverge;
 use downgrade::{EnableDowngrade, InstallOlder};
+use housekeeping::Housekeeping;
 use lost_data::{DamagedTail, OldCopy, Wipe};
 use memory::ShortMemory;
 use network::{Isolate, NarrowLink, OneWay, Partition, Reset, SlowLink};
@@ -37,6 +43,8 @@ use split_data::SplitData;
 use stops::{RollingRestart, Stop};
 use wrong_data::{FlipBit, RotCheckpoint};
 
+pub use ambush::prepare_ambushes;
+pub use event::Event;
 pub use impairments::Impairments;
 pub use nemesis::{Nemesis, TimedFault, UsualLinks, heal, limit_links};
 
@@ -174,6 +182,8 @@ faults! {
     "enable_downgrade": EnableDowngrade,
     "install_older": InstallOlder,
     "split_data": SplitData,
+    "housekeeping": Housekeeping,
+    "ambush": Ambush,
 }
 
 #[cfg(test)]

@@ -8,7 +8,8 @@ use std::time::Duration;
 use etched::runtime::lock;
 use serde::{Deserialize, Serialize};
 
-use super::{Fault, Impairments, LEADER};
+use super::lookout::Lookout;
+use super::{Fault, FaultKind, Impairments, LEADER};
 use crate::check::Link;
 use crate::cluster::Cluster;
 use crate::run_context::RunContext;
@@ -44,6 +45,8 @@ pub struct Nemesis {
     pub impairments: Impairments,
     /// Members with wrong data, and until when they must have found it.
     pub wrong_data: Arc<Mutex<BTreeMap<NodeId, u64>>>,
+    /// Set in runs with ambushes.
+    pub lookout: Arc<Mutex<Option<Lookout>>>,
 }
 
 impl Nemesis {
@@ -66,7 +69,10 @@ impl Nemesis {
         world.note(NodeId::SUPERVISOR, &format!("{fault} for {for_ms} ms"));
         let until_ns = world.now_ns() + for_ms * 1_000_000;
         self.run.record(|| Event::Fault { fault: serde_json::to_value(fault).unwrap_or_default(), until_ns });
-        self.run.checks().on_fault(world.now_ns(), until_ns);
+        // An ambush does no harm until it injects another fault.
+        if fault.kind() != FaultKind::Ambush {
+            self.run.checks().on_fault(world.now_ns(), until_ns);
+        }
         fault.inject(self, until_ns);
     }
 

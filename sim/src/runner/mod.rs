@@ -11,6 +11,7 @@ mod eras;
 pub(crate) mod explain;
 pub(crate) mod failure;
 pub(crate) mod fresh;
+mod inspections;
 pub(crate) mod mutants;
 mod outcomes;
 mod probe;

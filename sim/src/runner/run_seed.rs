@@ -10,6 +10,7 @@ use etched::types::DAMAGED_RECORD;
 use super::availability::{self, AvailabilityReport};
 use super::eras::{self, Era};
 use super::failure::replay_command;
+use super::inspections::{Inspections, check_all_ready};
 use super::probe::probe_stop;
 use super::recovery::recover;
 use super::script::Script;
@@ -19,7 +20,7 @@ use crate::clients::start_clients;
 use crate::cluster::{Cluster, ClusterOptions, backup, discovery, is_refusal, spelling};
 use crate::counters::{Counter, Counters};
 use crate::disaster::{Remains, check_final_backup};
-use crate::faults::{Impairments, Nemesis, UsualLinks, heal, limit_links};
+use crate::faults::{Impairments, Nemesis, UsualLinks, heal, limit_links, prepare_ambushes};
 use crate::names::name_members;
 use crate::resources;
 use crate::run_context::RunContext;
@@ -105,6 +106,8 @@ fn build(
         moves_members: plan.variations.contains(&Variation::MovedMembers),
         backup: era.backup(scenario, seed, plan),
         is_encrypted: scenario.encrypted || plan.variations.contains(&Variation::Encrypted),
+        has_log_folder: plan.variations.contains(&Variation::LogFolder) && scenario.runbooks.is_empty(),
+        has_log_files: plan.variations.contains(&Variation::LogFiles),
     };
     let cluster = Cluster::new(&world, sizes);
     (world, cluster)
@@ -207,11 +210,11 @@ fn connect_checks(context: &RunContext, cluster: &Cluster) {
         run.judge(misconfigured.on_other_observation(&seen.observation));
         observe(&run, seen);
     }));
-    let run = context.clone();
+    let (run, members) = (context.clone(), cluster.clone());
     context.world.set_death_hook(Box::new(move |death| {
         run.record(|| Event::Death { node: death.node, cause: death.cause.clone() });
         run.checks().on_member_exit(run.world.now_ns(), death.node.0);
-        run.judge(check_death(&run.world, death));
+        run.judge(check_death(&run.world, death, members.is_held(death.node)));
     }));
     let (run, members) = (context.clone(), cluster.clone());
     context.world.set_sync_hook(Box::new(move |event| {
@@ -228,7 +231,16 @@ fn observe(run: &RunContext, seen: &Seen) {
             let local_ns = run.world.clock(seen.node).now_ns();
             run.checks().on_local_clock(seen.node.0, local_ns);
         }
-        Observation::Recovered { .. } => run.judge(check_recovered_files(&run.world, seen.node)),
+        Observation::Recovered { incarnation, .. } => {
+            run.judge(check_recovered_files(&run.world, seen.node));
+            // A member that has lost its data and is refused removes what that start has created.
+            let has_lost_data = run.world.atlas().damaged().contains(&seen.node);
+            let last = run.checks().disk_log(seen.node.0).and_then(|log| log.last());
+            if incarnation == 1 && has_lost_data && last.is_none_or(|last| last.index == 0) {
+                let files = run.world.disk(seen.node).durable_files();
+                run.checks().on_disk_replaced(seen.node.0, files.into_iter().collect());
+            }
+        }
         _ => {}
     }
     run.check(|checks| checks.on_observation(seen.time_ns, seen.node.0, &seen.observation));
@@ -263,8 +275,10 @@ async fn simulate(
         usual_links,
         impairments,
         wrong_data: Default::default(),
+        lookout: Default::default(),
     };
     script.start(&nemesis, &plan.steps);
+    prepare_ambushes(&nemesis, &plan.faults);
     let _nemesis = SimRuntime::spawn("nemesis", nemesis.run(plan.faults.clone()));
     let mut clients = start_clients(run, cluster, scenario, plan);
     clients.writers.extend(operator);
@@ -274,11 +288,13 @@ async fn simulate(
         world.sleep(Duration::from_millis(scenario.sync_from_ms)).await;
         cluster.members.iter().for_each(|node| world.disk(*node).set_usual(usual_disk(scenario)));
     }
+    let mut inspections = Inspections::default();
     while !run.is_over() {
         world.sleep(Duration::from_millis(20)).await;
         run.check(|checks| checks.on_time(world.now_ns()));
         resources::check_running(run, cluster);
         check_leader_reports(run, cluster);
+        inspections.poll(run, cluster);
     }
     run.violation().map_or(Ok(()), Err)?;
     if matches!(era, Era::BeforeDisaster) {
@@ -291,6 +307,8 @@ async fn simulate(
     resources::check_recovered(run, cluster).await?;
     era.handover().map_or(Ok(()), |handover| handover.check_end(run, cluster))?;
     check_final_backup(run, cluster).await?;
+    check_all_ready(cluster)?;
+    cluster.check_logs(!scenario.stops_members)?;
     resources::trace_metrics(run, cluster);
     probe_stop(run, cluster).await?;
     Ok(End::Recovered(end_states))
@@ -328,16 +346,19 @@ fn start_members(run: &RunContext, cluster: &Cluster, scenario: &Scenario) {
     for node in &cluster.members {
         cluster.start_at(*node, random.below(scenario.stagger_ms + 1) * 1_000_000);
         if scenario.bootstrap_deaths {
-            world.disk(*node).cut_after(random.below(60));
+            world.disk(*node).cut_after(random.below(100));
         }
     }
 }
 
 /// A recovered member must not depend on bytes or file names that a power cut may still take. Spare segments
-/// and unfinished files may be lost.
+/// and unfinished files may be lost. An unfinished checkpoint would be in the way of the next one.
 fn check_recovered_files(world: &World, node: NodeId) -> Result<(), Violation> {
+    if let Some(path) = world.disk(node).files().iter().find(|path| path.ends_with("/next.redb")) {
+        return Err(Violation::new("raft:crash-recovery", format!("{node} recovered, but has left {path}")));
+    }
     let is_needed =
-        |file: &String| file == "identity" || file.ends_with(".log") || file.ends_with("state.redb");
+        |file: &String| file.ends_with("/identity") || file.ends_with(".log") || file.ends_with("state.redb");
     let at_risk: Vec<String> = world.disk(node).at_risk().into_iter().filter(is_needed).collect();
     if at_risk.is_empty() {
         return Ok(());
@@ -349,8 +370,9 @@ fn check_recovered_files(world: &World, node: NodeId) -> Result<(), Violation> {
     ))
 }
 
-/// A member must not panic, and must not refuse data that no fault has damaged.
-fn check_death(world: &World, death: &Death) -> Result<(), Violation> {
+/// A member must not panic, and must not refuse data that no fault has damaged. An operator who holds a member judges
+/// its refusals.
+fn check_death(world: &World, death: &Death, is_held: bool) -> Result<(), Violation> {
     let is_damaged = world.atlas().damaged().contains(&death.node);
     match &death.cause {
         // The member has found a bit that a fault has changed.
@@ -359,7 +381,7 @@ fn check_death(world: &World, death: &Death) -> Result<(), Violation> {
             let name = world.name(death.node);
             Err(Violation::new("cluster:no-panic", format!("{name} panicked: {text}")))
         }
-        Cause::Crashed(reason) if is_refusal(&death.cause) && !is_damaged => {
+        Cause::Crashed(reason) if is_refusal(&death.cause) && !is_damaged && !is_held => {
             Err(Violation::new("raft:crash-recovery", format!("{}: {reason}", death.node)))
         }
         _ => Ok(()),

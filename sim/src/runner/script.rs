@@ -46,7 +46,7 @@ impl Script {
         }
         lock(&self.0).cast = Cast::new(nemesis.cluster.members.clone());
         let (state, world) = (self.0.clone(), nemesis.run.world.clone());
-        nemesis.run.world.set_activity_hook(Box::new(move |node, activity| {
+        nemesis.run.world.add_activity_hook(Box::new(move |node, activity| {
             lock(&state).on_activity(&world, node, activity);
         }));
         SimRuntime::spawn("script", self.clone().run(nemesis.clone(), steps.to_vec())).detach();

@@ -150,6 +150,7 @@ fn required(scenario: &Scenario) -> Vec<(Counter, f64)> {
     let has = |kind| u32::from(scenario.faults.contains_key(&kind));
     let groups: [(u32, f64, &[Counter]); _] = [
         (scenario.stops_members.into(), 2.0, &[Counter::GracefulStops, Counter::StoppedWaiters]),
+        (has(FaultKind::Housekeeping), 2.0, &[Counter::ChoresDone, Counter::MistakesRefused]),
         (has(FaultKind::Diverge), 0.2, &[Counter::ExcludedMembers]),
         (has(FaultKind::SplitData), 0.2, &[Counter::CorruptAlarms]),
         (scenario.clients, 20.0, &[Counter::Operations]),

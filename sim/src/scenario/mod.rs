@@ -27,9 +27,11 @@ pub struct Scenario {
     /// One line for `cargo sim list`.
     #[serde(default)]
     pub about: String,
-    /// Members of the cluster. Without this number each seed has 1, 3 or 5.
+    /// Members of the cluster. Without this number each seed has one of `sizes`.
     #[serde(default)]
     pub members: Option<u32>,
+    #[serde(default = "default_sizes")]
+    pub sizes: Vec<u32>,
     /// Clients that read and write.
     #[serde(default = "default_clients")]
     pub clients: u32,
@@ -257,6 +259,10 @@ fn default_snapshot_count() -> u64 {
     100
 }
 
+fn default_sizes() -> Vec<u32> {
+    vec![1, 3, 3, 3, 5]
+}
+
 fn default_catchup_entries() -> u64 {
     20
 }
@@ -264,8 +270,8 @@ fn default_catchup_entries() -> u64 {
 /// Reads a scenario's text. An unknown key is an error that names its line.
 fn parse(text: &str) -> Result<Scenario, String> {
     let mut scenario: Scenario = toml::from_str(text).map_err(|error| error.to_string())?;
-    if scenario.members.is_some_and(|members| !(1..=9).contains(&members)) {
-        return Err("members must be 1 to 9".to_string());
+    if scenario.members.iter().chain(&scenario.sizes).any(|members| !(1..=9).contains(members)) {
+        return Err("members must be 1 to 9, also in sizes".to_string());
     }
     scenario.drill.map_or(Ok(()), |drill| drill.check(&scenario))?;
     if (scenario.clients.max(scenario.auth_users) == 0 && scenario.drill.is_none()) || scenario.rate == 0 {

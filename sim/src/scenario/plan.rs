@@ -116,13 +116,16 @@ impl Plan {
 pub fn draw(scenario: &Scenario, seed: u64) -> Plan {
     let stream = |label| RandomStream::new(seed, label, 0, 0, 0);
     let is_in = |clients: u32, label| clients > 0 && (!scenario.swarm || stream(label).coin());
-    let cluster = shape::draw(scenario, stream("plan.cluster"));
+    // Otherwise a seed would have the same settings and variations in all scenarios of a sweep.
+    let salt = scenario.faults.values().sum::<u64>();
+    let salted = |label| RandomStream::new(seed, label, 0, 0, salt);
+    let cluster = shape::draw(scenario, salted("plan.cluster"));
     let (without, faults) = draw_faults(scenario, cluster.members, seed);
-    let (network, short_reads_ppm) = draw_network(scenario, stream("plan.weather"));
+    let (network, short_reads_ppm) = draw_network(scenario, salted("plan.weather"));
     Plan {
         without,
         cluster,
-        variations: variation::draw(scenario, stream("plan.variations"))
+        variations: variation::draw(scenario, salted("plan.variations"))
             .into_iter()
             .chain(scenario.variations.iter().copied())
             .collect(),

@@ -3,12 +3,13 @@
 use etched::types::limits;
 
 use super::Scenario;
+use super::runbook::Runbook;
 use crate::cluster::{ClusterShape, Retention};
 use crate::world::rng::RandomStream;
 
 /// Draws the number of members, unless the scenario has one, and their settings.
 pub fn draw(scenario: &Scenario, mut random: RandomStream) -> ClusterShape {
-    let number = *random.pick(&[1, 3, 3, 3, 5]).unwrap_or(&3);
+    let number = *random.pick(&scenario.sizes).unwrap_or(&3);
     let members = scenario.members.unwrap_or(number);
     let quota_bytes = scenario.quota_bytes.unwrap_or(limits::QUOTA_BYTES);
     if let Some(drill) = scenario.drill {
@@ -18,12 +19,13 @@ pub fn draw(scenario: &Scenario, mut random: RandomStream) -> ClusterShape {
         return shape;
     }
     if !scenario.varied {
-        return ClusterShape {
-            members,
-            quota_bytes,
-            flags: draw_rules(scenario, &mut random).chain(scenario.flags.clone()).collect(),
-            ..ClusterShape::default()
-        };
+        let flags = draw_rules(scenario, &mut random).chain(scenario.flags.clone()).collect();
+        let mut shape = ClusterShape { members, quota_bytes, flags, ..ClusterShape::default() };
+        // So that there are logs of several segments to repair.
+        if scenario.runbooks.contains(&Runbook::Recover) && random.coin() {
+            shape.segment_bytes = 8 * 1024;
+        }
+        return shape;
     }
     let limits = [16 * 1024, 64 * 1024, limits::MAX_REQUEST_BYTES];
     // More than a narrow link carries within seconds would only measure the link.

@@ -39,6 +39,10 @@ pub enum Variation {
     Encrypted,
     /// Members that save a continuous backup.
     Backup,
+    /// Members with a `--wal-dir`.
+    LogFolder,
+    /// Members that log to files.
+    LogFiles,
 }
 
 /// Each variation with its chance in percent.
@@ -57,6 +61,8 @@ const CHANCES: &[(Variation, u64)] = &[
     (Variation::Backup, 30),
     (Variation::Gateway, 20),
     (Variation::Monitor, 40),
+    (Variation::LogFolder, 25),
+    (Variation::LogFiles, 25),
 ];
 
 /// Draws the variations of a seed.

@@ -1,4 +1,4 @@
-//! What processes do, as it happens. The steps of a script wait for it.
+//! What processes do, as it happens. The steps of a script and ambushes wait for it.
 
 use etched::runtime::Observation;
 
@@ -22,18 +22,18 @@ pub(super) type ActivityHook = Box<dyn FnMut(NodeId, Activity<'_>) + Send>;
 
 impl WorldState {
     pub(super) fn report(&self, node: NodeId, activity: Activity<'_>) {
-        let taken = lock(&self.hooks).activity.take();
-        if let Some(mut hook) = taken.filter(|_| !self.ended()) {
-            hook(node, activity);
-            lock(&self.hooks).activity.get_or_insert(hook);
+        let mut hooks = std::mem::take(&mut lock(&self.hooks).activity);
+        if !hooks.is_empty() && !self.ended() {
+            hooks.iter_mut().for_each(|hook| hook(node, activity));
+            lock(&self.hooks).activity = hooks;
         }
     }
 }
 
 impl World {
-    /// Installs the callback for all activity. It runs inside the process, which may hold locks.
-    pub(crate) fn set_activity_hook(&self, hook: ActivityHook) {
-        lock(&self.state.hooks).activity = Some(hook);
+    /// Adds a callback for all activity. It runs inside the process, which may hold locks.
+    pub(crate) fn add_activity_hook(&self, hook: ActivityHook) {
+        lock(&self.state.hooks).activity.push(hook);
         etched::mutants::marks::set_listener(|mark| {
             let process = current_process();
             // Destructors hit marks too, after the end of their process or thread.

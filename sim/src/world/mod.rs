@@ -32,7 +32,7 @@ pub mod trace;
 pub(crate) use activity::Activity;
 pub use atlas::FaultAtlas;
 pub use clock::ClockControl;
-pub use disk::{DiskControl, DiskFaults, Files, SimDisk, SyncEvent};
+pub use disk::{DiskControl, DiskFaults, Files, Inode, Kind, SimAppender, SimDisk, SimLock, SyncEvent, Tree};
 pub use facts::{Fact, FactLog, Facts, Message};
 pub use net::{NetControl, OpenConnection, SimNet};
 pub use node::{Cause, Death, SIMULATOR_PANIC, panic_text, set_replay_command};
@@ -119,7 +119,7 @@ struct Hooks {
     observer: Option<Observer>,
     death: Option<DeathHook>,
     sync: Option<SyncHook>,
-    activity: Option<activity::ActivityHook>,
+    activity: Vec<activity::ActivityHook>,
 }
 
 /// All state of a world, shared by its handles.

@@ -17,6 +17,11 @@ impl NodeId {
         format!("10.0.{}.{}", self.0 >> 8, self.0 & 0xff)
     }
 
+    /// The path of its disk, on all machines.
+    pub fn mount_point(self) -> String {
+        format!("/mnt/{self}")
+    }
+
     /// `ip:port` on this machine.
     pub fn address(self, port: u16) -> String {
         format!("{}:{port}", self.ip())

@@ -28,4 +28,6 @@ mutants! {
     IncarnationReused => "incarnation-reused", "everything", [];
     /// Segments of the log stay although all their entries are purged.
     PurgedSegmentsStay => "purged-segments-stay", "everything", ["cluster:bounded-log"];
+    /// The file `newest-segment` is not updated when the log begins another segment.
+    NewestSegmentNotMarked => "newest-segment-not-marked", "power-cut", ["raft:recovery-keeps-acknowledged"];
 }

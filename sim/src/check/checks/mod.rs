@@ -20,6 +20,7 @@ use etched_testkit::model::Alarms;
 
 use super::circumstances::Circumstances;
 use super::convergence::{EndState, check_convergence};
+use super::disk_log::DiskLog;
 use super::divergence::Divergence;
 use super::election::Elections;
 use super::history::{ExpectedEntries, History, store_size};
@@ -229,6 +230,11 @@ impl Checks {
         self.raft.synced(node, path, image);
     }
 
+    /// The synced log of `node`.
+    pub fn disk_log(&self, node: u32) -> Option<&DiskLog> {
+        self.raft.disk_log(node)
+    }
+
     /// The disk of `node`, which is down, lost data: it has these files with these durable bytes now.
     pub fn on_disk_replaced(&mut self, node: u32, files: Vec<(String, Vec<u8>)>) {
         self.raft.disk_replaced(node, &files);
@@ -263,6 +269,9 @@ impl Checks {
     pub fn on_node_health(&mut self, time_ns: u64, node: u32, is_healthy: bool) {
         self.leases.node(time_ns, node, is_healthy);
         self.faults.node(time_ns, node, is_healthy);
+        if is_healthy {
+            self.no_leader.machine_returned(time_ns);
+        }
         if let Some(pre_vote) = &mut self.pre_vote {
             pre_vote.node(time_ns, node, is_healthy);
         }

@@ -83,6 +83,11 @@ impl Raft {
         replica.disk.synced(path, image);
     }
 
+    /// The synced log of `node`.
+    pub fn disk_log(&self, node: u32) -> Option<&DiskLog> {
+        self.replicas.get(&node).map(|replica| &replica.disk)
+    }
+
     /// The disk of `node` was replaced by one with `files`: the member can remember no more than they hold.
     pub fn disk_replaced(&mut self, node: u32, files: &[(String, Vec<u8>)]) {
         let replica = self.replicas.entry(node).or_default();

@@ -65,6 +65,11 @@ impl NoLeader {
         }
     }
 
+    /// A machine is back. What it had sent just before it lost power arrives now.
+    pub fn machine_returned(&mut self, time_ns: u64) {
+        self.excuse_all(time_ns);
+    }
+
     fn excuse_all(&mut self, time_ns: u64) {
         self.excused_ns.extend(self.running.keys().map(|node| (*node, time_ns)));
     }

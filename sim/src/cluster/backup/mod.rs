@@ -8,7 +8,6 @@ mod signature;
 use std::future::pending;
 use std::sync::{Arc, Mutex};
 
-use super::host::mount_point;
 use crate::check::restored::Catalog;
 use crate::check::{Checked, violation};
 use crate::run_context::lock;
@@ -92,7 +91,7 @@ impl Backup {
     /// The flags of a member.
     pub fn flags(&self) -> impl Iterator<Item = (String, String)> {
         let url = match &self.store {
-            Store::FileServer { node, .. } => format!("file://{}", mount_point(*node)),
+            Store::FileServer { node, .. } => format!("file://{}", node.mount_point()),
             Store::Bucket(service) => service.url(BUCKET),
         };
         let flags = [
@@ -125,7 +124,10 @@ impl Backup {
     /// What the backup holds now.
     pub fn copy(&self) -> BackupCopy {
         let objects = match &self.store {
-            Store::FileServer { node, .. } => self.world.disk(*node).synced_files(),
+            Store::FileServer { node, .. } => {
+                let files = self.world.disk(*node).synced_files().into_iter();
+                files.filter(|(path, _)| !path.ends_with('/')).collect()
+            }
             Store::Bucket(service) => service.objects(BUCKET),
         };
         let known = lock(&self.known);
@@ -150,7 +152,7 @@ impl Backup {
         match &self.store {
             Store::FileServer { stage, .. } => {
                 self.world.disk(*stage).set_files(objects);
-                format!("file://{}", mount_point(*stage))
+                format!("file://{}", stage.mount_point())
             }
             Store::Bucket(service) => {
                 service.set_objects(STAGE_BUCKET, objects);

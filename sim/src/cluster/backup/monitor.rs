@@ -135,7 +135,8 @@ impl Monitor {
         let has_restarted =
             self.run.world.deaths().iter().any(|it| it.node == leader && it.time_ns > saved.time_ns);
         let is_long = self.run.world.now_ns() > saved.time_ns + 10_000_000_000
-            || checks.ledger().at(end + 400).is_some();
+            || checks.ledger().at(end + 400).is_some()
+            || checks.disk_log(leader.0).is_some_and(|log| log.segments_from(end + 1) > 4);
         if !has_restarted && !is_long && checks.ledger().last_installed < end {
             violation!(
                 "kv:backup",

@@ -1,7 +1,6 @@
 //! The script of a scenario: steps that wait for an event or a time, and then act on members chosen by role.
 
 mod cast;
-mod event;
 mod step;
 
 use std::num::NonZeroU16;

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use super::cast::Cast;
-use super::event::Event;
+use crate::faults::Event;
 use crate::faults::{Draw, Fault, FaultKind};
 use crate::world::rng::RandomStream;
 use crate::world::{Activity, NodeId};

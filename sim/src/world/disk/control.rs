@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::DiskNode;
-use super::content::Content;
+use super::{DiskNode, Inode, Kind, Tree};
 use crate::world::rng::Latency;
 
 /// Delays and faults of a disk.
@@ -42,10 +41,25 @@ impl Default for DiskFaults {
 
 /// A copy of a disk's durable content.
 #[derive(Clone, Debug)]
-pub struct DiskCopy(Vec<(String, Vec<u8>)>);
+pub struct DiskCopy(Files);
 
-/// The contents of files by path.
+/// The contents of files by path. As in `ls -F`, `@` follows the path of a link, whose content is its target, and `/`
+/// that of an empty folder.
 pub type Files = BTreeMap<String, Vec<u8>>;
+
+/// The synced bytes under the present or the durable names.
+fn image(tree: &Tree, is_durable: bool) -> Files {
+    let paths = tree.paths(is_durable);
+    let entry = |(path, inode): (&String, &Inode)| match tree.kind(*inode) {
+        Kind::File => Some((path.clone(), tree.content(*inode).durable().to_vec())),
+        Kind::Link(target) => Some((format!("{path}@"), target.clone().into_bytes())),
+        Kind::Folder => {
+            let folder = format!("{path}/");
+            (!paths.keys().any(|other| other.starts_with(&folder))).then(|| (folder, Vec::new()))
+        }
+    };
+    paths.iter().filter_map(entry).collect()
+}
 
 /// Controls one node's disk.
 pub struct DiskControl {
@@ -66,68 +80,74 @@ impl DiskControl {
 
     /// The durable bytes of a file whose name is durable.
     pub fn synced_image(&self, path: &str) -> Option<Vec<u8>> {
-        let medium = self.disk.medium();
-        let id = medium.durable_names.get(path)?;
-        Some(medium.contents[*id].durable().to_vec())
+        self.edit(|tree| Some(tree.content(tree.find_durable(path)?).durable().to_vec()))
     }
 
-    /// The names of all files.
+    /// Reads or changes the file system, without delays and faults.
+    pub fn edit<T>(&self, edit: impl FnOnce(&mut Tree) -> T) -> T {
+        edit(&mut self.disk.medium().tree)
+    }
+
+    /// The paths of all regular files.
     pub fn files(&self) -> Vec<String> {
-        self.disk.medium().names.keys().cloned().collect()
+        self.files_where(|_, _, _| true)
+    }
+
+    fn files_where(&self, is_wanted: impl Fn(&Tree, &str, Inode) -> bool) -> Vec<String> {
+        self.edit(|tree| {
+            let mut paths = tree.paths(false);
+            paths.retain(|path, inode| *tree.kind(*inode) == Kind::File && is_wanted(tree, path, *inode));
+            paths.into_keys().collect()
+        })
     }
 
     /// The files whose name or bytes a power cut could change. Files of zeros are left out.
     pub fn at_risk(&self) -> Vec<String> {
-        let medium = self.disk.medium();
-        let kept = |(name, id): &(&String, &usize)| {
-            let content = &medium.contents[**id];
-            content.is_blank() || (medium.durable_names.get(*name) == Some(*id) && content.is_durable())
-        };
-        medium.names.iter().filter(|file| !kept(file)).map(|(name, _)| name.clone()).collect()
+        self.files_where(|tree, path, inode| {
+            let content = tree.content(inode);
+            !content.is_blank() && (tree.find_durable(path) != Some(inode) || !content.is_durable())
+        })
     }
 
     /// Bytes of all files.
     pub fn used_bytes(&self) -> u64 {
-        self.disk.medium().used_bytes()
+        self.edit(|tree| tree.used_bytes())
     }
 
     /// The durable files and their durable bytes.
     pub fn copy(&self) -> DiskCopy {
-        let medium = self.disk.medium();
-        let durable = |(path, id): (&String, &usize)| (path.clone(), medium.contents[*id].durable().to_vec());
-        DiskCopy(medium.durable_names.iter().map(durable).collect())
+        DiskCopy(self.durable_files())
     }
 
     /// Replaces all files by those of a copy.
     pub fn restore(&self, copy: DiskCopy) {
-        let mut medium = self.disk.medium();
-        medium.wipe();
-        for (path, bytes) in copy.0 {
-            let id = medium.contents.len();
-            medium.contents.push(Content::with_bytes(bytes));
-            medium.names.insert(path.clone(), id);
-            medium.durable_names.insert(path, id);
-        }
+        self.set_files(&copy.0);
     }
 
     /// The files as a power cut that loses all it can would leave them.
     pub fn durable_files(&self) -> Files {
-        self.copy().0.into_iter().collect()
+        self.edit(|tree| image(tree, true))
     }
 
     /// The synced bytes of all files, under the names that they have now.
     pub fn synced_files(&self) -> Files {
-        let medium = self.disk.medium();
-        medium
-            .names
-            .iter()
-            .map(|(path, id)| (path.clone(), medium.contents[*id].durable().to_vec()))
-            .collect()
+        self.edit(|tree| image(tree, false))
     }
 
     /// Replaces all files.
     pub fn set_files(&self, files: &Files) {
-        self.restore(DiskCopy(files.clone().into_iter().collect()));
+        let tree = &mut self.disk.medium().tree;
+        tree.wipe();
+        for (path, bytes) in files {
+            let folder = path.rsplit_once('/').map_or("", |(folder, _)| folder);
+            let created = tree.create_folders(folder).and_then(|()| match path.strip_suffix('@') {
+                Some(link) => tree.create(link, Kind::Link(String::from_utf8_lossy(bytes).into())).map(drop),
+                None if path.ends_with('/') => Ok(()),
+                None => tree.create_file(path, bytes.clone()),
+            });
+            created.expect("the paths form a tree");
+        }
+        tree.sync();
     }
 
     /// The number of operations that have begun.
@@ -154,14 +174,14 @@ impl DiskControl {
 
     /// Replaces the disk by an empty one.
     pub fn wipe(&self) {
-        self.disk.medium().wipe();
+        self.edit(Tree::wipe);
     }
 
     /// Flips the bits of `mask` in one durable byte. False if there is no such file.
     pub fn rot(&self, path: &str, offset: u64, mask: u8) -> bool {
         let mut medium = self.disk.medium();
-        let Some(id) = medium.names.get(path).copied() else { return false };
-        medium.contents[id].rot(usize::try_from(offset).unwrap_or(usize::MAX), mask);
+        let Ok(id) = medium.tree.find_file(path) else { return false };
+        medium.tree.content_mut(id).rot(usize::try_from(offset).unwrap_or(usize::MAX), mask);
         true
     }
 
@@ -169,8 +189,8 @@ impl DiskControl {
     /// power is cut.
     pub fn rot_behind_cache(&self, path: &str, offset: u64, mask: u8) {
         let mut medium = self.disk.medium();
-        if let Some(id) = medium.names.get(path).copied() {
-            medium.contents[id].rot_behind_cache(usize::try_from(offset).unwrap_or(usize::MAX), mask);
+        if let Ok(id) = medium.tree.find_file(path) {
+            medium.tree.content_mut(id).rot_behind_cache(usize::try_from(offset).unwrap_or(usize::MAX), mask);
         }
     }
 }

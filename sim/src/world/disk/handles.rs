@@ -5,17 +5,17 @@ use std::sync::Arc;
 
 use etched::runtime::{BlockFile, Disk, File, OpenMode};
 
-use super::{DiskNode, NameChange, SyncEvent};
+use super::{DiskNode, Holder, Kind, SyncEvent};
 use crate::world::blocking::add_delay;
-use crate::world::process_id::ProcessId;
+use crate::world::process_id::{ProcessId, current_process};
 use crate::world::{Activity, Fact, NodeId, WorldState};
 
 /// One directory of a node's disk.
 #[derive(Clone)]
 pub struct SimDisk {
-    world: Arc<WorldState>,
-    disk: Arc<DiskNode>,
-    owner: Option<ProcessId>,
+    pub(super) world: Arc<WorldState>,
+    pub(super) disk: Arc<DiskNode>,
+    pub(super) owner: Option<ProcessId>,
     prefix: String,
 }
 
@@ -24,10 +24,10 @@ pub struct SimDisk {
 pub struct SimFile(OpenFile);
 
 /// An open file for synchronous use.
-pub struct SimBlockFile(OpenFile);
+pub struct SimBlockFile(pub(super) OpenFile);
 
 #[derive(Clone)]
-struct OpenFile {
+pub(super) struct OpenFile {
     world: Arc<WorldState>,
     disk: Arc<DiskNode>,
     /// The process that opened the file; `None` if the runner did. Operations fail once it has ended.
@@ -63,20 +63,11 @@ impl SimDisk {
         failed.map_or(Ok(()), Err)
     }
 
-    fn open_now(&self, path: &str, mode: OpenMode) -> io::Result<OpenFile> {
+    pub(super) fn open_now(&self, path: &str, mode: OpenMode) -> io::Result<OpenFile> {
         let mut medium = self.disk.medium();
-        let id = match (medium.names.get(path).copied(), mode) {
-            (Some(_), OpenMode::CreateNew) => {
-                return Err(io::Error::new(io::ErrorKind::AlreadyExists, format!("{path} exists")));
-            }
-            (Some(id), _) => id,
-            (None, OpenMode::Read | OpenMode::Write) => return Err(medium.file(path).expect_err("missing")),
-            (None, OpenMode::Create | OpenMode::CreateNew) => {
-                let id = medium.contents.len();
-                medium.contents.push(Default::default());
-                medium.rename(NameChange::Set(path.to_string(), id));
-                id
-            }
+        let id = match (medium.tree.find_file(path), mode) {
+            (Err(_), OpenMode::Create) | (_, OpenMode::CreateNew) => medium.tree.create(path, Kind::File)?,
+            (found, _) => found?,
         };
         let (world, disk) = (self.world.clone(), self.disk.clone());
         Ok(OpenFile { world, disk, owner: self.owner, id, path: path.into() })
@@ -107,13 +98,13 @@ impl OpenFile {
     }
 
     fn read(&self, offset: u64, length: usize) -> Vec<u8> {
-        self.disk.medium().contents[self.id].read(offset, length).to_vec()
+        self.disk.medium().tree.content(self.id).read(offset, length).to_vec()
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
         let mut medium = self.disk.medium();
         medium.check_growth(self.id, offset + data.len() as u64)?;
-        medium.contents[self.id].write(offset, data);
+        medium.tree.content_mut(self.id).write(offset, data);
         self.record(|node, path| Fact::Written { node, path });
         Ok(())
     }
@@ -128,8 +119,8 @@ impl OpenFile {
     fn sync(&self) {
         let image = {
             let mut medium = self.disk.medium();
-            medium.contents[self.id].sync();
-            medium.contents[self.id].durable().clone()
+            medium.tree.content_mut(self.id).sync();
+            medium.tree.content(self.id).durable().clone()
         };
         self.record(|node, path| Fact::Synced { node, path });
         let event = SyncEvent { node: NodeId(self.disk.node), path: &self.path, image: &image };
@@ -140,12 +131,12 @@ impl OpenFile {
     fn set_len(&self, length: u64) -> io::Result<()> {
         let mut medium = self.disk.medium();
         medium.check_growth(self.id, length)?;
-        medium.contents[self.id].set_length(length);
+        medium.tree.content_mut(self.id).set_length(length);
         Ok(())
     }
 
     fn len(&self) -> u64 {
-        self.disk.medium().contents[self.id].length()
+        self.disk.medium().tree.content(self.id).length()
     }
 }
 
@@ -211,7 +202,7 @@ impl BlockFile for SimBlockFile {
     }
 
     fn drop_cache(&self) {
-        self.0.disk.medium().contents[self.0.id].drop_cache();
+        self.0.disk.medium().tree.content_mut(self.0.id).drop_cache();
     }
 }
 
@@ -234,12 +225,9 @@ impl Disk for SimDisk {
     async fn rename(&self, from: &str, to: &str) -> io::Result<()> {
         let (from, to) = (self.path(from)?, self.path(to)?);
         self.step("rename", &from).await?;
-        let mut medium = self.disk.medium();
-        let id = medium.file(&from)?;
+        self.disk.medium().tree.rename(&from, &to)?;
         let fact = || Fact::Renamed { node: NodeId(self.disk.node), path: to.clone() };
         self.disk.facts.add(self.world.true_now(), fact);
-        medium.rename(NameChange::Rename(from, to.clone(), id));
-        drop(medium);
         self.world.report(NodeId(self.disk.node), Activity::Renamed(&to));
         Ok(())
     }
@@ -247,33 +235,25 @@ impl Disk for SimDisk {
     async fn remove(&self, path: &str) -> io::Result<()> {
         let path = self.path(path)?;
         self.step("remove", &path).await?;
-        let mut medium = self.disk.medium();
-        medium.file(&path)?;
-        medium.rename(NameChange::Remove(path));
-        Ok(())
+        self.disk.medium().tree.remove(&path)
     }
 
     async fn create_dir(&self, path: &str) -> io::Result<()> {
-        // Folders are prefixes of file names and need no entry of their own.
         let path = self.path(path)?;
-        self.step("create_dir", &path).await
+        self.step("create_dir", &path).await?;
+        self.disk.medium().tree.create_folders(&path)
     }
 
     async fn list(&self, path: &str) -> io::Result<Vec<String>> {
         let folder = self.path(path)?;
         self.step("list", &folder).await?;
-        let prefix = if folder.is_empty() { String::new() } else { format!("{folder}/") };
-        let medium = self.disk.medium();
-        let inside = medium.names.keys().filter_map(|name| name.strip_prefix(&prefix));
-        let names: std::collections::BTreeSet<String> =
-            inside.map(|rest| rest.split('/').next().unwrap_or(rest).to_string()).collect();
-        Ok(names.into_iter().collect())
+        self.disk.medium().tree.list(&folder)
     }
 
     async fn sync_dir(&self, path: &str) -> io::Result<()> {
         let folder = self.path(path)?;
         self.step("sync_dir", &folder).await?;
-        self.disk.medium().sync_names(&folder);
+        self.disk.medium().tree.sync_folder(&folder)?;
         let fact = || Fact::FolderSynced { node: NodeId(self.disk.node), path: folder };
         self.disk.facts.add(self.world.true_now(), fact);
         Ok(())
@@ -288,26 +268,19 @@ impl Disk for SimDisk {
     async fn lock(&self, path: &str) -> io::Result<()> {
         let path = self.path(path)?;
         self.step("lock", &path).await?;
-        let process = self.world.acting_process(self.disk.node);
-        let mut medium = self.disk.medium();
-        match medium.locked {
-            Some(holder) if holder != process.incarnation => {
-                Err(io::Error::new(io::ErrorKind::WouldBlock, "another process holds the lock"))
-            }
-            _ => {
-                medium.locked = Some(process.incarnation);
-                Ok(())
-            }
-        }
+        let holder = Holder { process: current_process(), is_shared_in_process: true };
+        let is_taken = self.take_lock(self.open_now(&path, OpenMode::Create)?.id, holder);
+        let held = || io::Error::new(io::ErrorKind::WouldBlock, "another process holds the lock");
+        is_taken.then_some(()).ok_or_else(held)
     }
 
     async fn free_bytes(&self, _path: &str) -> io::Result<u64> {
         let medium = self.disk.medium();
         let capacity = medium.faults.capacity_bytes.unwrap_or(u64::MAX);
-        Ok(medium.reported_free.unwrap_or(capacity.saturating_sub(medium.used_bytes())))
+        Ok(medium.reported_free.unwrap_or(capacity.saturating_sub(medium.tree.used_bytes())))
     }
 
     fn display(&self) -> String {
-        format!("n{}:/{}", self.disk.node, self.prefix)
+        format!("{}/{}", NodeId(self.disk.node).mount_point(), self.prefix).trim_end_matches('/').to_owned()
     }
 }

@@ -6,11 +6,15 @@
 mod content;
 mod control;
 mod handles;
+mod paths;
 #[cfg(test)]
 mod tests;
+mod tree;
 
 pub use control::{DiskControl, DiskFaults, Files};
 pub use handles::SimDisk;
+pub use paths::{SimAppender, SimLock};
+pub use tree::{Inode, Kind, Tree};
 
 use std::collections::BTreeMap;
 use std::io;
@@ -20,32 +24,29 @@ use super::process_id::ProcessId;
 use super::rng::RandomStream;
 use super::trace::EventKind;
 use super::{Fact, Facts, NodeId, WorldState, lock};
-use content::{Content, Loss};
+use content::Loss;
 
 /// A file was synced.
 #[derive(Clone, Copy, Debug)]
 pub struct SyncEvent<'a> {
     /// The node of the disk.
     pub node: NodeId,
-    /// Path in the data directory.
+    /// The path on the disk by which the file was opened.
     pub path: &'a str,
     /// The durable bytes of the file.
     pub image: &'a [u8],
 }
 
-/// A change of file names that no sync of the folder has made durable yet.
-#[derive(Clone, Debug)]
-enum NameChange {
-    Set(String, usize),
-    Remove(String),
-    Rename(String, String, usize),
+/// Who holds a lock.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Holder {
+    process: ProcessId,
+    /// The lock of a [`SimDisk`] lasts as long as its process, which may therefore take it again.
+    is_shared_in_process: bool,
 }
 
 struct Medium {
-    contents: Vec<Content>,
-    names: BTreeMap<String, usize>,
-    durable_names: BTreeMap<String, usize>,
-    pending_names: Vec<NameChange>,
+    tree: Tree,
     faults: DiskFaults,
     /// Delays and faults without a fault of the nemesis.
     usual: DiskFaults,
@@ -56,8 +57,7 @@ struct Medium {
     cut_at: Option<u64>,
     /// All operations fail until the node is started again.
     cut: bool,
-    /// The incarnation whose process holds the lock.
-    locked: Option<u32>,
+    locks: BTreeMap<Inode, Holder>,
     delays: RandomStream,
     errors: RandomStream,
     losses: RandomStream,
@@ -74,17 +74,14 @@ impl DiskNode {
     pub fn new(world: &Arc<WorldState>, node: u32) -> Self {
         let stream = |label| world.stream(label, node, 0, 0);
         let medium = Medium {
-            contents: Vec::new(),
-            names: BTreeMap::new(),
-            durable_names: BTreeMap::new(),
-            pending_names: Vec::new(),
+            tree: Tree::new(NodeId(node).mount_point()),
             faults: world.config.disk.clone(),
             usual: world.config.disk.clone(),
             operations: 0,
             reported_free: None,
             cut_at: None,
             cut: false,
-            locked: None,
+            locks: BTreeMap::new(),
             delays: stream("disk.delay"),
             errors: stream("disk.error"),
             losses: stream("disk.loss"),
@@ -108,12 +105,10 @@ impl DiskNode {
         if incarnation > 1 {
             medium.cut_at = None;
         }
-        medium.locked = None;
     }
 
     pub fn node_died(&self, power_cut: bool, now_ns: u64) {
         let mut medium = self.medium();
-        medium.locked = None;
         if power_cut {
             let lost = match medium.lose() {
                 Loss::All => "all",
@@ -183,34 +178,18 @@ impl DiskNode {
 }
 
 impl Medium {
-    fn file(&self, path: &str) -> io::Result<usize> {
-        let missing = || io::Error::new(io::ErrorKind::NotFound, format!("{path}: no such file"));
-        self.names.get(path).copied().ok_or_else(missing)
-    }
-
     /// Fails if the disk has no space for a file of `length` bytes.
     fn check_growth(&self, id: usize, length: u64) -> io::Result<()> {
         let Some(capacity) = self.faults.capacity_bytes else { return Ok(()) };
-        let growth = length.saturating_sub(self.contents[id].length());
-        if growth > 0 && self.used_bytes() + growth > capacity {
+        let growth = length.saturating_sub(self.tree.content(id).length());
+        if growth > 0 && self.tree.used_bytes() + growth > capacity {
             return Err(io::Error::new(io::ErrorKind::StorageFull, "no space left on the simulated disk"));
         }
         Ok(())
     }
 
-    fn used_bytes(&self) -> u64 {
-        self.names.values().map(|id| self.contents[*id].length()).sum()
-    }
-
-    /// Removes all files. Their contents stay allocated, because open handles refer to them by index.
-    fn wipe(&mut self) {
-        self.names.clear();
-        self.durable_names.clear();
-        self.pending_names.clear();
-    }
-
     fn fail_sync(&mut self, id: usize) {
-        self.contents[id].fail_sync(&mut self.losses);
+        self.tree.content_mut(id).fail_sync(&mut self.losses);
     }
 
     /// The power was cut: decides which unsynced changes are lost.
@@ -220,50 +199,7 @@ impl Medium {
             1 => Loss::None,
             _ => Loss::Some,
         };
-        for content in &mut self.contents {
-            content.lose(loss, &mut self.losses);
-        }
-        for change in std::mem::take(&mut self.pending_names) {
-            let kept = match loss {
-                Loss::All => false,
-                Loss::None => true,
-                Loss::Some => self.losses.coin(),
-            };
-            if kept {
-                apply(&mut self.durable_names, change);
-            }
-        }
-        self.names = self.durable_names.clone();
+        self.tree.lose(loss, &mut self.losses);
         loss
-    }
-
-    /// Makes the pending name changes of one folder durable.
-    fn sync_names(&mut self, folder: &str) {
-        let inside = |path: &str| path.rsplit_once('/').map_or("", |(folder, _)| folder) == folder;
-        let (synced, rest): (Vec<_>, Vec<_>) =
-            std::mem::take(&mut self.pending_names).into_iter().partition(|change| match change {
-                NameChange::Set(path, _) | NameChange::Remove(path) => inside(path),
-                NameChange::Rename(from, to, _) => inside(from) || inside(to),
-            });
-        for change in synced {
-            apply(&mut self.durable_names, change);
-        }
-        self.pending_names = rest;
-    }
-
-    fn rename(&mut self, change: NameChange) {
-        apply(&mut self.names, change.clone());
-        self.pending_names.push(change);
-    }
-}
-
-fn apply(names: &mut BTreeMap<String, usize>, change: NameChange) {
-    match change {
-        NameChange::Set(path, id) => drop(names.insert(path, id)),
-        NameChange::Remove(path) => drop(names.remove(&path)),
-        NameChange::Rename(from, to, id) => {
-            names.remove(&from);
-            names.insert(to, id);
-        }
     }
 }

@@ -10,12 +10,13 @@ pub use panic::{SIMULATOR_PANIC, panic_text, set_replay_command};
 pub(super) use task::{crash, spawn_here};
 
 use std::future::Future;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use etched::runtime::{AbortOnDrop, MachineMemory};
 use futures_util::future::BoxFuture;
 use madsim::runtime::NodeHandle;
+use tracing::Dispatch;
 
 use super::process_id::{ProcessId, current_process, enter};
 use super::trace::EventKind;
@@ -61,6 +62,11 @@ struct Process {
     doomed: AtomicBool,
     /// Tasks that have not ended.
     tasks: AtomicUsize,
+    /// Steps of its tasks, and the true time at which the last [`task::BUSY_STEPS`] of them began.
+    steps: AtomicU64,
+    steps_began_ns: AtomicU64,
+    /// Receives what its tasks log.
+    log: OnceLock<Dispatch>,
 }
 
 /// One node of the world.
@@ -196,6 +202,9 @@ impl World {
             alive: AtomicBool::new(true),
             doomed: AtomicBool::new(false),
             tasks: AtomicUsize::new(0),
+            steps: AtomicU64::new(0),
+            steps_began_ns: AtomicU64::new(state.true_now()),
+            log: OnceLock::new(),
         });
         state.nodes()[node.0 as usize].process = Some((process, handle));
         state.disk(node.0).node_started(id.incarnation);
@@ -235,6 +244,18 @@ impl World {
     /// stays. No effect on a dead node.
     pub fn kill(&self, node: NodeId) {
         self.state.end(self.state.latest_process(node.0), Cause::Killed);
+    }
+
+    /// Ends the process as if its program had returned.
+    pub(crate) fn exit(&self, node: NodeId) {
+        self.state.end(self.state.latest_process(node.0), Cause::Exited);
+    }
+
+    /// Gives the node's process a subscriber, from the next step of each task on.
+    pub(crate) fn set_log(&self, node: NodeId, log: Dispatch) {
+        if let Some((process, _)) = &self.state.nodes()[node.0 as usize].process {
+            process.log.get_or_init(|| log);
+        }
     }
 
     /// Cuts the machine's power: no resets are sent, unsynced data is subject to the crash model, and
@@ -311,6 +332,11 @@ impl World {
         let nodes = self.state.nodes();
         let process = nodes[node.0 as usize].process.as_ref();
         process.map_or(0, |(process, _)| process.tasks.load(Ordering::Relaxed))
+    }
+
+    /// The number of the node's running process.
+    pub(crate) fn incarnation(&self, node: NodeId) -> Option<u32> {
+        self.state.nodes()[node.0 as usize].process.as_ref().map(|(process, _)| process.id.incarnation)
     }
 
     /// Whether the node has a process, running or paused.

@@ -16,6 +16,11 @@ use super::{Cause, Process};
 use crate::world::WorldState;
 use crate::world::process_id::{ProcessId, current_process, enter};
 
+/// A process whose tasks take this many steps within [`BUSY_NS`] is in a busy loop. A step takes 50 to 100 ns of
+/// virtual time, so such a run would take hours.
+pub(super) const BUSY_STEPS: u64 = 1 << 20;
+const BUSY_NS: u64 = 250_000_000;
+
 /// A task that runs as code of its process.
 pub(super) struct NodeTask {
     world: Arc<WorldState>,
@@ -32,6 +37,8 @@ impl Future for NodeTask {
             return Poll::Ready(());
         }
         let _enter = enter(task.process.id);
+        let _log = task.process.log.get().map(tracing::dispatcher::set_default);
+        task.count_step();
         let Some(future) = task.future.as_mut() else { return Poll::Ready(()) };
         let polled = catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(cx)));
         let poll = polled.unwrap_or_else(|payload| {
@@ -56,6 +63,15 @@ impl NodeTask {
     ) -> NodeTask {
         process.tasks.fetch_add(1, Ordering::Relaxed);
         NodeTask { world: world.clone(), process, future: Some(future) }
+    }
+
+    fn count_step(&self) {
+        if self.process.steps.fetch_add(1, Ordering::Relaxed) % BUSY_STEPS == BUSY_STEPS - 1 {
+            let now_ns = self.world.true_now();
+            if now_ns - self.process.steps_began_ns.swap(now_ns, Ordering::Relaxed) < BUSY_NS {
+                self.world.end(self.process.id, Cause::Panicked("its tasks are in a busy loop".to_owned()));
+            }
+        }
     }
 
     fn drop_future(&mut self) {

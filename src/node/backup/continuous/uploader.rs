@@ -207,6 +207,7 @@ impl<'a, R: Runtime> Uploader<'a, R> {
         self.store(history, section, Object::Base { part: 0, is_last: false }, piece::encode(&head)).await;
         self.backlog.saved(position.index);
         self.place = Some(Place { history, section, last: position, has_base: false, pieces: 0, bytes: 0 });
+        sometimes!("a base of the backup has its head and nothing else");
         let meta = Meta { applied: position, membership, state: view.meta(), rows: 0 };
         let chunks = snapshot::chunks(&meta, view.digest(), view.lease_records(), view.records());
         let (mut chunks, mut content, mut part) = (chunks.peekable(), Vec::new(), 0);

@@ -6,7 +6,7 @@ use crate::check::membership::Change;
 use crate::check::{Checked, violation};
 use crate::clients::operator::pause;
 use crate::cluster::certificates;
-use crate::world::NodeId;
+use crate::world::{Cause, Death, NodeId};
 
 /// The first of the ports that members move to.
 const OTHER_PORTS: u16 = 2400;
@@ -50,10 +50,46 @@ impl Reconfigurer {
 
     /// Starts a member that was added.
     pub(super) async fn join(&mut self, node: NodeId, id: u64) -> Checked {
+        if self.random.below(6) == 0 {
+            self.start_as_founder(node, id).await?;
+        }
         self.installed.insert(node, id);
         self.launch(node, &self.model.list()[&id].urls, &self.initial_cluster());
         self.wait(3, |now| now.has_served_since(id, now.now_ns)).await;
         self.probe_role().await
+    }
+
+    /// Forgets `--initial-cluster-state=existing`. The member founds a cluster that the others refuse, and must
+    /// discard that by itself at its next start.
+    async fn start_as_founder(&mut self, node: NodeId, id: u64) -> Checked {
+        let (urls, members) = (self.model.list()[&id].urls.clone(), self.initial_cluster());
+        self.cluster.set_misconfigured(node, true);
+        self.launch(node, &urls, &members);
+        self.cluster.unset_flag(node, "initial-cluster-state");
+        pause(200).await;
+        if self.cluster.node(node).is_some() {
+            let began_ns = self.run.world.now_ns();
+            self.run.world.kill(node);
+            self.launch(node, &urls, &members);
+            // It starts again 300 ms after its exit.
+            pause(280).await;
+            let left = self.run.world.disk(node).files().into_iter().find(|path| path.ends_with(".log"));
+            let now = self.run.circumstances();
+            if let Some(path) = left.filter(|_| self.answer_at_once(&now, id, began_ns)) {
+                violation!(
+                    "cluster:runbook",
+                    "{node} keeps {path} of the cluster that it founded by mistake"
+                );
+            }
+        }
+        self.wipe(node);
+        self.cluster.set_misconfigured(node, false);
+        Ok(())
+    }
+
+    /// Whether all members but `id` have run without faults since `since_ns`.
+    fn answer_at_once(&self, now: &Circumstances, id: u64, since_ns: u64) -> bool {
+        self.model.list().keys().all(|other| *other == id || now.is_reachable_since(*other, since_ns))
     }
 
     /// Starts a member that was not added, or with another `--initial-cluster` than the printed one.
@@ -91,7 +127,8 @@ impl Reconfigurer {
     }
 
     /// A removed member exits (etcd:CL8), and is refused when its supervisor starts it again.
-    pub(super) async fn expect_exit(&self, id: u64) -> Checked {
+    pub(super) async fn expect_exit(&self, node: NodeId, id: u64) -> Checked {
+        let (open, began_ns) = (self.cluster.node(node), self.run.world.now_ns());
         let runs = move |now: &Circumstances| now.life(id).is_some_and(|life| life.started_ns.is_some());
         let mut since_ns = self.run.world.now_ns() + 3 * SECOND;
         if self.wait(8, |now| !runs(now)).await {
@@ -101,6 +138,27 @@ impl Reconfigurer {
         let now = self.run.circumstances();
         if runs(&now) && now.is_settled_since(since_ns) {
             violation!("cluster:reconfiguration", "member {id:x} runs although it was removed");
+        }
+        let knows = open.is_some_and(|open| open.inspect().members().iter().all(|member| member.id != id));
+        let exited =
+            |death: &Death| death.node == node && death.cause == Cause::Exited && death.time_ns >= began_ns;
+        if knows && self.run.world.deaths().iter().any(exited) {
+            self.force_removed(node, id).await?;
+        }
+        Ok(())
+    }
+
+    /// A member whose log has its own removal cannot go on alone.
+    async fn force_removed(&self, node: NodeId, id: u64) -> Checked {
+        self.cluster.set_flag(node, "force-new-cluster", "true");
+        self.restart(node, 0);
+        pause(200).await;
+        self.cluster.unset_flag(node, "force-new-cluster");
+        if self.cluster.node(node).is_some() {
+            violation!(
+                "cluster:mistake-refused",
+                "the removed member {id:x} starts with --force-new-cluster"
+            );
         }
         Ok(())
     }

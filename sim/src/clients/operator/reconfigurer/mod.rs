@@ -133,7 +133,7 @@ impl Reconfigurer {
         }
         let Some(node) = self.machine_with(id) else { return Ok(()) };
         if before.is_reachable_since(id, before.now_ns) && self.random.coin() {
-            self.expect_exit(id).await?;
+            self.expect_exit(node, id).await?;
         }
         self.wipe(node);
         Ok(())

@@ -1,4 +1,4 @@
-//! The events that a step can wait for.
+//! The events that a step or an ambush can wait for.
 
 use etched::runtime::{Observation, Role};
 use serde::{Deserialize, Serialize};
