@@ -7,11 +7,11 @@ use futures_util::{Stream, stream};
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::command_line::{Printed, read_command_line};
-use super::notify::notify;
+use super::notify::Notifier;
 use super::supervise::supervise;
 use super::{logging, util};
 use crate::embed::{Config, Exit, Member};
-use crate::os::{OsHost, set_trace_file};
+use crate::os::{OsHost, flush_outputs, print_error, set_trace_file};
 
 /// Runs the program. Exit codes: 0 after a graceful stop, 1 if the member could not start or failed,
 /// 2 for an invalid command line.
@@ -23,10 +23,10 @@ pub fn main() -> ExitCode {
     if let Some(("util", rest)) = arguments.split_first().map(|(first, rest)| (first.as_str(), rest)) {
         return util::run(rest);
     }
-    match read_command_line(OsHost, arguments, variables.collect()).map(start) {
+    let code = match read_command_line(OsHost, arguments, variables.collect()).map(start) {
         Ok(Ok(())) => ExitCode::SUCCESS,
         Ok(Err(error)) => {
-            eprintln!("etched: {error}");
+            print_error(&format!("etched: {error}"));
             ExitCode::FAILURE
         }
         Err(Printed { code, out, errors }) => {
@@ -34,7 +34,9 @@ pub fn main() -> ExitCode {
             print!("{out}");
             ExitCode::from(code)
         }
-    }
+    };
+    flush_outputs();
+    code
 }
 
 fn start(config: Config) -> Result<(), String> {
@@ -44,12 +46,13 @@ fn start(config: Config) -> Result<(), String> {
         set_trace_file(path)
             .map_err(|error| format!("cannot write --trace-file {}: {error}", path.display()))?;
     }
+    let notifier = Notifier::start()?;
     // This thread only waits for signals and for the member.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|error| format!("cannot start the async runtime: {error}"))?;
     let supervised = async {
         let signals = stop_signals().map_err(|error| format!("cannot handle signals: {error}"))?;
-        supervise(&Member::start(config), signals, notify).await
+        supervise(&Member::start(config), signals, |state| notifier.notify(state)).await
     };
     match runtime.block_on(supervised)? {
         Exit::Stopped | Exit::Removed => Ok(()),
@@ -59,6 +62,7 @@ fn start(config: Config) -> Result<(), String> {
 
 /// Replaces this process by a new one with the same command line. Returns only after an error.
 fn start_again() -> String {
+    flush_outputs();
     let error = match std::env::current_exe() {
         Ok(program) => Command::new(program).args(std::env::args_os().skip(1)).exec(),
         Err(error) => error,

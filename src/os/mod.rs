@@ -10,6 +10,7 @@ mod host;
 mod memory;
 mod net;
 mod open_files;
+mod output_queue;
 mod process;
 #[cfg(any(target_arch = "x86_64", target_arch = "aarch64"))]
 mod profile;
@@ -28,11 +29,14 @@ pub(crate) use group::launch;
 pub use host::OsHost;
 pub use net::{OsListener, OsNet, OsStream};
 pub use open_files::raise_open_file_limit;
+pub(crate) use output_queue::{
+    Notice, OutputQueue, Urgency, flush_outputs, flush_outputs_on_abort, print_error,
+};
 pub use read_only::{OverlayFile, is_locked};
 pub use trace::{machine_time, set_trace_file};
 
 use std::future::Future;
-use std::io::{self, Write};
+use std::io;
 use std::pin::pin;
 use std::sync::OnceLock;
 use std::task::Context;
@@ -153,7 +157,8 @@ impl Runtime for OsRuntime {
         tracing::error!("fatal: {reason}");
         group::fail(reason);
         // A node that was opened without a `Member` has nobody to return the error to.
-        let _ = writeln!(std::io::stderr(), "etched: fatal: {reason}");
+        print_error(&format!("etched: fatal: {reason}"));
+        flush_outputs();
         std::process::exit(1)
     }
 }

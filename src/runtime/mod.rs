@@ -43,6 +43,8 @@ pub use lock::lock;
 pub use machine::{DiskOf, Machine, NetOf};
 pub use net::{Listener, Net, Stream};
 pub use observe::{LogFingerprint, Observation, Role};
+#[cfg(not(threads))]
+pub(crate) use process::DROPPED_LOG_LINES;
 pub use process::{MachineMemory, ProcessUsage};
 pub use profile::CpuProfile;
 pub use select::{Either, Select, Timeout, select, timeout};

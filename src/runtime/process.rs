@@ -1,5 +1,10 @@
 //! The resources of the whole process.
 
+use std::sync::atomic::AtomicU64;
+
+/// Log lines that an output has not taken, counted for each output. Only the log of the `etched` program drops any.
+pub(crate) static DROPPED_LOG_LINES: AtomicU64 = AtomicU64::new(0);
+
 /// What the process uses now.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct ProcessUsage {

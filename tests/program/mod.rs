@@ -3,7 +3,7 @@
 use std::io::{BufRead, BufReader, Read};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Output, Stdio};
+use std::process::{Child, ChildStderr, Command, ExitStatus, Output, Stdio};
 use std::time::Duration;
 
 use serde_json::Value;
@@ -131,13 +131,35 @@ impl Member {
 
     /// Sends SIGTERM and waits for the exit. Returns the exit status and the log since the start.
     pub fn stop(mut self) -> Output {
-        let pid = self.child.id().to_string();
-        let sent = Command::new("kill").args(["-TERM", &pid]).status().expect("kill runs");
-        assert!(sent.success());
+        self.terminate();
         let mut stderr = Vec::new();
         self.child.stderr.take().expect("piped").read_to_end(&mut stderr).expect("readable");
         let status = self.child.wait().expect("the member exits");
         Output { status, stdout: Vec::new(), stderr }
+    }
+
+    /// Sends SIGTERM and waits for the exit, without reading standard error. `None` after [`TIMEOUT`].
+    #[allow(dead_code, reason = "only tests of blocked outputs leave the log unread")]
+    pub fn stop_unread(mut self) -> Option<ExitStatus> {
+        const STEP: Duration = Duration::from_millis(10);
+        self.terminate();
+        (0..TIMEOUT.as_millis() / STEP.as_millis()).find_map(|_| {
+            #[expect(clippy::disallowed_methods, reason = "a real process takes real time")]
+            std::thread::sleep(STEP);
+            self.child.try_wait().expect("a child")
+        })
+    }
+
+    /// Takes the pipe of standard error, which nobody has read since the start.
+    #[allow(dead_code, reason = "only tests of blocked outputs read the log of a running member")]
+    pub fn take_stderr(&mut self) -> ChildStderr {
+        self.child.stderr.take().expect("piped")
+    }
+
+    fn terminate(&self) {
+        let pid = self.child.id().to_string();
+        let sent = Command::new("kill").args(["-TERM", &pid]).status().expect("kill runs");
+        assert!(sent.success());
     }
 }
 

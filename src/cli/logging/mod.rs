@@ -1,51 +1,30 @@
 //! The log: its lines and where they go.
 
+#[cfg(any(test, mutants))]
+mod direct;
 mod file;
 mod json;
 mod outputs;
 mod panic;
+mod queues;
 mod source_path;
+mod subscriber;
 
-use std::sync::Mutex;
-
-use tracing::Dispatch;
-use tracing_subscriber::EnvFilter;
 use tracing_subscriber::util::SubscriberInitExt;
 
-use json::EtcdJson;
-use outputs::Outputs;
+#[cfg(any(test, mutants))]
+pub use direct::open_log;
 pub use panic::abort_on_panic;
+use queues::Queues;
 
 use crate::config::log::LogSettings;
-use crate::os::OsHost;
-use crate::runtime::{FileSystem, Runtime};
+use crate::os::OsRuntime;
 
 /// Starts logging. Errors: a file that cannot be written, in one line.
 pub fn start(settings: &LogSettings) -> Result<(), String> {
     // Fails if a test has already set a subscriber.
-    let _ = open_log(&OsHost, settings)?.try_init();
+    let _ = subscriber::new::<OsRuntime>(settings, Queues::start(settings)?).try_init();
     Ok(())
-}
-
-/// The subscriber that writes the log on `host`. Errors: as for [`start`].
-pub fn open_log<H: FileSystem>(host: &H, settings: &LogSettings) -> Result<Dispatch, String> {
-    let level = match settings.level.as_str() {
-        "panic" | "fatal" => "error",
-        other => other,
-    };
-    let outputs = Mutex::new(Outputs::open(host, settings)?);
-    let subscriber = tracing_subscriber::fmt().with_env_filter(filter(level)).with_writer(outputs);
-    Ok(if settings.is_json {
-        subscriber.event_format(EtcdJson { clock: H::Runtime::wall_time }).into()
-    } else {
-        subscriber.with_ansi(false).into()
-    })
-}
-
-/// openraft logs in its own terms, so its errors are enough for operators. Its module `raft_inner` calls each request
-/// an error that a stopping member does not take any more.
-fn filter(level: &str) -> EnvFilter {
-    EnvFilter::new(format!("{level},openraft=error,openraft::raft::raft_inner=off"))
 }
 
 #[cfg(test)]
@@ -53,9 +32,9 @@ mod tests {
     use std::os::unix::process::ExitStatusExt;
     use std::process::Command;
 
+    use super::subscriber::filter;
     use super::*;
-    use crate::os::OsRuntime;
-    use crate::runtime::catch;
+    use crate::runtime::{Runtime, catch};
 
     /// Set for the child process, which runs the same test.
     const PANICS: &str = "ETCHED_TEST_PANICS";

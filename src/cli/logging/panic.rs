@@ -4,20 +4,22 @@ use std::backtrace::{Backtrace, BacktraceStatus};
 use std::panic::PanicHookInfo;
 
 use super::source_path;
+use crate::os::{flush_outputs_on_abort, print_error};
 use crate::runtime::is_caught;
 
 /// Makes every panic end the process by SIGABRT after logging it: a member must not go on without the task that
 /// panicked. Panics inside [`crate::runtime::catch`] are handled by its caller instead.
 pub fn abort_on_panic() {
+    flush_outputs_on_abort();
     std::panic::set_hook(Box::new(|panic| {
         let message = message(panic);
         tracing::error!("fatal: {message}");
         // The log may go elsewhere.
-        eprintln!("etched: fatal: {message}");
+        print_error(&format!("etched: fatal: {message}"));
         // With RUST_BACKTRACE=1.
         let backtrace = Backtrace::capture();
         if backtrace.status() == BacktraceStatus::Captured {
-            eprintln!("{backtrace}");
+            print_error(&backtrace.to_string());
         }
         if !is_caught() {
             std::process::abort();

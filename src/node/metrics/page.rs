@@ -1,10 +1,12 @@
 //! The page of `/metrics`: the member's counters, and values that are read from its parts. Names, types and labels
 //! are etcd's (docs/etcd-api.md, "Metrics"). Metrics that only Etched has begin with `etched_`.
 
+use std::sync::atomic::Ordering;
+
 use super::Metrics;
 use crate::metrics::{Family, Page};
 use crate::node::Node;
-use crate::runtime::{ProcessUsage, Runtime};
+use crate::runtime::{DROPPED_LOG_LINES, ProcessUsage, Runtime};
 use crate::state::View;
 use crate::tls::expiry_of;
 use crate::types::limits::ETCD_VERSION;
@@ -142,6 +144,8 @@ fn add_own(page: &mut Page, view: &View, gauges: &Gauges) {
 fn add_process(page: &mut Page, usage: &ProcessUsage) {
     let ProcessUsage { cpu_seconds, start_seconds, resident_bytes, virtual_bytes, open_files, .. } = *usage;
     page.counter("process_cpu_seconds_total", "CPU time of the process.").value(cpu_seconds);
+    page.counter("etched_log_lines_dropped_total", "Log lines that an output did not take.")
+        .value(DROPPED_LOG_LINES.load(Ordering::Relaxed));
     page.gauge("process_start_time_seconds", "Unix time at which the process started.").value(start_seconds);
     page.gauge("process_resident_memory_bytes", "Memory in use.").value(resident_bytes);
     page.gauge("process_virtual_memory_bytes", "Address space in use.").value(virtual_bytes);
