@@ -3,8 +3,10 @@
 //!
 //! `cargo bench --bench versus_etcd -- MODE [--etcd PATH|none] [--rounds N] [--seconds N] [--dir DIR]`
 
+mod failover;
 mod faults;
 mod http2;
+mod journal;
 mod leases;
 mod load;
 mod memory;
@@ -13,12 +15,13 @@ mod speed;
 
 use std::path::PathBuf;
 
+use failover::fault::Fault;
 use servers::Product;
 
 const HELP: &str = "modes:
   speed            puts and linearizable gets: rate, latency and CPU per operation (default)
   memory           a million keys, sequential and random: memory and restart time
-  failover         three members, loss of the leader by SIGKILL and SIGTERM: time until writes are accepted
+  failover         three members, the leader killed, frozen, stopped or slow: failed requests, longest wait
   crash            three members, all killed under load many times: acknowledged writes survive
   grants           three members, a million leases: rate, CPU per grant, memory per lease, restart time
   keep-alives      one member: rate, latency and CPU per keep-alive
@@ -29,13 +32,14 @@ options:
   --only NAME      measure only `etched` or `etcd`
   --nodes N        number of members (speed: default both 1 and 3; grants, keep-alives, mass-expiry)
   --workloads A,B  only these workloads (speed): put-1, put-1000, get-1, get-1000
+  --faults A,B     only these faults (failover): killed, frozen, stopped, slow (needs strace)
   --spread TARGET  connect many clients to `all` members (default) or to the `leader` (speed)
   --tls            encrypted connections of the clients (speed)
   --clients N      number of clients, each with one request in flight (grants, keep-alives)
   --connections N  number of connections (grants, keep-alives)
   --leases N       number of leases (grants, mass-expiry)
   --rounds N       repetitions
-  --seconds N      duration of a measurement
+  --seconds N      duration of a measurement (failover: of the slow leader)
   --dir DIR        parent of the data directories; default: the system's temporary directory";
 
 /// The command line.
@@ -46,6 +50,8 @@ pub struct Options {
     pub nodes: Option<usize>,
     /// Names of workloads. Empty means all.
     pub workloads: Vec<String>,
+    /// Faults of the leader.
+    pub faults: Vec<Fault>,
     /// Whether clients connect to all members instead of the leader.
     pub spread: bool,
     /// Whether the clients' connections are encrypted.
@@ -72,6 +78,7 @@ fn main() {
         products: Vec::new(),
         nodes: None,
         workloads: Vec::new(),
+        faults: Fault::ALL.to_vec(),
         spread: true,
         tls: false,
         clients: None,
@@ -91,6 +98,7 @@ fn main() {
             "--only" => only = Some(value()),
             "--nodes" => options.nodes = Some(number(&value())),
             "--workloads" => options.workloads = value().split(',').map(str::to_owned).collect(),
+            "--faults" => options.faults = value().split(',').map(fault).collect(),
             "--spread" => options.spread = value() == "all",
             "--tls" => options.tls = true,
             "--clients" => options.clients = Some(number(&value())),
@@ -109,19 +117,21 @@ fn main() {
     }
     options.products = Product::find(etcd.as_deref(), only.as_deref());
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
-    runtime.block_on(async {
-        match mode.as_deref().unwrap_or("speed") {
-            "speed" => speed::run(&options).await,
-            "memory" => memory::run(&options).await,
-            "failover" => faults::failover(&options).await,
-            "crash" => faults::crash(&options).await,
-            "grants" => leases::cost::grants(&options).await,
-            "keep-alives" => leases::cost::keep_alives(&options).await,
-            "expiry" => leases::expiry::run(&options).await,
-            "mass-expiry" => leases::mass_expiry::run(&options).await,
-            other => exit_with_help(&format!("{other}: no such mode")),
-        }
-    });
+    runtime.block_on(run(mode.as_deref().unwrap_or("speed"), &options));
+}
+
+async fn run(mode: &str, options: &Options) {
+    match mode {
+        "speed" => speed::run(options).await,
+        "memory" => memory::run(options).await,
+        "failover" => failover::run(options).await,
+        "crash" => faults::crash(options).await,
+        "grants" => leases::cost::grants(options).await,
+        "keep-alives" => leases::cost::keep_alives(options).await,
+        "expiry" => leases::expiry::run(options).await,
+        "mass-expiry" => leases::mass_expiry::run(options).await,
+        other => exit_with_help(&format!("{other}: no such mode")),
+    }
 }
 
 fn exit_with_help(error: &str) -> ! {
@@ -131,4 +141,9 @@ fn exit_with_help(error: &str) -> ! {
 
 fn number(text: &str) -> usize {
     text.parse().unwrap_or_else(|_| exit_with_help(&format!("{text} is not a whole number")))
+}
+
+fn fault(name: &str) -> Fault {
+    let found = Fault::ALL.into_iter().find(|fault| fault.name() == name);
+    found.unwrap_or_else(|| exit_with_help(&format!("{name}: no such fault")))
 }

@@ -57,7 +57,17 @@ struct Member {
 pub struct Cluster {
     product: Product,
     members: Vec<Member>,
+    tools: Vec<Child>,
     dir: PathBuf,
+}
+
+/// A signal for a member.
+#[derive(Clone, Copy, Debug)]
+pub enum Signal {
+    /// SIGTERM.
+    Terminate,
+    /// SIGSTOP.
+    Stop,
 }
 
 /// Resources that the members' processes have used.
@@ -106,7 +116,7 @@ impl Cluster {
             Member { arguments, log, client: addresses[n].clone(), secure, child: None }
         };
         let members = (0..size).map(member).collect();
-        let mut cluster = Cluster { product: product.clone(), members, dir };
+        let mut cluster = Cluster { product: product.clone(), members, tools: Vec::new(), dir };
         (0..size).for_each(|n| cluster.launch(n));
         cluster.ready().await;
         cluster
@@ -218,23 +228,38 @@ impl Cluster {
         children.iter_mut().for_each(|child| drop(child.wait()));
     }
 
-    /// Sends SIGTERM to member `n`. Does not wait for its exit.
-    pub fn terminate(&mut self, n: usize) {
-        if let Some(child) = &self.members[n].child {
-            let _ = Command::new("kill").args(["-TERM", &child.id().to_string()]).status();
-        }
+    /// Sends `signal` to member `n`. Does not wait for its effect.
+    pub fn signal(&self, n: usize, signal: Signal) {
+        let name = match signal {
+            Signal::Terminate => "-TERM",
+            Signal::Stop => "-STOP",
+        };
+        let sent = Command::new("kill").args([name, &self.process_id(n).to_string()]).status();
+        assert!(sent.expect("kill runs").success(), "m{n} gets no {name}");
     }
 
-    /// Waits until member `n` exits. Returns its exit status as text.
-    pub async fn ended(&mut self, n: usize) -> String {
-        let Some(mut child) = self.members[n].child.take() else { return "not running".to_owned() };
-        loop {
-            match child.try_wait() {
-                Ok(Some(status)) => return status.to_string(),
-                Ok(None) => OsRuntime::sleep(Duration::from_millis(1)).await,
-                Err(error) => return error.to_string(),
-            }
+    /// Waits until member `n` exits.
+    pub async fn ended(&mut self, n: usize) {
+        let child = &mut self.members[n].child;
+        while child.as_mut().is_some_and(|child| child.try_wait().expect("a child").is_none()) {
+            OsRuntime::sleep(Duration::from_millis(1)).await;
         }
+        *child = None;
+    }
+
+    /// The process id of the running member `n`.
+    pub fn process_id(&self, n: usize) -> u32 {
+        self.members[n].child.as_ref().expect("it runs").id()
+    }
+
+    /// The temporary directory.
+    pub fn dir(&self) -> &Path {
+        &self.dir
+    }
+
+    /// Takes a process that acts on the members, and kills it when the cluster is dropped.
+    pub fn adopt(&mut self, tool: Child) {
+        self.tools.push(tool);
     }
 
     /// Resources that all members have used since their start.
@@ -254,6 +279,10 @@ impl Cluster {
 
 impl Drop for Cluster {
     fn drop(&mut self) {
+        for tool in &mut self.tools {
+            let _ = tool.kill();
+            let _ = tool.wait();
+        }
         self.kill_all();
         if std::env::var_os("VERSUS_KEEP").is_none() {
             let _ = std::fs::remove_dir_all(&self.dir);
