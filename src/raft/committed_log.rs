@@ -72,13 +72,14 @@ impl<R: Runtime> Consensus<R> {
 }
 
 impl<R: Runtime> super::RaftMember<R> {
-    /// The last entry that may be purged, at most `upto`, without those that a backup needs.
+    /// The last entry that may be purged, at most `upto`, without those that a backup needs. Of a longer backlog the
+    /// newest segments stay: an upload that is under way may already hold the rest.
     pub(super) fn without_backup(&self, upto: u64) -> u64 {
         let Some(needed) = self.backup_needs.first().filter(|needed| *needed <= upto) else { return upto };
-        if self.wal.segments_from(needed) > KEPT_SEGMENTS {
-            return upto;
-        }
+        let is_kept = |index: &u64| self.wal.segments_from(*index) <= KEPT_SEGMENTS;
+        let first = needed.max(self.wal.purged().map_or(0, |at| at.index + 1));
+        let Some(first_kept) = (first..=upto).find(is_kept) else { return upto };
         sometimes!("the log is kept for the backup");
-        needed.saturating_sub(1)
+        first_kept.saturating_sub(1)
     }
 }

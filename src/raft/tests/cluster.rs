@@ -110,7 +110,7 @@ impl Cluster {
         Running { consensus: opened.await.expect("the consensus opens"), recorder, wal }
     }
 
-    async fn start_all(&self) -> Vec<Running> {
+    pub(super) async fn start_all(&self) -> Vec<Running> {
         let mut running = Vec::new();
         for at in 0..self.members.len() {
             running.push(self.start(at).await);
@@ -220,6 +220,22 @@ fn a_follower_behind_the_purged_log_receives_a_snapshot() {
         running[at] = cluster.start(at).await;
         wait_until("catching up again", || running[at].recorder.digest() == writer.digest()).await;
         assert!(running.iter().all(|one| !*one.recorder.went_back.lock().unwrap()));
+    });
+}
+
+#[test]
+fn the_newest_segments_are_kept_for_a_backup_that_lags() {
+    block_on(async {
+        let cluster = Cluster::new("backlog", 1);
+        let running = cluster.start(0).await;
+        running.consensus.keep_log(Some(1));
+        for sequence in 1..1000 {
+            running.consensus.propose(proposal(sequence), soon()).await.expect("a proposal");
+            if let Some(purged) = running.wal.purged() {
+                assert!((4..=6).contains(&running.wal.segments_from(purged.index + 1)), "at {sequence}");
+            }
+        }
+        assert!(running.wal.purged().is_some());
     });
 }
 
