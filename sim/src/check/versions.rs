@@ -14,6 +14,8 @@ const IN_PROGRESS: &str = "etcdserver: cluster has a downgrade job in progress";
 pub const OLDER_STORAGE: &str = "3.6.0";
 /// Time in which a leader lowers the level, and the members save it.
 const LOWERING_NS: u64 = 11 * SECOND;
+/// Time until a member tries a checkpoint again that found its disk full.
+const CHECKPOINT_RETRY_NS: u64 = 5 * SECOND;
 
 /// A version in a request, and the error that etcd 3.7 has for it.
 pub type Target = (&'static str, Option<&'static str>);
@@ -108,17 +110,21 @@ impl Versions {
         Ok(())
     }
 
-    /// A member returned its status for a request that was sent at `called_ns`.
+    /// A member returned its status for a request that was sent at `called_ns`. `full_disks` checkpoints have failed so
+    /// far.
     pub fn status_returned(
         &self,
         status: &pb::StatusResponse,
         called_ns: u64,
         now: &Circumstances,
+        full_disks: u64,
     ) -> Checked {
         let Some((is_enabled, since_ns)) = self.state() else { return Ok(()) };
-        let had = |time_ns| since_ns + time_ns <= called_ns && now.is_settled_since(called_ns - time_ns);
+        let had = |time_ns: u64| since_ns + time_ns <= called_ns && now.is_settled_since(called_ns - time_ns);
         let shows_downgrade = status.downgrade_info.as_ref().is_some_and(|info| info.enabled);
-        let is_late = is_enabled && had(LOWERING_NS) && status.storage_version != OLDER_STORAGE;
+        let is_late = is_enabled
+            && had(LOWERING_NS + full_disks * CHECKPOINT_RETRY_NS)
+            && status.storage_version != OLDER_STORAGE;
         if is_late || had(SECOND) && shows_downgrade != is_enabled {
             let (state, seconds) = (if is_enabled { "a" } else { "no" }, (called_ns - since_ns) / SECOND);
             violation!(

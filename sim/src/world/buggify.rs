@@ -13,6 +13,8 @@ const ACTIVE_PPM: u32 = 250_000;
 const FIRE_PPM: u32 = 250_000;
 
 pub(super) struct Buggify {
+    /// How often each site has fired.
+    fired: BTreeMap<&'static str, u64>,
     seed: u64,
     enabled: bool,
     /// Sites that are active in every run, even if the others are disabled.
@@ -23,7 +25,7 @@ pub(super) struct Buggify {
 
 impl Buggify {
     pub(super) fn new(seed: u64, enabled: bool) -> Buggify {
-        Buggify { seed, enabled, forced: Vec::new(), sites: BTreeMap::new() }
+        Buggify { seed, enabled, forced: Vec::new(), sites: BTreeMap::new(), fired: BTreeMap::new() }
     }
 
     fn decide(&mut self, name: &'static str) -> bool {
@@ -38,7 +40,16 @@ impl Buggify {
 }
 
 fn decide(name: &'static str) -> bool {
-    WORLD.with_borrow(|world| world.as_ref().is_some_and(|world| lock(&world.buggify).decide(name)))
+    WORLD.with_borrow(|world| {
+        world.as_ref().is_some_and(|world| {
+            let mut buggify = lock(&world.buggify);
+            let fires = buggify.decide(name);
+            if fires {
+                *buggify.fired.entry(name).or_default() += 1;
+            }
+            fires
+        })
+    })
 }
 
 /// Connects the product's sites with the world of their thread.
@@ -52,6 +63,11 @@ impl World {
         let mut buggify = lock(&self.state.buggify);
         buggify.enabled = enabled;
         buggify.forced.clear();
+    }
+
+    /// How often `site` has fired so far.
+    pub(crate) fn times_fired(&self, site: &str) -> u64 {
+        lock(&self.state.buggify).fired.get(site).copied().unwrap_or(0)
     }
 
     /// Activates these sites until the next call of [`World::set_buggify`].

@@ -10,6 +10,7 @@ use futures_util::stream::poll_fn;
 use tonic::Streaming;
 
 use super::LeaseHolder;
+use crate::check::monitoring::Moment;
 use crate::check::{Awaited, Violation};
 use crate::clients::session::CALL_TIMEOUT;
 use crate::clients::transport::Channel;
@@ -20,6 +21,8 @@ use crate::world::SimRuntime;
 pub struct KeepAliveStream {
     requests: mpsc::Sender<pb::LeaseKeepAliveRequest>,
     responses: Responses,
+    /// The member when the stream was last used.
+    served: Moment,
 }
 
 type Responses = Streaming<pb::LeaseKeepAliveResponse>;
@@ -52,11 +55,15 @@ impl LeaseHolder {
     }
 
     async fn keep_all_alive(&mut self, ids: &[i64]) -> Option<()> {
-        let (requests, responses) = match self.keep_alives.take() {
+        // The session may have connected again since. The end of a stream to an earlier process proves nothing.
+        let now = self.session.run.moment(self.session.member());
+        let (requests, responses) = match self.keep_alives.take().filter(|it| it.served.is_same_process(&now))
+        {
             Some(open) => (open.requests, std::future::ready(Some(open.responses)).boxed()),
             None => open(self.session.connect().await?),
         };
         let (client, member) = (self.session.client, self.session.member());
+        let served = self.session.run.moment(member);
         let mut pending = Vec::new();
         for id in ids {
             let op = self.session.next_op();
@@ -84,7 +91,7 @@ impl LeaseHolder {
                 run.judge(Err(Violation::new("lease:stays-alive", message)));
             }
         }
-        self.keep_alives = requests.map(|requests| KeepAliveStream { requests, responses });
+        self.keep_alives = requests.map(|requests| KeepAliveStream { requests, responses, served });
         Some(())
     }
 }

@@ -102,16 +102,18 @@ impl LeaseHolder {
         for _ in 0..self.random.below(4) {
             self.attach(id).await;
         }
+        // The rounds of a long lease could use up the time that the cluster has to recover.
+        let run = self.session.run.clone();
         match self.draw_fate() {
             LeaseFate::KeepAlive => {
-                for _ in 0..1 + self.random.below(5) {
+                for _ in (0..1 + self.random.below(5)).take_while(|_| !run.is_over()) {
                     let wait_ms = ttl_ms * self.random.between(20, 80) / 100;
                     self.use_lease(id, wait_ms).await;
                     self.keep_alive(id).await;
                 }
             }
             LeaseFate::KeepAliveLate => {
-                for _ in 0..1 + self.random.below(3) {
+                for _ in (0..1 + self.random.below(3)).take_while(|_| !run.is_over()) {
                     let wait_ms = ttl_ms - LATE_MS + self.random.below(2 * LATE_MS);
                     self.use_lease(id, wait_ms).await;
                     self.keep_alive(id).await;

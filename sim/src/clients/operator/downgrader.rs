@@ -168,7 +168,8 @@ impl Downgrader {
         let Some(mut client) = self.connect(member).await else { return Ok(None) };
         let called_ns = self.run.world.now_ns();
         let Ok(status) = ended(&self.run, client.status(pb::StatusRequest {})).await else { return Ok(None) };
-        self.model.status_returned(status.get_ref(), called_ns, &self.run.circumstances())?;
+        let full_disks = self.run.world.times_fired("full disk inside a checkpoint");
+        self.model.status_returned(status.get_ref(), called_ns, &self.run.circumstances(), full_disks)?;
         Ok(Some(status.into_inner()))
     }
 

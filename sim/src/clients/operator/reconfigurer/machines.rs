@@ -71,8 +71,13 @@ impl Reconfigurer {
             let began_ns = self.run.world.now_ns();
             self.run.world.kill(node);
             self.launch(node, &urls, &members);
-            // It starts again 300 ms after its exit.
-            pause(280).await;
+            // It exits once it has discarded that cluster. Its next start would join this one.
+            for _ in 0..280 {
+                pause(1).await;
+                if self.run.world.is_alive(node) {
+                    self.cluster.hold(node);
+                }
+            }
             let left = self.run.world.disk(node).files().into_iter().find(|path| path.ends_with(".log"));
             let now = self.run.circumstances();
             if let Some(path) = left.filter(|_| self.answer_at_once(&now, id, began_ns)) {
@@ -83,6 +88,7 @@ impl Reconfigurer {
             }
         }
         self.wipe(node);
+        self.cluster.release(node);
         self.cluster.set_misconfigured(node, false);
         Ok(())
     }

@@ -12,6 +12,7 @@ use super::Reconfigurer;
 use crate::check::membership::{Attempt, Change, NOT_FOR_LEARNER, is_refusal};
 use crate::check::{Checked, Violation, violation};
 use crate::clients::operator::{connect, ended, pause};
+use crate::cluster::certificates::is_encrypted;
 use crate::counters::Counter;
 use crate::world::NodeId;
 
@@ -69,12 +70,19 @@ impl Reconfigurer {
                 .unwrap_or(self.run.members[self.random.below(self.run.members.len() as u64) as usize]);
             if let Some(id) = self.member_on(node)
                 && let Some(channel) = connect(&self.run, self.node, node).await
+                && self.is_admitted(&channel).await
             {
                 return (node, id, channel);
             }
             preferred = None;
             pause(10).await;
         }
+    }
+
+    /// With TLS 1.3 a client learns only with its first response that its certificate was refused.
+    async fn is_admitted(&self, channel: &GrpcChannel) -> bool {
+        let mut client = MaintenanceClient::new(channel.clone());
+        !is_encrypted(&self.run.world) || ended(&self.run, client.status(pb::StatusRequest {})).await.is_ok()
     }
 
     /// The member list of any member, and the time of the request.
