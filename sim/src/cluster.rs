@@ -77,6 +77,8 @@ pub struct Cluster {
     misconfigured: Arc<Mutex<BTreeSet<NodeId>>>,
     /// Members that run the previous version from their next start on.
     older: Arc<Mutex<BTreeSet<NodeId>>>,
+    /// Members whose last start was of the previous version.
+    started_older: Arc<Mutex<BTreeSet<NodeId>>>,
     /// The flags of each member's next start.
     flags: Arc<Mutex<BTreeMap<NodeId, Flags>>>,
     /// Members that were removed from the cluster. They stay down until they join it again.
@@ -104,6 +106,7 @@ impl Cluster {
             refused: Arc::default(),
             misconfigured: Arc::default(),
             older: Arc::default(),
+            started_older: Arc::default(),
             flags: Arc::default(),
             retired: Arc::default(),
             held: Arc::default(),
@@ -127,6 +130,11 @@ impl Cluster {
         cluster
     }
 
+    /// Whether the last process of `node` is of the previous version.
+    pub(crate) fn has_started_older(&self, node: NodeId) -> bool {
+        lock(&self.started_older).contains(&node)
+    }
+
     /// The configuration of a member that starts now.
     fn config(&self, node: NodeId, shape: &ClusterShape) -> Result<Config<SimHost>, Printed> {
         let has_restarted = has_restarted(&self.world, node);
@@ -142,7 +150,9 @@ impl Cluster {
             options.bases = backup.plan.bases;
         }
         // Upgrades are rolling: a member runs the newer version from its second start on.
+        lock(&self.started_older).remove(&node);
         if (self.moves_members && !has_restarted) || lock(&self.older).contains(&node) {
+            lock(&self.started_older).insert(node);
             config.options.node.newest_level = limits::MAX_LEVEL - 1;
         }
         Ok(config)

@@ -1,9 +1,11 @@
 //! Mutants of the node.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 
 use crate::runtime::channel::oneshot;
-use crate::runtime::{Either, Runtime, WallTime, select};
+use crate::runtime::{Either, Runtime, WallTime, select, timeout};
 use crate::state::{Applied, View};
 use crate::types::{Command, Error, KeyRange, LeaseId, LogPosition, PutResponse, RangeRequest, Response};
 
@@ -30,7 +32,7 @@ pub(super) async fn respond_early<R: Runtime>(
     }
 }
 
-/// `ProposalSentAgain`: proposes a second time if the outcome of the first proposal is unknown.
+/// `ProposalSentAgain`: proposes a second time if the first proposal has no outcome after a while.
 pub(super) async fn propose_again<R: Runtime>(
     node: &Node<R>,
     mut outcome: oneshot::Receiver<Applied>,
@@ -38,19 +40,17 @@ pub(super) async fn propose_again<R: Runtime>(
     context: RequestContext,
 ) -> Result<Applied, Error> {
     let (consensus, deadline) = (&node.inner.consensus, node.deadline(context));
-    let first = Box::pin(consensus.propose(bytes.clone(), deadline));
-    let applied = match select(&mut outcome, first).await {
-        Either::First(applied) => applied,
-        Either::Second(Ok(_)) => outcome.await,
-        Either::Second(Err(error)) if error.is_definite() => return Err(node.propose_error(error, context)),
-        Either::Second(Err(_)) => {
-            match select(&mut outcome, Box::pin(consensus.propose(bytes, deadline))).await {
-                Either::First(applied) => applied,
-                Either::Second(_) => outcome.await,
-            }
+    let proposals = Box::pin(async {
+        let first = timeout::<R, _>(Duration::from_secs(1), consensus.propose(bytes.clone(), deadline));
+        if !matches!(first.await, Some(Ok(_))) {
+            let _ = consensus.propose(bytes, deadline).await;
         }
+    });
+    let applied = match select(&mut outcome, proposals).await {
+        Either::First(applied) => applied,
+        Either::Second(()) => outcome.await,
     };
-    applied.map_err(|_| Error::Stopped)
+    applied.map_err(|_| node.without_outcome())
 }
 
 /// `DeposedLeaderTicks`: forwards a tick to the current leader.

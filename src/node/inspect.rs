@@ -23,6 +23,12 @@ impl<R: Runtime> Node<R> {
         self.local_status()
     }
 
+    /// Whether the member has found its disk hanging.
+    #[cfg(mutants)]
+    pub fn inspect_stall(&self) -> bool {
+        self.is_stalled()
+    }
+
     /// Last index of the log.
     pub fn inspect_log_end(&self) -> Option<u64> {
         self.inner.consensus.status().last_index

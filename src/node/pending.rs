@@ -103,6 +103,11 @@ impl PendingProposals {
         (self.bytes, self.is_closed) = (0, true);
     }
 
+    /// Whether the outcome of a proposal is still awaited.
+    pub fn contains(&self, request_id: RequestId) -> bool {
+        self.by_sequence.contains_key(&request_id.sequence)
+    }
+
     /// Notes the log index at which a proposal was committed.
     pub fn committed(&mut self, request_id: RequestId, index: u64) {
         if Some(index) <= self.covered {

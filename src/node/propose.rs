@@ -10,13 +10,13 @@ use super::Node;
 use super::api::{Header, RequestContext};
 use super::pending::SMALL_PROPOSAL_BYTES;
 use crate::codec::envelope;
-use crate::raft::CallError;
+use crate::raft::{CallError, ProposalError};
 use crate::runtime::channel::oneshot;
 use crate::runtime::{Either, Instant, Observation, Runtime, select, timeout};
 use crate::state::Applied;
 use crate::types::{
     AuthCommand, Caller, Command, CompactionRequest, DeleteRangeRequest, DeleteRangeResponse, Envelope,
-    Error, PutRequest, PutResponse, RequestId, Response, TxnRequest, TxnResponse,
+    Error, LogPosition, PutRequest, PutResponse, RequestId, Response, TxnRequest, TxnResponse,
 };
 
 impl<R: Runtime> Node<R> {
@@ -77,7 +77,7 @@ impl<R: Runtime> Node<R> {
     /// Proposes a command and waits until this member has applied it.
     ///
     /// Errors: those of the command; NoSpace; TooManyRequests, RequestTooLarge; Timeout or DeadlineExceeded, after
-    /// which the outcome is unknown. The node never retries a write, because it could take effect twice.
+    /// which the outcome is unknown. A write is sent again only once it is certainly lost (`raft/tickets`).
     ///
     /// Apply checks the caller's permission to change keys, users and roles (`state/authorize`). For all
     /// other commands the caller of this method checks permission first.
@@ -104,20 +104,17 @@ impl<R: Runtime> Node<R> {
                 return super::mutants::respond_early(self, outcome, bytes, context).await);
             mutant!(ProposalSentAgain =>
                 return super::mutants::propose_again(self, outcome, bytes, context).await);
-            let accepted = self.inner.consensus.propose(bytes, deadline);
+            let accepted = self.inner.consensus.propose_pending(bytes, deadline, || pending.is_open());
             // The entry can be applied before `accepted` completes, so both are awaited.
             let applied = match select(&mut outcome, accepted).await {
                 Either::First(applied) => applied,
-                Either::Second(Err(error)) if error.is_definite() => {
-                    return Err(self.propose_error(error, context));
-                }
-                Either::Second(Err(_)) if mutant!(AppendedWriteRefused) => {
+                Either::Second(Err(ProposalError::Call(CallError::Unknown)))
+                    if mutant!(AppendedWriteRefused) =>
+                {
                     return Err(Error::TooManyRequests);
                 }
                 Either::Second(accepted) => {
-                    if let Ok(position) = accepted {
-                        self.inner.published.pending().committed(pending.request_id, position.index);
-                    }
+                    pending.left_consensus(accepted, context)?;
                     committed = Some(R::now());
                     outcome.await
                 }
@@ -137,7 +134,7 @@ impl<R: Runtime> Node<R> {
     }
 
     /// The error of a proposal whose outcome will never come: the member has stopped, or a snapshot has covered it.
-    fn without_outcome(&self) -> Error {
+    pub(super) fn without_outcome(&self) -> Error {
         if self.inner.published.pending().is_closed() {
             return Error::Stopped;
         }
@@ -244,6 +241,29 @@ pub(super) struct PendingRequest<'a, R: Runtime> {
     request_id: RequestId,
     /// Whether a client's command goes to the log.
     is_proposal: bool,
+}
+
+impl<R: Runtime> PendingRequest<'_, R> {
+    /// Whether this member has yet to apply the proposal.
+    pub fn is_open(&self) -> bool {
+        self.node.inner.published.pending().contains(self.request_id)
+    }
+
+    /// Takes what the consensus knows of the proposal. Errors: those for the client, if no outcome is to come.
+    pub fn left_consensus(
+        &self,
+        accepted: Result<LogPosition, ProposalError>,
+        context: RequestContext,
+    ) -> Result<(), Error> {
+        let published = &self.node.inner.published;
+        match accepted {
+            Ok(position) => published.pending().committed(self.request_id, position.index),
+            Err(ProposalError::Skipped) => drop(published.pending().forget(self.request_id)),
+            Err(ProposalError::Call(CallError::Unknown)) => {}
+            Err(ProposalError::Call(error)) => return Err(self.node.propose_error(error, context)),
+        }
+        Ok(())
+    }
 }
 
 impl<R: Runtime> Drop for PendingRequest<'_, R> {

@@ -10,6 +10,9 @@ use crate::state::{HashKv, View};
 use crate::types::limits::ETCD_VERSION;
 use crate::types::{Error, Gauges};
 
+/// What a member says of itself while its log waits for a disk that hangs.
+pub(crate) const STALLED: &str = "a sync of the log hangs";
+
 impl<R: Runtime> Node<R> {
     /// Maintenance.Status: local, no quorum (etcd:MA6). Errors as those of [`Node::permit_any`].
     pub fn status(&self, context: RequestContext) -> Result<(Status, Header), Error> {
@@ -45,6 +48,9 @@ impl<R: Runtime> Node<R> {
         if self.has_diverged() {
             errors.push(DIVERGED.to_owned());
         }
+        if self.is_stalled() {
+            errors.push(STALLED.to_owned());
+        }
         errors.extend(view.alarms().iter().map(ToString::to_string));
         let status = Status {
             version: ETCD_VERSION.to_string(),
@@ -71,6 +77,11 @@ impl<R: Runtime> Node<R> {
     /// Whether this member knows a leader with a valid leader lease (etcd:M1).
     pub fn has_leader(&self) -> bool {
         self.inner.consensus.status().leader.is_some()
+    }
+
+    /// Whether the log waits for a disk that hangs, so that this member is no part of any quorum.
+    pub(crate) fn is_stalled(&self) -> bool {
+        self.inner.consensus.is_stalled()
     }
 
     /// Maintenance.Defragment, for root. Space comes back without it (etcd:CC5), so it does nothing. Errors

@@ -10,8 +10,11 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 
 use super::RaftMember;
+use super::leader_call::Miss;
+use super::leadership::Leader;
 use super::peer::LinkError;
-use crate::codec::peer::{Purpose, Refusal, Reply, Request};
+use super::tickets::Sent;
+use crate::codec::peer::{ALL_MESSAGES, Message, Purpose, Refusal, Reply, Request, Ticket};
 use crate::runtime::channel::BatchQueue;
 use crate::runtime::channel::batch_queue::Queued;
 use crate::runtime::{Either, Runtime, select};
@@ -19,16 +22,16 @@ use crate::types::LogPosition;
 
 /// Size of a message after which no more proposals are added to it.
 const MESSAGE_BYTES: usize = 1024 * 1024;
-/// Timeout of a message. The proposals in it have earlier deadlines of their own.
+/// Timeout of a message. The proposals in it have deadlines of their own.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A proposal for another member.
 pub(super) struct ForwardedProposal {
-    pub leader: u64,
+    pub leader: Leader,
     pub envelope: Bytes,
 }
 
-type Outcome = Result<LogPosition, Refusal>;
+type Outcome = Result<LogPosition, Miss>;
 type Batch = Vec<Queued<ForwardedProposal, Outcome>>;
 
 /// Proposals that wait for the next message. The node bounds their number.
@@ -56,24 +59,71 @@ impl<R: Runtime> RaftMember<R> {
         assert!(batch.iter().all(|queued| queued.request.leader == leader), "a batch is for one leader");
         let (envelopes, senders): (Vec<_>, Vec<_>) =
             batch.into_iter().map(|queued| (queued.request.envelope, queued.response)).unzip();
-        let reply = match self.peers.link(leader, Purpose::Forward) {
-            Ok(link) => link.call::<R>(Request::Forward(envelopes), TIMEOUT).await,
-            Err(error) => Err(error),
+        let message = |ticket| match ticket {
+            Some(ticket) => Message::Forward(ticket, envelopes),
+            None => Request::Forward(envelopes).into(),
         };
-        sometimes!("a link breaks while it forwards proposals", matches!(reply, Err(LinkError::Broken(_))));
+        let (reply, sent) = self.forward(leader, message).await;
+        sometimes!("a link breaks while it forwards proposals", reply == Err(Refusal::Unknown));
         mutant!(ForwardingEnds if reply.is_err() => self.forwarded_proposals.close());
         let (mut outcomes, otherwise) = match reply {
             Ok(Reply::Forwarded(outcomes)) => (outcomes.into_iter(), Refusal::Unknown),
-            Err(LinkError::Broken(_)) if mutant!(LostProposalRetried) => {
+            Err(Refusal::Unknown) if mutant!(LostProposalRetried) => {
                 (Vec::new().into_iter(), Refusal::NotLeader)
             }
-            Ok(_) | Err(LinkError::Broken(_)) => (Vec::new().into_iter(), Refusal::Unknown),
-            Err(LinkError::Unreachable(_)) => (Vec::new().into_iter(), Refusal::NotLeader),
+            other => (Vec::new().into_iter(), other.err().unwrap_or(Refusal::Unknown)),
         };
+        let mut unknown = Vec::new();
         for sender in senders {
-            // Sending fails if the client gave up, or if this member applied the entry before the reply.
-            let _ = sender.send(outcomes.next().unwrap_or(Err(otherwise)));
+            match outcomes.next().unwrap_or(Err(otherwise)) {
+                Err(Refusal::Unknown) => unknown.push(sender),
+                outcome => {
+                    // Sending fails if the client gave up, or if this member applied the entry before the reply.
+                    let _ = sender.send(outcome.map_err(Miss::from));
+                }
+            }
         }
+        if unknown.is_empty() {
+            return;
+        }
+        let abandoned = async {
+            for sender in &mut unknown {
+                sender.closed().await;
+            }
+        };
+        if let Either::Second(miss) = select(abandoned, Box::pin(self.settle(sent))).await {
+            for sender in unknown {
+                let _ = sender.send(Err(miss));
+            }
+        }
+    }
+
+    /// Sends proposals to another member, under a ticket unless it runs an older version. Errors: NotLeader if they were
+    /// not sent; Unknown, after which [`RaftMember::settle`] finds out more.
+    pub(super) async fn forward(
+        &self,
+        leader: Leader,
+        message: impl FnOnce(Option<Ticket>) -> Message,
+    ) -> (Result<Reply, Refusal>, Option<Sent>) {
+        let Ok(link) = self.peers.link(leader.id, Purpose::Forward) else {
+            return (Err(Refusal::NotLeader), None);
+        };
+        // If a new connection turns out to be older, the link refuses the ticket.
+        let is_older = link.connected().is_some_and(|connected| connected.protocol < ALL_MESSAGES);
+        sometimes!("a proposal goes to an older leader, without a ticket", is_older);
+        let sent = (!is_older).then(|| self.begin_attempt(leader));
+        let call = link.call::<R>(message(sent.map(|sent| sent.ticket)), TIMEOUT);
+        // Without a ticket only the reply can tell that the proposals were refused.
+        let reply = match sent {
+            Some(_) => select(call, self.leadership.replaced(leader)).await,
+            None => Either::First(call.await),
+        };
+        let reply = match reply {
+            Either::First(Ok(reply)) => Ok(reply),
+            Either::First(Err(LinkError::Unreachable(_))) => Err(Refusal::NotLeader),
+            Either::First(Err(LinkError::Broken(_))) | Either::Second(()) => Err(Refusal::Unknown),
+        };
+        (reply, sent)
     }
 }
 
@@ -96,7 +146,7 @@ mod tests {
         let queue = ProposalQueue::default();
         let large = Bytes::from(vec![0; MESSAGE_BYTES]);
         for (leader, envelope) in [(1, Bytes::new()), (1, large.clone()), (1, Bytes::new()), (2, large)] {
-            drop(queue.push(ForwardedProposal { leader, envelope }));
+            drop(queue.push(ForwardedProposal { leader: Leader { id: leader, term: 1 }, envelope }));
         }
         let sizes = std::iter::from_fn(|| Some(take_batch(&queue).len()).filter(|size| *size > 0));
         assert_eq!(sizes.collect::<Vec<_>>(), [2, 1, 1]);

@@ -4,9 +4,10 @@
 use std::fmt;
 use std::time::Duration;
 
+use super::leadership::Leader;
 use super::{Consensus, RaftMember};
 use crate::codec::peer::{Purpose, Refusal, Reply, Request};
-use crate::runtime::{Instant, Runtime, timeout};
+use crate::runtime::{Either, Instant, Runtime, select, timeout};
 
 /// Pause after a refusal.
 const RETRY: Duration = Duration::from_millis(10);
@@ -52,6 +53,68 @@ impl fmt::Display for CallError {
     }
 }
 
+/// The reason why one attempt has no response.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Miss {
+    Refused(Refusal),
+    /// There was no reply, but this member has applied every log entry that could be the proposal.
+    Passed,
+    /// The same, but a snapshot stood for some of them.
+    Skipped,
+}
+
+impl From<Refusal> for Miss {
+    fn from(refusal: Refusal) -> Self {
+        Miss::Refused(refusal)
+    }
+}
+
+/// The reason why the log position of a proposal is not known.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ProposalError {
+    /// After [`CallError::Unknown`] this member has applied the proposal, or may still apply it.
+    Call(CallError),
+    /// The proposal may be in a snapshot that this member has installed. It will never learn the outcome.
+    Skipped,
+}
+
+impl From<ProposalError> for CallError {
+    fn from(error: ProposalError) -> Self {
+        match error {
+            ProposalError::Call(error) => error,
+            ProposalError::Skipped => CallError::Unknown,
+        }
+    }
+}
+
+/// The attempts of one call.
+pub(super) trait Call: Sync {
+    type Response: Send;
+
+    /// One attempt at `leader`, which may be this member.
+    fn attempt(&self, leader: Leader) -> impl Future<Output = Result<Self::Response, Miss>> + Send;
+
+    /// Whether the call is a proposal that this member has certainly not applied.
+    fn is_pending(&self) -> bool {
+        false
+    }
+}
+
+/// A [`LeaderRequest`] of the member with the id `own`.
+struct Requested<'a, Q> {
+    request: &'a Q,
+    own: u64,
+}
+
+impl<Q: LeaderRequest> Call for Requested<'_, Q> {
+    type Response = Q::Response;
+
+    async fn attempt(&self, leader: Leader) -> Result<Q::Response, Miss> {
+        let request = self.request;
+        Ok(if leader.id == self.own { request.serve().await? } else { request.forward(leader.id).await? })
+    }
+}
+
 impl<R: Runtime> Consensus<R> {
     /// Calls the leader until it responds or `deadline` passes. Errors: NoLeader, Stopped; Unknown for a
     /// request that must not be repeated.
@@ -60,11 +123,13 @@ impl<R: Runtime> Consensus<R> {
         request: &Q,
         deadline: Instant,
     ) -> Result<Q::Response, CallError> {
-        let call = self.member.call_with_retries(request, deadline);
-        timeout::<R, _>(deadline - R::now(), call).await.unwrap_or(Err(CallError::NoLeader))
+        let call = Requested { request, own: self.member.local.member_id };
+        let in_time = timeout::<R, _>(deadline - R::now(), self.member.call_with_retries(&call, deadline));
+        Ok(in_time.await.ok_or(CallError::NoLeader)??)
     }
 
-    /// Sends one message to the leader. `None` if the leader is unknown, is this member, or does not reply.
+    /// Sends one message to the leader. `None` if the leader is unknown, is this member, or does not reply
+    /// before it is replaced.
     pub async fn send_to_leader(&self, message: Request) -> Option<Reply> {
         self.member.send_to_leader(message).await
     }
@@ -78,30 +143,36 @@ impl<R: Runtime> Consensus<R> {
 
 impl<R: Runtime> RaftMember<R> {
     /// As [`Consensus::call_leader`], without a timer: an attempt may outlast `deadline`.
-    pub async fn call_with_retries<Q: LeaderRequest>(
+    pub async fn call_with_retries<C: Call>(
         &self,
-        request: &Q,
+        call: &C,
         deadline: Instant,
-    ) -> Result<Q::Response, CallError> {
+    ) -> Result<C::Response, ProposalError> {
         loop {
-            let outcome = match self.leadership.leader() {
-                Some(leader) if leader == self.local.member_id => request.serve().await,
-                Some(leader) => request.forward(leader).await,
-                None => Err(Refusal::NotLeader),
+            let outcome = match self.leadership.current() {
+                Some(leader) => call.attempt(leader).await,
+                None => Err(Refusal::NotLeader.into()),
             };
-            match outcome {
+            let miss = match outcome {
                 Ok(response) => return Ok(response),
-                Err(Refusal::Unknown) => {
+                Err(miss) => miss,
+            };
+            match miss {
+                Miss::Refused(Refusal::NotLeader | Refusal::Stopped) => {}
+                Miss::Passed if call.is_pending() => {
+                    sometimes!("a lost proposal is sent again");
+                }
+                Miss::Skipped if call.is_pending() => return Err(ProposalError::Skipped),
+                Miss::Refused(Refusal::Unknown) | Miss::Passed | Miss::Skipped => {
                     sometimes!("the leader fails after it has accepted a call");
-                    return Err(CallError::Unknown);
+                    return Err(ProposalError::Call(CallError::Unknown));
                 }
-                Err(Refusal::NotLeader | Refusal::Stopped) if self.is_stopped() => {
-                    return Err(CallError::Stopped);
-                }
-                Err(Refusal::NotLeader | Refusal::Stopped) => {}
+            }
+            if self.is_stopped() {
+                return Err(ProposalError::Call(CallError::Stopped));
             }
             if R::now() >= deadline {
-                return Err(CallError::NoLeader);
+                return Err(ProposalError::Call(CallError::NoLeader));
             }
             mutant!(RefusedCallWaits => R::sleep_until(deadline.min(R::now() + Duration::from_secs(6))).await);
             R::sleep_until(deadline.min(R::now() + RETRY)).await;
@@ -111,8 +182,12 @@ impl<R: Runtime> RaftMember<R> {
     /// As [`Consensus::send_to_leader`]. `None` also if this member has become the leader.
     pub async fn send_to_leader(&self, message: Request) -> Option<Reply> {
         // This member may have become the leader since the request was queued. The next attempt is served here.
-        let leader = self.leadership.leader().filter(|leader| *leader != self.local.member_id)?;
-        let link = self.peers.link(leader, Purpose::Forward).ok()?;
-        link.call::<R>(message, self.leadership.election_timeout).await.ok()
+        let leader = self.leadership.current().filter(|leader| leader.id != self.local.member_id)?;
+        let call =
+            self.peers.call(leader.id, Purpose::Forward, message.into(), self.leadership.election_timeout);
+        match select(call, self.leadership.replaced(leader)).await {
+            Either::First(reply) => reply.ok(),
+            Either::Second(()) => None,
+        }
     }
 }

@@ -12,10 +12,29 @@ use super::adapter::state_machine::StateMachine;
 use super::adapter::type_config::TypeConfig;
 use crate::metrics::Counter;
 use crate::runtime::{Instant, Role, Runtime, lock};
+use crate::types::Vote;
 
 type Raft<R> = openraft::Raft<TypeConfig<R>, StateMachine<R>>;
 type ServerMetrics<R> = WatchReceiverOf<TypeConfig<R>, RaftServerMetrics<TypeConfig<R>>>;
 type DataMetrics<R> = WatchReceiverOf<TypeConfig<R>, RaftDataMetrics<TypeConfig<R>>>;
+
+/// The leader of a term.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Leader {
+    pub id: u64,
+    pub term: u64,
+}
+
+impl Leader {
+    fn of<R: Runtime>(server: &RaftServerMetrics<TypeConfig<R>>) -> Option<Leader> {
+        server.current_leader.map(|id| Leader { id, term: server.vote.leader_id.term })
+    }
+
+    /// The vote of its followers.
+    pub fn vote(self) -> Vote {
+        Vote { term: self.term, voted_for: Some(self.id), committed: true }
+    }
+}
 
 /// Leadership of the cluster, followed through openraft's metrics.
 pub struct Leadership<R: Runtime> {
@@ -42,6 +61,36 @@ impl<R: Runtime> Leadership<R> {
     /// The last known leader, which may have failed since.
     pub fn leader(&self) -> Option<u64> {
         self.server.borrow_watched().current_leader
+    }
+
+    /// The same with its term.
+    pub(super) fn current(&self) -> Option<Leader> {
+        Leader::of(&self.server.borrow_watched())
+    }
+
+    /// Waits until `accept` returns a value for the last known leader. Never completes after openraft has ended.
+    async fn wait_for<T>(&self, accept: impl Fn(Option<Leader>) -> Option<T>) -> T {
+        let mut server = self.server.clone();
+        loop {
+            let leader = Leader::of(&server.borrow_and_update());
+            if let Some(value) = accept(leader) {
+                return value;
+            }
+            if server.changed().await.is_err() {
+                // Its last metrics stay as they are. A caller that tried again would loop without a pause.
+                std::future::pending::<()>().await;
+            }
+        }
+    }
+
+    /// Waits until another member leads.
+    pub(super) async fn followed(&self) -> Leader {
+        self.wait_for(|leader| leader.filter(|leader| leader.id != self.member_id)).await
+    }
+
+    /// Waits until this member knows that the time of `leader` is over.
+    pub(super) async fn replaced(&self, leader: Leader) {
+        self.wait_for(|current| (current != Some(leader)).then_some(())).await;
     }
 
     /// Whether this member is the last known leader.
@@ -90,32 +139,12 @@ impl<R: Runtime> Leadership<R> {
 
     /// Waits until this member leads. Returns the term.
     pub async fn elected(&self) -> u64 {
-        let mut server = self.server.clone();
-        loop {
-            let term = {
-                let server = server.borrow_and_update();
-                (server.current_leader == Some(self.member_id)).then_some(server.vote.leader_id.term)
-            };
-            match term {
-                Some(term) => return term,
-                // openraft has ended: this member will not lead any more.
-                None if server.changed().await.is_err() => std::future::pending().await,
-                None => {}
-            }
-        }
+        self.wait_for(|leader| leader.filter(|leader| leader.id == self.member_id)).await.term
     }
 
     /// Waits until this member does not lead in `term` any more.
     pub async fn deposed(&self, term: u64) {
-        let mut server = self.server.clone();
-        let deposed = server.wait_until(|server| {
-            server.current_leader != Some(self.member_id) || server.vote.leader_id.term != term
-        });
-        if deposed.await.is_err() {
-            // openraft has ended, and its last metrics stay as they are. A caller that tried again would
-            // find this member leading, and loop without a pause.
-            std::future::pending::<()>().await;
-        }
+        self.replaced(Leader { id: self.member_id, term }).await;
     }
 }
 

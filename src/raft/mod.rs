@@ -1,12 +1,7 @@
 //! The consensus: openraft on top of this project's log, state machine and peer links. No other module
 //! uses openraft.
 //!
-//! The version of openraft is pinned. This module covers its differences from etcd:
-//! - pre-votes are enabled, and answered by the peers;
-//! - a restarted leader must be elected again;
-//! - a new leader refuses requests at first, so they are repeated until their deadlines;
-//! - the log is purged only behind the durable checkpoint;
-//! - a leader that has lost its quorum is not reported to clients, and sends no heartbeats.
+//! The version of openraft is pinned. docs/openraft.md lists what this module does around it, and why.
 
 #[path = "../deprecated/raft.rs"]
 mod deprecated;
@@ -16,6 +11,7 @@ mod adapter;
 mod applied_index;
 mod background;
 mod committed_log;
+mod failover;
 mod forward;
 mod gauges;
 mod leader_call;
@@ -31,15 +27,19 @@ mod peer_service;
 mod propose;
 mod read_index;
 mod snapshot_receiver;
+mod stall;
 mod status;
 #[cfg(test)]
 mod tests;
+mod tickets;
+mod transfer;
 
 use std::sync::{Arc, Mutex, OnceLock};
 
 pub use adapter::replica::{AppliedEntry, ApplySink};
 pub use background::RemovalPace;
 pub use committed_log::AppliedState;
+pub(crate) use leader_call::ProposalError;
 pub use leader_call::{CallError, LeaderRequest};
 pub use leadership::Leadership;
 pub use membership::ChangeRules;
@@ -49,7 +49,7 @@ pub use peer_service::NodeRequestHandler;
 pub use status::ConsensusStatus;
 
 use crate::runtime::channel::watch;
-use crate::runtime::{Runtime, Task};
+use crate::runtime::{Instant, Runtime, Task};
 use crate::wal::Wal;
 
 /// A running Raft member. Dropping it ends its tasks.
@@ -73,6 +73,10 @@ struct RaftMember<R: Runtime> {
     reads: read_index::ReadQueues,
     /// Proposals on their way to the leader, another member.
     forwarded_proposals: forward::ProposalQueue,
+    tickets: tickets::Tickets,
+    failover: failover::Failover,
+    /// The beginning of the last operation of the log that was found hanging.
+    stalled_since: Mutex<Option<Instant>>,
     /// Locked while a change of the membership is appended.
     member_change: tokio::sync::Mutex<()>,
     change_rules: ChangeRules,

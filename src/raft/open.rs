@@ -13,15 +13,17 @@ use super::adapter::snapshot_transfers::SnapshotTransfers;
 use super::adapter::state_machine::StateMachine;
 use super::adapter::type_config::{self, SnapshotMeta, StoredMembership};
 use super::background::RemovalPace;
+use super::failover::Failover;
 use super::forward::ProposalQueue;
 use super::leadership::Leadership;
 use super::membership::ChangeRules;
 use super::membership::first_entry::{self, Start};
 use super::peer::{self, LocalMember, Peers, Roster};
 use super::read_index::ReadQueues;
+use super::tickets::Tickets;
 use super::{Consensus, RaftMember};
 use crate::checkpoint::{Changes, Checkpoint, Loaded};
-use crate::codec::peer::DataDirectory;
+use crate::codec::peer::{ALL_MESSAGES, DataDirectory};
 use crate::runtime::channel::watch;
 use crate::runtime::{Runtime, Task, lock, timeout};
 use crate::state::State;
@@ -166,6 +168,9 @@ impl<R: Runtime> Consensus<R> {
             peers,
             reads: ReadQueues::default(),
             forwarded_proposals: ProposalQueue::default(),
+            tickets: Tickets::new(R::rng("tickets")),
+            failover: Failover::new(Duration::from_millis(config.heartbeat_ms)),
+            stalled_since: Mutex::default(),
             member_change: tokio::sync::Mutex::new(()),
             change_rules: config.change_rules,
             replacements: Mutex::default(),
@@ -218,12 +223,17 @@ impl<R: Runtime> RaftMember<R> {
             R::spawn("role", self.clone().report_role()),
             R::spawn("promotion", self.clone().promote_new_voters()),
             R::spawn("scrub", self.replica.clone().scrub()),
-            R::spawn("members", self.peers.clone().watch_members()),
+            R::spawn("members", self.peers.clone().watch_members(self.clone())),
+            R::spawn("disk", self.clone().watch_disk()),
         ];
+        // In tests the previous version leaves elections to openraft's timers, as the releases do.
+        if self.local.protocol() >= ALL_MESSAGES {
+            tasks.push(R::spawn("failover", self.clone().watch_leaders()));
+        }
         for listener in listeners {
             tasks.push(R::spawn(
                 "peers",
-                peer::serve::<R, _>(listener, self.local, self.peers.roster.clone(), self.clone()),
+                peer::serve(listener, self.local, self.peers.roster.clone(), self.clone()),
             ));
         }
         tasks

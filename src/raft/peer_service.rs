@@ -12,7 +12,7 @@ use super::leader_call::LeaderRequest;
 use super::peer::{RequestHandler, SnapshotHandler};
 use super::snapshot_receiver::SnapshotReceiver;
 use super::{Consensus, RaftMember};
-use crate::codec::peer::{Reply, Request};
+use crate::codec::peer::{Message, Reply, Request, Ticket};
 use crate::codec::{envelope, join};
 use crate::runtime::{Observation, Runtime};
 use crate::types::{LogEntry, LogPosition, Vote};
@@ -31,7 +31,22 @@ impl<R: Runtime> Consensus<R> {
 }
 
 impl<R: Runtime> RequestHandler for RaftMember<R> {
-    fn handle(self: Arc<Self>, request: Request) -> BoxFuture<'static, Reply> {
+    fn handle(self: Arc<Self>, message: Message) -> BoxFuture<'static, Reply> {
+        let request = match message {
+            Message::Request(request) => request,
+            Message::Forward(ticket, envelopes) => {
+                return Box::pin(self.propose_forwarded(envelopes, ticket));
+            }
+            Message::ChangeMembers(ticket, envelope) => {
+                return Box::pin(self.change_forwarded(envelope, ticket));
+            }
+            Message::Void(ticket) => {
+                return Box::pin(async move { Reply::ReadIndex(self.void_ticket(ticket).await) });
+            }
+            Message::Probe | Message::Callback(_) => {
+                return Box::pin(async { Reply::Failed("the message is no request".to_owned()) });
+            }
+        };
         match request {
             Request::Append { vote, previous, entries, commit } => {
                 Box::pin(async move { self.append(vote, previous, entries, commit).await })
@@ -42,11 +57,12 @@ impl<R: Runtime> RequestHandler for RaftMember<R> {
             Request::TransferLeader { vote, to, last } => {
                 Box::pin(async move { self.accept_transfer(vote, to, last).await })
             }
-            Request::Forward(envelopes) => Box::pin(async move { self.propose_forwarded(envelopes).await }),
-            Request::ChangeMembers(envelope) => Box::pin(async move {
-                let changed = self.change_members(&envelope).await;
-                Reply::MembersChanged(changed.map(|one| one.map_err(|error| error.text().to_owned())))
-            }),
+            Request::Forward(envelopes) => {
+                self.clone().handle(Message::Forward(self.current_ticket(), envelopes))
+            }
+            Request::ChangeMembers(envelope) => {
+                self.clone().handle(Message::ChangeMembers(self.current_ticket(), envelope))
+            }
             Request::ReadIndex => Box::pin(async move { Reply::ReadIndex(self.reads.serve().await) }),
             other => match self.node_handler.get() {
                 Some(handler) => handler.handle(other),
@@ -89,6 +105,7 @@ impl<R: Runtime> RaftMember<R> {
         if !self.is_possible(vote.term) {
             return Reply::Failed("the term is too high".to_owned());
         }
+        self.failover.heard(vote.term, R::now());
         let Some(vote) = type_config::raft_vote(vote) else { return no_candidate() };
         let last = entries.last().map(|entry| entry.position);
         let entries = match entries.into_iter().map(type_config::raft_entry).collect::<Result<Vec<_>, _>>() {
@@ -136,21 +153,21 @@ impl<R: Runtime> RaftMember<R> {
             return Reply::Failed(reason);
         }
         let mut rpc = VoteRequest::<TypeConfig<R>>::new(vote, last.map(type_config::log_id));
-        rpc.leadership_transfer = transfer;
-        let response = if pre { self.raft.pre_vote(rpc).await } else { self.raft.vote(rpc).await };
-        match response {
-            Ok(response) => {
-                if let (true, false, Some(candidate)) = (response.vote_granted, pre, candidate) {
-                    R::observe(Observation::VoteGranted { term, candidate });
-                }
-                Reply::Vote {
-                    vote: type_config::vote(&response.vote),
-                    granted: response.vote_granted,
-                    last: response.last_log_id.as_ref().map(type_config::position),
-                }
-            }
-            Err(error) => Reply::Failed(error.to_string()),
+        // The lease of a leader that is gone does not count.
+        rpc.leadership_transfer = transfer || self.wal.vote().is_some_and(|own| self.is_for_gone_leader(own));
+        let response = match if pre { self.raft.pre_vote(rpc).await } else { self.raft.vote(rpc).await } {
+            Ok(response) => response,
+            Err(error) => return Reply::Failed(error.to_string()),
+        };
+        let own = type_config::vote(&response.vote);
+        let would_win = term > own.term && last.map(type_config::log_id) >= response.last_log_id;
+        let granted = response.vote_granted || pre && would_win && self.is_for_gone_leader(own);
+        match candidate.filter(|_| granted) {
+            Some(candidate) if pre => self.granted_pre_vote(candidate),
+            Some(candidate) => R::observe(Observation::VoteGranted { term, candidate }),
+            None => {}
         }
+        Reply::Vote { vote: own, granted, last: response.last_log_id.as_ref().map(type_config::position) }
     }
 
     async fn accept_transfer(&self, vote: Vote, to: u64, last: Option<LogPosition>) -> Reply {
@@ -164,11 +181,16 @@ impl<R: Runtime> RaftMember<R> {
 
     /// Proposes envelopes that another member forwarded. A member that does not lead refuses them:
     /// proposals are forwarded by one hop only.
-    async fn propose_forwarded(&self, envelopes: Vec<Bytes>) -> Reply {
+    async fn propose_forwarded(self: Arc<Self>, envelopes: Vec<Bytes>, ticket: Ticket) -> Reply {
         // A committed entry that does not decode would crash every member.
         if let Some(error) = envelopes.iter().find_map(|bytes| envelope::decode(bytes).err()) {
             return Reply::Failed(format!("a forwarded proposal does not decode: {error}"));
         }
-        Reply::Forwarded(self.propose_many(envelopes).await)
+        Reply::Forwarded(self.propose_many(envelopes, ticket).await)
+    }
+
+    async fn change_forwarded(self: Arc<Self>, envelope: Bytes, ticket: Ticket) -> Reply {
+        let changed = self.change_members(&envelope, ticket).await;
+        Reply::MembersChanged(changed.map(|one| one.map_err(|error| error.text().to_owned())))
     }
 }

@@ -1,34 +1,51 @@
 //! Proposals: encoded commands for the log, appended by the leader.
 
 use bytes::Bytes;
-use futures_util::StreamExt;
+use futures_util::{FutureExt, TryFutureExt};
 use openraft::errors::ClientWriteError;
 use openraft::impls::ProgressResponder;
 
-use super::adapter::type_config::{self, Proposal, TypeConfig};
+use super::adapter::type_config::{self, CommittedLeaderId, Proposal, TypeConfig};
 use super::forward::ForwardedProposal;
-use super::leader_call::{CallError, LeaderRequest};
+use super::leader_call::{Call, CallError, Miss, ProposalError};
+use super::leadership::Leader;
 use super::{Consensus, RaftMember};
-use crate::codec::peer::Refusal;
+use crate::codec::peer::{Refusal, Ticket};
 use crate::runtime::{Instant, Runtime};
 use crate::types::LogPosition;
 
+/// The position of a proposal, once it is committed.
+type Outcome = Result<LogPosition, Refusal>;
+
 /// The call for one proposal.
-struct Propose<'a, R: Runtime> {
+struct Propose<'a, R: Runtime, P> {
     member: &'a RaftMember<R>,
     envelope: Bytes,
+    is_pending: P,
 }
 
-impl<R: Runtime> LeaderRequest for Propose<'_, R> {
+impl<R: Runtime, P: Fn() -> bool + Sync> Call for Propose<'_, R, P> {
     type Response = LogPosition;
 
-    async fn serve(&self) -> Result<LogPosition, Refusal> {
-        self.member.propose_here(self.envelope.clone()).await
+    async fn attempt(&self, leader: Leader) -> Result<LogPosition, Miss> {
+        if leader.id != self.member.local.member_id {
+            let proposal = ForwardedProposal { leader, envelope: self.envelope.clone() };
+            return self
+                .member
+                .forwarded_proposals
+                .push(proposal)
+                .await
+                .unwrap_or(Err(Refusal::Unknown.into()));
+        }
+        let committed = self.member.submit(self.envelope.clone(), leader.term).await?;
+        match committed.await {
+            Err(Refusal::Unknown) => Err(Box::pin(self.member.settle_own(leader.term)).await),
+            outcome => Ok(outcome?),
+        }
     }
 
-    async fn forward(&self, leader: u64) -> Result<LogPosition, Refusal> {
-        let proposal = ForwardedProposal { leader, envelope: self.envelope.clone() };
-        self.member.forwarded_proposals.push(proposal).await.unwrap_or(Err(Refusal::Unknown))
+    fn is_pending(&self) -> bool {
+        (self.is_pending)()
     }
 }
 
@@ -42,51 +59,65 @@ impl<R: Runtime> Consensus<R> {
         envelope: Bytes,
         deadline: Instant,
     ) -> impl Future<Output = Result<LogPosition, CallError>> + Send {
+        self.propose_pending(envelope, deadline, || false).err_into()
+    }
+
+    /// The same, but a proposal that was lost with a leader or a connection is repeated, too. `is_pending` tells whether
+    /// the sink has yet to receive it.
+    pub(crate) fn propose_pending(
+        &self,
+        envelope: Bytes,
+        deadline: Instant,
+        is_pending: impl Fn() -> bool + Send + Sync,
+    ) -> impl Future<Output = Result<LogPosition, ProposalError>> + Send {
         // Not an `async fn`, which would hold the envelope twice.
-        let request = Propose { member: &self.member, envelope };
+        let request = Propose { member: &self.member, envelope, is_pending };
         async move { request.member.call_with_retries(&request, deadline).await }
     }
 
     /// Proposes on this member only, once. For entries that are valid only from the leader itself.
     pub async fn propose_here(&self, envelope: Bytes) -> Result<LogPosition, Refusal> {
-        self.member.propose_here(envelope).await
+        self.member.submit(envelope, self.member.leadership.term()).await?.await
     }
 }
 
 impl<R: Runtime> RaftMember<R> {
-    /// Proposes on this member, if it leads.
-    pub async fn propose_here(&self, envelope: Bytes) -> Result<LogPosition, Refusal> {
+    /// Hands a proposal to openraft, which appends it only if this member leads in `term`. Returns the wait for its
+    /// outcome.
+    async fn submit(
+        &self,
+        envelope: Bytes,
+        term: u64,
+    ) -> Result<impl Future<Output = Outcome> + use<R>, Refusal> {
         if self.is_stopped() {
             return Err(Refusal::Stopped);
         }
         let (responder, committed) = ProgressResponder::complete_only();
-        // Boxed: this future is larger than everything else that a waiting request holds.
-        let accepted = Box::pin(self.raft.client_write_ff(Proposal(envelope), Some(responder))).await;
-        accepted.map_err(|_| Refusal::Stopped)?;
-        match committed.await {
+        let write = self.raft.write(Proposal(envelope)).responder(responder);
+        let accepted = write.with_leader(CommittedLeaderId::new(term)).into_future();
+        accepted.await.map_err(|_| Refusal::Stopped)?;
+        Ok(committed.map(|result| match result {
             Ok(Ok(response)) => Ok(type_config::position(&response.log_id)),
             Ok(Err(error)) => Err(refusal::<R>(&error)),
             Err(_) => Err(Refusal::Unknown),
-        }
+        }))
     }
 
-    /// Proposes many envelopes on this member at once, if it leads. The outcomes are in their order.
-    pub async fn propose_many(&self, envelopes: Vec<Bytes>) -> Vec<Result<LogPosition, Refusal>> {
-        let count = envelopes.len();
-        if self.is_stopped() {
-            return vec![Err(Refusal::Stopped); count];
+    /// Proposes many envelopes on this member at once, if `ticket` is valid. The outcomes are in their order.
+    pub async fn propose_many(&self, envelopes: Vec<Bytes>, ticket: Ticket) -> Vec<Outcome> {
+        let admission = match self.tickets.admit(ticket).await {
+            Ok(admission) => admission,
+            Err(refusal) => return vec![Err(refusal); envelopes.len()],
+        };
+        let mut submitted = Vec::with_capacity(envelopes.len());
+        for envelope in envelopes {
+            submitted.push(self.submit(envelope, ticket.term).await);
         }
-        let accepted = self.raft.client_write_many(envelopes.into_iter().map(Proposal)).await;
-        let Ok(mut results) = accepted else { return vec![Err(Refusal::Stopped); count] };
-        let mut outcomes = Vec::with_capacity(count);
-        while let Some(result) = results.next().await {
-            outcomes.push(match result {
-                Ok(Ok(response)) => Ok(type_config::position(&response.log_id)),
-                Ok(Err(error)) => Err(refusal::<R>(&error)),
-                Err(_) => Err(Refusal::Unknown),
-            });
+        drop(admission);
+        let mut outcomes = Vec::with_capacity(submitted.len());
+        for committed in submitted {
+            outcomes.push(async { committed?.await }.await);
         }
-        outcomes.resize(count, Err(Refusal::Unknown));
         outcomes
     }
 }

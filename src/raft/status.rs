@@ -1,6 +1,4 @@
-//! The status of the consensus, and transfers of leadership.
-
-use std::time::Duration;
+//! The status of the consensus.
 
 use openraft::async_runtime::watch::WatchReceiver;
 
@@ -9,9 +7,6 @@ use super::leadership::role;
 use crate::runtime::{Role, Runtime};
 #[cfg(any(test, mutants))]
 use crate::state::State;
-
-/// Pause between checks for a new leader during a transfer.
-const TRANSFER_POLL: Duration = Duration::from_millis(1);
 
 /// A member's Raft status, as reported to clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,6 +55,11 @@ impl<R: Runtime> Consensus<R> {
         self.member.wal.is_full()
     }
 
+    /// Whether the log waits for a disk that hangs, so that this member acknowledges nothing.
+    pub(crate) fn is_stalled(&self) -> bool {
+        self.member.is_stalled()
+    }
+
     /// Whether compaction left records to remove.
     pub fn is_removing(&self) -> bool {
         self.member.replica.lock().is_removing
@@ -73,7 +73,7 @@ impl<R: Runtime> Consensus<R> {
 
     /// The election timeout, which is longer than configured on a slow disk.
     #[cfg(mutants)]
-    pub(crate) fn election_timeout(&self) -> Duration {
+    pub(crate) fn election_timeout(&self) -> std::time::Duration {
         self.member.leadership.election_timeout
     }
 
@@ -81,42 +81,6 @@ impl<R: Runtime> Consensus<R> {
     #[cfg(any(test, mutants))]
     pub fn change_state(&self, change: impl FnOnce(&mut State)) {
         change(&mut self.member.replica.lock().state);
-    }
-
-    /// Transfers leadership to the connected voter with the longest log, and waits until another member leads.
-    /// Does nothing on a member that does not lead.
-    pub async fn transfer_leadership(&self) {
-        let leadership = &self.member.leadership;
-        if !leadership.is_leader() || mutant!(StopKeepsLeadership) {
-            return;
-        }
-        let successor = {
-            let data = leadership.data.borrow_watched();
-            let is_other_voter = |id: u64| id != leadership.member_id && self.is_voter(id);
-            let others = data.replication.iter().flatten().filter(|(id, _)| is_other_voter(**id));
-            let ranked = others
-                .map(|(id, matched)| (self.is_connected(*id), matched.as_ref().map(|at| at.index), *id));
-            ranked.max().map(|(.., id)| id)
-        };
-        if let Some(successor) = successor {
-            self.transfer_leadership_to(successor).await;
-        }
-    }
-
-    /// Transfers leadership to the voter `successor`, and waits until another member leads. Does nothing if
-    /// `successor` leads already: openraft would refuse all writes afterwards.
-    pub async fn transfer_leadership_to(&self, successor: u64) {
-        let leadership = &self.member.leadership;
-        if leadership.leader() == Some(successor) {
-            return;
-        }
-        // An error means that openraft has already ended.
-        if self.member.raft.trigger().transfer_leader(successor).await.is_err() {
-            return;
-        }
-        while leadership.is_leader() || leadership.leader().is_none() {
-            R::sleep(TRANSFER_POLL).await;
-        }
     }
 
     /// Whether the member votes in Raft.

@@ -39,7 +39,7 @@ use std::time::Duration;
 use crate::codec::log::fingerprint;
 use crate::metrics::Page;
 use crate::runtime::channel::oneshot;
-use crate::runtime::{Observation, Runtime, Task};
+use crate::runtime::{Instant, Observation, Runtime, Task};
 use crate::types::{Gauges, LogEntry, LogPosition, Vote};
 
 use shared::{Callback, Operation, Shared};
@@ -174,6 +174,11 @@ impl<R: Runtime> Wal<R> {
     /// Whether the disk has no space for the log. Operations wait until there is some.
     pub fn is_full(&self) -> bool {
         self.shared.is_full()
+    }
+
+    /// Since when the log has waited for the sync or other disk operation that is under way.
+    pub(crate) fn waits_since(&self) -> Option<Instant> {
+        self.shared.waits_since()
     }
 
     /// Lets operations fail that wait for space on the disk, now or later. Then all others after them fail as well.

@@ -73,11 +73,17 @@ pub(super) async fn open<R: Runtime>(
         durable: recovered,
         pending: VecDeque::from([Operation::SetIncarnation(incarnation)]),
     };
-    let written = writer.write_batch().await;
-    let written = written.and_then(|written| if written { Ok(()) } else { Err(StorageFull.into()) });
-    written.map_err(|error| WalError::io(&writer.disk.display(), error))?;
+    begin(&mut writer).await.map_err(|error| WalError::io(&writer.disk.display(), error))?;
     let LogState { vote, purged, committed, last, .. } = recovered;
     Ok((shared, writer, Recovered { vote, committed, purged, last, incarnation }))
+}
+
+/// Writes the new incarnation, and releases the segments of a purge that the last process did not finish.
+async fn begin<R: Runtime>(writer: &mut Writer<R>) -> std::io::Result<()> {
+    if !writer.write_batch().await? {
+        return Err(StorageFull.into());
+    }
+    writer.release_purged_segments().await
 }
 
 async fn create_folder<R: Runtime>(root: &R::Disk) -> Result<R::Disk, WalError> {

@@ -8,7 +8,7 @@ use crate::metrics::{Counter, Histogram, Page};
 use crate::runtime::channel::Notify;
 use crate::runtime::sync::atomic::{AtomicBool, Ordering};
 use crate::runtime::sync::{Mutex, MutexGuard};
-use crate::runtime::{Disk, Runtime, lock};
+use crate::runtime::{Disk, Instant, Runtime, lock};
 use crate::types::{Gauges, LogEntry, LogPosition, Vote};
 
 use super::index::{Index, Slot};
@@ -35,6 +35,8 @@ pub(super) struct Shared<R: Runtime> {
     pub(super) wake: Notify,
     /// Whether operations wait because the disk is full.
     is_full: AtomicBool,
+    /// See [`super::Wal::waits_since`].
+    waits_since: Mutex<Option<Instant>>,
     /// Notified once the log is closed.
     pub(super) closing: Notify,
     /// Seconds that a write with its sync takes.
@@ -64,6 +66,7 @@ impl<R: Runtime> Shared<R> {
             log: Mutex::new(log),
             wake: Notify::new(),
             is_full: AtomicBool::new(false),
+            waits_since: Mutex::new(None),
             closing: Notify::new(),
             sync_seconds,
             written_bytes,
@@ -80,6 +83,20 @@ impl<R: Runtime> Shared<R> {
         self.is_full.load(Ordering::Relaxed)
     }
 
+    /// Notes that the disk has completed one of several steps.
+    pub(super) fn note_progress(&self) {
+        lock(&self.waits_since).iter_mut().for_each(|since| *since = R::now());
+    }
+
+    /// Notes that the writer begins to wait for the disk, or has ended.
+    pub(super) fn set_waiting(&self, is_waiting: bool) {
+        *lock(&self.waits_since) = is_waiting.then(R::now);
+    }
+
+    pub(super) fn waits_since(&self) -> Option<Instant> {
+        *lock(&self.waits_since)
+    }
+
     pub(super) fn lock(&self) -> MutexGuard<'_, Log<R>> {
         lock(&self.log)
     }
@@ -90,6 +107,9 @@ impl<R: Runtime> Shared<R> {
         page.histogram("etcd_disk_wal_fsync_duration_seconds", help).distribution(&[], &self.sync_seconds);
         page.gauge("etcd_disk_wal_write_bytes_total", "Bytes written to the log.")
             .value(self.written_bytes.get());
+        let help = "Time for which the log has waited for the sync that is under way. 0 without one.";
+        page.gauge("etched_disk_wal_pending_sync_seconds", help)
+            .value(self.waits_since().map_or(0.0, |since| (R::now() - since).as_secs_f64()));
     }
 }
 

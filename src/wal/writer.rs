@@ -106,7 +106,10 @@ impl<R: Runtime> Writer<R> {
                 self.shared.wake.notified().await;
                 continue;
             }
-            match self.write_batch().await {
+            self.shared.set_waiting(true);
+            let written = self.write_batch().await;
+            self.shared.set_waiting(false);
+            match written {
                 Ok(true) => {
                     self.shared.set_full(false);
                 }
@@ -258,9 +261,11 @@ impl<R: Runtime> Writer<R> {
         // The length must be durable before the first batch. Otherwise a crash could leave a started segment that
         // looks cut off.
         file.write_sync(0, Vec::new()).await?;
+        self.shared.note_progress();
         // The name must be durable before the first write. Otherwise a crash could leave bytes of this
         // generation in a file with another name.
         self.disk.sync_dir("").await?;
+        self.shared.note_progress();
         let (bytes, crc) = self.first_batch(generation, previous, length).finish();
         assert!(bytes.len() <= FIRST_BATCH_BYTES);
         let tail = Tail { generation, end: 0, durable: 0, crc };
@@ -273,9 +278,11 @@ impl<R: Runtime> Writer<R> {
         };
         let end = u32::try_from(bytes.len()).expect("a few records");
         active.write_sync(bytes).await?;
+        self.shared.note_progress();
         active.tail = Tail { end, durable: end, ..tail };
         if !mutant!(NewestSegmentNotMarked if generation > 1) {
             self.newest.set(generation).await?;
+            self.shared.note_progress();
         }
         if let Some(full) = full {
             let Tail { generation, end, .. } = full.tail;
@@ -308,7 +315,7 @@ impl<R: Runtime> Writer<R> {
 
     /// Releases segments whose entries are all purged. Up to `max_wals` of them (0: all) become spares.
     /// The renames need no sync: a spare is written only after its next name is durable.
-    async fn release_purged_segments(&mut self) -> io::Result<()> {
+    pub(super) async fn release_purged_segments(&mut self) -> io::Result<()> {
         mutant!(PurgedSegmentsStay => return Ok(()));
         let purged = self.durable.purged.map(|purged| purged.index);
         mutant!(PurgeReleasesOneTooMany
@@ -317,6 +324,7 @@ impl<R: Runtime> Writer<R> {
         while let Some(oldest) = self.full.pop_front_if(|oldest| oldest.max_index <= purged) {
             let next = self.full.front().map(|next| next.generation);
             assert!(next.is_none_or(|next| next == oldest.generation + 1), "segments are released in order");
+            self.shared.note_progress();
             let name = segment_name(oldest.generation);
             self.shared.lock().files.remove(&oldest.generation);
             if self.options.max_wals == 0 || self.spares.len() < self.options.max_wals {

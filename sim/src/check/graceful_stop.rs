@@ -43,6 +43,8 @@ pub struct WitnessedStop {
     pub signal_ns: u64,
     /// Time from the signal until the process exited without an error, if it did.
     pub exit_ns: Option<u64>,
+    /// Whether it led until then, although another member could have.
+    pub kept_leadership: bool,
     pub calls: Vec<WitnessedCall>,
     pub waiters: Vec<Waiter>,
     pub watch_end: Status,
@@ -71,6 +73,7 @@ impl WitnessedStop {
         let broken = self.calls.iter().find_map(|call| self.broken_call(call, timing));
         let broken = broken.or_else(|| self.broken_stream()).or_else(|| match self.exit_ns {
             None => Some("did not exit cleanly".to_owned()),
+            Some(_) if self.kept_leadership => Some("exited as the leader".to_owned()),
             Some(ns) => (ns > timing.exit_ns()).then(|| format!("took {} ms to exit", ns / MS)),
         });
         broken.map_or(Ok(()), |what| Err(self.violation(&what)))
@@ -136,6 +139,7 @@ mod tests {
             member: 1,
             signal_ns: 5,
             exit_ns: Some(MS),
+            kept_leadership: false,
             calls: vec![refused],
             waiters: vec![Waiter { key: "a/1".to_owned(), end: Err(stopped.clone()), is_queued: false }],
             watch_end: stopped,
@@ -143,7 +147,8 @@ mod tests {
             snapshot_ns: 0,
         };
         assert_eq!(good.check(Timing::default()), Ok(()));
-        let changes: [fn(&mut WitnessedStop); 7] = [
+        let changes: [fn(&mut WitnessedStop); 8] = [
+            |stop| stop.kept_leadership = true,
             |stop| stop.exit_ns = Some(500 * MS),
             |stop| stop.calls[0].member = 2,
             |stop| stop.calls[0].sent_ns = 1,

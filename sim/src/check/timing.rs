@@ -67,6 +67,16 @@ impl Timing {
         self.handover_ns() + self.election_ns / 5 + self.delay_ns()
     }
 
+    /// Time after a fault in which members connect again, and agree on a leader.
+    pub fn reconnect_ns(self) -> u64 {
+        1_000_000_000 + 2 * self.effective_election_ns() + self.delay_ns()
+    }
+
+    /// Time in which a killed leader has a successor: two heartbeat intervals, each a fifth of the election timeout at most.
+    pub fn failover_ns(self) -> u64 {
+        2 * self.election_ns / 5 + self.delay_ns()
+    }
+
     /// Time in which a healthy majority serves a write: a second for clients to ask again, one election timeout for a
     /// leader to notice that it has no quorum, one for its followers, and three for split votes.
     pub fn availability_ns(self) -> u64 {

@@ -1,5 +1,5 @@
 //! Clients that write to one member each whenever no other client has for a while. They show whether a healthy majority
-//! serves.
+//! serves. While a request there is late they write more often, to show whether that one was left behind.
 
 use std::time::Duration;
 
@@ -14,6 +14,8 @@ use crate::world::{NodeId, SimRuntime};
 
 /// Pause after an attempt.
 const RETRY: Duration = Duration::from_millis(250);
+/// The same while a request is late.
+const SHORT_RETRY: Duration = Duration::from_millis(80);
 /// Time after which a prober tries again, without the delays of the run.
 const TIMEOUT: Duration = Duration::from_millis(1000);
 
@@ -26,7 +28,8 @@ pub async fn run(context: RunContext, node: NodeId, number: u64, member: usize, 
     let mut root = Root::new(&context, node, number);
     while !context.is_over() {
         let served_ns = context.checks().last_served_ns(probed);
-        if served_ns.is_none_or(|served_ns| world.now_ns() >= served_ns + interval_ns) {
+        let is_late = context.checks().has_late_request(world.now_ns(), probed);
+        if is_late || served_ns.is_none_or(|served_ns| world.now_ns() >= served_ns + interval_ns) {
             context.checks().on_probe(world.now_ns(), probed);
             let key = Bytes::from(format!("available/{member}"));
             let put = Request::Put(pb::PutRequest { key, ..Default::default() });
@@ -34,6 +37,6 @@ pub async fn run(context: RunContext, node: NodeId, number: u64, member: usize, 
                 context.checks().on_probe_end(world.now_ns(), probed, &outcome);
             }
         }
-        SimRuntime::sleep(RETRY).await;
+        SimRuntime::sleep(if is_late { SHORT_RETRY } else { RETRY }).await;
     }
 }

@@ -85,7 +85,7 @@ impl Monitor {
     pub fn draw_health_check(&mut self) -> Probe {
         let path = match self.random.below(8) {
             0 => ["/livez", "/livez/serializable_read"][self.random.below(2) as usize].to_owned(),
-            1 | 2 => format!("/readyz/{}", health::READY_CHECKS[self.random.below(4) as usize]),
+            1 | 2 => format!("/readyz/{}", health::READY_CHECKS[self.random.below(5) as usize]),
             3 | 4 => "/readyz".to_owned(),
             _ => "/health".to_owned(),
         };
@@ -182,6 +182,7 @@ impl Monitor {
             is_learner: members.iter().any(|member| member.id == open.member_id() && member.is_learner),
             is_excluded: open.has_diverged(),
             is_stopping: open.is_stopping(),
+            is_stalled: open.inspect_stall(),
             has_contact: open.has_leader(),
             revision: view.revision(),
             compact_revision: view.compact_revision(),

@@ -11,6 +11,7 @@ mod diverge;
 mod downgrade;
 mod event;
 mod housekeeping;
+mod hung_disk;
 mod impairments;
 mod lookout;
 mod lost_data;
@@ -35,9 +36,10 @@ use disks::{BitRot, DiskError, FullDisk, SlowDisk, SlowSync};
 use diverge::Diverge;
 use downgrade::{EnableDowngrade, InstallOlder};
 use housekeeping::Housekeeping;
+use hung_disk::HungDisk;
 use lost_data::{DamagedTail, OldCopy, Wipe};
 use memory::ShortMemory;
-use network::{Isolate, NarrowLink, OneWay, Partition, Reset, SlowLink};
+use network::{ClosedPort, Isolate, NarrowLink, OneWay, Partition, Reset, ResetAll, SlowLink};
 use processes::{Kill, KillLeader, Pause, PowerCut, PowerCutAll};
 use split_data::SplitData;
 use stops::{RollingRestart, Stop};
@@ -184,6 +186,9 @@ faults! {
     "split_data": SplitData,
     "housekeeping": Housekeeping,
     "ambush": Ambush,
+    "reset_all": ResetAll,
+    "closed_port": ClosedPort,
+    "hung_disk": HungDisk,
 }
 
 #[cfg(test)]

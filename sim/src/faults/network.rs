@@ -146,3 +146,57 @@ impl Inject for Reset {
         nemesis.run.checks().on_disturbance(nemesis.run.world.now_ns());
     }
 }
+
+/// Resets all connections between one member and the others, as a proxy does that restarts.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct ResetAll {
+    member: u32,
+}
+
+impl Inject for ResetAll {
+    fn draw(draw: &mut Draw<'_>) -> Self {
+        ResetAll { member: draw.leader_or_member() }
+    }
+
+    fn inject(&self, nemesis: &Nemesis, _: u64) {
+        let Some(member) = nemesis.member(self.member) else { return };
+        for other in nemesis.cluster.members.iter().filter(|other| **other != member) {
+            nemesis.run.world.net().reset_connections(member, *other);
+        }
+        nemesis.run.checks().on_disturbance(nemesis.run.world.now_ns());
+    }
+}
+
+/// Time in which members notice that they cannot dial one, and are called back.
+const CALLBACK_NS: u64 = 3_000_000_000;
+
+/// Resets the connections that other members have dialled to one, and refuses new ones, as after a wrong `member update`.
+/// The member still dials them, so the checks soon expect everything of it again. No effect while another port is closed.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct ClosedPort {
+    member: u32,
+}
+
+impl Inject for ClosedPort {
+    fn draw(draw: &mut Draw<'_>) -> Self {
+        ClosedPort { member: draw.leader_or_member() }
+    }
+
+    fn inject(&self, nemesis: &Nemesis, until_ns: u64) {
+        let (world, Some(member)) = (&nemesis.run.world, nemesis.member(self.member)) else { return };
+        let others: Vec<NodeId> =
+            nemesis.cluster.members.iter().copied().filter(|it| *it != member).collect();
+        if !world.net().refuse(&others, member) {
+            return;
+        }
+        world.call_at(until_ns, |world| world.net().stop_refusing());
+        nemesis.run.checks().on_disturbance(world.now_ns());
+        let is_older = nemesis.run.checks().has_older_members();
+        // A leader's heartbeats go on, so it must stay.
+        if is_older || nemesis.cluster.leader() != Some(member) {
+            let end_ns = if is_older { until_ns } else { until_ns.min(world.now_ns() + CALLBACK_NS) };
+            let links = others.iter().map(|other| (*other, member)).collect();
+            nemesis.change_links_until(links, Link::Impaired, end_ns, |_| ());
+        }
+    }
+}

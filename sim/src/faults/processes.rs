@@ -7,6 +7,7 @@ use crate::world::NodeId;
 
 fn kill(nemesis: &Nemesis, member: u32, until_ns: u64) {
     if let Some(node) = nemesis.member(member) {
+        nemesis.run.checks().on_kill(nemesis.run.world.now_ns(), node.0);
         nemesis.keep_down_until(node, until_ns);
         nemesis.run.world.kill(node);
     }

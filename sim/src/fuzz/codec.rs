@@ -40,8 +40,8 @@ pub fn run(data: &[u8]) {
         6 => again(input.rest().to_vec(), peer::decode_welcome, |value| payload(peer::encode_welcome(value))),
         7 => again(
             input.rest().to_vec(),
-            |bytes| peer::decode_request(&Bytes::copy_from_slice(bytes)),
-            |(number, request)| payload(peer::encode_request(*number, request)),
+            |bytes| peer::decode_message(&Bytes::copy_from_slice(bytes)),
+            |(number, message)| payload(peer::encode_message(*number, message)),
         ),
         8 => again(input.rest().to_vec(), peer::decode_reply, |(number, reply)| {
             payload(peer::encode_reply(*number, reply))

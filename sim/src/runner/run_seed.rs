@@ -208,7 +208,7 @@ fn connect_checks(context: &RunContext, cluster: &Cluster) {
             return run.judge(misconfigured.on_own_observation(&seen.observation));
         }
         run.judge(misconfigured.on_other_observation(&seen.observation));
-        observe(&run, seen);
+        observe(&run, &members, seen);
     }));
     let (run, members) = (context.clone(), cluster.clone());
     context.world.set_death_hook(Box::new(move |death| {
@@ -225,14 +225,15 @@ fn connect_checks(context: &RunContext, cluster: &Cluster) {
 }
 
 /// Reports an observation to the checks.
-fn observe(run: &RunContext, seen: &Seen) {
+fn observe(run: &RunContext, cluster: &Cluster, seen: &Seen) {
     match seen.observation {
         Observation::Proposed { trace: None, .. } | Observation::RoleChanged { .. } => {
             let local_ns = run.world.clock(seen.node).now_ns();
             run.checks().on_local_clock(seen.node.0, local_ns);
         }
         Observation::Recovered { incarnation, .. } => {
-            run.judge(check_recovered_files(&run.world, seen.node));
+            run.checks().on_version(seen.node.0, cluster.has_started_older(seen.node));
+            run.judge(check_recovered_files(&run.world, cluster, seen.node));
             // A member that has lost its data and is refused removes what that start has created.
             let has_lost_data = run.world.atlas().damaged().contains(&seen.node);
             let last = run.checks().disk_log(seen.node.0).and_then(|log| log.last());
@@ -353,12 +354,21 @@ fn start_members(run: &RunContext, cluster: &Cluster, scenario: &Scenario) {
 
 /// A recovered member must not depend on bytes or file names that a power cut may still take. Spare segments
 /// and unfinished files may be lost. An unfinished checkpoint would be in the way of the next one.
-fn check_recovered_files(world: &World, node: NodeId) -> Result<(), Violation> {
+fn check_recovered_files(world: &World, cluster: &Cluster, node: NodeId) -> Result<(), Violation> {
     if let Some(path) = world.disk(node).files().iter().find(|path| path.ends_with("/next.redb")) {
         return Err(Violation::new("raft:crash-recovery", format!("{node} recovered, but has left {path}")));
     }
-    let is_needed =
-        |file: &String| file.ends_with("/identity") || file.ends_with(".log") || file.ends_with("state.redb");
+    // An operator may have left the original of a log that it has copied to another `--wal-dir`.
+    let log_folder = cluster.flag(node, "wal-dir");
+    let is_left = |file: &str| {
+        let folder = file.split('/').next().filter(|folder| folder.starts_with("log"));
+        folder.zip(log_folder.as_ref()).is_some_and(|(folder, used)| !used.split('/').any(|it| it == folder))
+    };
+    let is_needed = |file: &String| {
+        file.ends_with("/identity")
+            || file.ends_with(".log") && !is_left(file)
+            || file.ends_with("state.redb")
+    };
     let at_risk: Vec<String> = world.disk(node).at_risk().into_iter().filter(is_needed).collect();
     if at_risk.is_empty() {
         return Ok(());

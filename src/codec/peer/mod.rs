@@ -3,9 +3,11 @@
 //! A connection begins with a hello and a welcome. Numbered requests follow; a reply has the number of its
 //! request.
 
+mod message;
 mod wire;
 
-pub use wire::{decode_reply, decode_request, encode_reply, encode_request};
+pub use message::{Message, Ticket};
+pub use wire::{decode_message, decode_reply, decode_request, encode_message, encode_reply, encode_request};
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -15,7 +17,9 @@ use super::{CodecError, decode_exact, encode_into, format_1};
 use crate::types::{Digest, LeaseId, LogEntry, LogPosition, Vote};
 
 /// Oldest and newest peer protocol version that this build supports.
-pub const PROTOCOL: (u32, u32) = (1, 1);
+pub const PROTOCOL: (u32, u32) = (1, 2);
+/// The protocol from which on a link carries every [`Message`].
+pub(crate) const ALL_MESSAGES: u32 = 2;
 
 /// Purpose of a connection. Each purpose has its own connection, so that large messages do not delay votes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -230,14 +234,28 @@ pub fn decode_hello(payload: &[u8]) -> Result<Hello, CodecError> {
 
 /// Encodes a welcome in its frame.
 pub fn encode_welcome(welcome: &Welcome) -> Vec<u8> {
+    encode_welcome_to(welcome, 1)
+}
+
+/// The same for a connection with `protocol`. From protocol 2 on, that number follows the welcome.
+pub(crate) fn encode_welcome_to(welcome: &Welcome, protocol: u32) -> Vec<u8> {
     let mut buffer = frame::begin(Kind::PeerWelcome);
     encode_into(&mut buffer, welcome);
+    if protocol > 1 {
+        encode_into(&mut buffer, &protocol);
+    }
     frame::finish(buffer)
 }
 
 /// Decodes the payload of a welcome's frame.
 pub fn decode_welcome(payload: &[u8]) -> Result<Welcome, CodecError> {
+    decode_welcome_to(payload).map(|(welcome, _)| welcome)
+}
+
+/// The same with the protocol of the connection.
+pub(crate) fn decode_welcome_to(payload: &[u8]) -> Result<(Welcome, u32), CodecError> {
     decode_exact("peer welcome", payload)
+        .or_else(|_| decode_exact("peer welcome", payload).map(|welcome| (welcome, 1)))
 }
 
 #[cfg(test)]

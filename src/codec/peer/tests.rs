@@ -56,3 +56,30 @@ fn golden_append() {
     let hex: String = frame[frame::HEAD_BYTES..].iter().map(|byte| format!("{byte:02x}")).collect();
     assert_eq!(hex, "01000000000000000001010201000104000301026162010400 02".replace(' ', ""));
 }
+
+#[test]
+fn golden_messages_of_protocol_2() {
+    let (ticket, envelope) = (Ticket { term: 3, sender: 4, epoch: 5 }, Bytes::from_static(b"x"));
+    let messages = [
+        (Message::Forward(ticket, vec![envelope.clone()]), &b"\x0e\x03\x04\x05\x01\x01x"[..]),
+        (Message::ChangeMembers(ticket, envelope), b"\x0f\x03\x04\x05\x01x"),
+        (Message::Void(ticket), b"\x10\x03\x04\x05"),
+        (Message::Probe, b"\x11"),
+    ];
+    for (message, body) in messages {
+        let payload = Bytes::from(encode_message(7, &message)).slice(frame::HEAD_BYTES..);
+        assert_eq!(&payload[8..], body);
+        assert_eq!(decode_message(&payload), Ok((7, message.clone())));
+        let for_older = message.is_ping().then_some(Message::Request(Request::Ping));
+        assert_eq!(message.within(1), for_older, "a ticket is never left out");
+    }
+}
+
+#[test]
+fn a_welcome_names_the_protocol_only_to_members_that_expect_it() {
+    let welcome = Welcome::Accepted { incarnation: 1, level: (1, 2), directory: DataDirectory::default() };
+    for (protocol, payload) in [(1, &[0, 1, 1, 2, 0, 0][..]), (2, &[0, 1, 1, 2, 0, 0, 2])] {
+        assert_eq!(&encode_welcome_to(&welcome, protocol)[frame::HEAD_BYTES..], payload);
+        assert_eq!(decode_welcome_to(payload), Ok((welcome.clone(), protocol)));
+    }
+}

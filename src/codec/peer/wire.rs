@@ -8,7 +8,7 @@ use crate::codec::frame::{self, Kind};
 use crate::codec::{CodecError, decode_exact, encode_into};
 use crate::types::{Digest, LogEntry, LogPosition, Payload, Vote};
 
-use super::{Refusal, Reply, Request};
+use super::{Hello, Message, Refusal, Reply, Request, Ticket};
 
 /// Wire form of [`LogPosition`]: term, leader and index.
 type PositionV1 = (u64, u64, u64);
@@ -19,7 +19,7 @@ type VoteV1 = (u64, Option<u64>, bool);
 #[derive(Serialize, Deserialize)]
 struct EntryV1<'a>(PositionV1, u8, #[serde(borrow)] Blob<'a>);
 
-/// Wire form of [`Request`]. New variants are only added at the end.
+/// Wire form of [`Message`]. New variants are only added at the end.
 #[derive(Serialize, Deserialize)]
 enum RequestV1<'a> {
     Append(VoteV1, Option<PositionV1>, #[serde(borrow)] Vec<EntryV1<'a>>, Option<PositionV1>),
@@ -36,6 +36,12 @@ enum RequestV1<'a> {
     ChangeMembers(#[serde(borrow)] Blob<'a>),
     Digest(u64),
     Part(#[serde(borrow)] Blob<'a>),
+    // From protocol 2 on.
+    ForwardUnder(Ticket, #[serde(borrow)] Vec<Blob<'a>>),
+    ChangeMembersUnder(Ticket, #[serde(borrow)] Blob<'a>),
+    Void(Ticket),
+    Probe,
+    Callback(Hello),
 }
 
 /// Wire form of [`Reply`]. New variants are only added at the end.
@@ -77,9 +83,33 @@ fn vote((term, voted_for, committed): VoteV1) -> Vote {
 
 /// Encodes request `number` in its frame.
 pub fn encode_request(number: u64, request: &Request) -> Vec<u8> {
+    request_frame(number, &request_v1(request))
+}
+
+/// Encodes message `number` in its frame.
+pub fn encode_message(number: u64, message: &Message) -> Vec<u8> {
+    let mirror = match message {
+        Message::Request(request) => request_v1(request),
+        Message::Forward(ticket, envelopes) => {
+            RequestV1::ForwardUnder(*ticket, envelopes.iter().map(|e| Blob(e)).collect())
+        }
+        Message::ChangeMembers(ticket, envelope) => RequestV1::ChangeMembersUnder(*ticket, Blob(envelope)),
+        Message::Void(ticket) => RequestV1::Void(*ticket),
+        Message::Probe => RequestV1::Probe,
+        Message::Callback(hello) => RequestV1::Callback(hello.clone()),
+    };
+    request_frame(number, &mirror)
+}
+
+fn request_frame(number: u64, mirror: &RequestV1<'_>) -> Vec<u8> {
     let mut buffer = frame::begin(Kind::PeerRequest);
     buffer.extend_from_slice(&number.to_le_bytes());
-    let mirror = match request {
+    encode_into(&mut buffer, mirror);
+    frame::finish(buffer)
+}
+
+fn request_v1(request: &Request) -> RequestV1<'_> {
+    match request {
         Request::Append { vote, previous, entries, commit } => {
             let entries = entries.iter().map(entry_v1).collect();
             RequestV1::Append(vote_v1(*vote), previous.map(position_v1), entries, commit.map(position_v1))
@@ -103,13 +133,19 @@ pub fn encode_request(number: u64, request: &Request) -> Vec<u8> {
         Request::ChangeMembers(envelope) => RequestV1::ChangeMembers(Blob(envelope)),
         Request::Digest(index) => RequestV1::Digest(*index),
         Request::Part(part) => RequestV1::Part(Blob(part)),
-    };
-    encode_into(&mut buffer, &mirror);
-    frame::finish(buffer)
+    }
 }
 
 /// Decodes the payload of a request's frame: the number and the request, whose bytes are slices of `payload`.
 pub fn decode_request(payload: &Bytes) -> Result<(u64, Request), CodecError> {
+    match decode_message(payload)? {
+        (number, Message::Request(request)) => Ok((number, request)),
+        _ => Err(CodecError::Malformed { subject: "peer request", reason: "it is of protocol 2".to_owned() }),
+    }
+}
+
+/// The same for any message.
+pub fn decode_message(payload: &Bytes) -> Result<(u64, Message), CodecError> {
     let (number, body) = numbered("peer request", payload)?;
     let request = match decode_exact("peer request", body)? {
         RequestV1::Append(v, previous, entries, commit) => {
@@ -139,8 +175,18 @@ pub fn decode_request(payload: &Bytes) -> Result<(u64, Request), CodecError> {
         RequestV1::ChangeMembers(envelope) => Request::ChangeMembers(envelope.restore(payload)),
         RequestV1::Digest(index) => Request::Digest(index),
         RequestV1::Part(part) => Request::Part(part.restore(payload)),
+        RequestV1::ForwardUnder(ticket, envelopes) => {
+            let envelopes = envelopes.into_iter().map(|e| e.restore(payload)).collect();
+            return Ok((number, Message::Forward(ticket, envelopes)));
+        }
+        RequestV1::ChangeMembersUnder(ticket, envelope) => {
+            return Ok((number, Message::ChangeMembers(ticket, envelope.restore(payload))));
+        }
+        RequestV1::Void(ticket) => return Ok((number, Message::Void(ticket))),
+        RequestV1::Probe => return Ok((number, Message::Probe)),
+        RequestV1::Callback(hello) => return Ok((number, Message::Callback(hello))),
     };
-    Ok((number, request))
+    Ok((number, request.into()))
 }
 
 /// Encodes the reply to request `number` in its frame.

@@ -99,7 +99,9 @@ mutants! {
     /// An observer that saw an election without a leader never learns of the next one.
     ObserverMissesNextLeader => "observer-misses-next-leader", "silence", ["election:observers-informed"];
     /// The client is told that its write was refused, although it may be in the log.
-    AppendedWriteRefused => "appended-write-refused", "silence", ["kv:definite-refusal"];
+    AppendedWriteRefused => "appended-write-refused", "silence", [
+        "kv:definite-refusal", "cluster:refusal-cause",
+    ];
     /// A request waits for longer than its deadline.
     DeadlineIgnored => "deadline-ignored", "silence", ["cluster:deadline"];
     /// The notifier of a watch stream stays after its end.

@@ -72,6 +72,20 @@ mutants! {
     RemovalStops => "removal-stops", "everything", ["cluster:no-leak", "cluster:bounded-log"];
     /// Members look for changed data neither in memory nor on the disk.
     NothingScrubbed => "nothing-scrubbed", "bit-rot", ["cluster:damage-found", "raft:crash-recovery"];
+    /// A proposal that was lost with its leader is not sent to the next one.
+    LostProposalWaits => "lost-proposal-waits", "write-lost-with-the-leader", ["cluster:definite-answer"];
+    /// A proposal that was lost with a connection is not sent again.
+    ResetProposalWaits => "reset-proposal-waits", "write-lost-with-the-connection", ["cluster:definite-answer"];
+    /// A proposal is sent again although a snapshot may hold it.
+    SkippedProposalSentAgain => "skipped-proposal-sent-again", "write-inside-a-snapshot", ["kv:at-most-once"];
+    /// Followers wait for the election timeout although the leader's process has ended.
+    DeadLeaderUnnoticed => "dead-leader-unnoticed", "failover", ["cluster:failover"];
+    /// A reset connection counts as the end of the leader.
+    ResetMeansGone => "reset-means-gone", "failover", ["raft:pre-vote"];
+    /// A member does not dial for one that cannot dial it.
+    NoCallbacks => "no-callbacks", "half-failed", ["cluster:availability", "cluster:no-leader", "raft:pre-vote"];
+    /// A member whose disk hangs stays ready, and goes on leading.
+    HungDiskUnnoticed => "hung-disk-unnoticed", "half-failed", ["cluster:hung-disk"];
     /// A read replaces an earlier one that waits for the same index.
     WaitingReadReplaced => "waiting-read-replaced", "late-answers", ["cluster:availability"];
 }

@@ -13,11 +13,12 @@ pub use refused::EndReason;
 
 use std::time::Duration;
 
+use crate::codec::peer;
 use crate::members::id;
 use crate::node::Node;
 use crate::node::api::{Header, RequestContext};
 use crate::node::propose::unexpected;
-use crate::runtime::{Observation, Runtime, timeout};
+use crate::runtime::{Either, Observation, Runtime, select, timeout};
 use crate::types::limits::request_timeout_ms;
 use crate::types::{Command, Error, Member, MemberChange, Response};
 
@@ -102,26 +103,47 @@ impl<R: Runtime> Node<R> {
         // The simulator's checks follow only changes of keys by their trace.
         let context = RequestContext { trace: None, ..context };
         let is_own_removal = change == MemberChange::Remove(self.inner.member_id);
-        let (_pending, bytes, outcome) = self.register(Command::Members(change), context)?;
+        let (pending, bytes, mut outcome) = self.register(Command::Members(change), context)?;
+        // A removed member does not apply the entry any more.
+        let others =
+            || self.view().members().into_iter().filter(|it| it.id != self.inner.member_id).collect();
         let completed = async {
-            match self.inner.consensus.change_members(bytes, deadline).await {
-                // A removed member does not receive the entry any more.
-                Ok(Ok(_)) if is_own_removal => {
-                    let others = self.view().members().into_iter();
-                    return Ok(others.filter(|member| member.id != self.inner.member_id).collect());
+            let accepted = self.inner.consensus.change_members_pending(bytes, deadline, || pending.is_open());
+            let applied = match select(accepted, &mut outcome).await {
+                Either::First(Ok(Ok(_))) if is_own_removal => return Ok(others()),
+                Either::First(accepted) => {
+                    let accepted = match accepted {
+                        Ok(committed_or_refused) => Ok(committed_or_refused?),
+                        Err(error) => Err(error),
+                    };
+                    pending.left_consensus(accepted, context)?;
+                    outcome.await
                 }
-                Ok(Err(error)) => return Err(error),
-                Err(error) if error.is_definite() => return Err(self.propose_error(error, context)),
-                Ok(Ok(_)) | Err(_) => {}
-            }
-            match outcome.await.map_err(|_| Error::Stopped)?.response? {
+                Either::Second(applied) => applied,
+            };
+            match applied.map_err(|_| self.without_outcome())?.response? {
                 Response::Members(members) => Ok(members),
                 other => unexpected(&other),
             }
         };
-        let in_time = timeout::<R, _>(deadline - R::now(), completed).await;
-        let members = in_time.unwrap_or_else(|| Err(self.timed_out(context)))?;
+        let ended = select(self.removed_by_successor(is_own_removal), completed);
+        let members = match timeout::<R, _>(deadline - R::now(), ended).await {
+            Some(Either::First(())) => others(),
+            Some(Either::Second(members)) => members?,
+            None => return Err(self.timed_out(context)),
+        };
         Ok((members, self.header(0)))
+    }
+
+    /// Completes if this member appends its own removal, and another leader commits it. Only the refusals of the others
+    /// tell it that.
+    async fn removed_by_successor(&self, is_own_removal: bool) {
+        let votes = || self.inner.consensus.is_voter(self.inner.member_id);
+        let is_removed =
+            is_own_removal && votes() && self.inner.consensus.must_end().await == peer::EndReason::Removed;
+        if !is_removed || votes() {
+            std::future::pending().await
+        }
     }
 
     /// Maintenance.MoveLeader, for root (etcd:MA12). Errors: NotLeader, BadLeaderTransferee, LeaderTransferTimeout.
@@ -136,7 +158,7 @@ impl<R: Runtime> Node<R> {
         }
         let limit = Duration::from_millis(request_timeout_ms(self.inner.config.election_timeout_ms));
         let moved = timeout::<R, _>(limit, self.inner.consensus.transfer_leadership_to(target)).await;
-        // If the target is down, another member wins the election.
+        // If the target fails during the transfer, another member wins the election.
         let has_moved = self.inner.consensus.status().leader == Some(target) || mutant!(AnySuccessorCounts);
         moved.filter(|()| has_moved).ok_or(Error::LeaderTransferTimeout)
     }

@@ -267,3 +267,57 @@ fn a_stopping_leader_hands_over_to_a_connected_member() {
         assert!(TestRuntime::now() - began < Duration::from_millis(200));
     });
 }
+
+/// The followers of a cluster that has settled, and then its leader.
+async fn settled(cluster: &Cluster) -> Vec<Node<TestRuntime>> {
+    let mut nodes = Vec::new();
+    for n in 0..cluster.configs.len() {
+        nodes.push(cluster.start(n).await);
+    }
+    nodes[0].put(put("k", "1"), NONE).await.expect("a put");
+    TestRuntime::sleep(Duration::from_secs(7)).await;
+    nodes.sort_by_key(Node::leads);
+    nodes
+}
+
+#[test]
+fn followers_serve_although_nobody_listens_at_the_leaders_new_url() {
+    block_on(async {
+        let cluster = Cluster::new("moved", 3);
+        let nodes = settled(&cluster).await;
+        let (leader, term) = (&nodes[2], nodes[2].inspect_status().0.raft_term);
+        let urls = vec![format!("http://127.0.0.1:{}", TestNet::free_port())];
+        nodes[0].member_update(leader.member_id(), urls, NONE).await.expect("an update");
+        for pause in [0, 1, 20] {
+            TestRuntime::sleep(Duration::from_secs(pause)).await;
+            for follower in &nodes[..2] {
+                follower.put(put("k", "2"), NONE).await.expect("a put");
+            }
+        }
+        assert!(leader.leads() && leader.inspect_status().0.raft_term == term);
+    });
+}
+
+/// The leader ends with the removal in its log, and the next one commits it.
+#[test]
+fn a_removal_succeeds_whenever_its_leader_ends() {
+    block_on(async {
+        for turns in (0..60).step_by(3) {
+            let mut cluster = Cluster::new(&format!("removal-{turns}"), 5);
+            cluster.configs.iter_mut().for_each(|config| config.strict_reconfig_check = false);
+            let nodes = settled(&cluster).await;
+            let end = async {
+                for _ in 0..turns {
+                    crate::runtime::yield_now().await;
+                }
+                nodes[4].inner.consensus.stop().await;
+            };
+            let removal = nodes[0].member_remove(nodes[1].member_id(), NONE);
+            let (removed, ()) = futures_util::future::join(removal, end).await;
+            assert_eq!(removed.map(|(members, _)| members.len()), Ok(4), "after {turns} turns");
+            for node in nodes {
+                node.stop().await;
+            }
+        }
+    });
+}

@@ -37,6 +37,15 @@ pub trait ApplySink: Send + Sync + 'static {
     fn skipped(&self, _index: u64) {}
 }
 
+/// How far the sink has followed the log, as far as that decides what became of a proposal.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Milestones {
+    /// Term of the last entry.
+    pub term: u64,
+    /// End of the last snapshot from another member. The sink has not seen its entries.
+    pub snapshot: Option<LogPosition>,
+}
+
 /// Bounds on the entries applied between two checkpoints.
 #[derive(Clone, Copy, Debug)]
 pub struct CheckpointLimits {
@@ -116,6 +125,8 @@ pub struct Replica<R: Runtime> {
     pub slow_batches: Counter,
     /// The last applied index. Invariant: the sink has received a view that holds it.
     pub applied: AppliedIndex,
+    /// Invariant: changes after the sink has received the entries, and before `applied` does.
+    pub milestones: watch::Sender<Milestones>,
     /// The last position in a durable checkpoint. Invariant: the log is purged no further.
     pub durable: watch::Sender<Option<LogPosition>>,
 }
@@ -133,6 +144,7 @@ impl<R: Runtime> Replica<R> {
         Arc::new(Replica {
             state: Mutex::new(state),
             publishing: Mutex::new(()),
+            milestones: watch::channel(Milestones::default()).0,
             sink,
             checkpoint: tokio::sync::Mutex::new(checkpoint),
             checkpoint_due: Notify::new(),

@@ -9,7 +9,7 @@ use futures_util::{Stream, StreamExt};
 use openraft::OptionalSend;
 use openraft::storage::{EntryResponder, RaftStateMachine};
 
-use super::replica::{AppliedEntry, ApplySink, Replica, ReplicaState};
+use super::replica::{AppliedEntry, ApplySink, Milestones, Replica, ReplicaState};
 use super::snapshot::{Snapshot, SnapshotBuilder, SnapshotData};
 use super::type_config::{
     self, Entry, EntryPayload, LogId, NoResponse, SnapshotMeta, StoredMembership, TypeConfig,
@@ -91,6 +91,8 @@ impl<R: Runtime> StateMachine<R> {
         observe_applied::<R>(observed, &view);
         self.replica.sink.applied(applied_entries, view);
         if let Some(position) = last {
+            let term = position.term;
+            self.replica.milestones.send_if_modified(|last| std::mem::replace(&mut last.term, term) != term);
             self.replica.applied.advance(position.index);
         }
         for responder in responders {
@@ -289,6 +291,10 @@ impl<R: Runtime> RaftStateMachine<TypeConfig<R>> for StateMachine<R> {
         R::observe(Observation::SnapshotInstalled { position, digest });
         self.replica.sink.installed(view);
         self.replica.sink.skipped(position.index);
+        self.replica.milestones.send_if_modified(|last| {
+            *last = Milestones { term: position.term, snapshot: Some(position) };
+            true
+        });
         self.replica.applied.advance(position.index);
         Ok(())
     }

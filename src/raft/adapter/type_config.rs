@@ -131,14 +131,14 @@ impl<R: Runtime> RaftTypeConfig for TypeConfig<R> {
 /// openraft's settings for heartbeats every `heartbeat_ms` and an election timeout T of `election_ms`.
 ///
 /// openraft's leader lease lasts `election_timeout_max`, and a follower campaigns after the lease plus its
-/// own random timeout. With random timeouts of 0.4–0.6 T, a follower campaigns 1.0–1.2 T after the last
-/// message of its leader.
+/// own random timeout. With random timeouts of 0.45–0.65 T, that is 1.1–1.3 T after the last message of its
+/// leader: behind the turns of `raft/failover`, which begin at T.
 pub fn raft_config(heartbeat_ms: u64, election_ms: u64) -> openraft::Config {
     openraft::Config {
         cluster_name: "etched".to_string(),
         heartbeat_interval: heartbeat_ms,
-        election_timeout_min: election_ms * 4 / 10,
-        election_timeout_max: election_ms * 6 / 10,
+        election_timeout_min: election_ms * 45 / 100,
+        election_timeout_max: election_ms * 65 / 100,
         max_payload_entries: 1024,
         max_append_entries: Some(4096),
         snapshot_policy: SnapshotPolicy::Never,

@@ -103,7 +103,7 @@ impl<R: Runtime> RaftMember<R> {
         sometimes!("a member that lost its data is replaced at its own request");
         let command = Command::Members(MemberChange::Replace { lost, member });
         let envelope = Envelope { request_id: RequestId::default(), caller: None, client: None, command };
-        match self.change_members(&envelope::encode(&envelope)).await {
+        match self.change_members(&envelope::encode(&envelope), self.current_ticket()).await {
             Ok(Ok(_)) => {
                 *lock(&self.replacements) = Replacements { last: Some(R::now()), ..Replacements::default() };
                 Ok(())

@@ -20,12 +20,12 @@ use openraft::errors::{ClientWriteError, RaftError};
 use openraft::raft::Precondition;
 
 use crate::codec::envelope;
-use crate::codec::peer::{Purpose, Refusal, Reply, Request};
+use crate::codec::peer::{Message, Refusal, Reply, Request, Ticket};
 use crate::raft::adapter::type_config::{self, EntryPayload, Membership, Proposal, StoredMembership};
-use crate::raft::leader_call::{CallError, LeaderRequest};
-use crate::raft::peer::LinkError;
+use crate::raft::leader_call::{Call, CallError, Miss, ProposalError};
+use crate::raft::leadership::Leader;
 use crate::raft::{Consensus, RaftMember};
-use crate::runtime::{Instant, Runtime};
+use crate::runtime::{Instant, Runtime, timeout};
 use crate::state::Members;
 use crate::types::{Command, Error, LogPosition, MemberChange};
 
@@ -54,30 +54,41 @@ pub struct ChangeRules {
 /// The log position of the change, or the client's error.
 type Outcome = Result<LogPosition, Error>;
 
-struct ChangeMembers<'a, R: Runtime> {
+struct ChangeMembers<'a, R: Runtime, P> {
     member: &'a RaftMember<R>,
     envelope: Bytes,
-    deadline: Instant,
+    is_pending: P,
 }
 
-impl<R: Runtime> LeaderRequest for ChangeMembers<'_, R> {
+impl<R: Runtime, P: Fn() -> bool + Sync> Call for ChangeMembers<'_, R, P> {
     type Response = Outcome;
 
-    async fn serve(&self) -> Result<Outcome, Refusal> {
-        self.member.change_members(&self.envelope).await
-    }
-
-    async fn forward(&self, leader: u64) -> Result<Outcome, Refusal> {
-        let link = self.member.peers.link(leader, Purpose::Forward).map_err(|_| Refusal::NotLeader)?;
-        let request = Request::ChangeMembers(self.envelope.clone());
-        match link.call::<R>(request, self.deadline - R::now()).await {
+    async fn attempt(&self, leader: Leader) -> Result<Outcome, Miss> {
+        let member = self.member;
+        if leader.id == member.local.member_id {
+            return match member.change_members(&self.envelope, member.tickets.issue(leader.term)).await {
+                Err(Refusal::Unknown) => Err(member.settle_own(leader.term).await),
+                outcome => Ok(outcome?),
+            };
+        }
+        let message = |ticket| match ticket {
+            Some(ticket) => Message::ChangeMembers(ticket, self.envelope.clone()),
+            None => Request::ChangeMembers(self.envelope.clone()).into(),
+        };
+        let (reply, sent) = member.forward(leader, message).await;
+        match reply {
             Ok(Reply::MembersChanged(Ok(outcome))) => {
                 Ok(outcome.map_err(|text| Error::from_text(&text).unwrap_or(Error::Unhealthy)))
             }
-            Ok(Reply::MembersChanged(Err(refusal))) => Err(refusal),
-            Err(LinkError::Unreachable(_)) => Err(Refusal::NotLeader),
-            Ok(_) | Err(LinkError::Broken(_)) => Err(Refusal::Unknown),
+            Ok(Reply::MembersChanged(Err(refusal))) | Err(refusal) if refusal != Refusal::Unknown => {
+                Err(refusal.into())
+            }
+            _ => Err(member.settle(sent).await),
         }
+    }
+
+    fn is_pending(&self) -> bool {
+        (self.is_pending)()
     }
 }
 
@@ -89,7 +100,19 @@ impl<R: Runtime> Consensus<R> {
         envelope: Bytes,
         deadline: Instant,
     ) -> Result<Result<LogPosition, Error>, CallError> {
-        self.call_leader(&ChangeMembers { member: &self.member, envelope, deadline }, deadline).await
+        let change = self.change_members_pending(envelope, deadline, || false);
+        Ok(timeout::<R, _>(deadline - R::now(), change).await.ok_or(CallError::Unknown)??)
+    }
+
+    /// The same as [`Consensus::propose_pending`] does it.
+    pub(crate) async fn change_members_pending(
+        &self,
+        envelope: Bytes,
+        deadline: Instant,
+        is_pending: impl Fn() -> bool + Send + Sync,
+    ) -> Result<Outcome, ProposalError> {
+        let change = ChangeMembers { member: &self.member, envelope, is_pending };
+        self.member.call_with_retries(&change, deadline).await
     }
 
     /// The index below which each member has acknowledged committed entries, by member id. `None` unless this member
@@ -113,23 +136,31 @@ impl<R: Runtime> Consensus<R> {
 }
 
 impl<R: Runtime> RaftMember<R> {
-    /// Appends a change on this member, if it leads.
-    pub async fn change_members(&self, envelope: &Bytes) -> Result<Outcome, Refusal> {
+    /// Appends a change on this member, if `ticket` is valid.
+    pub async fn change_members(&self, envelope: &Bytes, ticket: Ticket) -> Result<Outcome, Refusal> {
         let decoded = envelope::decode(envelope).map_err(|_| Refusal::Unknown)?;
         let Command::Members(change) = decoded.command else { return Err(Refusal::Unknown) };
         let _one_at_a_time = self.member_change.lock().await;
         let deadline = R::now() + APPEND_TIMEOUT;
-        while self.leadership.is_leader() && R::now() < deadline {
-            if let Some(outcome) = self.try_change(&change, envelope).await {
+        let own = Leader { id: self.local.member_id, term: ticket.term };
+        while self.leadership.current() == Some(own) && R::now() < deadline && !self.is_stopped() {
+            let admission = self.tickets.admit(ticket).await?;
+            if let Some(outcome) = self.try_change(&change, envelope, ticket.term).await {
                 return outcome;
             }
+            drop(admission);
             R::sleep(RETRY).await;
         }
         Err(if self.is_stopped() { Refusal::Stopped } else { Refusal::NotLeader })
     }
 
     /// One attempt. `None` if an earlier change is not complete yet.
-    async fn try_change(&self, change: &MemberChange, envelope: &Bytes) -> Option<Result<Outcome, Refusal>> {
+    async fn try_change(
+        &self,
+        change: &MemberChange,
+        envelope: &Bytes,
+        term: u64,
+    ) -> Option<Result<Outcome, Refusal>> {
         let current = self.leadership.server.borrow_watched().membership_config.clone();
         let (applied, members) = {
             let replica = self.replica.lock();
@@ -142,15 +173,16 @@ impl<R: Runtime> RaftMember<R> {
             return Some(Ok(Err(error)));
         }
         let next = next_membership(current.membership(), change)?;
-        self.append_membership(&current, next, EntryPayload::Normal(Proposal(envelope.clone()))).await
+        self.append_membership(&current, next, EntryPayload::Normal(Proposal(envelope.clone())), term).await
     }
 
-    /// Appends a membership that follows `current`. `None` if it must be tried again.
+    /// Appends a membership that follows `current`, if this member leads in `term`. `None` if it must be tried again.
     async fn append_membership(
         &self,
         current: &StoredMembership,
         next: Membership,
         payload: EntryPayload,
+        term: u64,
     ) -> Option<Result<Outcome, Refusal>> {
         // A leader that has removed itself goes on until the removal is committed. The next leader takes the change.
         if !current.membership().nodes().any(|(id, ())| *id == self.local.member_id) {
@@ -158,13 +190,15 @@ impl<R: Runtime> RaftMember<R> {
         }
         let unchanged = Precondition::LastMembershipLogId { last_membership_log_id: *current.log_id() };
         // openraft asserts it, but lets a leader go on that has voted for another member.
-        let committed_leader_id = type_config::CommittedLeaderId::new(self.leadership.term());
+        let committed_leader_id = type_config::CommittedLeaderId::new(term);
         let leads = Precondition::CommittedLeaderId { committed_leader_id };
         match self.raft.append_membership(next, payload, [leads, unchanged]).await {
             Ok(response) => Some(Ok(Ok(type_config::position(&response.log_id)))),
-            Err(RaftError::APIError(ClientWriteError::LogEntryDiscarded(_))) => Some(Err(Refusal::Unknown)),
+            // openraft may have appended the change before it ended.
+            Err(RaftError::APIError(ClientWriteError::LogEntryDiscarded(_)) | RaftError::Fatal(_)) => {
+                Some(Err(Refusal::Unknown))
+            }
             Err(RaftError::APIError(_)) => None,
-            Err(RaftError::Fatal(_)) => Some(Err(Refusal::Stopped)),
         }
     }
 
@@ -258,7 +292,7 @@ impl<R: Runtime> RaftMember<R> {
     }
 
     /// The last index that `member` has acknowledged, and that of the leader's log.
-    fn progress(&self, member: u64) -> (Option<u64>, u64) {
+    pub(super) fn progress(&self, member: u64) -> (Option<u64>, u64) {
         let data = self.leadership.data.borrow_watched();
         let matched = data.replication.iter().flatten().find(|(id, _)| **id == member);
         let matched = matched.and_then(|(_, at)| at.as_ref()).map(|at| at.index);
@@ -286,7 +320,8 @@ impl<R: Runtime> RaftMember<R> {
                 continue;
             };
             let _one_at_a_time = self.member_change.lock().await;
-            if let Some(Ok(Ok(_))) = self.append_membership(&current, next, EntryPayload::Blank).await {
+            let term = self.leadership.term();
+            if let Some(Ok(Ok(_))) = self.append_membership(&current, next, EntryPayload::Blank, term).await {
                 tracing::info!(member = format!("{id:x}"), "a new member has caught up and votes");
             }
         }

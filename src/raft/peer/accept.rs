@@ -16,13 +16,14 @@ use tokio::io::AsyncWriteExt;
 use super::connection_errors::ConnectionErrors;
 use super::frames::{self, FrameReader};
 use super::traffic::{SnapshotTransfer, Traffic};
-use super::{HANDSHAKE_TIMEOUT, LocalMember, Roster};
+use super::{HANDSHAKE_TIMEOUT, LocalMember, Refused, Roster};
 use crate::codec::frame::{HEAD_BYTES, Kind, MAX_PAYLOAD_BYTES};
 use crate::codec::join;
-use crate::codec::peer::{self, Purpose, Reply, Request, Welcome};
+use crate::codec::peer::{self, Hello, Message, Purpose, Reply, Request, Welcome};
 use crate::runtime::channel::oneshot;
 use crate::runtime::connections::{Connections, Usage};
 use crate::runtime::{Either, Listener, Runtime, Stream, select, timeout};
+use crate::tls::{SecureListener, SecureStream};
 use crate::types::limits;
 
 /// Maximum requests of one connection that are served concurrently.
@@ -38,7 +39,7 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(10);
 /// Serves the requests of other members.
 pub(in crate::raft) trait RequestHandler: Send + Sync + 'static {
     /// Serves one request. The futures of a connection are first polled in order of arrival.
-    fn handle(self: Arc<Self>, request: Request) -> BoxFuture<'static, Reply>;
+    fn handle(self: Arc<Self>, message: Message) -> BoxFuture<'static, Reply>;
     /// Serves a connection for snapshots: for each snapshot a begin, its pieces, and an end.
     fn snapshot(self: Arc<Self>) -> Box<dyn SnapshotHandler>;
     /// The level that a member must support whose log ends below the index `held`. `None` if this member has not applied
@@ -55,8 +56,8 @@ pub(in crate::raft) trait SnapshotHandler: Send {
 }
 
 /// Accepts connections of other members. Runs until its task is dropped.
-pub(in crate::raft) async fn serve<R: Runtime, L: Listener>(
-    mut listener: L,
+pub(in crate::raft) async fn serve<R: Runtime>(
+    mut listener: SecureListener<R>,
     local: LocalMember,
     roster: Arc<Roster<R>>,
     handler: Arc<dyn RequestHandler>,
@@ -75,8 +76,7 @@ pub(in crate::raft) async fn serve<R: Runtime, L: Listener>(
                 let greeted = usage.clone();
                 let task = R::spawn("peer connection", async move {
                     let peer = stream.peer_address();
-                    if let Err(error) =
-                        serve_connection::<R, _>(stream, local, roster, handler, greeted).await
+                    if let Err(error) = serve_connection(stream, local, roster, handler, greeted).await
                         && error.kind() == io::ErrorKind::InvalidData
                     {
                         errors.report::<R>(&peer, &error);
@@ -94,8 +94,8 @@ pub(in crate::raft) async fn serve<R: Runtime, L: Listener>(
 }
 
 /// Serves one connection: the handshake, then requests.
-async fn serve_connection<R: Runtime, S: Stream>(
-    mut stream: S,
+pub(super) async fn serve_connection<R: Runtime>(
+    mut stream: SecureStream<R>,
     local: LocalMember,
     roster: Arc<Roster<R>>,
     handler: Arc<dyn RequestHandler>,
@@ -115,40 +115,62 @@ async fn serve_connection<R: Runtime, S: Stream>(
         writer.write_all(&join::encode_answer(&answer)).await?;
         return writer.flush().await;
     }
+    let refusal = |refused: Refused| invalid(format!("refused: {}", refused.reason));
+    if kind == Kind::PeerRequest
+        && let Ok((_, Message::Callback(hello))) = peer::decode_message(&payload)
+    {
+        admit(&hello, local, &roster, &*handler).await.map_err(refusal)?;
+        roster.callbacks.add(hello.from, reader.into_stream().unsplit(writer));
+        return Ok(());
+    }
     if kind != Kind::PeerHello {
         return Err(invalid(format!("expected a hello, received a {kind:?} frame")));
     }
     let hello = peer::decode_hello(&payload).map_err(|error| invalid(error.to_string()))?;
-    let checked = match local.check(&hello, handler.required_level(hello.directory.held)) {
-        Ok(()) => roster.admit(&hello).await,
-        refused => refused,
+    let checked = admit(&hello, local, &roster, &*handler).await;
+    let protocol = local.protocol().min(hello.protocol.1);
+    writer.write_all(&peer::encode_welcome_to(&welcome(&checked, local, &roster), protocol)).await?;
+    writer.flush().await?;
+    checked.map_err(refusal)?;
+    greeted.begin();
+    let (from, replaced) = (hello.from, roster.accepted.add(&hello));
+    let _control = (hello.purpose == Purpose::Control).then(|| roster.accepted.serve_control(from));
+    let (traffic, parts) = (roster.traffic.of(from), BytesMut::new());
+    let mut connection = Connection {
+        reader,
+        parts,
+        writer,
+        replaced,
+        from,
+        roster: roster.clone(),
+        traffic: traffic.clone(),
     };
-    let welcome = match &checked {
+    let ended = connection.serve(hello.purpose, handler).await;
+    if ended.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::InvalidData) {
+        traffic.failed_receives.increment();
+    }
+    ended
+}
+
+/// Checks that the sender of `hello` is a member that this one works with.
+async fn admit<R: Runtime>(
+    hello: &Hello,
+    local: LocalMember,
+    roster: &Roster<R>,
+    handler: &dyn RequestHandler,
+) -> Result<(), Refused> {
+    local.check(hello, handler.required_level(hello.directory.held))?;
+    roster.admit(hello).await
+}
+
+fn welcome<R: Runtime>(checked: &Result<(), Refused>, local: LocalMember, roster: &Roster<R>) -> Welcome {
+    match checked {
         Ok(()) => {
             let level = (limits::MIN_LEVEL, local.newest_level);
             Welcome::Accepted { incarnation: local.incarnation, level, directory: roster.own_directory() }
         }
         Err(refused) => Welcome::Refused { end: refused.end, reason: refused.reason.clone() },
-    };
-    writer.write_all(&peer::encode_welcome(&welcome)).await?;
-    writer.flush().await?;
-    checked.map_err(|refused| invalid(format!("refused: {}", refused.reason)))?;
-    greeted.begin();
-    let replaced = roster.accepted.add(&hello);
-    let (traffic, parts) = (roster.traffic.of(hello.from), BytesMut::new());
-    let mut connection =
-        Connection { reader, parts, writer, replaced, from: hello.from, roster, traffic: traffic.clone() };
-    let ended = match hello.purpose {
-        Purpose::Snapshot => connection.serve_in_turn(handler.snapshot()).await,
-        Purpose::Appends => connection.serve_concurrently(FuturesOrdered::new(), &handler).await,
-        Purpose::Control | Purpose::Forward => {
-            connection.serve_concurrently(FuturesUnordered::new(), &handler).await
-        }
-    };
-    if ended.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::InvalidData) {
-        traffic.failed_receives.increment();
     }
-    ended
 }
 
 /// A connection after its handshake.
@@ -196,12 +218,12 @@ fn at_once<F: Future>(request: F) -> impl Future<Output = F::Output> {
 }
 
 /// Decodes a request and its number.
-fn request((kind, payload): (Kind, Bytes)) -> io::Result<(u64, Request)> {
+fn request((kind, payload): (Kind, Bytes)) -> io::Result<(u64, Message)> {
     let invalid = |reason: String| io::Error::new(io::ErrorKind::InvalidData, reason);
     if kind != Kind::PeerRequest {
         return Err(invalid(format!("expected a request, received a {kind:?} frame")));
     }
-    peer::decode_request(&payload).map_err(|error| invalid(error.to_string()))
+    peer::decode_message(&payload).map_err(|error| invalid(error.to_string()))
 }
 
 impl<A, B, R: Runtime> Connection<A, B, R>
@@ -209,6 +231,16 @@ where
     A: tokio::io::AsyncRead + Unpin,
     B: tokio::io::AsyncWrite + Unpin,
 {
+    async fn serve(&mut self, purpose: Purpose, handler: Arc<dyn RequestHandler>) -> io::Result<()> {
+        match purpose {
+            Purpose::Snapshot => self.serve_in_turn(handler.snapshot()).await,
+            Purpose::Appends => self.serve_concurrently(FuturesOrdered::new(), &handler).await,
+            Purpose::Control | Purpose::Forward => {
+                self.serve_concurrently(FuturesUnordered::new(), &handler).await
+            }
+        }
+    }
+
     /// Serves up to [`MAX_IN_FLIGHT`] requests at a time.
     async fn serve_concurrently<Q: InFlight>(
         &mut self,
@@ -245,11 +277,14 @@ where
                 Some(early) => early,
                 None => request(self.next_frame().await?)?,
             };
-            if matches!(request, Request::SnapshotBegin { .. }) {
-                transfer = Some(self.traffic.received_snapshots.begin::<R>());
-            }
             if self.reply_at_once(number, &request).await? {
                 continue;
+            }
+            let Message::Request(request) = request else {
+                return Err(io::Error::new(io::ErrorKind::InvalidData, "this link only accepts snapshots"));
+            };
+            if matches!(request, Request::SnapshotBegin { .. }) {
+                transfer = Some(self.traffic.received_snapshots.begin::<R>());
             }
             let reply = self.while_alive(handler.handle(request), &mut early).await?;
             match &reply {
@@ -266,7 +301,7 @@ where
     async fn while_alive(
         &mut self,
         mut handling: BoxFuture<'_, Reply>,
-        early: &mut Option<(u64, Request)>,
+        early: &mut Option<(u64, Message)>,
     ) -> io::Result<Reply> {
         while early.is_none() {
             let arrived = match select(&mut handling, self.next_frame()).await {
@@ -290,10 +325,13 @@ where
     }
 
     /// Replies to requests that wait for nothing. False for all others.
-    async fn reply_at_once(&mut self, number: u64, request: &Request) -> io::Result<bool> {
+    async fn reply_at_once(&mut self, number: u64, request: &Message) -> io::Result<bool> {
         let reply = match request {
-            Request::Ping => Reply::Pong,
-            Request::Part(part) => {
+            Message::Probe if self.roster.callbacks.are_needed(self.from) => {
+                Reply::Failed("the member cannot be dialled".to_owned())
+            }
+            Message::Probe | Message::Request(Request::Ping) => Reply::Pong,
+            Message::Request(Request::Part(part)) => {
                 self.parts.extend_from_slice(part);
                 Reply::PieceTaken
             }

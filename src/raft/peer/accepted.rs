@@ -5,12 +5,32 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 
 use crate::codec::peer::{Hello, Purpose};
-use crate::runtime::channel::oneshot;
+use crate::runtime::channel::{oneshot, watch};
 use crate::runtime::lock;
 
 /// The accepted connections, by member and purpose.
-#[derive(Default)]
-pub(super) struct AcceptedConnections(Mutex<BTreeMap<(u64, Purpose), AcceptedConnection>>);
+pub(super) struct AcceptedConnections {
+    newest: Mutex<BTreeMap<(u64, Purpose), AcceptedConnection>>,
+    /// The member of each connection for [`Purpose::Control`] that is being served.
+    control: watch::Sender<Vec<u64>>,
+}
+
+impl Default for AcceptedConnections {
+    fn default() -> Self {
+        AcceptedConnections { newest: Mutex::default(), control: watch::channel(Vec::new()).0 }
+    }
+}
+
+/// A connection for [`Purpose::Control`] that is being served.
+pub(super) struct ControlConnection<'a>(&'a AcceptedConnections, u64);
+
+impl Drop for ControlConnection<'_> {
+    fn drop(&mut self) {
+        self.0.control.send_if_modified(|members| {
+            members.iter().position(|member| *member == self.1).map(|at| members.swap_remove(at)).is_some()
+        });
+    }
+}
 
 struct AcceptedConnection {
     /// The incarnation of the member.
@@ -27,7 +47,7 @@ impl AcceptedConnections {
             std::mem::forget(sender);
             return replaced;
         });
-        let mut connections = lock(&self.0);
+        let mut connections = lock(&self.newest);
         // A member that has restarted has lost all its connections.
         connections
             .retain(|(member, _), other| *member != hello.from || other.incarnation == hello.incarnation);
@@ -38,7 +58,29 @@ impl AcceptedConnections {
 
     /// Ends the connections of removed members.
     pub fn end_removed(&self, is_removed: impl Fn(u64) -> bool) {
-        lock(&self.0).retain(|(member, _), _| !is_removed(*member));
+        lock(&self.newest).retain(|(member, _), _| !is_removed(*member));
+    }
+
+    /// Notes a connection of `member` for [`Purpose::Control`], until the result is dropped.
+    pub fn serve_control(&self, member: u64) -> ControlConnection<'_> {
+        self.control.send_if_modified(|members| {
+            members.push(member);
+            true
+        });
+        ControlConnection(self, member)
+    }
+
+    /// Whether `member` has such a connection.
+    pub fn has_control(&self, member: u64) -> bool {
+        self.control.borrow().contains(&member)
+    }
+
+    /// Waits until `member` has had such a connection, and has none any more.
+    pub async fn control_ended(&self, member: u64) {
+        let mut control = self.control.subscribe();
+        // Waiting cannot fail: `self` holds the sender.
+        let _ = control.wait_for(|members| members.contains(&member)).await;
+        let _ = control.wait_for(|members| !members.contains(&member)).await;
     }
 }
 

@@ -25,6 +25,11 @@ impl<S: AsyncRead + Unpin> FrameReader<S> {
         FrameReader { stream, buffer: BytesMut::with_capacity(READ_BYTES) }
     }
 
+    /// The stream, without what was read beyond the last frame.
+    pub fn into_stream(self) -> S {
+        self.stream
+    }
+
     /// The next frame's kind and payload. Errors: also a clean end of the stream (`UnexpectedEof`).
     pub async fn next(&mut self) -> io::Result<(Kind, Bytes)> {
         self.next_within(MAX_PAYLOAD_BYTES).await

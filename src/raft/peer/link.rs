@@ -7,17 +7,14 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::io::{AsyncWriteExt, WriteHalf};
 
-use super::frames::FrameReader;
+use super::dial::{Route, Welcomed};
 use super::pace::{Pace, write_slowly};
 use super::replies::{LinkError, ReplySender, SharedUnanswered, nobody, read_replies, reply_within};
-use super::roster::Roster;
 use super::traffic::Traffic;
-use super::{HANDSHAKE_TIMEOUT, LocalMember};
-use crate::codec::frame::Kind;
-use crate::codec::peer::{self, EndReason, Purpose, Reply, Request, Welcome};
+use crate::codec::peer::{self, Message, Purpose, Reply, Request};
 use crate::runtime::channel::{mpsc, oneshot};
-use crate::runtime::{Either, Instant, Runtime, Task, lock, select, timeout};
-use crate::tls::{SecureNet, SecureStream};
+use crate::runtime::{Either, Instant, Runtime, Task, lock, select};
+use crate::tls::SecureStream;
 
 /// Maximum requests that wait to be written.
 const QUEUE: usize = 4096;
@@ -32,7 +29,7 @@ const SILENCE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A request that waits to be written.
 struct QueuedRequest {
-    request: Request,
+    request: Message,
     reply: ReplySender,
 }
 
@@ -56,40 +53,27 @@ pub(in crate::raft) struct Connected {
     pub since: Instant,
     /// Newest level of the state machine that the other member supports.
     pub newest_level: u32,
+    /// The peer protocol that both have agreed on.
+    pub protocol: u32,
 }
 
 impl Link {
-    /// Opens a link from the member `local` to the member `to`.
-    pub fn open<R: Runtime>(
-        net: SecureNet<R>,
-        address: String,
-        local: LocalMember,
-        to: u64,
-        purpose: Purpose,
-        roster: Arc<Roster<R>>,
-    ) -> Self {
+    /// Opens a link along `route`.
+    pub(super) fn open<R: Runtime>(route: Route<R>) -> Self {
         let (requests, queue) = mpsc::channel(QUEUE);
         let connected = Arc::new(Mutex::new(None));
-        let traffic = roster.traffic.of(to);
-        let dialer = Dialer::<R> {
-            net,
-            address,
-            local,
-            to,
-            purpose,
-            roster,
-            traffic,
-            connected: connected.clone(),
-            retry_at: Instant(0),
-            is_logged: false,
-        };
+        let traffic = route.roster.traffic.of(route.to);
+        let dialer =
+            Dialer { route, traffic, connected: connected.clone(), retry_at: Instant(0), is_logged: false };
         let task = R::spawn("peer link", dialer.run(queue));
         Link { requests, open_requests: Arc::new(()), connected, _task: task }
     }
 
-    /// The open connection. `None` without one. A break is noticed with the next request.
+    /// The open connection. `None` without one.
     pub fn connected(&self) -> Option<Connected> {
-        lock(&self.connected).as_ref().map(|(connected, _)| *connected)
+        let connection = lock(&self.connected);
+        let open = connection.as_ref().filter(|(_, unanswered)| lock(unanswered).broken.is_none());
+        open.map(|(connected, _)| *connected)
     }
 
     /// Whether the link is connected, and no request has waited for its reply as long as `limit`.
@@ -105,10 +89,10 @@ impl Link {
     }
 
     /// Queues a request. Requests are sent in order of these calls. The receiver gets the reply.
-    pub fn submit(&self, request: Request) -> oneshot::Receiver<Result<Reply, LinkError>> {
+    pub fn submit(&self, request: impl Into<Message>) -> oneshot::Receiver<Result<Reply, LinkError>> {
         let (sender, receiver) = oneshot::channel();
         let reply = ReplySender { sender, _open: self.open_requests.clone() };
-        if let Err(error) = self.requests.try_send(QueuedRequest { request, reply }) {
+        if let Err(error) = self.requests.try_send(QueuedRequest { request: request.into(), reply }) {
             sometimes!("the queue of a link is full");
             let reason = LinkError::Unreachable("too many requests wait for the link".to_string());
             let (mpsc::error::TrySendError::Full(queued) | mpsc::error::TrySendError::Closed(queued)) = error;
@@ -118,19 +102,18 @@ impl Link {
     }
 
     /// Sends a request and waits for its reply, at most `limit`.
-    pub async fn call<R: Runtime>(&self, request: Request, limit: Duration) -> Result<Reply, LinkError> {
+    pub async fn call<R: Runtime>(
+        &self,
+        request: impl Into<Message>,
+        limit: Duration,
+    ) -> Result<Reply, LinkError> {
         reply_within::<R>(self.submit(request), limit).await
     }
 }
 
 /// The task of a link.
 struct Dialer<R: Runtime> {
-    net: SecureNet<R>,
-    address: String,
-    local: LocalMember,
-    to: u64,
-    purpose: Purpose,
-    roster: Arc<Roster<R>>,
+    route: Route<R>,
     traffic: Arc<Traffic>,
     connected: SharedConnection,
     /// Requests before this time fail at once.
@@ -145,8 +128,7 @@ struct Connection<R: Runtime> {
     unanswered: SharedUnanswered,
     traffic: Arc<Traffic>,
     pace: Pace,
-    /// Newest level of the state machine that the other member supports.
-    newest_level: u32,
+    protocol: u32,
     _reader: Task<()>,
 }
 
@@ -181,7 +163,7 @@ impl<R: Runtime> Dialer<R> {
     }
 
     fn note_disconnected(&self) {
-        if lock(&self.connected).take().is_some() && self.purpose == Purpose::Control {
+        if lock(&self.connected).take().is_some() && self.route.purpose == Purpose::Control {
             self.traffic.disconnects.increment();
         }
     }
@@ -189,9 +171,9 @@ impl<R: Runtime> Dialer<R> {
     /// The next request, or a ping if there is none for a while.
     async fn next_or_ping(&self, queue: &mut mpsc::Receiver<QueuedRequest>) -> Option<QueuedRequest> {
         mutant!(HalfOpenLink => return queue.recv().await);
-        match select(queue.recv(), R::sleep(self.local.connect_timeout)).await {
+        match select(queue.recv(), R::sleep(self.route.local.connect_timeout)).await {
             Either::First(request) => request,
-            Either::Second(()) => Some(QueuedRequest { request: Request::Ping, reply: nobody() }),
+            Either::Second(()) => Some(QueuedRequest { request: Request::Ping.into(), reply: nobody() }),
         }
     }
 
@@ -200,75 +182,42 @@ impl<R: Runtime> Dialer<R> {
         if R::now() < self.retry_at {
             return None;
         }
-        let dialed = timeout::<R, _>(HANDSHAKE_TIMEOUT, self.dial()).await;
-        let error = match dialed {
-            Some(Ok(connection)) => {
+        let (opened, address) = (self.route.open().await, &self.route.address);
+        let to = || format!("{:x}", self.route.to);
+        let error = match opened {
+            Ok(welcomed) => {
                 if std::mem::take(&mut self.is_logged) {
-                    tracing::info!(
-                        to = format!("{:x}", self.to),
-                        address = self.address,
-                        "peer is reachable again"
-                    );
+                    tracing::info!(to = to(), address, "peer is reachable again");
                 }
-                let connected = Connected { since: R::now(), newest_level: connection.newest_level };
-                *lock(&self.connected) = Some((connected, connection.unanswered.clone()));
-                return Some(connection);
+                return Some(self.start(welcomed));
             }
-            Some(Err(error)) => error,
-            None => io::Error::new(io::ErrorKind::TimedOut, "the handshake timed out"),
+            Err(error) => error,
         };
         if !std::mem::replace(&mut self.is_logged, true) {
-            let (to, address) = (format!("{:x}", self.to), &self.address);
-            tracing::warn!(to, address, error = %error, "cannot reach peer");
+            tracing::warn!(to = to(), address, error = %error, "cannot reach peer");
         }
         self.retry_at = R::now() + BACKOFF;
         mutant!(SlowRedial => self.retry_at = R::now() + SILENCE_TIMEOUT);
         None
     }
 
-    async fn dial(&self) -> io::Result<Connection<R>> {
-        let stream = self.net.dial_within(&self.address, self.local.connect_timeout).await?;
-        let (reader, mut writer) = tokio::io::split(stream);
-        let (own, theirs) = (self.roster.own_directory(), self.roster.directory(self.to).await);
-        let hello = self.local.hello(own, self.to, theirs, self.purpose);
-        let greeted = R::now();
-        writer.write_all(&peer::encode_hello(&hello)).await?;
-        writer.flush().await?;
-        sometimes!("a member sends its hello to a peer");
-        let mut reader = FrameReader::new(reader);
-        let invalid = |reason: String| io::Error::new(io::ErrorKind::InvalidData, reason);
-        let (kind, payload) = reader.next().await?;
-        if kind != Kind::PeerWelcome {
-            return Err(invalid(format!("expected a welcome, received a {kind:?} frame")));
-        }
-        let newest_level = match peer::decode_welcome(&payload).map_err(|error| invalid(error.to_string()))? {
-            Welcome::Accepted { directory, level, .. } => {
-                let checked = self.roster.check_directory(self.to, directory).await;
-                checked.map_err(|refused| io::Error::new(io::ErrorKind::PermissionDenied, refused.reason))?;
-                level.1
-            }
-            Welcome::Refused { end, reason } => {
-                // The other member may have read the hello late, and miss entries that have arrived here since.
-                let is_current = self.roster.own_directory() == own
-                    || end == Some(EndReason::Removed)
-                    || mutant!(OldHelloCounts);
-                sometimes!("a member is refused for an old hello", end.is_some() && !is_current);
-                end.into_iter().filter(|_| is_current).for_each(|reason| self.roster.end(reason));
-                return Err(io::Error::new(io::ErrorKind::PermissionDenied, reason));
-            }
-        };
-        let (pace, unanswered) = (Pace::new(R::now() - greeted), SharedUnanswered::default());
+    /// Begins to read the replies of a new connection.
+    fn start(&self, welcomed: Welcomed<R>) -> Connection<R> {
+        let Welcomed { reader, writer, round_trip, newest_level, protocol } = welcomed;
+        let (pace, unanswered) = (Pace::new(round_trip), SharedUnanswered::default());
         lock(&unanswered).last_reply = R::now();
+        let connected = Connected { since: R::now(), newest_level, protocol };
+        *lock(&self.connected) = Some((connected, unanswered.clone()));
         let traffic = self.traffic.clone();
         let task = R::spawn("peer replies", read_replies::<R>(reader, unanswered.clone(), traffic.clone()));
-        Ok(Connection { writer, unanswered, traffic, pace, newest_level, _reader: task })
+        Connection { writer, unanswered, traffic, pace, protocol, _reader: task }
     }
 
     /// Fails a request and all queued ones. None was sent.
     fn fail_queued(&self, first: QueuedRequest, queue: &mut mpsc::Receiver<QueuedRequest>) {
         let mut next = Some(first);
         while let Some(queued) = next {
-            let reason = format!("peer {:x} at {} cannot be reached", self.to, self.address);
+            let reason = format!("peer {:x} at {} cannot be reached", self.route.to, self.route.address);
             queued.reply.send(Err(LinkError::Unreachable(reason)));
             self.traffic.failed_sends.increment();
             next = queue.try_recv().ok();
@@ -299,6 +248,31 @@ impl<R: Runtime> Connection<R> {
         lock(&self.unanswered).fail(reason);
     }
 
+    /// The frame of a request, which counts as sent from now on. `None` if it is not to be sent.
+    fn encode(&self, QueuedRequest { request, reply }: QueuedRequest) -> Option<Vec<u8>> {
+        if reply.sender.is_closed() && !request.is_ping() {
+            sometimes!("a request is dropped that nobody waits for");
+            return None;
+        }
+        let mut unanswered = lock(&self.unanswered);
+        let (None, Some(request)) = (&unanswered.broken, request.within(self.protocol)) else {
+            let reason = unanswered.broken.as_deref().unwrap_or("the member runs an older version");
+            reply.send(Err(LinkError::Unreachable(reason.to_owned())));
+            return None;
+        };
+        let number = unanswered.add(R::now(), reply);
+        if request.is_ping() {
+            unanswered.ping.get_or_insert((number, R::now()));
+        }
+        sometimes!(
+            "a leader sends an append with entries",
+            matches!(&request, Message::Request(Request::Append { entries, .. }) if !entries.is_empty())
+        );
+        sometimes!("a follower sends proposals to the leader", matches!(request, Message::Forward(..)));
+        sometimes!("a leader sends the end of a snapshot", request == Request::SnapshotEnd.into());
+        Some(peer::encode_message(number, &request))
+    }
+
     /// Writes a request and the queued ones together.
     async fn write(
         &mut self,
@@ -308,27 +282,9 @@ impl<R: Runtime> Connection<R> {
         let mut bytes = Vec::new();
         let mut next = Some(first);
         while let Some(queued) = next {
-            let is_abandoned = queued.reply.sender.is_closed() && queued.request != Request::Ping;
-            sometimes!("a request is dropped that nobody waits for", is_abandoned);
-            let mut unanswered = lock(&self.unanswered);
-            if is_abandoned {
-                // Its place in the link's queue was longer than its timeout.
-            } else if let Some(reason) = &unanswered.broken {
-                queued.reply.send(Err(LinkError::Unreachable(reason.clone())));
-            } else {
-                let number = unanswered.add(R::now(), queued.reply);
-                if queued.request == Request::Ping {
-                    unanswered.ping.get_or_insert((number, R::now()));
-                }
-                sometimes!(
-                    "a leader sends an append with entries",
-                    matches!(&queued.request, Request::Append { entries, .. } if !entries.is_empty())
-                );
-                sometimes!("a leader sends the end of a snapshot", queued.request == Request::SnapshotEnd);
-                let frame = peer::encode_request(number, &queued.request);
+            if let Some(frame) = self.encode(queued) {
                 if bytes.is_empty() { bytes = frame } else { bytes.extend_from_slice(&frame) }
             }
-            drop(unanswered);
             next = if bytes.len() < WRITE_BYTES { queue.try_recv().ok() } else { None };
         }
         if self.pace.allows(bytes.len()) {

@@ -8,11 +8,14 @@
 
 mod accept;
 mod accepted;
+mod callbacks;
 mod connection_errors;
 mod contacts;
+mod dial;
 mod frames;
 mod link;
 mod pace;
+mod probes;
 mod quorum;
 mod replies;
 mod roster;
@@ -24,13 +27,14 @@ pub(super) use replies::{LinkError, reply_within};
 pub(super) use roster::{Refused, Roster};
 
 use std::collections::BTreeMap;
+use std::io;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use crate::codec::peer::{self, DataDirectory, Hello, Purpose};
+use crate::codec::peer::{self, DataDirectory, Hello, Message, Purpose, Reply};
 use crate::metrics::Page;
-use crate::runtime::{Instant, Runtime, lock};
-use crate::tls::SecureNet;
+use crate::runtime::{Instant, Runtime, lock, timeout};
+use crate::tls::{SecureNet, SecureStream};
 use crate::types::{Gauges, limits};
 
 /// One for each [`Purpose`].
@@ -38,8 +42,6 @@ const LINKS_PER_MEMBER: usize = 4;
 /// Timeout for the handshake on a new connection, on both sides. On a slow link certificates need a while, and each
 /// attempt that is given up slows down the next one.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
-/// Time between two pings of a member.
-const PING_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The identity that this member presents in handshakes.
 #[derive(Clone, Copy, Debug)]
@@ -54,9 +56,15 @@ pub(super) struct LocalMember {
 }
 
 impl LocalMember {
+    /// Newest peer protocol of this member. In tests the previous version has the previous protocol, too.
+    pub fn protocol(&self) -> u32 {
+        let is_previous = cfg!(any(test, mutants)) && self.newest_level < limits::MAX_LEVEL;
+        if is_previous { peer::PROTOCOL.0 } else { peer::PROTOCOL.1 }
+    }
+
     fn hello(&self, directory: DataDirectory, to: u64, to_directory: u64, purpose: Purpose) -> Hello {
         Hello {
-            protocol: peer::PROTOCOL,
+            protocol: (peer::PROTOCOL.0, self.protocol()),
             cluster_id: self.cluster_id,
             from: self.member_id,
             to,
@@ -119,33 +127,46 @@ impl<R: Runtime> Peers<R> {
         if let Some((_, link)) = links.get(&(member, purpose)).filter(|(known, _)| *known == address) {
             return Ok(link.clone());
         }
-        let link = Arc::new(Link::open::<R>(
-            self.net.clone(),
-            address.clone(),
-            self.local,
-            member,
-            purpose,
-            self.roster.clone(),
-        ));
+        let (net, roster) = (self.net.clone(), self.roster.clone());
+        let route =
+            dial::Route { net, address: address.clone(), local: self.local, to: member, purpose, roster };
+        let link = Arc::new(Link::open(route));
         links.insert((member, purpose), (address, link.clone()));
         Ok(link)
     }
 
-    /// Pings all other members now and then, so that links stay open and [`Peers::connected_since`] is known also
-    /// without a leader.
-    pub async fn watch_members(self: Arc<Self>) {
-        loop {
-            R::sleep(PING_INTERVAL).await;
-            let ids = self.roster.ids();
-            lock(&self.links).retain(|(member, _), _| ids.contains(member));
-            self.roster.accepted.end_removed(|member| self.roster.is_removed(member));
-            for member in ids.into_iter().filter(|id| *id != self.local.member_id) {
-                if let Ok(link) = self.link(member, Purpose::Control) {
-                    // The reply is not needed: the link notes whether the member is connected.
-                    drop(link.submit(peer::Request::Ping));
-                }
-            }
-        }
+    /// Sends a message and waits for its reply, at most `limit`.
+    pub async fn call(
+        &self,
+        member: u64,
+        purpose: Purpose,
+        message: Message,
+        limit: Duration,
+    ) -> Result<Reply, LinkError> {
+        let link = self.link(member, purpose)?;
+        link.call::<R>(message, limit).await
+    }
+
+    /// Opens a connection that belongs to no link.
+    async fn dial(&self, member: u64) -> io::Result<SecureStream<R>> {
+        let address = self.roster.address(member).ok_or(io::ErrorKind::NotFound)?;
+        self.net.dial_within(&address, self.local.connect_timeout).await
+    }
+
+    /// Whether the port of `member` refuses a connection now.
+    pub async fn is_refused_by(&self, member: u64) -> bool {
+        let dialed = timeout::<R, _>(self.local.connect_timeout, self.dial(member)).await;
+        matches!(dialed, Some(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused)
+    }
+
+    /// Whether `member` has a connection for its heartbeats to this one.
+    pub fn is_called_by(&self, member: u64) -> bool {
+        self.roster.accepted.has_control(member)
+    }
+
+    /// Waits until it has had one, and has none any more.
+    pub async fn hangs_up(&self, member: u64) {
+        self.roster.accepted.control_ended(member).await;
     }
 
     /// Since when `member` has been connected without interruption. `None` if it is not.
@@ -207,5 +228,6 @@ impl<R: Runtime> Peers<R> {
     /// Closes all links.
     pub fn close(&self) {
         lock(&self.links).clear();
+        self.roster.callbacks.close();
     }
 }

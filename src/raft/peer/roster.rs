@@ -11,6 +11,7 @@ use std::sync::{Mutex, MutexGuard};
 use bytes::Bytes;
 
 use super::accepted::AcceptedConnections;
+use super::callbacks::Callbacks;
 use super::contacts::Contacts;
 use super::traffic::TrafficByMember;
 use crate::codec::envelope;
@@ -30,6 +31,8 @@ pub(in crate::raft) struct Roster<R: Runtime> {
     contacts: Contacts<R>,
     /// The connections that other members have opened.
     pub(super) accepted: AcceptedConnections,
+    /// The connections that they have opened for this member's use.
+    pub(super) callbacks: Callbacks<R>,
     /// The traffic with each member.
     pub traffic: TrafficByMember,
     /// The reason why this member must end, once another member has given it.
@@ -71,8 +74,8 @@ impl<R: Runtime> Roster<R> {
         held: impl Fn() -> u64 + Send + Sync + 'static,
     ) -> io::Result<Self> {
         let (contacts, (end, _)) = (Contacts::open(disk).await?, watch::channel(None));
-        let (known, accepted, traffic) = Default::default();
-        Ok(Roster { own_directory, held: Box::new(held), known, contacts, accepted, traffic, end })
+        let (known, accepted, callbacks, traffic) = Default::default();
+        Ok(Roster { own_directory, held: Box::new(held), known, contacts, accepted, callbacks, traffic, end })
     }
 
     /// What this member says of its data directory.

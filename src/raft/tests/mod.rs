@@ -2,6 +2,7 @@
 
 mod cluster;
 mod conformance;
+mod failover;
 mod transcript;
 
 use std::path::PathBuf;

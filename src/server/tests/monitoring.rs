@@ -116,11 +116,11 @@ fn checks_have_names() {
             ("/livez/serializable_read?verbose", "[+]serializable_read ok\nok\n"),
             (
                 "/readyz?verbose",
-                "[+]data_corruption ok\n[+]serializable_read ok\n[+]linearizable_read ok\n[+]non_learner ok\nok\n",
+                "[+]data_corruption ok\n[+]serializable_read ok\n[+]linearizable_read ok\n[+]non_learner ok\n[+]log_sync ok\nok\n",
             ),
             (
                 "/readyz?exclude=linearizable_read&exclude=x&verbose&exclude=non_learner",
-                "[+]data_corruption ok\n[+]serializable_read ok\nok\n",
+                "[+]data_corruption ok\n[+]serializable_read ok\n[+]log_sync ok\nok\n",
             ),
         ];
         for (path, body) in cases {

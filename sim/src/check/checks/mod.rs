@@ -11,7 +11,7 @@ mod restored;
 mod search_window;
 mod silence;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use etched::runtime::{Observation, Role};
 use etched_proto::etcdserverpb as pb;
@@ -34,7 +34,7 @@ use super::raft::Raft;
 use super::response::Headers;
 use super::restored::Ledger;
 use super::silence::limits::Timing;
-use super::silence::{ActiveFaults, Availability, Demand, NoLeader, Requests};
+use super::silence::{ActiveFaults, Availability, Demand, Failover, NoLeader, Requests};
 use super::space::Space;
 use super::violation::{Checked, Violation, violation};
 use super::watch::Watches;
@@ -92,6 +92,9 @@ pub struct Checks {
     judges_silence: bool,
     requests: Requests,
     availability: Availability,
+    failover: Failover,
+    /// Nodes whose disk has hung.
+    hung_disks: BTreeSet<u32>,
     no_leader: NoLeader,
     space: Space,
     divergence: Divergence,
@@ -128,6 +131,8 @@ impl Checks {
             judges_silence: config.silence,
             requests: Requests::default(),
             availability: Availability::new(config.availability),
+            failover: Failover::default(),
+            hung_disks: BTreeSet::new(),
             no_leader: NoLeader::default(),
             space: Space::new(config.quota_bytes),
             divergence: Divergence::default(),
@@ -148,6 +153,7 @@ impl Checks {
         self.activity.observe(time_ns, node, observation);
         self.no_leader.observe(time_ns, node, observation);
         self.circumstances.observe(time_ns, node, observation);
+        self.requests.doubts.observe(time_ns, node, observation);
         self.ledger.observe(observation);
         self.headers.observe(node, observation);
         let checked = self.divergence.observe(time_ns, node, observation);
@@ -167,7 +173,10 @@ impl Checks {
                 self.faults.joins(node);
             }
             Observation::Serving => self.faults.serves(time_ns, node),
-            Observation::RoleChanged { term, role: Role::Leader, .. } => self.faults.leads(*term, node),
+            Observation::RoleChanged { term, role: Role::Leader, .. } => {
+                self.faults.leads(*term, node);
+                self.failover.end();
+            }
             _ => {}
         }
         match observation {

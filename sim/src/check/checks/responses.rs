@@ -4,6 +4,7 @@ use etched_proto::etcdserverpb as pb;
 use tonic::Status;
 
 use super::Checks;
+use crate::check::monitoring::health::STALLED;
 use crate::check::ranges::{COMPACTED, FUTURE};
 use crate::check::response::{HeaderRevision, Recipient, error_code};
 use crate::check::violation::{Checked, violation};
@@ -34,7 +35,8 @@ impl Checks {
 
     /// A client received the status of a member.
     pub fn on_status_return(&mut self, recipient: &Recipient, status: &pb::StatusResponse) -> Checked {
-        let status = &self.without_divergence(recipient.node(), status);
+        let status = &mut self.without_divergence(recipient.node(), status);
+        status.errors.retain(|error| error != STALLED || !self.hung_disks.contains(&recipient.node()));
         let checked = self.headers.status_returned(&self.headers.process_of(recipient), status);
         self.record(checked)
     }

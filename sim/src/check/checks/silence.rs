@@ -16,6 +16,37 @@ impl Checks {
     pub fn on_fault(&mut self, time_ns: u64, until_ns: u64) {
         self.faults.fault(time_ns, until_ns);
         self.circumstances.fault(until_ns);
+        self.failover.end();
+    }
+
+    /// A fault is about to kill the process of `node`. Its machine goes on.
+    pub(crate) fn on_kill(&mut self, time_ns: u64, node: u32) {
+        if !self.requests.doubts.has_older_members() {
+            self.failover.kill(&self.faults, time_ns, node);
+        }
+    }
+
+    /// The process that starts on `node` is of the previous version, or not.
+    pub(crate) fn on_version(&mut self, node: u32, is_older: bool) {
+        self.requests.doubts.runs(node, is_older);
+    }
+
+    /// Whether any member runs the previous version.
+    pub(crate) fn has_older_members(&self) -> bool {
+        self.requests.doubts.has_older_members()
+    }
+
+    /// The disk of `node` begins to hang. A leader will transfer its leadership.
+    pub(crate) fn on_disk_hangs(&mut self, node: u32) {
+        self.hung_disks.insert(node);
+        if let Some(pre_vote) = &mut self.pre_vote {
+            pre_vote.stops(node);
+        }
+    }
+
+    /// Whether the member of `node` has run with one and the same fault since `time_ns`.
+    pub(crate) fn has_one_fault_since(&self, node: u32, time_ns: u64) -> bool {
+        self.faults.faults_of(node) == Some(1) && self.faults.node_changed_ns(node) <= time_ns
     }
 
     /// Connections were reset, or a clock jumped: an election may follow.
@@ -90,6 +121,11 @@ impl Checks {
             true => self.requests.written(&self.faults, time_ns, request),
             false => Ok(()),
         }
+    }
+
+    /// Whether a request at the member of `node` is late, so that later writes there would tell something.
+    pub(crate) fn has_late_request(&self, time_ns: u64, node: u32) -> bool {
+        self.judges_silence && self.requests.has_late(&self.faults, time_ns, node)
     }
 
     /// A member responded to `request` that it has stopped.
@@ -173,6 +209,7 @@ impl Checks {
         self.divergence.check(&self.faults, time_ns)?;
         self.space.check(self.history.model(), &self.faults, time_ns)?;
         self.availability.check(&self.faults, time_ns)?;
+        self.failover.check(&self.faults, &self.availability.topology, time_ns)?;
         if !self.judges_silence {
             return Ok(());
         }

@@ -140,9 +140,7 @@ impl Membership {
         let has_cause = if is_refusal(error) {
             self.causes(attempt).possible.contains(error)
         } else {
-            // The leader closes its connections to a member that it has removed.
-            *change == Change::Remove(*recipient)
-                || after.has_large_values
+            after.has_large_values
                 || !(after.is_settled_since(before.now_ns)
                     && after.is_reachable_since(*recipient, before.now_ns))
         };

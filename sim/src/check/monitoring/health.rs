@@ -6,9 +6,10 @@ use super::truth::Truth;
 use crate::check::violation::{Checked, violation};
 
 /// The checks of `/readyz`, in the order of its report.
-pub const READY_CHECKS: [&str; 4] =
-    ["data_corruption", "serializable_read", "linearizable_read", "non_learner"];
+pub const READY_CHECKS: [&str; 5] =
+    ["data_corruption", "serializable_read", "linearizable_read", "non_learner", "log_sync"];
 const DIFFERS: &str = "the data of this member differs from that of the other members";
+pub(in crate::check) const STALLED: &str = "a sync of the log hangs";
 const NO_LEADER: &str = "etcdserver: no leader";
 
 /// Judges the response to a GET of `target`.
@@ -67,6 +68,9 @@ fn health_reasons(truth: &Truth, query: &[&str]) -> Vec<String> {
     if query.contains(&"serializable=true") {
         return vec![String::new()];
     }
+    if truth.condition.is_stalled {
+        return vec![STALLED.to_owned()];
+    }
     if truth.allows_leader(true) {
         let reason =
             |error: Option<&str>| error.map(|error| format!("RANGE ERROR:{error}")).unwrap_or_default();
@@ -85,6 +89,7 @@ fn report(truth: &Truth, names: &[&str], read_error: Option<&str>, is_verbose: b
             }
             "linearizable_read" => read_error,
             "non_learner" if truth.condition.is_learner => Some("not supported for learner"),
+            "log_sync" if truth.condition.is_stalled => Some(STALLED),
             _ => None,
         };
         error.map_or(format!("[+]{name} ok\n"), |error| format!("[-]{name} failed: {error}\n"))
@@ -112,6 +117,7 @@ pub fn check_status(truth: &Truth, status: &pb::StatusResponse) -> Checked {
     let mut errors = Vec::new();
     errors.extend((!has_leader).then(|| NO_LEADER.to_owned()));
     errors.extend(condition.is_excluded.then(|| DIFFERS.to_owned()));
+    errors.extend(condition.is_stalled.then(|| STALLED.to_owned()));
     errors.extend(truth.alarms().map(|(name, member)| format!("memberID:{member} alarm:{name}")));
     let size = condition.size_bytes as i64;
     let expected = (has_leader, &errors, condition.is_learner, [size, size, condition.quota_bytes]);

@@ -14,6 +14,8 @@ pub struct Condition {
     /// Whether its data differs from that of the others.
     pub is_excluded: bool,
     pub is_stopping: bool,
+    /// Whether it has found its disk hanging. `cluster:hung-disk` judges that.
+    pub is_stalled: bool,
     /// Whether it has heard from a leader lately. `cluster:no-leader` judges that.
     pub has_contact: bool,
     pub revision: i64,

@@ -186,7 +186,7 @@ impl ActiveFaults {
     }
 
     /// The number of faults of a running member. A graceful stop counts as one.
-    pub(super) fn faults_of(&self, node: u32) -> Option<u32> {
+    pub(in crate::check) fn faults_of(&self, node: u32) -> Option<u32> {
         let faults = self.nodes.get(&node).copied().unwrap_or(0) + u32::from(self.stopping.contains(&node));
         self.running.contains(&node).then_some(faults)
     }

@@ -1,8 +1,9 @@
-//! Requests without a response: `cluster:response-time`, `lease:keep-alive-answered`, `lock:handed-on` and
-//! `election:observers-informed`.
+//! Requests without a response: `cluster:response-time`, `cluster:definite-answer`, `lease:keep-alive-answered`,
+//! `lock:handed-on` and `election:observers-informed`.
 
 use std::collections::BTreeMap;
 
+use super::definite_answer::{Doubts, Overtaken};
 use super::limits::{DEADLINE_NS, HAND_OVER_NS, RESPONSE_NS};
 use super::{ActiveFaults, AwaitedItems};
 use crate::check::history::History;
@@ -14,6 +15,8 @@ use crate::check::{election, lock};
 pub const RANGE: &str = "a range";
 /// Longest time between two writes of a member that serves without a gap.
 const GAP_NS: u64 = 1_000_000_000;
+/// Time after which a request counts as late.
+const LATE_NS: u64 = 300_000_000;
 
 /// What a client waits for.
 #[derive(Clone, Debug)]
@@ -48,6 +51,8 @@ struct OpenRequest {
     awaited: Awaited,
     /// The first and the last end of later writes at the same member that have succeeded without a gap.
     overtaken_ns: Option<(u64, u64)>,
+    /// Those of them that were sent one after the other.
+    overtaken: Overtaken,
     /// The first check after the client has given up.
     given_up_ns: Option<u64>,
 }
@@ -68,6 +73,7 @@ pub struct Requests {
     last: RequestNumber,
     /// Requests whose response is due, each with a revision that tells two waits of one request apart.
     due: AwaitedItems<(RequestNumber, i64)>,
+    pub(in crate::check) doubts: Doubts,
 }
 
 impl Requests {
@@ -76,7 +82,15 @@ impl Requests {
         self.last += 1;
         self.open.insert(
             self.last,
-            OpenRequest { client, member, sent_ns: time_ns, awaited, overtaken_ns: None, given_up_ns: None },
+            OpenRequest {
+                client,
+                member,
+                sent_ns: time_ns,
+                awaited,
+                overtaken_ns: None,
+                overtaken: Overtaken::default(),
+                given_up_ns: None,
+            },
         );
         self.last
     }
@@ -93,9 +107,50 @@ impl Requests {
         self.open.get(&request).map(|open| open.member)
     }
 
-    /// The write `request` succeeded, so its member reaches a leader. Earlier reads at that member cannot go on waiting,
-    /// whatever faults are active.
+    /// The write `request` succeeded, so its member reaches a leader. Earlier requests at that member cannot go on
+    /// waiting, whatever faults are active.
     pub fn written(&mut self, faults: &ActiveFaults, time_ns: u64, request: RequestNumber) -> Checked {
+        self.check_overtaken_reads(faults, time_ns, request)?;
+        let Some(&OpenRequest { member, sent_ns, .. }) = self.open.get(&request) else { return Ok(()) };
+        for (_, earlier) in self.open.range_mut(..request).filter(|(_, earlier)| earlier.member == member) {
+            let is_overdue = earlier.awaited.is_prompt()
+                && earlier.overtaken.by(sent_ns, time_ns, faults.timing().delay_ns());
+            // A wrong clock stretches the pauses between attempts.
+            let is_healthy =
+                faults.is_healthy(member) && faults.node_changed_ns(member) < earlier.overtaken.first_ns;
+            let is_excused = self.doubts.excuse(member, earlier.sent_ns) || faults.has_large_values();
+            if is_overdue && is_healthy && faults.has_run_since(member, earlier.sent_ns) && !is_excused {
+                violation!(
+                    "cluster:definite-answer",
+                    "client {} waits at member {member} for {}, sent at {:.3} s, although that member has served later \
+                     writes since {:.3} s",
+                    earlier.client,
+                    earlier.awaited.describe(),
+                    earlier.sent_ns as f64 / 1e9,
+                    earlier.overtaken.first_ns as f64 / 1e9
+                );
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether a request at `member` has waited for longer than one in a calm cluster does.
+    pub(in crate::check) fn has_late(&self, faults: &ActiveFaults, time_ns: u64, member: u32) -> bool {
+        let is_late = |open: &OpenRequest| time_ns > open.sent_ns + LATE_NS + faults.timing().delay_ns();
+        !faults.has_large_values()
+            && self
+                .open
+                .values()
+                .any(|open| open.member == member && open.awaited.is_prompt() && is_late(open))
+    }
+
+    /// Neither snapshots nor versions excuse a read.
+    fn check_overtaken_reads(
+        &mut self,
+        faults: &ActiveFaults,
+        time_ns: u64,
+        request: RequestNumber,
+    ) -> Checked {
         let Some(member) = self.member_of(request) else { return Ok(()) };
         for (_, read) in self.open.range_mut(..request) {
             let is_read = matches!(read.awaited, Awaited::Response(RANGE) | Awaited::Deadline(RANGE, _));
@@ -224,6 +279,11 @@ impl Requests {
 }
 
 impl Awaited {
+    /// Whether the response depends on no other client.
+    fn is_prompt(&self) -> bool {
+        matches!(self, Awaited::Response(_) | Awaited::Deadline(..) | Awaited::KeepAlive(_))
+    }
+
     /// Whether the response is due. The number differs between two waits of one request.
     fn due(&self, history: &History, faults: &ActiveFaults) -> Option<i64> {
         match self {

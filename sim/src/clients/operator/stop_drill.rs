@@ -159,12 +159,15 @@ impl Drill {
         };
         let now = run.circumstances();
         let snapshot_ns = now.id_of(node.0).and_then(|id| now.life(id)).map_or(0, |life| life.snapshot_ns);
+        let led_at_exit = |id| now.life(id).is_some_and(|life| now.has_led_since(id, life.exited_ns));
+        let kept_leadership = run.members.len() > 1 && now.id_of(node.0).is_some_and(led_at_exit);
         let (calls, waiters) = (calls.concat(), ends.into_iter().map(waiter).collect());
         Some((
             WitnessedStop {
                 member: node.0,
                 signal_ns,
                 exit_ns,
+                kept_leadership,
                 calls,
                 waiters,
                 watch_end,

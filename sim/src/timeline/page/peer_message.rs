@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use etched::codec::frame::{self, HEAD_BYTES, Kind};
-use etched::codec::peer::{Reply, Request, decode_reply, decode_request};
+use etched::codec::peer::{Message, Reply, Request, decode_message, decode_reply};
 use etched::types::LogPosition;
 
 /// Whether a message matters to a reader.
@@ -36,9 +36,9 @@ pub fn describe(bytes: &[u8]) -> Option<(Described, usize)> {
     let described = match head.kind {
         Kind::PeerHello => plain("connects"),
         Kind::PeerWelcome => plain("accepts the connection"),
-        Kind::PeerRequest => match decode_request(&payload) {
+        Kind::PeerRequest => match decode_message(&payload) {
             Ok((number, message)) => {
-                let (weight, text) = request(&message);
+                let (weight, text) = any_request(message);
                 Described { text, weight, number: Some((number, false)) }
             }
             Err(_) => plain("a long request"),
@@ -53,6 +53,19 @@ pub fn describe(bytes: &[u8]) -> Option<(Described, usize)> {
         kind => plain(&format!("{kind:?}")),
     };
     Some((described, length))
+}
+
+fn any_request(message: Message) -> (Weight, String) {
+    match message {
+        Message::Request(plain) => request(&plain),
+        Message::Forward(_, proposals) => request(&Request::Forward(proposals)),
+        Message::ChangeMembers(_, change) => request(&Request::ChangeMembers(change)),
+        Message::Void(_) => {
+            (Weight::Notable, "asks where the log ends, and voids its earlier proposals".to_string())
+        }
+        Message::Callback(_) => (Weight::Notable, "calls back".to_string()),
+        _ => request(&Request::Ping),
+    }
 }
 
 fn request(request: &Request) -> (Weight, String) {
@@ -72,7 +85,7 @@ fn request(request: &Request) -> (Weight, String) {
         },
         Request::Vote { vote, last, transfer, pre } => {
             let kind = if *pre { "pre-vote" } else { "vote" };
-            let why = if *transfer { ", asked by the leader" } else { "" };
+            let why = if *transfer { ", in spite of the old leader" } else { "" };
             (Notable, format!("asks for a {kind} in term {}, log ends at {}{why}", vote.term, index(last)))
         }
         Request::TransferLeader { .. } => (Notable, "hands the leadership over".to_string()),

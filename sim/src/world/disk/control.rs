@@ -21,6 +21,8 @@ pub struct DiskFaults {
     pub stall_ppm: u32,
     /// Length of a stall.
     pub stall_ns: u64,
+    /// Whether asynchronous operations wait until this is false again.
+    pub is_hung: bool,
     /// Writes beyond this many bytes fail: the disk is full.
     pub capacity_bytes: Option<u64>,
 }
@@ -34,6 +36,7 @@ impl Default for DiskFaults {
             sync_error_ppm: 0,
             stall_ppm: 0,
             stall_ns: 0,
+            is_hung: false,
             capacity_bytes: None,
         }
     }
@@ -70,6 +73,15 @@ impl DiskControl {
     /// Replaces delays and faults.
     pub fn set_faults(&self, faults: DiskFaults) {
         self.disk.medium().faults = faults;
+    }
+
+    /// Lets operations hang until the faults end or change.
+    pub fn hang(&self) {
+        self.disk.medium().faults.is_hung = true;
+    }
+
+    pub fn is_hung(&self) -> bool {
+        self.disk.medium().faults.is_hung
     }
 
     /// Cuts the machine's power after `operations` more operations have begun.

@@ -58,7 +58,7 @@ impl SimDisk {
     /// Waits for the delay of an operation on names, then begins it.
     async fn step(&self, what: &str, path: &str) -> io::Result<()> {
         let (ns, failed) = self.disk.delay(&self.world, self.owner, false)?;
-        self.world.sleep_true(ns).await;
+        self.disk.wait(&self.world, ns).await;
         self.disk.begin(&self.world, self.owner, what, path)?;
         failed.map_or(Ok(()), Err)
     }
@@ -77,7 +77,7 @@ impl SimDisk {
 impl OpenFile {
     async fn step(&self, what: &str, sync: bool) -> io::Result<()> {
         let (ns, failed) = self.disk.delay(&self.world, self.owner, sync)?;
-        self.world.sleep_true(ns).await;
+        self.disk.wait(&self.world, ns).await;
         self.disk.begin(&self.world, self.owner, what, &self.path)?;
         self.fails(sync, failed)
     }

@@ -155,6 +155,14 @@ impl DiskNode {
         Ok(())
     }
 
+    /// Waits for the delay of an operation, and for as long as the disk hangs.
+    async fn wait(&self, world: &Arc<WorldState>, ns: u64) {
+        world.sleep_true(ns).await;
+        while self.medium().faults.is_hung {
+            world.sleep_true(50_000_000).await;
+        }
+    }
+
     /// Draws the delay of an operation and its error, if it fails. An ended process draws nothing, so that
     /// its remaining handles do not change the delays and errors of the next process.
     fn delay(

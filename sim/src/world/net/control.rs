@@ -63,10 +63,28 @@ impl NetControl {
         });
     }
 
+    /// Resets the connections that the machines `from` have dialled to `to`, and refuses new ones. Does nothing and returns
+    /// false while any are refused.
+    pub fn refuse(&self, from: &[NodeId], to: NodeId) -> bool {
+        if self.world.net().links.iter().flatten().any(|link| link.refused) {
+            return false;
+        }
+        for from in from {
+            self.fault("refuse", &[&[*from], &[to]], |net| net.link(from.0, to.0).refused = true);
+            self.reset(*from, to, false);
+        }
+        true
+    }
+
+    /// Ends [`NetControl::refuse`].
+    pub fn stop_refusing(&self) {
+        self.fault("stop refusing", &[], |net| each_link(net, |link| link.refused = false));
+    }
+
     /// Opens every link.
     pub fn heal(&self) {
         self.fault("heal", &[], |net| {
-            net.links.iter_mut().flatten().for_each(|link| link.blocked = false);
+            net.links.iter_mut().flatten().for_each(|link| (link.blocked, link.refused) = (false, false));
         });
         self.revive();
     }
@@ -139,12 +157,17 @@ impl NetControl {
 
     /// Resets every connection between two machines, at both ends, at once. Returns their number.
     pub fn reset_connections(&self, a: NodeId, b: NodeId) -> usize {
+        self.reset(a, b, true)
+    }
+
+    /// Resets the connections that `a` has dialled to `b`, and with `is_mutual` those that `b` has dialled to `a`.
+    fn reset(&self, a: NodeId, b: NodeId, is_mutual: bool) -> usize {
         with_effects(&self.world, |net, _, effects| {
             let mut count = 0;
             for slot in 0..net.conns.len() {
                 let Some(conn) = net.conns[slot].as_deref_mut() else { continue };
                 let ends = (conn.ends[0].node, conn.ends[1].node);
-                if ends != (a.0, b.0) && ends != (b.0, a.0) {
+                if ends != (a.0, b.0) && (ends != (b.0, a.0) || !is_mutual) {
                     continue;
                 }
                 count += 1;

@@ -76,7 +76,8 @@ impl SimNet {
             if lost || !net.open(to, from) || net.link(to, from).loses_attempt() {
                 return SynResult::Lost;
             }
-            let Some(listener) = net.listeners.get(&(to, port)) else {
+            let is_refused = net.link(from, to).refused;
+            let Some(listener) = net.listeners.get(&(to, port)).filter(|_| !is_refused) else {
                 effects.traced.push((to, EventKind::Connection, [u64::from(from), u64::from(port), 0, 0]));
                 return SynResult::Refused;
             };

@@ -6,6 +6,8 @@ use crate::world::rng::{Latency, RandomStream};
 pub(super) struct Link {
     pub(super) latency: Latency,
     pub(super) blocked: bool,
+    /// Whether SYNs are answered with a reset.
+    pub(super) refused: bool,
     /// Chance that a SYN or its acknowledgement is lost.
     pub(super) connect_loss_ppm: u32,
     /// Bandwidth; `None` if it is not limited.
@@ -23,6 +25,7 @@ impl Link {
         Link {
             latency: if from == to { LOOPBACK } else { latency },
             blocked: false,
+            refused: false,
             connect_loss_ppm: 0,
             bytes_per_second: None,
             sent_at: 0,

@@ -7,7 +7,7 @@ use http::{Response, StatusCode};
 use http_body_util::Full;
 
 use super::{PLAIN_TEXT, parameters, respond};
-use crate::node::{DIVERGED, Node};
+use crate::node::{DIVERGED, Node, STALLED};
 use crate::runtime::Runtime;
 use crate::types::AlarmKind;
 
@@ -18,6 +18,8 @@ enum Check {
     SerializableRead,
     LinearizableRead,
     NonLearner,
+    /// Passes unless the log waits for a disk that hangs. etcd has no such check.
+    LogSync,
 }
 
 /// The checks of one path, in the order of the response.
@@ -31,7 +33,13 @@ const GROUPS: [Checks; 2] = [
     Checks { kind: "livez", checks: &[Check::SerializableRead] },
     Checks {
         kind: "readyz",
-        checks: &[Check::DataCorruption, Check::SerializableRead, Check::LinearizableRead, Check::NonLearner],
+        checks: &[
+            Check::DataCorruption,
+            Check::SerializableRead,
+            Check::LinearizableRead,
+            Check::NonLearner,
+            Check::LogSync,
+        ],
     },
 ];
 
@@ -42,6 +50,7 @@ impl Check {
             Check::SerializableRead => "serializable_read",
             Check::LinearizableRead => "linearizable_read",
             Check::NonLearner => "non_learner",
+            Check::LogSync => "log_sync",
         }
     }
 
@@ -59,6 +68,8 @@ impl Check {
             Check::LinearizableRead => node.check_linearizable_reads().await.map_err(|error| error.text()),
             Check::NonLearner if node.is_learner() => Err("not supported for learner"),
             Check::NonLearner => Ok(()),
+            Check::LogSync if node.is_stalled() => Err(STALLED),
+            Check::LogSync => Ok(()),
         }
     }
 }
@@ -112,7 +123,8 @@ mod tests {
     #[test]
     fn paths_name_all_checks_or_one() {
         let names = |path| find(path).map(|found| found.checks.iter().map(|check| check.name()).collect());
-        let all = vec!["data_corruption", "serializable_read", "linearizable_read", "non_learner"];
+        let all =
+            vec!["data_corruption", "serializable_read", "linearizable_read", "non_learner", "log_sync"];
         assert_eq!(names("/readyz"), Some(all));
         assert_eq!(names("/livez"), Some(vec!["serializable_read"]));
         assert_eq!(names("/readyz/non_learner"), Some(vec!["non_learner"]));

@@ -5,11 +5,11 @@ use http::{Response, StatusCode};
 use http_body_util::Full;
 
 use super::{PLAIN_TEXT, parameters, respond};
-use crate::node::{DIVERGED, Node};
+use crate::node::{DIVERGED, Node, STALLED};
 use crate::runtime::Runtime;
 use crate::types::AlarmKind;
 
-/// Healthy if there is no alarm, the member knows a leader and a linearizable read works. With `serializable=true` a
+/// Healthy if there is no alarm, the disk responds, the member knows a leader and a linearizable read works. With `serializable=true` a
 /// member without an alarm is healthy if it responds at all. `exclude=NOSPACE` ignores that alarm.
 pub async fn serve<R: Runtime>(node: &Node<R>, query: &str) -> Response<Full<Bytes>> {
     let is_local =
@@ -42,6 +42,9 @@ fn reason_of(kind: AlarmKind) -> &'static str {
 }
 
 async fn fault<R: Runtime>(node: &Node<R>) -> Option<String> {
+    if node.is_stalled() {
+        return Some(STALLED.to_owned());
+    }
     if !node.has_leader() {
         return Some("RAFT NO LEADER".to_owned());
     }

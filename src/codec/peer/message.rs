@@ -1,0 +1,58 @@
+//! What a link carries besides replies: the requests of protocol 1, and the additions of protocol 2.
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use super::{ALL_MESSAGES, Hello, Request};
+
+/// The condition under which a leader appends a forwarded proposal: it leads in `term`, and the ticket is not void.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Ticket {
+    /// The term for which the proposal is sent.
+    pub(crate) term: u64,
+    /// Random id of the sending process.
+    pub(crate) sender: u64,
+    /// Grows whenever the sender voids a ticket.
+    pub(crate) epoch: u64,
+}
+
+/// A message to another member. Each gets one reply, except [`Message::Callback`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Message {
+    /// A request that every version understands.
+    Request(Request),
+    /// [`Request::Forward`] under a ticket.
+    Forward(Ticket, Vec<Bytes>),
+    /// [`Request::ChangeMembers`] under a ticket.
+    ChangeMembers(Ticket, Bytes),
+    /// Voids this ticket and the sender's earlier ones. The reply is a read index that covers all their proposals.
+    Void(Ticket),
+    /// [`Request::Ping`], but the reply is a failure if the receiver cannot dial the sender and needs callbacks.
+    Probe,
+    /// In place of a hello: the sender has dialled for the receiver, which continues as if it had dialled itself.
+    Callback(Hello),
+}
+
+impl Message {
+    /// Whether it only checks that the receiver is alive.
+    pub(crate) fn is_ping(&self) -> bool {
+        matches!(self, Message::Probe | Message::Request(Request::Ping))
+    }
+
+    /// The message for a connection with `protocol`. `None` if the receiver could not honour it.
+    pub(crate) fn within(self, protocol: u32) -> Option<Message> {
+        match self {
+            _ if protocol >= ALL_MESSAGES => Some(self),
+            Message::Request(_) => Some(self),
+            Message::Probe => Some(Request::Ping.into()),
+            _ => None,
+        }
+    }
+}
+
+impl From<Request> for Message {
+    fn from(request: Request) -> Self {
+        Message::Request(request)
+    }
+}

@@ -1,0 +1,96 @@
+//! Opens the connection of a link: a dial or a callback, then the handshake.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::io::{AsyncWriteExt, ReadHalf, WriteHalf};
+
+use super::frames::FrameReader;
+use super::roster::Roster;
+use super::{HANDSHAKE_TIMEOUT, LocalMember};
+use crate::codec::frame::Kind;
+use crate::codec::peer::{self, EndReason, Purpose, Welcome};
+use crate::runtime::{Runtime, timeout};
+use crate::tls::{SecureNet, SecureStream};
+
+/// The way from the member `local` to the member `to`.
+pub(super) struct Route<R: Runtime> {
+    pub net: SecureNet<R>,
+    pub address: String,
+    pub local: LocalMember,
+    pub to: u64,
+    pub purpose: Purpose,
+    pub roster: Arc<Roster<R>>,
+}
+
+/// A connection that the other member has accepted.
+pub(super) struct Welcomed<R: Runtime> {
+    pub reader: FrameReader<ReadHalf<SecureStream<R>>>,
+    pub writer: WriteHalf<SecureStream<R>>,
+    /// Time that the handshake took.
+    pub round_trip: Duration,
+    /// Newest level of the state machine that the other member supports.
+    pub newest_level: u32,
+    pub protocol: u32,
+}
+
+impl<R: Runtime> Route<R> {
+    /// Dials, or else takes a callback. Errors: that of the dial.
+    pub async fn open(&self) -> io::Result<Welcomed<R>> {
+        let dial = async {
+            self.greet(self.net.dial_within(&self.address, self.local.connect_timeout).await?).await
+        };
+        let error = match timeout::<R, _>(HANDSHAKE_TIMEOUT, dial).await {
+            Some(Ok(welcomed)) => {
+                self.roster.callbacks.dial_succeeded(self.to);
+                return Ok(welcomed);
+            }
+            Some(Err(error)) => error,
+            None => io::Error::new(io::ErrorKind::TimedOut, "the handshake timed out"),
+        };
+        let Some(callback) = self.roster.callbacks.dial_failed(self.to) else { return Err(error) };
+        let Some(Ok(welcomed)) = timeout::<R, _>(HANDSHAKE_TIMEOUT, self.greet(callback)).await else {
+            return Err(error);
+        };
+        sometimes!("a link uses a callback");
+        let (to, address) = (format!("{:x}", self.to), &self.address);
+        tracing::warn!(to, address, error = %error, "cannot dial peer; using a connection that it has opened");
+        Ok(welcomed)
+    }
+
+    async fn greet(&self, stream: SecureStream<R>) -> io::Result<Welcomed<R>> {
+        let (reader, mut writer) = tokio::io::split(stream);
+        let (own, theirs) = (self.roster.own_directory(), self.roster.directory(self.to).await);
+        let hello = self.local.hello(own, self.to, theirs, self.purpose);
+        let greeted = R::now();
+        writer.write_all(&peer::encode_hello(&hello)).await?;
+        writer.flush().await?;
+        sometimes!("a member sends its hello to a peer");
+        let mut reader = FrameReader::new(reader);
+        let invalid = |reason: String| io::Error::new(io::ErrorKind::InvalidData, reason);
+        let (kind, payload) = reader.next().await?;
+        if kind != Kind::PeerWelcome {
+            return Err(invalid(format!("expected a welcome, received a {kind:?} frame")));
+        }
+        let (welcome, protocol) =
+            peer::decode_welcome_to(&payload).map_err(|error| invalid(error.to_string()))?;
+        let newest_level = match welcome {
+            Welcome::Accepted { directory, level, .. } => {
+                let checked = self.roster.check_directory(self.to, directory).await;
+                checked.map_err(|refused| io::Error::new(io::ErrorKind::PermissionDenied, refused.reason))?;
+                level.1
+            }
+            Welcome::Refused { end, reason } => {
+                // The other member may have read the hello late, and miss entries that have arrived here since.
+                let is_current = self.roster.own_directory() == own
+                    || end == Some(EndReason::Removed)
+                    || mutant!(OldHelloCounts);
+                sometimes!("a member is refused for an old hello", end.is_some() && !is_current);
+                end.into_iter().filter(|_| is_current).for_each(|reason| self.roster.end(reason));
+                return Err(io::Error::new(io::ErrorKind::PermissionDenied, reason));
+            }
+        };
+        Ok(Welcomed { reader, writer, round_trip: R::now() - greeted, newest_level, protocol })
+    }
+}

@@ -1,0 +1,55 @@
+//! Notices a disk that hangs. The others commit without this member, so nothing else would tell.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::RaftMember;
+use crate::runtime::{Runtime, lock};
+
+/// An operation of the log hangs after this many election timeouts, and no sooner than [`MIN_LIMIT`].
+const ELECTION_TIMEOUTS: u32 = 3;
+const MIN_LIMIT: Duration = Duration::from_secs(3);
+/// Looks at the log within that time. Counting them leaves out the time for which the process was paused.
+const LOOKS: u32 = 6;
+/// Looks between two lines in the log.
+const LOOKS_PER_REPORT: u32 = 20;
+
+impl<R: Runtime> RaftMember<R> {
+    /// Whether the log waits for a disk that hangs.
+    pub fn is_stalled(&self) -> bool {
+        let stalled = *lock(&self.stalled_since);
+        stalled.is_some() && stalled == self.wal.waits_since()
+    }
+
+    /// Reports a disk that hangs, and gives leadership away. Runs until its task is dropped.
+    pub async fn watch_disk(self: Arc<Self>) {
+        let limit = MIN_LIMIT.max(self.leadership.election_timeout * ELECTION_TIMEOUTS);
+        let (mut seen, mut looks) = (None, 0);
+        loop {
+            R::sleep(limit / LOOKS).await;
+            let pending = self.wal.waits_since();
+            if std::mem::replace(&mut seen, pending) != pending {
+                if looks >= LOOKS {
+                    tracing::info!("the disk responds again");
+                }
+                looks = 0;
+            }
+            let Some(since) = pending else { continue };
+            looks += 1;
+            if looks < LOOKS || mutant!(HungDiskUnnoticed) {
+                continue;
+            }
+            *lock(&self.stalled_since) = pending;
+            if (looks - LOOKS).is_multiple_of(LOOKS_PER_REPORT) {
+                let pending_ms = (R::now() - since).as_millis();
+                tracing::error!(
+                    pending_ms,
+                    "a sync of the log hangs, so this member stores nothing; check its disk"
+                );
+                sometimes!("a leader's disk hangs", self.leadership.is_leader());
+                // openraft may wait for the disk itself. It then sends no heartbeats, and the others elect a leader.
+                self.begin_transfer().await;
+            }
+        }
+    }
+}
