@@ -33,6 +33,9 @@ pub(super) struct Welcomed<R: Runtime> {
     /// Newest level of the state machine that the other member supports.
     pub newest_level: u32,
     pub protocol: u32,
+    /// Number of starts of the other member.
+    pub incarnation: u64,
+    pub is_callback: bool,
 }
 
 impl<R: Runtime> Route<R> {
@@ -56,7 +59,7 @@ impl<R: Runtime> Route<R> {
         sometimes!("a link uses a callback");
         let (to, address) = (format!("{:x}", self.to), &self.address);
         tracing::warn!(to, address, error = %error, "cannot dial peer; using a connection that it has opened");
-        Ok(welcomed)
+        Ok(Welcomed { is_callback: true, ..welcomed })
     }
 
     async fn greet(&self, stream: SecureStream<R>) -> io::Result<Welcomed<R>> {
@@ -75,11 +78,11 @@ impl<R: Runtime> Route<R> {
         }
         let (welcome, protocol) =
             peer::decode_welcome_to(&payload).map_err(|error| invalid(error.to_string()))?;
-        let newest_level = match welcome {
-            Welcome::Accepted { directory, level, .. } => {
+        let (newest_level, incarnation) = match welcome {
+            Welcome::Accepted { directory, level, incarnation } => {
                 let checked = self.roster.check_directory(self.to, directory).await;
                 checked.map_err(|refused| io::Error::new(io::ErrorKind::PermissionDenied, refused.reason))?;
-                level.1
+                (level.1, incarnation)
             }
             Welcome::Refused { end, reason } => {
                 // The other member may have read the hello late, and miss entries that have arrived here since.
@@ -91,6 +94,7 @@ impl<R: Runtime> Route<R> {
                 return Err(io::Error::new(io::ErrorKind::PermissionDenied, reason));
             }
         };
-        Ok(Welcomed { reader, writer, round_trip: R::now() - greeted, newest_level, protocol })
+        let round_trip = R::now() - greeted;
+        Ok(Welcomed { reader, writer, round_trip, newest_level, protocol, incarnation, is_callback: false })
     }
 }

@@ -55,6 +55,10 @@ pub(in crate::raft) struct Connected {
     pub newest_level: u32,
     /// The peer protocol that both have agreed on.
     pub protocol: u32,
+    /// Number of starts of the other member.
+    pub incarnation: u64,
+    /// Whether the other member has dialled.
+    pub is_callback: bool,
 }
 
 impl Link {
@@ -203,10 +207,11 @@ impl<R: Runtime> Dialer<R> {
 
     /// Begins to read the replies of a new connection.
     fn start(&self, welcomed: Welcomed<R>) -> Connection<R> {
-        let Welcomed { reader, writer, round_trip, newest_level, protocol } = welcomed;
+        let Welcomed { reader, writer, round_trip, newest_level, protocol, incarnation, is_callback } =
+            welcomed;
         let (pace, unanswered) = (Pace::new(round_trip), SharedUnanswered::default());
         lock(&unanswered).last_reply = R::now();
-        let connected = Connected { since: R::now(), newest_level, protocol };
+        let connected = Connected { since: R::now(), newest_level, protocol, incarnation, is_callback };
         *lock(&self.connected) = Some((connected, unanswered.clone()));
         let traffic = self.traffic.clone();
         let task = R::spawn("peer replies", read_replies::<R>(reader, unanswered.clone(), traffic.clone()));

@@ -11,7 +11,7 @@ use futures_util::stream::FuturesUnordered;
 use tokio::io::AsyncWriteExt;
 
 use super::accept::{RequestHandler, serve_connection};
-use super::{HANDSHAKE_TIMEOUT, LINKS_PER_MEMBER, Peers};
+use super::{Connected, HANDSHAKE_TIMEOUT, LINKS_PER_MEMBER, Peers};
 use crate::codec::peer::{self, Message, Purpose, Reply};
 use crate::runtime::connections::Usage;
 use crate::runtime::{Runtime, lock, timeout};
@@ -33,9 +33,18 @@ impl<R: Runtime> Peers<R> {
             self.roster.accepted.end_removed(|member| self.roster.is_removed(member));
             self.roster.callbacks.expire();
             for member in ids.into_iter().filter(|id| *id != self.local.member_id) {
+                self.close_outdated_callbacks(member);
                 probes.push(self.probe(member, &handler));
             }
         }
+    }
+
+    /// Closes the links on callbacks of an earlier process of `member`. After a power cut nothing else would end them.
+    fn close_outdated_callbacks(&self, member: u64) {
+        let Some(newest) = self.connected(member) else { return };
+        let is_outdated = |it: Connected| it.is_callback && it.incarnation < newest.incarnation;
+        lock(&self.links)
+            .retain(|(to, _), (_, link)| *to != member || !link.connected().is_some_and(is_outdated));
     }
 
     /// Completes when the callbacks that it has opened end.
