@@ -32,6 +32,13 @@ groups:
           severity: critical
         annotations:
           summary: "The data of {{ $labels.instance }} differs from that of the other members. It serves no clients; replace it."
+      - alert: EtchedDiskHangs
+        expr: etched_disk_wal_pending_sync_seconds > 10
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }}: a sync of the log has hung for {{ $value }} s."
+          description: The member is no part of any quorum. Do not stop another one.
       - alert: EtchedStageSlow
         expr: histogram_quantile(0.99, rate(etched_request_stage_seconds_bucket[5m])) > 0.5
         for: 10m
