@@ -11,10 +11,10 @@ const DUPLICATE_ID: &str = "mvcc: duplicate watch ID provided on the WatchStream
 const COMPACTED: &str = "etcdserver: mvcc: required revision has been compacted";
 
 impl WatchContext<'_> {
-    pub(super) fn check_cancel(&self, response: &pb::WatchResponse, is_requested: bool) -> Checked {
+    pub(super) fn check_cancel(&self, response: &pb::WatchResponse) -> Checked {
         let (name, next, compacted) = (self.name, self.watch.next, response.compact_revision);
         let newest = self.model.compact_revision();
-        if compacted == 0 && !is_requested {
+        if compacted == 0 && !self.watch.is_cancel_requested {
             violation!("watch:cancel", "{name}: cancelled without a request or a compaction");
         }
         if compacted != 0 && (compacted > newest || next >= compacted) {

@@ -19,7 +19,7 @@ mod resumable;
 mod silence;
 mod unique;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 
 use etched_proto::etcdserverpb as pb;
 use etched_proto::mvccpb::Event;
@@ -34,21 +34,29 @@ const DELETE: i32 = 1;
 #[derive(Debug, Default)]
 struct Stream {
     /// Create requests without a response, in order.
-    pending: VecDeque<pb::WatchCreateRequest>,
+    pending: VecDeque<PendingCreate>,
     watches: BTreeMap<i64, Watch>,
     /// The first watch id that the member has not chosen yet.
     next_id: i64,
-    /// Watches that the client has requested to cancel.
-    cancels: BTreeSet<i64>,
     /// Watch id and header revision of a response that lacks fragments.
     unfinished: Option<(i64, i64)>,
     waits: StreamWaits,
+}
+
+/// A create request without a response.
+#[derive(Debug)]
+struct PendingCreate {
+    create: pb::WatchCreateRequest,
+    /// The ids in the cancel requests that were sent after it.
+    cancels: Vec<i64>,
 }
 
 /// One watch of a stream.
 #[derive(Debug)]
 struct Watch {
     create: pb::WatchCreateRequest,
+    /// Whether the client has requested to cancel it.
+    is_cancel_requested: bool,
     start: i64,
     /// Whether the start revision was in the future when the watch was created.
     started_in_future: bool,
@@ -84,14 +92,17 @@ impl Watches {
     /// A client sends a create request on `stream`.
     pub fn create(&mut self, stream: u64, create: pb::WatchCreateRequest) {
         let stream = self.streams.entry(stream).or_default();
-        stream.pending.push_back(create);
+        stream.pending.push_back(PendingCreate { create, cancels: Vec::new() });
         stream.waits.progress = None;
     }
 
     /// A client requests to cancel a watch.
     pub fn cancel(&mut self, stream: u64, watch_id: i64) {
         let stream = self.streams.entry(stream).or_default();
-        stream.cancels.insert(watch_id);
+        if let Some(watch) = stream.watches.get_mut(&watch_id) {
+            watch.is_cancel_requested = true;
+        }
+        stream.pending.iter_mut().for_each(|pending| pending.cancels.push(watch_id));
         stream.waits.progress = None;
     }
 
@@ -160,7 +171,7 @@ fn name(stream: u64, id: i64) -> String {
 
 impl Stream {
     fn created(&mut self, stream: u64, response: &pb::WatchResponse, revision: i64) -> Checked {
-        let Some(create) = self.pending.pop_front() else { return Ok(()) };
+        let Some(PendingCreate { create, cancels }) = self.pending.pop_front() else { return Ok(()) };
         self.waits.created += 1;
         if response.canceled {
             return self.check_refused(stream, &create, response);
@@ -170,6 +181,7 @@ impl Stream {
         let started_in_future = create.start_revision > revision;
         let watch = Watch {
             create,
+            is_cancel_requested: cancels.contains(&response.watch_id),
             start,
             started_in_future,
             next: start,
@@ -179,17 +191,15 @@ impl Stream {
             examined: start,
             fragments_so_far: Vec::new(),
         };
-        self.cancels.remove(&response.watch_id);
         self.watches.insert(response.watch_id, watch);
         Ok(())
     }
 
     fn canceled(&mut self, model: &Model, stream: u64, response: &pb::WatchResponse) -> Checked {
-        let is_requested = self.cancels.remove(&response.watch_id);
         self.waits.progress = None;
         let Some(watch) = self.watches.remove(&response.watch_id) else { return Ok(()) };
         let name = name(stream, response.watch_id);
-        WatchContext { model, name: &name, watch: &watch }.check_cancel(response, is_requested)
+        WatchContext { model, name: &name, watch: &watch }.check_cancel(response)
     }
 }
 

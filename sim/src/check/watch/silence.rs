@@ -57,9 +57,8 @@ impl Watches {
     /// A client requests progress. Members respond only if all watches are current (etcd:W19).
     pub fn request_progress(&mut self, model: &Model, stream: u64) {
         let Some(stream) = self.streams.get_mut(&stream) else { return };
-        let (cancels, watches) = (&stream.cancels, &mut stream.watches);
         let is_current = stream.pending.is_empty()
-            && watches.iter_mut().all(|(id, watch)| !cancels.contains(id) && watch.is_current(model));
+            && stream.watches.values_mut().all(|watch| !watch.is_cancel_requested && watch.is_current(model));
         let revision = model.revision();
         stream.waits.progress = (is_current && !stream.watches.is_empty()).then_some(revision);
     }
@@ -133,7 +132,7 @@ impl Stream {
             awaited.push(Awaited::Created(self.waits.created));
         }
         for (id, watch) in &mut self.watches {
-            if self.cancels.contains(id) {
+            if watch.is_cancel_requested {
                 awaited.push(Awaited::Canceled(*id));
             } else if let Some(revision) = watch.first_missing(model) {
                 awaited.push(Awaited::Event(*id, revision));

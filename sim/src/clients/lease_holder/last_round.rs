@@ -53,7 +53,8 @@ impl LeaseHolder {
 
     /// Whether the client got the lock.
     async fn hold_lock_once(&mut self) -> bool {
-        let Some((id, ttl)) = self.grant().await else { return false };
+        // Another client could revoke an id that it has had, and pass the lock to the request without a lease.
+        let Some((id, ttl)) = self.grant_as(0).await else { return false };
         let Some((_, response)) = self.acquire_lock(LOCKS[0], id, ttl.cast_unsigned() * 1000).await else {
             return false;
         };

@@ -85,6 +85,11 @@ impl LeaseHolder {
             4 => *self.random.pick(&[i64::MIN, i64::MAX, i64::from(u32::MAX)]).unwrap_or(&1),
             _ => 0,
         };
+        self.grant_as(id).await
+    }
+
+    /// The same with the given id, or with one that the member picks for 0.
+    async fn grant_as(&mut self, id: i64) -> Option<(i64, i64)> {
         let ttl = *self.random.pick(&TTLS_S).unwrap_or(&2);
         match self.call(Request::LeaseGrant(pb::LeaseGrantRequest { id, ttl })).await? {
             Response::LeaseGrant(response) => Some((response.id, response.ttl)),
