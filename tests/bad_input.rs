@@ -45,7 +45,7 @@ type Case = (&'static [&'static str], &'static [(&'static str, &'static str)], &
 #[test]
 fn invalid_flags_are_named() {
     let folder = TempDir::new("words");
-    let cases: [Case; 22] = [
+    let cases: [Case; 21] = [
         (&["--nmae=x"], &[], &["--nmae", "did you mean --name"]),
         (&["---name=x"], &[], &["unknown flag"]),
         (&["-"], &[], &["unexpected argument"]),
@@ -55,7 +55,6 @@ fn invalid_flags_are_named() {
         (&["-data-dir", "a", "b"], &[], &["unexpected argument", "b"]),
         (&["--listen-client-urls=localhost:2379"], &[], &["http://HOST:PORT"]),
         (&["--listen-client-urls", "http://127.0.0.1:70000"], &[], &["http://HOST:PORT"]),
-        (&["--listen-client-urls="], &[], &["--listen-client-urls", "http://HOST:PORT"]),
         (&["--listen-peer-urls=http://etched.example:1"], &[], &["IP address"]),
         (&["--initial-cluster=a=http://127.0.0.1:1"], &[], &["does not name this member"]),
         (&["--election-timeout=499"], &[], &["--election-timeout", "5 times"]),
@@ -64,7 +63,7 @@ fn invalid_flags_are_named() {
         (&[], &[("ETCD_LOG_FORMAT", "xml")], &["log-format", "json"]),
         (&["--unsafe-no-fsync=perhaps"], &[], &["true or false"]),
         (&["--listen-client-urls=https://127.0.0.1:0"], &[], &["--cert-file", "--auto-tls"]),
-        (&["--peer-cert-file=x"], &[], &["--peer-key-file"]),
+        (&["--peer-cert-file=x", "--listen-peer-urls=https://127.0.0.1:0"], &[], &["--peer-key-file"]),
         (&["--tls-min-version=TLS1.1"], &[], &["--tls-min-version", "TLS1.2, TLS1.3"]),
         (&["--cipher-suites=TLS_RSA_WITH_RC4_128_SHA"], &[], &["--cipher-suites", "insecure"]),
         (
@@ -117,7 +116,6 @@ fn an_unusable_data_directory_is_named() {
     std::fs::write(folder.path("file"), "x").expect("written");
     assert_error(&start_in(&folder.path("file"), &[]), 1, &["cannot use data directory", "--data-dir"]);
     assert_error(&start_in("/proc/etched", &[]), 1, &["cannot use data directory", "--data-dir"]);
-    assert_error(&start_in("", &[]), 2, &["--data-dir"]);
 }
 
 #[test]

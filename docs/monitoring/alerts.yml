@@ -18,6 +18,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: the continuous backup lacks the writes of the last {{ $value }} s."
           description: The log of the leader says why the backup cannot be reached.
+      - alert: EtchedBackupUnverified
+        expr: etched_backup_verified_age_seconds > 600
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }}: the last verified restore point is {{ $value }} s old."
+          description: The log of the leader says what is missing from the backup, or why it cannot be read.
       - alert: EtchedBudgetExhausted
         expr: etched_budget_used_bytes / etched_budget_limit_bytes > 0.9
         for: 10m

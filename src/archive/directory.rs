@@ -58,6 +58,10 @@ impl<D: Disk> Directory<D> {
 }
 
 impl<D: Disk> ObjectStore for Directory<D> {
+    fn may_be_unmounted(&self) -> bool {
+        true
+    }
+
     fn put<'a>(&'a self, name: &'a str, content: Vec<u8>) -> BoxFuture<'a, io::Result<()>> {
         Box::pin(self.put_now(name, content))
     }

@@ -18,6 +18,7 @@ mod replay;
 mod restore;
 #[cfg(test)]
 mod tests;
+mod verify;
 
 pub use directory::Directory;
 pub use key::BackupKey;
@@ -26,6 +27,7 @@ pub use object_store::ObjectStore;
 pub use objects::{Archive, End};
 pub use replay::Target;
 pub use restore::{Restored, Span, restore, status};
+pub(crate) use verify::{Loss, Saved, verify};
 
 use std::sync::Arc;
 

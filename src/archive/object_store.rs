@@ -19,4 +19,9 @@ pub trait ObjectStore: Debug + Send + Sync + 'static {
 
     /// Removes an object, or an empty folder. It may be missing.
     fn delete<'a>(&'a self, name: &'a str) -> BoxFuture<'a, io::Result<()>>;
+
+    /// Whether it looks empty, and takes objects, while the real place is out of reach.
+    fn may_be_unmounted(&self) -> bool {
+        false
+    }
 }

@@ -28,7 +28,7 @@ pub struct Restored {
     pub view: View,
     /// Id of the cluster that it is from.
     pub cluster_id: u64,
-    /// The time since when the cluster had this state, to the interval of the uploads.
+    /// The time since when the cluster had this state.
     pub time: WallTime,
     /// Whether there is newer data that cannot be restored, because its first base is not complete.
     pub lacks_newest: bool,
@@ -55,10 +55,10 @@ fn failed(error: impl Display) -> String {
 
 /// A piece of the log and its place.
 #[derive(Clone, Copy)]
-struct Piece {
-    section: Section,
-    first: u64,
-    last: u64,
+pub(super) struct Piece {
+    pub section: Section,
+    pub first: u64,
+    pub last: u64,
 }
 
 /// The state of `target`. With the backups of several clusters in one place, `cluster_id` chooses one.
@@ -255,7 +255,7 @@ async fn read_base(
 ///
 /// They are in the section of the base and later ones. If two leaders have written at the same time, some may be in an
 /// earlier one.
-async fn find_log(
+pub(super) async fn find_log(
     archive: &Archive,
     history: History,
     sections: &[Section],

@@ -23,7 +23,7 @@ fn sorted(records: impl Iterator<Item = (u64, String)>) -> Records {
 }
 
 /// As in etcd, empty fields are left out.
-fn json_of(member: &Member) -> Value {
+pub(crate) fn json_of(member: &Member) -> Value {
     let mut json = json!({ "id": member.id, "peerURLs": member.peer_urls });
     if member.is_learner {
         json["isLearner"] = true.into();

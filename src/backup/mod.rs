@@ -26,6 +26,7 @@ pub use content::Content;
 pub use etcd_log::EtcdLog;
 pub use export::Origin;
 pub use hash::Data;
+pub(crate) use members::json_of;
 pub use revision::DEFAULT_BUMP;
 pub use status::{Status, status};
 pub use stream::{SnapshotStream, StreamStep};

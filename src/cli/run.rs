@@ -4,6 +4,7 @@ use std::os::unix::process::CommandExt;
 use std::process::{Command, ExitCode};
 
 use futures_util::{Stream, stream};
+use rustix::process::Signal;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::command_line::{Printed, read_command_line};
@@ -52,6 +53,7 @@ fn start(config: Config) -> Result<(), String> {
     let runtime = runtime.map_err(|error| format!("cannot start the async runtime: {error}"))?;
     let supervised = async {
         let signals = stop_signals().map_err(|error| format!("cannot handle signals: {error}"))?;
+        ignore_unused_signals().map_err(|error| format!("cannot handle signals: {error}"))?;
         supervise(&Member::start(config), signals, |state| notifier.notify(state)).await
     };
     match runtime.block_on(supervised)? {
@@ -68,6 +70,14 @@ fn start_again() -> String {
         Err(error) => error,
     };
     format!("cannot start again: {error}; start this member with the same flags")
+}
+
+/// Go ignores these signals, so tools that rotate logs may send them to etcd.
+fn ignore_unused_signals() -> std::io::Result<()> {
+    let unused = [Signal::USR1, Signal::USR2, Signal::ALARM, Signal::IO, Signal::POWER, Signal::VTALARM];
+    // The handlers stay.
+    let mut unused = unused.into_iter().chain([Signal::XCPU, Signal::XFSZ]);
+    unused.try_for_each(|unused| signal(SignalKind::from_raw(unused.as_raw())).map(drop))
 }
 
 /// SIGTERM and SIGINT from now on.

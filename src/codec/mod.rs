@@ -25,6 +25,7 @@ pub mod snapshot;
 mod wire_types;
 
 pub use command::envelope;
+pub(crate) use command::read;
 pub use error::CodecError;
 
 use serde::{Deserialize, Serialize};

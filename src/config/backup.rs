@@ -1,26 +1,23 @@
 //! The place of a continuous backup, from its URL and the environment.
 //!
-//! `file:///PATH` is a directory. `s3://BUCKET/FOLDER` is a bucket; its service and the credentials are in the variables
-//! that AWS's tools read.
+//! `file:///PATH` is a directory. `s3://BUCKET/FOLDER`, `gs://` and `az://` are buckets (`s3/`).
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use super::urls::BACKUP_URL;
 use super::values::{FlagValues, Problems};
 use crate::archive::{BackupKey, BackupSettings, BaseLimits, Directory, ObjectStore};
-use crate::os::OsHost;
-use crate::runtime::{Machine, Runtime};
-use crate::s3::{Bucket, Credentials, Place};
-use crate::tls::FileFlag;
-
-/// The forms of a URL.
-const FORMS: &str = "file:///DIRECTORY or s3://BUCKET/FOLDER";
+use crate::node::has_seen_backup;
+use crate::os::{OsHost, OsRuntime};
+use crate::runtime::{DiskOf, Machine, Runtime};
+use crate::s3::{self, Service};
 
 /// Where a backup is.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum BackupUrl {
     Directory(PathBuf),
-    Bucket { bucket: String, prefix: String },
+    Bucket { service: Service, bucket: String, prefix: String },
 }
 
 impl BackupUrl {
@@ -31,12 +28,19 @@ impl BackupUrl {
         {
             return Ok(BackupUrl::Directory(PathBuf::from(path)));
         }
-        let (bucket, prefix) = url
-            .strip_prefix("s3://")
-            .map(|place| place.split_once('/').unwrap_or((place, "")))
-            .filter(|(bucket, _)| !bucket.is_empty())
-            .ok_or(FORMS)?;
-        Ok(BackupUrl::Bucket { bucket: bucket.to_owned(), prefix: prefix.trim_matches('/').to_owned() })
+        let at = |service: Service| Some((service, url.strip_prefix(service.scheme())?));
+        let (service, place) = Service::ALL.into_iter().find_map(at).ok_or(BACKUP_URL)?;
+        let (bucket, prefix) = place.split_once('/').unwrap_or((place, ""));
+        if bucket.is_empty()
+            || !bucket.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._:$".contains(&byte))
+        {
+            return Err(BACKUP_URL);
+        }
+        Ok(BackupUrl::Bucket {
+            service,
+            bucket: bucket.to_owned(),
+            prefix: prefix.trim_matches('/').to_owned(),
+        })
     }
 
     /// Opens the place for the member `name`. Errors: one line with the remedy.
@@ -48,35 +52,11 @@ impl BackupUrl {
                 })?;
                 Ok(Arc::new(Directory::new(disk, name)))
             }
-            BackupUrl::Bucket { bucket, prefix } => open_bucket(machine, bucket, prefix, |name| {
-                machine.variable(name).filter(|value| !value.is_empty())
-            }),
+            BackupUrl::Bucket { service, bucket, prefix } => {
+                Ok(Arc::new(s3::open(machine, *service, bucket, prefix)?))
+            }
         }
     }
-}
-
-fn open_bucket<M: Machine>(
-    machine: &M,
-    bucket: &str,
-    prefix: &str,
-    variable: impl Fn(&str) -> Option<String>,
-) -> Result<Arc<dyn ObjectStore>, String> {
-    let needed = |name: &str| {
-        variable(name).ok_or_else(|| format!("a backup in a bucket needs the environment variable {name}"))
-    };
-    let credentials = Credentials {
-        access_key: needed("AWS_ACCESS_KEY_ID")?,
-        secret_key: needed("AWS_SECRET_ACCESS_KEY")?,
-        session_token: variable("AWS_SESSION_TOKEN"),
-    };
-    let region = variable("AWS_REGION").or_else(|| variable("AWS_DEFAULT_REGION"));
-    let region = region.unwrap_or_else(|| "us-east-1".to_owned());
-    let endpoint = variable("AWS_ENDPOINT_URL_S3").or_else(|| variable("AWS_ENDPOINT_URL"));
-    let endpoint = endpoint.unwrap_or_else(|| format!("https://s3.{region}.amazonaws.com"));
-    let authorities = variable("AWS_CA_BUNDLE").map(|path| FileFlag { flag: "AWS_CA_BUNDLE", path });
-    let place = Place { endpoint, region, bucket: bucket.to_owned(), prefix: prefix.to_owned() };
-    let bucket = Bucket::<M::Runtime>::new(machine.net(), place, credentials, authorities);
-    Ok(Arc::new(bucket.map_err(|error| error.to_string())?))
 }
 
 /// Reads a key file.
@@ -106,9 +86,6 @@ impl BackupOptions {
         let path = |flag| values.given(flag).filter(|path: &&str| !path.is_empty()).map(PathBuf::from);
         let url = values.text("backup-url");
         if url.is_empty() {
-            if path("backup-key-file").is_some() {
-                problems.add("--backup-key-file has no effect without --backup-url; give both".to_owned());
-            }
             return None;
         }
         match BackupUrl::parse(url) {
@@ -128,13 +105,30 @@ impl BackupOptions {
 
     /// Opens the place for the member `name`. Errors: one line with the remedy.
     pub fn open(&self, name: &str) -> Result<BackupSettings, String> {
-        self.open_on(&OsHost, name)
+        self.settings::<OsRuntime>(self.url.open(&OsHost, name)?)
     }
 
-    pub(crate) fn open_on<M: Machine>(&self, machine: &M, name: &str) -> Result<BackupSettings, String> {
+    /// Does not create a directory in which the member with the data directory `disk` has seen a backup.
+    pub(crate) async fn open_for<M: Machine>(
+        &self,
+        machine: &M,
+        name: &str,
+        disk: &DiskOf<M>,
+    ) -> Result<BackupSettings, String> {
+        if let BackupUrl::Directory(path) = &self.url
+            && let Ok(existing) =
+                machine.directory_as_it_is(path).map(|it| Arc::new(Directory::new(it, name)))
+            && has_seen_backup(disk, &*existing).await
+        {
+            return self.settings::<M::Runtime>(existing);
+        }
+        self.settings::<M::Runtime>(self.url.open(machine, name)?)
+    }
+
+    fn settings<R: Runtime>(&self, store: Arc<dyn ObjectStore>) -> Result<BackupSettings, String> {
         Ok(BackupSettings {
-            store: self.url.open(machine, name)?,
-            key: self.key_file.as_deref().map(read_key::<M::Runtime>).transpose()?,
+            store,
+            key: self.key_file.as_deref().map(read_key::<R>).transpose()?,
             interval_ms: self.interval_ms,
             retention_ms: self.retention_ms,
             bases: self.bases,
@@ -149,21 +143,13 @@ mod tests {
     #[test]
     fn urls_are_places() {
         assert_eq!(BackupUrl::parse("file:///a/b"), Ok(BackupUrl::Directory("/a/b".into())));
-        let bucket =
-            |prefix: &str| Ok(BackupUrl::Bucket { bucket: "b".to_owned(), prefix: prefix.to_owned() });
+        let bucket = |prefix: &str| {
+            Ok(BackupUrl::Bucket { service: Service::S3, bucket: "b".to_owned(), prefix: prefix.to_owned() })
+        };
         assert_eq!(BackupUrl::parse("s3://b"), bucket(""));
         assert_eq!(BackupUrl::parse("s3://b/x/y/"), bucket("x/y"));
-        for other in ["", "/a", "file://a", "s3://", "s3:///x", "https://x"] {
-            assert_eq!(BackupUrl::parse(other), Err(FORMS));
+        for other in ["", "/a", "file://a", "s3://", "s3:///x", "gs://a b", "https://x"] {
+            assert_eq!(BackupUrl::parse(other), Err(BACKUP_URL));
         }
-    }
-
-    #[test]
-    fn a_bucket_needs_credentials() {
-        let error = open_bucket(&OsHost, "b", "", |_| None).expect_err("refused");
-        assert!(error.contains("AWS_ACCESS_KEY_ID"), "{error}");
-        let opened = open_bucket(&OsHost, "b", "x", |name| name.contains("KEY").then(|| "k".to_owned()))
-            .expect("opened");
-        assert_eq!(format!("{opened:?}"), "s3://b/x");
     }
 }

@@ -34,9 +34,9 @@ pub fn parse(text: &str) -> Option<Duration> {
     Some(Duration::from_nanos(nanoseconds))
 }
 
-/// Milliseconds, rounded down; `None` as for [`parse`].
+/// Milliseconds, rounded up; `None` as for [`parse`].
 pub fn parse_milliseconds(text: &str) -> Option<u64> {
-    u64::try_from(parse(text)?.as_millis()).ok()
+    u64::try_from(parse(text)?.as_nanos().div_ceil(1_000_000)).ok()
 }
 
 /// A decimal number times `unit`, rounded down.

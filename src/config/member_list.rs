@@ -3,6 +3,7 @@
 use super::urls;
 use super::values::FlagValues;
 use crate::node::InitialMember;
+use crate::types::stored_url;
 
 /// Reads the members. One with several URLs is listed once for each. Errors: the fault, and what is allowed.
 pub fn parse(text: &str) -> Result<Vec<InitialMember>, String> {
@@ -12,8 +13,8 @@ pub fn parse(text: &str) -> Result<Vec<InitialMember>, String> {
             return Err(format!("{part:?} is not of the form name=http://HOST:PORT"));
         };
         match members.iter_mut().find(|member| member.name == name) {
-            Some(member) => member.peer_urls.push(url.to_owned()),
-            None => members.push(InitialMember { name: name.to_owned(), peer_urls: vec![url.to_owned()] }),
+            Some(member) => member.peer_urls.push(stored_url(url)),
+            None => members.push(InitialMember { name: name.to_owned(), peer_urls: vec![stored_url(url)] }),
         }
     }
     if members.is_empty() { Err("give it as name=http://HOST:PORT,...".to_owned()) } else { Ok(members) }

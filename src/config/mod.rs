@@ -10,6 +10,7 @@ pub mod flags;
 pub mod log;
 pub mod member_list;
 pub mod options;
+pub mod spans;
 pub mod tls;
-mod urls;
+pub mod urls;
 pub mod values;

@@ -3,11 +3,14 @@
 use std::io::ErrorKind;
 use std::path::Path;
 
+use super::urls;
 use super::values::{FlagValues, Problems};
 use crate::runtime::{Machine, Runtime};
 use crate::tls::{
     CertificateFiles, FileFlag, TlsSettings, TlsVersion, check_cipher_suite, is_insecure_suite, self_signed,
+    server_name,
 };
+use crate::types::Url;
 
 /// The flags of one side.
 struct Names {
@@ -93,7 +96,11 @@ fn settings(
     problems: &mut Problems,
 ) -> TlsSettings {
     let common = common(values, problems);
-    let certificate = certificate(values, names.certificate);
+    // As in etcd, half a pair is a problem only where it is needed.
+    let is_needed = urls::has_tls(addresses);
+    let pair =
+        |flags| certificate(values, flags).or_else(|fault| if is_needed { Err(fault) } else { Ok(None) });
+    let certificate = pair(names.certificate);
     if certificate == Ok(None) && values.is_on(names.auto) {
         // As in etcd, an automatic certificate replaces the other settings of its side.
         let [certificate, key] =
@@ -102,7 +109,7 @@ fn settings(
         let certificate = Some(CertificateFiles { certificate: file(certificate), key: file(key) });
         return TlsSettings { certificate, accepts_any_server: true, ..common };
     }
-    if certificate == Ok(None) && addresses.iter().any(|address| address.starts_with("https")) {
+    if certificate == Ok(None) && is_needed {
         let ([certificate, key], urls, auto) = (names.certificate, names.urls, names.auto);
         problems.add(format!(
             "--{urls} has an https URL, which needs a certificate; give --{certificate} and --{key}, or --{auto}"
@@ -114,7 +121,7 @@ fn settings(
         problems
             .add(format!("--{allowed_names} and --{allowed_hosts} exclude each other; remove one of them"));
     }
-    let client_certificate = self::certificate(values, names.client_certificate);
+    let client_certificate = pair(names.client_certificate);
     TlsSettings {
         certificate: problems.keep(&[], certificate).flatten(),
         client_certificate: problems.keep(&[], client_certificate).flatten(),
@@ -190,11 +197,7 @@ pub fn create_certificate<M: Machine>(
     if !is_missing(certificate_path) && !is_missing(key_path) {
         return Ok(());
     }
-    let host = |address: &String| {
-        let address = address.split_once("://").map_or(address.as_str(), |(_, address)| address);
-        let (host, _) = address.rsplit_once(':').unwrap_or((address, ""));
-        host.trim_start_matches('[').trim_end_matches(']').to_owned()
-    };
+    let host = |address: &String| server_name(Url::of_address(address)).to_owned();
     let hosts: Vec<String> = addresses.iter().map(host).collect();
     let now = i64::try_from(M::Runtime::wall_time().0 / 1_000_000_000).unwrap_or(0);
     let flag = files.certificate.flag;
@@ -210,10 +213,8 @@ pub fn create_certificate<M: Machine>(
 
 /// Notes for the log about flags that have no effect.
 pub fn warnings(settings: &TlsSettings, addresses: &[String], urls: &str) -> Vec<String> {
-    let is_plain = |address: &&String| !address.starts_with("https");
     let ignored = settings.certificate.is_some() || settings.client_cert_auth;
-    let plain = addresses.iter().filter(is_plain).filter(|_| ignored);
-    plain
-        .map(|address| format!("--{urls}: http://{address} is not encrypted; certificates do not concern it"))
-        .collect()
+    let plain =
+        addresses.iter().map(|address| Url::of_address(address)).filter(|url| ignored && !url.has_tls());
+    plain.map(|url| format!("--{urls}: {url} is not encrypted; certificates do not concern it")).collect()
 }

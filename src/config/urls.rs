@@ -1,55 +1,63 @@
-//! URLs of members and clients: `http://HOST:PORT` and `https://HOST:PORT`.
+//! Flags with lists of URLs.
 
-use std::net::IpAddr;
+use crate::s3::Service;
+use crate::types::{Security, Url, stored_url};
 
 /// What [`are_urls`] accepts.
-pub const URLS: &str = "comma-separated URLs of the form http://HOST:PORT or https://HOST:PORT";
+pub const URLS: &str =
+    "comma-separated URLs of the form http://HOST:PORT, https://HOST:PORT, unix://PATH or unixs://PATH";
 /// What [`are_listen_urls`] accepts.
-pub const LISTEN_URLS: &str = "comma-separated URLs of the form http://HOST:PORT or https://HOST:PORT, with an IP address or localhost as HOST";
+pub const LISTEN_URLS: &str = "comma-separated URLs of the form http://HOST:PORT, https://HOST:PORT, unix://PATH or unixs://PATH, with an IP address or localhost as HOST";
+
+/// The forms of the URL of a backup.
+pub const BACKUP_URL: &str =
+    "file:///DIRECTORY, s3://BUCKET/FOLDER, gs://BUCKET/FOLDER or az://CONTAINER/FOLDER";
+
+/// Whether `text` is empty or has the scheme of a backup, however wrong the rest is.
+pub fn is_meant_as_backup(text: &str) -> bool {
+    let schemes = Service::ALL.map(|service| service.scheme().trim_end_matches('/'));
+    text.is_empty() || schemes.into_iter().chain(["file:"]).any(|scheme| text.starts_with(scheme))
+}
 
 /// Whether `value` is a list of URLs.
 pub fn are_urls(value: &str) -> bool {
-    value.split(',').all(|url| host(url.trim()).is_some())
+    all(value, |url| !url.host().is_empty())
 }
 
 /// Whether `value` is a list of URLs to listen on.
 pub fn are_listen_urls(value: &str) -> bool {
-    let is_local = |url: &str| {
-        let host = host(url.trim())?.trim_start_matches('[').trim_end_matches(']');
-        Some(host == "localhost" || host.parse::<IpAddr>().is_ok())
-    };
-    value.split(',').all(|url| is_local(url) == Some(true))
+    all(value, |url| url.port().is_some() && (url.host() == "localhost" || url.ip().is_some()))
 }
 
-/// The host of `url`.
-fn host(url: &str) -> Option<&str> {
-    let rest = url.strip_prefix("http://").or_else(|| url.strip_prefix("https://"))?;
-    let (host, port) = rest.rsplit_once(':')?;
-    let is_valid = port.parse::<u16>().is_ok() && !host.is_empty() && !host.contains('/');
-    is_valid.then_some(host)
+fn all(value: &str, is_tcp_url: impl Fn(Url<'_>) -> bool) -> bool {
+    value.split(',').all(|url| Url::parse(url).is_some_and(|url| url.is_unix || is_tcp_url(url)))
 }
 
 /// The comma-separated URLs in `value`, each once.
 pub fn split(value: &str) -> Vec<String> {
     let mut urls: Vec<String> = Vec::new();
-    for url in value.split(',').map(str::trim).filter(|url| !url.is_empty()) {
-        if !urls.iter().any(|other| other == url) {
-            urls.push(url.to_owned());
+    for url in value.split(',').map(stored_url).filter(|url| !url.is_empty()) {
+        if !urls.contains(&url) {
+            urls.push(url);
         }
     }
     urls
 }
 
-/// URLs as addresses to listen on: `HOST:PORT`, `https://HOST:PORT`, or `https+http://HOST:PORT` if a port has both.
+/// URLs as addresses to listen on. A plain and an encrypted URL with the same place share one.
 pub fn listen_addresses(urls: &[String]) -> Vec<String> {
-    let has = |scheme: &str, address: &str| {
-        urls.iter().any(|url| url.strip_prefix(scheme).is_some_and(|other| other == address))
-    };
-    let address = |url: &String| match url.strip_prefix("http://") {
-        Some(address) if has("https://", address) => Some(format!("https+http://{address}")),
-        Some(address) => Some(address.to_owned()),
-        None if has("http://", url.trim_start_matches("https://")) => None,
-        None => Some(url.clone()),
-    };
-    urls.iter().filter_map(address).collect()
+    let mut merged: Vec<Url<'_>> = Vec::new();
+    for url in urls.iter().map(|url| Url::of_address(url)) {
+        match merged.iter_mut().find(|other| other.socket() == url.socket()) {
+            Some(other) if other.security != url.security => other.security = Security::Both,
+            Some(_) => {}
+            None => merged.push(url),
+        }
+    }
+    merged.iter().map(Url::address).collect()
+}
+
+/// Whether one of the URLs or addresses needs a certificate.
+pub fn has_tls<'a>(addresses: impl IntoIterator<Item = &'a String>) -> bool {
+    addresses.into_iter().any(|address| Url::of_address(address).has_tls())
 }

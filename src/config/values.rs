@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::str::FromStr;
 
 use super::flags::{self, Effect, Flag};
-use super::{duration, feature_gates};
+use super::{duration, feature_gates, urls};
 
 /// The values of flags that were given, and the defaults of all others.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -16,6 +16,8 @@ pub struct FlagValues {
     /// Messages for the log, one line each.
     pub(super) warnings: Vec<String>,
     pub(super) problems: Problems,
+    /// Problems with variables and keys that etcd ignores, by flag.
+    foreign: Vec<(&'static str, String)>,
 }
 
 /// Problems of a configuration, one line each with the flag, the value and what is allowed.
@@ -63,11 +65,15 @@ impl FlagValues {
     pub(super) fn set(&mut self, flag: &'static Flag, value: String, place: &str) {
         let name = flag.name;
         let place = if place.is_empty() { String::new() } else { format!(" ({place})") };
-        match flag.accept(value.clone()) {
+        let is_other_url = name == "backup-url" && !place.is_empty() && !urls::is_meant_as_backup(&value);
+        match if is_other_url { Err(urls::BACKUP_URL.to_owned()) } else { flag.accept(value.clone()) } {
             Ok(value) => match self.given.get_mut(name) {
                 Some(previous) if flag.adds_up() => *previous = format!("{previous},{value}"),
                 _ => drop(self.given.insert(name, value)),
             },
+            Err(expected) if flags::is_own(name) && !place.is_empty() => {
+                self.foreign.push((name, format!("--{name} must be {expected}, not {value:?}{place}")));
+            }
             Err(expected) => {
                 self.problems.add(format!("--{name} must be {expected}, not {value:?}{place}"));
                 self.problems.replaced.insert(name);
@@ -83,6 +89,17 @@ impl FlagValues {
 
     /// Adds a warning or a problem for each flag without an effect, and a warning for each feature gate.
     pub(super) fn check_effects(&mut self) {
+        // Whoever has a backup means its settings, and a default instead might remove too much of it.
+        let has_backup = !self.text("backup-url").is_empty();
+        for (name, line) in std::mem::take(&mut self.foreign) {
+            match has_backup && name.starts_with("backup-") {
+                true => self.problems.add(line),
+                false => self.warnings.push(format!("{line}; it is ignored, as by etcd")),
+            }
+        }
+        if !has_backup && !self.text("backup-key-file").is_empty() {
+            self.warnings.push("--backup-key-file has no effect without --backup-url".to_owned());
+        }
         for (name, value) in &self.given {
             match flags::effect(name) {
                 Effect::None(reason) => self.warnings.push(format!("--{name} has no effect: {reason}")),
@@ -135,7 +152,7 @@ impl FlagValues {
         value.parse().unwrap_or_else(|_| panic!("--{name} accepts {value}, which its option cannot hold"))
     }
 
-    /// The value of a flag that accepts durations, rounded down.
+    /// The value of a flag that accepts durations, rounded up: 0 often means a default.
     pub fn milliseconds(&self, name: &str) -> u64 {
         duration::parse_milliseconds(self.text(name)).unwrap_or(u64::MAX)
     }

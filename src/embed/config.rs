@@ -3,12 +3,13 @@
 use super::{Error, Host};
 use crate::config::discovery::Discovery;
 use crate::config::options::{self, Options};
-use crate::config::values::FlagValues;
-use crate::config::{arguments, config_file, member_list};
+use crate::config::values::{FlagValues, Problems};
+use crate::config::{arguments, config_file, member_list, spans, urls};
 use crate::jwt::Jwt;
 use crate::node::InitialMember;
 use crate::os::OsHost;
 use crate::runtime::Runtime;
+use crate::server::SpanSettings;
 use crate::tls::{SecureNet, TlsSettings};
 
 /// The configuration of one start. What the flags mean depends on the data directory, so read them for each start.
@@ -19,6 +20,7 @@ pub struct Config<H = OsHost> {
     pub(super) host: H,
     /// The members that the flags name, even if the data directory overrules them.
     pub(super) intended: Vec<InitialMember>,
+    pub(super) spans: Option<SpanSettings>,
 }
 
 impl Config {
@@ -40,14 +42,19 @@ impl<H: Host> Config<H> {
 
     pub(crate) fn from_values(host: H, values: &FlagValues) -> Result<Self, Error> {
         let options = options::parse_for(values, host.processors(), |path| host.knows_its_cluster(path));
-        Ok(Config { options: options.map_err(Error::Config)?, host, intended: member_list::intended(values) })
+        let spans = spans::settings(values, &mut Problems::default());
+        Ok(Config {
+            options: options.map_err(Error::Config)?,
+            host,
+            intended: member_list::intended(values),
+            spans,
+        })
     }
 
     /// Checks the directories and files that the configuration names, as `--check-config` does. Changes nothing.
     pub fn check(&self) -> Result<(), Error> {
         let options = &self.options;
-        let mut addresses = options.listen_client.iter().chain(&options.listen_metrics);
-        let is_encrypted = addresses.any(|address| address.starts_with("https"));
+        let is_encrypted = urls::has_tls(options.listen_client.iter().chain(&options.listen_metrics));
         let discovery = options.discovery.as_ref().and_then(Discovery::tls);
         let checks = [
             self.host.check_directories(options),

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use super::listeners::Listeners;
-use super::{Config, DataDirectory, Error, Exit, Host};
+use super::{Config, DataDirectory, Error, Exit, Host, advertised};
 use crate::node::{EndReason, Node, NodeConfig, Preflight, Verdict};
 use crate::runtime::channel::watch;
 use crate::runtime::{Either, Runtime, select};
-use crate::tls::report_expiry;
+use crate::tls::report_expiry_in_use;
 
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// The commit, which packages name at the build (docs/OPERATIONS.md).
@@ -82,15 +82,12 @@ pub(super) async fn run<H: Host>(
     mut config: Config<H>,
     control: Arc<Control<H::Runtime>>,
 ) -> Result<Exit, Error> {
-    let Config { options, host, .. } = &config;
+    let Config { options, host, spans, .. } = &config;
     options.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
     let mut directory = host.claim(options).await.map_err(Error::Start)?;
-    let mut listeners =
-        Listeners::bind(host, options, control.node.subscribe()).await.map_err(Error::Start)?;
-    let _expiry = H::Runtime::spawn(
-        "certificate expiry",
-        report_expiry::<H::Runtime>(options.node.certificates.clone()),
-    );
+    let mut listeners = Listeners::bind(host, options, spans.as_ref(), control.node.subscribe())
+        .await
+        .map_err(Error::Start)?;
     let opened = select(open(&mut config, &mut directory), control.stop_requested()).await;
     let Either::First(opened) = opened else {
         // As after a crash: the member may have told others of its files already.
@@ -98,6 +95,9 @@ pub(super) async fn run<H: Host>(
         return Ok(Exit::Stopped);
     };
     let Some(node) = opened.map_err(Error::Start)? else { return Ok(Exit::Restart) };
+    node.listens_on(listeners.nets.clone());
+    let expiry = report_expiry_in_use(node.config().certificates.clone(), node.secure_nets());
+    let _expiry = H::Runtime::spawn("certificate expiry", expiry);
     let _lent = Lent::new(&control, &node);
     tracing::info!(
         name = node.config().name,
@@ -118,19 +118,25 @@ pub(super) async fn run<H: Host>(
 
 /// Opens the member once nothing speaks against it. `None` if it has to start again with an emptied directory.
 async fn open<H: Host>(
-    Config { options, host, intended }: &mut Config<H>,
+    Config { options, host, intended, .. }: &mut Config<H>,
     directory: &mut H::Directory,
 ) -> Result<Option<Node<H::Runtime>>, String> {
-    if let Some(discovery) = &options.discovery {
-        discovery.complete_on(host, &mut options.node).await?;
+    match &options.discovery {
+        Some(discovery) => discovery.complete_on(host, &mut options.node).await?,
+        None => advertised::check::<H::Runtime>(&host.net(), &options.node, intended).await?,
     }
     let (disk, log) = directory.disks()?;
-    let preflight = Preflight::<H::Runtime> { config: &options.node, intended, net: host.net(), disk, log };
+    let (config, net) = (&options.node, host.net());
+    let preflight = Preflight::<H::Runtime> { config, intended, net, disk: disk.clone(), log };
     if preflight.run().await.map_err(|error| error.to_string())? == Verdict::Discard {
         tracing::warn!("the data directory has no data, and an id that the cluster refuses; joining anew");
         return directory.discard_member().await.map(|()| None);
     }
-    let backup = options.backup.as_ref().map(|it| it.open_on(host, &options.node.name)).transpose()?;
+    let backup = match &options.backup {
+        Some(backup) => Some(backup.open_for(host, &options.node.name, &disk).await?),
+        None => None,
+    };
+    drop(disk);
     if !options.node.sync {
         tracing::warn!("--unsafe-no-fsync is set: a machine failure loses acknowledged writes");
     }

@@ -2,11 +2,11 @@
 
 use super::host::{Host, Workers};
 use crate::config::options::Options;
-use crate::config::tls;
+use crate::config::{tls, urls};
 use crate::node::Node;
 use crate::runtime::channel::watch;
 use crate::runtime::{Listener, Runtime, Task};
-use crate::server::{ServerOptions, serve, serve_monitoring};
+use crate::server::{ServerOptions, SpanSettings, Spans, serve_monitoring, serve_traced};
 use crate::tls::{SecureListener, SecureNet, TlsSettings};
 
 /// Bounds of the number of open files that client connections leave to the member. A quarter of the limit is
@@ -20,7 +20,10 @@ const MAX_MONITORING_CONNECTIONS: usize = 32;
 pub(super) struct Listeners<H: Host> {
     /// Ports for clients that are not served yet. Their connections wait.
     waiting: Vec<SecureListener<H::Runtime>>,
+    /// The networks of all ports.
+    pub nets: Vec<SecureNet<H::Runtime>>,
     limits: ServerOptions,
+    spans: Option<Spans>,
     servers: Vec<Task<()>>,
     workers: H::Workers,
 }
@@ -30,6 +33,7 @@ impl<H: Host> Listeners<H> {
     pub async fn bind(
         host: &H,
         options: &Options,
+        spans: Option<&SpanSettings>,
         node: watch::Receiver<Option<Node<H::Runtime>>>,
     ) -> Result<Self, String> {
         for (settings, addresses, flag) in [
@@ -39,8 +43,9 @@ impl<H: Host> Listeners<H> {
             tls::create_certificate(host, settings, addresses, options.self_signed_years)?;
             tls::warnings(settings, addresses, flag).iter().for_each(|warning| tracing::warn!("{warning}"));
         }
-        let waiting = listen(host, options, &options.listen_client, "clients", "listen-client-urls").await?;
-        let metrics =
+        let (for_clients, waiting) =
+            listen(host, options, &options.listen_client, "clients", "listen-client-urls").await?;
+        let (for_metrics, metrics) =
             listen(host, options, &options.listen_metrics, "metrics", "listen-metrics-urls").await?;
         // Before the member's tasks start, so that all of them receive wake-ups in batches.
         let workers = H::Workers::start(options.connection_threads)
@@ -54,19 +59,30 @@ impl<H: Host> Listeners<H> {
             H::Runtime::spawn("monitoring", serve_monitoring(node.clone(), listener, limits))
         };
         let servers = metrics.into_iter().map(serve_metrics).collect();
-        Ok(Listeners { waiting, limits, servers, workers })
+        let spans = spans.map(|settings| Spans::start(host, settings)).transpose()?.flatten();
+        Ok(Listeners { waiting, spans, nets: vec![for_clients, for_metrics], limits, servers, workers })
     }
 
     /// Begins to serve clients. Returns the addresses of their ports.
     pub fn serve_clients(&mut self, node: &Node<H::Runtime>) -> Result<Vec<String>, String> {
         let mut addresses = Vec::new();
+        tracing::info!("published local member to cluster through raft");
         for listener in self.waiting.drain(..) {
-            let address = listener.local_address();
-            let servers =
-                self.workers.serve(listener, |share| serve(node.clone(), share, self.limits.clone()));
+            let (address, is_encrypted) = (listener.local_address(), listener.is_encrypted());
+            let servers = self.workers.serve(listener, |share| {
+                serve_traced(node.clone(), share, self.limits.clone(), self.spans.clone())
+            });
             self.servers
                 .extend(servers.map_err(|error| format!("cannot serve clients on {address}: {error}"))?);
+            // Start scripts wait for etcd's texts.
             tracing::info!(address, "ready to serve client requests");
+            match is_encrypted {
+                true => tracing::info!(address, "serving client traffic securely"),
+                false => tracing::info!(
+                    address,
+                    "serving client traffic insecurely; this is strongly discouraged!"
+                ),
+            }
             addresses.push(address);
         }
         Ok(addresses)
@@ -77,6 +93,9 @@ impl<H: Host> Listeners<H> {
         for server in self.servers {
             // A server that panics ends the member.
             let _ = server.await;
+        }
+        if let Some(spans) = self.spans {
+            spans.stop::<H::Runtime>().await;
         }
     }
 }
@@ -102,9 +121,9 @@ async fn listen<H: Host>(
     addresses: &[String],
     purpose: &str,
     flag: &str,
-) -> Result<Vec<SecureListener<H::Runtime>>, String> {
+) -> Result<(SecureNet<H::Runtime>, Vec<SecureListener<H::Runtime>>), String> {
     // As in etcd, the files do not matter if all URLs are plain.
-    let is_encrypted = addresses.iter().any(|address| address.starts_with("https"));
+    let is_encrypted = urls::has_tls(addresses);
     let settings = if is_encrypted { options.client_tls.clone() } else { TlsSettings::default() };
     let net = SecureNet::new(host.net(), settings).map_err(|error| error.to_string())?;
     let mut listeners = Vec::new();
@@ -117,5 +136,5 @@ async fn listen<H: Host>(
         })?;
         listeners.push(listener);
     }
-    Ok(listeners)
+    Ok((net, listeners))
 }

@@ -1,6 +1,7 @@
 //! Runs a member inside a program, like etcd's package `embed`. The `etched` binary and the simulators start and stop
 //! theirs with the same [`Member`]; they differ in the [`Host`].
 
+mod advertised;
 mod config;
 pub(crate) mod directories;
 mod end;

@@ -18,6 +18,7 @@ use tower::Service;
 
 use crate::runtime::{Net, Runtime};
 use crate::server::http::hyper_adapter::{Executor, HyperIo, Timer};
+use crate::types::Url;
 
 /// Response data that a member may send on one stream before the client reads it.
 const STREAM_WINDOW_BYTES: u32 = 1024 * 1024;
@@ -54,7 +55,8 @@ impl GrpcChannel {
         window: u32,
     ) -> Result<Self, GrpcChannelError> {
         let failed = |reason: String| GrpcChannelError(format!("cannot connect to {address}: {reason}"));
-        let host = address.split_once("://").map_or(address, |(_, host)| host);
+        let host =
+            Some(Url::of_address(address)).filter(|url| !url.is_unix).map_or("localhost", |url| url.place);
         let authority: uri::Authority = host.parse().map_err(|error| failed(format!("{error}")))?;
         let stream = net.dial(address).await.map_err(|error| failed(error.to_string()))?;
         let (sender, connection) = Builder::new(Executor::<R>::new())

@@ -7,11 +7,9 @@ use aws_lc_rs::signature::{
     ED25519, EcdsaKeyPair, Ed25519KeyPair, KeyPair, ParsedPublicKey, RsaKeyPair, RsaSignatureEncoding,
     VerificationAlgorithm,
 };
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::{PemObject, SectionKind};
-use rustls::server::ParsedCertificate;
 
 use super::method::{Algorithm, SignMethod};
+use crate::tls::{first_block, public_key_of};
 
 /// What signs and verifies tokens.
 pub(super) enum Key {
@@ -83,14 +81,11 @@ impl Key {
 
 impl PrivateKey {
     fn read(method: SignMethod, pem: &[u8]) -> Result<PrivateKey, KeyError> {
-        let section = <(SectionKind, Vec<u8>)>::from_pem_slice(pem);
-        let Ok((SectionKind::PrivateKey | SectionKind::RsaPrivateKey | SectionKind::EcPrivateKey, der)) =
-            section
-        else {
-            return Err(KeyError::Private(
-                "there is no unencrypted private key in PEM in the file".to_owned(),
-            ));
-        };
+        let der =
+            first_block(pem, |label| label.ends_with(b"PRIVATE KEY") && !label.starts_with(b"ENCRYPTED"));
+        let der = der.ok_or_else(|| {
+            KeyError::Private("there is no unencrypted private key in PEM in the file".to_owned())
+        })?;
         let key = match method.algorithm {
             Algorithm::Rsa(encoding, _) => RsaKeyPair::from_pkcs8(&der)
                 .or_else(|_| RsaKeyPair::from_der(&der))
@@ -130,13 +125,9 @@ impl PrivateKey {
 
 /// Reads a public key, or that of a certificate.
 fn public_key(method: SignMethod, pem: &[u8]) -> Result<ParsedPublicKey, KeyError> {
-    let der = match <(SectionKind, Vec<u8>)>::from_pem_slice(pem) {
-        Ok((SectionKind::PublicKey, der)) => Some(der),
-        Ok((SectionKind::Certificate, der)) => ParsedCertificate::try_from(&CertificateDer::from(der))
-            .ok()
-            .map(|certificate| certificate.subject_public_key_info().to_vec()),
-        _ => None,
-    };
+    // As in Go, the content tells the format, and not the label.
+    let der = first_block(pem, |label| label.ends_with(b"PUBLIC KEY") || label.ends_with(b"CERTIFICATE"));
+    let der = der.map(|der| public_key_of(&der).unwrap_or(der));
     let der = der.ok_or_else(|| {
         KeyError::Public("there is no public key or certificate in PEM in the file".to_owned())
     })?;

@@ -11,22 +11,38 @@ use crate::types::{ByKey, KeyRange, KeyValue};
 
 /// The newest record of each key, tombstones included.
 #[derive(Clone, Debug, Default)]
-pub struct Index(OrdSet<ByKey>);
+pub struct Index {
+    records: OrdSet<ByKey>,
+    /// How many of them are not tombstones.
+    live: usize,
+}
 
 impl Index {
     /// The newest record of `key`.
     pub fn get(&self, key: &[u8]) -> Option<&KeyValue> {
-        self.0.get(key).map(|record| &record.0)
+        self.records.get(key).map(|record| &record.0)
     }
 
     /// Sets the newest record of its key.
     pub fn put(&mut self, record: KeyValue) {
-        self.0.insert(ByKey(record));
+        self.live += usize::from(!record.is_tombstone());
+        let replaced = self.records.insert(ByKey(record));
+        self.forget(replaced);
     }
 
     /// Removes `key`.
     pub fn remove(&mut self, key: &[u8]) {
-        self.0.remove(key);
+        let removed = self.records.remove(key);
+        self.forget(removed);
+    }
+
+    fn forget(&mut self, record: Option<ByKey>) {
+        self.live -= usize::from(record.is_some_and(|record| !record.0.is_tombstone()));
+    }
+
+    /// Number of live keys.
+    pub fn live(&self) -> usize {
+        self.live
     }
 
     /// The newest records of the keys in `range` (etcd:R2–R4), in key order.
@@ -38,16 +54,16 @@ impl Index {
             _ if range.is_from_key() => Bound::Unbounded,
             end => Bound::Excluded(end),
         };
-        self.0.range::<_, [u8]>((Bound::Included(key), end)).map(|record| &record.0)
+        self.records.range::<_, [u8]>((Bound::Included(key), end)).map(|record| &record.0)
     }
 
     /// Number of keys, deleted ones included.
     pub fn len(&self) -> usize {
-        self.0.len()
+        self.records.len()
     }
 
     /// All newest records, in key order.
     pub fn iter(&self) -> impl Iterator<Item = &KeyValue> {
-        self.0.iter().map(|record| &record.0)
+        self.records.iter().map(|record| &record.0)
     }
 }

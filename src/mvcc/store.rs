@@ -163,6 +163,11 @@ impl Store {
         self.index.len()
     }
 
+    /// Number of live keys.
+    pub(crate) fn live_key_count(&self) -> usize {
+        self.index.live()
+    }
+
     /// The live record of `key`.
     pub fn get(&self, key: &[u8]) -> Option<&KeyValue> {
         self.index.get(key).filter(|record| !record.is_tombstone())
@@ -234,5 +239,6 @@ impl Store {
             newest.insert(record.key(), record);
         }
         assert!(self.index.iter().eq(newest.into_values()));
+        assert_eq!(self.live_key_count(), self.all_live().count());
     }
 }

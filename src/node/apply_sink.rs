@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::auth::Logins;
+use super::backup::Backlog;
 use super::integrity::Integrity;
 use super::lease::Lessor;
 use super::metrics::Metrics;
@@ -21,6 +22,8 @@ pub(super) struct NodeApplySink<R: Runtime> {
     pub metrics: Arc<Metrics>,
     pub space: Arc<Space>,
     pub integrity: Arc<Integrity>,
+    /// `None` without a continuous backup.
+    pub backlog: Option<Arc<Backlog>>,
 }
 
 impl<R: Runtime> ApplySink for NodeApplySink<R> {
@@ -35,6 +38,9 @@ impl<R: Runtime> ApplySink for NodeApplySink<R> {
     fn applied(&self, mut batch: Vec<AppliedEntry>, view: View) {
         let events: Vec<_> =
             batch.iter_mut().flat_map(|entry| std::mem::take(&mut entry.applied.events)).collect();
+        if let Some((backlog, last)) = self.backlog.as_ref().zip(batch.last()) {
+            backlog.applied::<R>(last.position.index, &view);
+        }
         self.lessor.published(&view);
         batch.iter().for_each(|entry| self.logins.applied(entry));
         self.space.published(&view);

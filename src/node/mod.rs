@@ -44,6 +44,7 @@ mod watch;
 pub(crate) use advice::shell_word;
 pub use auth::Password;
 pub use auto_compaction::AutoCompaction;
+pub(crate) use backup::has_seen_backup;
 pub use backup::{Restored, SnapshotStream, StreamStep, Survivor, restore};
 pub use concurrency::{ElectionObserver, LeaderKey, QueueKey};
 pub use config::{InitialMember, NodeConfig};
@@ -58,7 +59,7 @@ pub use read::range_scan::{MeasuredRange, RangeScan};
 pub(crate) use status::STALLED;
 pub use watch::WatchSession;
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use api::Header;
 use auth::Logins;
@@ -98,7 +99,7 @@ struct Inner<R: Runtime> {
     published: Arc<Published>,
     metrics: Arc<Metrics>,
     consensus: Consensus<R>,
-    backlog: backup::Backlog,
+    backlog: Arc<backup::Backlog>,
     logins: Arc<Logins<R>>,
     lessor: Arc<lease::Lessor>,
     space: Arc<Space>,
@@ -115,6 +116,8 @@ struct Inner<R: Runtime> {
     /// The data directory. It is locked as long as this handle exists.
     disk: R::Disk,
     net: SecureNet<R>,
+    /// The networks of the listeners for clients, for their certificates.
+    client_nets: OnceLock<Vec<SecureNet<R>>>,
     stopping: follow::Sender<bool>,
     /// Each client in the queue of a lock or election holds a clone, which the shutdown waits for.
     queued_clients: Arc<()>,
@@ -134,6 +137,16 @@ impl<R: Runtime> Node<R> {
     /// The configuration.
     pub fn config(&self) -> &NodeConfig {
         &self.inner.config
+    }
+
+    /// Notes the networks of the listeners for clients. The first call counts.
+    pub(crate) fn listens_on(&self, nets: Vec<SecureNet<R>>) {
+        let _ = self.inner.client_nets.set(nets);
+    }
+
+    /// All networks that present certificates of this member.
+    pub(crate) fn secure_nets(&self) -> Vec<SecureNet<R>> {
+        self.inner.client_nets.get().into_iter().flatten().chain([&self.inner.net]).cloned().collect()
     }
 
     /// The number of a new client connection, from 1.

@@ -49,6 +49,7 @@ impl<R: Runtime> Node<R> {
             metrics: Metrics::new(config.extensive_metrics),
             space: Arc::new(Space::new(identity.member_id, config.quota_bytes, &published.view())),
             integrity: Arc::<Integrity>::default(),
+            backlog: config.backup.as_ref().map(|_| Arc::default()),
             published,
         });
         let storage = storage.for_consensus(&disk);
@@ -64,7 +65,7 @@ impl<R: Runtime> Node<R> {
                 published: sink.published.clone(),
                 metrics: sink.metrics.clone(),
                 consensus,
-                backlog: backup::Backlog::default(),
+                backlog: sink.backlog.clone().unwrap_or_default(),
                 logins: sink.logins.clone(),
                 lessor: sink.lessor.clone(),
                 space: sink.space.clone(),
@@ -77,6 +78,7 @@ impl<R: Runtime> Node<R> {
                 config,
                 disk,
                 net,
+                client_nets: Default::default(),
                 stopping: follow::channel(false).0,
                 queued_clients: Arc::new(()),
             }),

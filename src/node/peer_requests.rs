@@ -2,9 +2,11 @@
 
 use std::sync::{Arc, Weak};
 
+use bytes::Bytes;
 use futures_util::future::BoxFuture;
 
 use super::{Inner, Node};
+use crate::backup::json_of;
 use crate::codec::peer::{Reply, Request};
 use crate::raft::NodeRequestHandler;
 use crate::runtime::Runtime;
@@ -33,5 +35,23 @@ impl<R: Runtime> NodeRequestHandler for PeerRequests<R> {
                 _ => Reply::Failed("this link does not accept such a request".to_string()),
             }
         })
+    }
+
+    fn read(&self, question: Bytes) -> BoxFuture<'static, Option<Bytes>> {
+        let node = self.0.upgrade().map(|inner| Node { inner, user_name: None });
+        Box::pin(async move { node?.read_for_peer(&question).await })
+    }
+
+    fn page(&self, path: &str) -> Option<String> {
+        let node = Node { inner: self.0.upgrade()?, user_name: None };
+        match path {
+            "/members" => {
+                let members: Vec<String> =
+                    node.view().members().iter().map(|it| json_of(it).to_string()).collect();
+                Some(format!("[{}]\n", members.join(",")))
+            }
+            "/version" => Some(node.versions().json()),
+            _ => None,
+        }
     }
 }

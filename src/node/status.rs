@@ -5,7 +5,8 @@ use std::sync::Arc;
 use super::Node;
 use super::api::{Header, RequestContext, Status};
 use super::integrity::DIVERGED;
-use crate::runtime::Runtime;
+use crate::metrics::Histogram;
+use crate::runtime::{Either, Runtime, select};
 use crate::state::{HashKv, View};
 use crate::types::limits::ETCD_VERSION;
 use crate::types::{Error, Gauges};
@@ -84,27 +85,43 @@ impl<R: Runtime> Node<R> {
         self.inner.consensus.is_stalled()
     }
 
-    /// Maintenance.Defragment, for root. Space comes back without it (etcd:CC5), so it does nothing. Errors
-    /// as those of [`Node::permit_admin`].
+    /// Checks that the caller may defragment, and does nothing else. Errors as those of [`Node::permit_admin`].
     pub fn defragment(&self, context: RequestContext) -> Result<(), Error> {
         self.permit_admin(context)
     }
 
+    /// Maintenance.Defragment, for root: gives disk space back. Errors: NoSpace, Stopped; as those of
+    /// [`Node::permit_admin`].
+    pub async fn defragment_files(&self, context: RequestContext) -> Result<(), Error> {
+        self.defragment(context)?;
+        let (metrics, began) = (&self.inner.metrics, R::now());
+        let _running = metrics.defragmentations.clone();
+        match select(self.stopping(), self.inner.consensus.defragment()).await {
+            Either::First(()) => return Err(Error::Stopped),
+            Either::Second(done) => done?,
+        }
+        metrics.defragment_seconds.observe_time(R::now() - began);
+        Ok(())
+    }
+
     /// Maintenance.HashKV, for root (etcd:MA9). Errors: Compacted, FutureRev; as those of [`Node::permit_admin`].
     pub async fn hash_kv(&self, revision: i64, context: RequestContext) -> Result<(HashKv, Header), Error> {
-        let (hash, header) = self.hash_view(context, move |view| view.hash_kv(revision)).await?;
+        let (hash, header) = self
+            .hash_view(context, &self.inner.metrics.hash_seconds, move |view| view.hash_kv(revision))
+            .await?;
         Ok((hash?, header))
     }
 
     /// Maintenance.Hash, for root (etcd:MA8): a hash of all records. Errors as those of [`Node::permit_admin`].
     pub async fn hash_all(&self, context: RequestContext) -> Result<(u32, Header), Error> {
-        self.hash_view(context, |view| view.hash_records()).await
+        self.hash_view(context, &self.inner.metrics.full_hash_seconds, |view| view.hash_records()).await
     }
 
     /// Hashes the state on a thread for blocking work, because that takes long.
     async fn hash_view<T: Send + 'static>(
         &self,
         context: RequestContext,
+        seconds: &Histogram,
         hash: impl FnOnce(View) -> T + Send + 'static,
     ) -> Result<(T, Header), Error> {
         self.permit_admin(context)?;
@@ -112,7 +129,7 @@ impl<R: Runtime> Node<R> {
         let header = self.header(view.revision());
         let began = R::now();
         let hash = R::spawn_blocking("hash", move || hash(view)).await;
-        self.inner.metrics.hash_seconds.observe_time(R::now() - began);
+        seconds.observe_time(R::now() - began);
         hash.map_err(|_| Error::Stopped).map(|hash| (hash, header))
     }
 }

@@ -10,6 +10,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::sync::{Arc, Mutex};
 
+use rustix::fs::{
+    Advice, FallocateFlags, IFlags, fadvise, fallocate, fstatvfs, ioctl_getflags, ioctl_setflags,
+};
+use rustix::io::{Errno, retry_on_intr};
+
 use crate::runtime::channel::oneshot;
 use crate::runtime::{BlockFile, Disk, File, OpenMode, lock};
 
@@ -51,7 +56,7 @@ impl OsDisk {
         Ok(OsDisk::at(root.to_path_buf(), sync, None))
     }
 
-    fn at(root: PathBuf, sync: bool, parent: Option<OsDisk>) -> OsDisk {
+    pub(super) fn at(root: PathBuf, sync: bool, parent: Option<OsDisk>) -> OsDisk {
         let (thread, queue) = sync_channel::<Work>(QUEUE_LENGTH);
         #[expect(clippy::disallowed_methods, reason = "this thread owns the directory's files")]
         std::thread::spawn(move || {
@@ -109,20 +114,29 @@ fn open(path: &Path, mode: OpenMode) -> io::Result<RawFile> {
         OpenMode::Create => drop(options.write(true).create(true)),
         OpenMode::CreateNew => drop(options.write(true).create_new(true)),
     }
-    options.open(path)
+    let file = options.open(path)?;
+    if matches!(mode, OpenMode::Create | OpenMode::CreateNew) && file.metadata()?.len() == 0 {
+        // With copy on write, space that was allocated for a file would not last. Only btrfs has this flag.
+        let _ = ioctl_getflags(&file).and_then(|flags| ioctl_setflags(&file, flags | IFlags::NOCOW));
+    }
+    Ok(file)
 }
 
 /// Free space on the disk of an open folder.
 fn free_bytes(folder: &RawFile) -> io::Result<u64> {
-    let mut status = std::mem::MaybeUninit::<libc::statvfs>::uninit();
-    #[expect(unsafe_code, reason = "a system call on an open descriptor, which fills status if it succeeds")]
-    let status = unsafe {
-        if libc::fstatvfs(folder.as_raw_fd(), status.as_mut_ptr()) != 0 {
-            return Err(io::Error::last_os_error());
-        }
-        status.assume_init()
-    };
+    let status = fstatvfs(folder)?;
     Ok(status.f_bavail.saturating_mul(status.f_frsize))
+}
+
+/// Takes space on the disk for `range`, which begins at the end of the file.
+pub(super) fn allocate(file: &RawFile, range: Range<u64>) -> io::Result<()> {
+    // The signals of a profile interrupt it.
+    match retry_on_intr(|| fallocate(file, FallocateFlags::empty(), range.start, range.end - range.start)) {
+        Err(Errno::OPNOTSUPP | Errno::INVAL) => range.clone().step_by(ZEROS_BYTES).try_for_each(|offset| {
+            file.write_all_at(&ZEROS[..(range.end - offset).min(ZEROS_BYTES as u64) as usize], offset)
+        }),
+        result => Ok(result?),
+    }
 }
 
 /// An open file.
@@ -170,27 +184,12 @@ impl OpenFile {
         self.resized.store(true, Ordering::Release);
         let now = self.raw.metadata()?.len();
         *lock(&self.unwritten) = 0..0;
-        if length > now {
-            let (offset, grow) = (i64::try_from(now), i64::try_from(length - now));
-            if let (Ok(offset), Ok(grow)) = (offset, grow) {
-                let allocate = || {
-                    #[expect(unsafe_code, reason = "a system call on a descriptor that self owns")]
-                    let result = unsafe { libc::posix_fallocate(self.raw.as_raw_fd(), offset, grow) };
-                    result
-                };
-                // The signals of a profile interrupt it.
-                let result = std::iter::repeat_with(allocate).find(|result| *result != libc::EINTR);
-                match result.unwrap_or_default() {
-                    0 => {
-                        *lock(&self.unwritten) = now..length;
-                        return Ok(());
-                    }
-                    libc::EOPNOTSUPP | libc::EINVAL => {}
-                    code => return Err(io::Error::from_raw_os_error(code)),
-                }
-            }
+        if length <= now {
+            return self.raw.set_len(length);
         }
-        self.raw.set_len(length)
+        allocate(&self.raw, now..length)?;
+        *lock(&self.unwritten) = now..length;
+        Ok(())
     }
 }
 
@@ -277,10 +276,8 @@ impl BlockFile for OsBlockFile {
     }
 
     fn drop_cache(&self) {
-        #[expect(unsafe_code, reason = "a system call on an open descriptor; its advice may be ignored")]
-        unsafe {
-            libc::posix_fadvise(self.0.raw.as_raw_fd(), 0, 0, libc::POSIX_FADV_DONTNEED);
-        }
+        // It is only advice.
+        let _ = fadvise(&self.0.raw, 0, None, Advice::DontNeed);
     }
 }
 
@@ -340,9 +337,8 @@ impl Disk for OsDisk {
         let file = self
             .run(move || {
                 let file = open(&path, OpenMode::Create)?;
-                #[expect(unsafe_code, reason = "a system call on a descriptor that file owns")]
-                let result = unsafe { libc::flock(file.as_raw_fd(), libc::LOCK_EX | libc::LOCK_NB) };
-                if result == 0 { Ok(file) } else { Err(io::Error::last_os_error()) }
+                file.try_lock()?;
+                Ok(file)
             })
             .await?;
         *lock(&self.0.lock) = Some(file);

@@ -4,7 +4,7 @@ use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
-use super::{DnsResolver, OsDisk, OsNet, OsRuntime, raise_open_file_limit};
+use super::{DnsResolver, OsDisk, OsNet, OsRuntime, group, raise_open_file_limit};
 use crate::runtime::Machine;
 
 /// The machine on which this process runs.
@@ -34,10 +34,18 @@ impl Machine for OsHost {
         OsDisk::open(path, true)
     }
 
+    fn directory_as_it_is(&self, path: &Path) -> io::Result<OsDisk> {
+        Ok(OsDisk::at(path.to_owned(), true, None))
+    }
+
     fn write_file(&self, path: &str, content: &[u8], mode: u32) -> io::Result<()> {
         Path::new(path).parent().map_or(Ok(()), std::fs::create_dir_all)?;
         let mut options = std::fs::OpenOptions::new();
         options.write(true).create(true).truncate(true).mode(mode).open(path)?.write_all(content)
+    }
+
+    fn library_thread(&self, name: &str) -> io::Result<Option<tokio::runtime::Handle>> {
+        group::start_thread(name.to_owned(), std::future::pending()).map(Some)
     }
 
     async fn services(&self, name: &str) -> io::Result<Vec<(String, u16)>> {

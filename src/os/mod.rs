@@ -1,6 +1,7 @@
 //! The production runtime: tokio's tasks, timers and sockets; the operating system's clocks, files and
 //! random numbers. Only this module creates threads.
 
+mod authorities;
 mod connection_threads;
 mod disk;
 mod dns;
@@ -15,12 +16,12 @@ mod process;
 #[cfg(any(target_arch = "x86_64", target_arch = "aarch64"))]
 mod profile;
 mod read_only;
-mod resolver;
 mod shared_listener;
 mod sockets;
 #[cfg(test)]
 mod tests;
 pub mod trace;
+mod unix_socket;
 
 pub use connection_threads::ConnectionThreads;
 pub use disk::{OsBlockFile, OsDisk, OsFile};
@@ -46,6 +47,7 @@ use connection_threads::with_queued_wakes;
 use futures_util::future::BoxFuture;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
+use rustix::rand::{GetRandomFlags, getrandom};
 
 use crate::runtime::{
     AbortOnDrop, CpuProfile, Instant, MachineMemory, Observation, ProcessUsage, Runtime, Task, WallTime,
@@ -132,6 +134,10 @@ impl Runtime for OsRuntime {
         std::fs::read(path)
     }
 
+    fn system_authorities() -> Vec<u8> {
+        authorities::of_system()
+    }
+
     fn process_usage() -> Option<ProcessUsage> {
         process::usage()
     }
@@ -168,10 +174,7 @@ impl Runtime for OsRuntime {
 fn fill_with_entropy(buffer: &mut [u8]) {
     let mut filled = 0;
     while filled < buffer.len() {
-        let rest = &mut buffer[filled..];
-        #[expect(unsafe_code, reason = "the system call writes at most rest.len() bytes into rest")]
-        let read = unsafe { libc::getrandom(rest.as_mut_ptr().cast(), rest.len(), 0) };
-        match usize::try_from(read) {
+        match rustix::io::retry_on_intr(|| getrandom(&mut buffer[filled..], GetRandomFlags::empty())) {
             Ok(read) => filled += read,
             Err(_) => OsRuntime::crash("getrandom failed: the operating system provides no random numbers"),
         }

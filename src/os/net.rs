@@ -1,17 +1,21 @@
-//! TCP sockets.
+//! TCP and Unix sockets.
 #![expect(clippy::disallowed_types, reason = "this is the network")]
 
 use std::io;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::pin::Pin;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
+use socket2::{SockRef, TcpKeepalive};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use super::shared_listener::{OpenConnection, Share};
 use super::sockets::Sockets;
-use super::{ConnectionThreads, OsRuntime, resolver};
-use crate::runtime::{Listener, Net, Runtime, Stream};
+use super::unix_socket::{self, UnixSocket};
+use super::{ConnectionThreads, DnsResolver, OsRuntime};
+use crate::runtime::{Listener, Net, Stream, dial_any};
+use crate::types::Url;
 
 mod tcp {
     pub use tokio::net::{TcpListener, TcpSocket, TcpStream};
@@ -19,12 +23,15 @@ mod tcp {
 
 /// Connections that may wait to be accepted.
 const BACKLOG: u32 = 4096;
+/// Probes of an idle connection, as in etcd. They end one whose other side has vanished, and keep it in a NAT's table.
+const KEEPALIVE: TcpKeepalive =
+    TcpKeepalive::new().with_time(Duration::from_secs(30)).with_interval(Duration::from_secs(15));
 
 /// The network of the machine.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct OsNet;
 
-/// A TCP connection with Nagle's algorithm off.
+/// A connection. Over TCP, Nagle's algorithm is off.
 pub struct OsStream {
     inner: tcp::TcpStream,
     peer: String,
@@ -59,7 +66,11 @@ impl OsListener {
 }
 
 fn stream(inner: tcp::TcpStream, open: Option<OpenConnection>) -> io::Result<OsStream> {
+    if SockRef::from(&inner).local_addr()?.is_unix() {
+        return Ok(OsStream { inner, peer: "@".to_owned(), _open: open });
+    }
     inner.set_nodelay(true)?;
+    SockRef::from(&inner).set_tcp_keepalive(&KEEPALIVE)?;
     // A socket for both versions of IP reports IPv4 addresses in the form of IPv6.
     let peer = inner.peer_addr().map(|peer| SocketAddr::new(peer.ip().to_canonical(), peer.port()));
     let peer = peer.map(|address| address.to_string()).unwrap_or_default();
@@ -69,10 +80,17 @@ fn stream(inner: tcp::TcpStream, open: Option<OpenConnection>) -> io::Result<OsS
 /// Listens on all addresses of IPv4 and IPv6, as etcd does for `0.0.0.0`. Fails on a machine without IPv6.
 fn listen_everywhere(port: u16) -> io::Result<tcp::TcpListener> {
     let socket = tcp::TcpSocket::new_v6()?;
-    socket2::SockRef::from(&socket).set_only_v6(false)?;
+    SockRef::from(&socket).set_only_v6(false)?;
     socket.set_reuseaddr(true)?;
     socket.bind((Ipv6Addr::UNSPECIFIED, port).into())?;
     socket.listen(BACKLOG)
+}
+
+async fn look_up(address: &str) -> io::Result<Vec<SocketAddr>> {
+    let mut addresses: Vec<SocketAddr> = tokio::net::lookup_host(address).await?.collect();
+    // Members on `localhost` see each other at 127.0.0.1, as in etcd, and check certificates against that.
+    addresses.sort_by_key(|address| address.ip() == Ipv6Addr::LOCALHOST);
+    Ok(addresses)
 }
 
 impl Net for OsNet {
@@ -80,6 +98,9 @@ impl Net for OsNet {
     type Listener = OsListener;
 
     async fn listen(&self, address: &str) -> io::Result<OsListener> {
+        if let Url { is_unix: true, place, .. } = Url::of_address(address) {
+            return Ok(OsListener::Share(Share::unix(UnixSocket::bind(place)?, address)));
+        }
         let wildcard = address.parse().ok().filter(|address: &SocketAddr| address.ip().is_unspecified());
         if let Some(Ok(socket)) = wildcard.map(|address| listen_everywhere(address.port())) {
             return Ok(OsListener::Socket(socket));
@@ -88,10 +109,17 @@ impl Net for OsNet {
     }
 
     async fn dial(&self, address: &str) -> io::Result<OsStream> {
-        let mut addresses: Vec<SocketAddr> = tokio::net::lookup_host(address).await?.collect();
-        // Members on `localhost` see each other at 127.0.0.1, as in etcd, and check certificates against that.
-        addresses.sort_by_key(|address| address.ip() == Ipv6Addr::LOCALHOST);
-        stream(tcp::TcpStream::connect(&addresses[..]).await?, None)
+        if let Url { is_unix: true, place, .. } = Url::of_address(address) {
+            return stream(tcp::TcpStream::from_std(unix_socket::dial(place).await?)?, None);
+        }
+        stream(dial_any::<OsRuntime, _, _, _>(look_up(address).await?, tcp::TcpStream::connect).await?, None)
+    }
+
+    async fn resolve(&self, address: &str) -> io::Result<Vec<String>> {
+        if Url::of_address(address).is_unix {
+            return Ok(vec![address.to_owned()]);
+        }
+        Ok(look_up(address).await?.iter().map(SocketAddr::to_string).collect())
     }
 
     async fn addresses(&self, host: &str) -> io::Result<Vec<IpAddr>> {
@@ -99,8 +127,7 @@ impl Net for OsNet {
     }
 
     async fn names(&self, address: IpAddr) -> io::Result<Vec<String>> {
-        let name = OsRuntime::spawn_blocking("reverse lookup", move || resolver::name(address));
-        Ok(vec![name.await.map_err(io::Error::other)??])
+        DnsResolver::of_system()?.names(address).await
     }
 }
 

@@ -2,6 +2,8 @@
 
 use std::fs;
 
+use rustix::param::{clock_ticks_per_second, page_size};
+
 use super::open_files::open_file_limit;
 use crate::runtime::ProcessUsage;
 
@@ -18,16 +20,8 @@ pub fn usage() -> Option<ProcessUsage> {
     let boot_seconds = machine.lines().find_map(|line| line.strip_prefix("btime "))?.trim().parse().ok()?;
     let open_files = fs::read_dir("/proc/self/fd").ok()?.count() as u64;
     let process = fs::read_to_string("/proc/self/stat").ok()?;
-    let usage =
-        parse(&process, boot_seconds, configured(libc::_SC_CLK_TCK)?, configured(libc::_SC_PAGESIZE)?)?;
-    Some(ProcessUsage { open_files, max_open_files: open_file_limit().ok()?, ..usage })
-}
-
-/// A number of the system's configuration.
-fn configured(name: libc::c_int) -> Option<u64> {
-    #[expect(unsafe_code, reason = "the function takes and returns a number")]
-    let value = unsafe { libc::sysconf(name) };
-    u64::try_from(value).ok().filter(|value| *value > 0)
+    let usage = parse(&process, boot_seconds, clock_ticks_per_second(), page_size() as u64)?;
+    Some(ProcessUsage { open_files, max_open_files: open_file_limit(), ..usage })
 }
 
 fn parse(stat: &str, boot_seconds: u64, ticks: u64, page_bytes: u64) -> Option<ProcessUsage> {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::sockets::Sockets;
+use super::unix_socket::UnixSocket;
 use super::{ConnectionThreads, OsRuntime};
 use crate::runtime::channel::mpsc;
 use crate::runtime::{Runtime, Task};
@@ -26,6 +27,8 @@ pub struct Share {
 enum Source {
     /// The only share accepts by itself.
     Whole(Sockets),
+    /// It is not divided.
+    Unix(UnixSocket),
     Part {
         accepted: mpsc::Receiver<io::Result<(Socket, OpenConnection)>>,
         /// Accepts the connections of all shares, until the last share is dropped.
@@ -45,6 +48,11 @@ impl Share {
     /// All connections of `sockets`.
     pub(super) fn whole(sockets: Sockets) -> Share {
         Share { address: sockets.local_address(), source: Source::Whole(sockets) }
+    }
+
+    /// All connections of the Unix socket at `address`.
+    pub(super) fn unix(socket: UnixSocket, address: &str) -> Share {
+        Share { address: address.to_owned(), source: Source::Unix(socket) }
     }
 
     /// Divides a whole share between all threads. Each connection goes to the thread with the fewest.
@@ -77,6 +85,7 @@ impl Share {
     pub async fn accept(&mut self) -> io::Result<(Socket, OpenConnection)> {
         match &mut self.source {
             Source::Whole(sockets) => Ok((sockets.accept().await?, OpenConnection::default())),
+            Source::Unix(socket) => Ok((socket.accept().await?, OpenConnection::default())),
             Source::Part { accepted, .. } => match accepted.recv().await {
                 Some(accepted) => accepted,
                 // The process ends.

@@ -36,7 +36,7 @@ impl<R: Runtime> RaftMember<R> {
     /// Saves a checkpoint when one is due, then purges the log except for `catchup_entries` entries behind
     /// the checkpoint. Also purges at the start: the last process may have ended between the two.
     pub async fn save_checkpoints(self: Arc<Self>, catchup_entries: u64) {
-        while self.purge_log(catchup_entries).await {
+        while self.purge_log(catchup_entries).await.is_some() {
             let due = self.replica.checkpoint_due.notified();
             let interval =
                 if buggify!("early checkpoint") { CHECKPOINT_INTERVAL / 50 } else { CHECKPOINT_INTERVAL };
@@ -59,11 +59,11 @@ impl<R: Runtime> RaftMember<R> {
         }
     }
 
-    /// Purges the log except for `catchup_entries` entries behind the last checkpoint. Returns false if
-    /// openraft has ended.
-    async fn purge_log(&self, catchup_entries: u64) -> bool {
+    /// Purges the log except for `catchup_entries` entries behind the last checkpoint. Returns the index of the last
+    /// entry that is going to be purged, or `None` if openraft has ended.
+    pub(super) async fn purge_log(&self, catchup_entries: u64) -> Option<u64> {
         let purged = self.wal.purged().map_or(0, |at| at.index);
-        mutant!(LogPurgedOnce => if purged > 0 { return true });
+        mutant!(LogPurgedOnce => if purged > 0 { return Some(purged) });
         let durable = self.replica.durable.borrow().map_or(0, |at| at.index);
         // openraft purges no further than its last snapshot.
         let known = self.leadership.data.borrow_watched().snapshot.map_or(0, |at| at.index);
@@ -82,7 +82,7 @@ impl<R: Runtime> RaftMember<R> {
         if kept > MAX_KEPT_BYTES || buggify!("no log is kept for slow members") {
             self.transfers.make_due_below(upto);
         }
-        upto <= purged || self.raft.trigger().purge_log(upto).await.is_ok()
+        (upto <= purged || self.raft.trigger().purge_log(upto).await.is_ok()).then_some(upto)
     }
 
     /// Whether a new member could replay this log from its beginning, although a member of the previous release would
@@ -105,9 +105,11 @@ impl<R: Runtime> RaftMember<R> {
     /// Removes compacted records after each compaction.
     pub async fn remove_compacted(self: Arc<Self>, pace: RemovalPace) {
         loop {
+            let began = self.replica.lock().is_removing.then(R::now);
             while self.replica.remove_compacted(pace.batch) {
                 R::sleep(pace.pause).await;
             }
+            began.into_iter().for_each(|began| self.replica.count_compaction(R::now() - began));
             self.replica.removal_due.notified().await;
             mutant!(RemovalStops => return);
         }

@@ -4,9 +4,11 @@
 use std::fmt;
 use std::time::Duration;
 
+use bytes::Bytes;
+
 use super::leadership::Leader;
 use super::{Consensus, RaftMember};
-use crate::codec::peer::{Purpose, Refusal, Reply, Request};
+use crate::codec::peer::{Answer, Message, Purpose, Refusal, Reply, Request};
 use crate::runtime::{Either, Instant, Runtime, select, timeout};
 
 /// Pause after a refusal.
@@ -132,6 +134,18 @@ impl<R: Runtime> Consensus<R> {
     /// before it is replaced.
     pub async fn send_to_leader(&self, message: Request) -> Option<Reply> {
         self.member.send_to_leader(message).await
+    }
+
+    /// The leader's result of [`Message::Read`]. `None` as with [`Consensus::send_to_leader`], or at `deadline`.
+    pub(crate) async fn read_at_leader(&self, question: Bytes, deadline: Instant) -> Option<Bytes> {
+        let RaftMember { leadership, local, peers, .. } = &*self.member;
+        let leader = leadership.current().filter(|leader| leader.id != local.member_id)?;
+        let link = peers.link(leader.id, Purpose::Forward).ok()?;
+        let answer = select(link.submit(Message::Read(question)), leadership.replaced(leader));
+        match timeout::<R, _>(deadline - R::now(), answer).await? {
+            Either::First(Ok(Ok(Answer::Read(result)))) => Some(result),
+            _ => None,
+        }
     }
 
     /// Sends one message to another member. `None` if it does not reply.

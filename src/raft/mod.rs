@@ -11,6 +11,7 @@ mod adapter;
 mod applied_index;
 mod background;
 mod committed_log;
+mod defragment;
 mod failover;
 mod forward;
 mod gauges;

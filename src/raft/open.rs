@@ -306,6 +306,7 @@ pub(super) fn recover(loaded: Option<Loaded>) -> Result<ReplicaState, ConsensusE
         entries_since_checkpoint: 0,
         bytes_since_checkpoint: 0,
         lowered_at: None,
+        checkpoint_requests: Vec::new(),
         is_removing,
         loaded: Some(loaded),
         #[cfg(mutants)]

@@ -21,6 +21,16 @@ use crate::types::{LogEntry, LogPosition, Vote};
 pub trait NodeRequestHandler: Send + Sync + 'static {
     /// Serves one request.
     fn handle(&self, request: Request) -> BoxFuture<'static, Reply>;
+
+    /// Serves [`Message::Read`]. `None` if this member does not.
+    fn read(&self, _question: Bytes) -> BoxFuture<'static, Option<Bytes>> {
+        Box::pin(async { None })
+    }
+
+    /// The JSON at an HTTP path of the peer port.
+    fn page(&self, _path: &str) -> Option<String> {
+        None
+    }
 }
 
 impl<R: Runtime> Consensus<R> {
@@ -43,7 +53,7 @@ impl<R: Runtime> RequestHandler for RaftMember<R> {
             Message::Void(ticket) => {
                 return Box::pin(async move { Reply::ReadIndex(self.void_ticket(ticket).await) });
             }
-            Message::Probe | Message::Callback(_) => {
+            Message::Probe | Message::Callback(_) | Message::Read(_) => {
                 return Box::pin(async { Reply::Failed("the message is no request".to_owned()) });
             }
         };
@@ -71,6 +81,13 @@ impl<R: Runtime> RequestHandler for RaftMember<R> {
         }
     }
 
+    fn read(&self, question: Bytes) -> BoxFuture<'static, Option<Bytes>> {
+        match self.node_handler.get() {
+            Some(handler) => handler.read(question),
+            None => Box::pin(async { None }),
+        }
+    }
+
     fn snapshot(self: Arc<Self>) -> Box<dyn SnapshotHandler> {
         Box::new(SnapshotReceiver::new(self))
     }
@@ -79,6 +96,10 @@ impl<R: Runtime> RequestHandler for RaftMember<R> {
         let replica = self.replica.lock();
         let is_behind = replica.applied.map_or(0, |at| at.index + 1) < held;
         (!is_behind || mutant!(StaleLevelRequired)).then(|| replica.state.level())
+    }
+
+    fn page(&self, path: &str) -> Option<String> {
+        self.node_handler.get()?.page(path)
     }
 
     fn join(self: Arc<Self>, question: join::Question) -> BoxFuture<'static, Result<join::Cluster, String>> {

@@ -4,6 +4,9 @@ use std::fmt;
 use std::ops::{Add, AddAssign, Sub, SubAssign};
 use std::time::Duration;
 
+use time::format_description::well_known::Rfc3339;
+use time::{OffsetDateTime, UtcDateTime};
+
 /// A point on a node's monotonic clock, in nanoseconds since an arbitrary start. Instants of different nodes
 /// cannot be compared.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -53,74 +56,20 @@ impl Sub for Instant {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct WallTime(pub i128);
 
-const SECOND: i128 = 1_000_000_000;
-const DAY_S: i64 = 86_400;
-
 /// RFC 3339 with microseconds, in UTC.
 impl fmt::Display for WallTime {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let seconds = i64::try_from(self.0.div_euclid(SECOND)).unwrap_or(0);
-        let micros = self.0.rem_euclid(SECOND) / 1000;
-        let (days, time) = (seconds.div_euclid(DAY_S), seconds.rem_euclid(DAY_S));
-        let (year, month, day) = date_of(days);
-        let (hour, minute, second) = (time / 3600, time / 60 % 60, time % 60);
-        write!(f, "{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{micros:06}Z")
+        let time = UtcDateTime::from_unix_timestamp_nanos(self.0).unwrap_or(UtcDateTime::UNIX_EPOCH);
+        let (hour, minute, second, micros) = time.as_hms_micro();
+        write!(f, "{}T{hour:02}:{minute:02}:{second:02}.{micros:06}Z", time.date())
     }
 }
 
 impl WallTime {
     /// Reads a time in the form of RFC 3339, such as `2026-11-24T12:00:00Z` or `2026-11-24T13:00:00.5+01:00`.
     pub fn parse(text: &str) -> Option<WallTime> {
-        let (date, time) = text.split_once(['T', 't', ' '])?;
-        let numbers = |text: &str, separator: char| -> Option<[i64; 3]> {
-            let mut parts = text.split(separator).map(|part| {
-                let is_number = !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
-                part.parse().ok().filter(|_| is_number)
-            });
-            let numbers = [parts.next()??, parts.next()??, parts.next()??];
-            parts.next().is_none().then_some(numbers)
-        };
-        let (time, offset_s) = match time.strip_suffix(['Z', 'z']) {
-            Some(time) => (time, 0),
-            None => {
-                let (time, offset) = time.split_at(time.rfind(['+', '-'])?);
-                let [hours, minutes, _] = numbers(&format!("{}:0", &offset[1..]), ':')?;
-                let offset_s = hours * 3600 + minutes * 60;
-                (time, if offset.starts_with('-') { -offset_s } else { offset_s })
-            }
-        };
-        let (time, fraction) = time.split_once('.').unwrap_or((time, "0"));
-        if fraction.is_empty() || fraction.len() > 9 || !fraction.bytes().all(|byte| byte.is_ascii_digit()) {
-            return None;
-        }
-        let nanos: i128 = format!("{fraction:0<9}").parse().ok()?;
-        let ([year, month, day], [hour, minute, second]) = (numbers(date, '-')?, numbers(time, ':')?);
-        let is_valid = (1..=9999).contains(&year) && hour < 24 && minute < 60 && second <= 60;
-        // The first day of the month is found by its date, and so are the days that it has.
-        let months = year * 12 + month - 1 - 1970 * 12;
-        let near = (months * 146_097).div_euclid(4800);
-        let first = (near - 4..=near + 4).find(|days| date_of(*days) == (year, month, 1))?;
-        let days = first + day - 1;
-        if !is_valid || date_of(days) != (year, month, day) {
-            return None;
-        }
-        let seconds = days * DAY_S + hour * 3600 + minute * 60 + second - offset_s;
-        Some(WallTime(i128::from(seconds) * SECOND + nanos))
+        OffsetDateTime::parse(text, &Rfc3339).ok().map(|time| WallTime(time.unix_timestamp_nanos()))
     }
-}
-
-/// Year, month and day of the day that many days after 1970-01-01. The computation counts in periods of
-/// 400 years that begin on March 1, so that leap days come last.
-fn date_of(days: i64) -> (i64, i64, i64) {
-    let shifted = days + 719_468;
-    let era = shifted.div_euclid(146_097);
-    let day_of_era = shifted.rem_euclid(146_097);
-    let year_of_era = (day_of_era - day_of_era / 1460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let shifted_month = (5 * day_of_year + 2) / 153;
-    let day = day_of_year - (153 * shifted_month + 2) / 5 + 1;
-    let month = if shifted_month < 10 { shifted_month + 3 } else { shifted_month - 9 };
-    (year_of_era + era * 400 + i64::from(month <= 2), month, day)
 }
 
 #[cfg(test)]
@@ -139,7 +88,7 @@ mod tests {
             assert_eq!(WallTime::parse(text), Some(WallTime(nanos)));
         }
         for days in (-700_000..2_900_000).step_by(997) {
-            let time = WallTime(i128::from(days * DAY_S) * SECOND);
+            let time = WallTime(i128::from(days) * 86_400_000_000_000);
             assert_eq!(WallTime::parse(&time.to_string()), Some(time));
         }
         assert_eq!(WallTime::parse("1970-01-01T01:30:00.5+01:00"), Some(WallTime(1_800_500_000_000)));

@@ -39,9 +39,19 @@ pub trait Machine: Clone + Send + Sync + 'static {
         Err(io::ErrorKind::Unsupported.into())
     }
 
+    /// Like [`Machine::directory`], but a missing one stays missing.
+    fn directory_as_it_is(&self, path: &Path) -> io::Result<DiskOf<Self>> {
+        self.directory(path)
+    }
+
     /// Writes a file for [`Runtime::read_file`], with the Unix permissions `mode`. Creates its folder. Blocks.
     fn write_file(&self, _path: &str, _content: &[u8], _mode: u32) -> io::Result<()> {
         Err(io::ErrorKind::Unsupported.into())
+    }
+
+    /// Starts a thread for libraries that use tokio's sockets and timers. `None` if the machine is simulated.
+    fn library_thread(&self, _name: &str) -> io::Result<Option<tokio::runtime::Handle>> {
+        Ok(None)
     }
 
     /// Host and port of each SRV record of `name`.

@@ -19,12 +19,14 @@ pub use deprecated::*;
 mod catch;
 pub mod channel;
 mod clock;
+mod connection_errors;
 pub mod connections;
 mod disk;
 mod file_system;
 mod lock;
 mod machine;
 pub mod memory;
+mod names;
 mod net;
 mod observe;
 mod process;
@@ -37,10 +39,14 @@ pub mod wake_queue;
 
 pub use catch::{catch, is_caught};
 pub use clock::{Instant, WallTime};
+#[cfg(not(threads))]
+pub(crate) use connection_errors::ConnectionErrors;
 pub use disk::{BlockFile, Disk, File, OpenMode, Overlay, is_disk_full, replace_file};
 pub use file_system::{FileKind, FileStatus, FileSystem};
 pub use lock::lock;
 pub use machine::{DiskOf, Machine, NetOf};
+#[cfg(not(threads))]
+pub(crate) use names::{are_same_urls, dial_any, is_same_url, may_be_same_url, member_at, worse_failure};
 pub use net::{Listener, Net, Stream};
 pub use observe::{LogFingerprint, Observation, Role};
 #[cfg(not(threads))]
@@ -143,6 +149,11 @@ pub trait Runtime:
     /// A new random number generator for the purpose `label`. In the simulator its seed derives from the
     /// run's seed, the node, its incarnation and the label.
     fn rng(label: &'static str) -> ChaCha8Rng;
+
+    /// The certificates of the CAs that the machine trusts, in PEM. Blocks.
+    fn system_authorities() -> Vec<u8> {
+        Self::read_file("/etc/ssl/cert.pem").unwrap_or_default()
+    }
 
     /// Reads a file outside of the data directory, such as a certificate. Blocks.
     fn read_file(_path: &str) -> io::Result<Vec<u8>> {

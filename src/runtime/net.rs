@@ -46,11 +46,16 @@ pub trait Net: Clone + Send + Sync + 'static {
     /// A bound address.
     type Listener: Listener<Stream = Self::Stream>;
 
-    /// Binds `address` (`ip:port` or `localhost:port`).
+    /// Binds `address` (`ip:port`, `localhost:port` or `unix://path`).
     fn listen(&self, address: &str) -> impl Future<Output = io::Result<Self::Listener>> + Send;
 
-    /// Connects to `address` (`host:port`). There is no time limit, so callers need a timeout.
+    /// Connects to `address` (`host:port` or `unix://path`). There is no time limit, so callers need a timeout.
     fn dial(&self, address: &str) -> impl Future<Output = io::Result<Self::Stream>> + Send;
+
+    /// What to dial for `address` without asking a name server again, in the order of preference.
+    fn resolve(&self, address: &str) -> impl Future<Output = io::Result<Vec<String>>> + Send {
+        ready(Ok(vec![address.to_owned()]))
+    }
 
     /// The IP addresses of a host.
     fn addresses(&self, _host: &str) -> impl Future<Output = io::Result<Vec<IpAddr>>> + Send {

@@ -1,34 +1,30 @@
-//! Backups in a bucket of any service that speaks S3.
+//! Backups in a bucket of S3, Google Cloud Storage or Azure Blob Storage, through the crate `object_store`.
 //!
-//! The service needs little of S3: PutObject, GetObject, ListObjectsV2 and DeleteObject, with the bucket in the path and
-//! signatures of version 4. So this is a client of its own on hyper instead of a library with dozens of crates.
+//! - `services`: the variables of each service.
+//! - `system_http`: requests in production, with proxies and retries, on a thread of their own.
+//! - `runtime_http`: requests on the network of any runtime, such as the simulator's.
 
-mod connection;
-mod listing;
-mod sign;
+mod runtime_http;
+mod services;
+mod system_http;
 
 use std::fmt;
 use std::io;
-use std::time::Duration;
+use std::marker::PhantomData;
+use std::sync::Arc;
 
-use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use http::{Method, Request, StatusCode};
-use http_body_util::Full;
+use object_store::ObjectStoreExt;
+use object_store::path::Path;
+use tokio::runtime::Handle;
 
 use crate::archive::ObjectStore;
-use crate::runtime::{Runtime, timeout};
-use crate::tls::{FileFlag, SecureNet, TlsError, TlsSettings};
-use connection::{Connections, Response};
-use listing::{Listing, element};
-use sign::{Call, encoded, sha256_hex};
+use crate::runtime::{AbortOnDrop, Runtime};
+use crate::tls::{FileFlag, TlsError};
 
-pub use sign::Credentials;
+pub(crate) use services::{Service, open};
 
-/// Time limit of a request.
-const TIMEOUT: Duration = Duration::from_secs(60);
-/// Content from this length on is hashed on another thread.
-const LARGE_BYTES: usize = 64 * 1024;
+type Client = Arc<dyn object_store::ObjectStore>;
 
 /// Where a bucket is.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,137 +39,122 @@ pub struct Place {
     pub prefix: String,
 }
 
+/// What a service knows its user by.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Credentials {
+    /// Id of the key.
+    pub access_key: String,
+    /// The key.
+    pub secret_key: String,
+    /// Belongs to temporary keys.
+    pub session_token: Option<String>,
+}
+
+impl fmt::Debug for Credentials {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Credentials({})", self.access_key)
+    }
+}
+
 /// A folder in a bucket.
 pub struct Bucket<R: Runtime> {
-    connections: Connections<R>,
-    /// The value of the header `host`.
-    host: String,
-    credentials: Credentials,
-    place: Place,
+    client: Client,
+    /// The URL of the bucket.
+    url: String,
+    prefix: Path,
+    /// Where requests run, unless in the caller's task.
+    thread: Option<Handle>,
+    runtime: PhantomData<fn() -> R>,
 }
 
 impl<R: Runtime> fmt::Debug for Bucket<R> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "s3://{}/{}", self.place.bucket, self.place.prefix)
+        write!(f, "{}/{}", self.url, self.prefix)
     }
 }
 
 impl<R: Runtime> Bucket<R> {
-    /// `authorities` is a file with the certificates that sign the service's. Without it they are the machine's.
+    /// A bucket of S3 on `net`, whose requests are not repeated. `authorities` is a file with the certificates that sign
+    /// the service's. Without it they are the machine's.
     pub fn new(
         net: R::Net,
         place: Place,
         credentials: Credentials,
         authorities: Option<FileFlag>,
     ) -> Result<Self, TlsError> {
-        let net = SecureNet::new(net, TlsSettings { trusted_ca: authorities, ..TlsSettings::default() })?;
-        let (scheme, host) = place.endpoint.split_once("://").unwrap_or(("https", &place.endpoint));
-        let host = host.trim_end_matches('/').to_owned();
-        let has_port = host.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
-        let port = match (has_port, scheme) {
-            (true, _) => "",
-            (false, "http") => ":80",
-            (false, _) => ":443",
-        };
-        let connections = Connections::new(net, format!("{scheme}://{host}{port}"));
-        Ok(Bucket { connections, host, credentials, place })
+        services::open_place(net, place, credentials, authorities).map_err(TlsError)
     }
 
-    /// The path of an object, encoded.
-    fn path(&self, name: &str) -> String {
-        let Place { bucket, prefix, .. } = &self.place;
-        let separator = if prefix.is_empty() { "" } else { "/" };
-        format!("/{}", encoded(&format!("{bucket}/{prefix}{separator}{name}"), "/"))
+    fn with_client(
+        client: Client,
+        url: String,
+        prefix: &str,
+        thread: Option<Handle>,
+    ) -> Result<Self, String> {
+        let prefix =
+            Path::parse(prefix).map_err(|error| format!("the folder in {url} is not usable: {error}"))?;
+        Ok(Bucket { client, url, prefix, thread, runtime: PhantomData })
     }
 
-    /// Sends a request. Errors: those of the service, with its reason; a missing object is of kind `NotFound`.
-    async fn call(&self, method: Method, path: String, query: &str, content: Bytes) -> io::Result<Bytes> {
-        let hash = if content.len() >= LARGE_BYTES {
-            let content = content.clone();
-            R::spawn_blocking("hash", move || sha256_hex(&content)).await.map_err(io::Error::other)?
-        } else {
-            sha256_hex(&content)
-        };
-        let call = Call {
-            method: method.as_str(),
-            path: &path,
-            query,
-            host: &self.host,
-            content_hash: &hash,
-            time: &sign::time(R::wall_time()),
-        };
-        let headers = call.headers(&self.credentials, &self.place.region);
-        let uri = if query.is_empty() { path.clone() } else { format!("{path}?{query}") };
-        let request = || {
-            let mut request = Request::builder().method(method.clone()).uri(&uri);
-            for (name, value) in &headers {
-                request = request.header(*name, value);
-            }
-            request.body(Full::new(content.clone())).map_err(io::Error::other)
-        };
-        let answer = timeout::<R, _>(TIMEOUT, self.connections.send(request)).await;
-        let Response { status, body } = answer.ok_or_else(|| {
-            let message = format!("{} did not answer in {} s", self.place.endpoint, TIMEOUT.as_secs());
-            io::Error::new(io::ErrorKind::TimedOut, message)
-        })??;
-        if status.is_success() {
-            return Ok(body);
-        }
-        let text = String::from_utf8_lossy(&body);
-        let part = |name| element(&text, name).unwrap_or_default();
-        let message =
-            format!("{} answered {status} {} {}", self.place.endpoint, part("Code"), part("Message"));
-        // A missing bucket is no missing object.
-        let is_missing = status == StatusCode::NOT_FOUND && part("Code") != "NoSuchBucket";
-        let kind = if is_missing { io::ErrorKind::NotFound } else { io::ErrorKind::Other };
-        Err(io::Error::new(kind, message.trim_end().to_owned()))
+    /// Runs a request about `name`. A missing object is an error of kind `NotFound`.
+    fn call<T: Send + 'static, F: Future<Output = object_store::Result<T>> + Send + 'static>(
+        &self,
+        name: &str,
+        request: impl FnOnce(Client, Path) -> F,
+    ) -> BoxFuture<'_, io::Result<T>> {
+        let request =
+            request(self.client.clone(), self.prefix.parts().chain(Path::from(name).parts()).collect());
+        Box::pin(async move {
+            let Some(thread) = &self.thread else { return request.await.map_err(failure) };
+            let task = thread.spawn(request);
+            let abort = task.abort_handle();
+            let _abort = AbortOnDrop::new(move || abort.abort());
+            task.await.map_err(io::Error::other)?.map_err(failure)
+        })
     }
+}
 
-    async fn list_all(&self, folder: &str) -> io::Result<Vec<String>> {
-        let Place { bucket, prefix, .. } = &self.place;
-        let parts = [prefix.as_str(), folder].into_iter().filter(|part| !part.is_empty());
-        let prefix: String = parts.map(|part| format!("{part}/")).collect();
-        let (mut names, mut next) = (Vec::new(), None);
-        loop {
-            // Sorted, as the signature needs them.
-            let from = next
-                .as_deref()
-                .map_or(String::new(), |token| format!("continuation-token={}&", encoded(token, "")));
-            let query = format!("{from}delimiter=%2F&list-type=2&prefix={}", encoded(&prefix, ""));
-            let path = format!("/{}", encoded(bucket, ""));
-            let answer = self.call(Method::GET, path, &query, Bytes::new()).await?;
-            let listing = Listing::parse(&String::from_utf8_lossy(&answer));
-            let inside = listing.names.iter().filter_map(|name| name.strip_prefix(&prefix));
-            names.extend(inside.map(|name| name.trim_end_matches('/').to_owned()));
-            next = listing.next;
-            if next.is_none() || mutant!(BucketListsOnePage) {
-                break;
-            }
-        }
-        names.sort();
-        Ok(names)
+fn failure(error: object_store::Error) -> io::Error {
+    let mut text = error.to_string();
+    // A missing bucket is no missing object.
+    let has_bucket = !["NoSuchBucket", "ContainerNotFound"].iter().any(|code| text.contains(code));
+    let is_missing = has_bucket && matches!(error, object_store::Error::NotFound { .. });
+    // Only the last cause says that a connection was refused, or why a certificate was.
+    let causes = std::iter::successors(std::error::Error::source(&error), |cause| cause.source());
+    if let Some(cause) = causes.last().map(ToString::to_string).filter(|cause| !text.contains(cause)) {
+        text = format!("{text}: {cause}");
     }
+    let kind = if is_missing { io::ErrorKind::NotFound } else { io::ErrorKind::Other };
+    io::Error::new(kind, text.replace(['\r', '\n'], " "))
 }
 
 impl<R: Runtime> ObjectStore for Bucket<R> {
     fn put<'a>(&'a self, name: &'a str, content: Vec<u8>) -> BoxFuture<'a, io::Result<()>> {
-        Box::pin(async move {
-            self.call(Method::PUT, self.path(name), "", content.into()).await?;
-            Ok(())
-        })
+        self.call(name, async |client, path| client.put(&path, content.into()).await.map(drop))
     }
 
     fn get<'a>(&'a self, name: &'a str) -> BoxFuture<'a, io::Result<Vec<u8>>> {
-        Box::pin(async move { Ok(self.call(Method::GET, self.path(name), "", Bytes::new()).await?.into()) })
+        self.call(name, async |client, path| Ok(client.get(&path).await?.bytes().await?.into()))
     }
 
     fn list<'a>(&'a self, folder: &'a str) -> BoxFuture<'a, io::Result<Vec<String>>> {
-        Box::pin(self.list_all(folder))
+        self.call(folder, async |client, folder| {
+            let listed = client.list_with_delimiter(Some(&folder)).await?;
+            let paths =
+                listed.objects.into_iter().map(|object| object.location).chain(listed.common_prefixes);
+            // Some tools store an empty object for the folder itself.
+            let inside = paths.filter(|path| *path != folder);
+            let mut names: Vec<String> =
+                inside.filter_map(|path| path.filename().map(str::to_owned)).collect();
+            names.sort();
+            mutant!(BucketListsOnePage => names.truncate(2));
+            Ok(names)
+        })
     }
 
     fn delete<'a>(&'a self, name: &'a str) -> BoxFuture<'a, io::Result<()>> {
         Box::pin(async move {
-            match self.call(Method::DELETE, self.path(name), "", Bytes::new()).await {
+            match self.call(name, async |client, path| client.delete(&path).await).await {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
                 _ => Ok(()),
             }

@@ -11,10 +11,11 @@ use super::http::write_batcher::WriteBatcher;
 use super::plain_http::PlainHttp;
 use super::router::Router;
 use super::services::monitoring::Monitoring;
+use super::spans::Spans;
 use crate::node::Node;
 use crate::runtime::channel::{oneshot, watch};
 use crate::runtime::connections::{Connections, Usage};
-use crate::runtime::{Either, Listener, Runtime, select, timeout};
+use crate::runtime::{ConnectionErrors, Either, Listener, Runtime, Stream, select, timeout};
 
 /// Time for all connections to end when the member stops. Covers the transfer of leadership, open requests
 /// and the last responses to watchers.
@@ -24,7 +25,17 @@ const ACCEPT_RETRY_PAUSE: Duration = Duration::from_millis(10);
 
 /// Serves the clients of `listener` until the node stops.
 pub async fn serve<R: Runtime, L: Listener>(node: Node<R>, listener: L, options: ServerOptions) {
-    let handler = PlainHttp::new(Router::new(&node), &node, &options);
+    serve_traced(node, listener, options, None).await;
+}
+
+/// Like [`serve`], with a span for each call.
+pub(crate) async fn serve_traced<R: Runtime, L: Listener>(
+    node: Node<R>,
+    listener: L,
+    options: ServerOptions,
+    spans: Option<Spans>,
+) {
+    let handler = PlainHttp::new(Router::new(&node, spans), &node, &options);
     serve_with::<R, _, _>(handler, || node.number_connection(), node.stopping(), listener, options).await;
 }
 
@@ -60,6 +71,7 @@ async fn serve_with<R: Runtime, L: Listener, H: Handler>(
     // Each connection holds the sender that ends it gracefully when it is dropped. They have no common channel,
     // because HTTP/1.1 connections poll the receiver at every wake.
     let mut connections = Connections::<oneshot::Sender<()>>::new(options.max_connections);
+    let refusals = Arc::new(ConnectionErrors::default());
     let mut stopping = pin!(stopping);
     loop {
         // Ended connections come first, because they make space.
@@ -72,11 +84,13 @@ async fn serve_with<R: Runtime, L: Listener, H: Handler>(
                 let client = Client { connection: number_connection(), usage: Usage::default() };
                 let (usage, writes) = (client.usage.clone(), writes.clone());
                 let (handler, options) = (handler.clone(), options.clone());
+                let (address, refusals) = (stream.peer_address(), refusals.clone());
                 let connection =
                     connection::serve::<R, _, _>(stream, client, writes, handler, options, stopped);
                 let task = R::spawn("client connection", async move {
-                    // Errors of a connection concern its client only.
-                    let _ = connection.await;
+                    if let Some(error) = connection.await.err().filter(connection::is_refusal) {
+                        refusals.report::<R>("refused a client connection", &address, &error);
+                    }
                 });
                 connections.add(task, usage, stop);
             }

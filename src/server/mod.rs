@@ -5,6 +5,7 @@
 //! Each layer uses only the ones above it in this list:
 //! - `http`: connections. Knows neither gRPC nor etcd.
 //! - `convert`: protobuf messages from and to the types of the node.
+//! - `spans`: distributed tracing.
 //! - `grpc`: metadata, message framing, deadlines and statuses. Knows no service.
 //! - `services`: one module for each service.
 //! - `gateway`: requests in JSON as gRPC requests.
@@ -24,15 +25,21 @@ mod listener;
 mod plain_http;
 mod router;
 mod services;
+mod spans;
 #[cfg(test)]
 mod tests;
 
 use std::time::Duration;
 
+/// For the fuzzer.
+#[cfg(mutants)]
+pub use self::http::authority::Rewriter as AuthorityRewriter;
 /// hyper's I/O traits for a stream, for the simulator's HTTP clients.
 #[cfg(mutants)]
 pub use self::http::hyper_adapter::HyperIo as HyperStream;
+pub(crate) use listener::serve_traced;
 pub use listener::{serve, serve_monitoring};
+pub(crate) use spans::{SpanSettings, Spans};
 
 /// Limits of client connections.
 #[derive(Clone, Debug, PartialEq, Eq)]

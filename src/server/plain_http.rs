@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use futures_util::FutureExt;
 use futures_util::future::Either;
-use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode, header};
+use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode, Uri, header};
 use http_body_util::Either as EitherBody;
 use tonic::body::Body;
 
@@ -18,6 +18,7 @@ use super::router::is_grpc;
 use super::services::profile;
 use crate::node::Node;
 use crate::runtime::Runtime;
+use crate::types::Url;
 
 const METHODS: HeaderValue = HeaderValue::from_static("POST, GET, OPTIONS, PUT, DELETE");
 const HEADERS: HeaderValue = HeaderValue::from_static("accept, content-type, authorization");
@@ -53,9 +54,15 @@ impl<R: Runtime, H: Handler> PlainHttp<R, H> {
             return refuse(StatusCode::MISDIRECTED_REQUEST, text);
         }
         let origin = self.shared.allowed_origin(request.headers());
+        let is_foreign = origin.is_none() && request.headers().contains_key(header::ORIGIN);
         let route = gateway::route(request.uri().path()).filter(|_| self.shared.options.has_gateway);
         let mut response = match route.map(str::to_owned) {
             _ if request.method() == Method::OPTIONS => Response::new(EitherBody::Right(Body::empty())),
+            _ if let Some(location) = clean_location(request.uri()) => {
+                let mut redirect = refuse(StatusCode::TEMPORARY_REDIRECT, String::new());
+                redirect.headers_mut().insert(header::LOCATION, location);
+                redirect
+            }
             None if self.shared.options.has_profiles && request.uri().path() == profile::PATH => {
                 profile::serve::<R>(&request).await.map(Body::new).map(EitherBody::Right)
             }
@@ -63,9 +70,13 @@ impl<R: Runtime, H: Handler> PlainHttp<R, H> {
             Some(_) if self.shared.node.has_certificate_user() => {
                 refuse(StatusCode::BAD_REQUEST, NAME_IS_IGNORED.to_owned())
             }
+            // Browsers leave this check to the server.
+            Some(_) if is_foreign && gateway::asks_for_websocket(&request) => {
+                refuse(StatusCode::FORBIDDEN, "The origin is not in --cors.\n".to_owned())
+            }
             Some(route) => {
                 let calls = self.calls;
-                let call = |request| calls.handle(request).map(|response| response.map(Body::new));
+                let call = move |request| calls.handle(request).map(|response| response.map(Body::new));
                 gateway::serve(&self.shared.node, &route, request, call).await.map(EitherBody::Right)
             }
         };
@@ -109,17 +120,28 @@ fn refuse<B>(status: StatusCode, text: String) -> Response<EitherBody<B, Body>> 
     response
 }
 
+/// Where a path with empty segments, `.` or `..` leads. Go redirects there.
+fn clean_location(uri: &Uri) -> Option<HeaderValue> {
+    let mut segments = Vec::new();
+    for segment in uri.path().strip_prefix('/')?.split('/') {
+        match segment {
+            "" | "." => {}
+            ".." => drop(segments.pop()),
+            segment => segments.push(segment),
+        }
+    }
+    segments.extend(uri.path().ends_with('/').then_some(""));
+    // Browsers take a backslash for a slash, and would leave this server.
+    let path =
+        Some(format!("/{}", segments.join("/"))).filter(|path| path != uri.path() && !path.contains('\\'))?;
+    uri.query().map_or(path.clone(), |query| format!("{path}?{query}")).parse().ok()
+}
+
 /// The host that the client took this server for, without a port.
 fn host(request: &Request<RequestBody>) -> &str {
     let header = || request.headers().get(header::HOST)?.to_str().ok();
     let authority = request.uri().authority().map(|authority| authority.as_str()).or_else(header);
-    let authority = authority.unwrap_or("");
-    let host = match authority.rsplit_once(':') {
-        // An IPv6 address without a port ends with a bracket.
-        Some((host, port)) if !port.ends_with(']') => host,
-        _ => authority,
-    };
-    host.trim_start_matches('[').trim_end_matches(']')
+    Url::of_address(authority.unwrap_or("")).host()
 }
 
 impl<R: Runtime> Shared<R> {

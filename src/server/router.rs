@@ -21,6 +21,7 @@ use tower::Service;
 use super::grpc::chunked_body::bytes_response;
 use super::grpc::counted_call::{CountedBody, CountedCall};
 use super::grpc::framing::PREFIX_BYTES;
+use super::grpc::gzip::decompressed;
 use super::grpc::status::{max_message_bytes, status, with_grpc_go_error};
 use super::grpc::unary_body::UnaryBody;
 use super::http::handler::Handler;
@@ -36,6 +37,7 @@ use super::services::lock::Lock;
 use super::services::maintenance::Maintenance;
 use super::services::snapshot;
 use super::services::watch;
+use super::spans::Spans;
 use crate::metrics;
 use crate::node::Node;
 use crate::node::api::RequestContext;
@@ -53,6 +55,7 @@ struct Services<R: Runtime> {
     lock: LockServer<Lock<R>>,
     election: ElectionServer<Election<R>>,
     node: Node<R>,
+    spans: Option<Spans>,
 }
 
 impl<R: Runtime> Clone for Router<R> {
@@ -62,7 +65,7 @@ impl<R: Runtime> Clone for Router<R> {
 }
 
 impl<R: Runtime> Router<R> {
-    pub fn new(node: &Node<R>) -> Self {
+    pub fn new(node: &Node<R>, spans: Option<Spans>) -> Self {
         let max_bytes = max_message_bytes(node);
         let node = || node.clone();
         Router(Arc::new(Services {
@@ -73,6 +76,7 @@ impl<R: Runtime> Router<R> {
             lock: LockServer::new(Lock(node())).max_decoding_message_size(max_bytes),
             election: ElectionServer::new(Election(node())).max_decoding_message_size(max_bytes),
             node: node(),
+            spans,
         }))
     }
 
@@ -127,7 +131,7 @@ impl<R: Runtime> Handler for Router<R> {
     type ResponseBody = CountedBody<R>;
 
     fn for_user(self, user_name: Arc<str>) -> Self {
-        Router::new(&self.0.node.for_user(user_name))
+        Router::new(&self.0.node.for_user(user_name), self.0.spans.clone())
     }
 
     /// Only the future of the hot KV service is stored in place. The others are larger and boxed, so that a
@@ -138,7 +142,8 @@ impl<R: Runtime> Handler for Router<R> {
     ) -> impl Future<Output = Response<CountedBody<R>>> + Send + 'static {
         let node = self.0.node.clone();
         let (is_grpc, is_post) = (is_grpc(&request), request.method() == Method::POST);
-        let call = if is_grpc { CountedCall::begin(&node, &request) } else { None };
+        let call = if is_grpc { CountedCall::begin(&node, &request, self.0.spans.as_ref()) } else { None };
+        let request = decompressed(&node, request);
         let refusal = if is_grpc { refusal(&node, request.uri().path()) } else { None };
         if is_grpc && is_post && refusal.is_none() && service(request.uri().path()) == "etcdserverpb.KV" {
             let response = kv::call(node, request);

@@ -165,6 +165,11 @@ impl View {
         self.0.store.key_count()
     }
 
+    /// Number of live keys.
+    pub(crate) fn live_key_count(&self) -> usize {
+        self.0.store.live_key_count()
+    }
+
     /// The digest of the state.
     pub fn digest(&self) -> Digest {
         self.0.digest()

@@ -5,14 +5,16 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 
 use rustls::client::Resumption;
+use rustls::client::danger::ServerCertVerifier;
 use rustls::crypto::CryptoProvider;
 use rustls::server::NoServerSessionStorage;
-use rustls::{ClientConfig, ServerConfig};
+use rustls::{ClientConfig, NamedGroup, ServerConfig};
 use tokio::sync::Semaphore;
 
 use super::files::{Identity, Reloaded};
-use super::provider::{FromRuntime, client_provider, is_insecure_suite, provider, versions};
-use super::settings::{TlsError, TlsSettings};
+use super::provider::{FromRuntime, client_provider, for_client, is_insecure_suite, provider, versions};
+use super::server_name;
+use super::settings::{FileFlag, TlsError, TlsSettings};
 use super::verify::{Conditions, Verifier};
 use super::x509::{Pool, Revoked};
 use crate::runtime::Runtime;
@@ -51,7 +53,7 @@ impl<R: Runtime> Endpoint<R> {
             for suite in endpoint.settings.cipher_suites.iter().filter(|suite| is_insecure_suite(suite)) {
                 tracing::warn!(suite, "a suite of --cipher-suites is insecure and is not offered");
             }
-            endpoint.server_config()?;
+            endpoint.server_config(false, &[])?;
             endpoint.revoked.load::<R>(endpoint.settings.revocation_list.as_ref())?;
             // A machine without authorities of its own can still listen.
             if endpoint.settings.trusted_ca.is_some() || endpoint.settings.accepts_any_server {
@@ -76,11 +78,17 @@ impl<R: Runtime> Endpoint<R> {
     }
 
     /// The configuration for one accepted connection, and its verifier. Blocks while it reads the files.
-    pub(super) fn server_config(&self) -> Result<(Arc<ServerConfig>, Arc<Verifier>), TlsError> {
+    pub(super) fn server_config(
+        &self,
+        hides_name: bool,
+        groups: &[NamedGroup],
+    ) -> Result<(Arc<ServerConfig>, Arc<Verifier>), TlsError> {
         let (settings, Side { provider, identity }) = (&self.settings, &self.server);
+        let provider = for_client(provider, groups);
+        let provider = Arc::new(if hides_name { server_name::restoring(&provider) } else { provider });
         let mut conditions = Conditions::default();
         if settings.needs_client_certificate() {
-            conditions = self.conditions()?;
+            conditions = Conditions { hides_name, ..self.conditions()? };
             // As in etcd, only listeners look at the revocation lists.
             conditions.revoked = self.revoked.load::<R>(settings.revocation_list.as_ref())?;
         }
@@ -96,7 +104,8 @@ impl<R: Runtime> Endpoint<R> {
         let Some(files) = &settings.certificate else {
             return Err(TlsError("an https URL needs a certificate".to_owned()));
         };
-        let mut config = builder.with_cert_resolver(identity.load::<R>(files, provider.key_provider)?);
+        let mut config =
+            builder.with_cert_resolver(identity.load::<R>(files, provider.key_provider)?.key.clone());
         // A resumed session would skip the checks of the client's certificate.
         config.session_storage = Arc::new(NoServerSessionStorage {});
         config.send_tls13_tickets = 0;
@@ -106,27 +115,53 @@ impl<R: Runtime> Endpoint<R> {
 
     /// The configuration for one connection to `host`, and its verifier. Blocks while it reads the files.
     pub(super) fn client_config(&self, host: String) -> Result<(Arc<ClientConfig>, Arc<Verifier>), TlsError> {
-        let (settings, Side { provider, identity }) = (&self.settings, &self.client);
-        let conditions = match settings.accepts_any_server {
+        let verifier = self.server_verifier(host)?;
+        Ok((Arc::new(self.client_config_with(verifier.clone())?), verifier))
+    }
+
+    /// Verifies the signatures of a server, which needs no files.
+    pub(super) fn signature_verifier(&self) -> Arc<Verifier> {
+        Verifier::new(Conditions::default(), self.client.provider.signature_verification_algorithms)
+    }
+
+    /// The verifier for one connection to `host`. Blocks while it reads the files.
+    pub(super) fn server_verifier(&self, host: String) -> Result<Arc<Verifier>, TlsError> {
+        let conditions = match self.settings.accepts_any_server {
             true => Conditions { accepts_any_server: true, ..Conditions::default() },
             false => Conditions { host, ..self.conditions()? },
         };
-        let verifier = Verifier::new(conditions, provider.signature_verification_algorithms);
+        Ok(Verifier::new(conditions, self.client.provider.signature_verification_algorithms))
+    }
+
+    pub(super) fn client_config_with(
+        &self,
+        verifier: Arc<dyn ServerCertVerifier>,
+    ) -> Result<ClientConfig, TlsError> {
+        let (settings, Side { provider, identity }) = (&self.settings, &self.client);
         let clock = Arc::new(FromRuntime::<R>(PhantomData));
         let builder = ClientConfig::builder_with_details(provider.clone(), clock)
             .with_protocol_versions(&versions(settings))
             .map_err(no_common_suite)?
             .dangerous()
-            .with_custom_certificate_verifier(verifier.clone());
+            .with_custom_certificate_verifier(verifier);
         let mut config = match settings.client_certificate.as_ref().or(settings.certificate.as_ref()) {
             None => builder.with_no_client_auth(),
-            Some(files) => {
-                builder.with_client_cert_resolver(identity.load::<R>(files, provider.key_provider)?)
-            }
+            Some(files) => builder
+                .with_client_cert_resolver(identity.load::<R>(files, provider.key_provider)?.key.clone()),
         };
         config.resumption = Resumption::disabled();
         config.alpn_protocols = self.protocols();
-        Ok((Arc::new(config), verifier))
+        Ok(config)
+    }
+
+    /// First and last second of the certificate that is presented for `file`, if this endpoint has that. Blocks.
+    pub(super) fn validity_of(&self, file: &FileFlag) -> Option<(i64, i64)> {
+        let sides =
+            [(&self.settings.certificate, &self.server), (&self.settings.client_certificate, &self.client)];
+        sides.into_iter().find_map(|(files, Side { provider, identity })| {
+            let files = files.as_ref().filter(|files| files.certificate == *file)?;
+            Some(identity.load::<R>(files, provider.key_provider).ok()?.validity)
+        })
     }
 
     fn protocols(&self) -> Vec<Vec<u8>> {

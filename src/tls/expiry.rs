@@ -2,12 +2,10 @@
 
 use std::time::Duration;
 
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject;
-
+use super::SecureNet;
+use super::files::read_chain;
 use super::provider::now;
 use super::settings::FileFlag;
-use super::x509::Certificate;
 use crate::runtime::Runtime;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(3600);
@@ -17,11 +15,16 @@ const MAX_NOTICE: i64 = 30 * DAY;
 
 /// Reports certificates daily once a tenth of their validity is left. Never returns.
 pub async fn report_expiry<R: Runtime>(files: Vec<FileFlag>) {
+    report_expiry_in_use::<R>(files, Vec::new()).await;
+}
+
+/// Like [`report_expiry`], with the certificates of [`validity_in_use`].
+pub(crate) async fn report_expiry_in_use<R: Runtime>(files: Vec<FileFlag>, nets: Vec<SecureNet<R>>) {
     let mut reported = i64::MIN;
     loop {
-        let (files, now) = (files.clone(), now::<R>());
+        let (files, nets, now) = (files.clone(), nets.clone(), now::<R>());
         if now.saturating_sub(reported) >= DAY {
-            let check = move || files.iter().filter(|file| is_reported::<R>(file, now)).count();
+            let check = move || files.iter().filter(|file| is_reported(file, &nets, now)).count();
             if R::spawn_blocking("certificate expiry", check).await.is_ok_and(|count| count > 0) {
                 reported = now;
             }
@@ -32,19 +35,22 @@ pub async fn report_expiry<R: Runtime>(files: Vec<FileFlag>) {
 
 /// The Unix time at which the first certificate of the file expires. `None` if it is not readable. Blocks.
 pub fn expiry_of<R: Runtime>(file: &FileFlag) -> Option<i64> {
-    validity::<R>(file).map(|(_, last)| last)
+    validity_in_use::<R>(file, &[]).map(|(_, last)| last)
 }
 
-/// First and last second of the first certificate in the file.
-fn validity<R: Runtime>(file: &FileFlag) -> Option<(i64, i64)> {
-    let pem = R::read_file(&file.path).ok()?;
-    let der = CertificateDer::from_pem_slice(&pem).ok()?;
-    Certificate::parse(&der).ok().map(|certificate| certificate.validity)
+/// First and last second of the certificate that `nets` present for `file`, which is an earlier one while the file is
+/// not usable. If none of them uses the file, those of the file. Blocks.
+pub(crate) fn validity_in_use<R: Runtime>(file: &FileFlag, nets: &[SecureNet<R>]) -> Option<(i64, i64)> {
+    let presented =
+        nets.iter().filter_map(|net| net.endpoint.validity_of(file)).min_by_key(|(_, last)| *last);
+    presented.or_else(|| Some(read_chain(file, &R::read_file(&file.path).ok()?).ok()?.1.validity))
 }
 
-/// Reports the first certificate of the file if it expires soon.
-fn is_reported<R: Runtime>(file: &FileFlag, now: i64) -> bool {
-    let Some(left) = validity::<R>(file).and_then(|validity| notice(validity, now)) else { return false };
+/// Reports the certificate of the file if it expires soon.
+fn is_reported<R: Runtime>(file: &FileFlag, nets: &[SecureNet<R>], now: i64) -> bool {
+    let Some(left) = validity_in_use(file, nets).and_then(|validity| notice(validity, now)) else {
+        return false;
+    };
     let (flag, path) = (format!("--{}", file.flag), &file.path);
     if left < 0 {
         tracing::error!(flag, path, "the certificate has expired; replace the file");

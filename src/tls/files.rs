@@ -5,27 +5,25 @@ use std::io;
 use std::sync::{Arc, Mutex};
 
 use rustls::crypto::KeyProvider;
-use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 
 use super::settings::{CertificateFiles, FileFlag, TlsError};
-use super::x509::{Certificate, Pool, Revoked};
+use super::x509::{Certificate, Pool, Revoked, blocks, first_block};
 use crate::runtime::{Runtime, lock};
-
-/// Places of the machine's trusted authorities, as Go knows them.
-const SYSTEM_AUTHORITIES: [&str; 4] = [
-    "/etc/ssl/certs/ca-certificates.crt",
-    "/etc/pki/tls/certs/ca-bundle.crt",
-    "/etc/ssl/ca-bundle.pem",
-    "/etc/ssl/cert.pem",
-];
 
 /// A value of type `T`, decoded again whenever the contents `C` of its files change.
 pub struct Reloaded<T, C = Vec<u8>>(Mutex<Option<Loaded<T, C>>>);
 
 /// This side's certificate and key.
-pub type Identity = Reloaded<SingleCertAndKey, [Vec<u8>; 2]>;
+pub type Identity = Reloaded<Presented, [Vec<u8>; 2]>;
+
+/// A certificate that fits its key.
+pub struct Presented {
+    pub key: Arc<SingleCertAndKey>,
+    /// First and last second.
+    pub validity: (i64, i64),
+}
 
 struct Loaded<T, C> {
     /// What was read last, usable or not.
@@ -98,12 +96,8 @@ impl Reloaded<Pool> {
             Some(file) => self.current(read::<R>(file), Unusable::KeepPrevious, |pem, is_reload| {
                 anchors(file, pem, is_reload)
             }),
-            None => {
-                let pem = SYSTEM_AUTHORITIES.iter().find_map(|path| R::read_file(path).ok());
-                self.current(Ok(pem.unwrap_or_default()), Unusable::KeepPrevious, |pem, _| {
-                    system_anchors(pem)
-                })
-            }
+            None => self
+                .current(Ok(R::system_authorities()), Unusable::KeepPrevious, |pem, _| system_anchors(pem)),
         }
     }
 }
@@ -114,7 +108,7 @@ impl Identity {
         &self,
         files: &CertificateFiles,
         keys: &dyn KeyProvider,
-    ) -> Result<Arc<SingleCertAndKey>, TlsError> {
+    ) -> Result<Arc<Presented>, TlsError> {
         let pair = read::<R>(&files.certificate).and_then(|chain| Ok([chain, read::<R>(&files.key)?]));
         self.current(pair, Unusable::KeepPrevious, |pair, _| identity(files, pair, keys))
     }
@@ -162,25 +156,41 @@ fn system_anchors(pem: &[u8]) -> Result<Pool, TlsError> {
     Ok(pool)
 }
 
+/// The certificates in a file, and the first one decoded. As in Go, other blocks are skipped.
+pub fn read_chain(
+    file: &FileFlag,
+    pem: &[u8],
+) -> Result<(Vec<CertificateDer<'static>>, Certificate), TlsError> {
+    let chain = blocks(pem).filter(|(label, _)| *label == b"CERTIFICATE").map(|(_, der)| der.map(Into::into));
+    let chain: Vec<CertificateDer<'static>> = chain
+        .collect::<Option<_>>()
+        .ok_or_else(|| file.error("a certificate in the file is cut off or damaged"))?;
+    let leaf = chain.first().ok_or_else(|| file.error("there is no certificate in PEM in the file"))?;
+    let leaf =
+        Certificate::parse(leaf).map_err(|refusal| file.error(format!("{}; reissue it", refusal.message)))?;
+    Ok((chain, leaf))
+}
+
 fn identity(
     files: &CertificateFiles,
     [chain, key]: &[Vec<u8>; 2],
     keys: &dyn KeyProvider,
-) -> Result<SingleCertAndKey, TlsError> {
-    let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(chain).collect();
-    let chain = chain.ok().filter(|chain| !chain.is_empty());
-    let chain = chain.ok_or_else(|| files.certificate.error("there is no certificate in PEM in the file"))?;
-    let leaf = Certificate::parse(&chain[0])
-        .map_err(|refusal| files.certificate.error(format!("{}; reissue it", refusal.message)))?;
-    let key = PrivateKeyDer::from_pem_slice(key).map_err(|_| {
+) -> Result<Presented, TlsError> {
+    let (chain, leaf) = read_chain(&files.certificate, chain)?;
+    let der = first_block(key, |label| label.ends_with(b"PRIVATE KEY") && !label.starts_with(b"ENCRYPTED"));
+    // As in Go, the content tells the format of a key, and not the label.
+    let key = der.and_then(|der| PrivateKeyDer::try_from(der).ok()).ok_or_else(|| {
         files.key.error("there is no private key in PEM in the file; encrypted keys are not supported")
     })?;
-    let certificate = format!("the certificate in --{} {}", files.certificate.flag, files.certificate.path);
-    let key = keys
-        .load_private_key(key)
-        .map_err(|error| files.key.error(format!("not usable with {certificate}: {error}")))?;
+    let certificate = format!("{leaf} in --{} {}", files.certificate.flag, files.certificate.path);
+    let key = keys.load_private_key(key).map_err(|_| {
+        files.key.error(format!(
+            "the key of {certificate} is too weak or damaged; reissue both with RSA of 2048 to 8192 bits, ECDSA on \
+             P-256, P-384 or P-521, or Ed25519"
+        ))
+    })?;
     if key.public_key().is_some_and(|public| public.as_ref() != leaf.key.der) {
         return Err(files.key.error(format!("the key does not belong to {certificate}")));
     }
-    Ok(CertifiedKey::new(chain, key).into())
+    Ok(Presented { key: Arc::new(CertifiedKey::new(chain, key).into()), validity: leaf.validity })
 }

@@ -7,12 +7,14 @@
 //! - `settings`: what the flags say.
 //! - `x509`: certificates, their chains, and revocation lists.
 //! - `provider`: cipher suites, key exchange, randomness and time.
-//! - `verify`, `address`: who is accepted.
+//! - `verify`, `any_host`, `address`: who is accepted.
 //! - `files`, `endpoint`: files become configurations of rustls.
-//! - `handshake`, `stream`, `net`: connections.
+//! - `handshake`, `client_hello`, `server_name`, `stream`, `net`: connections.
 //! - `self_signed`, `expiry`: automatic certificates, and warnings before certificates expire.
 
 mod address;
+mod any_host;
+mod client_hello;
 mod endpoint;
 mod expiry;
 mod files;
@@ -20,6 +22,7 @@ mod handshake;
 mod net;
 mod provider;
 mod self_signed;
+mod server_name;
 mod settings;
 mod stream;
 #[cfg(test)]
@@ -28,8 +31,11 @@ mod verify;
 mod x509;
 
 pub use expiry::{expiry_of, report_expiry};
+pub(crate) use expiry::{report_expiry_in_use, validity_in_use};
+pub(crate) use net::server_name;
 pub use net::{SecureListener, SecureNet};
 pub use provider::{check_cipher_suite, is_insecure_suite};
 pub use self_signed::self_signed;
 pub use settings::{CertificateFiles, FileFlag, TlsError, TlsSettings, TlsVersion};
 pub use stream::SecureStream;
+pub(crate) use x509::{first_block, public_key_of};

@@ -1,20 +1,22 @@
 //! A network whose addresses have a scheme: `https://HOST:PORT` is encrypted, `http://HOST:PORT` and `HOST:PORT` are
-//! plain. A listener on `https+http://HOST:PORT` accepts both.
+//! plain. A listener on `https+http://HOST:PORT` accepts both. Unix sockets have `unix` and `unixs`.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::any_host::AnyHost;
 use super::endpoint::Endpoint;
 use super::settings::{TlsError, TlsSettings};
 use super::stream::SecureStream;
-use crate::runtime::{Listener, Net, Runtime, timeout};
+use crate::runtime::{Listener, Net, Runtime, dial_any, timeout};
+use crate::types::{Security, Url};
 
 /// See the head of this file. Clones share the certificates.
 pub struct SecureNet<R: Runtime> {
     net: R::Net,
-    endpoint: Arc<Endpoint<R>>,
+    pub(super) endpoint: Arc<Endpoint<R>>,
 }
 
 impl<R: Runtime> Clone for SecureNet<R> {
@@ -34,38 +36,42 @@ impl<R: Runtime> SecureNet<R> {
         self.listen(&without_overlap(address, all)).await
     }
 
-    /// Dials. `limit` holds for the connection, but not for the TLS handshake on it, which takes longer on a slow link.
+    /// Dials. `limit` holds for the connection to each address of the host, but neither for its name server nor for the
+    /// TLS handshake, which takes longer on a slow link.
     pub async fn dial_within(&self, address: &str, limit: Duration) -> io::Result<SecureStream<R>> {
-        let late = || Err(io::Error::new(io::ErrorKind::TimedOut, "the dial timed out"));
-        let dialed = timeout::<R, _>(limit, self.net.dial(split(address).0)).await;
-        self.secure(dialed.unwrap_or_else(late)?, address).await
+        let url = Url::of_address(address);
+        let dial = async |socket: String| {
+            let late = || Err(io::Error::new(io::ErrorKind::TimedOut, "the dial timed out"));
+            timeout::<R, _>(limit, self.net.dial(&socket)).await.unwrap_or_else(late)
+        };
+        let sockets = self.net.resolve(&url.socket()).await?;
+        self.secure(dial_any::<R, _, _, _>(sockets, dial).await?, url).await
     }
 
-    async fn secure(&self, stream: <R::Net as Net>::Stream, address: &str) -> io::Result<SecureStream<R>> {
-        let (address, is_encrypted, _) = split(address);
-        if !is_encrypted {
+    async fn secure(&self, stream: <R::Net as Net>::Stream, url: Url<'_>) -> io::Result<SecureStream<R>> {
+        if !url.has_tls() {
             return Ok(SecureStream::plain(stream));
         }
-        let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
-        let host = host.trim_start_matches('[').trim_end_matches(']');
-        SecureStream::connect(stream, self.endpoint.clone(), host).await
+        SecureStream::connect(stream, self.endpoint.clone(), server_name(url)).await
+    }
+
+    /// The configuration for a library that dials by itself.
+    pub(crate) fn client_config_for_any_host(&self) -> Result<rustls::ClientConfig, TlsError> {
+        let (endpoint, signatures) = (self.endpoint.clone(), self.endpoint.signature_verifier());
+        self.endpoint.client_config_with(Arc::new(AnyHost { endpoint, signatures }))
     }
 }
 
-/// The address without its scheme, whether it is encrypted, and whether it is plain.
-fn split(address: &str) -> (&str, bool, bool) {
-    match address.split_once("://") {
-        Some(("https", rest)) => (rest, true, false),
-        Some(("https+http", rest)) => (rest, true, true),
-        Some((_, rest)) => (rest, false, true),
-        None => (address, false, true),
-    }
+/// The name that the certificate of the server at `url` must have. A Unix socket may be named like a host.
+pub(crate) fn server_name(url: Url<'_>) -> &str {
+    if url.place.contains('/') { "localhost" } else { url.host() }
 }
 
 /// `localhost` stands for both loopback addresses. If `all` lists one of them with the same port, it gets the other.
 fn without_overlap(address: &str, all: &[String]) -> String {
-    let port = split(address).0.strip_prefix("localhost:").and_then(|port| port.parse::<u16>().ok());
-    let listed = all.iter().filter_map(|other| split(other).0.parse::<SocketAddr>().ok());
+    let url = Url::of_address(address);
+    let port = url.port().filter(|_| url.host() == "localhost" && !url.is_unix);
+    let listed = all.iter().filter_map(|other| Url::of_address(other).socket().parse::<SocketAddr>().ok());
     let mut same_port = listed.filter(|other| other.port() != 0 && Some(other.port()) == port);
     let remaining = same_port.find_map(|other| match other.ip() {
         IpAddr::V4(Ipv4Addr::LOCALHOST) => Some("[::1]"),
@@ -80,18 +86,23 @@ impl<R: Runtime> Net for SecureNet<R> {
     type Listener = SecureListener<R>;
 
     async fn listen(&self, address: &str) -> io::Result<SecureListener<R>> {
-        let (address, is_encrypted, is_plain) = split(address);
+        let url = Url::of_address(address);
+        let (is_encrypted, is_plain) = (url.has_tls(), url.security != Security::Tls);
         if is_encrypted && self.endpoint.settings.certificate.is_none() {
             return Err(io::Error::new(io::ErrorKind::InvalidInput, "https needs a certificate"));
         }
-        let listener = self.net.listen(address).await?;
+        let listener = self.net.listen(&url.socket()).await?;
         let encrypted = is_encrypted.then(|| self.clone());
         Ok(SecureListener { listener, encrypted, is_plain })
     }
 
     async fn dial(&self, address: &str) -> io::Result<SecureStream<R>> {
-        let stream = self.net.dial(split(address).0).await?;
-        self.secure(stream, address).await
+        let url = Url::of_address(address);
+        self.secure(self.net.dial(&url.socket()).await?, url).await
+    }
+
+    async fn addresses(&self, host: &str) -> io::Result<Vec<IpAddr>> {
+        self.net.addresses(host).await
     }
 }
 
@@ -104,6 +115,11 @@ pub struct SecureListener<R: Runtime> {
 }
 
 impl<R: Runtime> SecureListener<R> {
+    /// Whether it accepts encrypted connections.
+    pub(crate) fn is_encrypted(&self) -> bool {
+        self.encrypted.is_some()
+    }
+
     /// Replaces the socket by listeners that share its connections.
     pub fn share(
         self,

@@ -52,7 +52,7 @@ impl<R: Runtime> SupportedKxGroup for FromRuntime<R> {
         self.fill(&mut secret)?;
         let key = PrivateKey::from_private_key(&agreement::X25519, &secret).map_err(|_| GetRandomFailed)?;
         let public = key.compute_public_key().map_err(|_| GetRandomFailed)?;
-        Ok(Box::new(KeyExchange { key, public }))
+        Ok(Box::new(KeyExchange { key, public, group: NamedGroup::X25519 }))
     }
 
     fn ffdhe_group(&self) -> Option<FfdheGroup<'static>> {
@@ -64,7 +64,28 @@ impl<R: Runtime> SupportedKxGroup for FromRuntime<R> {
     }
 }
 
+/// The group P-521, which Go has and rustls lacks.
+#[derive(Debug)]
+struct P521;
+
+impl SupportedKxGroup for P521 {
+    fn start(&self) -> Result<Box<dyn ActiveKeyExchange>, Error> {
+        let key = PrivateKey::generate(&agreement::ECDH_P521).map_err(|_| GetRandomFailed)?;
+        let public = key.compute_public_key().map_err(|_| GetRandomFailed)?;
+        Ok(Box::new(KeyExchange { key, public, group: self.name() }))
+    }
+
+    fn ffdhe_group(&self) -> Option<FfdheGroup<'static>> {
+        None
+    }
+
+    fn name(&self) -> NamedGroup {
+        NamedGroup::secp521r1
+    }
+}
+
 struct KeyExchange {
+    group: NamedGroup,
     key: PrivateKey,
     public: agreement::PublicKey,
 }
@@ -72,7 +93,7 @@ struct KeyExchange {
 impl ActiveKeyExchange for KeyExchange {
     fn complete(self: Box<Self>, peer: &[u8]) -> Result<SharedSecret, Error> {
         let invalid = Error::from(PeerMisbehaved::InvalidKeyShare);
-        let peer = UnparsedPublicKey::new(&agreement::X25519, peer);
+        let peer = UnparsedPublicKey::new(self.key.algorithm(), peer);
         agreement::agree(&self.key, peer, invalid, |secret| Ok(SharedSecret::from(secret)))
     }
 
@@ -81,7 +102,7 @@ impl ActiveKeyExchange for KeyExchange {
     }
 
     fn group(&self) -> NamedGroup {
-        NamedGroup::X25519
+        self.group
     }
 }
 
@@ -94,6 +115,7 @@ pub fn provider<R: Runtime>(settings: &TlsSettings) -> CryptoProvider {
     };
     let mut groups: Vec<&'static dyn SupportedKxGroup> = vec![&FromRuntime::<R>(PhantomData)];
     groups.extend(standard.kx_groups.iter().filter(|group| group.name() != NamedGroup::X25519));
+    groups.push(&P521);
     CryptoProvider {
         cipher_suites: standard.cipher_suites.iter().copied().filter(is_chosen).collect(),
         kx_groups: groups,
@@ -102,10 +124,23 @@ pub fn provider<R: Runtime>(settings: &TlsSettings) -> CryptoProvider {
     }
 }
 
-/// The cryptography of dialled connections. They offer the runtime's key exchange only: a server prefers groups with
-/// post-quantum security, which clients written in Go offer.
+/// The cryptography of dialled connections. They offer no group with post-quantum security: a server would prefer it
+/// to the runtime's key exchange.
 pub fn client_provider<R: Runtime>(settings: &TlsSettings) -> CryptoProvider {
-    CryptoProvider { kx_groups: vec![&FromRuntime::<R>(PhantomData)], ..provider::<R>(settings) }
+    let mut provider = provider::<R>(settings);
+    provider.kx_groups.retain(|group| !group.name().post_quantum_secure());
+    provider
+}
+
+/// `provider` for a client that prefers `groups` in this order. As in Go, only post-quantum security outranks its wish.
+/// rustls would ask for a key of P-384 instead, which costs a round trip and is not drawn from the runtime.
+pub fn for_client(provider: &CryptoProvider, groups: &[NamedGroup]) -> CryptoProvider {
+    let mut provider = provider.clone();
+    let is_offered = |name: &&NamedGroup| provider.kx_groups.iter().any(|group| group.name() == **name);
+    if let Some(wish) = groups.iter().filter(|name| !name.post_quantum_secure()).find(is_offered) {
+        provider.kx_groups.retain(|group| group.name() == *wish || group.name().post_quantum_secure());
+    }
+    provider
 }
 
 /// Whether Go calls the cipher suite `name`. etcd also accepts two older names.

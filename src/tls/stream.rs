@@ -11,9 +11,10 @@ use rustls::{ClientConnection, ServerConnection};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, Chain, Join, ReadBuf, ReadHalf, WriteHalf};
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
+use super::client_hello::{self, RECORD_HEAD_BYTES};
 use super::endpoint::Endpoint;
 use super::x509::Certificate;
-use super::{address, handshake};
+use super::{address, handshake, server_name};
 use crate::runtime::{Net, Runtime, Stream, timeout};
 
 /// Time limit of a handshake, as in etcd.
@@ -21,7 +22,7 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The first byte of an encrypted connection. No plain protocol of this program begins with it.
 const HANDSHAKE_RECORD: u8 = 0x16;
-/// Bytes that are read to detect the protocol, at most.
+/// Bytes of the first read, at most.
 const FIRST_BYTES: usize = 1024;
 
 type RawStream<R> = <<R as Runtime>::Net as Net>::Stream;
@@ -108,23 +109,36 @@ async fn connect<R: Runtime>(
     Ok(stream.into())
 }
 
+/// Reads the first record, unless the connection ends before or is not encrypted.
+async fn read_first_record(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Vec<u8>> {
+    let is_complete = |bytes: &[u8]| match bytes {
+        [HANDSHAKE_RECORD, _, _, high, low, ..] => {
+            bytes.len() >= RECORD_HEAD_BYTES + usize::from(u16::from_be_bytes([*high, *low]))
+        }
+        [] | [HANDSHAKE_RECORD, ..] => false,
+        _ => true,
+    };
+    let mut bytes = Vec::with_capacity(FIRST_BYTES);
+    while !is_complete(&bytes) && stream.read_buf(&mut bytes).await? > 0 {}
+    Ok(bytes)
+}
+
 impl<R: Runtime> Accepted<R> {
     async fn establish(self) -> io::Result<State<R>> {
         let Accepted { mut stream, endpoint, net, allows_plain } = self;
-        let mut first_bytes = Vec::new();
-        if allows_plain {
-            first_bytes.reserve(FIRST_BYTES);
-            stream.read_buf(&mut first_bytes).await?;
-            if first_bytes.first() != Some(&HANDSHAKE_RECORD) {
-                let address = stream.peer_address();
-                let (reader, writer) = tokio::io::split(stream);
-                let stream = tokio::io::join(Cursor::new(first_bytes).chain(reader), writer);
-                return Ok(State::Detected(Box::new(Detected { stream, address })));
-            }
+        let mut first_bytes = read_first_record(&mut stream).await?;
+        if allows_plain && first_bytes.first() != Some(&HANDSHAKE_RECORD) {
+            let address = stream.peer_address();
+            let (reader, writer) = tokio::io::split(stream);
+            let stream = tokio::io::join(Cursor::new(first_bytes).chain(reader), writer);
+            return Ok(State::Detected(Box::new(Detected { stream, address })));
         }
-        let files = endpoint.clone();
-        let (config, verifier) =
-            endpoint.run_step(move || files.server_config()).await?.map_err(io::Error::other)?;
+        let hides_name = server_name::hide_invalid(&mut first_bytes);
+        let (files, groups) = (endpoint.clone(), client_hello::groups(&first_bytes));
+        let (config, verifier) = endpoint
+            .run_step(move || files.server_config(hides_name, &groups))
+            .await?
+            .map_err(io::Error::other)?;
         let session = ServerConnection::new(config.clone()).map_err(io::Error::other)?;
         let session = handshake::run(&endpoint, &mut stream, session, first_bytes).await;
         let session = session.map_err(|error| verifier.explain(error))?;

@@ -9,6 +9,7 @@ use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
 
+use super::server_name;
 use super::settings::TlsVersion;
 use super::x509::{Certificate, Pool, Purpose, Refusal, Revoked, verify_chain};
 
@@ -27,6 +28,8 @@ pub struct Conditions {
     pub accepts_any_server: bool,
     /// The host of a server as it was dialled. The name that rustls passes on has lost its final dot.
     pub host: String,
+    /// Whether rustls has got the ClientHello without its server name.
+    pub hides_name: bool,
 }
 
 impl Conditions {
@@ -155,7 +158,14 @@ impl ClientCertVerifier for Verifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.check_possession(TlsVersion::Tls12, message, certificate, signature)
+        // A client signs the whole transcript.
+        let restored = self.conditions.hides_name.then(|| server_name::restored(message));
+        self.check_possession(
+            TlsVersion::Tls12,
+            restored.as_deref().unwrap_or(message),
+            certificate,
+            signature,
+        )
     }
 
     fn verify_tls13_signature(

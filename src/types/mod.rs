@@ -20,6 +20,7 @@ mod member;
 mod records;
 mod request;
 mod response;
+mod url;
 
 pub use auth::{
     Access, AuthCommand, AuthRecord, Caller, Login, Permission, Role, UNKNOWN_USER, User, UserId,
@@ -41,6 +42,9 @@ pub use response::{
     DeleteRangeResponse, LeaseGrantResponse, LeaseTickResponse, LeaseTimeToLiveResponse, PutResponse,
     RangeResponse, Response, ResponseOp, TxnResponse,
 };
+pub(crate) use url::Url;
+#[cfg(not(threads))]
+pub(crate) use url::{Security, stored_url};
 
 /// A lease's id; 0 means no lease.
 pub type LeaseId = i64;

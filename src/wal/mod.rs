@@ -142,6 +142,21 @@ impl<R: Runtime> Wal<R> {
         self.durably(|log| log.purge(position)).await
     }
 
+    /// Gives the space of purged segments back, instead of keeping it for reuse.
+    pub(crate) async fn remove_spares(&self) -> io::Result<()> {
+        self.durably(|log| log.queue.push_back(Operation::RemoveSpares)).await
+    }
+
+    /// Index of the first entry whose purge would release no segment.
+    pub(crate) fn first_in_newest_segment(&self) -> u64 {
+        let log = self.shared.lock();
+        let newest = log.files.keys().next_back().copied();
+        let is_older = |index: &u64| {
+            log.index.get(*index).and_then(|slot| slot.location).is_some_and(|(at, _)| Some(at) < newest)
+        };
+        (log.index.first()..log.index.end()).rev().find(is_older).map_or(0, |index| index + 1)
+    }
+
     /// Reads entries from index `from` to `to_exclusive` or the log's end. The result has at least one entry
     /// if there is one, and as many as fit into `max_bytes`.
     ///

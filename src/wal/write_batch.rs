@@ -21,6 +21,7 @@ pub(super) struct WriteBatch {
     pub(super) vote: Option<Vote>,
     /// The last purge in the batch.
     pub(super) purged: Option<LogPosition>,
+    pub(super) removes_spares: bool,
     pub(super) callbacks: Vec<Callback>,
 }
 
@@ -35,6 +36,7 @@ impl WriteBatch {
             vote: None,
             purged: None,
             callbacks: Vec::new(),
+            removes_spares: false,
         }
     }
 
@@ -72,6 +74,7 @@ impl WriteBatch {
                 self.builder.push(&Record::Committed(position));
                 self.state.committed = position;
             }
+            Operation::RemoveSpares => self.removes_spares = true,
             Operation::Notify(callback) => self.callbacks.push(callback),
         }
     }
@@ -86,6 +89,6 @@ pub(super) fn encoded_bytes(operation: &Operation) -> usize {
         Operation::Truncate(after) => Record::Truncated(*after).encoded_bytes(),
         Operation::Purge(position) => Record::Purged(*position).encoded_bytes(),
         Operation::SaveCommitted(position) => Record::Committed(*position).encoded_bytes(),
-        Operation::Notify(_) => 0,
+        Operation::RemoveSpares | Operation::Notify(_) => 0,
     }
 }

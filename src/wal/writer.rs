@@ -209,6 +209,13 @@ impl<R: Runtime> Writer<R> {
             self.shared.lock().set_locations(generation, &batch.entries);
             self.observe(&batch);
         }
+        if batch.removes_spares {
+            self.release_purged_segments().await?;
+            while let Some(spare) = self.spares.pop() {
+                self.shared.note_progress();
+                self.disk.remove(&spare).await?;
+            }
+        }
         batch.callbacks.drain(..).for_each(|done| done(Ok(())));
         if batch.purged.is_some() {
             self.release_purged_segments().await?;

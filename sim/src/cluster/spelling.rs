@@ -27,14 +27,14 @@ const HARMLESS: &[(&str, &str)] = &[
 /// Values that are wrong whatever the other flags say.
 const MISTAKES: &[(&str, &str)] = &[
     ("advertise-client-urls", "10.0.0.1:2379"),
-    ("advertise-client-urls", "http://a:65536"),
+    ("advertise-client-urls", "http://a:1/path"),
     ("auth-token", "jwt,sign-method=none,priv-key=key"),
     ("auth-token", "jwt,sign-method=HS256"),
-    ("auth-token", "jwt,sign-method=HS256,priv-key=key,ttl=10ms"),
+    ("auth-token", "jwt,sign-method=HS256,priv-key=key,ttl"),
     ("auto-compaction-mode", "hourly"),
     ("auto-compaction-retention", "1 week"),
-    ("backup-url", "/var/backups"),
-    ("bcrypt-cost", "32"),
+    ("backup-url", "file://backups"),
+    ("bcrypt-cost", "-1"),
     ("cipher-suites", "TLS_RSA_WITH_RC4_128_SHA"),
     ("client-cert-auth", "maybe"),
     ("cors", "example.com"),

@@ -1,6 +1,7 @@
 //! The fuzz targets: functions of a byte string that panic when they find a bug. The programs in `fuzz/` call
 //! them with the fuzzer's input.
 
+mod authority;
 mod checkpoint;
 mod cluster;
 mod codec;
@@ -34,7 +35,7 @@ pub struct Target {
     pub seeds: fn() -> Vec<Vec<u8>>,
 }
 
-/// All targets.
+/// The first seven of [`targets`].
 pub const TARGETS: [Target; 7] = [
     Target { name: "codec", run: codec::run, seeds: codec::seeds },
     Target { name: "log", run: log::run, seeds: log::seeds },
@@ -45,9 +46,14 @@ pub const TARGETS: [Target; 7] = [
     Target { name: "flags", run: flags::run, seeds: flags::seeds },
 ];
 
+/// All targets.
+pub fn targets() -> impl Iterator<Item = Target> {
+    TARGETS.into_iter().chain([Target { name: "authority", run: authority::run, seeds: authority::seeds }])
+}
+
 /// The target of that name.
 pub fn target(name: &str) -> Option<Target> {
-    TARGETS.into_iter().find(|target| target.name == name)
+    targets().find(|target| target.name == name)
 }
 
 /// Activates a mutant for this process, to show that a target finds it.

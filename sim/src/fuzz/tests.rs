@@ -3,7 +3,7 @@
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
 
-use super::{TARGETS, target};
+use super::{target, targets};
 
 /// The seeds, changed seeds and random bytes.
 fn inputs(seeds: Vec<Vec<u8>>, count: usize) -> Vec<Vec<u8>> {
@@ -85,6 +85,11 @@ fn flags() {
 }
 
 #[test]
+fn authority() {
+    smoke("authority", 1000);
+}
+
+#[test]
 fn every_target_has_first_inputs() {
-    assert!(TARGETS.iter().all(|target| !(target.seeds)().is_empty()));
+    assert!(targets().all(|target| !(target.seeds)().is_empty()));
 }

@@ -17,6 +17,7 @@
 //! directory's thread).
 #![allow(
     dead_code,
+    unused_imports,
     clippy::len_without_is_empty,
     reason = "each module is a part of the product without its users"
 )]

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::{ALL_MESSAGES, Hello, Request};
+use super::{ALL_MESSAGES, Hello, Reply, Request};
 
 /// The condition under which a leader appends a forwarded proposal: it leads in `term`, and the ticket is not void.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,6 +32,16 @@ pub enum Message {
     Probe,
     /// In place of a hello: the sender has dialled for the receiver, which continues as if it had dialled itself.
     Callback(Hello),
+    /// A linearizable read of a member whose disk is full, as `codec/command/read` encodes it.
+    Read(Bytes),
+}
+
+/// What a [`Message`] gets back.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Answer {
+    Reply(Reply),
+    /// The encoded result of [`Message::Read`].
+    Read(Bytes),
 }
 
 impl Message {

@@ -6,7 +6,9 @@
 mod message;
 mod wire;
 
+pub(crate) use message::Answer;
 pub use message::{Message, Ticket};
+pub(crate) use wire::{decode_answer, encode_answer};
 pub use wire::{decode_message, decode_reply, decode_request, encode_message, encode_reply, encode_request};
 
 use bytes::Bytes;

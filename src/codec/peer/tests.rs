@@ -64,6 +64,7 @@ fn golden_messages_of_protocol_2() {
         (Message::Forward(ticket, vec![envelope.clone()]), &b"\x0e\x03\x04\x05\x01\x01x"[..]),
         (Message::ChangeMembers(ticket, envelope), b"\x0f\x03\x04\x05\x01x"),
         (Message::Void(ticket), b"\x10\x03\x04\x05"),
+        (Message::Read(Bytes::from_static(b"ab")), b"\x13\x02ab"),
         (Message::Probe, b"\x11"),
     ];
     for (message, body) in messages {

@@ -8,7 +8,7 @@ use crate::codec::frame::{self, Kind};
 use crate::codec::{CodecError, decode_exact, encode_into};
 use crate::types::{Digest, LogEntry, LogPosition, Payload, Vote};
 
-use super::{Hello, Message, Refusal, Reply, Request, Ticket};
+use super::{Answer, Hello, Message, Refusal, Reply, Request, Ticket};
 
 /// Wire form of [`LogPosition`]: term, leader and index.
 type PositionV1 = (u64, u64, u64);
@@ -42,11 +42,12 @@ enum RequestV1<'a> {
     Void(Ticket),
     Probe,
     Callback(Hello),
+    Read(#[serde(borrow)] Blob<'a>),
 }
 
-/// Wire form of [`Reply`]. New variants are only added at the end.
+/// Wire form of [`Answer`]. New variants are only added at the end.
 #[derive(Serialize, Deserialize)]
-enum ReplyV1 {
+enum ReplyV1<'a> {
     Appended,
     AppendedUpTo(Option<PositionV1>),
     Conflict,
@@ -63,6 +64,8 @@ enum ReplyV1 {
     LeaseClock(Result<(Option<u64>, u64), Refusal>),
     MembersChanged(Result<Result<PositionV1, String>, Refusal>),
     Digest(Option<Digest>),
+    // From protocol 2 on.
+    Read(#[serde(borrow)] Blob<'a>),
 }
 
 fn position_v1(position: LogPosition) -> PositionV1 {
@@ -97,6 +100,7 @@ pub fn encode_message(number: u64, message: &Message) -> Vec<u8> {
         Message::Void(ticket) => RequestV1::Void(*ticket),
         Message::Probe => RequestV1::Probe,
         Message::Callback(hello) => RequestV1::Callback(hello.clone()),
+        Message::Read(read) => RequestV1::Read(Blob(read)),
     };
     request_frame(number, &mirror)
 }
@@ -185,14 +189,13 @@ pub fn decode_message(payload: &Bytes) -> Result<(u64, Message), CodecError> {
         RequestV1::Void(ticket) => return Ok((number, Message::Void(ticket))),
         RequestV1::Probe => return Ok((number, Message::Probe)),
         RequestV1::Callback(hello) => return Ok((number, Message::Callback(hello))),
+        RequestV1::Read(read) => return Ok((number, Message::Read(read.restore(payload)))),
     };
     Ok((number, request.into()))
 }
 
 /// Encodes the reply to request `number` in its frame.
 pub fn encode_reply(number: u64, reply: &Reply) -> Vec<u8> {
-    let mut buffer = frame::begin(Kind::PeerReply);
-    buffer.extend_from_slice(&number.to_le_bytes());
     let mirror = match reply.clone() {
         Reply::Appended => ReplyV1::Appended,
         Reply::AppendedUpTo(last) => ReplyV1::AppendedUpTo(last.map(position_v1)),
@@ -213,12 +216,34 @@ pub fn encode_reply(number: u64, reply: &Reply) -> Vec<u8> {
         Reply::MembersChanged(result) => ReplyV1::MembersChanged(result.map(|one| one.map(position_v1))),
         Reply::Digest(digest) => ReplyV1::Digest(digest),
     };
-    encode_into(&mut buffer, &mirror);
+    reply_frame(number, &mirror)
+}
+
+/// The same for any answer.
+pub(crate) fn encode_answer(number: u64, answer: &Answer) -> Vec<u8> {
+    match answer {
+        Answer::Reply(reply) => encode_reply(number, reply),
+        Answer::Read(result) => reply_frame(number, &ReplyV1::Read(Blob(result))),
+    }
+}
+
+fn reply_frame(number: u64, mirror: &ReplyV1<'_>) -> Vec<u8> {
+    let mut buffer = frame::begin(Kind::PeerReply);
+    buffer.extend_from_slice(&number.to_le_bytes());
+    encode_into(&mut buffer, mirror);
     frame::finish(buffer)
 }
 
 /// Decodes the payload of a reply's frame: the number of the request and the reply.
 pub fn decode_reply(payload: &[u8]) -> Result<(u64, Reply), CodecError> {
+    match decode_answer(payload)? {
+        (number, Answer::Reply(reply)) => Ok((number, reply)),
+        _ => Err(CodecError::Malformed { subject: "peer reply", reason: "it is of protocol 2".to_owned() }),
+    }
+}
+
+/// The same for any answer.
+pub(crate) fn decode_answer(payload: &[u8]) -> Result<(u64, Answer), CodecError> {
     let (number, body) = numbered("peer reply", payload)?;
     let reply = match decode_exact("peer reply", body)? {
         ReplyV1::Appended => Reply::Appended,
@@ -237,8 +262,9 @@ pub fn decode_reply(payload: &[u8]) -> Result<(u64, Reply), CodecError> {
         ReplyV1::LeaseClock(moment) => Reply::LeaseClock(moment),
         ReplyV1::MembersChanged(result) => Reply::MembersChanged(result.map(|one| one.map(position))),
         ReplyV1::Digest(digest) => Reply::Digest(digest),
+        ReplyV1::Read(result) => return Ok((number, Answer::Read(Bytes::copy_from_slice(result.0)))),
     };
-    Ok((number, reply))
+    Ok((number, Answer::Reply(reply)))
 }
 
 /// Splits a payload into the number of a request and its body.

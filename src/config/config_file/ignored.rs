@@ -1,7 +1,7 @@
 //! Keys that set no flag. etcd ignores them all. Here they stop the start if ignoring them could weaken access control.
 
-use super::super::flags;
 use super::super::values::FlagValues;
+use super::super::{flags, urls};
 use super::tree::{Node, Value};
 use super::{Entry, keys};
 
@@ -60,7 +60,7 @@ fn misspelt_section(values: &FlagValues, entry: &Entry) -> Option<String> {
 
 /// An objection if the ignored `node` at `key` has a restriction that a TLS listener would go without.
 pub fn lost_restriction(values: &FlagValues, key: &str, node: &Node) -> Option<String> {
-    let has_tls = |flag: &str| values.text(flag).contains("https://");
+    let has_tls = |flag: &str| urls::has_tls(&urls::split(values.text(flag)));
     let clients =
         ["listen-client-urls", "listen-client-http-urls", "listen-metrics-urls"].into_iter().any(has_tls);
     let members = has_tls("listen-peer-urls");

@@ -190,6 +190,10 @@ fn text(flag: &Flag, value: &Scalar) -> String {
         (Some(state), _) if flag.is_switch() => state.to_string(),
         (_, Some(nanoseconds)) if flag.is_duration() => format!("{nanoseconds}ns"),
         (_, Some(number)) if flag.is_number() => number.to_string(),
+        // Only Etched reads a number in quotes, and as a decimal one.
+        _ if flag.is_number() => {
+            value.string().parse().map_or_else(|_| value.string(), |it: i128| it.to_string())
+        }
         _ => value.string(),
     }
 }

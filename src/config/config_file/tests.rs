@@ -42,11 +42,11 @@ fn etcds_keys_set_flags() {
 
 #[test]
 fn unknown_keys_are_ignored_and_wrong_values_are_not() {
-    let old = values("proxy: 'off'\ncert-file: x\ndiscovery-fallback: proxy\ndiscovery:\n");
+    let old = values("debug: true\ncert-file: x\nlog-package-levels: x\ndiscovery:\n");
     assert_eq!(old.names().count(), 0);
     assert_eq!(
         old.warnings,
-        [r#"unknown keys in "etcd.yml" are ignored: cert-file, discovery-fallback, proxy"#]
+        [r#"unknown keys in "etcd.yml" are ignored: cert-file, debug, log-package-levels"#]
     );
     let problems = values("max-wals: -1\nname: {a: b}\nclient-transport-security: x\n").problems.or(());
     let problems = problems.expect_err("three");

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::super::values::FlagValues;
 use crate::node::InitialMember;
 use crate::os::OsHost;
-use crate::runtime::{Machine, Net, timeout};
+use crate::runtime::{Machine, Net, is_same_url, timeout};
 
 /// The services whose records name members, and the scheme of their URLs.
 const SERVICES: [(&str, &str); 2] = [("etcd-server-ssl", "https"), ("etcd-server", "http")];
@@ -69,7 +69,7 @@ async fn identify(
     for url in urls {
         let mut name = url.clone();
         for own_url in &own.peer_urls {
-            if is_same(net, &url, own_url).await {
+            if is_same_url(net, &url, own_url).await {
                 own_urls.push(url.clone());
                 name.clone_from(&own.name);
                 break;
@@ -93,27 +93,6 @@ async fn identify(
             own_urls.join(",")
         )),
     }
-}
-
-/// Whether both URLs have the same scheme and lead to the same port of the same machine.
-async fn is_same(net: &impl Net, one: &str, other: &str) -> bool {
-    let Some(((scheme, host, port), other)) = parts(one).zip(parts(other)) else { return false };
-    if (scheme, port) != (other.0, other.2) {
-        return false;
-    }
-    if host.eq_ignore_ascii_case(other.1) {
-        return true;
-    }
-    let addresses = net.addresses(host).await.unwrap_or_default();
-    let others = net.addresses(other.1).await.unwrap_or_default();
-    addresses.iter().any(|address| others.contains(address))
-}
-
-/// Scheme, host and port of a URL.
-fn parts(url: &str) -> Option<(&str, &str, &str)> {
-    let (scheme, address) = url.split_once("://")?;
-    let (host, port) = address.rsplit_once(':')?;
-    Some((scheme, host.trim_start_matches('[').trim_end_matches(']'), port))
 }
 
 #[cfg(test)]

@@ -31,6 +31,8 @@ pub(super) enum Accepts {
     Anything,
     /// A whole number in this range.
     Number(i128, i128),
+    /// Any whole number of Go. One outside this range counts as the nearest bound.
+    Clamped(i128, i128),
     /// As Go writes it: `300ms`, `1h30m`.
     Duration,
     OneOf(&'static [&'static str]),
@@ -42,7 +44,15 @@ pub(super) enum Accepts {
     ListenUrls,
 }
 
-use Accepts::{Anything, Duration, File, Gates, List, ListenUrls, Number, OneOf, Secret, Switch, Text, Urls};
+use Accepts::{
+    Anything, Clamped, Duration, File, Gates, List, ListenUrls, Number, OneOf, Secret, Switch, Text, Urls,
+};
+
+/// Flags other than URLs for which etcd takes an empty value as the default.
+const EMPTY_IS_DEFAULT: [&str; 4] =
+    ["auto-compaction-mode", "auto-compaction-retention", "log-format", "log-level"];
+/// Counts that etcd lets be negative.
+const SIGNED: [&str; 2] = ["compaction-batch-limit", "max-learners"];
 
 pub(super) const fn flag(
     name: &'static str,
@@ -66,7 +76,7 @@ impl Flag {
 
     /// Whether the flag's value is a whole number.
     pub fn is_number(&self) -> bool {
-        matches!(self.accepts, Number(..))
+        matches!(self.accepts, Number(..) | Clamped(..))
     }
 
     /// Whether the flag takes any value or none.
@@ -86,8 +96,9 @@ impl Flag {
 
     /// `value` in a single spelling for switches and numbers. Errors: the values that the flag accepts.
     pub fn accept(&self, value: String) -> Result<String, String> {
-        if value == self.default {
-            return Ok(value);
+        let may_be_empty = matches!(self.accepts, Urls | ListenUrls) || EMPTY_IS_DEFAULT.contains(&self.name);
+        if value == self.default || value.is_empty() && may_be_empty {
+            return Ok(self.default.to_owned());
         }
         let value = if self.name == "log-level" { log_level(&value) } else { value };
         let (is_accepted, expected) = match self.accepts {
@@ -96,13 +107,24 @@ impl Flag {
             Urls => (urls::are_urls(&value), urls::URLS.to_owned()),
             ListenUrls => (urls::are_listen_urls(&value), urls::LISTEN_URLS.to_owned()),
             Gates => (feature_gates::are_gates(&value), feature_gates::expected()),
+            // What has no meaning for a negative time is off or has its default in etcd, as with 0.
+            Duration if value.strip_prefix('-').and_then(duration::parse).is_some() => {
+                return Ok("0".to_owned());
+            }
             Duration => {
                 (duration::parse(&value).is_some(), "a duration such as 300ms, 5s or 1h30m".to_owned())
             }
             Number(low, high) => {
-                let number = value.parse().ok().filter(|number: &i128| (low..=high).contains(number));
+                let number = integer(&value).filter(|number| (low..=high).contains(number));
                 let expected = || format!("a whole number from {low} to {high}");
                 return number.map(|number| number.to_string()).ok_or_else(expected);
+            }
+            Clamped(low, high) => {
+                let number =
+                    integer(&value).filter(|number| low < 0 || *number >= 0 || SIGNED.contains(&self.name));
+                return number
+                    .map(|it| it.clamp(low, high).to_string())
+                    .ok_or_else(|| "a whole number".to_owned());
             }
             OneOf([only]) => (value == *only, (*only).to_owned()),
             OneOf(allowed) => {
@@ -124,6 +146,19 @@ impl Flag {
         };
         format!("  --{name}{value}\n      {help}\n")
     }
+}
+
+/// A number as Go reads it in flags: `1_000`, `0x10`, `0o17`, `017`, `0b11`. Unlike Go, `09` is nine.
+fn integer(text: &str) -> Option<i128> {
+    let unsigned = text.strip_prefix(['+', '-']).unwrap_or(text).to_ascii_lowercase();
+    if unsigned.split('_').any(str::is_empty) || unsigned.contains(['+', '-']) {
+        return None;
+    }
+    let digits = unsigned.replace('_', "");
+    let mut prefixes = [("0x", 16), ("0o", 8), ("0b", 2), ("0", 8), ("", 10)].into_iter();
+    let number =
+        prefixes.find_map(|(prefix, radix)| u64::from_str_radix(digits.strip_prefix(prefix)?, radix).ok())?;
+    Some(if text.starts_with('-') { -i128::from(number) } else { i128::from(number) })
 }
 
 /// etcd's logger ignores case and has two more names of levels.

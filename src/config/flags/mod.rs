@@ -12,6 +12,7 @@ use without_effect::{IGNORED, REFUSED};
 
 /// Flags with the prefix `experimental-` in etcd 3.6, which kubeadm and old unit files still write.
 const EXPERIMENTAL: &[&str] = &[
+    "backend-bbolt-freelist-type",
     "bootstrap-defrag-threshold-megabytes",
     "compact-hash-check-time",
     "compaction-batch-limit",
@@ -61,8 +62,17 @@ pub fn all() -> impl Iterator<Item = &'static Flag> {
 /// The flag with that name, current or old.
 pub fn find(name: &str) -> Option<&'static Flag> {
     let current = name.strip_prefix("experimental-").filter(|current| EXPERIMENTAL.contains(current));
-    let name = if name == "h" { "help" } else { current.unwrap_or(name) };
+    let name = match name {
+        "h" => "help",
+        "experimental-snapshot-catch-up-entries" => "snapshot-catchup-entries",
+        name => current.unwrap_or(name),
+    };
     all().find(|flag| flag.name == name)
+}
+
+/// Whether etcd lacks the flag, so that its variable or key may be meant for another program.
+pub fn is_own(name: &str) -> bool {
+    name.starts_with("backup-") || ["connection-threads", "replace-lost-member"].contains(&name)
 }
 
 /// The feature gate that has replaced the switch `name`.

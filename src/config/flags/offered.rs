@@ -1,7 +1,7 @@
 //! The flags that take effect. Names and defaults are etcd's.
 
 use super::flag::Accepts::{
-    self, Duration, File, Gates, List, ListenUrls, Number, OneOf, Secret, Switch, Text, Urls,
+    self, Clamped, Duration, File, Gates, List, ListenUrls, Number, OneOf, Secret, Switch, Text, Urls,
 };
 use super::flag::{Flag, flag};
 use crate::types::limits;
@@ -10,8 +10,7 @@ const MAX_U32: i128 = u32::MAX as i128;
 const MAX_U64: i128 = u64::MAX as i128;
 const MAX_USIZE: i128 = usize::MAX as i128;
 const INTERVAL: Accepts = Number(1, limits::MAX_ELECTION_TIMEOUT_MS as i128);
-const QUOTA: Accepts = Number(i64::MIN as i128, i64::MAX as i128);
-const BCRYPT_COST: Accepts = Number(limits::MIN_BCRYPT_COST as i128, limits::MAX_BCRYPT_COST as i128);
+const ANY_INTEGER: Accepts = Number(i64::MIN as i128, i64::MAX as i128);
 const DEFAULT_ROTATION: &str =
     r#"{"maxsize": 100, "maxage": 0, "maxbackups": 0, "localtime": false, "compress": false}"#;
 const LOG_LEVEL: Accepts = OneOf(&["debug", "info", "warn", "error", "panic", "fatal"]);
@@ -42,11 +41,11 @@ pub const SECTIONS: &[(&str, &[Flag])] = &[
             "log entries to keep behind a checkpoint for slow followers; 0 means 5000"),
         flag("max-wals", Number(0, MAX_U64), "5",
             "write-ahead log segments to keep beyond those needed for recovery; 0 keeps all"),
-        flag("quota-backend-bytes", QUOTA, "0",
+        flag("quota-backend-bytes", ANY_INTEGER, "0",
             "storage quota in bytes; 0 means 2 GiB, a negative number means none"),
-        flag("max-txn-ops", Number(1, MAX_USIZE), "128",
+        flag("max-txn-ops", Clamped(0, MAX_U32), "128",
             "maximum number of operations in a transaction"),
-        flag("max-request-bytes", Number(1, MAX_U32), "1572864",
+        flag("max-request-bytes", Clamped(0, MAX_U32), "1572864",
             "maximum size of a client request in bytes"),
         flag("max-concurrent-streams", Number(0, MAX_U32), "4294967295",
             "maximum number of concurrent streams of a client connection; 0 for no maximum"),
@@ -82,7 +81,7 @@ pub const SECTIONS: &[(&str, &[Flag])] = &[
             "token that distinguishes clusters with the same URLs"),
         flag("strict-reconfig-check", Switch, "true",
             "refuse changes of the membership that would endanger the quorum"),
-        flag("max-learners", Number(0, MAX_USIZE), "1",
+        flag("max-learners", Clamped(0, MAX_USIZE), "1",
             "maximum number of learners in the cluster"),
         flag("force-new-cluster", Switch, "false",
             "go on with this member alone after the loss of the others, and remove them for good"),
@@ -126,14 +125,14 @@ pub const SECTIONS: &[(&str, &[Flag])] = &[
             "history to keep: 'periodic' for a length of time, 'revision' for a number of revisions"),
         flag("auto-compaction-retention", Text, "0",
             "a duration or a number of hours (periodic), a number of revisions (revision); 0 disables it"),
-        flag("compaction-batch-limit", Number(0, 1_000_000), "1000",
+        flag("compaction-batch-limit", Clamped(0, 1_000_000), "1000",
             "maximum number of records that a compaction processes in one step; 0 means 1000"),
         flag("compaction-sleep-interval", Duration, "10ms",
             "pause between two steps of a compaction; 0 means 10ms"),
     ]),
     ("Continuous backup", &[
         flag("backup-url", Text, "",
-            "where the log is saved as it is written: file:///DIRECTORY or s3://BUCKET/FOLDER"),
+            "where the log is saved as it is written: file:///DIRECTORY, or s3://, gs:// or az:// and BUCKET/FOLDER"),
         flag("backup-key-file", File, "",
             "file with 64 hexadecimal digits, the key that encrypts the backup"),
         flag("backup-interval", Duration, "1s",
@@ -144,9 +143,9 @@ pub const SECTIONS: &[(&str, &[Flag])] = &[
     ("Authentication", &[
         flag("auth-token", Text, "simple",
             "type of the tokens of logins: simple, or jwt,sign-method=METHOD,priv-key=FILE,pub-key=FILE,ttl=5m"),
-        flag("auth-token-ttl", Number(0, MAX_U32), "300",
+        flag("auth-token-ttl", Clamped(0, MAX_U32), "300",
             "seconds after which an unused token expires; 0 means 300"),
-        flag("bcrypt-cost", BCRYPT_COST, "10",
+        flag("bcrypt-cost", Number(0, MAX_U64), "10",
             "bcrypt cost of password hashes, 4 to 31; each step doubles the time of a login"),
     ]),
     ("TLS for clients", &[
@@ -196,7 +195,7 @@ pub const SECTIONS: &[(&str, &[Flag])] = &[
             "encrypt the connections between members with certificates that prove no identity"),
     ]),
     ("TLS in general", &[
-        flag("self-signed-cert-validity", Number(0, 1000), "1",
+        flag("self-signed-cert-validity", Clamped(0, 1000), "1",
             "years for which automatic certificates are valid"),
         flag("cipher-suites", List, "",
             "comma-separated cipher suites for TLS 1.2; empty for all"),
@@ -208,10 +207,22 @@ pub const SECTIONS: &[(&str, &[Flag])] = &[
     ("Monitoring", &[
         flag("listen-metrics-urls", ListenUrls, "",
             "comma-separated URLs to listen on for metrics and health checks"),
-        flag("metrics", OneOf(&["basic", "extensive"]), "basic",
+        flag("metrics", Text, "basic",
             "'extensive' for histograms of the time that requests take"),
         flag("enable-pprof", Switch, "false",
             "let anybody who reaches the client URLs take CPU profiles, at /debug/pprof/profile"),
+    ]),
+    ("Distributed tracing", &[
+        flag("enable-distributed-tracing", Switch, "false",
+            "send a span of OpenTelemetry for each sampled gRPC call"),
+        flag("distributed-tracing-address", Text, "localhost:4317",
+            "collector that takes OTLP over gRPC without TLS"),
+        flag("distributed-tracing-service-name", Text, "etcd",
+            "name of the service in spans, the same on all members"),
+        flag("distributed-tracing-instance-id", Text, "",
+            "name of this member in spans"),
+        flag("distributed-tracing-sampling-rate", ANY_INTEGER, "0",
+            "calls in a million that are sampled, besides those that their clients have sampled"),
     ]),
     ("Logging", &[
         flag("log-level", LOG_LEVEL, "info",

@@ -95,7 +95,7 @@ fn bad_values_with_a_form_of_their_own_are_told() {
 #[test]
 fn bounds_of_numbers_are_accepted() {
     for flag in all() {
-        let Accepts::Number(low, high) = flag.accepts else { continue };
+        let (Accepts::Number(low, high) | Accepts::Clamped(low, high)) = flag.accepts else { continue };
         for bound in [low, high] {
             let problems = problems(vec![format!("--{}={bound}", flag.name)]);
             assert!(!problems.iter().any(|problem| problem.contains(" must be ")), "{problems:?}");

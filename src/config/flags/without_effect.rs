@@ -3,7 +3,7 @@
 use super::flag::Accepts::{Anything, Duration, Number, OneOf, Switch, Text};
 use super::flag::{Accepts, Flag, flag};
 
-const COUNT: Accepts = Number(0, i64::MAX as i128);
+const COUNT: Accepts = Number(i64::MIN as i128, u64::MAX as i128);
 
 const fn other(name: &'static str, accepts: Accepts) -> Flag {
     flag(name, accepts, "", "")
@@ -12,10 +12,10 @@ const fn other(name: &'static str, accepts: Accepts) -> Flag {
 /// Accepted. The reason ends the sentence "--name has no effect: ...".
 #[rustfmt::skip]
 pub const IGNORED: &[(&str, &[Flag])] = &[
-    ("the checkpoint is a single file without settings and is never defragmented", &[
+    ("the checkpoint is a single file without settings", &[
         other("backend-batch-interval", Duration),
         other("backend-batch-limit", COUNT),
-        other("backend-bbolt-freelist-type", OneOf(&["array", "map"])),
+        other("backend-bbolt-freelist-type", Text),
         other("bootstrap-defrag-threshold-megabytes", COUNT),
         other("max-snapshots", COUNT),
     ]),
@@ -36,13 +36,6 @@ pub const IGNORED: &[(&str, &[Flag])] = &[
         other("socket-reuse-address", Switch),
         other("socket-reuse-port", Switch),
     ]),
-    ("no traces are sent", &[
-        other("distributed-tracing-address", Text),
-        other("distributed-tracing-instance-id", Text),
-        other("distributed-tracing-sampling-rate", COUNT),
-        other("distributed-tracing-service-name", Text),
-        other("enable-distributed-tracing", Switch),
-    ]),
     ("members compare their data every second while there are writes", &[
         other("compact-hash-check-time", Duration),
         other("corrupt-check-time", Duration),
@@ -52,7 +45,20 @@ pub const IGNORED: &[(&str, &[Flag])] = &[
         other("discovery-keepalive-timeout", Duration),
     ]),
     ("the program ends if it does not find the members", &[
-        other("discovery-fallback", OneOf(&["exit"])),
+        other("discovery-fallback", OneOf(&["exit", "proxy"])),
+    ]),
+    ("the API of etcd 2 is not offered", &[
+        other("enable-v2", Switch),
+        other("experimental-enable-v2v3", Text),
+        other("proxy", OneOf(&["off"])),
+        other("proxy-dial-timeout", COUNT),
+        other("proxy-failure-wait", COUNT),
+        other("proxy-read-timeout", COUNT),
+        other("proxy-refresh-interval", COUNT),
+        other("proxy-write-timeout", COUNT),
+    ]),
+    ("clients are served once the member has joined its cluster", &[
+        other("experimental-wait-cluster-ready-timeout", Duration),
     ]),
     (OF_ETCD_2, &[
         other("cluster-active-size", Anything),

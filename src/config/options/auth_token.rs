@@ -5,31 +5,51 @@ use std::collections::BTreeMap;
 use super::super::duration;
 use super::super::values::{FlagValues, Problems};
 use crate::jwt::{JwtSettings, SignMethod};
+use crate::node::NodeConfig;
+use crate::types::limits::{MAX_BCRYPT_COST, MIN_BCRYPT_COST};
 
 /// As in etcd.
 const DEFAULT_TTL: &str = "5m";
 
-/// The options of `jwt,...`. `None` for simple tokens.
-pub fn jwt(values: &FlagValues, problems: &mut Problems) -> Option<JwtSettings> {
+/// Sets the tokens and the cost of passwords.
+pub fn configure(
+    node: &mut NodeConfig,
+    values: &FlagValues,
+    problems: &mut Problems,
+    warnings: &mut Vec<String>,
+) {
+    let cost = values.text("bcrypt-cost");
+    match cost.parse() {
+        Ok(cost @ MIN_BCRYPT_COST..=MAX_BCRYPT_COST) => node.bcrypt_cost = cost,
+        _ => warnings.push(format!("--bcrypt-cost={cost} is out of range; using {}", node.bcrypt_cost)),
+    }
+    if let seconds @ 1.. = values.number::<u64>("auth-token-ttl") {
+        node.auth_token_ttl_ms = seconds * 1000;
+    }
     let text = values.text("auth-token");
-    let mut parts = text.split(',');
-    if parts.next() != Some("jwt") {
-        if text != "simple" {
-            problems.add(format!("--auth-token must be simple or jwt,OPTION=VALUE,..., not {text:?}"));
-        }
-        return None;
-    }
-    let mut options = BTreeMap::new();
+    let (mut parts, mut options) = (text.split(','), BTreeMap::new());
+    let kind = parts.next().unwrap_or_default();
     for part in parts {
-        let option = part.split_once('=').filter(|(name, value)| is_option(name) && !value.is_empty());
-        if option.is_none_or(|(name, value)| options.insert(name, value).is_some()) {
-            problems.add(format!(
-                "--auth-token=jwt takes sign-method=METHOD, pub-key=FILE, priv-key=FILE and ttl=DURATION, each once, \
-                 not {part:?}"
+        if part.split_once('=').is_none_or(|(name, value)| options.insert(name, value).is_some()) {
+            return problems.add(format!(
+                "--auth-token takes sign-method=METHOD, pub-key=FILE, priv-key=FILE and ttl=DURATION, each once, not \
+                 {part:?}"
             ));
-            return None;
         }
     }
+    let unknown = options.keys().filter(|name| kind != "jwt" || !is_option(name));
+    warnings.extend(unknown.map(|name| format!("--auth-token: the option {name:?} is ignored")));
+    options.retain(|_, value| !value.is_empty());
+    match kind {
+        "simple" => {}
+        "jwt" => node.jwt = jwt(&options, problems),
+        // Only certificates name users then.
+        "" => node.auth_token_ttl_ms = 0,
+        _ => problems.add(format!("--auth-token must be simple or jwt,OPTION=VALUE,..., not {text:?}")),
+    }
+}
+
+fn jwt(options: &BTreeMap<&str, &str>, problems: &mut Problems) -> Option<JwtSettings> {
     let path = |name: &str| options.get(name).map(|path| (*path).to_owned());
     let (public_key, private_key) = (path("pub-key"), path("priv-key"));
     let method = options.get("sign-method").copied().unwrap_or("");
@@ -37,9 +57,9 @@ pub fn jwt(values: &FlagValues, problems: &mut Problems) -> Option<JwtSettings> 
     let sign_method = SignMethod::find(method).map_err(|names| {
         problems.add(format!("--auth-token: sign-method must be one of {names}, not {method:?}"))
     });
-    let ttl = duration::parse(ttl).map(|ttl| ttl.as_secs()).filter(|seconds| *seconds > 0);
+    let ttl = duration::parse(ttl).map(|ttl| ttl.as_secs());
     if ttl.is_none() {
-        problems.add("--auth-token: ttl must be a duration of at least 1s, such as 5m".to_owned());
+        problems.add("--auth-token: ttl must be a duration such as 5m".to_owned());
     }
     if public_key.is_none() && private_key.is_none() {
         problems.add("--auth-token=jwt needs a key; give priv-key=FILE".to_owned());

@@ -3,6 +3,8 @@
 use super::super::values::{FlagValues, Problems};
 use super::super::{member_list, urls};
 use crate::node::InitialMember;
+use crate::runtime::may_be_same_url;
+use crate::types::Url;
 
 /// Members at bootstrap. Without `--initial-cluster` this member is the only one. `None` if the flags contradict each
 /// other.
@@ -11,7 +13,7 @@ use crate::node::InitialMember;
 pub fn members(values: &FlagValues, problems: &mut Problems) -> Option<Vec<InitialMember>> {
     let own_name = values.text("name");
     let own_urls = urls::split(values.text("initial-advertise-peer-urls"));
-    let Some(value) = values.given("initial-cluster") else {
+    let Some(value) = values.given("initial-cluster").filter(|value| !value.is_empty()) else {
         return Some(vec![InitialMember { name: own_name.to_owned(), peer_urls: own_urls }]);
     };
     let members = member_list::parse(value).map_err(|fault| format!("--initial-cluster: {fault}"));
@@ -22,23 +24,35 @@ pub fn members(values: &FlagValues, problems: &mut Problems) -> Option<Vec<Initi
         problems.add_for(&["initial-advertise-peer-urls"], line);
         return None;
     };
-    if listens_everywhere(values) {
+    // As in etcd, a member that joins takes its URLs from the cluster.
+    if listens_everywhere(values) || values.text("initial-cluster-state") == "existing" {
         return Some(members);
     }
+    // The start resolves names.
+    let has_like = |url: &String| own_urls.iter().any(|other| may_be_same_url(url, other));
+    let may_resolve = values.given("initial-advertise-peer-urls").is_some()
+        && own.peer_urls.len() == own_urls.len()
+        && own.peer_urls.iter().all(has_like);
+    if let Some(line) = other_own_urls(own, &own_urls).filter(|_| !may_resolve) {
+        problems.add_for(&["initial-advertise-peer-urls"], line);
+    }
+    Some(members)
+}
+
+/// The problem if `own`, this member in `--initial-cluster`, has other URLs than the `advertised` ones.
+pub fn other_own_urls(own: &InitialMember, advertised: &[String]) -> Option<String> {
     let sorted = |urls: &[String]| {
         let mut urls = urls.to_vec();
         urls.sort();
         urls.join(",")
     };
-    let (in_cluster, advertised) = (sorted(&own.peer_urls), sorted(&own_urls));
-    if in_cluster != advertised {
-        let line = format!(
-            "--initial-cluster has {own_name}={in_cluster} but --initial-advertise-peer-urls is {advertised}; \
-             make them the same"
-        );
-        problems.add_for(&["initial-advertise-peer-urls"], line);
-    }
-    Some(members)
+    let (name, in_cluster, advertised) = (&own.name, sorted(&own.peer_urls), sorted(advertised));
+    (in_cluster != advertised).then(|| {
+        format!(
+            "--initial-cluster has {name}={in_cluster} but --initial-advertise-peer-urls is {advertised}; make them \
+             the same"
+        )
+    })
 }
 
 /// Whether this member has no advertised peer URL and listens on all addresses. etcd then advertises the machine's
@@ -46,5 +60,5 @@ pub fn members(values: &FlagValues, problems: &mut Problems) -> Option<Vec<Initi
 fn listens_everywhere(values: &FlagValues) -> bool {
     let listens = urls::split(values.text("listen-peer-urls"));
     values.given("initial-advertise-peer-urls").is_none()
-        && listens.iter().any(|url| url.contains("://0.0.0.0:"))
+        && listens.iter().any(|url| Url::of_address(url).host() == "0.0.0.0")
 }

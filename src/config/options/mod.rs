@@ -7,17 +7,19 @@ mod tests;
 
 use std::path::{Path, PathBuf};
 
+pub use initial_cluster::other_own_urls;
+
 use super::backup::BackupOptions;
 use super::discovery::{self, Discovery};
 use super::log::{self, LogSettings};
 use super::values::{FlagValues, Problems};
-use super::{duration, feature_gates, tls, urls};
+use super::{duration, feature_gates, spans, tls, urls};
 use crate::node::{AutoCompaction, InitialMember, NodeConfig};
 use crate::os::OsHost;
 use crate::runtime::Machine;
 use crate::server::ServerOptions;
 use crate::tls::TlsSettings;
-use crate::types::limits;
+use crate::types::{Url, limits};
 
 /// The program's configuration.
 #[derive(Clone, Debug)]
@@ -72,7 +74,8 @@ pub fn parse_for(
     is_initialized: impl FnOnce(&Path) -> bool,
 ) -> Result<Options, Vec<String>> {
     let mut problems = values.problems.clone();
-    let data_dir = data_dir(values, &mut problems);
+    let mut warnings = values.warnings.clone();
+    let data_dir = data_dir(values, &mut warnings);
     let (initial_cluster, discovery) = if is_initialized(&data_dir) {
         (Vec::new(), None)
     } else {
@@ -82,20 +85,21 @@ pub fn parse_for(
     let listen_client = listen_addresses(values, &["listen-client-urls", "listen-client-http-urls"]);
     let mut client_tls = tls::for_clients(values, &data_dir, &listen_client, &mut problems);
     let mut node = node_config(values, initial_cluster, &mut problems);
+    auth_token::configure(&mut node, values, &mut problems, &mut warnings);
     node.peer_tls = tls::for_members(values, &data_dir, &node.listen_peer, &mut problems);
     let at_a_time = processors.div_ceil(2);
     (node.hashes_at_a_time, node.slow_reads_at_a_time) = (at_a_time, at_a_time);
     (client_tls.handshakes_at_a_time, node.peer_tls.handshakes_at_a_time) = (at_a_time, at_a_time);
     node.certificates = client_tls.certificates().chain(node.peer_tls.certificates()).cloned().collect();
     let listen_metrics = listen_addresses(values, &["listen-metrics-urls"]);
-    if client_tls.certificate.is_none() && listen_metrics.iter().any(|address| address.starts_with("https")) {
+    if client_tls.certificate.is_none() && urls::has_tls(&listen_metrics) {
         problems.add(
             "--listen-metrics-urls has an https URL, which needs a certificate; give --cert-file and --key-file, or \
              --auto-tls"
                 .to_owned(),
         );
     }
-    let mut warnings = values.warnings.clone();
+    spans::settings(values, &mut problems);
     let options = Options {
         node,
         server: server_options(values, &mut problems),
@@ -160,11 +164,8 @@ fn node_config(
         quota_bytes: or_default(values.number("quota-backend-bytes"), limits::QUOTA_BYTES),
         max_txn_ops: values.number("max-txn-ops"),
         max_request_bytes: values.number("max-request-bytes"),
-        slow_request_ms: or_default(
-            values.milliseconds("warning-unary-request-duration"),
-            limits::SLOW_REQUEST_MS,
-        ),
-        slow_apply_ms: or_default(values.milliseconds("warning-apply-duration"), limits::SLOW_APPLY_MS),
+        slow_request_ms: slow_ms(values, "warning-unary-request-duration", limits::SLOW_REQUEST_MS),
+        slow_apply_ms: slow_ms(values, "warning-apply-duration", limits::SLOW_APPLY_MS),
         auto_compaction: auto_compaction(values, problems),
         compaction_batch_limit: or_default(
             values.number("compaction-batch-limit"),
@@ -175,15 +176,15 @@ fn node_config(
             limits::COMPACTION_SLEEP_MS,
         ),
         progress_interval_ms: progress_interval_ms(values),
-        bcrypt_cost: values.number("bcrypt-cost"),
-        auth_token_ttl_ms: or_default(
-            values.number::<u64>("auth-token-ttl") * 1000,
-            limits::AUTH_TOKEN_TTL_MS,
-        ),
-        jwt: auth_token::jwt(values, problems),
         extensive_metrics: values.text("metrics") == "extensive",
         ..defaults
     }
+}
+
+/// The time after which work is logged as slow. Rounded down, so that nothing slow is left out.
+fn slow_ms(values: &FlagValues, flag: &str, default: u64) -> u64 {
+    let given = duration::parse(values.text(flag)).filter(|time| !time.is_zero());
+    given.map_or(default, |time| u64::try_from(time.as_millis()).unwrap_or(u64::MAX))
 }
 
 /// `value`, or `default` if it is 0.
@@ -201,9 +202,9 @@ fn path(values: &FlagValues, flag: &str) -> Option<PathBuf> {
     values.given(flag).filter(|path| !path.is_empty()).map(PathBuf::from)
 }
 
-fn data_dir(values: &FlagValues, problems: &mut Problems) -> PathBuf {
+fn data_dir(values: &FlagValues, warnings: &mut Vec<String>) -> PathBuf {
     if values.given("data-dir") == Some("") {
-        problems.add("--data-dir is empty; give it as --data-dir=DIRECTORY".to_owned());
+        warnings.push("--data-dir is empty, so the data is in the working directory".to_owned());
     }
     let default = || PathBuf::from(format!("{}.etcd", values.text("name")));
     path(values, "data-dir").unwrap_or_else(default)
@@ -226,21 +227,29 @@ fn raft_intervals(values: &FlagValues, problems: &mut Problems) -> (u64, u64) {
 /// As in etcd, a bare number means hours or revisions; anything else is a duration.
 fn auto_compaction(values: &FlagValues, problems: &mut Problems) -> AutoCompaction {
     const FLAGS: [&str; 2] = ["auto-compaction-mode", "auto-compaction-retention"];
+    // The longest time of Go.
+    const MAX_HOURS: i64 = 2_562_047;
     let [mode, retention] = FLAGS.map(|flag| values.text(flag));
-    let number: Option<u32> = retention.parse().ok();
-    let expected = match (mode, number) {
-        (_, Some(0)) => return AutoCompaction::Off,
-        ("revision", Some(revisions)) => return AutoCompaction::Revision(i64::from(revisions)),
-        ("revision", None) => "a number of revisions",
-        (_, Some(hours)) => return AutoCompaction::Periodic(u64::from(hours) * 3_600_000),
-        (_, None) => match duration::parse_milliseconds(retention) {
-            Some(0) => return AutoCompaction::Off,
-            Some(milliseconds) => return AutoCompaction::Periodic(milliseconds),
-            None => "a number of hours or a duration such as 30m",
-        },
+    let time = match (retention.parse::<i64>(), retention.strip_prefix('-').and_then(duration::parse)) {
+        (Ok(0), _) | (_, Some(_)) => return AutoCompaction::Off,
+        (Ok(revisions @ 1..), _) if mode == "revision" => return AutoCompaction::Revision(revisions),
+        (Ok(hours @ 1..), _) => {
+            return AutoCompaction::Periodic(hours.min(MAX_HOURS).cast_unsigned() * 3_600_000);
+        }
+        _ => duration::parse(retention),
     };
-    problems.add_for(&FLAGS, format!("--{} must be {expected}, not {retention:?}", FLAGS[1]));
-    AutoCompaction::Off
+    match time.map(|time| time.as_nanos()) {
+        Some(0) => AutoCompaction::Off,
+        // etcd counts the nanoseconds as revisions.
+        Some(nanos) if mode == "revision" => AutoCompaction::Revision(nanos.try_into().unwrap_or(i64::MAX)),
+        Some(_) => AutoCompaction::Periodic(duration::parse_milliseconds(retention).unwrap_or(u64::MAX)),
+        None => {
+            let line =
+                format!("--{} must be a number or a duration such as 30m, not {retention:?}", FLAGS[1]);
+            problems.add_for(&FLAGS, line);
+            AutoCompaction::Off
+        }
+    }
 }
 
 /// 0 means grpc-go's default, as in etcd.
@@ -275,7 +284,7 @@ fn cors_origins(values: &FlagValues, problems: &mut Problems) -> Vec<String> {
     }
     for origin in &origins {
         let host = origin.strip_prefix("http://").or_else(|| origin.strip_prefix("https://"));
-        if host.is_none_or(|host| host.is_empty() || host.contains('/')) {
+        if host.is_none_or(|host| host.is_empty() || host.contains('/')) && Url::parse(origin).is_none() {
             problems
                 .add(format!("--cors must be * or web sites such as https://example.com, not {origin:?}"));
         }

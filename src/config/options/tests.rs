@@ -46,7 +46,7 @@ fn a_port_may_have_both_schemes() {
 
 #[test]
 fn errors_name_the_accepted_values() {
-    let cases: [(&[&str], &str); 22] = [
+    let cases: [(&[&str], &str); 21] = [
         (&["--name="], "--name=NAME"),
         (&["--listen-client-urls=localhost:2379"], "http://HOST:PORT"),
         (&["--listen-client-urls=http://example.com:2379"], "IP address or localhost"),
@@ -64,10 +64,9 @@ fn errors_name_the_accepted_values() {
         (&["--auth-token=jwt,sign-method=RS256"], "give priv-key=FILE"),
         (&["--auth-token=jwt,priv-key=k"], "must be one of RS256, "),
         (&["--auth-token=jwt,priv-key=k,sign-method=none"], "must be one of RS256, "),
-        (&["--auth-token=jwt,priv-key=k,sign-method=HS256,ttl=5"], "at least 1s"),
+        (&["--auth-token=jwt,priv-key=k,sign-method=HS256,ttl=5"], "such as 5m"),
         (&["--auth-token=jwt,priv-key=k,priv-key=k,sign-method=HS256"], "each once, not \"priv-key=k\""),
-        (&["--auth-token=jwt,key=k,sign-method=HS256"], "each once, not \"key=k\""),
-        (&["--bcrypt-cost=3"], "whole number from 4 to 31"),
+        (&["--auth-token=simple,key"], "each once, not \"key\""),
         (&["--auth-token-ttl=5m"], "whole number"),
     ];
     for (arguments, part) in cases {
@@ -90,7 +89,8 @@ fn auto_compaction_accepts_etcds_values() {
     assert_eq!(given("periodic", "30m"), Ok(AutoCompaction::Periodic(1_800_000)));
     assert_eq!(given("periodic", "0"), Ok(AutoCompaction::Off));
     assert_eq!(given("revision", "1000"), Ok(AutoCompaction::Revision(1000)));
-    assert!(given("revision", "5m").expect_err("no number").contains("number of revisions"));
+    assert_eq!(given("revision", "5m"), Ok(AutoCompaction::Revision(300_000_000_000)));
+    assert_eq!(given("", ""), Ok(AutoCompaction::Off));
     assert!(given("periodic", "-1").expect_err("negative").contains("or a duration"));
     assert!(given("sometimes", "1").expect_err("no mode").contains("periodic, revision"));
 }
@@ -150,6 +150,38 @@ fn token_ttl_has_a_default() {
     assert_eq!(ttl("--auth-token-ttl=0"), Ok(300_000));
 }
 
+#[test]
+fn odd_values_mean_what_they_mean_to_etcd() {
+    let node = |flag: &str| options(&[flag]).expect(flag).node;
+    for (number, value) in [("1_000", 1000), ("0x10", 16), ("010", 8), ("0b11", 3), ("+7", 7), ("09", 9)] {
+        assert_eq!(node(&format!("--snapshot-count={number}")).snapshot_count, value, "{number}");
+    }
+    for number in ["1__0", "_1", "1_", "0x", "--1", "1e3"] {
+        assert!(problem(&[&format!("--snapshot-count={number}")]).contains("whole number"), "{number}");
+    }
+    assert_eq!(node("--listen-peer-urls=").listen_peer, ["localhost:2380"]);
+    assert_eq!(node("--listen-peer-urls=UNIX://a:1").listen_peer, ["unix://a:1"]);
+    assert_eq!((node("--bcrypt-cost=3").bcrypt_cost, node("--max-learners=-1").max_learners), (10, 0));
+    assert_eq!(node("--auth-token=").auth_token_ttl_ms, 0);
+    assert_eq!(node("--warning-unary-request-duration=1ns").slow_request_ms, 0);
+    assert_eq!(node("--compaction-sleep-interval=100us").compaction_sleep_ms, 1);
+    assert_eq!(node("--watch-progress-notify-interval=-1s").progress_interval_ms, 600_000);
+    assert!(options(&["--enable-v2=false", "--proxy=off", "--log-format=", "--key-file=unused"]).is_ok());
+}
+
+/// etcd ignores these variables, so operators have used them for their own scripts.
+#[test]
+fn variables_of_other_programs_do_not_stop_the_start() {
+    let with = |variables: &[(&str, &str)]| {
+        let variables = variables.iter().map(|(name, value)| (name.to_string(), value.to_string()));
+        parse(&read([], variables, |_| Err(io::ErrorKind::NotFound.into())), |_| false)
+    };
+    let foreign = with(&[("ETCD_BACKUP_RETENTION", "7"), ("ETCD_BACKUP_URL", "https://a/b")]).expect("valid");
+    assert!(foreign.backup.is_none() && foreign.warnings.len() == 2, "{:?}", foreign.warnings);
+    assert!(with(&[("ETCD_BACKUP_RETENTION", "7"), ("ETCD_BACKUP_URL", "s3://a/b")]).is_err());
+    assert!(with(&[("ETCD_BACKUP_URL", "s3:/a")]).is_err());
+}
+
 /// The log has the settings.
 #[test]
 fn passwords_are_not_logged() {
@@ -174,10 +206,10 @@ fn own_peer_urls_must_agree() {
 #[test]
 fn all_problems_are_told_at_once() {
     let arguments =
-        ["--nmae", "x", "--election-timeout=x", "--heartbeat-interval=1000", "y", "--key-file=k", "--name"];
+        ["--nmae", "x", "--election-timeout=x", "--heartbeat-interval=1000", "y", "--auth-token=k", "--name"];
     let problems = options(&arguments).expect_err("many");
     let parts =
-        ["did you mean --name", "--election-timeout must be", "\"y\"", "--name=VALUE", "add --cert-file"];
+        ["did you mean --name", "--election-timeout must be", "\"y\"", "--name=VALUE", "simple or jwt"];
     assert_eq!(problems.len(), parts.len(), "{problems:?}");
     assert!(problems.iter().zip(parts).all(|(problem, part)| problem.contains(part)), "{problems:?}");
 }

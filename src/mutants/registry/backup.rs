@@ -18,7 +18,7 @@ mutants! {
     BackupLags => "backup-lags", "restores", ["kv:backup"];
     /// All objects of an encrypted backup have the same salt, and so the same key and nonce.
     BackupSaltRepeats => "backup-salt-repeats", "restores", ["kv:backup"];
-    /// The list of a bucket ends after its first page.
+    /// The list of a bucket ends after its first names.
     BucketListsOnePage => "bucket-lists-one-page", "restores", ["kv:backup", "kv:restore", "cluster:runbook"];
     /// `etched util backup status` ignores a section whose last piece has no mark. Etched had this bug.
     StatusNeedsLastMark => "status-needs-last-mark", "restored-users", ["cluster:runbook"];

@@ -34,6 +34,8 @@ pub(in crate::node) struct Logins<R: Runtime> {
     /// For hashing passwords. A user is a name here, because anybody may try to log in.
     hashing: WorkSlots<String>,
     bcrypt_cost: u32,
+    /// False if only certificates name users.
+    has_tokens: bool,
     /// Source of password salts and tokens.
     secrets: Mutex<ChaCha8Rng>,
 }
@@ -46,6 +48,7 @@ impl<R: Runtime> Logins<R> {
             jwt,
             hashing: WorkSlots::new(config.hashes_at_a_time, LOGINS_PER_SLOT),
             bcrypt_cost: config.bcrypt_cost,
+            has_tokens: config.auth_token_ttl_ms > 0,
             secrets: Mutex::new(R::rng("secrets")),
         }
     }
@@ -164,6 +167,9 @@ impl<R: Runtime> Logins<R> {
                 (auth.revision(), user.password_hash.clone(), password.clone());
             if !self.hashing(state, &name, context, move || password::verify(&given, &hash)).await? {
                 tracing::warn!(user = name, "login with a wrong password");
+                return Err(Error::AuthFailed);
+            }
+            if !self.has_tokens {
                 return Err(Error::AuthFailed);
             }
             if let Some(jwt) = &self.jwt {

@@ -48,6 +48,7 @@ impl<R: Runtime> Node<R> {
     /// Auth.AuthStatus, open to everyone: whether authentication is enabled, and the auth revision.
     pub async fn auth_status(&self, context: RequestContext) -> Result<(bool, u64, Header), Error> {
         let view = self.read_barrier(context).await?;
+        view.user_of(context.login)?;
         Ok((view.auth().is_enabled(), view.auth().revision(), self.header(view.revision())))
     }
 

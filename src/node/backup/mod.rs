@@ -6,6 +6,7 @@ mod restore;
 mod snapshot;
 mod survivor;
 
+pub(crate) use continuous::has_seen_backup;
 pub(super) use continuous::{Backlog, run};
 
 pub use crate::backup::{SnapshotStream, StreamStep};

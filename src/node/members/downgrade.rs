@@ -9,7 +9,7 @@ use crate::node::Node;
 use crate::node::api::{Header, RequestContext};
 use crate::runtime::{Runtime, select};
 use crate::state::View;
-use crate::types::limits::DOWNGRADE_LEVEL;
+use crate::types::limits::{DOWNGRADE_LEVEL, ETCD_VERSION};
 use crate::types::{ClusterVersion, Command, DowngradeStep, Error};
 
 /// The versions that clients see besides that of the program (etcd:H2).
@@ -19,6 +19,16 @@ pub struct Versions {
     pub cluster: ClusterVersion,
     /// The target of a downgrade once the previous version of the program can start with this member's data.
     pub storage: ClusterVersion,
+}
+
+impl Versions {
+    /// The page `/version`.
+    pub(crate) fn json(&self) -> String {
+        let Versions { cluster, storage } = self;
+        format!(
+            "{{\"etcdserver\":\"{ETCD_VERSION}\",\"etcdcluster\":\"{cluster}\",\"storage\":\"{storage}\"}}"
+        )
+    }
 }
 
 impl<R: Runtime> Node<R> {

@@ -1,7 +1,6 @@
 //! A new member joins an existing cluster (`--initial-cluster-state=existing`): it asks the other members for their
 //! cluster and takes its id from there, as etcd does.
 
-use std::collections::BTreeSet;
 use std::io;
 use std::time::Duration;
 
@@ -13,9 +12,8 @@ use crate::codec::join::{self, Cluster, Question};
 use crate::members::id;
 use crate::node::open_error::OpenError;
 use crate::node::{InitialMember, NodeConfig};
-use crate::runtime::{Net, Runtime, timeout};
+use crate::runtime::{Net, Runtime, member_at, timeout};
 use crate::tls::SecureNet;
-use crate::types::Member;
 
 /// Time limit for the answer of one member.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -39,7 +37,7 @@ pub(super) async fn join<R: Runtime>(net: &SecureNet<R>, config: &NodeConfig) ->
     let cluster = ask_members::<R>(net, &urls, &question, rounds).await.map_err(|reason| {
         OpenError::Config(format!("cannot fetch the cluster from the members in --initial-cluster: {reason}"))
     })?;
-    identify(cluster, own, config)
+    identify(net, cluster, config).await
 }
 
 /// The question of a process with these peer URLs.
@@ -112,8 +110,7 @@ pub(in crate::node) async fn exchange<R: Runtime>(
 }
 
 /// Finds this member in the cluster by its peer URLs. The other members must be those of `--initial-cluster`.
-fn identify(cluster: Cluster, own: &InitialMember, config: &NodeConfig) -> Result<Identity, OpenError> {
-    let urls = |urls: &[String]| urls.iter().cloned().collect::<BTreeSet<String>>();
+async fn identify(net: &impl Net, cluster: Cluster, config: &NodeConfig) -> Result<Identity, OpenError> {
     let (found, given) = (cluster.members.len(), config.initial_cluster.len());
     if found != given {
         return Err(OpenError::Config(format!(
@@ -121,17 +118,18 @@ fn identify(cluster: Cluster, own: &InitialMember, config: &NodeConfig) -> Resul
              'etcdctl member add' has printed it"
         )));
     }
-    let listed = |member: &InitialMember| {
-        cluster.members.iter().find(|listed: &&Member| urls(&listed.peer_urls) == urls(&member.peer_urls))
-    };
-    if let Some(unknown) = config.initial_cluster.iter().find(|member| listed(member).is_none()) {
-        return Err(OpenError::Config(format!(
-            "no member of the cluster has the peer URLs {} of {:?} in --initial-cluster",
-            unknown.peer_urls.join(","),
-            unknown.name
-        )));
+    let mut member_id = 0;
+    for InitialMember { name, peer_urls } in &config.initial_cluster {
+        let listed = member_at(net, &cluster.members, peer_urls).await.ok_or_else(|| {
+            let urls = peer_urls.join(",");
+            OpenError::Config(format!(
+                "no member of the cluster has the peer URLs {urls} of {name:?} in --initial-cluster"
+            ))
+        })?;
+        if *name == config.name {
+            member_id = listed.id;
+        }
     }
-    let member_id = listed(own).map_or(0, |member| member.id);
     Ok(identity_of(member_id, cluster))
 }
 

@@ -20,7 +20,7 @@ use crate::node::api::{Header, RequestContext};
 use crate::node::propose::unexpected;
 use crate::runtime::{Either, Observation, Runtime, select, timeout};
 use crate::types::limits::request_timeout_ms;
-use crate::types::{Command, Error, Member, MemberChange, Response};
+use crate::types::{Command, Error, Member, MemberChange, Response, Url, stored_url};
 
 /// Time between checks whether this member may serve clients.
 const READY_POLL: Duration = Duration::from_millis(20);
@@ -191,14 +191,12 @@ impl<R: Runtime> Node<R> {
 }
 
 /// Errors: BadPeerUrls (etcd:CL1).
-fn checked_urls(mut urls: Vec<String>) -> Result<Vec<String>, Error> {
-    let is_host =
-        |host: &str| !host.is_empty() && (!host.contains(['/', '?', '#', ' ']) || mutant!(PathInPeerUrl));
-    let is_valid = |url: &String| {
-        let rest = url.strip_prefix("http://").or_else(|| url.strip_prefix("https://"));
-        let port = rest.and_then(|rest| rest.rsplit_once(':')).filter(|(host, _)| is_host(host));
-        port.is_some_and(|(_, port)| port.parse::<u16>().is_ok())
-    };
+fn checked_urls(urls: Vec<String>) -> Result<Vec<String>, Error> {
+    let mut urls: Vec<String> = urls.iter().map(|url| stored_url(url)).collect();
     urls.sort();
-    if urls.is_empty() || !urls.iter().all(is_valid) { Err(Error::BadPeerUrls) } else { Ok(urls) }
+    if urls.is_empty() || urls.iter().any(|url| Url::parse(url).is_none()) {
+        Err(Error::BadPeerUrls)
+    } else {
+        Ok(urls)
+    }
 }

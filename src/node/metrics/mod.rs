@@ -46,6 +46,13 @@ pub struct Metrics {
     pub(super) sent_events: Counter,
     /// Seconds that a hash of the history takes.
     pub(super) hash_seconds: Histogram,
+    /// The same for a hash of all records.
+    pub(super) full_hash_seconds: Histogram,
+    /// Each running defragmentation holds a clone.
+    pub(super) defragmentations: Arc<()>,
+    pub(super) defragment_seconds: Histogram,
+    /// Seconds that sending a snapshot to a client takes.
+    pub(crate) snapshot_seconds: Arc<Histogram>,
 }
 
 impl Metrics {
@@ -68,6 +75,10 @@ impl Metrics {
             failed_promotions: Events::default(),
             sent_events: Counter::default(),
             hash_seconds: Histogram::doubling(0.01, 15),
+            full_hash_seconds: Histogram::doubling(0.01, 15),
+            defragmentations: Arc::default(),
+            defragment_seconds: Histogram::doubling(0.1, 13),
+            snapshot_seconds: Arc::new(Histogram::doubling(0.01, 17)),
         })
     }
 

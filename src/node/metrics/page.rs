@@ -1,6 +1,7 @@
 //! The page of `/metrics`: the member's counters, and values that are read from its parts. Names, types and labels
 //! are etcd's (docs/etcd-api.md, "Metrics"). Metrics that only Etched has begin with `etched_`.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use super::Metrics;
@@ -8,7 +9,7 @@ use crate::metrics::{Family, Page};
 use crate::node::Node;
 use crate::runtime::{DROPPED_LOG_LINES, ProcessUsage, Runtime};
 use crate::state::View;
-use crate::tls::expiry_of;
+use crate::tls::validity_in_use;
 use crate::types::limits::ETCD_VERSION;
 use crate::types::{ClusterVersion, Gauges};
 
@@ -25,8 +26,10 @@ impl<R: Runtime> Node<R> {
         self.add_server(&mut page, &view, &gauges);
         add_store(&mut page, &view, &gauges);
         add_own(&mut page, &view, &gauges);
-        let certificates = self.inner.config.certificates.iter();
-        for (flag, seconds) in certificates.filter_map(|file| Some((file.flag, expiry_of::<R>(file)?))) {
+        let (certificates, nets) = (self.inner.config.certificates.iter(), self.secure_nets());
+        for (flag, seconds) in
+            certificates.filter_map(|file| Some((file.flag, validity_in_use(file, &nets)?.1)))
+        {
             let help = "Unix time at which the certificate of the flag expires.";
             page.gauge("etched_certificate_expiry_timestamp_seconds", help)
                 .labelled(&[("flag", flag)], seconds);
@@ -50,6 +53,10 @@ impl<R: Runtime> Node<R> {
             "1 if this member serves no clients, because its data differs from the others'.",
         )
         .value(self.has_diverged());
+        page.gauge("etcd_server_feature_enabled", "1 if the feature gate is on.").labelled(
+            &[("name", "InitialCorruptCheck"), ("stage", "ALPHA")],
+            self.inner.config.checks_data_first,
+        );
         page.gauge("etcd_server_is_learner", "1 if this member is a learner.")
             .value(view.is_learner(self.inner.member_id));
         page.gauge("etcd_server_quota_backend_bytes", "The storage quota.")
@@ -94,6 +101,17 @@ impl Metrics {
             .value(self.sent_events.get());
         page.histogram("etcd_mvcc_hash_rev_duration_seconds", "Time that a hash of the history takes.")
             .distribution(&[], &self.hash_seconds);
+        page.histogram("etcd_mvcc_hash_duration_seconds", "Time that a hash of all records takes.")
+            .distribution(&[], &self.full_hash_seconds);
+        page.gauge("etcd_disk_defrag_inflight", "1 during a defragmentation.")
+            .value(Arc::strong_count(&self.defragmentations) > 1);
+        page.histogram("etcd_disk_backend_defrag_duration_seconds", "Time that a defragmentation takes.")
+            .distribution(&[], &self.defragment_seconds);
+        page.histogram(
+            "etcd_disk_backend_snapshot_duration_seconds",
+            "Time that a snapshot for a client takes.",
+        )
+        .distribution(&[], &self.snapshot_seconds);
     }
 }
 
@@ -106,8 +124,7 @@ fn add_store(page: &mut Page, view: &View, gauges: &Gauges) {
     page.gauge("etcd_debugging_mvcc_current_revision", "The newest revision.").value(view.revision());
     page.gauge("etcd_debugging_mvcc_compact_revision", "The oldest readable revision; -1 for none.")
         .value(view.compact_revision());
-    page.gauge("etcd_debugging_mvcc_keys_total", "Keys, deleted ones until they are compacted.")
-        .value(view.key_count());
+    page.gauge("etcd_debugging_mvcc_keys_total", "Keys that exist.").value(view.live_key_count());
     for alarm in view.alarms().iter() {
         let (member, kind) = (format!("{:x}", alarm.member), alarm.kind.to_string());
         page.gauge("etcd_debugging_server_alarms", "1 for each active alarm.")

@@ -21,6 +21,8 @@ const STAGES: [&str; 5] = ["commit and apply", "read index", "read keys", "commi
 pub struct RequestTimes {
     types: [Outcomes; TYPES.len()],
     stages: [Histogram; STAGES.len()],
+    /// The stage `read keys` in etcd's buckets: those that failed, and those that succeeded.
+    reads: [Histogram; 2],
 }
 
 struct Outcomes {
@@ -33,7 +35,8 @@ impl Default for RequestTimes {
         let outcomes =
             || Outcomes { succeeded: Histogram::milliseconds(), failed: Histogram::milliseconds() };
         let stages = std::array::from_fn(|_| Histogram::doubling(0.000_125, 17));
-        RequestTimes { types: std::array::from_fn(|_| outcomes()), stages }
+        let reads = std::array::from_fn(|_| Histogram::doubling(0.0001, 20));
+        RequestTimes { types: std::array::from_fn(|_| outcomes()), stages, reads }
     }
 }
 
@@ -44,6 +47,9 @@ impl RequestTimes {
         for (stage, end) in stages {
             let at = STAGES.iter().position(|known| known == stage).expect("a known stage");
             self.stages[at].observe_time(*end - last);
+            if *stage == "read keys" {
+                self.reads[usize::from(is_success)].observe_time(*end - last);
+            }
             last = *end;
         }
         if let Some(at) = TYPES.iter().position(|(known, _)| *known == work) {
@@ -57,6 +63,11 @@ impl RequestTimes {
         let family = page.histogram("etched_request_stage_seconds", "Time that requests spend in a stage.");
         for (stage, times) in STAGES.iter().zip(&self.stages) {
             family.distribution(&[("stage", stage)], times);
+        }
+        let family = page
+            .histogram("etcd_server_range_duration_seconds", "Time that reading the keys of a range takes.");
+        for (success, times) in ["false", "true"].into_iter().zip(&self.reads) {
+            family.distribution(&[("success", success)], times);
         }
         let family = page.histogram("etcd_server_request_duration_seconds", "Time that requests take.");
         for ((_, name), Outcomes { succeeded, failed }) in TYPES.iter().zip(&self.types) {

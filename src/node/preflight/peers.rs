@@ -83,6 +83,11 @@ fn hello(config: &NodeConfig, stored: &Stored, to: &Member) -> Hello {
 
 async fn greet<R: Runtime>(net: &SecureNet<R>, to: &Member, hello: Hello) -> Option<Welcome> {
     let hello = peer::encode_hello(&hello);
-    let exchanged = exchange::<R>(net, to.peer_address()?, &hello, Kind::PeerWelcome);
-    peer::decode_welcome(&timeout::<R, _>(ANSWER_TIMEOUT, exchanged).await?.ok()?).ok()
+    for url in &to.peer_urls {
+        let exchanged = exchange::<R>(net, url, &hello, Kind::PeerWelcome);
+        if let Some(Ok(answer)) = timeout::<R, _>(ANSWER_TIMEOUT, exchanged).await {
+            return peer::decode_welcome(&answer).ok();
+        }
+    }
+    None
 }

@@ -1,5 +1,6 @@
 //! Reads: a linearizable read waits for a read index, then reads the newest view.
 
+mod at_leader;
 pub mod range_scan;
 
 use std::time::Duration;
@@ -43,6 +44,20 @@ impl<R: Runtime> Node<R> {
 
     /// A read-only transaction.
     pub(in crate::node) async fn read_txn(
+        &self,
+        request: TxnRequest,
+        context: RequestContext,
+    ) -> Result<(TxnResponse, Header), Error> {
+        if self.needs_leader_to_read()
+            && !is_serializable(&request)
+            && let Some(result) = Box::pin(self.txn_at_leader(&request, context)).await
+        {
+            return result;
+        }
+        self.read_txn_here(request, context).await
+    }
+
+    async fn read_txn_here(
         &self,
         request: TxnRequest,
         context: RequestContext,

@@ -172,3 +172,27 @@ fn an_empty_cluster_does_not_hide_the_backup_of_the_lost_one() {
         node.stop().await;
     });
 }
+
+/// As a lifecycle rule does, or a person.
+#[test]
+fn removed_objects_are_saved_again() {
+    fn files(folder: &std::path::Path) -> Vec<std::path::PathBuf> {
+        let paths = std::fs::read_dir(folder).expect("a folder").flatten().map(|entry| entry.path());
+        paths.flat_map(|path| if path.is_dir() { files(&path) } else { vec![path] }).collect()
+    }
+    block_on(async {
+        let mut cluster = Cluster::new("continuous-repair", 1);
+        cluster.back_up(None);
+        let node = cluster.start(0).await;
+        for kind in ["base", "log"] {
+            let (revision, _) = write(&node, 0..10).await[9];
+            cluster.restored(revision).await;
+            let mut doomed = files(&cluster.root.join("backup"));
+            doomed.retain(|path| path.file_name().is_some_and(|name| name.to_string_lossy().contains(kind)));
+            assert!(!doomed.is_empty());
+            doomed.iter().for_each(|path| std::fs::remove_file(path).expect("removed"));
+            assert_eq!(cluster.restored(revision).await.view.digest(), node.view().digest(), "{kind}");
+        }
+        node.stop().await;
+    });
+}

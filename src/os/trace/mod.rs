@@ -78,11 +78,7 @@ pub(super) fn write(observation: &Observation) {
 
 /// The monotonic clock of the machine, in ns. All processes share it, until the machine starts again.
 pub fn machine_time() -> u64 {
-    let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
-    #[expect(unsafe_code, reason = "the system call writes one timespec")]
-    unsafe {
-        libc::clock_gettime(libc::CLOCK_MONOTONIC, &raw mut time);
-    }
+    let time = rustix::time::clock_gettime(rustix::time::ClockId::Monotonic);
     time.tv_sec as u64 * 1_000_000_000 + time.tv_nsec as u64
 }
 

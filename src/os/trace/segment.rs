@@ -1,10 +1,12 @@
 //! A file of the trace as memory. The kernel keeps what the process wrote, also if the process is killed.
 
 use std::io;
-use std::os::fd::AsRawFd;
 use std::path::Path;
 use std::ptr::{NonNull, null_mut};
 
+use rustix::mm::{Advice, MapFlags, ProtFlags, madvise, mmap, munmap};
+
+use super::super::disk::allocate;
 use super::record::next_record;
 
 #[expect(clippy::disallowed_types, reason = "the trace is outside the data directory")]
@@ -38,18 +40,10 @@ impl Segment {
         let length = length.max(used);
         // Removes a torn record. What follows is zeros, and has its space on the disk: a write to memory cannot fail.
         file.set_len(used as u64)?;
-        let size = libc::off_t::try_from(length).map_err(io::Error::other)?;
-        #[expect(unsafe_code, reason = "the system call takes numbers")]
-        let error = unsafe { libc::posix_fallocate(file.as_raw_fd(), 0, size) };
-        if error != 0 {
-            return Err(io::Error::from_raw_os_error(error));
-        }
-        let access = libc::PROT_READ | libc::PROT_WRITE;
+        allocate(&file, used as u64..length as u64)?;
+        let access = ProtFlags::READ | ProtFlags::WRITE;
         #[expect(unsafe_code, reason = "the system call makes new memory and changes none")]
-        let start = unsafe { libc::mmap(null_mut(), length, access, libc::MAP_SHARED, file.as_raw_fd(), 0) };
-        if start == libc::MAP_FAILED {
-            return Err(io::Error::last_os_error());
-        }
+        let start = unsafe { mmap(null_mut(), length, access, MapFlags::SHARED, &file, 0) }?;
         let start = NonNull::new(start.cast()).ok_or_else(|| io::Error::other("it has no memory"))?;
         Ok(Segment { start, length, used, _file: file })
     }
@@ -84,7 +78,7 @@ impl Drop for Segment {
     fn drop(&mut self) {
         #[expect(unsafe_code, reason = "nothing refers to the memory of a dropped segment")]
         unsafe {
-            libc::munmap(self.start.as_ptr().cast(), self.length);
+            let _ = munmap(self.start.as_ptr().cast(), self.length);
         }
     }
 }
@@ -104,7 +98,7 @@ impl Ahead {
         let start = std::ptr::with_exposed_provenance_mut(self.start);
         #[expect(unsafe_code, reason = "the system call changes no byte")]
         unsafe {
-            libc::madvise(start, self.length, libc::MADV_POPULATE_WRITE);
+            let _ = madvise(start, self.length, Advice::LinuxPopulateWrite);
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Implementations of openraft's traits by this project's log, state machine, peer links and runtime.
 
-pub(super) mod channels;
+pub(super) mod apply_times;
+mod channels;
 pub(super) mod election_pause;
 pub(super) mod inflight_appends;
 pub(super) mod log_store;

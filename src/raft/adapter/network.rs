@@ -152,6 +152,10 @@ impl<R: Runtime> PeerClient<R> {
         Err(LinkError::Unreachable("the leader has lost its quorum".to_owned()))
     }
 
+    fn count_failure(&self) {
+        self.peers.failed_heartbeats.add_size(usize::from(self.purpose == Purpose::Control));
+    }
+
     /// Notes that the peer has the log up to `index`. Fails if it is too far behind for more entries.
     fn acknowledged(&self, index: u64) -> Result<(), RpcError<R>> {
         self.peers.acknowledged(self.target, index + 1);
@@ -220,7 +224,7 @@ impl<R: Runtime> RaftNetworkV2<TypeConfig<R>> for PeerClient<R> {
         S: Stream<Item = AppendEntriesRequest<TypeConfig<R>>> + OptionalSend + Unpin + 'static,
     {
         Box::pin(async move {
-            let link = self.append_link().map_err(link_error)?;
+            let link = self.append_link().map_err(link_error).inspect_err(|_| self.count_failure())?;
             let inflight = InflightAppends::new();
             let sent = inflight.clone();
             let replies = input.map(move |rpc| {
@@ -249,7 +253,7 @@ impl<R: Runtime> RaftNetworkV2<TypeConfig<R>> for PeerClient<R> {
                 let (mut replies, inflight) = state?;
                 loop {
                     let item: Result<(StreamAppendResult<TypeConfig<R>>, bool), RpcError<R>> =
-                        replies.next().await?;
+                        replies.next().await?.inspect_err(|_| client.count_failure());
                     let matched = item.as_ref().ok().and_then(|(result, _)| result.as_ref().ok());
                     if let Some(Some(matched)) = matched
                         && let Err(error) = client.acknowledged(matched.index)

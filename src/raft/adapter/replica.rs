@@ -1,14 +1,17 @@
 //! This member's copy of the replicated state, shared by the state machine, checkpoints, snapshots
 //! and removal.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
 
+use super::apply_times::ApplyTimes;
 use super::type_config::{self, SnapshotMeta, StoredMembership};
 use crate::checkpoint::{Changes, Checkpoint};
 use crate::metrics::{Counter, Histogram, Page};
 use crate::raft::applied_index::AppliedIndex;
-use crate::runtime::channel::{Notify, watch};
-use crate::runtime::{Runtime, lock};
+use crate::runtime::channel::{Notify, oneshot, watch};
+use crate::runtime::{Runtime, WallTime, lock};
 use crate::state::{Applied, State, View};
 use crate::types::{Command, Digest, Gauges, LogPosition, RequestId};
 
@@ -67,6 +70,8 @@ pub struct ReplicaState {
     pub entries_since_checkpoint: u64,
     /// Payload bytes applied since the last checkpoint.
     pub bytes_since_checkpoint: u64,
+    /// Those who wait for the next checkpoint, and whether they want a new file. They learn whether the disk had space.
+    pub checkpoint_requests: Vec<(bool, oneshot::Sender<bool>)>,
     /// Whether compaction left records to remove.
     pub is_removing: bool,
     /// Index of the last entry that lowered the level, since the start. Members of the older version cannot apply some of
@@ -121,6 +126,15 @@ pub struct Replica<R: Runtime> {
     commit_seconds: Arc<Histogram>,
     /// Records removed after compactions.
     removed_records: Counter,
+    /// Milliseconds of each step of a removal, and of all its steps with their pauses.
+    removal_steps: Histogram,
+    removals: Histogram,
+    last_removal: Mutex<WallTime>,
+    pub(super) apply_times: ApplyTimes,
+    /// Whether a snapshot of another member is being installed.
+    pub is_installing: AtomicBool,
+    /// Seconds that storing such a snapshot takes.
+    pub install_seconds: Histogram,
     /// Batches of log entries that took too long to apply.
     pub slow_batches: Counter,
     /// The last applied index. Invariant: the sink has received a view that holds it.
@@ -153,6 +167,12 @@ impl<R: Runtime> Replica<R> {
             limits,
             commit_seconds,
             removed_records: Counter::default(),
+            removal_steps: Histogram::doubling(1.0, 13),
+            removals: Histogram::doubling(100.0, 14),
+            last_removal: Mutex::default(),
+            apply_times: ApplyTimes::default(),
+            is_installing: AtomicBool::new(false),
+            install_seconds: Histogram::doubling(0.1, 10),
             slow_batches: Counter::default(),
             applied,
             durable,
@@ -208,6 +228,36 @@ impl<R: Runtime> Replica<R> {
             .value(self.removed_records.get());
         page.counter("etcd_server_slow_apply_total", "Batches of log entries that took too long to apply.")
             .value(self.slow_batches.get());
+        let help = "Time for which a step of a compaction holds up writes.";
+        page.histogram("etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds", help)
+            .distribution(&[], &self.removal_steps);
+        page.histogram(
+            "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds",
+            "Time that a compaction takes.",
+        )
+        .distribution(&[], &self.removals);
+        page.gauge(
+            "etcd_debugging_mvcc_db_compaction_last",
+            "Unix time of the last compaction since the start.",
+        )
+        .value((lock(&self.last_removal).0 / 1_000_000_000) as f64);
+        page.gauge(
+            "etcd_server_snapshot_apply_in_progress_total",
+            "1 while a received snapshot is installed.",
+        )
+        .value(self.is_installing.load(Ordering::Relaxed));
+        page.histogram(
+            "etcd_snap_db_save_total_duration_seconds",
+            "Time that storing a received snapshot takes.",
+        )
+        .distribution(&[], &self.install_seconds);
+        self.apply_times.add_to(page);
+    }
+
+    /// Counts a compaction whose records are removed now.
+    pub fn count_compaction(&self, time: Duration) {
+        self.removals.observe(time.as_secs_f64() * 1000.0);
+        *lock(&self.last_removal) = R::wall_time();
     }
 
     /// Notifies the tasks that have work after a batch was applied.
@@ -230,7 +280,9 @@ impl<R: Runtime> Replica<R> {
             if !replica.is_removing {
                 return false;
             }
+            let began = R::now();
             let removal = replica.state.remove_compacted(records);
+            self.removal_steps.observe((R::now() - began).as_secs_f64() * 1000.0);
             self.removed_records.add_size(removal.removed.len());
             replica.changes.removed.extend(removal.removed);
             replica.is_removing = removal.more;

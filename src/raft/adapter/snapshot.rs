@@ -49,14 +49,18 @@ impl<R: Runtime> RaftSnapshotBuilder<TypeConfig<R>> for SnapshotBuilder<R> {
         // Locked before the view is taken: a snapshot installed meanwhile must not be overwritten by an
         // older view.
         let mut checkpoint = self.replica.checkpoint.lock().await;
-        let (view, applied, meta, changes, unsaved) = {
+        let (view, applied, meta, changes, unsaved, requests) = {
             let mut replica = self.replica.lock();
             let unsaved = replica.take_unsaved();
             let changes = std::mem::take(&mut replica.changes);
-            (replica.state.view(), replica.applied, replica.snapshot_meta(), changes, unsaved)
+            let requests = std::mem::take(&mut replica.checkpoint_requests);
+            (replica.state.view(), replica.applied, replica.snapshot_meta(), changes, unsaved, requests)
         };
+        let is_rewrite = requests.iter().any(|(is_rewrite, waiting)| *is_rewrite && !waiting.is_closed());
+        let respond = |has_space| requests.into_iter().for_each(|(_, waiting)| _ = waiting.send(has_space));
         let Some(position) = applied else {
             // Nothing was ever applied, so there is nothing to save.
+            respond(true);
             return Ok(Snapshot { meta, snapshot: SnapshotData::to_send(view) });
         };
         if buggify!("slow checkpoint") {
@@ -64,7 +68,7 @@ impl<R: Runtime> RaftSnapshotBuilder<TypeConfig<R>> for SnapshotBuilder<R> {
         }
         let membership = type_config::encode_stored(&meta.last_membership);
         if !mutant!(PurgeBeforeCheckpoint)
-            && let Err(error) = checkpoint.save(&view, position, membership, changes).await
+            && let Err(error) = checkpoint.save(&view, position, membership.clone(), changes).await
         {
             if !error.is_disk_full() {
                 R::crash(&format!("the checkpoint at log index {} failed: {error}", position.index));
@@ -72,11 +76,18 @@ impl<R: Runtime> RaftSnapshotBuilder<TypeConfig<R>> for SnapshotBuilder<R> {
             tracing::error!(%error, "the disk is full, so no checkpoint was saved and the log grows; free some space on it");
             self.replica.lock().add_unsaved(unsaved);
             self.replica.checkpoint_postponed.notify_one();
+            respond(false);
             // openraft ignores a snapshot that is older than its last one.
             let meta = SnapshotMeta { last_log_id: None, ..meta };
             return Ok(Snapshot { meta, snapshot: SnapshotData::to_send(view) });
         }
         self.replica.set_durable(position);
+        let rewritten =
+            if is_rewrite { checkpoint.replace(&view, position, membership).await } else { Ok(()) };
+        if let Some(error) = rewritten.as_ref().err().filter(|error| !error.is_disk_full()) {
+            R::crash(&format!("the new checkpoint at log index {} failed: {error}", position.index));
+        }
+        respond(rewritten.is_ok());
         Ok(Snapshot { meta, snapshot: SnapshotData::to_send(view) })
     }
 }

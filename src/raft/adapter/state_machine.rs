@@ -2,6 +2,7 @@
 
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -9,7 +10,7 @@ use futures_util::{Stream, StreamExt};
 use openraft::OptionalSend;
 use openraft::storage::{EntryResponder, RaftStateMachine};
 
-use super::replica::{AppliedEntry, ApplySink, Milestones, Replica, ReplicaState};
+use super::replica::{AppliedEntry, Milestones, Replica, ReplicaState};
 use super::snapshot::{Snapshot, SnapshotBuilder, SnapshotData};
 use super::type_config::{
     self, Entry, EntryPayload, LogId, NoResponse, SnapshotMeta, StoredMembership, TypeConfig,
@@ -65,7 +66,7 @@ impl<R: Runtime> StateMachine<R> {
             for (entry, responder) in batch {
                 responders.extend(responder);
                 let hash = if R::observing() { hash_of(&entry) } else { 0 };
-                let (position, applied) = apply::<R>(&mut replica, entry, &*self.replica.sink);
+                let (position, applied) = apply(&mut replica, entry, &self.replica);
                 let request_id = applied.as_ref().map(|entry| entry.request_id);
                 observed.push((position, hash, request_id, replica.state.revision()));
                 applied_entries.extend(applied);
@@ -110,7 +111,7 @@ impl<R: Runtime> StateMachine<R> {
 fn apply<R: Runtime>(
     replica: &mut ReplicaState,
     entry: Entry,
-    sink: &dyn ApplySink,
+    shared: &Replica<R>,
 ) -> (LogPosition, Option<AppliedEntry>) {
     let position = type_config::position(&entry.log_id);
     assert!(
@@ -125,7 +126,7 @@ fn apply<R: Runtime>(
             command
         }
     };
-    let applied_entry = command.map(|proposal| apply_command::<R>(replica, position, &proposal.0, sink));
+    let applied_entry = command.map(|proposal| apply_command(replica, position, &proposal.0, shared));
     replica.applied = Some(position);
     replica.entries_since_checkpoint += 1;
     (position, applied_entry)
@@ -135,7 +136,7 @@ fn apply_command<R: Runtime>(
     replica: &mut ReplicaState,
     position: LogPosition,
     encoded: &Bytes,
-    sink: &dyn ApplySink,
+    shared: &Replica<R>,
 ) -> AppliedEntry {
     let name = || format!("log entry {} of term {}", position.index, position.term);
     let envelope = envelope::decode(encoded)
@@ -149,8 +150,10 @@ fn apply_command<R: Runtime>(
         // As after a lowered level, the older version needs a checkpoint that has this entry.
         replica.lowered_at = Some(position.index);
     }
+    let (sink, began) = (&shared.sink, R::now());
     let applied = catch(|| replica.state.apply_deferring(&envelope))
         .unwrap_or_else(|_| R::crash(&format!("applying {} panicked ({request_id:?})", name())));
+    shared.apply_times.observe(&envelope.command, applied.response.is_ok(), R::now() - began);
     if replica.state.compact_revision() != compact_revision {
         let revision = replica.state.compact_revision();
         R::observe(Observation::Compacted { index: position.index, revision });
@@ -266,7 +269,8 @@ impl<R: Runtime> RaftStateMachine<TypeConfig<R>> for StateMachine<R> {
         };
         let (view, digest) = (state.view(), state.digest());
         let membership = type_config::encode_stored(&meta.last_membership);
-        let mut checkpoint = self.replica.checkpoint.lock().await;
+        self.replica.is_installing.store(true, Ordering::Relaxed);
+        let (mut checkpoint, began) = (self.replica.checkpoint.lock().await, R::now());
         while let Err(error) = checkpoint.replace(&view, position, membership.clone()).await {
             if !error.is_disk_full() {
                 R::crash(&format!("the checkpoint cannot take the snapshot at {}: {error}", position.index));
@@ -275,6 +279,8 @@ impl<R: Runtime> RaftStateMachine<TypeConfig<R>> for StateMachine<R> {
             R::sleep(FULL_DISK_PAUSE).await;
         }
         self.replica.set_durable(position);
+        self.replica.install_seconds.observe_time(R::now() - began);
+        self.replica.is_installing.store(false, Ordering::Relaxed);
         let _publishing = self.replica.publishing();
         {
             let mut replica = self.replica.lock();

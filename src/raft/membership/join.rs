@@ -1,7 +1,7 @@
 //! Admits processes that join the cluster: new members that an operator has added, and members that have lost their
 //! data and ask to be replaced (`--replace-lost-member`).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use openraft::async_runtime::watch::WatchReceiver;
@@ -9,7 +9,7 @@ use openraft::async_runtime::watch::WatchReceiver;
 use crate::codec::envelope;
 use crate::codec::join::{Cluster, Question};
 use crate::raft::RaftMember;
-use crate::runtime::{Instant, Runtime, lock};
+use crate::runtime::{Instant, Runtime, lock, member_at};
 use crate::types::{Command, Envelope, Member, MemberChange, RequestId};
 
 /// Time for which a lost member must have been silent before it is replaced, in election timeouts.
@@ -55,8 +55,7 @@ impl<R: Runtime> RaftMember<R> {
     /// may receive it.
     pub async fn admit_joining(&self, question: Question) -> Result<Cluster, String> {
         let members: Vec<Member> = self.replica.lock().state.members().iter().cloned().collect();
-        let urls: BTreeSet<&String> = question.peer_urls.iter().collect();
-        let listed = members.iter().find(|member| urls == member.peer_urls.iter().collect());
+        let listed = member_at(&self.peers.net, &members, &question.peer_urls).await;
         let urls = question.peer_urls.join(",");
         let add = format!("'etcdctl member add NAME --peer-urls={urls}'");
         let listed = listed

@@ -11,18 +11,17 @@ use bytes::{Bytes, BytesMut};
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use futures_util::stream::{FuturesOrdered, FuturesUnordered};
-use tokio::io::AsyncWriteExt;
+use tokio::io::{AsyncWriteExt, ReadHalf, WriteHalf};
 
-use super::connection_errors::ConnectionErrors;
 use super::frames::{self, FrameReader};
 use super::traffic::{SnapshotTransfer, Traffic};
-use super::{HANDSHAKE_TIMEOUT, LocalMember, Refused, Roster};
+use super::{HANDSHAKE_TIMEOUT, LocalMember, Refused, Roster, http};
 use crate::codec::frame::{HEAD_BYTES, Kind, MAX_PAYLOAD_BYTES};
 use crate::codec::join;
-use crate::codec::peer::{self, Hello, Message, Purpose, Reply, Request, Welcome};
+use crate::codec::peer::{self, Answer, Hello, Message, Purpose, Reply, Request, Welcome};
 use crate::runtime::channel::oneshot;
 use crate::runtime::connections::{Connections, Usage};
-use crate::runtime::{Either, Listener, Runtime, Stream, select, timeout};
+use crate::runtime::{ConnectionErrors, Either, Listener, Runtime, Stream, select, timeout};
 use crate::tls::{SecureListener, SecureStream};
 use crate::types::limits;
 
@@ -40,6 +39,8 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(10);
 pub(in crate::raft) trait RequestHandler: Send + Sync + 'static {
     /// Serves one request. The futures of a connection are first polled in order of arrival.
     fn handle(self: Arc<Self>, message: Message) -> BoxFuture<'static, Reply>;
+    /// Serves [`Message::Read`]. `None` if this member does not.
+    fn read(&self, question: Bytes) -> BoxFuture<'static, Option<Bytes>>;
     /// Serves a connection for snapshots: for each snapshot a begin, its pieces, and an end.
     fn snapshot(self: Arc<Self>) -> Box<dyn SnapshotHandler>;
     /// The level that a member must support whose log ends below the index `held`. `None` if this member has not applied
@@ -47,6 +48,8 @@ pub(in crate::raft) trait RequestHandler: Send + Sync + 'static {
     fn required_level(&self, held: u64) -> Option<u32>;
     /// The cluster, for a process that joins it, or the reason why it cannot.
     fn join(self: Arc<Self>, question: join::Question) -> BoxFuture<'static, Result<join::Cluster, String>>;
+    /// The JSON at an HTTP path.
+    fn page(&self, path: &str) -> Option<String>;
 }
 
 /// Receives snapshots on one connection.
@@ -79,7 +82,7 @@ pub(in crate::raft) async fn serve<R: Runtime>(
                     if let Err(error) = serve_connection(stream, local, roster, handler, greeted).await
                         && error.kind() == io::ErrorKind::InvalidData
                     {
-                        errors.report::<R>(&peer, &error);
+                        errors.report::<R>("peer connection ended", &peer, &error);
                     }
                 });
                 connections.add(task, usage, ());
@@ -106,9 +109,13 @@ pub(super) async fn serve_connection<R: Runtime>(
     let mut reader = FrameReader::new(reader);
     let invalid = |reason: String| io::Error::new(io::ErrorKind::InvalidData, reason);
     let late = || io::Error::new(io::ErrorKind::TimedOut, "no hello within the time limit");
-    let (kind, payload) = timeout::<R, _>(HANDSHAKE_TIMEOUT, reader.next_within(HELLO_BYTES))
-        .await
-        .unwrap_or_else(|| Err(late()))?;
+    let first = timeout::<R, _>(HANDSHAKE_TIMEOUT, reader.next_within(HELLO_BYTES)).await;
+    if http::is_request(reader.unread()) {
+        let (received, stream) = (reader.unread().to_vec(), reader.into_stream().unsplit(writer));
+        let served = http::serve(stream, received, local.cluster_id, |path| handler.page(path));
+        return timeout::<R, _>(HANDSHAKE_TIMEOUT, served).await.unwrap_or(Ok(()));
+    }
+    let (kind, payload) = first.unwrap_or_else(|| Err(late()))?;
     if kind == Kind::JoinQuestion {
         let question = join::decode_question(&payload).map_err(|error| invalid(error.to_string()))?;
         let answer = handler.join(question).await;
@@ -133,7 +140,18 @@ pub(super) async fn serve_connection<R: Runtime>(
     writer.flush().await?;
     checked.map_err(refusal)?;
     greeted.begin();
-    let (from, replaced) = (hello.from, roster.accepted.add(&hello));
+    serve_requests(&hello, reader, writer, roster, handler).await
+}
+
+/// Serves the requests that follow `hello`.
+async fn serve_requests<R: Runtime>(
+    hello: &Hello,
+    reader: FrameReader<ReadHalf<SecureStream<R>>>,
+    writer: WriteHalf<SecureStream<R>>,
+    roster: Arc<Roster<R>>,
+    handler: Arc<dyn RequestHandler>,
+) -> io::Result<()> {
+    let (from, replaced) = (hello.from, roster.accepted.add(hello));
     let _control = (hello.purpose == Purpose::Control).then(|| roster.accepted.serve_control(from));
     let (traffic, parts) = (roster.traffic.of(from), BytesMut::new());
     let mut connection = Connection {
@@ -188,13 +206,13 @@ struct Connection<A, B, R: Runtime> {
 }
 
 /// Requests that are being served. The collection decides the order of their replies.
-trait InFlight: futures_util::Stream<Item = (u64, Reply)> + Unpin {
-    fn add(&mut self, future: BoxFuture<'static, (u64, Reply)>);
+trait InFlight: futures_util::Stream<Item = (u64, Answer)> + Unpin {
+    fn add(&mut self, future: BoxFuture<'static, (u64, Answer)>);
     fn request_count(&self) -> usize;
 }
 
-impl InFlight for FuturesOrdered<BoxFuture<'static, (u64, Reply)>> {
-    fn add(&mut self, future: BoxFuture<'static, (u64, Reply)>) {
+impl InFlight for FuturesOrdered<BoxFuture<'static, (u64, Answer)>> {
+    fn add(&mut self, future: BoxFuture<'static, (u64, Answer)>) {
         self.push_back(future);
     }
     fn request_count(&self) -> usize {
@@ -202,8 +220,8 @@ impl InFlight for FuturesOrdered<BoxFuture<'static, (u64, Reply)>> {
     }
 }
 
-impl InFlight for FuturesUnordered<BoxFuture<'static, (u64, Reply)>> {
-    fn add(&mut self, future: BoxFuture<'static, (u64, Reply)>) {
+impl InFlight for FuturesUnordered<BoxFuture<'static, (u64, Answer)>> {
+    fn add(&mut self, future: BoxFuture<'static, (u64, Answer)>) {
         self.push(future);
     }
     fn request_count(&self) -> usize {
@@ -262,8 +280,16 @@ where
                     if self.reply_at_once(number, &request).await? {
                         continue;
                     }
+                    if let Message::Read(question) = request {
+                        let read = handler.read(question);
+                        let unserved = || Answer::Reply(Reply::Failed("the read was not served".to_owned()));
+                        in_flight.add(Box::pin(async move {
+                            (number, read.await.map_or_else(unserved, Answer::Read))
+                        }));
+                        continue;
+                    }
                     let served = handler.clone().handle(request);
-                    in_flight.add(Box::pin(at_once(async move { (number, served.await) })));
+                    in_flight.add(Box::pin(at_once(async move { (number, Answer::Reply(served.await)) })));
                 }
             }
         }
@@ -374,7 +400,7 @@ async fn completed(in_flight: &mut impl InFlight) -> Vec<u8> {
     let mut replies = Vec::new();
     poll_fn(|cx| {
         while let Poll::Ready(Some((number, reply))) = in_flight.poll_next_unpin(cx) {
-            let frame = peer::encode_reply(number, &reply);
+            let frame = peer::encode_answer(number, &reply);
             if replies.is_empty() { replies = frame } else { replies.extend_from_slice(&frame) }
         }
         if replies.is_empty() { Poll::Pending } else { Poll::Ready(()) }
@@ -419,7 +445,7 @@ mod tests {
     }
 
     /// Polls the requests some more times, each time as a task with a new budget.
-    async fn poll_again(in_flight: &mut FuturesOrdered<BoxFuture<'static, (u64, Reply)>>) {
+    async fn poll_again(in_flight: &mut FuturesOrdered<BoxFuture<'static, (u64, Answer)>>) {
         for _ in 0..REPOLLS {
             let _ = futures_util::future::poll_immediate(in_flight.next()).await;
             crate::runtime::yield_now().await;

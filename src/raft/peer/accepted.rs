@@ -56,6 +56,11 @@ impl AcceptedConnections {
         replaced
     }
 
+    /// The incarnation with which `member` has connected last; 0 if it never has.
+    pub fn incarnation(&self, member: u64) -> u64 {
+        lock(&self.newest).iter().find(|((from, _), _)| *from == member).map_or(0, |(_, it)| it.incarnation)
+    }
+
     /// Ends the connections of removed members.
     pub fn end_removed(&self, is_removed: impl Fn(u64) -> bool) {
         lock(&self.newest).retain(|(member, _), _| !is_removed(*member));

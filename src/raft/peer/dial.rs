@@ -11,13 +11,14 @@ use super::roster::Roster;
 use super::{HANDSHAKE_TIMEOUT, LocalMember};
 use crate::codec::frame::Kind;
 use crate::codec::peer::{self, EndReason, Purpose, Welcome};
-use crate::runtime::{Runtime, timeout};
+use crate::runtime::{Runtime, timeout, worse_failure};
 use crate::tls::{SecureNet, SecureStream};
 
 /// The way from the member `local` to the member `to`.
 pub(super) struct Route<R: Runtime> {
     pub net: SecureNet<R>,
-    pub address: String,
+    /// At least one. The first is the last one that has worked.
+    pub addresses: Vec<String>,
     pub local: LocalMember,
     pub to: u64,
     pub purpose: Purpose,
@@ -35,31 +36,43 @@ pub(super) struct Welcomed<R: Runtime> {
     pub protocol: u32,
     /// Number of starts of the other member.
     pub incarnation: u64,
-    pub is_callback: bool,
 }
 
 impl<R: Runtime> Route<R> {
     /// Dials, or else takes a callback. Errors: that of the dial.
-    pub async fn open(&self) -> io::Result<Welcomed<R>> {
-        let dial = async {
-            self.greet(self.net.dial_within(&self.address, self.local.connect_timeout).await?).await
-        };
-        let error = match timeout::<R, _>(HANDSHAKE_TIMEOUT, dial).await {
-            Some(Ok(welcomed)) => {
+    pub async fn open(&mut self) -> io::Result<Welcomed<R>> {
+        let error = match self.dial().await {
+            Ok(welcomed) => {
                 self.roster.callbacks.dial_succeeded(self.to);
                 return Ok(welcomed);
             }
-            Some(Err(error)) => error,
-            None => io::Error::new(io::ErrorKind::TimedOut, "the handshake timed out"),
+            Err(error) => error,
         };
         let Some(callback) = self.roster.callbacks.dial_failed(self.to) else { return Err(error) };
         let Some(Ok(welcomed)) = timeout::<R, _>(HANDSHAKE_TIMEOUT, self.greet(callback)).await else {
             return Err(error);
         };
         sometimes!("a link uses a callback");
-        let (to, address) = (format!("{:x}", self.to), &self.address);
+        let (to, address) = (format!("{:x}", self.to), self.addresses.join(","));
         tracing::warn!(to, address, error = %error, "cannot dial peer; using a connection that it has opened");
-        Ok(Welcomed { is_callback: true, ..welcomed })
+        Ok(welcomed)
+    }
+
+    /// Dials one address after the other.
+    async fn dial(&mut self) -> io::Result<Welcomed<R>> {
+        let mut failure = None;
+        for _ in 0..self.addresses.len() {
+            let dial = async {
+                self.greet(self.net.dial_within(&self.addresses[0], self.local.connect_timeout).await?).await
+            };
+            let late = || Err(io::Error::new(io::ErrorKind::TimedOut, "the handshake timed out"));
+            match timeout::<R, _>(HANDSHAKE_TIMEOUT, dial).await.unwrap_or_else(late) {
+                Ok(welcomed) => return Ok(welcomed),
+                Err(error) => failure = Some(worse_failure(failure, error)),
+            }
+            self.addresses.rotate_left(1);
+        }
+        Err(failure.unwrap_or_else(|| io::ErrorKind::NotFound.into()))
     }
 
     async fn greet(&self, stream: SecureStream<R>) -> io::Result<Welcomed<R>> {
@@ -95,6 +108,6 @@ impl<R: Runtime> Route<R> {
             }
         };
         let round_trip = R::now() - greeted;
-        Ok(Welcomed { reader, writer, round_trip, newest_level, protocol, incarnation, is_callback: false })
+        Ok(Welcomed { reader, writer, round_trip, newest_level, protocol, incarnation })
     }
 }

@@ -30,6 +30,11 @@ impl<S: AsyncRead + Unpin> FrameReader<S> {
         self.stream
     }
 
+    /// What was read beyond the last frame.
+    pub fn unread(&self) -> &[u8] {
+        &self.buffer
+    }
+
     /// The next frame's kind and payload. Errors: also a clean end of the stream (`UnexpectedEof`).
     pub async fn next(&mut self) -> io::Result<(Kind, Bytes)> {
         self.next_within(MAX_PAYLOAD_BYTES).await

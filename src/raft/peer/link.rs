@@ -11,7 +11,7 @@ use super::dial::{Route, Welcomed};
 use super::pace::{Pace, write_slowly};
 use super::replies::{LinkError, ReplySender, SharedUnanswered, nobody, read_replies, reply_within};
 use super::traffic::Traffic;
-use crate::codec::peer::{self, Message, Purpose, Reply, Request};
+use crate::codec::peer::{self, Answer, Message, Purpose, Reply, Request};
 use crate::runtime::channel::{mpsc, oneshot};
 use crate::runtime::{Either, Instant, Runtime, Task, lock, select};
 use crate::tls::SecureStream;
@@ -57,8 +57,6 @@ pub(in crate::raft) struct Connected {
     pub protocol: u32,
     /// Number of starts of the other member.
     pub incarnation: u64,
-    /// Whether the other member has dialled.
-    pub is_callback: bool,
 }
 
 impl Link {
@@ -93,7 +91,7 @@ impl Link {
     }
 
     /// Queues a request. Requests are sent in order of these calls. The receiver gets the reply.
-    pub fn submit(&self, request: impl Into<Message>) -> oneshot::Receiver<Result<Reply, LinkError>> {
+    pub fn submit(&self, request: impl Into<Message>) -> oneshot::Receiver<Result<Answer, LinkError>> {
         let (sender, receiver) = oneshot::channel();
         let reply = ReplySender { sender, _open: self.open_requests.clone() };
         if let Err(error) = self.requests.try_send(QueuedRequest { request: request.into(), reply }) {
@@ -133,7 +131,9 @@ struct Connection<R: Runtime> {
     traffic: Arc<Traffic>,
     pace: Pace,
     protocol: u32,
-    _reader: Task<()>,
+    /// The newest incarnation of the member that was known at the handshake.
+    newest_known: u64,
+    reader: Task<()>,
 }
 
 impl<R: Runtime> Dialer<R> {
@@ -141,12 +141,21 @@ impl<R: Runtime> Dialer<R> {
     async fn run(mut self, mut queue: mpsc::Receiver<QueuedRequest>) {
         let mut connection: Option<Connection<R>> = None;
         loop {
-            let first = match &connection {
+            let first = match &mut connection {
                 Some(open) if open.has_unanswered() => self.next_or_ping(&mut queue).await,
-                _ => queue.recv().await,
+                Some(open) => match select(queue.recv(), &mut open.reader).await {
+                    Either::First(request) => request,
+                    // An idle link would keep its half of the broken connection for good.
+                    Either::Second(_) => {
+                        self.note_disconnected();
+                        connection = None;
+                        continue;
+                    }
+                },
+                None => queue.recv().await,
             };
             let Some(first) = first else { return };
-            if connection.as_ref().is_some_and(Connection::is_dead) {
+            if connection.as_ref().is_some_and(|open| self.is_outdated(open) || open.is_dead()) {
                 connection = None;
             }
             if connection.is_none() {
@@ -164,6 +173,15 @@ impl<R: Runtime> Dialer<R> {
                 connection = None;
             }
         }
+    }
+
+    /// Whether a later process of the member has connected. If it has another address, nothing else ends `connection`.
+    fn is_outdated(&self, connection: &Connection<R>) -> bool {
+        let is_outdated = self.route.roster.accepted.incarnation(self.route.to) > connection.newest_known;
+        if is_outdated {
+            connection.fail("the peer has restarted");
+        }
+        is_outdated
     }
 
     fn note_disconnected(&self) {
@@ -186,12 +204,19 @@ impl<R: Runtime> Dialer<R> {
         if R::now() < self.retry_at {
             return None;
         }
-        let (opened, address) = (self.route.open().await, &self.route.address);
+        let (opened, address) = (self.route.open().await, self.route.addresses.join(","));
         let to = || format!("{:x}", self.route.to);
         let error = match opened {
             Ok(welcomed) => {
                 if std::mem::take(&mut self.is_logged) {
                     tracing::info!(to = to(), address, "peer is reachable again");
+                }
+                if self.route.purpose == Purpose::Control {
+                    // Start scripts wait for etcd's text.
+                    tracing::info!(
+                        remote_peer_id = to(),
+                        "established TCP streaming connection with remote peer"
+                    );
                 }
                 return Some(self.start(welcomed));
             }
@@ -207,22 +232,22 @@ impl<R: Runtime> Dialer<R> {
 
     /// Begins to read the replies of a new connection.
     fn start(&self, welcomed: Welcomed<R>) -> Connection<R> {
-        let Welcomed { reader, writer, round_trip, newest_level, protocol, incarnation, is_callback } =
-            welcomed;
+        let Welcomed { reader, writer, round_trip, newest_level, protocol, incarnation } = welcomed;
         let (pace, unanswered) = (Pace::new(round_trip), SharedUnanswered::default());
         lock(&unanswered).last_reply = R::now();
-        let connected = Connected { since: R::now(), newest_level, protocol, incarnation, is_callback };
+        let connected = Connected { since: R::now(), newest_level, protocol, incarnation };
         *lock(&self.connected) = Some((connected, unanswered.clone()));
         let traffic = self.traffic.clone();
         let task = R::spawn("peer replies", read_replies::<R>(reader, unanswered.clone(), traffic.clone()));
-        Connection { writer, unanswered, traffic, pace, protocol, _reader: task }
+        let newest_known = incarnation.max(self.route.roster.accepted.incarnation(self.route.to));
+        Connection { writer, unanswered, traffic, pace, protocol, newest_known, reader: task }
     }
 
     /// Fails a request and all queued ones. None was sent.
     fn fail_queued(&self, first: QueuedRequest, queue: &mut mpsc::Receiver<QueuedRequest>) {
         let mut next = Some(first);
         while let Some(queued) = next {
-            let reason = format!("peer {:x} at {} cannot be reached", self.route.to, self.route.address);
+            let reason = format!("peer {:x} at {} cannot be reached", self.route.to, self.route.addresses[0]);
             queued.reply.send(Err(LinkError::Unreachable(reason)));
             self.traffic.failed_sends.increment();
             next = queue.try_recv().ok();

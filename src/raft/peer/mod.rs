@@ -9,10 +9,10 @@
 mod accept;
 mod accepted;
 mod callbacks;
-mod connection_errors;
 mod contacts;
 mod dial;
 mod frames;
+mod http;
 mod link;
 mod pace;
 mod probes;
@@ -32,8 +32,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use crate::codec::peer::{self, DataDirectory, Hello, Message, Purpose, Reply};
-use crate::metrics::Page;
-use crate::runtime::{Instant, Runtime, lock, timeout};
+use crate::metrics::{Counter, Page};
+use crate::runtime::{Instant, Runtime, dial_any, lock, timeout};
 use crate::tls::{SecureNet, SecureStream};
 use crate::types::{Gauges, limits};
 
@@ -100,38 +100,41 @@ impl LocalMember {
 }
 
 /// Links with the addresses that they connect to, by member and purpose.
-type Links = BTreeMap<(u64, Purpose), (String, Arc<Link>)>;
+type Links = BTreeMap<(u64, Purpose), (Vec<String>, Arc<Link>)>;
 
 /// The links from this member to others. A link is opened when it is first used.
 pub(super) struct Peers<R: Runtime> {
     local: LocalMember,
-    net: SecureNet<R>,
+    pub net: SecureNet<R>,
     pub roster: Arc<Roster<R>>,
     links: Mutex<Links>,
+    /// Heartbeats that were not sent, or whose connection broke.
+    pub failed_heartbeats: Counter,
     quorum: Mutex<quorum::Quorum>,
 }
 
 impl<R: Runtime> Peers<R> {
     pub fn new(local: LocalMember, net: SecureNet<R>, roster: Arc<Roster<R>>) -> Arc<Self> {
-        Arc::new(Peers { local, net, roster, links: Mutex::new(BTreeMap::new()), quorum: Mutex::default() })
+        let (links, failed_heartbeats, quorum) = Default::default();
+        Arc::new(Peers { local, net, roster, links, failed_heartbeats, quorum })
     }
 
     /// The link to `member` for `purpose`. Errors when no address is known.
     pub fn link(&self, member: u64, purpose: Purpose) -> Result<Arc<Link>, LinkError> {
-        let address = self.roster.address(member);
+        let addresses = self.roster.addresses(member);
         let mut links = lock(&self.links);
-        let Some(address) = address else {
+        let Some(addresses) = addresses else {
             links.remove(&(member, purpose));
             return Err(LinkError::Unreachable(format!("the address of member {member:x} is not known")));
         };
-        if let Some((_, link)) = links.get(&(member, purpose)).filter(|(known, _)| *known == address) {
+        if let Some((_, link)) = links.get(&(member, purpose)).filter(|(known, _)| *known == addresses) {
             return Ok(link.clone());
         }
         let (net, roster) = (self.net.clone(), self.roster.clone());
         let route =
-            dial::Route { net, address: address.clone(), local: self.local, to: member, purpose, roster };
+            dial::Route { net, addresses: addresses.clone(), local: self.local, to: member, purpose, roster };
         let link = Arc::new(Link::open(route));
-        links.insert((member, purpose), (address, link.clone()));
+        links.insert((member, purpose), (addresses, link.clone()));
         Ok(link)
     }
 
@@ -149,11 +152,12 @@ impl<R: Runtime> Peers<R> {
 
     /// Opens a connection that belongs to no link.
     async fn dial(&self, member: u64) -> io::Result<SecureStream<R>> {
-        let address = self.roster.address(member).ok_or(io::ErrorKind::NotFound)?;
-        self.net.dial_within(&address, self.local.connect_timeout).await
+        let addresses = self.roster.addresses(member).ok_or(io::ErrorKind::NotFound)?;
+        let dial = async |address: String| self.net.dial_within(&address, self.local.connect_timeout).await;
+        dial_any::<R, _, _, _>(addresses, dial).await
     }
 
-    /// Whether the port of `member` refuses a connection now.
+    /// Whether all ports of `member` refuse a connection now.
     pub async fn is_refused_by(&self, member: u64) -> bool {
         let dialed = timeout::<R, _>(self.local.connect_timeout, self.dial(member)).await;
         matches!(dialed, Some(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused)
@@ -222,6 +226,11 @@ impl<R: Runtime> Peers<R> {
                     .labelled(&labels, self.roster.traffic.of(member).disconnects.get());
             }
         }
+        page.counter(
+            "etcd_server_heartbeat_send_failures_total",
+            "Heartbeats of this leader that did not get through.",
+        )
+        .value(self.failed_heartbeats.get());
         self.roster.traffic.metrics(page);
     }
 

@@ -33,16 +33,17 @@ impl<R: Runtime> Peers<R> {
             self.roster.accepted.end_removed(|member| self.roster.is_removed(member));
             self.roster.callbacks.expire();
             for member in ids.into_iter().filter(|id| *id != self.local.member_id) {
-                self.close_outdated_callbacks(member);
+                self.close_outdated(member);
                 probes.push(self.probe(member, &handler));
             }
         }
     }
 
-    /// Closes the links on callbacks of an earlier process of `member`. After a power cut nothing else would end them.
-    fn close_outdated_callbacks(&self, member: u64) {
+    /// Closes the links to an earlier process of `member`, also those that are stuck in a write. After a power cut or a
+    /// change of its address only their silence would end them.
+    fn close_outdated(&self, member: u64) {
         let Some(newest) = self.connected(member) else { return };
-        let is_outdated = |it: Connected| it.is_callback && it.incarnation < newest.incarnation;
+        let is_outdated = |it: Connected| it.incarnation < newest.incarnation;
         lock(&self.links)
             .retain(|(to, _), (_, link)| *to != member || !link.connected().is_some_and(is_outdated));
     }

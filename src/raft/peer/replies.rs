@@ -9,7 +9,7 @@ use tokio::io::ReadHalf;
 use super::frames::FrameReader;
 use super::traffic::Traffic;
 use crate::codec::frame::{HEAD_BYTES, Kind};
-use crate::codec::peer::{self, Reply};
+use crate::codec::peer::{self, Answer, Reply};
 use crate::runtime::channel::oneshot;
 use crate::runtime::{Instant, Runtime, lock, timeout};
 use crate::tls::SecureStream;
@@ -25,14 +25,14 @@ pub(in crate::raft) enum LinkError {
 
 /// Takes the reply to one request.
 pub(super) struct ReplySender {
-    pub sender: oneshot::Sender<Result<Reply, LinkError>>,
+    pub sender: oneshot::Sender<Result<Answer, LinkError>>,
     /// Counts the requests without a reply.
     pub _open: Arc<()>,
 }
 
 impl ReplySender {
     /// Sending has no effect if the caller has given up.
-    pub fn send(self, reply: Result<Reply, LinkError>) {
+    pub fn send(self, reply: Result<Answer, LinkError>) {
         let _ = self.sender.send(reply);
     }
 }
@@ -44,11 +44,14 @@ pub(super) fn nobody() -> ReplySender {
 
 /// Waits for the reply to a submitted request, at most `limit`.
 pub(in crate::raft) async fn reply_within<R: Runtime>(
-    receiver: oneshot::Receiver<Result<Reply, LinkError>>,
+    receiver: oneshot::Receiver<Result<Answer, LinkError>>,
     limit: Duration,
 ) -> Result<Reply, LinkError> {
     match timeout::<R, _>(limit, receiver).await {
-        Some(Ok(result)) => result,
+        Some(Ok(result)) => match result? {
+            Answer::Reply(reply) => Ok(reply),
+            Answer::Read(_) => Err(LinkError::Broken("the reply is that of a read".to_owned())),
+        },
         Some(Err(_)) => Err(LinkError::Broken("the link was closed".to_string())),
         None => Err(LinkError::Broken(format!("no reply within {} ms", limit.as_millis()))),
     }
@@ -105,7 +108,7 @@ pub(super) async fn read_replies<R: Runtime>(
         };
         traffic.received_bytes.add_size(HEAD_BYTES + payload.len());
         let decoded = match kind {
-            Kind::PeerReply => peer::decode_reply(&payload).map_err(|error| error.to_string()),
+            Kind::PeerReply => peer::decode_answer(&payload).map_err(|error| error.to_string()),
             other => Err(format!("expected a reply, received a {other:?} frame")),
         };
         let (number, reply) = match decoded {

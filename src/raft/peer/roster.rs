@@ -19,7 +19,7 @@ use crate::codec::peer::{DataDirectory, EndReason, Hello};
 use crate::runtime::channel::watch;
 use crate::runtime::{Runtime, lock};
 use crate::state::Members;
-use crate::types::{Command, Member, MemberChange};
+use crate::types::{Command, Member, MemberChange, Url};
 
 /// See the head of this file.
 pub(in crate::raft) struct Roster<R: Runtime> {
@@ -46,7 +46,7 @@ struct Known {
     /// Index of the last applied log entry.
     applied: Option<u64>,
     /// Addresses in log entries that are not applied yet, with the index of the entry. Another leader may replace it.
-    appended: BTreeMap<u64, (u64, String)>,
+    appended: BTreeMap<u64, (u64, Vec<String>)>,
     /// While this member leads: the index below which each other member has acknowledged the log.
     acknowledged: BTreeMap<u64, u64>,
 }
@@ -64,6 +64,12 @@ impl Refused {
     pub fn because(reason: impl Into<String>) -> Self {
         Refused { end: None, reason: reason.into() }
     }
+}
+
+/// The addresses of a member, if it has any.
+fn addresses(member: &Member) -> Option<Vec<String>> {
+    let all = member.peer_urls.iter().map(|url| Url::of_address(url).address());
+    (!member.peer_urls.is_empty()).then(|| all.collect())
 }
 
 impl<R: Runtime> Roster<R> {
@@ -96,11 +102,8 @@ impl<R: Runtime> Roster<R> {
         if known.applied >= Some(index) {
             return;
         }
-        let mut note = |member: &Member| {
-            known
-                .appended
-                .extend(member.peer_address().map(|address| (member.id, (index, address.to_owned()))));
-        };
+        let mut note =
+            |member: &Member| known.appended.extend(addresses(member).map(|all| (member.id, (index, all))));
         match change {
             MemberChange::Bootstrap(members) => members.iter().for_each(note),
             MemberChange::Add(member) | MemberChange::Replace { member, .. } => note(&member),
@@ -111,9 +114,7 @@ impl<R: Runtime> Roster<R> {
 
     /// Notes the members of the cluster that this member joins.
     pub fn joined(&self, members: &[Member]) {
-        let addresses = members
-            .iter()
-            .filter_map(|member| Some((member.id, (u64::MAX, member.peer_address()?.to_owned()))));
+        let addresses = members.iter().filter_map(|member| Some((member.id, (u64::MAX, addresses(member)?))));
         self.known().appended.extend(addresses);
     }
 
@@ -128,11 +129,10 @@ impl<R: Runtime> Roster<R> {
         known.appended.retain(|_, (appended, _)| Some(*appended) > index);
     }
 
-    /// The address of a member. `None` if it is unknown or was removed.
-    pub fn address(&self, id: u64) -> Option<String> {
+    /// The addresses of a member, at least one. `None` if it is unknown or was removed.
+    pub fn addresses(&self, id: u64) -> Option<Vec<String>> {
         let known = self.known();
-        let listed = known.members.get(id).and_then(Member::peer_address);
-        known.appended.get(&id).map(|(_, address)| address.as_str()).or(listed).map(str::to_owned)
+        known.appended.get(&id).map(|(_, all)| all.clone()).or_else(|| addresses(known.members.get(id)?))
     }
 
     /// Ids of all members, those in log entries that are not applied yet included.

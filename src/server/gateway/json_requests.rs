@@ -26,6 +26,11 @@ const JSON_SIZE_FACTOR: usize = 2;
 /// Largest [`ObjectEnd::cost`] for each operation that a transaction may have. A put costs about 25.
 const COST_PER_OPERATION: usize = 2048;
 
+/// Largest JSON of a message.
+pub fn max_json_bytes<R: Runtime>(node: &Node<R>) -> usize {
+    JSON_SIZE_FACTOR * max_message_bytes(node)
+}
+
 /// Reads messages with the type `message` from a body.
 pub struct JsonRequests {
     body: RequestBody,
@@ -49,7 +54,7 @@ impl JsonRequests {
             message,
             buffer: BytesMut::new(),
             object_end: ObjectEnd::default(),
-            max_bytes: JSON_SIZE_FACTOR * max_message_bytes(node),
+            max_bytes: max_json_bytes(node),
             max_cost: node.config().max_txn_ops.max(1).saturating_mul(COST_PER_OPERATION),
             held_bytes: Some(0),
             budget: node.request_budget().clone(),

@@ -1,5 +1,5 @@
 //! A gRPC response as JSON. Messages are converted as they arrive, so a large response takes as little memory as
-//! over gRPC.
+//! over gRPC. Only a message of a stream is sent whole and alone, because clients parse each HTTP chunk by itself.
 
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
@@ -30,7 +30,8 @@ pub async fn json_response(
     {
         return error_response(&refused, is_stream);
     }
-    let mut messages = JsonMessages { body, received: BytesMut::new(), message, writer: None, is_stream };
+    let mut messages =
+        JsonMessages { body, received: BytesMut::new(), json: Vec::new(), message, writer: None, is_stream };
     let first = match poll_fn(|cx| messages.poll_next(cx)).await {
         Ok(first) => first.unwrap_or_default(),
         Err(refused) => return error_response(&refused, is_stream),
@@ -56,8 +57,10 @@ pub async fn json_response(
 /// The messages of a gRPC body.
 struct JsonMessages {
     body: Body,
-    /// Received and not converted yet: at most the start of one field.
+    /// Received and not converted yet: the start of a field, or further messages.
     received: BytesMut,
+    /// Converted and not returned yet: the start of a message of a stream.
+    json: Vec<u8>,
     message: MessageDescriptor,
     /// The message that has begun.
     writer: Option<JsonWriter>,
@@ -79,7 +82,14 @@ impl AsRef<[u8]> for Chunk {
 impl JsonMessages {
     /// The next piece of JSON, `None` at the end. Errors: the status of a call that failed.
     fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Result<Option<Bytes>, Status>> {
+        let mut source = Bytes::new();
         loop {
+            self.convert();
+            if !self.json.is_empty() && (!self.is_stream || self.writer.is_none()) {
+                let chunk = Chunk { json: std::mem::take(&mut self.json), _source: source };
+                return Poll::Ready(Ok(Some(Bytes::from_owner(chunk))));
+            }
+            drop(source);
             let frame = match ready!(Pin::new(&mut self.body).poll_frame(cx)) {
                 Some(frame) => frame?,
                 None => return Poll::Ready(Ok(None)),
@@ -87,11 +97,7 @@ impl JsonMessages {
             match frame.into_data() {
                 Ok(data) => {
                     self.received.extend_from_slice(&data);
-                    let json = self.convert();
-                    if !json.is_empty() {
-                        let chunk = Chunk { json, _source: data };
-                        return Poll::Ready(Ok(Some(Bytes::from_owner(chunk))));
-                    }
+                    source = data;
                 }
                 Err(frame) => {
                     let trailers = frame.into_trailers().unwrap_or_default();
@@ -103,9 +109,9 @@ impl JsonMessages {
         }
     }
 
-    /// Converts what has been received.
-    fn convert(&mut self) -> Vec<u8> {
-        let (mut json, mut rest) = (Vec::new(), &self.received[..]);
+    /// Converts what has been received, up to the end of a message.
+    fn convert(&mut self) {
+        let (json, mut rest) = (&mut self.json, &self.received[..]);
         loop {
             let Some(writer) = &mut self.writer else {
                 let Ok(Some(length)) = message_length(rest, MAX_SENT_BYTES) else { break };
@@ -115,20 +121,20 @@ impl JsonMessages {
                     false => (b"", TextForm::Plain),
                 };
                 json.extend_from_slice(start);
-                self.writer = Some(JsonWriter::new(self.message.clone(), length, text, &mut json));
+                self.writer = Some(JsonWriter::new(self.message.clone(), length, text, json));
                 continue;
             };
-            if !writer.write(&mut rest, &mut json) {
+            if !writer.write(&mut rest, json) {
                 break;
             }
             self.writer = None;
             if self.is_stream {
                 json.extend_from_slice(b"}\n");
             }
+            break;
         }
         let converted = self.received.len() - rest.len();
         self.received.advance(converted);
-        json
     }
 }
 

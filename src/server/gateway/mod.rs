@@ -8,6 +8,7 @@ mod json_response;
 mod json_writer;
 mod object_end;
 mod routes;
+mod websocket;
 
 use std::future::Future;
 
@@ -21,6 +22,7 @@ use self::error_response::error_response;
 use self::json_requests::{ConvertedBody, JsonRequests};
 use self::json_response::json_response;
 pub(super) use self::routes::route;
+pub(super) use self::websocket::is_asked_for as asks_for_websocket;
 use crate::node::Node;
 use crate::runtime::Runtime;
 use crate::server::grpc::metadata::parse_timeout;
@@ -34,20 +36,34 @@ pub async fn serve<R, F>(
     node: &Node<R>,
     route: &str,
     request: Request<RequestBody>,
-    call: impl FnOnce(Request<RequestBody>) -> F,
+    call: impl FnOnce(Request<RequestBody>) -> F + Send + 'static,
 ) -> Response<Body>
 where
     R: Runtime,
-    F: Future<Output = Response<Body>>,
+    F: Future<Output = Response<Body>> + Send,
 {
     let Some(method) = routes::method(route) else {
         return error_response(&Status::not_found("Not Found"), false);
     };
+    if websocket::is_asked_for(&request) {
+        let (owned, takes_stream) = (node.clone(), method.is_client_streaming());
+        let serve = async move |request| serve_method(&owned, &method, request, call).await;
+        return websocket::accept(node.clone(), request, takes_stream, serve);
+    }
     if request.method() != Method::POST {
         return error_response(&Status::unimplemented("Method Not Allowed"), false);
     }
+    serve_method(node, &method, request, call).await
+}
+
+async fn serve_method<R: Runtime, F: Future<Output = Response<Body>>>(
+    node: &Node<R>,
+    method: &MethodDescriptor,
+    request: Request<RequestBody>,
+    call: impl FnOnce(Request<RequestBody>) -> F,
+) -> Response<Body> {
     let is_stream = method.is_client_streaming() || method.is_server_streaming();
-    match grpc_request(node, &method, request).await {
+    match grpc_request(node, method, request).await {
         Ok(request) => json_response(call(request).await, method.output(), is_stream).await,
         Err(refused) => error_response(&refused, is_stream),
     }

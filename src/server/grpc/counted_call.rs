@@ -8,13 +8,14 @@ use std::task::{Context, Poll, ready};
 use bytes::Bytes;
 use http::{HeaderMap, HeaderName, Request, Response};
 use http_body::{Frame, SizeHint};
-use tonic::Status;
 use tonic::body::Body;
+use tonic::{Code, Status};
 
 use super::framing::PREFIX_BYTES;
 use crate::metrics::{Calls, Method};
 use crate::node::Node;
 use crate::runtime::{Instant, Runtime};
+use crate::server::spans::{Span, Spans};
 
 static STATUS: HeaderName = HeaderName::from_static("grpc-status");
 static CLIENT_VERSION: HeaderName = HeaderName::from_static("client-api-version");
@@ -25,13 +26,18 @@ pub struct CountedCall<R: Runtime> {
     method: Method,
     /// Only with extensive metrics.
     began: Option<Instant>,
+    span: Option<Box<Span>>,
     is_ended: bool,
     runtime: PhantomData<fn() -> R>,
 }
 
 impl<R: Runtime> CountedCall<R> {
     /// Counts the start of a call. `None` if there is no such method.
-    pub fn begin<B>(node: &Node<R>, request: &Request<B>) -> Option<Self> {
+    pub(in crate::server) fn begin<B>(
+        node: &Node<R>,
+        request: &Request<B>,
+        spans: Option<&Spans>,
+    ) -> Option<Self> {
         let method = Method::find(request.uri().path())?;
         let metrics = node.metrics();
         let version = request.headers().get(&CLIENT_VERSION).and_then(|value| value.to_str().ok());
@@ -39,7 +45,8 @@ impl<R: Runtime> CountedCall<R> {
         metrics.calls.started(method);
         let began = metrics.calls.has_times().then(R::now);
         let calls = metrics.calls.clone();
-        Some(CountedCall { calls, method, began, is_ended: false, runtime: PhantomData })
+        let span = spans.and_then(|spans| spans.begin(request.uri().path(), request.headers()));
+        Some(CountedCall { calls, method, began, span, is_ended: false, runtime: PhantomData })
     }
 
     /// Counts the end of the call if `headers` have its status.
@@ -53,6 +60,9 @@ impl<R: Runtime> CountedCall<R> {
     fn count_end(&mut self, code: Option<usize>) {
         if !std::mem::replace(&mut self.is_ended, true) {
             self.calls.ended(self.method, code, self.began.map(|began| R::now() - began));
+            if let Some(span) = self.span.take() {
+                span.end(code.map_or(Code::Cancelled, |code| Code::from_i32(code.try_into().unwrap_or(-1))));
+            }
         }
     }
 }

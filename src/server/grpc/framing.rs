@@ -3,6 +3,7 @@
 use bytes::Buf;
 use tonic::Status;
 
+use crate::server::http::request_body::BodyError;
 use crate::types::limits;
 
 /// Length of a message's prefix: a compression flag (one byte) and the length of the message (four bytes).
@@ -51,6 +52,11 @@ pub fn truncated_message() -> Status {
 /// The status of a request that its client canceled or whose connection broke.
 pub fn request_canceled() -> Status {
     Status::cancelled("the client canceled the request")
+}
+
+/// The status of a request whose body has failed.
+pub fn body_failed(error: BodyError) -> Status {
+    error.downcast().map_or_else(|_| request_canceled(), |status| *status)
 }
 
 /// The status of a response above [`MAX_SENT_BYTES`].

@@ -10,7 +10,7 @@ use http_body::Body;
 use prost::Message;
 use tonic::Status;
 
-use super::framing::{PREFIX_BYTES, malformed_message, message_length, request_canceled, truncated_message};
+use super::framing::{PREFIX_BYTES, body_failed, malformed_message, message_length, truncated_message};
 use super::partial_request::PartialRequest;
 use super::status::max_message_bytes;
 use crate::metrics::{Calls, Method};
@@ -18,7 +18,7 @@ use crate::node::Node;
 use crate::node::sharing::Origin;
 use crate::node::sharing::budget::Budget;
 use crate::runtime::Runtime;
-use crate::server::http::request_body::RequestBody;
+use crate::server::http::request_body::{BodyError, RequestBody};
 
 /// Reads messages of type `M` from a request body.
 pub struct MessageStream<M, B = RequestBody> {
@@ -45,7 +45,7 @@ impl<M: Message + Default> MessageStream<M> {
     }
 }
 
-impl<M: Message + Default, B: Body<Data = Bytes> + Unpin> MessageStream<M, B> {
+impl<M: Message + Default, B: Body<Data = Bytes, Error: Into<BodyError>> + Unpin> MessageStream<M, B> {
     fn with_limits(body: B, max_bytes: usize, budget: Budget, origin: Origin) -> Self {
         let (buffer, charge) = (Bytes::new(), PartialRequest::default());
         let calls = None;
@@ -74,7 +74,7 @@ impl<M: Message + Default, B: Body<Data = Bytes> + Unpin> MessageStream<M, B> {
             match frame {
                 // Trailers of a request are ignored.
                 Some(Ok(frame)) => frame.into_data().map_or((), |data| self.append(data)),
-                Some(Err(_)) => return Poll::Ready(Err(request_canceled())),
+                Some(Err(error)) => return Poll::Ready(Err(body_failed(error.into()))),
                 None if self.buffer.is_empty() => return Poll::Ready(Ok(None)),
                 None => return Poll::Ready(Err(truncated_message())),
             }

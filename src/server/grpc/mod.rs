@@ -3,6 +3,7 @@
 pub(super) mod chunked_body;
 pub(super) mod counted_call;
 pub(super) mod framing;
+pub(super) mod gzip;
 pub(super) mod message_stream;
 pub(super) mod metadata;
 pub(super) mod partial_request;

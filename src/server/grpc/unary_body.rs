@@ -9,7 +9,7 @@ use http_body::Body;
 use prost::Message;
 use tonic::Status;
 
-use super::framing::{PREFIX_BYTES, malformed_message, message_length, request_canceled, truncated_message};
+use super::framing::{PREFIX_BYTES, body_failed, malformed_message, message_length, truncated_message};
 use super::partial_request::PartialRequest;
 use super::status::{max_message_bytes, status};
 use crate::node::Node;
@@ -115,7 +115,7 @@ impl Reader<'_> {
         poll_fn(|cx| {
             loop {
                 let frame = match Pin::new(&mut self.body).poll_frame(cx) {
-                    Poll::Ready(Some(frame)) => frame.map_err(|_| request_canceled())?,
+                    Poll::Ready(Some(frame)) => frame.map_err(body_failed)?,
                     Poll::Ready(None) => return Poll::Ready(Ok(None)),
                     Poll::Pending => {
                         let refused = self.charge.poll_refused(self.budget, self.origin, held_bytes, cx);

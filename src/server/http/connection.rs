@@ -2,11 +2,12 @@
 
 use std::convert::Infallible;
 use std::error::Error;
-use std::future::{Future, poll_fn};
+use std::future::poll_fn;
 use std::io;
-use std::pin::pin;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use futures_util::FutureExt;
@@ -22,6 +23,7 @@ use super::hyper_adapter::{HyperIo, Timer};
 use super::request_body::RequestBody;
 use super::revocation::{Revocation, Revoked};
 use super::rewind::Rewind;
+use super::upgrade::Upgrade;
 use super::write_batcher::WriteBatcher;
 use crate::runtime::channel::oneshot;
 use crate::runtime::sync::Mutex;
@@ -30,9 +32,23 @@ use crate::server::ServerOptions;
 
 /// Start of the HTTP/2 preface. No HTTP/1.1 method starts with it.
 const HTTP2: &[u8] = b"PRI";
+/// Start of a TLS handshake.
+const TLS: &[u8] = b"\x16\x03";
+/// Time for the last messages of an upgraded connection when the server stops.
+const UPGRADED_GRACE: Duration = Duration::from_secs(1);
 
 /// The reason why a connection broke.
 pub type ConnectionError = Box<dyn Error + Send + Sync>;
+
+/// Whether the server has refused the client, rather than the client having gone away.
+pub fn is_refusal(error: &ConnectionError) -> bool {
+    let is_invalid = |error: &io::Error| error.kind() == io::ErrorKind::InvalidData;
+    error.downcast_ref().is_some_and(is_invalid)
+        || error.downcast_ref().is_some_and(hyper::Error::is_parse)
+        || error
+            .downcast_ref()
+            .is_some_and(|it: &h2::Error| it.is_library() || it.get_io().is_some_and(is_invalid))
+}
 
 /// Serves `stream` until the client disconnects. When `stop` completes or its sender is dropped, the
 /// connection ends gracefully: it accepts no new requests and finishes the open ones.
@@ -45,14 +61,7 @@ pub async fn serve<R: Runtime, S: Stream, H: Handler>(
     mut stop: oneshot::Receiver<()>,
 ) -> Result<(), ConnectionError> {
     match select(stream.establish(), &mut stop).await {
-        Either::First(Ok(())) => {}
-        Either::First(Err(error)) => {
-            // Other errors are clients that went away.
-            if error.kind() == io::ErrorKind::InvalidData {
-                tracing::warn!(client = stream.peer_address(), error = %error, "refused a client connection");
-            }
-            return Err(error.into());
-        }
+        Either::First(established) => established?,
         Either::Second(_) => return Ok(()),
     }
     let handler = if stream.is_encrypted() { handler.for_encrypted() } else { handler };
@@ -65,6 +74,11 @@ pub async fn serve<R: Runtime, S: Stream, H: Handler>(
         Either::First(Some(first_bytes)) => first_bytes?,
         Either::First(None) | Either::Second(_) => return Ok(()),
     };
+    if first_bytes.starts_with(TLS) {
+        return Err(
+            io::Error::new(io::ErrorKind::InvalidData, "the client uses TLS, and this URL does not").into()
+        );
+    }
     if first_bytes.starts_with(HTTP2) {
         let stream = Rewind::new(writes.stream(stream), first_bytes);
         return Ok(h2_connection::serve::<R, _, _>(stream, client, handler, &options, stop).await?);
@@ -92,35 +106,43 @@ async fn serve_http1<R: Runtime, S: Stream, H: Handler>(
 ) -> Result<(), hyper::Error> {
     // Of the response that is being sent.
     let revoked = Arc::new(Mutex::new(None));
-    let sending = revoked.clone();
+    let upgrade = Arc::new(Mutex::new(None));
+    let (sending, upgrading) = (revoked.clone(), upgrade.clone());
     let service = service_fn(move |request: Request<Incoming>| {
         client.usage.begin();
-        let (connection, sending) = (client.connection, sending.clone());
+        let (connection, sending, upgrading) = (client.connection, sending.clone(), upgrading.clone());
         let request = request.map(|body| RequestBody::Http1(body, connection));
         handler.clone().handle(request).map(move |mut response| {
             let revocation = response.extensions_mut().remove::<Revocation>();
             *lock(&sending) = revocation.and_then(|revocation| revocation.take());
+            *lock(&upgrading) = response.extensions_mut().remove::<Upgrade>();
             Ok::<_, Infallible>(response)
         })
     });
-    let connection = http1::Builder::new()
+    let mut connection = http1::Builder::new()
         .timer(Timer::<R>::new())
         .header_read_timeout(options.preface_timeout())
         .max_buf_size(SEND_BUFFER_BYTES)
         // Without a copy, so that the memory of a response counts until it is sent.
         .writev(true)
         .serve_connection(HyperIo::new(stream), service);
-    let mut connection = pin!(connection);
     let mut stop = Some(stop);
     poll_fn(|cx| {
         if stop.as_mut().is_some_and(|stop| stop.poll_unpin(cx).is_ready()) {
             stop = None;
-            connection.as_mut().graceful_shutdown();
+            Pin::new(&mut connection).graceful_shutdown();
         }
-        let result = connection.as_mut().poll(cx);
+        let result = connection.poll_unpin(cx);
         if result.is_pending() && is_revoked(&mut lock(&revoked), cx) { Poll::Ready(Ok(())) } else { result }
     })
-    .await
+    .await?;
+    let session = lock(&upgrade).as_ref().and_then(Upgrade::take);
+    if let Some((session, stop)) = session.zip(stop) {
+        let http1::Parts { io, read_buf, .. } = connection.into_parts();
+        let stopped = stop.then(|_| R::sleep(UPGRADED_GRACE));
+        select(session(Box::new(Rewind::new(io.into_inner(), read_buf))), stopped).await;
+    }
+    Ok(())
 }
 
 /// Whether the response must end, and with it the connection.

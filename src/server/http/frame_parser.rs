@@ -1,8 +1,8 @@
 //! Finds the frame headers in one direction of an HTTP/2 connection (RFC 9113, section 4.1).
 
 /// Length of the preface that a client sends before its first frame.
-const PREFACE_BYTES: usize = 24;
-const HEADER_BYTES: usize = 9;
+pub const PREFACE_BYTES: usize = 24;
+pub const HEADER_BYTES: usize = 9;
 
 /// The frame types that the ping policy distinguishes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -11,6 +11,7 @@ use futures_util::stream::{FuturesUnordered, StreamExt};
 use h2::server::{Builder, Connection};
 use tokio::io::{AsyncRead, AsyncWrite};
 
+use super::authority::AnyAuthority;
 use super::h2_response::ResponseTask;
 use super::handler::{Client, Handler};
 use super::keepalive::{Keepalive, LastReceived};
@@ -58,7 +59,7 @@ where
 {
     let policy = PingPolicy::new(Duration::from_millis(options.keep_alive_min_time_ms));
     let last_received = LastReceived::new();
-    let stream = PingEnforcer::<R, _>::new(stream, policy, last_received.clone());
+    let stream = AnyAuthority::new(PingEnforcer::<R, _>::new(stream, policy, last_received.clone()));
     let handshake = timeout::<R, _>(options.preface_timeout(), builder(options).handshake(stream));
     let mut connection = match select(handshake, &mut stop).await {
         Either::First(Some(connection)) => connection?,
@@ -102,7 +103,7 @@ enum Shutdown {
 
 /// A connection after the handshake.
 struct ServerConnection<R: Runtime, S, H> {
-    connection: Connection<PingEnforcer<R, S>, Bytes>,
+    connection: Connection<AnyAuthority<PingEnforcer<R, S>>, Bytes>,
     client: Client,
     handler: H,
     /// `FuturesUnordered` polls only the futures that were woken, not all whenever the connection is.

@@ -88,6 +88,10 @@ impl<S> HyperIo<S> {
     pub fn new(stream: S) -> Self {
         HyperIo(stream)
     }
+
+    pub(super) fn into_inner(self) -> S {
+        self.0
+    }
 }
 
 impl<S: AsyncRead + Unpin> hyper::rt::Read for HyperIo<S> {

@@ -1,6 +1,7 @@
 //! HTTP/1.1 and HTTP/2 connections over the runtime's byte streams. Knows neither gRPC nor etcd: requests go
 //! to a [`handler::Handler`].
 
+pub(super) mod authority;
 pub(super) mod connection;
 mod frame_parser;
 mod h2_connection;
@@ -14,6 +15,7 @@ mod ping_policy;
 pub(super) mod request_body;
 pub(super) mod revocation;
 mod rewind;
+pub(super) mod upgrade;
 pub(super) mod write_batcher;
 
 pub(super) use h2_connection::SEND_BUFFER_BYTES;

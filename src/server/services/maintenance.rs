@@ -88,7 +88,7 @@ impl<R: Runtime> pb::maintenance_server::Maintenance for Maintenance<R> {
         request: Request<pb::DefragmentRequest>,
     ) -> Result<Response<pb::DefragmentResponse>, Status> {
         let context = context(&self.0, request.metadata()).await?;
-        self.0.defragment(context).map_err(status)?;
+        self.0.defragment_files(context).await.map_err(status)?;
         Ok(Response::new(pb::DefragmentResponse::default()))
     }
 

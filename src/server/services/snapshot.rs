@@ -34,17 +34,22 @@ pub async fn call<R: Runtime>(
     let snapshot = node.snapshot(context).await.map_err(status)?;
     let (bytes, held_bytes) = (snapshot.remaining_bytes(), snapshot.held_bytes());
     tracing::info!(bytes, "sending a snapshot to a client");
-    streaming_response(node, context, Chunks(snapshot), held_bytes)
+    let (seconds, began) = (node.metrics().snapshot_seconds.clone(), R::now());
+    let count = move || seconds.observe_time(R::now() - began);
+    streaming_response(node, context, Chunks(snapshot, Box::new(count)), held_bytes)
 }
 
-/// The messages of one stream.
-struct Chunks(SnapshotStream);
+/// The messages of one stream, and what counts its end.
+struct Chunks(SnapshotStream, Box<dyn Fn() + Send + Sync>);
 
 impl MessageSource for Chunks {
     fn step(&mut self) -> SourceStep {
         match self.0.step() {
             StreamStep::Working => SourceStep::Working,
-            StreamStep::End => SourceStep::End,
+            StreamStep::End => {
+                (self.1)();
+                SourceStep::End
+            }
             StreamStep::Chunk { data, remaining } => {
                 let message = pb::SnapshotResponse {
                     header: None,

@@ -116,3 +116,33 @@ fn a_snapshot_has_the_state_of_one_revision() {
         member.stop().await;
     });
 }
+
+/// etcd:MA7.
+#[test]
+fn defragment_gives_disk_space_back() {
+    fn bytes(folder: &std::path::Path) -> u64 {
+        let size = |entry: std::fs::DirEntry| match entry.metadata() {
+            Ok(found) if found.is_dir() => bytes(&entry.path()),
+            found => found.map_or(0, |found| found.len()),
+        };
+        std::fs::read_dir(folder).expect("a folder").flatten().map(size).sum()
+    }
+    block_on(async {
+        let small_segments = |config: &mut NodeConfig| config.segment_bytes = 1 << 20;
+        let member = Member::with("defragment", 1, small_segments, ServerOptions::default()).await;
+        let (mut kv, mut maintenance) = (member.kv().await, MaintenanceClient::new(member.channel().await));
+        for _ in 0..40 {
+            kv.put(put("a", &"x".repeat(500_000))).await.expect("a put");
+        }
+        maintenance.defragment(pb::DefragmentRequest {}).await.expect("a checkpoint");
+        let before = bytes(&member.data_dir);
+        kv.compact(pb::CompactionRequest { revision: 41, physical: true }).await.expect("a compaction");
+        maintenance.defragment(pb::DefragmentRequest {}).await.expect("a defragmentation");
+        let after = bytes(&member.data_dir);
+        assert!(before > 20_000_000 && after < 8_000_000, "{before} bytes, then {after}");
+        drop((kv, maintenance));
+        let member = member.restart().await;
+        assert_eq!(member.kv().await.range(get("a")).await.expect("a range").get_ref().kvs[0].version, 40);
+        member.stop().await;
+    });
+}

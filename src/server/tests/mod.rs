@@ -5,6 +5,7 @@ mod auth;
 mod connections;
 mod coordination;
 mod gateway;
+mod gateway_streams;
 mod grpc;
 mod health;
 mod kubernetes;

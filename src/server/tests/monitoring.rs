@@ -192,3 +192,20 @@ fn requests_without_a_path_find_nothing() {
         member.stop().await;
     });
 }
+
+#[test]
+fn deleted_keys_are_not_counted() {
+    block_on(async {
+        let member = Member::start("live-keys", 1).await;
+        let mut kv = member.kv().await;
+        for key in ["a", "b", "b"] {
+            kv.put(put(key, "v")).await.expect("a put");
+        }
+        kv.delete_range(pb::DeleteRangeRequest { key: "a".into(), ..Default::default() })
+            .await
+            .expect("done");
+        assert_eq!(value(&metrics(&member.address).await, "etcd_debugging_mvcc_keys_total"), 1.0);
+        drop(kv);
+        member.stop().await;
+    });
+}

@@ -127,3 +127,17 @@ fn a_damaged_ca_stops_the_start_and_does_not_keep_a_removed_one_trusted() {
         assert!(error.0.contains("server.ca: PEM block 2"), "{error}");
     }
 }
+
+#[test]
+fn the_expiry_is_that_of_the_certificate_in_use() {
+    let (folder, mut authority) = (Folder::new("in-use"), Authority::new(1));
+    let settings = folder.settings("server", &authority.issue_until("server", &[], 2100), &authority);
+    let file = settings.certificate.clone().expect("given").certificate;
+    let nets = [net(settings)];
+    let last = || crate::tls::expiry::validity_in_use(&file, &nets).expect("known").1;
+    let (before, renewed) = (last(), authority.issue_until("server", &[], 2200));
+    folder.write("server.pem", &renewed.certificate);
+    assert_eq!(last(), before, "the key is still the old one");
+    folder.write("server.key", &renewed.key);
+    assert!(last() > before);
+}

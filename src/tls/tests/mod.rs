@@ -303,7 +303,7 @@ fn flights() -> Vec<Vec<u8>> {
     use rustls::pki_types::pem::PemObject;
     use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 
-    use super::provider::{FromRuntime, client_provider, provider};
+    use super::provider::{FromRuntime, client_provider, for_client, provider};
     use super::verify::{Conditions, Verifier};
     use crate::runtime::memory::Memory;
 
@@ -313,16 +313,10 @@ fn flights() -> Vec<Vec<u8>> {
     let key = PrivateKeyDer::from_pem_slice(issued.key.as_bytes()).expect("PEM");
     let provider = Arc::new(provider::<Memory>(&TlsSettings::default()));
     let clock = Arc::new(FromRuntime::<Memory>(PhantomData));
-    let server = rustls::ServerConfig::builder_with_details(provider.clone(), clock.clone())
-        .with_protocol_versions(rustls::ALL_VERSIONS)
-        .expect("versions")
-        .with_no_client_auth()
-        .with_single_cert(vec![pem(&issued.certificate)], key)
-        .expect("a certificate");
     let conditions = Conditions { accepts_any_server: true, ..Conditions::default() };
     let any_server = Verifier::new(conditions, provider.signature_verification_algorithms);
-    let provider = Arc::new(client_provider::<Memory>(&TlsSettings::default()));
-    let client = rustls::ClientConfig::builder_with_details(provider, clock)
+    let of_client = Arc::new(client_provider::<Memory>(&TlsSettings::default()));
+    let client = rustls::ClientConfig::builder_with_details(of_client, clock.clone())
         .with_protocol_versions(rustls::ALL_VERSIONS)
         .expect("versions")
         .dangerous()
@@ -330,10 +324,18 @@ fn flights() -> Vec<Vec<u8>> {
         .with_no_client_auth();
     let host = ServerName::try_from("127.0.0.1").expect("a name");
     let mut client = rustls::ClientConnection::new(client.into(), host).expect("a client");
+    let mut sent = Vec::new();
+    client.write_tls(&mut sent).expect("written");
+    let provider = Arc::new(for_client(&provider, &super::client_hello::groups(&sent)));
+    let server = rustls::ServerConfig::builder_with_details(provider, clock)
+        .with_protocol_versions(rustls::ALL_VERSIONS)
+        .expect("versions")
+        .with_no_client_auth()
+        .with_single_cert(vec![pem(&issued.certificate)], key)
+        .expect("a certificate");
     let mut server = rustls::ServerConnection::new(server.into()).expect("a server");
     let mut flights = Vec::new();
     while client.is_handshaking() || server.is_handshaking() {
-        let mut sent = Vec::new();
         while client.wants_write() {
             client.write_tls(&mut sent).expect("written");
         }
@@ -345,7 +347,7 @@ fn flights() -> Vec<Vec<u8>> {
         }
         client.read_tls(&mut &sent[..]).expect("read");
         client.process_new_packets().expect("valid");
-        flights.push(sent);
+        flights.push(std::mem::take(&mut sent));
     }
     flights
 }
@@ -354,6 +356,7 @@ fn flights() -> Vec<Vec<u8>> {
 fn a_handshake_repeats() {
     let (first, second) = (flights(), flights());
     let lengths: Vec<usize> = first.iter().map(Vec::len).collect();
+    assert_eq!(lengths.len(), 4, "the server takes the client's first key");
     for (number, (one, other)) in first.iter().zip(&second).enumerate() {
         let difference = one.iter().zip(other).position(|(one, other)| one != other);
         assert_eq!(difference, None, "message {number} of {lengths:?}");

@@ -22,5 +22,11 @@ mod revocation;
 pub use certificate::{Certificate, Refusal};
 pub use chain::verify_chain;
 pub use extensions::Purpose;
+pub use pem::{blocks, first_block};
 pub use pool::Pool;
 pub use revocation::Revoked;
+
+/// The SubjectPublicKeyInfo of a certificate.
+pub fn public_key_of(certificate: &[u8]) -> Option<Vec<u8>> {
+    Certificate::parse(certificate).ok().map(|certificate| certificate.key.der)
+}

@@ -42,6 +42,19 @@ pub fn next_piece<'a>(rest: &mut &'a [u8]) -> Option<Piece<'a>> {
     Some(Piece::Block { label, der: STANDARD_NO_PAD.decode(&encoded[..encoded.len() - padding]).ok() })
 }
 
+/// Label and content of each block in `file`.
+pub fn blocks(mut file: &[u8]) -> impl Iterator<Item = (&[u8], Option<Vec<u8>>)> {
+    std::iter::from_fn(move || next_piece(&mut file)).filter_map(|piece| match piece {
+        Piece::Block { label, der } => Some((label, der)),
+        Piece::Line(_) => None,
+    })
+}
+
+/// The content of the first intact block with a wanted label.
+pub fn first_block(file: &[u8], is_wanted: impl Fn(&[u8]) -> bool) -> Option<Vec<u8>> {
+    blocks(file).filter(|(label, _)| is_wanted(label)).find_map(|(_, der)| der)
+}
+
 fn next_line<'a>(rest: &mut &'a [u8]) -> &'a [u8] {
     let length = rest.iter().position(|byte| b"\r\n".contains(byte)).map_or(rest.len(), |at| at + 1);
     let (line, after) = rest.split_at(length);

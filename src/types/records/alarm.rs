@@ -54,7 +54,10 @@ pub struct Alarm {
 /// In the form of etcd's status (etcd:MA6).
 impl fmt::Display for Alarm {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "memberID:{} alarm:{}", self.member, self.kind)
+        if self.member != 0 {
+            write!(f, "memberID:{} ", self.member)?;
+        }
+        write!(f, "alarm:{}", self.kind)
     }
 }
 

@@ -22,7 +22,7 @@ impl Headers {
         let downgrade = status.downgrade_info.clone().unwrap_or_default();
         let target = if downgrade.enabled { OLDER_VERSION } else { "" };
         let storage = [STORAGE_VERSION, target];
-        let is_alarm = |error: &&String| error.starts_with("memberID:");
+        let is_alarm = |error: &&String| error.contains("alarm:");
         let other_errors: Vec<&String> = status.errors.iter().filter(|error| !is_alarm(error)).collect();
         let fields = [
             ("version", status.version == VERSION),

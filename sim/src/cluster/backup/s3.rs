@@ -116,7 +116,7 @@ impl Service {
                 true => lock(&self.state).respond(request),
                 false => error(403, "SignatureDoesNotMatch"),
             };
-            let head = format!("HTTP/1.1 {status} \r\ncontent-length: {}\r\n\r\n", body.len());
+            let head = format!("HTTP/1.1 {status} \r\netag: \"1\"\r\ncontent-length: {}\r\n\r\n", body.len());
             stream.write_all(&[head.into_bytes(), body].concat()).await.ok()?;
             request = timeout::<SimRuntime, _>(IDLE_TIMEOUT, read_request(&mut stream)).await??;
             // The close of an idle connection crosses the next request.
@@ -180,6 +180,8 @@ impl State {
     }
 }
 
+const MODIFIED: &str = "<LastModified>2026-01-01T00:00:00Z</LastModified>";
+
 /// One page of ListObjectsV2, with at most `limit` names.
 fn list(objects: &Files, query: &BTreeMap<String, String>, limit: usize) -> Response {
     let [kind, prefix, delimiter, after] = ["list-type", "prefix", "delimiter", "continuation-token"]
@@ -205,7 +207,7 @@ fn list(objects: &Files, query: &BTreeMap<String, String>, limit: usize) -> Resp
     for name in names.into_iter().take(limit).map(escape) {
         xml += &match name.ends_with('/') {
             true => format!("<CommonPrefixes><Prefix>{name}</Prefix></CommonPrefixes>"),
-            false => format!("<Contents><Key>{name}</Key></Contents>"),
+            false => format!("<Contents><Key>{name}</Key><Size>1</Size>{MODIFIED}</Contents>"),
         };
     }
     (200, (xml + "</ListBucketResult>").into_bytes())

@@ -4,11 +4,13 @@ use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
+use super::verifier::Verification;
 use crate::codec::log::piece::Mark;
 use crate::metrics::{Counter, Page};
 use crate::raft::AppliedState;
 use crate::runtime::channel::Notify;
 use crate::runtime::{Instant, Runtime, lock};
+use crate::state::View;
 use crate::types::Gauges;
 
 /// Time for which a member that does not lead keeps what it has applied. Long enough for the old leader's last upload
@@ -25,6 +27,7 @@ pub(in crate::node) struct Backlog {
     pub sampled: Notify,
     /// Failed attempts to reach the backup.
     pub failures: Counter,
+    pub(super) verification: Verification,
 }
 
 #[derive(Default)]
@@ -42,6 +45,43 @@ struct Sample {
     mark: Mark,
     /// The entries after the mark before this one were applied after this time.
     since: Instant,
+    /// Whether a later mark of the same second may replace it.
+    is_open: bool,
+}
+
+fn mark<R: Runtime>(index: u64, view: &View) -> Mark {
+    let time_ms = i64::try_from(R::wall_time().0 / 1_000_000).unwrap_or(i64::MAX);
+    Mark { index, time_ms, revision: view.revision(), digest: view.digest() }
+}
+
+impl State {
+    fn add(&mut self, mut sample: Sample) {
+        if sample.mark.index <= self.marks.back().map_or(self.done, |last| last.mark.index) {
+            return;
+        }
+        let second = sample.mark.time_ms.div_euclid(1000);
+        if let Some(last) =
+            self.marks.pop_back_if(|last| last.is_open && last.mark.time_ms.div_euclid(1000) == second)
+        {
+            sample.since = last.since;
+        }
+        self.marks.push_back(sample);
+        if self.marks.len() > MAX_MARKS {
+            // The last one stays.
+            let mut is_kept = self.marks.len().is_multiple_of(2);
+            self.marks.retain(|_| {
+                is_kept = !is_kept;
+                is_kept
+            });
+        }
+    }
+
+    /// Keeps the newest mark, because an upload may end with it. Returns its index.
+    fn close(&mut self) -> Option<u64> {
+        let newest = self.marks.back_mut()?;
+        newest.is_open = false;
+        Some(newest.mark.index)
+    }
 }
 
 impl Backlog {
@@ -55,21 +95,29 @@ impl Backlog {
         self.lock().sampled = Some(R::now());
     }
 
+    /// Notes that `view` has just been applied, with the entry at `index`. The last state of each second keeps its mark,
+    /// whatever the interval of the uploads is.
+    pub fn applied<R: Runtime>(&self, index: u64, view: &View) {
+        let mut state = self.lock();
+        // Before the first sample the member replays its log.
+        if let Some(since) = state.sampled {
+            state.add(Sample { mark: mark::<R>(index, view), since, is_open: true });
+        }
+    }
+
+    /// The time up to which the backup has all writes.
+    pub(super) fn complete_until<R: Runtime>(&self) -> Instant {
+        self.lock().marks.front().map_or_else(R::now, |oldest| oldest.since)
+    }
+
     /// Notes the time at which this state was applied. Returns its mark.
     pub fn sample<R: Runtime>(&self, applied: &AppliedState) -> Mark {
-        let mark = Mark {
-            index: applied.position.index,
-            time_ms: i64::try_from(R::wall_time().0 / 1_000_000).unwrap_or(i64::MAX),
-            revision: applied.view.revision(),
-            digest: applied.view.digest(),
-        };
+        let mark = mark::<R>(applied.position.index, &applied.view);
         let now = R::now();
         let mut state = self.lock();
         let since = state.sampled.replace(now).unwrap_or(now);
-        let last = state.marks.back().map_or(state.done, |sample| sample.mark.index);
-        if mark.index > last {
-            state.marks.push_back(Sample { mark, since });
-        }
+        state.add(Sample { mark, since, is_open: false });
+        state.close();
         if !state.is_leading {
             while let Some(sample) = state.marks.front()
                 && now - sample.since > HELD
@@ -78,26 +126,19 @@ impl Backlog {
                 state.marks.pop_front();
             }
         }
-        if state.marks.len() > MAX_MARKS {
-            // The last one stays.
-            let mut is_kept = state.marks.len().is_multiple_of(2);
-            state.marks.retain(|_| {
-                is_kept = !is_kept;
-                is_kept
-            });
-        }
         self.sampled.notify_one();
         mark
     }
 
     /// Whether this member uploads the backup.
-    pub fn set_leading(&self, is_leading: bool) {
+    pub fn set_leading<R: Runtime>(&self, is_leading: bool) {
+        self.verification.reset(is_leading.then(R::now));
         self.lock().is_leading = is_leading;
     }
 
     /// Index of the newest mark.
     pub fn newest(&self) -> Option<u64> {
-        self.lock().marks.back().map(|sample| sample.mark.index)
+        self.lock().close()
     }
 
     /// The marks of the entries after `previous` up to `last`.
@@ -138,5 +179,6 @@ impl Backlog {
         page.gauge("etched_backup_lag_seconds", help).value(lag.as_secs_f64());
         page.counter("etched_backup_failures_total", "Failed attempts to read or write the backup.")
             .value(self.failures.get());
+        self.verification.metrics::<R>(page);
     }
 }

@@ -5,10 +5,13 @@
 //! new leader can continue where the old one has stopped.
 
 mod backlog;
+mod mount;
 mod retention;
 mod uploader;
+mod verifier;
 
 pub(in crate::node) use backlog::Backlog;
+pub(crate) use mount::has_seen_backup;
 
 use std::time::Duration;
 
@@ -23,7 +26,11 @@ use uploader::Uploader;
 pub(in crate::node) async fn run<R: Runtime>(node: Node<R>) {
     let Some(settings) = node.config().backup.clone() else { return };
     let archive = Archive::new::<R>(settings.store.clone(), settings.key.clone());
-    let work = future::join(sample(&node, &settings), upload(&node, &archive, &settings));
+    let work = future::join3(
+        sample(&node, &settings),
+        upload(&node, &archive, &settings),
+        note_mount(&node, &settings),
+    );
     select(node.stopping(), work).await;
     node.inner.consensus.keep_log(None);
 }
@@ -41,14 +48,28 @@ async fn sample<R: Runtime>(node: &Node<R>, settings: &BackupSettings) {
     }
 }
 
+/// Lets a member that has never led learn where the backup is, too.
+async fn note_mount<R: Runtime>(node: &Node<R>, settings: &BackupSettings) {
+    let (disk, store) = (&node.inner.disk, &*settings.store);
+    while store.may_be_unmounted() && !has_seen_backup(disk, store).await {
+        R::sleep(Duration::from_millis(settings.interval_ms).min(verifier::period(settings))).await;
+        // The leader reports errors.
+        let _ = mount::check(disk, store).await;
+    }
+}
+
 /// Uploads while this member leads.
 async fn upload<R: Runtime>(node: &Node<R>, archive: &Archive, settings: &BackupSettings) {
     let leadership = node.inner.consensus.leadership();
     loop {
         let term = leadership.elected().await;
-        node.inner.backlog.set_leading(true);
+        node.inner.backlog.set_leading::<R>(true);
         let uploader = Uploader::new(node, archive, settings);
-        select(leadership.deposed(term), uploader.run()).await;
-        node.inner.backlog.set_leading(false);
+        select(
+            leadership.deposed(term),
+            future::join(uploader.run(), verifier::run(node, archive, settings)),
+        )
+        .await;
+        node.inner.backlog.set_leading::<R>(false);
     }
 }

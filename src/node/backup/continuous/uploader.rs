@@ -4,7 +4,8 @@ use std::io;
 use std::time::Duration;
 
 use super::backlog::Backlog;
-use crate::archive::{Archive, BackupSettings, End, History, Object, Section};
+use super::mount;
+use crate::archive::{Archive, BackupSettings, End, History, Loss, Object, Saved, Section};
 use crate::codec::log::piece::{self, LogPiece};
 use crate::codec::meta::Meta;
 use crate::codec::snapshot;
@@ -21,6 +22,8 @@ const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// Uploads as long as its member leads.
 pub(super) struct Uploader<'a, R: Runtime> {
     consensus: &'a Consensus<R>,
+    /// The member's data directory.
+    disk: &'a R::Disk,
     pub(super) backlog: &'a Backlog,
     pub(super) archive: &'a Archive,
     pub(super) settings: &'a BackupSettings,
@@ -50,6 +53,7 @@ impl<'a, R: Runtime> Uploader<'a, R> {
     pub fn new(node: &'a Node<R>, archive: &'a Archive, settings: &'a BackupSettings) -> Self {
         Uploader {
             consensus: &node.inner.consensus,
+            disk: &node.inner.disk,
             backlog: &node.inner.backlog,
             archive,
             settings,
@@ -67,10 +71,41 @@ impl<'a, R: Runtime> Uploader<'a, R> {
             if self.is_base_due() && self.save_base().await {
                 self.remove_old().await;
             }
+            self.backlog.verification.set_saved(self.saved());
             self.backlog.sampled.notified().await;
+            self.give_up_lost();
             mutant!(BackupLags => R::sleep(Duration::from_millis(4 * self.settings.interval_ms)).await);
             self.upload_log(None).await;
         }
+    }
+
+    /// What can be restored, as far as this member knows.
+    fn saved(&self) -> Option<Saved> {
+        let Place { history, section, last, .. } = self.place.as_ref().filter(|place| place.has_base)?;
+        Some(Saved { history: *history, section: *section, last: last.index })
+    }
+
+    /// Makes a new base due if the current one or its log was found lost.
+    fn give_up_lost(&mut self) {
+        let Some((lost, loss)) = self.backlog.verification.take_lost() else { return };
+        let Some(place) = self.place.as_mut().filter(|place| place.section == lost.section) else { return };
+        self.backlog.failures.increment();
+        tracing::error!(lost = ?loss, "objects of the backup were removed or damaged; saving the whole state again");
+        match loss {
+            Loss::Base => place.has_base = false,
+            Loss::Log => self.place = None,
+        }
+    }
+
+    async fn write(
+        &self,
+        history: History,
+        section: Section,
+        object: Object,
+        content: Vec<u8>,
+    ) -> io::Result<()> {
+        mount::check(self.disk, &*self.settings.store).await?;
+        self.archive.write::<R>(history, section, object, content).await
     }
 
     /// Reports a failure, and waits.
@@ -83,7 +118,11 @@ impl<'a, R: Runtime> Uploader<'a, R> {
     /// The end of the backup, and an index up to which the log is committed since.
     async fn find_end(&self) -> (Option<End>, u64) {
         loop {
-            match self.archive.end(self.cluster_id).await {
+            let end = async {
+                mount::check(self.disk, &*self.settings.store).await?;
+                self.archive.end(self.cluster_id).await
+            };
+            match end.await {
                 // A leader that was deposed meanwhile would take its successor's backup for another cluster's.
                 Ok(end) => match self.consensus.read_index_here().await {
                     Ok(committed) => return (end, committed.unwrap_or(0)),
@@ -182,7 +221,7 @@ impl<'a, R: Runtime> Uploader<'a, R> {
 
     /// Stores an object, however often it takes.
     async fn store(&self, history: History, section: Section, object: Object, content: Vec<u8>) {
-        while let Err(error) = self.archive.write::<R>(history, section, object, content.clone()).await {
+        while let Err(error) = self.write(history, section, object, content.clone()).await {
             self.failed(&error).await;
         }
     }
@@ -237,7 +276,7 @@ impl<'a, R: Runtime> Uploader<'a, R> {
 
     /// Stores a part of a base. The log goes on meanwhile.
     async fn store_part(&mut self, history: History, section: Section, object: Object, content: &[u8]) {
-        while let Err(error) = self.archive.write::<R>(history, section, object, content.to_vec()).await {
+        while let Err(error) = self.write(history, section, object, content.to_vec()).await {
             self.failed(&error).await;
             self.upload_log_if_due().await;
         }

@@ -8,8 +8,9 @@ use crate::node::api::{Header, RequestContext};
 use crate::node::{Node, RangeScan};
 use crate::runtime::Runtime;
 use crate::server::convert::response_encoder::{self, RecordFields, record_len};
+use crate::server::convert::{range_response, response_header};
 use crate::server::grpc::chunked_body::{
-    MessageSource, SMALL_BYTES, SourceStep, chunked_response, streaming_response,
+    MessageSource, SMALL_BYTES, SourceStep, chunked_response, sized_response, streaming_response,
 };
 use crate::server::grpc::framing::message_prefix;
 use crate::server::grpc::response::encoded_response;
@@ -26,6 +27,13 @@ pub async fn range<R: Runtime>(
     context: RequestContext,
 ) -> Result<Response<Body>, Status> {
     mutant!(SerializableReadLags if request.serializable => let request = node.lagging_read(request));
+    if node.needs_leader_to_read()
+        && !request.serializable
+        && let Some(result) = Box::pin(node.range_at_leader(&request, context)).await
+    {
+        let (range, header) = result.map_err(status)?;
+        return sized_response(node, context, &range_response(response_header(&header), &range));
+    }
     let fields = RecordFields::of_request(&request);
     let measured = node.measure_range(&request, context, |record| record_len(record, fields)).await;
     let (mut range, header) = measured.map_err(status)?;

@@ -1,5 +1,6 @@
 //! HTTP connections, tested with a client that sends and receives single HTTP/2 frames.
 
+mod authority;
 mod floods;
 mod handshake;
 mod keepalive;

@@ -2,6 +2,7 @@
 //! send.
 
 mod framing;
+mod gzip;
 mod metadata;
 
 use std::convert::Infallible;

@@ -1,12 +1,13 @@
-//! Errors of accepted connections in the log. A member that is refused tries again several times a second, so each error
+//! Errors of accepted connections in the log. A refused client or member may try again several times a second, so each error
 //! of a host is logged once a minute.
 
 use std::collections::BTreeMap;
-use std::io;
-use std::sync::Mutex;
+use std::fmt::Display;
 use std::time::Duration;
 
-use crate::runtime::{Instant, Runtime, lock};
+use super::sync::Mutex;
+use super::{Instant, Runtime, lock};
+use crate::types::Url;
 
 /// Time until the same error of the same host is logged again.
 const INTERVAL: Duration = Duration::from_secs(60);
@@ -15,18 +16,18 @@ const MAX_ERRORS: usize = 100;
 
 /// The time at which each error was logged, by host and text.
 #[derive(Default)]
-pub(super) struct ConnectionErrors(Mutex<BTreeMap<(String, String), Instant>>);
+pub(crate) struct ConnectionErrors(Mutex<BTreeMap<(String, String), Instant>>);
 
 impl ConnectionErrors {
-    /// Logs an error of a connection from the address `peer` (`ip:port`), unless it was logged a moment ago.
-    pub fn report<R: Runtime>(&self, peer: &str, error: &io::Error) {
+    /// Logs an error of a connection from the address `peer` (`ip:port`) as `message`, unless it was logged a moment ago.
+    pub fn report<R: Runtime>(&self, message: &str, peer: &str, error: &dyn Display) {
         if self.is_new(peer, error.to_string(), R::now()) {
-            tracing::warn!(peer, error = %error, "peer connection ended");
+            tracing::warn!(peer, error = %error, "{message}");
         }
     }
 
     fn is_new(&self, peer: &str, error: String, now: Instant) -> bool {
-        let host = peer.rsplit_once(':').map_or(peer, |(host, _)| host).to_owned();
+        let host = Url::of_address(peer).host().to_owned();
         let mut logged = lock(&self.0);
         logged.retain(|_, at| now - *at < INTERVAL);
         let is_new = logged.len() < MAX_ERRORS && !logged.contains_key(&(host.clone(), error.clone()));

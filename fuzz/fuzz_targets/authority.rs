@@ -1,0 +1,4 @@
+//! Fuzz target `authority`; see `sim/src/fuzz/authority.rs`.
+#![no_main]
+
+etched_fuzz::fuzz!("authority");

@@ -1,0 +1,40 @@
+//! A backup directory may be on a share. While that is not mounted, the directory is missing or empty, and a backup
+//! there would be lost with this machine. So a member notes in its data directory that it has seen a backup in a place.
+
+use std::io;
+
+use crate::archive::{History, ObjectStore};
+use crate::runtime::{Disk, OpenMode};
+
+/// An empty file in the data directory.
+fn note(store: &dyn ObjectStore) -> String {
+    format!("backup-{:08x}", crc32c::crc32c(format!("{store:?}").as_bytes()))
+}
+
+/// Whether the member with the data directory `disk` has seen a backup in `store`.
+pub(crate) async fn has_seen_backup(disk: &impl Disk, store: &dyn ObjectStore) -> bool {
+    disk.open(&note(store), OpenMode::Read).await.is_ok()
+}
+
+/// Errors: the backup has vanished with its directory, or cannot be reached.
+pub(super) async fn check(disk: &impl Disk, store: &dyn ObjectStore) -> io::Result<()> {
+    if !store.may_be_unmounted() {
+        return Ok(());
+    }
+    let names = store.list("").await?;
+    if names.is_empty() && has_seen_backup(disk, store).await {
+        return Err(io::Error::other(format!(
+            "the backup directory {store:?} has become empty or missing; mount its share, or begin a new backup by \
+             creating any file in it"
+        )));
+    }
+    // The file of an upload that is under way does not count: a crash may remove it.
+    let Some(history) = names.iter().find(|name| History::parse(name).is_some()) else { return Ok(()) };
+    if !has_seen_backup(disk, store).await && !store.list(history).await?.is_empty() {
+        // Without space for the note, the next check tries again.
+        if disk.open(&note(store), OpenMode::Create).await.is_ok() {
+            let _ = disk.sync_dir("").await;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,68 @@
+//! A member whose disk is full receives no more entries, so the leader serves its linearizable reads of keys.
+
+use bytes::Bytes;
+
+use crate::codec::read;
+use crate::node::Node;
+use crate::node::api::{Header, RequestContext};
+use crate::runtime::Runtime;
+use crate::types::{Error, RangeRequest, RangeResponse, RequestOp, ResponseOp, TxnRequest, TxnResponse};
+
+/// Maximum bytes of keys and values in a response that the leader sends. It is encoded in one piece.
+const MAX_RESPONSE_BYTES: usize = 32 * 1024 * 1024;
+
+impl<R: Runtime> Node<R> {
+    /// Whether a linearizable read would wait for this member's disk.
+    pub(crate) fn needs_leader_to_read(&self) -> bool {
+        self.inner.consensus.is_log_full() && !self.is_learner()
+    }
+
+    /// KV.Range at the leader. `None` as in [`Node::txn_at_leader`].
+    pub(crate) async fn range_at_leader(
+        &self,
+        request: &RangeRequest,
+        context: RequestContext,
+    ) -> Option<Result<(RangeResponse, Header), Error>> {
+        let txn = TxnRequest { success: vec![RequestOp::Range(request.clone())], ..Default::default() };
+        match self.txn_at_leader(&txn, context).await? {
+            Ok((mut txn, header)) => match txn.responses.pop()? {
+                ResponseOp::Range(_, range) => Some(Ok((range, header))),
+                _ => None,
+            },
+            Err(error) => Some(Err(error)),
+        }
+    }
+
+    /// A read-only transaction at the leader. `None` if no other member leads, or it does not serve the request.
+    pub(super) async fn txn_at_leader(
+        &self,
+        request: &TxnRequest,
+        context: RequestContext,
+    ) -> Option<Result<(TxnResponse, Header), Error>> {
+        let question = read::encode(context.login, request);
+        let answer = self.inner.consensus.read_at_leader(question, self.deadline(context)).await?;
+        sometimes!("the leader serves a read for a member with a full disk");
+        let result = read::decode_result(&answer).ok()?;
+        Some(result.map(|(response, revision)| (response, self.header(revision))))
+    }
+
+    /// Serves the read of another member. `None` leaves it to that member.
+    pub(in crate::node) async fn read_for_peer(&self, question: &Bytes) -> Option<Bytes> {
+        let (login, request) = read::decode(question).ok()?;
+        let result = self.read_txn_here(request, RequestContext { login, ..Default::default() }).await;
+        let is_served = match &result {
+            Ok((txn, _)) => txn.responses.iter().map(data_bytes).sum::<usize>() <= MAX_RESPONSE_BYTES,
+            Err(error) => *error != Error::Stopped,
+        };
+        is_served.then(|| read::encode_result(&result.map(|(txn, header)| (txn, header.revision))))
+    }
+}
+
+fn data_bytes(response: &ResponseOp) -> usize {
+    let ResponseOp::Range(_, range) = response else { return 0 };
+    range
+        .kvs
+        .iter()
+        .map(|record| if range.keys_only { record.key().len() } else { record.data_bytes() })
+        .sum()
+}
