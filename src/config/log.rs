@@ -38,6 +38,8 @@ pub(crate) struct Rotation {
     pub max_days: u64,
     /// Maximum number of full files; 0 for no maximum.
     pub max_files: usize,
+    /// Whether full files are compressed with gzip.
+    pub compresses: bool,
 }
 
 impl Default for LogSettings {
@@ -100,14 +102,14 @@ fn rotation(text: &str, warnings: &mut Vec<String>) -> Result<Rotation, String> 
             value.as_u64().ok_or_else(|| format!("{FLAG}: {name} must be a whole number, not {value}"))
         }
     };
-    let ignored =
-        [("compress", "full files stay uncompressed"), ("localtime", "names of full files have UTC")];
-    for (name, instead) in ignored {
-        match field(name) {
-            None | Some(Value::Null | Value::Bool(false)) => {}
-            Some(Value::Bool(true)) => warnings.push(format!("{FLAG}: {name} has no effect: {instead}")),
-            Some(value) => return Err(format!("{FLAG}: {name} must be true or false, not {value}")),
+    let switch = |name: &str| match field(name) {
+        None | Some(Value::Null) => Ok(false),
+        Some(value) => {
+            value.as_bool().ok_or_else(|| format!("{FLAG}: {name} must be true or false, not {value}"))
         }
+    };
+    if switch("localtime")? {
+        warnings.push(format!("{FLAG}: localtime has no effect: names of full files have UTC"));
     }
     let megabytes = match number("maxsize")? {
         0 => 100,
@@ -117,6 +119,7 @@ fn rotation(text: &str, warnings: &mut Vec<String>) -> Result<Rotation, String> 
         max_bytes: megabytes.saturating_mul(MEGABYTE),
         max_days: number("maxage")?,
         max_files: usize::try_from(number("maxbackups")?).unwrap_or(usize::MAX),
+        compresses: switch("compress")?,
     })
 }
 
@@ -127,9 +130,9 @@ mod tests {
     #[test]
     fn rotation_is_read_as_lumberjack_reads_it() {
         let read = |text| rotation(text, &mut Vec::new());
-        let default = Rotation { max_bytes: 100 * MEGABYTE, max_days: 0, max_files: 0 };
+        let default = Rotation { max_bytes: 100 * MEGABYTE, max_days: 0, max_files: 0, compresses: false };
         assert_eq!(read("{}"), Ok(default));
-        let given = Rotation { max_bytes: MEGABYTE, max_days: 7, max_files: 3 };
+        let given = Rotation { max_bytes: MEGABYTE, max_days: 7, max_files: 3, compresses: false };
         assert_eq!(read(r#"{"MaxSize": 1, "maxage": 7, "maxbackups": 3, "localtime": false}"#), Ok(given));
         for (text, part) in
             [("[]", "JSON object"), (r#"{"maxsize": "1"}"#, "maxsize"), (r#"{"compress": 1}"#, "compress")]
@@ -137,7 +140,8 @@ mod tests {
             assert!(read(text).expect_err(part).contains(part));
         }
         let mut warnings = Vec::new();
-        assert_eq!(rotation(r#"{"compress": true, "localtime": true}"#, &mut warnings), Ok(default));
-        assert_eq!(warnings.len(), 2, "{warnings:?}");
+        let both = rotation(r#"{"compress": true, "localtime": true}"#, &mut warnings);
+        assert_eq!(both, Ok(Rotation { compresses: true, ..default }));
+        assert_eq!(warnings.len(), 1, "{warnings:?}");
     }
 }
