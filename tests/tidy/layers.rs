@@ -189,6 +189,8 @@ fn pure_modules_are_pure() {
             continue;
         }
         for (number, code) in source.code_lines() {
+            // It has addresses and no sockets.
+            let code = code.replace("core::net::", "");
             for (_, word) in identifiers(&code).filter(|(_, word)| FORBIDDEN.contains(word)) {
                 faults.push(format!("{}:{number}: {word} in a pure module", source.path));
             }
