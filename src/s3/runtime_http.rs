@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use http::Uri;
+use http::header::HOST;
 use http_body_util::BodyExt;
 use hyper::client::conn::http1::{SendRequest, handshake};
 use object_store::ClientOptions;
@@ -45,6 +46,9 @@ impl<R: Runtime> RuntimeHttp<R> {
     async fn send(&self, mut request: HttpRequest) -> io::Result<HttpResponse> {
         let path = request.uri().path_and_query().cloned().map(Uri::from).unwrap_or_default();
         let uri = std::mem::replace(request.uri_mut(), path);
+        // As it was signed: without the default port.
+        let url = reqwest::Url::parse(&uri.to_string()).map_err(io::Error::other)?;
+        request.headers_mut().insert(HOST, url.authority().parse().map_err(io::Error::other)?);
         let idle = lock(&self.idle).pop();
         if let Some(connection) = idle
             && let Ok(response) = self.send_on(connection, request.clone()).await

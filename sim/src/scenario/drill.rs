@@ -24,6 +24,8 @@ pub enum Drill {
     Alarms,
     /// What members report while they are cut off, stop and start.
     Outages,
+    /// Backups that lose objects, and full disks.
+    Repairs,
 }
 
 impl Drill {
@@ -36,7 +38,7 @@ impl Drill {
         let has_settings = match self {
             Drill::Limits => shape.bounds.is_some(),
             Drill::Alarms => QUOTAS.contains(&shape.quota_bytes),
-            Drill::Protocol | Drill::Outages => true,
+            Drill::Protocol | Drill::Outages | Drill::Repairs => true,
         };
         has_settings && shape.members == self.members()
     }
@@ -93,7 +95,7 @@ impl Drill {
                 }
                 optional.push(("max-concurrent-streams", random.between(16, 40).to_string()));
             }
-            Drill::Alarms | Drill::Outages => {}
+            Drill::Alarms | Drill::Outages | Drill::Repairs => {}
         }
         optional.retain(|_| random.below(4) != 0);
         shape.flags.extend(optional.into_iter().map(|(name, value)| (name.to_owned(), value)));

@@ -16,6 +16,8 @@ mutants! {
     OldBasesStay => "old-bases-stay", "restores", ["kv:backup"];
     /// The log is uploaded in every fourth interval only.
     BackupLags => "backup-lags", "restores", ["kv:backup"];
+    /// Objects that are missing from the backup are not saved again.
+    BackupNotRepaired => "backup-not-repaired", "repairs", ["kv:backup"];
     /// All objects of an encrypted backup have the same salt, and so the same key and nonce.
     BackupSaltRepeats => "backup-salt-repeats", "restores", ["kv:backup"];
     /// The list of a bucket ends after its first names.

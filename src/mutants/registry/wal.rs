@@ -13,6 +13,8 @@ mutants! {
     ];
     /// A member whose disk was full writes nothing any more, although there is space again.
     FullDiskForever => "full-disk-forever", "full-disks", [];
+    /// Linearizable reads at a member with a full disk wait for its log. Etched had this bug.
+    ReadsWaitForFullDisk => "reads-wait-for-full-disk", "repairs", ["cluster:availability"];
     /// A member replies to a vote request before its vote is durable.
     VoteNotDurable => "vote-not-durable", "power-cut", [
         "raft:monotonic-state", "raft:durable-before-reply", "raft:one-vote-per-term",

@@ -14,7 +14,7 @@ const MAX_RESPONSE_BYTES: usize = 32 * 1024 * 1024;
 impl<R: Runtime> Node<R> {
     /// Whether a linearizable read would wait for this member's disk.
     pub(crate) fn needs_leader_to_read(&self) -> bool {
-        self.inner.consensus.is_log_full() && !self.is_learner()
+        self.inner.consensus.is_log_full() && !self.is_learner() && !mutant!(ReadsWaitForFullDisk)
     }
 
     /// KV.Range at the leader. `None` as in [`Node::txn_at_leader`].

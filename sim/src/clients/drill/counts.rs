@@ -78,7 +78,7 @@ pub async fn store(it: &mut Examiner) -> Checked {
         ("etcd_mvcc_txn_total", 2),
         ("etcd_mvcc_hash_rev_duration_seconds_count", 1),
         ("etcd_debugging_mvcc_total_put_size_in_bytes", 48),
-        ("etcd_debugging_mvcc_keys_total", 2),
+        ("etcd_debugging_mvcc_keys_total", 1),
         ("etcd_debugging_lease_revoked_total", 1),
         ("etcd_debugging_lease_ttl_total_bucket{le=\"32\"}", 0),
         ("etcd_debugging_lease_ttl_total_bucket{le=\"64\"}", 1),

@@ -9,6 +9,7 @@ mod examiner;
 mod frames;
 mod grpc;
 mod outages;
+mod repairs;
 mod sizes;
 mod web;
 
@@ -60,6 +61,10 @@ fn exercises(drill: Drill) -> Vec<Exercise> {
             "cluster:health": outages::isolation, outages::restart;
             "cluster:metrics": outages::peers, outages::backup;
             "cluster:limits": outages::pending_proposals;
+        },
+        Drill::Repairs => exercises! {
+            "kv:backup": repairs::backup;
+            "cluster:availability": repairs::full_disk;
         },
     }
 }

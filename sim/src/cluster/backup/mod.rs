@@ -53,6 +53,8 @@ struct Known {
     witnesses: Vec<Witness>,
     /// The objects of earlier clusters.
     inherited: Files,
+    /// Whether objects were removed behind the members' back.
+    has_lost_objects: bool,
 }
 
 /// Cheap to clone.
@@ -114,6 +116,23 @@ impl Backup {
         }
     }
 
+    /// Removes the objects that have `part` in their names, as a lifecycle rule might.
+    pub fn remove_objects(&self, part: &str) {
+        match &self.store {
+            Store::FileServer { node, .. } => {
+                for name in self.names().iter().filter(|name| name.contains(part)) {
+                    self.world.disk(*node).edit(|tree| tree.remove(name)).expect("it is listed");
+                }
+            }
+            Store::Bucket(service) => {
+                let mut objects = service.objects(BUCKET);
+                objects.retain(|name, _| !name.contains(part));
+                service.set_objects(BUCKET, &objects);
+            }
+        }
+        lock(&self.known).has_lost_objects = true;
+    }
+
     fn names(&self) -> Vec<String> {
         match &self.store {
             Store::FileServer { node, .. } => self.world.disk(*node).files(),
@@ -168,8 +187,7 @@ impl Backup {
             Store::Bucket(service) => service.set_objects(BUCKET, &objects),
         }
         objects.retain(|name, _| name.contains('/') && !name.starts_with(&format!("{cluster_id:016x}")));
-        *lock(&self.known) =
-            Known { cluster_id: Some(cluster_id), witnesses: Vec::new(), inherited: objects };
+        *lock(&self.known) = Known { cluster_id: Some(cluster_id), inherited: objects, ..Known::default() };
     }
 
     /// `kv:backup`: the backups of lost clusters stay as they are.

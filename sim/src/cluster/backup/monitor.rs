@@ -72,6 +72,10 @@ impl Monitor {
             lock(&self.backup.known).cluster_id.get_or_insert(open.cluster_id());
         }
         let before = std::mem::replace(&mut self.catalog, self.backup.catalog());
+        // The drill that has removed them judges what follows.
+        if lock(&self.backup.known).has_lost_objects {
+            return Ok(());
+        }
         self.check_kept(&before)?;
         if let Some(entries) = self.catalog.skipped() {
             violation!("kv:backup", "the log in the backup skips the entries {entries:?}");

@@ -38,7 +38,9 @@ impl Account {
         {
             return false;
         }
-        let signed = request.headers.iter().filter(|(name, _)| *name == "host" || name.starts_with("x-amz-"));
+        let must_be_signed =
+            |name: &str| ["host", "content-type"].contains(&name) || name.starts_with("x-amz-");
+        let signed = request.headers.iter().filter(|(name, _)| must_be_signed(name));
         let names = signed.clone().map(|(name, _)| name.as_str()).collect::<Vec<_>>().join(";");
         let query = request.query.iter().map(|(name, value)| format!("{}={}", encode(name), encode(value)));
         let canonical = [

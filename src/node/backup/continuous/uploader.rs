@@ -87,6 +87,7 @@ impl<'a, R: Runtime> Uploader<'a, R> {
 
     /// Makes a new base due if the current one or its log was found lost.
     fn give_up_lost(&mut self) {
+        mutant!(BackupNotRepaired => return);
         let Some((lost, loss)) = self.backlog.verification.take_lost() else { return };
         let Some(place) = self.place.as_mut().filter(|place| place.section == lost.section) else { return };
         self.backlog.failures.increment();

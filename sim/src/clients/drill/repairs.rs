@@ -1,0 +1,56 @@
+//! What members do without an operator when their backup loses objects or their disk is full.
+
+use etched_proto::etcdserverpb::request_op::Request as Op;
+use etched_testkit::Request;
+
+use super::examiner::*;
+use crate::check::Checked;
+use crate::world::DiskFaults;
+
+const VERIFIED_AGE: &str = "etched_backup_verified_age_seconds";
+
+/// A lifecycle rule removes all bases, or all of the log. The leader saves what a restore needs again.
+pub async fn backup(it: &mut Examiner) -> Checked {
+    let Some(backup) = it.cluster.backup().cloned() else { return Ok(()) };
+    let leader = it.use_follower()?;
+    it.use_member(leader);
+    let period_ms = (30 * backup.plan.interval_ms).min(30_000).cast_unsigned();
+    for _ in 0..2 {
+        it.call("a put", Request::Put(put("x", 1)), "").await?;
+        pause(backup.plan.interval_ms.cast_unsigned() + 1000).await;
+    }
+    let saved = backup.catalog().end();
+    it.expect("whether there is a backup", saved.is_some(), true)?;
+    backup.remove_objects(if it.random.coin() { "/base" } else { "/log" });
+    pause(period_ms + 3000).await;
+    it.expect_in("the last entry that can be restored", backup.catalog().end(), saved..)?;
+    pause(period_ms).await;
+    let age = it.scrape().await?.sum(VERIFIED_AGE);
+    it.expect_in(VERIFIED_AGE, age, 0.0..(period_ms + 3000) as f64 / 1000.0)
+}
+
+/// A follower with a full disk falls behind, and its linearizable reads stay current.
+pub async fn full_disk(it: &mut Examiner) -> Checked {
+    let (leader, node) = (it.use_follower()?, it.member());
+    let disk = it.run.world.disk(node);
+    it.set_healthy(node, false);
+    disk.set_faults(DiskFaults { capacity_bytes: Some(disk.used_bytes()), ..DiskFaults::default() });
+    it.use_member(leader);
+    let applied = |it: &Examiner, node| it.run.moment(node).process.applied;
+    for _ in 0..400 {
+        it.call("a put", Request::Put(put("x", it.shape.segment_bytes as usize / 40)), "").await?;
+        if applied(it, node) + 10 < applied(it, leader) {
+            break;
+        }
+        pause(20).await;
+    }
+    it.expect_in("the applied index of a member with a full disk", applied(it, node), ..applied(it, leader))?;
+    it.use_member(node);
+    it.call("a range", Request::Range(range("x")), "").await?;
+    it.call("a transaction that reads", Request::Txn(txn(vec![Op::RequestRange(range("x"))], vec![])), "")
+        .await?;
+    it.run.world.disk(node).end_faults();
+    pause(3000).await;
+    it.set_healthy(node, true);
+    Ok(())
+}
