@@ -44,6 +44,13 @@ pub fn split(value: &str) -> Vec<String> {
     urls
 }
 
+/// The same in the order in which etcd advertises them.
+pub fn sorted(value: &str) -> Vec<String> {
+    let mut urls = split(value);
+    urls.sort();
+    urls
+}
+
 /// URLs as addresses to listen on. A plain and an encrypted URL with the same place share one.
 pub fn listen_addresses(urls: &[String]) -> Vec<String> {
     let mut merged: Vec<Url<'_>> = Vec::new();

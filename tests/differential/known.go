@@ -22,6 +22,8 @@ var knownDifferences = []knownDifference{
 	{rule: "MA6", hide: without("Status", "dbSize", "dbSizeInUse", "raftIndex", "raftAppliedIndex", "raftTerm", "storageVersion")},
 	{rule: "L7", hide: sorted("LeaseLeases", "leases")},
 	{rule: "ERR", hide: excused("", `"code":3`, "invalid auth token")},
+	{rule: "ERR", hide: excused("RangeStream", "does not support", "invalid auth token")},
+	{rule: "ERR", hide: excused("", "field must be provided", "invalid auth token")},
 	{rule: "ERR", hide: excused("MemberAdd", "member URLs are invalid", `"code"`)},
 	{rule: "ERR", hide: excused("RoleGrantPermission", `"code"`, "permission not given")},
 	{rule: "ERR", hide: excused("LeaseGrant", "space exceeded", "too large lease TTL")},

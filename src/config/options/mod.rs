@@ -155,7 +155,7 @@ fn node_config(
         downgrade_check_ms: values.milliseconds("downgrade-check-time"),
         initial_cluster_token: values.text("initial-cluster-token").to_owned(),
         listen_peer: listen_addresses(values, &["listen-peer-urls"]),
-        advertise_client_urls: urls::split(values.text("advertise-client-urls")),
+        advertise_client_urls: urls::sorted(values.text("advertise-client-urls")),
         heartbeat_interval_ms,
         election_timeout_ms,
         snapshot_count: or_default(values.number("snapshot-count"), defaults.snapshot_count),
