@@ -111,6 +111,7 @@ struct Inner<R: Runtime> {
     request_budget: Budget,
     /// Number of client connections so far.
     connections: AtomicU64,
+    shown: read::at_leader::ShownRevision,
     /// For reads of many keys.
     slow_reads: WorkSlots<UserId>,
     /// The data directory. It is locked as long as this handle exists.

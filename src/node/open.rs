@@ -74,6 +74,7 @@ impl<R: Runtime> Node<R> {
                 read_budget,
                 request_budget,
                 connections: AtomicU64::new(0),
+                shown: Default::default(),
                 slow_reads: WorkSlots::new(config.slow_reads_at_a_time, READS_PER_SLOT),
                 config,
                 disk,

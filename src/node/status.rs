@@ -67,7 +67,7 @@ impl<R: Runtime> Node<R> {
             downgrade_target: view.downgrade().map(|downgrade| downgrade.target.to_string()),
             errors,
         };
-        (status, self.header(view.revision()))
+        (status, self.newest_header(view.revision()))
     }
 
     /// Whether this member leads and its leader lease has not expired.
@@ -125,7 +125,7 @@ impl<R: Runtime> Node<R> {
         hash: impl FnOnce(View) -> T + Send + 'static,
     ) -> Result<(T, Header), Error> {
         self.permit_admin(context)?;
-        let view = self.view();
+        let view = if self.is_behind_shown() { self.read_barrier(context).await? } else { self.view() };
         let header = self.header(view.revision());
         let began = R::now();
         let hash = R::spawn_blocking("hash", move || hash(view)).await;

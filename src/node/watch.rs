@@ -40,6 +40,7 @@ impl<R: Runtime> WatchSession<R> {
     /// Registers a watcher. The response, also a refusal, comes from [`WatchSession::next`]. Permission is
     /// checked once, now (etcd:A17).
     pub async fn create(&mut self, request: WatchCreate) {
+        self.node.catch_up_with_shown().await;
         let login = match &self.token {
             None => Ok(self.context.login),
             Some(token) => Box::pin(self.node.identify(token, self.context)).await,

@@ -15,6 +15,8 @@ mutants! {
     FullDiskForever => "full-disk-forever", "full-disks", [];
     /// Linearizable reads at a member with a full disk wait for its log. Etched had this bug.
     ReadsWaitForFullDisk => "reads-wait-for-full-disk", "repairs", ["cluster:availability"];
+    /// A member with a full disk serves its own older data after the leader has served a read for it.
+    ShownRevisionForgotten => "shown-revision-forgotten", "repairs", ["kv:monotonic-session"];
     /// A member replies to a vote request before its vote is durable.
     VoteNotDurable => "vote-not-durable", "power-cut", [
         "raft:monotonic-state", "raft:durable-before-reply", "raft:one-vote-per-term",

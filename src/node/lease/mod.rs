@@ -95,7 +95,7 @@ impl<R: Runtime> Node<R> {
         if !mutant!(KeepAliveNotPermitted if view.permit_lease(context.login, id, Access::Write).is_err()) {
             view.permit_lease(context.login, id, Access::Write)?;
         }
-        let header = self.header(view.revision());
+        let header = self.newest_header(view.revision());
         drop(view);
         let renewed = self.lease_leader().keep_alive_by_leader(id, self.deadline(context)).await;
         Ok((renewed.map_err(|error| self.lease_error(error, context))?, header))
@@ -148,7 +148,7 @@ impl<R: Runtime> Node<R> {
         view.auth().permit_any(view.user_of(context.login)?)?;
         let ids = view.leases().by_expiry();
         view.permit_leases(context.login, &ids)?;
-        Ok((ids, self.header(view.revision())))
+        Ok((ids, self.newest_header(view.revision())))
     }
 
     /// This member's revision, if authorization is disabled.

@@ -85,7 +85,7 @@ impl<R: Runtime> KeepAliveSession<R> {
             && let Some(revision) = self.node.unchecked_revision()
             && let Some(outcome) = self.node.lease_leader().submit_keep_alive(id)
         {
-            let (header, deadline) = (self.node.header(revision), self.node.deadline(self.context));
+            let (header, deadline) = (self.node.newest_header(revision), self.node.deadline(self.context));
             self.submitted.push_back(Submitted { id, header, deadline, outcome });
             return;
         }

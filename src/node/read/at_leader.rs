@@ -1,4 +1,8 @@
 //! A member whose disk is full receives no more entries, so the leader serves its linearizable reads of keys.
+//!
+//! Its clients then know a revision that it has not applied. No later response may show them an older one.
+
+use std::time::Duration;
 
 use bytes::Bytes;
 
@@ -6,15 +10,49 @@ use crate::codec::read;
 use crate::node::Node;
 use crate::node::api::{Header, RequestContext};
 use crate::runtime::Runtime;
+use crate::runtime::sync::atomic::{AtomicI64, Ordering};
 use crate::types::{Error, RangeRequest, RangeResponse, RequestOp, ResponseOp, TxnRequest, TxnResponse};
 
 /// Maximum bytes of keys and values in a response that the leader sends. It is encoded in one piece.
 const MAX_RESPONSE_BYTES: usize = 32 * 1024 * 1024;
+/// Time between two looks at whether the member has caught up.
+const POLL: Duration = Duration::from_millis(50);
+
+/// The newest revision that the leader has served through this member; 0 for none.
+#[derive(Default)]
+pub(in crate::node) struct ShownRevision(AtomicI64);
+
+impl ShownRevision {
+    fn get(&self) -> i64 {
+        self.0.load(Ordering::Acquire)
+    }
+}
 
 impl<R: Runtime> Node<R> {
-    /// Whether a linearizable read would wait for this member's disk.
-    pub(crate) fn needs_leader_to_read(&self) -> bool {
-        self.inner.consensus.is_log_full() && !self.is_learner() && !mutant!(ReadsWaitForFullDisk)
+    /// Whether a read would wait for this member's disk.
+    pub(crate) fn needs_leader_to_read(&self, is_serializable: bool) -> bool {
+        self.inner.consensus.is_log_full()
+            && !self.is_learner()
+            && (!is_serializable || self.is_behind_shown())
+            && !mutant!(ReadsWaitForFullDisk)
+    }
+
+    /// Whether this member has shown its clients a revision that it has not applied.
+    pub(in crate::node) fn is_behind_shown(&self) -> bool {
+        let shown = self.inner.shown.get();
+        shown > 0 && self.view().revision() < shown && !mutant!(ShownRevisionForgotten)
+    }
+
+    /// Waits until it is not, or has stopped.
+    pub(in crate::node) async fn catch_up_with_shown(&self) {
+        while self.is_behind_shown() && !self.inner.published.is_stopped() {
+            R::sleep(POLL).await;
+        }
+    }
+
+    /// The header of a response whose content does not depend on `revision`, this member's own.
+    pub(in crate::node) fn newest_header(&self, revision: i64) -> Header {
+        self.header(revision.max(self.inner.shown.get()))
     }
 
     /// KV.Range at the leader. `None` as in [`Node::txn_at_leader`].
@@ -43,13 +81,17 @@ impl<R: Runtime> Node<R> {
         let answer = self.inner.consensus.read_at_leader(question, self.deadline(context)).await?;
         sometimes!("the leader serves a read for a member with a full disk");
         let result = read::decode_result(&answer).ok()?;
-        Some(result.map(|(response, revision)| (response, self.header(revision))))
+        Some(result.map(|(response, revision)| {
+            self.inner.shown.0.fetch_max(revision, Ordering::Release);
+            (response, self.header(revision))
+        }))
     }
 
     /// Serves the read of another member. `None` leaves it to that member.
     pub(in crate::node) async fn read_for_peer(&self, question: &Bytes) -> Option<Bytes> {
         let (login, request) = read::decode(question).ok()?;
-        let result = self.read_txn_here(request, RequestContext { login, ..Default::default() }).await;
+        // Also a serializable one: a new leader may not have applied what an earlier one has shown.
+        let result = self.read_txn_here(request, false, RequestContext { login, ..Default::default() }).await;
         let is_served = match &result {
             Ok((txn, _)) => txn.responses.iter().map(data_bytes).sum::<usize>() <= MAX_RESPONSE_BYTES,
             Err(error) => *error != Error::Stopped,

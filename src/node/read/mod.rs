@@ -1,6 +1,6 @@
 //! Reads: a linearizable read waits for a read index, then reads the newest view.
 
-mod at_leader;
+pub(super) mod at_leader;
 pub mod range_scan;
 
 use std::time::Duration;
@@ -48,21 +48,22 @@ impl<R: Runtime> Node<R> {
         request: TxnRequest,
         context: RequestContext,
     ) -> Result<(TxnResponse, Header), Error> {
-        if self.needs_leader_to_read()
-            && !is_serializable(&request)
+        let is_serializable = is_serializable(&request);
+        if self.needs_leader_to_read(is_serializable)
             && let Some(result) = Box::pin(self.txn_at_leader(&request, context)).await
         {
             return result;
         }
-        self.read_txn_here(request, context).await
+        self.read_txn_here(request, is_serializable, context).await
     }
 
     async fn read_txn_here(
         &self,
         request: TxnRequest,
+        is_serializable: bool,
         context: RequestContext,
     ) -> Result<(TxnResponse, Header), Error> {
-        let view = self.view_for(is_serializable(&request), context).await?;
+        let view = self.view_for(is_serializable, context).await?;
         view.permit_txn(context.login, &request)?;
         let response = if view.count_keys(&request, MAX_DIRECT_KEYS) < MAX_DIRECT_KEYS {
             view.txn(&request)?
@@ -163,7 +164,7 @@ impl<R: Runtime> Node<R> {
         context: RequestContext,
     ) -> Result<View, Error> {
         self.inner.metrics.reads.increment();
-        if serializable {
+        if serializable && !self.is_behind_shown() {
             return Ok(self.view());
         }
         if self.is_learner() {

@@ -32,7 +32,7 @@ impl<R: Runtime> Node<R> {
     ) -> Result<(Vec<Alarm>, Header), Error> {
         self.permit_admin(context)?;
         if matches!(change, AlarmChange::Raise(Alarm { kind: AlarmKind::NONE, .. })) {
-            return Ok((Vec::new(), self.header(self.view().revision())));
+            return Ok((Vec::new(), self.newest_header(self.view().revision())));
         }
         match self.propose(Command::Alarm(change), context).await? {
             (Response::Alarms(alarms), header) => Ok((alarms, header)),

@@ -1,10 +1,12 @@
 //! What members do without an operator when their backup loses objects or their disk is full.
 
+use etched_proto::etcdserverpb::RangeRequest;
 use etched_proto::etcdserverpb::request_op::Request as Op;
 use etched_testkit::Request;
 
 use super::examiner::*;
 use crate::check::Checked;
+use crate::clients::monitor::Probe;
 use crate::world::DiskFaults;
 
 const VERIFIED_AGE: &str = "etched_backup_verified_age_seconds";
@@ -49,6 +51,9 @@ pub async fn full_disk(it: &mut Examiner) -> Checked {
     it.call("a range", Request::Range(range("x")), "").await?;
     it.call("a transaction that reads", Request::Txn(txn(vec![Op::RequestRange(range("x"))], vec![])), "")
         .await?;
+    it.call("a serializable range", Request::Range(RangeRequest { serializable: true, ..range("x") }), "")
+        .await?;
+    it.probe(Probe::Status).await?;
     it.run.world.disk(node).end_faults();
     pause(3000).await;
     it.set_healthy(node, true);

@@ -27,8 +27,7 @@ pub async fn range<R: Runtime>(
     context: RequestContext,
 ) -> Result<Response<Body>, Status> {
     mutant!(SerializableReadLags if request.serializable => let request = node.lagging_read(request));
-    if node.needs_leader_to_read()
-        && !request.serializable
+    if node.needs_leader_to_read(request.serializable)
         && let Some(result) = Box::pin(node.range_at_leader(&request, context)).await
     {
         let (range, header) = result.map_err(status)?;
