@@ -1,5 +1,7 @@
 //! The status of the consensus.
 
+use std::sync::atomic::Ordering;
+
 use openraft::async_runtime::watch::WatchReceiver;
 
 use super::Consensus;
@@ -53,6 +55,11 @@ impl<R: Runtime> Consensus<R> {
     /// Whether the disk has no space for the log, so that this member acknowledges nothing.
     pub fn is_log_full(&self) -> bool {
         self.member.wal.is_full()
+    }
+
+    /// Whether this member cannot follow the leader until its disk has space, for the log or for a snapshot.
+    pub(crate) fn waits_for_space(&self) -> bool {
+        self.is_log_full() || self.member.replica.snapshot_lacks_space.load(Ordering::Relaxed)
     }
 
     /// Whether the log waits for a disk that hangs, so that this member acknowledges nothing.

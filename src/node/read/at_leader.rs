@@ -31,7 +31,7 @@ impl ShownRevision {
 impl<R: Runtime> Node<R> {
     /// Whether a read would wait for this member's disk.
     pub(crate) fn needs_leader_to_read(&self, is_serializable: bool) -> bool {
-        self.inner.consensus.is_log_full()
+        self.inner.consensus.waits_for_space()
             && !self.is_learner()
             && (!is_serializable || self.is_behind_shown())
             && !mutant!(ReadsWaitForFullDisk)

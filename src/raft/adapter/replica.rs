@@ -133,6 +133,8 @@ pub struct Replica<R: Runtime> {
     pub(super) apply_times: ApplyTimes,
     /// Whether a snapshot of another member is being installed.
     pub is_installing: AtomicBool,
+    /// Whether that waits for space on the disk.
+    pub snapshot_lacks_space: AtomicBool,
     /// Seconds that storing such a snapshot takes.
     pub install_seconds: Histogram,
     /// Batches of log entries that took too long to apply.
@@ -172,6 +174,7 @@ impl<R: Runtime> Replica<R> {
             last_removal: Mutex::default(),
             apply_times: ApplyTimes::default(),
             is_installing: AtomicBool::new(false),
+            snapshot_lacks_space: AtomicBool::new(false),
             install_seconds: Histogram::doubling(0.1, 10),
             slow_batches: Counter::default(),
             applied,

@@ -27,7 +27,7 @@ use crate::types::{AlarmKind, Command, Envelope, Error, LogPosition, RequestId, 
 const BATCH: usize = 1024;
 
 /// Time between attempts to store a received snapshot while the disk is full.
-const FULL_DISK_PAUSE: Duration = Duration::from_secs(5);
+const FULL_DISK_PAUSE: Duration = Duration::from_secs(1);
 
 /// openraft's handle of the replica.
 pub struct StateMachine<R: Runtime> {
@@ -275,9 +275,12 @@ impl<R: Runtime> RaftStateMachine<TypeConfig<R>> for StateMachine<R> {
             if !error.is_disk_full() {
                 R::crash(&format!("the checkpoint cannot take the snapshot at {}: {error}", position.index));
             }
-            tracing::error!(%error, "the disk is full, so this member cannot catch up; free some space on it");
+            if !self.replica.snapshot_lacks_space.swap(true, Ordering::Relaxed) {
+                tracing::error!(%error, "the disk is full, so this member cannot catch up; free some space on it");
+            }
             R::sleep(FULL_DISK_PAUSE).await;
         }
+        self.replica.snapshot_lacks_space.store(false, Ordering::Relaxed);
         self.replica.set_durable(position);
         self.replica.install_seconds.observe_time(R::now() - began);
         self.replica.is_installing.store(false, Ordering::Relaxed);
