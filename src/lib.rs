@@ -13,6 +13,7 @@
 //! - `metrics`: counters, histograms and Prometheus' text format
 //! - `runtime`: traits for time, network, disk and tasks; production and the simulator implement them
 //! - `tls`: encrypted connections on any network
+//! - `pages`: HTTP outside the client API
 //! - `codec`: encodings of the log, the checkpoint and messages between members
 //! - `mvcc`, `lease`, `members`, `auth`, `state`: the replicated state, without I/O or time
 //! - `bbolt`: the file format of etcd's storage
@@ -23,6 +24,7 @@
 //! - `raft`: consensus
 //! - `node`: one member; the operations of the API
 //! - `server`: gRPC and HTTP
+//! - `import`: the data directory of etcd
 //! - `s3`: backups in a bucket
 //! - `os`: the production runtime
 //! - `config`: flags, variables and the configuration file
@@ -44,6 +46,7 @@ pub mod codec;
 mod config;
 pub mod embed;
 pub mod grpc_client;
+mod import;
 pub mod jwt;
 pub mod lease;
 pub mod members;
@@ -51,6 +54,7 @@ pub mod metrics;
 pub mod mvcc;
 pub mod node;
 pub mod os;
+mod pages;
 pub mod raft;
 pub mod runtime;
 pub mod s3;

@@ -10,9 +10,7 @@ use super::{auth, buckets, record};
 use crate::bbolt::{Bucket, FileError, Reader, Source};
 use crate::state::{RestoreError, State, StateMeta, View};
 use crate::types::limits::LEASE_GRACE_MS;
-use crate::types::{
-    AuthRecord, ByKey, KeyValue, KeyValueFields, LeaseId, LeaseRecord, Member, Revision, User,
-};
+use crate::types::{AuthRecord, ByKey, KeyValue, KeyValueFields, LeaseId, LeaseRecord, Member, Revision};
 
 /// Leaves space for all changes to come.
 const MAX_AUTH_REVISION: u64 = u64::MAX / 4;
@@ -42,12 +40,7 @@ pub(super) fn marker(revision: i64) -> KeyValue {
 impl Content {
     /// Reads a file without its hash.
     pub fn read<S: Source + ?Sized>(file: &S) -> Result<Content, FileError> {
-        let reader = Reader::open(file)?;
-        let buckets: BTreeMap<Vec<u8>, Bucket> = reader.buckets()?.into_iter().collect();
-        let file = File { reader, buckets };
-        if !file.buckets.contains_key(buckets::KEY.as_bytes()) {
-            return Err(FileError::Damaged("it has no bucket \"key\", so it is not from etcd".to_owned()));
-        }
+        let file = File::open(file)?;
         let compact_revision = file.compact_revision()?;
         let leases = file.leases()?;
         let mut history = History::new(compact_revision);
@@ -77,25 +70,54 @@ impl Content {
 
     /// The first state of a cluster of `members` with this data.
     pub fn into_state(self, members: Vec<Member>) -> Result<State, RestoreError> {
+        self.into_state_with(StateMeta { members, ..State::new().meta() })
+    }
+
+    /// The same, with all that the data lacks from `meta`.
+    pub(crate) fn into_state_with(self, meta: StateMeta) -> Result<State, RestoreError> {
         let Content { revision, compact_revision, leases, auth, records, .. } = self;
-        let meta = StateMeta { revision, compact_revision, members, auth, ..State::new().meta() };
-        State::import(meta, leases, records.into_iter())
+        State::import(StateMeta { revision, compact_revision, auth, ..meta }, leases, records.into_iter())
+    }
+
+    /// With the ids and tokens that users have after [`Content::read`], so that it does not matter which entries a
+    /// member of etcd had in its database and which in its log.
+    pub(crate) fn with_users_numbered(mut self) -> Content {
+        number_users(&mut self.auth);
+        self
     }
 }
 
-fn number(value: &[u8]) -> Result<u64, FileError> {
+/// A user's id is the revision that added it. The file does not have that.
+fn number_users(auth: &mut AuthRecord) {
+    auth.users.iter_mut().zip(2..).for_each(|(user, id)| user.id = id);
+    auth.revision = auth.revision.max(auth.users.len() as u64 + 1);
+    if auth.has_changed() {
+        auth.void_tokens(auth.revision);
+    }
+}
+
+pub(super) fn number(value: &[u8]) -> Result<u64, FileError> {
     let number = value.try_into().map(u64::from_be_bytes);
     number.map_err(|_| FileError::Damaged(format!("a number has {} bytes", value.len())))
 }
 
-struct File<'s, S: Source + ?Sized> {
+pub(super) struct File<'s, S: Source + ?Sized> {
     reader: Reader<'s, S>,
     buckets: BTreeMap<Vec<u8>, Bucket>,
 }
 
-impl<S: Source + ?Sized> File<'_, S> {
+impl<'s, S: Source + ?Sized> File<'s, S> {
+    pub(super) fn open(file: &'s S) -> Result<Self, FileError> {
+        let reader = Reader::open(file)?;
+        let buckets: BTreeMap<Vec<u8>, Bucket> = reader.buckets()?.into_iter().collect();
+        if !buckets.contains_key(buckets::KEY.as_bytes()) {
+            return Err(FileError::Damaged("it has no bucket \"key\", so it is not from etcd".to_owned()));
+        }
+        Ok(File { reader, buckets })
+    }
+
     /// Passes the records of a bucket to `visit`. Without the bucket there are none.
-    fn for_each(
+    pub(super) fn for_each(
         &self,
         bucket: &str,
         visit: impl FnMut(&[u8], &[u8]) -> Result<(), FileError>,
@@ -160,19 +182,14 @@ impl<S: Source + ?Sized> File<'_, S> {
             Ok(())
         })?;
         self.for_each(buckets::USERS, |name, value| {
-            let id = auth.users.len() as u64 + 2;
-            auth.users.push(User { id, ..auth::read_user(name, value)? });
+            auth.users.push(auth::read_user(name, value)?);
             Ok(())
         })?;
         self.for_each(buckets::ROLES, |name, value| {
             auth.roles.push(auth::read_role(name, value)?);
             Ok(())
         })?;
-        // A user's id is the revision that added it.
-        auth.revision = auth.revision.max(auth.users.len() as u64 + 1);
-        if auth.has_changed() {
-            auth.void_tokens(auth.revision);
-        }
+        number_users(&mut auth);
         Ok(auth)
     }
 }

@@ -1,18 +1,20 @@
 //! The members of a cluster of etcd, from the files of one of them.
 //!
 //! The database has their names and URLs, but cannot be trusted alone: a restore of etcd 3.4 leaves the members of the
-//! old cluster in it for good, and writes the new ones to the log only. Raft's snapshots and log have the true ids.
+//! old cluster in it for good, and etcd 3.5 before 3.5.20 does not store promotions there. Raft's snapshots and log have
+//! the true ids and kinds.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use bytes::Bytes;
 use prost::Message;
 
-use super::{buckets, members};
-use crate::bbolt::{FileError, Reader, Source};
-use crate::types::Member;
-
-/// The type of a change that removes a member.
-const REMOVE: i32 = 1;
+use super::etcd_database::EtcdDatabase;
+use super::etcd_log::EtcdEntry;
+use super::members;
+use crate::bbolt::FileError;
+use crate::state::Members;
+use crate::types::{Member, MemberChange};
 
 #[derive(Clone, PartialEq, Message)]
 struct ConfChange {
@@ -36,8 +38,14 @@ struct ConfState {
 /// A file `*.snap`, and the snapshot in it: each has the next message in its second field.
 #[derive(Clone, PartialEq, Message)]
 struct Wrapper {
-    #[prost(bytes = "vec", tag = "2")]
-    inner: Vec<u8>,
+    #[prost(bytes = "bytes", tag = "2")]
+    inner: Bytes,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct SnapshotData {
+    #[prost(bytes = "bytes", tag = "1")]
+    v2_store: Bytes,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -46,89 +54,138 @@ struct SnapshotMetadata {
     state: Option<ConfState>,
 }
 
-/// A snapshot as the log notes it. It has the members from etcd 3.5 on.
+/// A snapshot as the log notes it. Each log begins with one at index 0.
 #[derive(Clone, PartialEq, Message)]
-struct LoggedSnapshot {
+pub(crate) struct RaftSnapshot {
+    #[prost(uint64, tag = "1")]
+    pub index: u64,
+    #[prost(uint64, tag = "2")]
+    pub term: u64,
+    /// etcd 3.4 has it in the snapshot's file alone.
     #[prost(message, optional, tag = "3")]
     state: Option<ConfState>,
 }
 
-#[derive(Clone, PartialEq, Message)]
-struct LogMetadata {
-    #[prost(uint64, tag = "1")]
-    member_id: u64,
+impl RaftSnapshot {
+    /// The name of its file in `member/snap`.
+    pub fn file_name(&self) -> String {
+        format!("{:016x}-{:016x}.snap", self.term, self.index)
+    }
+
+    /// Takes the members from its file. Returns the JSON of the v2 store.
+    pub fn complete(&mut self, file: Bytes) -> Bytes {
+        let unwrap = |bytes: Bytes| Wrapper::decode(bytes).unwrap_or_default().inner;
+        let snapshot = unwrap(file);
+        let state = SnapshotMetadata::decode(unwrap(snapshot.clone())).ok().and_then(|it| it.state);
+        self.state = self.state.take().or(state);
+        SnapshotData::decode(snapshot).unwrap_or_default().v2_store
+    }
+
+    /// Raft's members, if they are known.
+    fn members(&self) -> Option<ConfState> {
+        self.state
+            .clone()
+            .filter(|state| !state.voters.is_empty())
+            .or((self.index == 0).then(ConfState::default))
+    }
 }
 
-/// What etcd's log and snapshots say of its members.
-#[derive(Debug, Default)]
+/// The members after the whole log.
+#[derive(Clone, Debug, Default)]
 pub(crate) struct EtcdCluster {
-    /// Id of the member that has written the log.
-    pub owner: Option<u64>,
-    /// The first members that were not removed, if the log goes back that far.
-    founders: BTreeMap<u64, Member>,
-    /// Ids that Raft has known at some time.
-    ids: BTreeSet<u64>,
-    /// Whether `ids` began with a whole membership.
-    has_base: bool,
+    pub members: Members,
+    /// The voters at the commit index, and after each later change.
+    pub voters: Vec<BTreeSet<u64>>,
+    /// The peer URLs of all of these.
+    pub peer_urls: BTreeSet<String>,
 }
 
 impl EtcdCluster {
-    pub(super) fn note_metadata(&mut self, record: &[u8]) {
-        self.owner = LogMetadata::decode(record).ok().map(|metadata| metadata.member_id);
-    }
-
-    pub(super) fn note_change(&mut self, term: u64, change: &[u8]) {
-        let Ok(ConfChange { kind, id, context }) = ConfChange::decode(change) else { return };
-        if kind == REMOVE {
-            self.founders.remove(&id);
-            return;
+    /// Without a `snapshot` no member in the database is doubted: too many members cost availability, but too few could
+    /// split the cluster.
+    pub fn of(
+        database: &EtcdDatabase,
+        snapshot: Option<&RaftSnapshot>,
+        entries: &[EtcdEntry],
+        commit: u64,
+    ) -> Result<EtcdCluster, FileError> {
+        let changes = entries.iter().filter(|entry| !entry.is_request());
+        let changes: Vec<_> =
+            changes.map(|entry| Ok((entry, change_in(entry)?))).collect::<Result<_, FileError>>()?;
+        let listed = applied_members(database, snapshot, &changes)?;
+        let removed: BTreeSet<u64> =
+            database.removed.iter().copied().filter(|id| !listed.contains_key(id)).collect();
+        let members = Members::restore(listed.into_values().collect(), removed.into_iter().collect());
+        let mut cluster =
+            EtcdCluster { members: members.expect("no id is repeated"), ..EtcdCluster::default() };
+        cluster.note(true);
+        for (entry, change) in changes.iter().filter(|(entry, _)| entry.index > database.applied) {
+            // etcd refuses the same changes when it applies them.
+            if cluster.members.change(change).is_ok() {
+                cluster.note(entry.index <= commit);
+            }
         }
-        self.ids.insert(id);
-        // Term 1 has no leader. Its entries add the first members.
-        if term == 1 {
-            self.founders.extend(members::parse(&context).map(|member| (id, member)));
-            self.has_base = true;
+        Ok(cluster)
+    }
+
+    fn note(&mut self, is_committed: bool) {
+        if is_committed {
+            (self.voters, self.peer_urls) = Default::default();
         }
+        self.voters.push(self.members.iter().filter(|it| !it.is_learner).map(|it| it.id).collect());
+        self.peer_urls.extend(self.members.iter().flat_map(|member| member.peer_urls.clone()));
     }
+}
 
-    pub(super) fn note_logged_snapshot(&mut self, record: &[u8]) {
-        self.note_state(LoggedSnapshot::decode(record).ok().and_then(|snapshot| snapshot.state));
-    }
+fn change_in(entry: &EtcdEntry) -> Result<MemberChange, FileError> {
+    let read = || {
+        let ConfChange { kind, id, context } = ConfChange::decode(entry.data.clone()).ok()?;
+        Some(match kind {
+            1 => MemberChange::Remove(id),
+            2 => MemberChange::Update { id, peer_urls: members::parse(&context)?.peer_urls },
+            0 if members::is_promotion(&context) => MemberChange::Promote(id),
+            0 | 3 => MemberChange::Add(Member { is_learner: kind == 3, ..members::parse(&context)? }),
+            _ => return None,
+        })
+    };
+    let unknown = || FileError::Damaged(format!("entry {} is an unknown change of the members", entry.index));
+    read().filter(|_| entry.kind == 1).ok_or_else(unknown)
+}
 
-    /// Notes a file `member/snap/*.snap`.
-    pub fn note_snapshot_file(&mut self, file: &[u8]) {
-        let unwrap = |bytes: &[u8]| Wrapper::decode(bytes).unwrap_or_default().inner;
-        self.note_state(SnapshotMetadata::decode(&unwrap(&unwrap(file))[..]).ok().and_then(|it| it.state));
-    }
-
-    fn note_state(&mut self, state: Option<ConfState>) {
-        let ConfState { voters, learners } = state.unwrap_or_default();
-        self.has_base |= !voters.is_empty();
-        self.ids.extend(voters.into_iter().chain(learners));
-    }
-
-    /// The members, by id. Unless the whole log was noted, none in the database is doubted: too many members cost
-    /// availability, but too few could split the cluster.
-    pub fn members<S: Source + ?Sized>(
-        &self,
-        database: &S,
-        is_log_whole: bool,
-    ) -> Result<Vec<Member>, FileError> {
-        let (reader, mut found) = (Reader::open(database)?, self.founders.clone());
-        if let Some((_, bucket)) =
-            reader.buckets()?.iter().find(|(name, _)| name == buckets::MEMBERS.as_bytes())
-        {
-            reader.for_each(bucket, |key, value| {
-                let unreadable =
-                    || FileError::Damaged(format!("the member {} cannot be read", key.escape_ascii()));
-                let member = members::parse(value).ok_or_else(unreadable)?;
-                found.insert(member.id, member);
-                Ok(())
-            })?;
+/// The members after the entries that the database holds, by id.
+fn applied_members(
+    database: &EtcdDatabase,
+    snapshot: Option<&RaftSnapshot>,
+    changes: &[(&EtcdEntry, MemberChange)],
+) -> Result<BTreeMap<u64, Member>, FileError> {
+    // Term 1 has no leader. Its entries add the first members.
+    let founders = changes.iter().filter_map(|(entry, change)| match change {
+        MemberChange::Add(member) if entry.term == 1 && !database.removed.contains(&member.id) => {
+            Some(member)
         }
-        found.retain(|id, _| self.ids.contains(id) || !(is_log_whole && self.has_base));
-        Ok(found.into_values().collect())
+        _ => None,
+    });
+    let mut members: BTreeMap<u64, Member> =
+        founders.chain(&database.members).map(|it| (it.id, it.clone())).collect();
+    let Some((index, state)) = snapshot.and_then(|it| Some((it.index, it.members()?))) else {
+        return Ok(members);
+    };
+    let mut voters: BTreeSet<u64> = state.voters.into_iter().collect();
+    let mut ids: BTreeSet<u64> = voters.iter().copied().chain(state.learners).collect();
+    if let Some(id) = ids.iter().find(|id| !members.contains_key(id) && !database.removed.contains(id)) {
+        return Err(FileError::Damaged(format!("the URLs of member {id:x} are unknown; start or remove it")));
     }
+    for (_, change) in changes.iter().filter(|(it, _)| index < it.index && it.index <= database.applied) {
+        match change {
+            MemberChange::Add(member) => ids.insert(member.id),
+            MemberChange::Remove(id) => ids.remove(id),
+            MemberChange::Promote(id) => voters.insert(*id),
+            _ => continue,
+        };
+    }
+    members.retain(|id, _| ids.contains(id));
+    members.values_mut().for_each(|member| member.is_learner &= !voters.contains(&member.id));
+    Ok(members)
 }
 
 #[cfg(test)]
@@ -139,12 +196,42 @@ mod tests {
     #[test]
     fn a_snapshot_file_of_etcd_has_the_ids() {
         let archive = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/runbooks/etcd-3.4.tar.gz");
-        let name = "d0/member/snap/0000000000000001-0000000000000003.snap";
+        let mut snapshot = RaftSnapshot { index: 3, term: 1, state: None };
+        let name = format!("d0/member/snap/{}", snapshot.file_name());
         let file =
-            std::process::Command::new("tar").args(["xzOf", archive, name]).output().expect("tar runs");
-        let mut cluster = EtcdCluster::default();
-        cluster.note_snapshot_file(&file.stdout);
+            std::process::Command::new("tar").args(["xzOf", archive, &name]).output().expect("tar runs");
+        assert!(snapshot.complete(file.stdout.into()).starts_with(b"{\"Root\""));
         let id = |port| member_id(&[format!("http://127.0.0.1:{port}")], "etcd-cluster");
-        assert_eq!(cluster.ids, (9380..=9382).map(id).collect());
+        let voters: BTreeSet<u64> = snapshot.members().expect("known").voters.into_iter().collect();
+        assert_eq!(voters, (9380..=9382).map(id).collect());
+    }
+
+    #[test]
+    fn raft_decides_who_votes() {
+        let member = |id: u64, is_learner| Member {
+            id,
+            peer_urls: vec![id.to_string()],
+            is_learner,
+            ..Member::default()
+        };
+        // 2 was promoted, and 9 was removed long ago.
+        let members = vec![member(1, false), member(2, true), member(3, true), member(9, false)];
+        let database = EtcdDatabase { applied: 10, members, ..EtcdDatabase::default() };
+        let state = ConfState { voters: vec![1, 2], learners: vec![3] };
+        let snapshot = RaftSnapshot { index: 5, term: 2, state: Some(state) };
+        let change = |index, kind, id: u64, json: &str| {
+            let data = ConfChange { kind, id, context: json.into() }.encode_to_vec().into();
+            EtcdEntry { kind: 1, term: 2, index, data }
+        };
+        let entries = [
+            change(7, 0, 3, r#"{"id":3,"peerURLs":null,"isPromote":true}"#),
+            // etcd refuses a URL that is in use.
+            change(11, 0, 4, r#"{"id":4,"peerURLs":["1"]}"#),
+            change(12, 0, 5, r#"{"id":5,"peerURLs":["5"]}"#),
+            change(13, 1, 1, ""),
+        ];
+        let cluster = EtcdCluster::of(&database, Some(&snapshot), &entries, 12).expect("valid");
+        assert_eq!(cluster.voters, [BTreeSet::from([1, 2, 3, 5]), BTreeSet::from([2, 3, 5])]);
+        assert!(cluster.peer_urls.iter().eq(["1", "2", "3", "5"]));
     }
 }

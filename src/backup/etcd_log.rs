@@ -1,23 +1,27 @@
-//! etcd's write-ahead log, as far as it tells who the members are and which writes the database lacks.
+//! etcd's write-ahead log: its owner, Raft's state, and the entries that the database lacks.
 //!
 //! A file is a sequence of records: the length in eight bytes, whose highest byte counts the zeros behind the record, and
 //! the message `walpb.Record`. Zeros follow the last record.
 
 use std::collections::BTreeMap;
 
+use bytes::Bytes;
 use prost::Message;
-use prost::encoding::{DecodeContext, decode_key, skip_field};
 
-use super::etcd_cluster::EtcdCluster;
+use super::etcd_cluster::RaftSnapshot;
+use super::etcd_request::EtcdRequest;
 use crate::bbolt::FileError;
 
 /// Types of records.
 const METADATA: i64 = 1;
 const ENTRY: i64 = 2;
+const STATE: i64 = 3;
 const CHECKSUM: i64 = 4;
 const SNAPSHOT: i64 = 5;
 /// Length of a record's length.
 const LENGTH_BYTES: usize = 8;
+/// The unit in which a disk writes.
+const SECTOR_BYTES: usize = 512;
 
 #[derive(Clone, PartialEq, Message)]
 struct Record {
@@ -27,21 +31,45 @@ struct Record {
     #[prost(uint32, tag = "2")]
     checksum: u32,
     #[prost(bytes = "bytes", tag = "3")]
-    data: bytes::Bytes,
+    data: Bytes,
 }
 
 #[derive(Clone, PartialEq, Message)]
-struct Entry {
+pub(crate) struct EtcdEntry {
     /// 0 for a request, 1 for a change of the membership.
     #[prost(int32, tag = "1")]
-    kind: i32,
+    pub kind: i32,
     #[prost(uint64, tag = "2")]
-    term: u64,
+    pub term: u64,
     #[prost(uint64, tag = "3")]
-    index: u64,
-    /// A request, empty in the first entry of a leader.
+    pub index: u64,
+    /// Empty in the first entry of a leader.
     #[prost(bytes = "bytes", tag = "4")]
-    data: bytes::Bytes,
+    pub data: Bytes,
+}
+
+impl EtcdEntry {
+    pub fn is_request(&self) -> bool {
+        self.kind == 0
+    }
+}
+
+/// The member that has written a log.
+#[derive(Clone, Copy, PartialEq, Message)]
+pub(crate) struct Owner {
+    #[prost(uint64, tag = "1")]
+    pub member_id: u64,
+    #[prost(uint64, tag = "2")]
+    pub cluster_id: u64,
+}
+
+#[derive(Clone, Copy, PartialEq, Message)]
+pub(crate) struct HardState {
+    #[prost(uint64, tag = "1")]
+    pub term: u64,
+    /// May lag behind what the member has applied.
+    #[prost(uint64, tag = "3")]
+    pub commit: u64,
 }
 
 /// Finds the writes after some entry of the log.
@@ -49,10 +77,14 @@ struct Entry {
 pub struct EtcdLog {
     /// Index of the last entry that the database holds.
     applied: u64,
-    /// Whether an entry after `applied` is a write, by index.
-    entries: BTreeMap<u64, bool>,
+    /// The entries from `applied` on, all changes of the membership, and all requests of the v2 API. By index,
+    /// with the number of snapshots in front of them.
+    entries: BTreeMap<u64, (usize, EtcdEntry)>,
     checksum: u32,
-    pub(crate) cluster: EtcdCluster,
+    /// Each with whether it came from the leader, and so replaces the log.
+    snapshots: Vec<(RaftSnapshot, bool)>,
+    pub(crate) owner: Owner,
+    pub(crate) state: HardState,
 }
 
 impl EtcdLog {
@@ -63,48 +95,88 @@ impl EtcdLog {
 
     /// Reads the next file. Errors: a record is damaged, or a crash has interrupted its write.
     pub fn read(&mut self, file: &[u8]) -> Result<(), FileError> {
-        let mut rest = file;
-        while let Some(length) = next_length(rest) {
-            let offset = file.len() - rest.len();
-            let record = self.record(&mut rest, length);
-            let record =
-                record.ok_or_else(|| FileError::Damaged(format!("it is damaged at byte {offset}")))?;
-            match record.kind {
-                METADATA => self.cluster.note_metadata(&record.data),
-                SNAPSHOT => self.cluster.note_logged_snapshot(&record.data),
-                _ => {}
-            }
-            let entry = (record.kind == ENTRY).then(|| Entry::decode(record.data).ok()).flatten();
-            if let Some(change) = entry.as_ref().filter(|entry| entry.kind == 1) {
-                self.cluster.note_change(change.term, &change.data);
-            }
-            if let Some(entry) = entry.filter(|entry| entry.index > self.applied) {
-                // A new leader replaces the entries from here on.
-                let _ = self.entries.split_off(&entry.index);
-                self.entries.insert(entry.index, entry.kind == 0 && is_write(&entry.data));
+        self.read_file(file, false)
+    }
+
+    /// Reads the next file. The last one may end with a torn record, which was never acknowledged.
+    pub(crate) fn read_file(&mut self, file: &[u8], is_last: bool) -> Result<(), FileError> {
+        let mut offset = 0;
+        while let Some((length, zeros)) = next_length(&file[offset..]) {
+            let start = offset + LENGTH_BYTES;
+            let padded = file[start..].get(..length.saturating_add(zeros));
+            match padded.and_then(|padded| self.note(&padded[..length])) {
+                Some(()) => offset = start + length + zeros,
+                None if is_last && padded.is_none_or(|padded| has_blank_sector(&padded[..length], start)) => {
+                    sometimes!("etcd's log ends with a torn record");
+                    break;
+                }
+                None => return Err(FileError::Damaged(format!("it is damaged at byte {offset}"))),
             }
         }
         Ok(())
     }
 
-    /// Takes the record at the start of `file`. `None` if it is not valid.
-    fn record(&mut self, file: &mut &[u8], (length, zeros): (usize, usize)) -> Option<Record> {
-        let (_, rest) = file.split_at_checked(LENGTH_BYTES)?;
-        let record = Record::decode(rest.get(..length)?).ok()?;
-        *file = rest.get(length + zeros..)?;
-        if record.kind == CHECKSUM {
-            self.checksum = record.checksum;
-        } else {
-            self.checksum = crc32c::crc32c_append(self.checksum, &record.data);
+    /// `None` if the record is not valid.
+    fn note(&mut self, record: &[u8]) -> Option<()> {
+        let Record { kind, checksum, data } = Record::decode(record).ok()?;
+        let is_first = kind == CHECKSUM && self.checksum == 0;
+        if !is_first && crc32c::crc32c_append(self.checksum, &data) != checksum {
+            return None;
         }
-        (self.checksum == record.checksum).then_some(record)
+        self.checksum = checksum;
+        match kind {
+            METADATA => self.owner = Owner::decode(data).ok()?,
+            STATE => self.state = HardState::decode(data).ok()?,
+            SNAPSHOT => {
+                let snapshot = RaftSnapshot::decode(data).ok()?;
+                let is_received = snapshot.index > self.state.commit;
+                self.snapshots.push((snapshot, is_received));
+            }
+            ENTRY => {
+                let entry = EtcdEntry::decode(data).ok()?;
+                // A new leader replaces the entries from here on.
+                while self.entries.last_key_value().is_some_and(|(last, _)| *last >= entry.index) {
+                    self.entries.pop_last();
+                }
+                if entry.index >= self.applied || !entry.is_request() || EtcdRequest::may_be_v2(&entry.data) {
+                    self.entries.insert(entry.index, (self.snapshots.len(), entry));
+                }
+            }
+            CHECKSUM => {}
+            _ => return None,
+        }
+        Some(())
     }
 
     /// The first and the last write after the entries that the database holds.
     pub fn missing_writes(&self) -> Option<(u64, u64)> {
-        let mut writes = self.entries.iter().filter(|(_, is_write)| **is_write).map(|(index, _)| *index);
+        let is_write = |entry: &&EtcdEntry| {
+            entry.is_request() && EtcdRequest::parse(&entry.data).is_some_and(|request| request.is_write())
+        };
+        let missing =
+            self.entries.values().map(|(_, entry)| entry).filter(|entry| entry.index > self.applied);
+        let mut writes = missing.filter(is_write).map(|entry| entry.index);
         let first = writes.next()?;
         Some((first, writes.next_back().unwrap_or(first)))
+    }
+
+    /// The snapshot from which etcd would start. A crash may have left the record of a later one without its commit.
+    pub(crate) fn snapshot(&self) -> Option<&RaftSnapshot> {
+        self.snapshots
+            .iter()
+            .map(|(snapshot, _)| snapshot)
+            .rfind(|snapshot| snapshot.index <= self.state.commit)
+    }
+
+    /// The entries that were kept, in order.
+    pub(crate) fn into_entries(self) -> Vec<EtcdEntry> {
+        let replaces = |(snapshot, is_received): &(RaftSnapshot, bool)| {
+            *is_received && snapshot.index <= self.state.commit
+        };
+        let replaced = self.snapshots.iter().rposition(replaces);
+        let kept =
+            self.entries.into_values().filter(|(snapshots, _)| replaced.is_none_or(|at| *snapshots > at));
+        kept.map(|(_, entry)| entry).collect()
     }
 }
 
@@ -117,15 +189,8 @@ fn next_length(file: &[u8]) -> Option<(usize, usize)> {
     (head != 0).then_some((length, zeros))
 }
 
-/// Whether a request changes keys, leases, users or roles. Others are logins or concern the cluster.
-fn is_write(mut request: &[u8]) -> bool {
-    while let Ok((field, wire_type)) = decode_key(&mut request) {
-        if matches!(field, 4..=9 | 1000..=1011 | 1100..=1299) {
-            return true;
-        }
-        if skip_field(wire_type, field, &mut request, DecodeContext::default()).is_err() {
-            return false;
-        }
-    }
-    false
+/// Whether the part of `record` in some sector was never written. The record lies at `offset` of its file.
+fn has_blank_sector(record: &[u8], offset: usize) -> bool {
+    let (first, rest) = record.split_at(record.len().min(SECTOR_BYTES - offset % SECTOR_BYTES));
+    [first].into_iter().chain(rest.chunks(SECTOR_BYTES)).any(|part| part.iter().all(|byte| *byte == 0))
 }

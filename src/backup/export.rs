@@ -34,6 +34,7 @@ pub(super) struct Export {
     view: View,
     /// In the order of their names.
     buckets: VecDeque<(&'static str, Part)>,
+    has_remaining_ttls: bool,
 }
 
 /// The unwritten records of a bucket.
@@ -62,7 +63,22 @@ impl Export {
             (buckets::REMOVED_MEMBERS, small(members::removed(&meta.removed_members))),
             (buckets::META, small(positions(&view, origin))),
         ];
-        Export { view, buckets: buckets.into() }
+        Export { view, buckets: buckets.into(), has_remaining_ttls: true }
+    }
+
+    /// Leaves out the versions, so that the file is one of etcd 3.5, which later ones upgrade. Also the alarms, which
+    /// etcd would never end, and the remaining TTLs: by default etcd renews a lease that has one to no more than that.
+    pub fn portable(mut self) -> Export {
+        for (name, part) in &mut self.buckets {
+            if let Part::Small(records) = part {
+                let is_left_out = |key: &[u8]| match *name {
+                    buckets::META => key == buckets::STORAGE_VERSION.as_bytes(),
+                    name => [buckets::ALARM, buckets::CLUSTER].contains(&name),
+                };
+                records.retain(|(key, _)| !is_left_out(key));
+            }
+        }
+        Export { has_remaining_ttls: false, ..self }
     }
 
     /// Passes the next records to `writer`. Returns whether there are more.
@@ -77,7 +93,8 @@ impl Export {
             }
             Part::History(next) => put_history(&self.view, next, writer),
             Part::Leases(next) => {
-                *next = next.and_then(|from| put_leases(self.view.leases(), from, writer));
+                *next = next
+                    .and_then(|from| put_leases(self.view.leases(), from, self.has_remaining_ttls, writer));
                 next.is_some()
             }
         };
@@ -107,7 +124,7 @@ fn put_history(view: &View, next: &mut Revision, writer: &mut Writer) -> bool {
 }
 
 /// Writes leases from id `from` on. Returns the next id, `None` at the end.
-fn put_leases(leases: &Leases, from: u64, writer: &mut Writer) -> Option<u64> {
+fn put_leases(leases: &Leases, from: u64, has_remaining_ttls: bool, writer: &mut Writer) -> Option<u64> {
     let from = from.cast_signed();
     let is_negative = from < 0;
     let same_sign = leases.from(from).take_while(|(id, _)| (*id < 0) == is_negative);
@@ -115,7 +132,11 @@ fn put_leases(leases: &Leases, from: u64, writer: &mut Writer) -> Option<u64> {
         if count == STEP_RECORDS {
             return Some(id.cast_unsigned());
         }
-        let value = message(id, lease, leases.clock()).encode_to_vec();
+        let mut message = message(id, lease, leases.clock());
+        if !has_remaining_ttls {
+            message.remaining_ttl = 0;
+        }
+        let value = message.encode_to_vec();
         writer.put(&id.to_be_bytes(), value.len(), |into| into.extend_from_slice(&value));
     }
     (!is_negative).then_some(LeaseId::MIN.cast_unsigned())

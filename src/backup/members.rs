@@ -37,17 +37,32 @@ pub(crate) fn json_of(member: &Member) -> Value {
     json
 }
 
-/// Reads the id, name, peer URLs and kind of a member.
 pub(super) fn parse(json: &[u8]) -> Option<Member> {
-    let json: Value = serde_json::from_slice(json).ok()?;
-    let urls = json["peerURLs"].as_array()?.iter().map(|url| url.as_str().map(str::to_owned));
+    from_json(&serde_json::from_slice(json).ok()?)
+}
+
+/// Reads the page `/members` of a peer port.
+pub(crate) fn parse_list(json: &[u8]) -> Option<Vec<Member>> {
+    serde_json::from_slice::<Value>(json).ok()?.as_array()?.iter().map(from_json).collect()
+}
+
+fn from_json(json: &Value) -> Option<Member> {
+    let urls = |urls: &Value| {
+        urls.as_array()?.iter().map(|url| url.as_str().map(str::to_owned)).collect::<Option<Vec<_>>>()
+    };
     Some(Member {
         id: json["id"].as_u64()?,
         name: json["name"].as_str().unwrap_or_default().to_owned(),
-        peer_urls: urls.collect::<Option<_>>()?,
+        peer_urls: urls(&json["peerURLs"])?,
+        client_urls: urls(&json["clientURLs"]).unwrap_or_default(),
         is_learner: json["isLearner"] == true,
         ..Member::default()
     })
+}
+
+/// Whether the context of a change in etcd's log promotes a learner.
+pub(super) fn is_promotion(json: &[u8]) -> bool {
+    serde_json::from_slice::<Value>(json).is_ok_and(|json| json["isPromote"] == true)
 }
 
 /// Raft's voters and learners.

@@ -4,13 +4,15 @@
 //! - [`SnapshotStream`] makes the file of a view, in bounded steps and bounded memory.
 //! - [`Content`] is what a new cluster takes from such a file, whoever has made it.
 //! - [`Data`] is a file without its hash, and [`status`] its summary.
-//! - [`EtcdLog`] finds writes that a database of etcd lacks.
+//! - [`EtcdLog`] and the other `etcd_` files read the rest of a data directory of etcd.
 
 mod auth;
 mod buckets;
 mod content;
 mod etcd_cluster;
+mod etcd_database;
 mod etcd_log;
+mod etcd_request;
 mod export;
 mod hash;
 mod members;
@@ -23,10 +25,14 @@ mod stream;
 mod tests;
 
 pub use content::Content;
+pub(crate) use etcd_cluster::{EtcdCluster, RaftSnapshot};
+pub(crate) use etcd_database::EtcdDatabase;
+pub(crate) use etcd_log::EtcdEntry;
 pub use etcd_log::EtcdLog;
+pub(crate) use etcd_request::{EtcdRequest, RequestHeader};
 pub use export::Origin;
 pub use hash::Data;
-pub(crate) use members::json_of;
+pub(crate) use members::{json_of, parse_list};
 pub use revision::DEFAULT_BUMP;
 pub use status::{Status, status};
 pub use stream::{SnapshotStream, StreamStep};

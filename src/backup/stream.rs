@@ -43,7 +43,15 @@ pub enum StreamStep {
 impl SnapshotStream {
     /// Measures the file of `view`, which walks all records.
     pub fn new(view: View, origin: &Origin) -> SnapshotStream {
-        let export = Export::new(view, origin);
+        SnapshotStream::of(Export::new(view, origin))
+    }
+
+    /// The same for a file that older versions of etcd restore, too.
+    pub(crate) fn portable(view: View, origin: &Origin) -> SnapshotStream {
+        SnapshotStream::of(Export::new(view, origin).portable())
+    }
+
+    fn of(export: Export) -> SnapshotStream {
         let (mut measured, mut measuring) = (export.clone(), Writer::measuring());
         while measured.step(&mut measuring) {}
         let layout = measuring.finish();

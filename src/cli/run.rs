@@ -10,6 +10,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use super::command_line::{Printed, read_command_line};
 use super::notify::Notifier;
 use super::supervise::supervise;
+use super::util::UtilHost;
 use super::{logging, util};
 use crate::embed::{Config, Exit, Member};
 use crate::os::{OsHost, flush_outputs, print_error, set_trace_file};
@@ -20,11 +21,10 @@ pub fn main() -> ExitCode {
     // Invalid UTF-8 is replaced, so that the error for it can be printed.
     let text = |raw: std::ffi::OsString| raw.to_string_lossy().into_owned();
     let arguments: Vec<String> = std::env::args_os().skip(1).map(text).collect();
-    let variables = std::env::vars_os().map(|(name, value)| (text(name), text(value)));
     if let Some(("util", rest)) = arguments.split_first().map(|(first, rest)| (first.as_str(), rest)) {
         return util::run(rest);
     }
-    let code = match read_command_line(OsHost, arguments, variables.collect()).map(start) {
+    let code = match read_command_line(OsHost, arguments, OsHost.variables()).map(start) {
         Ok(Ok(())) => ExitCode::SUCCESS,
         Ok(Err(error)) => {
             print_error(&format!("etched: {error}"));

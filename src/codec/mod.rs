@@ -22,6 +22,7 @@ pub mod peer;
 mod retry;
 pub mod row;
 pub mod snapshot;
+pub(crate) mod takeover;
 mod wire_types;
 
 pub use command::envelope;

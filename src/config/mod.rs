@@ -11,6 +11,7 @@ pub mod log;
 pub mod member_list;
 pub mod options;
 pub mod spans;
+pub mod takeover;
 pub mod tls;
 pub mod urls;
 pub mod values;

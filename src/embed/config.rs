@@ -3,6 +3,7 @@
 use super::{Error, Host};
 use crate::config::discovery::Discovery;
 use crate::config::options::{self, Options};
+use crate::config::takeover::{self, TakeoverMode};
 use crate::config::values::{FlagValues, Problems};
 use crate::config::{arguments, config_file, member_list, spans, urls};
 use crate::jwt::Jwt;
@@ -21,6 +22,7 @@ pub struct Config<H = OsHost> {
     /// The members that the flags name, even if the data directory overrules them.
     pub(super) intended: Vec<InitialMember>,
     pub(super) spans: Option<SpanSettings>,
+    pub(super) takeover: TakeoverMode,
 }
 
 impl Config {
@@ -48,6 +50,7 @@ impl<H: Host> Config<H> {
             host,
             intended: member_list::intended(values),
             spans,
+            takeover: takeover::mode(values),
         })
     }
 

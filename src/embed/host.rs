@@ -1,11 +1,12 @@
 //! What differs between the places in which a member runs.
 
-use std::future::Future;
+use std::future::{Future, ready};
 use std::io;
 use std::path::Path;
 
 use futures_util::future::BoxFuture;
 
+use super::Takeover;
 use crate::config::options::Options;
 use crate::runtime::{Disk, DiskOf, Machine, Runtime, Task};
 use crate::tls::SecureListener;
@@ -28,6 +29,15 @@ pub trait Host: Machine {
 
     /// Takes the directories of `--data-dir` and `--wal-dir`. Errors: one line with the remedy.
     fn claim(&self, options: &Options) -> impl Future<Output = Result<Self::Directory, String>> + Send;
+
+    /// Turns a directory of etcd into one of Etched. By default [`Host::claim`] never returns one.
+    fn take_over(
+        &self,
+        _directory: &mut Self::Directory,
+        _start: Takeover<'_, Self::Runtime>,
+    ) -> impl Future<Output = Result<(), String>> + Send {
+        ready(Ok(()))
+    }
 
     /// Runs a member's `program`, and calls `report` with its result or with the reason of a [`Runtime::crash`]. By
     /// default it is a task of the caller's process, which a crash ends as a whole.

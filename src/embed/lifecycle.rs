@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use super::listeners::Listeners;
-use super::{Config, DataDirectory, Error, Exit, Host, advertised};
+use super::{Config, DataDirectory, Error, Exit, Host, Takeover, advertised, takeover};
 use crate::node::{EndReason, Node, NodeConfig, Preflight, Verdict};
 use crate::runtime::channel::watch;
-use crate::runtime::{Either, Runtime, select};
+use crate::runtime::{Either, Listener, Runtime, select};
 use crate::tls::report_expiry_in_use;
 
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -20,6 +20,8 @@ pub const GIT_SHA: &str = match option_env!("ETCHED_GIT_SHA") {
 #[derive(Clone, Debug)]
 pub(super) enum Phase {
     Opening,
+    /// It waits for the takeover from etcd, and passes clients at these addresses on.
+    Forwarding(Vec<String>),
     /// It takes part in consensus, and waits for its cluster.
     Joining,
     /// It serves clients on these addresses.
@@ -88,7 +90,11 @@ pub(super) async fn run<H: Host>(
     let mut listeners = Listeners::bind(host, options, spans.as_ref(), control.node.subscribe())
         .await
         .map_err(Error::Start)?;
-    let opened = select(open(&mut config, &mut directory), control.stop_requested()).await;
+    let opening = async {
+        take_over(&config, &mut directory, &mut listeners, &control).await?;
+        open(&mut config, &mut directory).await
+    };
+    let opened = select(opening, control.stop_requested()).await;
     let Either::First(opened) = opened else {
         // As after a crash: the member may have told others of its files already.
         directory.keep();
@@ -116,6 +122,26 @@ pub(super) async fn run<H: Host>(
     end
 }
 
+/// Takes the data directory over if it is etcd's.
+async fn take_over<H: Host>(
+    Config { options, host, intended, takeover: mode, .. }: &Config<H>,
+    directory: &mut H::Directory,
+    listeners: &mut Listeners<H>,
+    control: &Control<H::Runtime>,
+) -> Result<(), String> {
+    let addresses: Vec<String> = listeners.waiting.iter().map(Listener::local_address).collect();
+    let on_forwarding = || {
+        if matches!(*control.phase.borrow(), Phase::Opening) {
+            control.enter(Phase::Forwarding(addresses.clone()));
+        }
+    };
+    let Listeners { waiting, limits, early_pages: pages, .. } = listeners;
+    let (max_connections, mode, on_forwarding) = (limits.max_connections, *mode, &on_forwarding);
+    let start =
+        Takeover { options, intended, mode, listeners: waiting, max_connections, pages, on_forwarding };
+    host.take_over(directory, start).await
+}
+
 /// Opens the member once nothing speaks against it. `None` if it has to start again with an emptied directory.
 async fn open<H: Host>(
     Config { options, host, intended, .. }: &mut Config<H>,
@@ -141,8 +167,11 @@ async fn open<H: Host>(
         tracing::warn!("--unsafe-no-fsync is set: a machine failure loses acknowledged writes");
     }
     let config = NodeConfig { backup: backup.or(options.node.backup.take()), ..options.node.clone() };
-    let opened = Node::open(config, host.net(), directory.arrange()?).await;
-    opened.inspect(|_| directory.keep()).map(Some).map_err(|error| error.to_string())
+    let disk = directory.arrange()?;
+    let node = Node::open(config, host.net(), disk.clone()).await.map_err(|error| error.to_string())?;
+    directory.keep();
+    takeover::announce(&node, &disk).await;
+    Ok(Some(node))
 }
 
 /// Serves clients until the member has to stop. As in etcd, that begins once it has joined its cluster.

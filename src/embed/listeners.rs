@@ -4,9 +4,10 @@ use super::host::{Host, Workers};
 use crate::config::options::Options;
 use crate::config::{tls, urls};
 use crate::node::Node;
+use crate::pages::Pages;
 use crate::runtime::channel::watch;
 use crate::runtime::{Listener, Runtime, Task};
-use crate::server::{ServerOptions, SpanSettings, Spans, serve_monitoring, serve_traced};
+use crate::server::{ServerOptions, SpanSettings, Spans, serve_monitoring_with, serve_traced};
 use crate::tls::{SecureListener, SecureNet, TlsSettings};
 
 /// Bounds of the number of open files that client connections leave to the member. A quarter of the limit is
@@ -19,10 +20,12 @@ const MAX_MONITORING_CONNECTIONS: usize = 32;
 /// The bound ports of a member.
 pub(super) struct Listeners<H: Host> {
     /// Ports for clients that are not served yet. Their connections wait.
-    waiting: Vec<SecureListener<H::Runtime>>,
+    pub waiting: Vec<SecureListener<H::Runtime>>,
     /// The networks of all ports.
     pub nets: Vec<SecureNet<H::Runtime>>,
-    limits: ServerOptions,
+    pub limits: ServerOptions,
+    /// What the ports for metrics serve before the member is open.
+    pub early_pages: watch::Sender<Option<Pages>>,
     spans: Option<Spans>,
     servers: Vec<Task<()>>,
     workers: H::Workers,
@@ -53,14 +56,19 @@ impl<H: Host> Listeners<H> {
         let share = max_client_connections(host)?.div_ceil(waiting.len().max(1) * workers.servers());
         let max_connections = share.min(options.server.max_connections);
         let limits = ServerOptions { max_connections, ..options.server.clone() };
+        let early_pages = watch::channel(None).0;
         let serve_metrics = |listener: SecureListener<H::Runtime>| {
             tracing::info!(address = listener.local_address(), "serving metrics");
             let limits = ServerOptions { max_connections: MAX_MONITORING_CONNECTIONS, ..limits.clone() };
-            H::Runtime::spawn("monitoring", serve_monitoring(node.clone(), listener, limits))
+            H::Runtime::spawn(
+                "monitoring",
+                serve_monitoring_with(node.clone(), early_pages.subscribe(), listener, limits),
+            )
         };
         let servers = metrics.into_iter().map(serve_metrics).collect();
         let spans = spans.map(|settings| Spans::start(host, settings)).transpose()?.flatten();
-        Ok(Listeners { waiting, spans, nets: vec![for_clients, for_metrics], limits, servers, workers })
+        let nets = vec![for_clients, for_metrics];
+        Ok(Listeners { waiting, spans, nets, limits, early_pages, servers, workers })
     }
 
     /// Begins to serve clients. Returns the addresses of their ports.

@@ -31,10 +31,11 @@ impl<R: Runtime> Member<R> {
     }
 
     /// Waits until the member has joined its cluster and serves clients, which takes a quorum. Returns the addresses of
-    /// `--listen-client-urls` as `ip:port`, with the real port in place of 0.
+    /// `--listen-client-urls` as `ip:port`, with the real port in place of 0. During a takeover from etcd, a member that
+    /// forwards its clients is ready, too.
     pub async fn ready(&self) -> Result<Vec<String>, Error> {
         self.reached(|phase| match phase {
-            Phase::Serving(addresses) => Some(Ok(addresses.clone())),
+            Phase::Forwarding(addresses) | Phase::Serving(addresses) => Some(Ok(addresses.clone())),
             Phase::Ended(end) => Some(end.clone().and_then(|exit| Err(Error::Ended(exit)))),
             Phase::Opening | Phase::Joining | Phase::Stopping(_) => None,
         })
@@ -45,7 +46,7 @@ impl<R: Runtime> Member<R> {
     /// The data directory stays locked as long as the node is held.
     pub async fn node(&self) -> Option<Node<R>> {
         self.reached(|phase| match phase {
-            Phase::Opening => None,
+            Phase::Opening | Phase::Forwarding(_) => None,
             Phase::Joining | Phase::Serving(_) | Phase::Stopping(_) => Some(self.0.node.borrow().clone()),
             Phase::Ended(_) => Some(None),
         })
@@ -68,7 +69,7 @@ impl<R: Runtime> Member<R> {
     pub async fn stopping(&self) -> Result<Exit, Error> {
         self.reached(|phase| match phase {
             Phase::Stopping(end) | Phase::Ended(end) => Some(end.clone()),
-            Phase::Opening | Phase::Joining | Phase::Serving(_) => None,
+            Phase::Opening | Phase::Forwarding(_) | Phase::Joining | Phase::Serving(_) => None,
         })
         .await
     }

@@ -10,6 +10,7 @@ mod lifecycle;
 mod listeners;
 mod member;
 mod os_host;
+pub(crate) mod takeover;
 
 pub use crate::os::OsHost;
 pub use config::Config;
@@ -18,3 +19,4 @@ pub use end::{Error, Exit};
 pub use host::{DataDirectory, Host, PlainDirectory, Workers};
 pub(crate) use lifecycle::{GIT_SHA, VERSION};
 pub use member::Member;
+pub use takeover::Takeover;

@@ -6,6 +6,7 @@ use std::path::Path;
 
 use futures_util::future::BoxFuture;
 
+use super::Takeover;
 use super::directories::{self, Claim};
 use super::host::{Host, Workers};
 use crate::config::options::Options;
@@ -27,6 +28,14 @@ impl Host for OsHost {
 
     async fn claim(&self, options: &Options) -> Result<Self::Directory, String> {
         Claim::take(self, options).await
+    }
+
+    async fn take_over(
+        &self,
+        directory: &mut Self::Directory,
+        start: Takeover<'_, Self::Runtime>,
+    ) -> Result<(), String> {
+        directory.take_over(start).await
     }
 
     fn launch<T: Send + 'static>(

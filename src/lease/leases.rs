@@ -184,6 +184,17 @@ impl Leases {
         Ok(())
     }
 
+    /// Gives a lease its whole TTL and `extra_ms`. Returns the lease as it was stored before and is stored now.
+    pub(crate) fn restart(&mut self, id: LeaseId, extra_ms: u64) -> Option<(LeaseRecord, LeaseRecord)> {
+        let lease = self.by_id.get_mut(&id)?;
+        let (old, deadline) = (lease.record(id), lease.deadline_from(self.clock + extra_ms));
+        self.pending.remove(&id);
+        self.queue.remove(&(lease.queued_at, id));
+        self.queue.insert((deadline, id));
+        (lease.deadline, lease.queued_at) = (NonZeroU64::new(deadline), deadline);
+        Some((old, lease.record(id)))
+    }
+
     /// Takes the pending leases, by id. The caller must start each with [`Leases::renew`].
     pub fn take_pending(&mut self) -> Vec<LeaseId> {
         std::mem::take(&mut self.pending).into_iter().collect()
@@ -203,8 +214,8 @@ impl Leases {
             sometimes!("a keep-alive arrives after the end of a lease that waits for its expiry");
             return None;
         }
-        let deadline = lease.deadline_from(clock);
-        debug_assert!(old.deadline <= Some(deadline), "deadlines do not decrease");
+        // After a takeover from etcd a deadline is more than a TTL away.
+        let deadline = lease.deadline_from(clock).max(old.deadline.unwrap_or(0));
         lease.deadline = NonZeroU64::new(deadline);
         if old.deadline.is_none() {
             lease.queued_at = deadline;

@@ -40,6 +40,12 @@ pub fn restored_cluster_id(member_ids: &[u64], digest: StateDigest) -> u64 {
     first_eight(&hash.finalize())
 }
 
+/// Two ids that stand among the removed members of a cluster which has taken over the etcd cluster `cluster_id`. In that
+/// place the id reaches every member through checkpoints and snapshots of any release, and ends with the cluster.
+pub(crate) fn etcd_cluster_mark(cluster_id: u64) -> [u64; 2] {
+    [cluster_id, member_id(&[], &format!("etcd cluster {cluster_id:x}"))]
+}
+
 fn first_eight(hash: &[u8]) -> u64 {
     hash.iter().take(8).fold(0, |id, byte| id << 8 | u64::from(*byte))
 }

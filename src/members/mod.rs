@@ -58,6 +58,11 @@ impl Members {
         self.removed.iter().copied()
     }
 
+    /// The id of the etcd cluster that this one has taken over. See [`id::etcd_cluster_mark`].
+    pub(crate) fn etcd_cluster_id(&self) -> Option<u64> {
+        self.removed().find(|found| id::etcd_cluster_mark(*found).iter().all(|id| self.is_removed(*id)))
+    }
+
     /// Whether the change is possible. Errors: MemberNotFound, MemberExists, PeerUrlExists, MemberNotLearner.
     pub fn check(&self, change: &MemberChange) -> Result<(), Error> {
         let is_used = |urls: &[String], id: u64| {

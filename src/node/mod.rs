@@ -43,9 +43,10 @@ mod watch;
 
 pub(crate) use advice::shell_word;
 pub use auth::Password;
+pub(crate) use auth::hash_password;
 pub use auto_compaction::AutoCompaction;
-pub(crate) use backup::has_seen_backup;
 pub use backup::{Restored, SnapshotStream, StreamStep, Survivor, restore};
+pub(crate) use backup::{has_seen_backup, takeover};
 pub use concurrency::{ElectionObserver, LeaderKey, QueueKey};
 pub use config::{InitialMember, NodeConfig};
 pub use integrity::DIVERGED;
@@ -53,6 +54,7 @@ pub use lease::{KeepAliveResponse, KeepAliveSession};
 pub(crate) use members::identity::discard as discard_member;
 pub use members::{EndReason, Versions};
 pub use metrics::Metrics;
+pub(crate) use open::{listen as listen_for_peers, peer_net};
 pub use open_error::OpenError;
 pub(crate) use preflight::{Preflight, Verdict};
 pub use read::range_scan::{MeasuredRange, RangeScan};
@@ -92,7 +94,12 @@ impl<R: Runtime> Clone for Node<R> {
 
 struct Inner<R: Runtime> {
     config: NodeConfig,
+    /// The id by which the members know their cluster.
     cluster_id: u64,
+    /// The id of the etcd cluster that this one has taken over. Clients see it instead.
+    etcd_cluster_id: OnceLock<u64>,
+    /// The outcome of that takeover, for members that still have to be replaced.
+    takeover_page: OnceLock<String>,
     member_id: u64,
     /// Random id of the data directory.
     directory: u64,
@@ -125,9 +132,23 @@ struct Inner<R: Runtime> {
 }
 
 impl<R: Runtime> Node<R> {
-    /// The cluster's id.
+    /// The cluster's id, as clients see it.
     pub fn cluster_id(&self) -> u64 {
-        self.inner.cluster_id
+        self.inner.etcd_cluster_id.get().copied().unwrap_or(self.inner.cluster_id)
+    }
+
+    /// Looks for etcd's id in the state. A member that joins has no state at first.
+    fn note_etcd_cluster_id(&self) {
+        if let Some(id) = self.view().etcd_cluster_id() {
+            let _ = self.inner.etcd_cluster_id.set(id);
+        }
+    }
+
+    /// Serves `page` at `/takeover` of the peer port, if it is about the cluster that the members know as `cluster_id`.
+    pub(crate) fn serve_takeover(&self, cluster_id: u64, page: String) {
+        if cluster_id == self.inner.cluster_id {
+            let _ = self.inner.takeover_page.set(page);
+        }
     }
 
     /// The member's id.
@@ -170,7 +191,7 @@ impl<R: Runtime> Node<R> {
         mutant!(HeaderNamesLeader => return mutants::header_of_leader(self, revision));
         mutant!(HeaderTermBehind => return mutants::header_of_old_term(self, revision));
         Header {
-            cluster_id: self.inner.cluster_id,
+            cluster_id: self.cluster_id(),
             member_id: self.inner.member_id,
             revision,
             raft_term: self.inner.consensus.leadership().term(),

@@ -60,6 +60,8 @@ impl<R: Runtime> Node<R> {
             user_name: None,
             inner: Arc::new(Inner {
                 cluster_id: identity.cluster_id,
+                etcd_cluster_id: Default::default(),
+                takeover_page: Default::default(),
                 member_id: identity.member_id,
                 directory: identity.directory,
                 published: sink.published.clone(),
@@ -95,6 +97,7 @@ fn slow_requests(config: &NodeConfig) -> SlowLog {
 
 /// Starts the tasks that end when the node stops.
 fn start_tasks<R: Runtime>(node: &Node<R>) {
+    node.note_etcd_cluster_id();
     members::background::start(node);
     node.inner.logins.follow_keys();
     R::spawn("auto compaction", auto_compaction::run(node.clone())).detach();
@@ -178,11 +181,11 @@ fn consensus_config<R: Runtime>(
 }
 
 /// The network between members.
-pub(super) fn peer_net<R: Runtime>(config: &NodeConfig, net: R::Net) -> Result<SecureNet<R>, OpenError> {
+pub(crate) fn peer_net<R: Runtime>(config: &NodeConfig, net: R::Net) -> Result<SecureNet<R>, OpenError> {
     SecureNet::new(net, config.peer_tls.clone()).map_err(|error| OpenError::Config(error.to_string()))
 }
 
-pub(super) async fn listen<R: Runtime>(
+pub(crate) async fn listen<R: Runtime>(
     config: &NodeConfig,
     net: &SecureNet<R>,
 ) -> Result<Vec<SecureListener<R>>, OpenError> {

@@ -51,6 +51,7 @@ impl<R: Runtime> NodeRequestHandler for PeerRequests<R> {
                 Some(format!("[{}]\n", members.join(",")))
             }
             "/version" => Some(node.versions().json()),
+            "/takeover" => node.inner.takeover_page.get().cloned(),
             _ => None,
         }
     }

@@ -101,6 +101,10 @@ impl FileSystem for OsHost {
         OpenOptions::new().read(true).open(path)?.sync_all()
     }
 
+    fn sync_file(&self, path: &Path) -> io::Result<()> {
+        self.sync_folder(path)
+    }
+
     fn lock(&self, path: &Path) -> io::Result<Option<PathLock>> {
         PathLock::take(path)
     }

@@ -71,6 +71,8 @@ pub trait FileSystem: Machine {
     fn remove_folder(&self, path: &Path) -> io::Result<()>;
     /// Makes the names in a folder durable.
     fn sync_folder(&self, path: &Path) -> io::Result<()>;
+    /// Makes the content of a file durable, whoever has written it.
+    fn sync_file(&self, path: &Path) -> io::Result<()>;
     /// Locks an existing file or folder. `None` if somebody else holds its lock.
     fn lock(&self, path: &Path) -> io::Result<Option<Self::Lock>>;
     /// Whether somebody holds the lock of `path`. A missing file is not locked.

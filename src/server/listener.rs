@@ -13,6 +13,7 @@ use super::router::Router;
 use super::services::monitoring::Monitoring;
 use super::spans::Spans;
 use crate::node::Node;
+use crate::pages::Pages;
 use crate::runtime::channel::{oneshot, watch};
 use crate::runtime::connections::{Connections, Usage};
 use crate::runtime::{ConnectionErrors, Either, Listener, Runtime, Stream, select, timeout};
@@ -45,7 +46,17 @@ pub async fn serve_monitoring<R: Runtime, L: Listener>(
     listener: L,
     options: ServerOptions,
 ) {
-    let handler = Monitoring(node.clone());
+    serve_monitoring_with(node, watch::channel(None).1, listener, options).await;
+}
+
+/// Like [`serve_monitoring`], but with the `early` pages as long as there are any.
+pub(crate) async fn serve_monitoring_with<R: Runtime, L: Listener>(
+    node: watch::Receiver<Option<Node<R>>>,
+    early: watch::Receiver<Option<Pages>>,
+    listener: L,
+    options: ServerOptions,
+) {
+    let handler = Monitoring(node.clone(), early);
     let number = || node.borrow().as_ref().map_or(0, Node::number_connection);
     let opened = handler.clone().node();
     let stopping = async {

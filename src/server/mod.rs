@@ -37,8 +37,8 @@ pub use self::http::authority::Rewriter as AuthorityRewriter;
 /// hyper's I/O traits for a stream, for the simulator's HTTP clients.
 #[cfg(mutants)]
 pub use self::http::hyper_adapter::HyperIo as HyperStream;
-pub(crate) use listener::serve_traced;
 pub use listener::{serve, serve_monitoring};
+pub(crate) use listener::{serve_monitoring_with, serve_traced};
 pub(crate) use spans::{SpanSettings, Spans};
 
 /// Limits of client connections.

@@ -54,6 +54,15 @@ impl State {
         new.ttl
     }
 
+    /// Gives all leases of an imported state their whole TTL and `extra_ms`.
+    pub(crate) fn restart_leases(&mut self, extra_ms: u64) {
+        let ids: Vec<LeaseId> = self.leases.iter().map(|(id, _)| id).collect();
+        for (old, new) in ids.into_iter().filter_map(|id| self.leases.restart(id, extra_ms)) {
+            self.accumulators.remove(digest::lease(&old));
+            self.accumulators.add(digest::lease(&new));
+        }
+    }
+
     /// Expires due leases within the limits of one tick.
     pub(super) fn expire(&mut self, events: &mut Vec<Event>) -> Vec<LeaseId> {
         let mut expired = Vec::new();

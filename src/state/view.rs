@@ -58,6 +58,11 @@ impl View {
         self.0.members.iter().cloned().collect()
     }
 
+    /// The id of the etcd cluster that this one has taken over.
+    pub(crate) fn etcd_cluster_id(&self) -> Option<u64> {
+        self.0.members.etcd_cluster_id()
+    }
+
     /// The leases.
     pub fn leases(&self) -> &Leases {
         self.0.leases()

@@ -55,6 +55,11 @@ impl<R: Runtime> SecureNet<R> {
         SecureStream::connect(stream, self.endpoint.clone(), server_name(url)).await
     }
 
+    /// Dials `address`, but expects the certificate of the server at `meant`.
+    pub(crate) async fn dial_instead(&self, address: &str, meant: &str) -> io::Result<SecureStream<R>> {
+        self.secure(self.net.dial(&Url::of_address(address).socket()).await?, Url::of_address(meant)).await
+    }
+
     /// The configuration for a library that dials by itself.
     pub(crate) fn client_config_for_any_host(&self) -> Result<rustls::ClientConfig, TlsError> {
         let (endpoint, signatures) = (self.endpoint.clone(), self.endpoint.signature_verifier());
@@ -118,6 +123,16 @@ impl<R: Runtime> SecureListener<R> {
     /// Whether it accepts encrypted connections.
     pub(crate) fn is_encrypted(&self) -> bool {
         self.encrypted.is_some()
+    }
+
+    /// Whether it accepts plain connections.
+    pub(crate) fn is_plain(&self) -> bool {
+        self.is_plain
+    }
+
+    /// Waits for the next connection, and leaves any handshake to the caller.
+    pub(crate) async fn accept_unopened(&mut self) -> io::Result<<R::Net as Net>::Stream> {
+        self.listener.accept().await
     }
 
     /// Replaces the socket by listeners that share its connections.

@@ -3,7 +3,7 @@
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
-use etched::runtime::{Disk, FileKind, FileStatus, FileSystem, Machine, OpenMode, WallTime};
+use etched::runtime::{BlockFile, Disk, FileKind, FileStatus, FileSystem, Machine, OpenMode, WallTime};
 
 use super::host::{SimHost, locate};
 use crate::world::{Inode, Kind, SimAppender, SimDisk, SimLock, Tree};
@@ -139,6 +139,10 @@ impl FileSystem for SimHost {
             return Err(ErrorKind::PermissionDenied.into());
         }
         self.mounted(path).and_then(|(disk, inside)| disk.sync_folder(inside))
+    }
+
+    fn sync_file(&self, path: &Path) -> io::Result<()> {
+        self.mounted(path).and_then(|(disk, inside)| disk.block_file(inside, OpenMode::Write))?.sync()
     }
 
     fn lock(&self, path: &Path) -> io::Result<Option<SimLock>> {

@@ -4,7 +4,7 @@ use std::io;
 use std::path::Path;
 
 use etched::cli::{Options, UtilHost};
-use etched::embed::{self, Claim, Host};
+use etched::embed::{self, Claim, Host, Takeover};
 use etched::runtime::{Disk, Machine, Runtime};
 
 use super::ClusterShape;
@@ -85,6 +85,14 @@ impl Host for SimHost {
 
     async fn claim(&self, options: &Options) -> Result<Self::Directory, String> {
         Claim::take(self, options).await
+    }
+
+    async fn take_over(
+        &self,
+        directory: &mut Self::Directory,
+        start: Takeover<'_, Self::Runtime>,
+    ) -> Result<(), String> {
+        directory.take_over(start).await
     }
 }
 

@@ -1,9 +1,8 @@
 //! "Move from etcd": `etched util migrate`. No etcd runs here, so its directory is a snapshot as the database, and a log
-//! that is written below in etcd's format.
-
-use prost::encoding::{bytes, uint64};
+//! in etcd's format.
 
 use super::console::SPACE;
+use super::etcd_log::{CHECKSUM, ENTRY, Log, METADATA, SNAPSHOT, STATE, message, numbers};
 use super::new_directory::{DEFAULT_BUMP, NEW, Restore, Saved};
 use super::operator::Operator;
 use crate::check::Checked;
@@ -12,37 +11,14 @@ use crate::cluster::flags::initial_cluster;
 use crate::world::{Files, NodeId};
 
 const LOG: &str = "etcd/member/wal/0000000000000000-0000000000000000.wal";
-/// Fields of etcd's `InternalRaftRequest`: those that change keys, leases, users or roles, and some that do not.
-const WRITES: [u32; 12] = [4, 5, 6, 7, 8, 9, 1000, 1011, 1100, 1105, 1200, 1204];
+/// Fields of etcd's `InternalRaftRequest`: a put, some that change nothing, and one that no release has.
+const PUT: u32 = 4;
 const OTHERS: [u32; 5] = [3, 10, 11, 1012, 1300];
+const UNKNOWN: u32 = 12;
 
-/// A protobuf message with these numbers and one field of bytes.
-fn message(numbers: &[(u32, u64)], (field, data): (u32, Vec<u8>)) -> Vec<u8> {
-    let mut encoded = Vec::new();
-    numbers.iter().for_each(|(field, number)| uint64::encode(*field, number, &mut encoded));
-    bytes::encode(field, &data, &mut encoded);
-    encoded
-}
-
-#[derive(Clone, Default)]
-struct Log {
-    file: Vec<u8>,
-    checksum: u32,
-}
-
-impl Log {
-    fn record(&mut self, kind: u64, data: Vec<u8>) {
-        self.checksum = crc32c::crc32c_append(self.checksum, &data);
-        let record = message(&[(1, kind), (2, self.checksum.into())], (3, data));
-        let padding = record.len().next_multiple_of(8) - record.len();
-        let mark = if padding > 0 { (0x80 | padding as u64) << 56 } else { 0 };
-        self.file
-            .extend([&(record.len() as u64 | mark).to_le_bytes()[..], &record, &vec![0; padding]].concat());
-    }
-
-    fn request(&mut self, term: u64, index: u64, field: u32) {
-        self.record(2, message(&[(2, term), (3, index)], (4, message(&[(1, 77)], (field, vec![0; 8])))));
-    }
+fn request(log: &mut Log, term: u64, index: u64, field: u32) {
+    let body = if field == PUT { message(&[], (1, b"key".to_vec())) } else { Vec::new() };
+    log.record(ENTRY, message(&[(2, term), (3, index)], (4, message(&[], (field, body)))));
 }
 
 impl Operator {
@@ -56,8 +32,8 @@ impl Operator {
         let (applied, (mut log, mut files)) = (file.consistent_index(), self.etcd_directory(node));
         files.insert("etcd/member/snap/db".to_owned(), snapshot[..snapshot.len() - 32].to_vec());
         // Two writes that were never committed, and that the next leader replaces.
-        [applied, applied + 1, applied + 9].into_iter().for_each(|index| log.request(2, index, WRITES[0]));
-        (applied + 1..).zip(OTHERS).for_each(|(index, field)| log.request(3, index, field));
+        [applied, applied + 1, applied + 9].into_iter().for_each(|index| request(&mut log, 2, index, PUT));
+        (applied + 1..).zip(OTHERS).for_each(|(index, field)| request(&mut log, 3, index, field));
         let with = |log: &[u8]| {
             files.clone().into_iter().chain([(LOG.to_owned(), [log, &[0; 64]].concat())]).collect::<Files>()
         };
@@ -89,12 +65,23 @@ impl Operator {
         }
         self.refuse("a missing log", &command, &files).await?;
         let mut damaged = log.file.clone();
-        damaged[log.file.len() - 8] ^= 1;
+        // In the record of the log's owner.
+        damaged[40] ^= 1;
         self.refuse("a damaged log", &command, &with(&damaged)).await?;
-        for _ in 0..3 {
-            log.request(4, applied + 1, self.pick(&WRITES));
-            self.refuse("a write that is in etcd's log alone", &command, &with(&log.file)).await?;
-        }
+        request(&mut log, 4, applied + 1, UNKNOWN);
+        self.refuse("a request of an unknown type", &command, &with(&log.file)).await?;
+        request(&mut log, 4, applied + 2, PUT);
+        self.refuse(
+            "a gap in the log",
+            &command,
+            &with(&{
+                let mut log = log.clone();
+                request(&mut log, 5, applied + 1, PUT);
+                request(&mut log, 5, applied + 3, PUT);
+                log.file
+            }),
+        )
+        .await?;
         let lossy = Restore {
             command: command + " --ignore-log",
             inputs: with(&log.file),
@@ -108,16 +95,17 @@ impl Operator {
     fn etcd_directory(&mut self, owner: NodeId) -> (Log, Files) {
         let (mut log, mut files) =
             (Log { file: Vec::new(), checksum: self.random.word() as u32 }, Files::new());
-        log.record(4, Vec::new());
-        let mut metadata = Vec::new();
-        uint64::encode(1, &self.member_id(owner), &mut metadata);
-        log.record(1, metadata);
+        log.record(CHECKSUM, Vec::new());
+        log.record(METADATA, numbers(&[(1, self.member_id(owner))]));
+        log.record(SNAPSHOT, Vec::new());
+        log.record(STATE, numbers(&[(1, 1), (3, 1)]));
         let members: Vec<_> =
             self.cluster.members.iter().map(|it| (self.member_id(*it), self.peer_url(*it))).collect();
         let voters = message(&members.iter().map(|(id, _)| (1, *id)).collect::<Vec<_>>(), (2, Vec::new()));
         match self.random.below(3) {
-            0 => log.record(5, message(&[(1, 1), (2, 1)], (3, voters))),
+            0 => log.record(SNAPSHOT, message(&[(1, 1), (2, 1)], (3, voters))),
             1 => {
+                log.record(SNAPSHOT, numbers(&[(1, 1), (2, 1)]));
                 let file = [1, 2, 2].into_iter().fold(voters, |inner, field| message(&[], (field, inner)));
                 files.insert("etcd/member/snap/0000000000000001-0000000000000001.snap".to_owned(), file);
             }
@@ -128,7 +116,7 @@ impl Operator {
                 for (index, (term, kind, (id, url))) in (1..).zip(changes) {
                     let member = format!(r#"{{"id":{id},"peerURLs":["{url}"]}}"#).into_bytes();
                     let change = message(&[(2, kind), (3, *id)], (4, member));
-                    log.record(2, message(&[(1, 1), (2, term), (3, index)], (4, change)));
+                    log.record(ENTRY, message(&[(1, 1), (2, term), (3, index)], (4, change)));
                 }
             }
         }

@@ -10,6 +10,7 @@ mod backup;
 mod console;
 mod damaged_log;
 mod dumps;
+mod etcd_log;
 mod format_1;
 mod from_etcd;
 mod handover;
@@ -17,6 +18,7 @@ mod new_directory;
 mod operator;
 mod quorum_loss;
 mod snapshot;
+mod takeover;
 mod wrong_starts;
 
 use std::collections::BTreeMap;
@@ -79,6 +81,7 @@ impl Remains {
             Runbook::Recover => operator.recover(self).await?,
             Runbook::ForceNewCluster => operator.force_new_cluster(self).await?,
             Runbook::StartEmpty => Handover::empty(self),
+            Runbook::TakeOverEtcd => operator.take_over_etcd().await.map(|()| None)?,
             Runbook::UpgradeFormat1 => operator.upgrade_format_1().await.map(|()| None)?,
         };
         operator.check_panics().map(|()| handover)

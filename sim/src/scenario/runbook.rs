@@ -19,4 +19,6 @@ pub enum Runbook {
     /// A rehearsal with recorded directories of the first release. The run ends with it.
     #[serde(rename = "upgrade_format_1")]
     UpgradeFormat1,
+    /// A takeover from a model of etcd. The run ends with it.
+    TakeOverEtcd,
 }

@@ -4,19 +4,22 @@
 //! change nothing. Damage is reported in a line of kind `damage` and by exit code 1. `etched util recover DIR` removes
 //! the damaged end of a log, or begins a new cluster with what the members of an old one have left. `etched util
 //! snapshot` and `etched util migrate` take the data of etcd, `etched util backup` that of a continuous backup.
+//! `etched util preflight` and `etched util export` come before and after a takeover from etcd.
 
 mod backup;
 mod checkpoint;
+mod export;
 mod flags;
 mod host;
-mod input_file;
 mod log;
 mod migrate;
 mod migrated_members;
 mod new_directory;
+mod preflight;
 mod recover;
 mod restore;
 mod status;
+mod survivors;
 #[cfg(test)]
 mod tests;
 mod to_json;
@@ -33,7 +36,8 @@ pub use host::UtilHost;
 
 const USAGE: &str = "usage: etched util snapshot status FILE, etched util snapshot restore FILE --data-dir=DIR, \
     etched util backup status URL, etched util backup restore URL --at=REVISION|TIME --data-dir=DIR, \
-    etched util migrate ETCD_DATA_DIR --data-dir=DIR, etched util recover DIR..., etched util log dump DIR, or \
+    etched util migrate ETCD_DATA_DIR --data-dir=DIR, etched util preflight ETCD_FLAGS..., \
+    etched util export DIR... --output=FILE, etched util recover DIR..., etched util log dump DIR, or \
     etched util checkpoint dump DIR";
 
 /// Why a command ended early.
@@ -100,6 +104,12 @@ pub async fn run_util<H: UtilHost, W: Write>(host: &H, arguments: &[&str], out: 
             lines.print(backup::run_restore(host, rest).await)
         }
         ["migrate", rest @ ..] => lines.print(migrate::run(host, rest).await),
+        ["preflight", rest @ ..] => {
+            let report = preflight::run(host, rest).await;
+            lines.damaged = report.is_refused;
+            lines.print(Ok(report.text))
+        }
+        ["export", rest @ ..] => lines.print(export::run(host, rest).await),
         _ => return (2, Some(USAGE.to_owned())),
     };
     match printed.and_then(|()| Ok(lines.out.flush()?)) {

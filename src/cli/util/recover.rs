@@ -1,15 +1,13 @@
 //! `etched util recover`: gets the data out of what a lost quorum or a damaged log has left.
 
-use std::path::Path;
-
 use super::flags::Given;
 use super::host::UtilHost;
 use super::new_directory::{self, DATA_DIR};
+use super::survivors::{Survivors, open, read_all};
 use crate::backup::DEFAULT_BUMP;
 use crate::config::member_list;
-use crate::embed::directories;
-use crate::node::{InitialMember, Survivor, migration, shell_word};
-use crate::runtime::{Disk, DiskOf, Runtime};
+use crate::node::{migration, shell_word};
+use crate::runtime::{Disk, Runtime};
 use crate::wal::{Repair, WalError, repair};
 use crate::{checkpoint, wal};
 
@@ -26,12 +24,6 @@ pub(super) async fn run(host: &impl UtilHost, arguments: &[&str]) -> Result<Stri
         (paths, None) => Ok(compare(&read_all(host, paths).await?)),
         (paths, Some(_)) => begin_anew(host, &given, paths).await,
     }
-}
-
-/// The data directory of a member.
-fn open<H: UtilHost>(host: &H, path: &str) -> Result<DiskOf<H>, String> {
-    host.directory(&directories::stopped_member(host, Path::new(path))?)
-        .map_err(|error| format!("cannot open {path}: {error}"))
 }
 
 /// Removes the damaged end of a log.
@@ -71,80 +63,9 @@ async fn total_loss<R: Runtime>(disk: &R::Disk) -> Option<WalError> {
     (leaves_nothing && !saved.iter().any(|name| name == checkpoint::FILE)).then_some(error)
 }
 
-/// The members that are left, the one with the newest log first.
-struct Survivors {
-    /// Invariant: not empty, and of one cluster.
-    found: Vec<(String, Survivor)>,
-}
-
-impl Survivors {
-    fn newest(&self) -> &Survivor {
-        &self.found[0].1
-    }
-
-    /// The member with the newest log, with placeholders for what its data does not tell.
-    fn own_member(&self) -> InitialMember {
-        let (members, id) = (self.newest().members(), self.newest().member_id);
-        let own = members.iter().find(|member| member.id == id || id == 0 && members.len() == 1);
-        InitialMember {
-            name: own.filter(|own| own.is_started()).map_or("NAME", |own| &own.name).to_owned(),
-            peer_urls: own.map_or_else(|| vec!["URL".to_owned()], |own| own.peer_urls.clone()),
-        }
-    }
-
-    /// What the newest log may lack.
-    fn loss(&self) -> String {
-        let members = self.newest().members();
-        let voters: Vec<_> = members.iter().filter(|member| !member.is_learner).collect();
-        let is_here = |id: u64| self.found.iter().any(|(_, survivor)| survivor.member_id == id);
-        let (here, voters) = (voters.iter().filter(|member| is_here(member.id)).count(), voters.len());
-        if here > voters / 2 || members.len() == 1 && self.newest().member_id == 0 {
-            return "These are a quorum, so it has every acknowledged write, unless a directory is an old copy or its \
-                    log was cut."
-                .to_owned();
-        }
-        format!(
-            "Only {here} of {voters} voters are here, so all writes that only the others have received are lost."
-        )
-    }
-}
-
-async fn read_all<H: UtilHost>(host: &H, paths: &[String]) -> Result<Survivors, String> {
-    let mut found = Vec::new();
-    for path in paths {
-        let survivor = Survivor::read::<H::Runtime>(&open(host, path)?).await;
-        found.push((path.clone(), survivor.map_err(|error| error.to_string())?));
-    }
-    // As in an election: the higher last term wins, then the longer log.
-    found.sort_by_key(|(_, survivor)| std::cmp::Reverse(survivor.last.map(|last| (last.term, last.index))));
-    mutant!(RecoverTakesOldestLog => found.reverse());
-    let mut clusters = found.iter().map(|(path, it)| (path, it.cluster_id)).filter(|(_, id)| *id != 0);
-    if let Some((first, cluster)) = clusters.next()
-        && let Some((path, other)) = clusters.find(|(_, other)| *other != cluster)
-    {
-        return Err(format!(
-            "{first} belongs to cluster {cluster:x} and {path} to {other:x}; give those of one"
-        ));
-    }
-    if found[0].1.last.is_none() {
-        return Err(format!(
-            "{} has no data; give the directory of another member, or restore a backup",
-            found[0].0
-        ));
-    }
-    Ok(Survivors { found })
-}
-
 /// One line for each directory, and what the newest may lack.
 fn compare(survivors: &Survivors) -> String {
-    let mut text = String::new();
-    for (path, survivor) in &survivors.found {
-        let last = survivor.last.map_or("no log entry".to_owned(), |last| {
-            format!("last log entry {} of term {}", last.index, last.term)
-        });
-        let (id, revision) = (survivor.member_id, survivor.revision());
-        text += &format!("{path}: member {id:x}, {last}, revision {revision}\n");
-    }
+    let mut text = survivors.list();
     let newest = &survivors.found[0].0;
     text += &format!("The newest is {newest}. {}\n", survivors.loss());
     let paths: Vec<String> = survivors.found.iter().map(|(path, _)| shell_word(path)).collect();

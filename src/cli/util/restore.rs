@@ -4,9 +4,9 @@ use std::path::Path;
 
 use super::flags::{Given, Takes};
 use super::host::UtilHost;
-use super::input_file::InputFile;
 use super::new_directory;
 use crate::backup::{Content, DEFAULT_BUMP, Data};
+use crate::import::InputFile;
 
 const SKIP_HASH_CHECK: &str = "skip-hash-check";
 const FLAGS: [(&str, Takes); 2] =

@@ -6,8 +6,8 @@ use serde_json::json;
 
 use super::flags::{Given, Takes};
 use super::host::UtilHost;
-use super::input_file::InputFile;
 use crate::backup::{self, Data, Status};
+use crate::import::InputFile;
 
 const FLAGS: [(&str, Takes); 2] = [("write-out", Takes::Value), ("w", Takes::Value)];
 

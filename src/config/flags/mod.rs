@@ -72,7 +72,8 @@ pub fn find(name: &str) -> Option<&'static Flag> {
 
 /// Whether etcd lacks the flag, so that its variable or key may be meant for another program.
 pub fn is_own(name: &str) -> bool {
-    name.starts_with("backup-") || ["connection-threads", "replace-lost-member"].contains(&name)
+    name.starts_with("backup-")
+        || ["abort-takeover", "connection-threads", "replace-lost-member", "take-over-etcd"].contains(&name)
 }
 
 /// The feature gate that has replaced the switch `name`.

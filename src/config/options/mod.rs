@@ -13,7 +13,7 @@ use super::backup::BackupOptions;
 use super::discovery::{self, Discovery};
 use super::log::{self, LogSettings};
 use super::values::{FlagValues, Problems};
-use super::{duration, feature_gates, spans, tls, urls};
+use super::{duration, feature_gates, spans, takeover, tls, urls};
 use crate::node::{AutoCompaction, InitialMember, NodeConfig};
 use crate::os::OsHost;
 use crate::runtime::Machine;
@@ -100,6 +100,7 @@ pub fn parse_for(
         );
     }
     spans::settings(values, &mut problems);
+    takeover::check(values, &mut problems);
     let options = Options {
         node,
         server: server_options(values, &mut problems),

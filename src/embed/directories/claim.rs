@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::files::Files;
 use super::layout::{CONTACTS, IDENTITY, LOCK, Layout, NAMES};
-use super::{etcd, inspect, log, owner, unusable};
+use super::{EtcdFiles, etcd, find_etcd, inspect, log, owner, unusable};
 use crate::config::options::Options;
 use crate::embed::DataDirectory;
 use crate::runtime::{Disk, DiskOf, FileSystem, Runtime};
@@ -27,7 +27,10 @@ pub struct Claim<H: FileSystem> {
     sync: bool,
     /// The lock that released builds take. The node takes it over.
     lock_file: Option<H::Lock>,
-    _folder_locks: Vec<H::Lock>,
+    folder_locks: Vec<H::Lock>,
+    /// Set until they are taken over.
+    etcd: Option<EtcdFiles<H>>,
+    etcd_lock: Option<H::Lock>,
 }
 
 impl<H: FileSystem> Claim<H> {
@@ -36,26 +39,52 @@ impl<H: FileSystem> Claim<H> {
         let (files, top, sync) = (&Files::new(host), &options.data_dir, options.node.sync);
         let mut created = Created::new(files);
         created.folder(top, sync).map_err(|error| unusable(top, &error))?;
-        let mut locks = vec![lock(host, top, top, "data-dir").await?];
+        let folder_locks = vec![lock(host, top, top, "data-dir").await?];
         let lock_files = [top.join(LOCK), top.join(super::MEMBER).join(LOCK)];
         let lock_file = match lock_files.iter().find(|file| files.exists(file)) {
             Some(file) => Some(lock(host, file, top, "data-dir").await?),
             None => None,
         };
-        let (mut layout, mut log) = inspect(files, options)?;
-        if layout.is_half_moved() {
-            layout.arrange().map_err(|error| unusable(top, &error))?;
-            (layout, log) = inspect(files, options)?;
+        let (etcd, layout) = (find_etcd(files, options)?, Layout::read(files, top));
+        let etcd_lock = etcd.as_ref().map(EtcdFiles::lock).transpose()?.flatten();
+        let mut claim = Claim { created, layout, log: None, sync, lock_file, folder_locks, etcd, etcd_lock };
+        if claim.etcd.is_none() {
+            claim.inspect(options).await?;
         }
-        if let Some(log) = &log {
-            created.folder(log, sync).map_err(|error| unusable_log(log, &error))?;
+        claim.created.folders.extend(absent(files, [top.join("fixtures"), claim.layout.member.clone()]));
+        claim
+            .created
+            .paths
+            .extend(absent(files, ["fixtures/client", "fixtures/peer"].map(|name| top.join(name))));
+        Ok(claim)
+    }
+
+    /// Finds the member's files and its log. No files of etcd may be in the way.
+    pub(in crate::embed) async fn inspect(&mut self, options: &Options) -> Result<(), String> {
+        let (files, top) = (&self.layout.files.clone(), &options.data_dir);
+        (self.layout, self.log) = inspect(files, options)?;
+        if self.layout.is_half_moved() {
+            self.layout.arrange().map_err(|error| unusable(top, &error))?;
+            (self.layout, self.log) = inspect(files, options)?;
+        }
+        if let Some(log) = &self.log {
+            self.created.folder(log, self.sync).map_err(|error| unusable_log(log, &error))?;
             if !files.is_same(log, top) {
-                locks.push(lock(host, log, log, "wal-dir").await?);
+                self.folder_locks.push(lock(&files.host, log, log, "wal-dir").await?);
             }
         }
-        created.folders.extend(absent(files, [top.join("fixtures"), layout.member.clone()]));
-        created.paths.extend(absent(files, ["fixtures/client", "fixtures/peer"].map(|name| top.join(name))));
-        Ok(Claim { created, layout, log, sync, lock_file, _folder_locks: locks })
+        Ok(())
+    }
+
+    /// The files of etcd that have to be taken over before the member can be opened.
+    pub(in crate::embed) fn etcd(&self) -> Option<EtcdFiles<H>> {
+        self.etcd.clone()
+    }
+
+    /// Ends the takeover. Nothing that it has written is removed again, even if the cluster refuses the member.
+    pub(in crate::embed) fn forget_etcd(&mut self) {
+        (self.created, self.etcd, self.etcd_lock) = (Created::new(&self.layout.files), None, None);
+        self.layout = Layout::read(&self.layout.files, &self.layout.top);
     }
 }
 

@@ -61,7 +61,9 @@ pub fn check(layout: &Layout<impl FileSystem>, wal_dir: Option<&Path>, name: &st
         "', then give the new directory"
     };
     if !layout.has_member() {
-        return Err(format!("--data-dir: {top} has the data of etcd; take it over with {migrate}"));
+        return Err(format!(
+            "--data-dir: {top} has the data of etcd, but not a whole member by itself; take it over with {migrate}"
+        ));
     }
     Err(format!(
         "data directory {top} has two stores, one of etcd and one of Etched; to go on with etcd's, run {migrate}; to go \

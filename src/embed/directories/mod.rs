@@ -7,15 +7,18 @@ mod files;
 mod layout;
 mod log;
 mod owner;
+mod takeover;
 
 pub use claim::Claim;
 pub use layout::MEMBER;
+pub use takeover::{EtcdFiles, RECORD};
 
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use crate::codec::format_1::identity::{Format, decode};
 use crate::config::options::Options;
+use crate::import::DATABASE;
 use crate::runtime::FileSystem;
 use crate::wal;
 use files::Files;
@@ -32,7 +35,13 @@ pub fn knows_its_cluster(host: &impl FileSystem, data_dir: &Path) -> bool {
     let files = Files::new(host);
     let layout = Layout::read(&files, data_dir);
     let identity = || files.read(&layout.root().join(IDENTITY)).unwrap_or_default();
-    layout.has_member() && !matches!(decode(&identity()), Ok(Format::One(_))) && files.check_answers().is_ok()
+    let has_etcd = || {
+        files.is_file(&layout.member.join(etcd::BAR).join(DATABASE))
+            || takeover::is_barred(&files, &layout.member)
+    };
+    let knows =
+        if layout.has_member() { !matches!(decode(&identity()), Ok(Format::One(_))) } else { has_etcd() };
+    knows && files.check_answers().is_ok()
 }
 
 /// Whether `data_dir` is missing, empty, or has only what the removal of `member/` leaves.
@@ -51,7 +60,13 @@ pub fn is_unused(host: &impl FileSystem, data_dir: &Path) -> bool {
 
 /// Errors: a directory that this member must not use, in one line.
 pub fn check(host: &impl FileSystem, options: &Options) -> Result<(), String> {
-    inspect(&Files::new(host), options).map(drop)
+    let files = Files::new(host);
+    if find_etcd(&files, options)?.is_some() { Ok(()) } else { inspect(&files, options).map(drop) }
+}
+
+/// The files of etcd, if the member is to take them over.
+fn find_etcd<H: FileSystem>(files: &Files<H>, options: &Options) -> Result<Option<EtcdFiles<H>>, String> {
+    examine(files, &options.data_dir, |layout| Ok(EtcdFiles::find(&layout, options.wal_dir.as_deref())))
 }
 
 fn unusable(top: &Path, error: &io::Error) -> String {

@@ -40,13 +40,14 @@ mod raft;
 mod server;
 mod simulator;
 mod state;
+mod takeover;
 mod tls;
 mod wal;
 mod watch;
 
 pub(crate) use {
     auth::*, backup::*, checkpoint::*, codec::*, config::*, embed::*, lease::*, members::*, mvcc::*, node::*,
-    raft::*, server::*, state::*, tls::*, wal::*, watch::*,
+    raft::*, server::*, state::*, takeover::*, tls::*, wal::*, watch::*,
 };
 
 /// All mutants by module.
@@ -65,6 +66,7 @@ const MODULES: &[&[Mutant]] = &[
     server::ALL,
     simulator::ALL,
     state::ALL,
+    takeover::ALL,
     tls::ALL,
     wal::ALL,
     watch::ALL,

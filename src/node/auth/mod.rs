@@ -9,6 +9,7 @@ mod password;
 mod tokens;
 
 pub(super) use logins::Logins;
+pub(crate) use password::hash as hash_password;
 
 use std::sync::Arc;
 

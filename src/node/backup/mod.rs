@@ -5,6 +5,7 @@ mod continuous;
 mod restore;
 mod snapshot;
 mod survivor;
+pub(crate) mod takeover;
 
 pub(crate) use continuous::has_seen_backup;
 pub(super) use continuous::{Backlog, run};

@@ -1,6 +1,6 @@
 //! The state in the data directory of a stopped member, for a new cluster after the loss of a quorum.
 
-use crate::backup::Content;
+use crate::backup::{Content, Origin, SnapshotStream};
 use crate::checkpoint::peek_state;
 use crate::codec::command_of;
 use crate::node::OpenError;
@@ -61,6 +61,12 @@ impl Survivor {
     /// The newest revision.
     pub fn revision(&self) -> i64 {
         self.state.revision()
+    }
+
+    /// A snapshot file that etcd 3.5, 3.6 and 3.7 restore.
+    pub(crate) fn snapshot_for_etcd(&self) -> SnapshotStream {
+        let LogPosition { term, index, .. } = self.last.unwrap_or_default();
+        SnapshotStream::portable(self.state.view(), &Origin { applied_index: index + 1, term: term.max(1) })
     }
 
     /// The data for a new cluster.

@@ -175,6 +175,7 @@ impl<R: Runtime> Node<R> {
         while !(self.is_published() && self.has_leader()) {
             R::sleep(READY_POLL).await;
         }
+        self.note_etcd_cluster_id();
         if self.inner.config.checks_data_first {
             self.confirm_data().await;
         }

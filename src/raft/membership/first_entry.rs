@@ -25,7 +25,7 @@ pub enum Start {
     Alone,
 }
 
-/// Prepares the log for `start`. Returns whether it has begun a new cluster.
+/// Prepares the log for `start`. Returns whether the cluster is new, so that an election need not wait.
 pub(in crate::raft) async fn prepare<R: Runtime>(
     wal: &Wal<R>,
     member_id: u64,
@@ -33,7 +33,12 @@ pub(in crate::raft) async fn prepare<R: Runtime>(
 ) -> io::Result<bool> {
     match start {
         Start::Join(_) => Ok(false),
-        Start::Bootstrap(_) if wal.last().is_some() => Ok(false),
+        // A takeover from etcd leaves a first state of no leader, in a term without an election.
+        Start::Bootstrap(_) if wal.last().is_some() => {
+            Ok(wal.last().zip(wal.vote()).is_some_and(|(last, vote)| {
+                last.leader == 0 && last.index > 0 && last.term == vote.term && !vote.committed
+            }))
+        }
         Start::Bootstrap(members) => {
             // Every member writes the same bytes, so it does not matter which of them leads first.
             let voters = members.iter().map(|member| member.id).collect();

@@ -15,10 +15,11 @@ use tokio::io::{AsyncWriteExt, ReadHalf, WriteHalf};
 
 use super::frames::{self, FrameReader};
 use super::traffic::{SnapshotTransfer, Traffic};
-use super::{HANDSHAKE_TIMEOUT, LocalMember, Refused, Roster, http};
+use super::{HANDSHAKE_TIMEOUT, LocalMember, Refused, Roster};
 use crate::codec::frame::{HEAD_BYTES, Kind, MAX_PAYLOAD_BYTES};
 use crate::codec::join;
 use crate::codec::peer::{self, Answer, Hello, Message, Purpose, Reply, Request, Welcome};
+use crate::pages::{self, Page};
 use crate::runtime::channel::oneshot;
 use crate::runtime::connections::{Connections, Usage};
 use crate::runtime::{ConnectionErrors, Either, Listener, Runtime, Stream, select, timeout};
@@ -110,9 +111,10 @@ pub(super) async fn serve_connection<R: Runtime>(
     let invalid = |reason: String| io::Error::new(io::ErrorKind::InvalidData, reason);
     let late = || io::Error::new(io::ErrorKind::TimedOut, "no hello within the time limit");
     let first = timeout::<R, _>(HANDSHAKE_TIMEOUT, reader.next_within(HELLO_BYTES)).await;
-    if http::is_request(reader.unread()) {
+    if pages::is_request(reader.unread()) {
         let (received, stream) = (reader.unread().to_vec(), reader.into_stream().unsplit(writer));
-        let served = http::serve(stream, received, local.cluster_id, |path| handler.page(path));
+        let served =
+            pages::serve(stream, received, local.cluster_id, |path, _| handler.page(path).map(Page::json));
         return timeout::<R, _>(HANDSHAKE_TIMEOUT, served).await.unwrap_or(Ok(()));
     }
     let (kind, payload) = first.unwrap_or_else(|| Err(late()))?;

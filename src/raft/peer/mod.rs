@@ -12,7 +12,6 @@ mod callbacks;
 mod contacts;
 mod dial;
 mod frames;
-mod http;
 mod link;
 mod pace;
 mod probes;

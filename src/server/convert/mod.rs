@@ -10,7 +10,8 @@ pub(super) mod response_encoder;
 mod tests;
 mod watch;
 
-pub(super) use auth::{changed_password, password_of_new_user, permission, role_permissions};
+pub(crate) use auth::{changed_password, permission};
+pub(super) use auth::{password_of_new_user, role_permissions};
 pub use request::{compaction, delete_range, put, range, txn};
 pub use response::{
     compaction_response, delete_range_response, event, key_value, member, put_response, range_response,

@@ -12,6 +12,7 @@ use http_body_util::Full;
 
 use crate::node::Node;
 use crate::node::sharing::Origin;
+use crate::pages::{Page, Pages};
 use crate::runtime::Runtime;
 use crate::runtime::channel::watch;
 use crate::server::grpc::chunked_body::charged;
@@ -24,8 +25,9 @@ pub const PLAIN_TEXT: &str = "text/plain; charset=utf-8";
 /// Prometheus' text format.
 const METRICS: &str = "text/plain; version=0.0.4; charset=utf-8";
 
-/// Serves a port of its own. There is no node while the member reads its data directory or joins its cluster.
-pub struct Monitoring<R: Runtime>(pub watch::Receiver<Option<Node<R>>>);
+/// Serves a port of its own. There is no node while the member reads its data directory or joins its cluster. A
+/// takeover from etcd has pages of its own meanwhile.
+pub struct Monitoring<R: Runtime>(pub watch::Receiver<Option<Node<R>>>, pub watch::Receiver<Option<Pages>>);
 
 impl<R: Runtime> Monitoring<R> {
     /// Waits for the node. `None` if it cannot start.
@@ -37,7 +39,7 @@ impl<R: Runtime> Monitoring<R> {
 
 impl<R: Runtime> Clone for Monitoring<R> {
     fn clone(&self) -> Self {
-        Monitoring(self.0.clone())
+        Monitoring(self.0.clone(), self.1.clone())
     }
 }
 
@@ -49,8 +51,18 @@ impl<R: Runtime> Handler for Monitoring<R> {
     }
 
     async fn handle(self, request: Request<RequestBody>) -> Response<Full<Bytes>> {
+        let (path, query) = (request.uri().path(), request.uri().query().unwrap_or(""));
+        if let Some(Page { is_ok, content_type, body }) =
+            self.1.borrow().as_ref().and_then(|it| it(path, query))
+        {
+            return respond(
+                if is_ok { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE },
+                content_type,
+                body,
+            );
+        }
         let is_starting = self.0.borrow().is_none();
-        let node = match request.uri().path() {
+        let node = match path {
             "/livez" if is_starting => return respond(StatusCode::OK, PLAIN_TEXT, "ok\n"),
             "/readyz" | "/health" if is_starting => None,
             _ => self.node().await,

@@ -1,0 +1,55 @@
+//! `etched util export`: a snapshot file for etcd 3.5, 3.6 or 3.7, from the directories of stopped members.
+
+use std::io::{self, BufWriter, Write};
+use std::path::Path;
+
+use super::flags::{Given, Takes};
+use super::host::UtilHost;
+use super::survivors::read_all;
+use crate::backup::{SnapshotStream, StreamStep};
+
+const OUTPUT: &str = "output";
+/// The file has password hashes and secrets.
+const PRIVATE: u32 = 0o600;
+
+/// The text to print. Errors: one line with the remedy.
+pub(super) async fn run(host: &impl UtilHost, arguments: &[&str]) -> Result<String, String> {
+    let given = Given::read(arguments, &[(OUTPUT, Takes::Value)])?;
+    let Some(output) = given.text(OUTPUT).filter(|_| !given.paths.is_empty()) else {
+        return Err(format!(
+            "give the directories of stopped members: etched util export DIR... --{OUTPUT}=FILE"
+        ));
+    };
+    if host.link_status(Path::new(output)).is_ok() {
+        return Err(format!("--{OUTPUT}: {output} exists; give a new file"));
+    }
+    let survivors = read_all(host, &given.paths).await?;
+    write(host, Path::new(output), survivors.newest().snapshot_for_etcd())
+        .map_err(|error| format!("cannot write {output}: {error}"))?;
+    let verdict = match survivors.are_quorum() {
+        true => "These members are a quorum, so it has every acknowledged write.",
+        false => {
+            "These members are no quorum. Export a majority of the voters, and use the file with the highest term and, \
+             among those, the highest entry."
+        }
+    };
+    Ok(format!("{}{output} has the data of {}. {verdict}\n", survivors.list(), survivors.found[0].0))
+}
+
+/// The file has its name only once it is complete.
+fn write(host: &impl UtilHost, path: &Path, mut stream: SnapshotStream) -> io::Result<()> {
+    let partial = host.absolute(path)?.with_added_extension("part");
+    // What an interrupted export has left.
+    let _ = host.remove_file(&partial);
+    let (file, 0) = host.append(&partial, PRIVATE)? else { return Err(io::ErrorKind::AlreadyExists.into()) };
+    let mut file = BufWriter::new(file);
+    loop {
+        match stream.step() {
+            StreamStep::Working => {}
+            StreamStep::Chunk { data, .. } => file.write_all(&data)?,
+            StreamStep::End => break,
+        }
+    }
+    file.flush().and_then(|()| host.sync_file(&partial)).and_then(|()| host.rename(&partial, path))?;
+    partial.parent().map_or(Ok(()), |folder| host.sync_folder(folder))
+}

@@ -1,0 +1,257 @@
+//! `etched util preflight`: tells whether a running member of etcd can be taken over. It only reads.
+
+use std::path::Path;
+use std::time::Duration;
+
+use super::host::UtilHost;
+use crate::config::options::Options;
+use crate::embed::Config;
+use crate::embed::takeover::forwarding::targets;
+use crate::embed::takeover::peers::{Answer, ask};
+use crate::embed::takeover::resources::{MB, Needs};
+use crate::import::EtcdMember;
+use crate::pages;
+use crate::runtime::{Runtime, timeout};
+use crate::tls::{CertificateFiles, FileFlag, SecureNet, TlsSettings};
+use crate::types::{ClusterVersion, Member, Url};
+
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+/// etcd may change its files while they are read.
+const READ_ATTEMPTS: usize = 5;
+/// The write pause without data, and the rate at which data adds to it (docs/takeover.md).
+const PAUSE_SECONDS: f64 = 1.0;
+const PAUSE_BYTES_PER_SECOND: f64 = 50e6;
+const DIFFERENCES: &str = "leases restart with their whole TTL, and clients with simple tokens log in again";
+
+/// The findings, one a line.
+#[derive(Default)]
+pub(super) struct Report {
+    pub text: String,
+    pub is_refused: bool,
+}
+
+impl Report {
+    fn add(&mut self, kind: &str, finding: &str) {
+        // Names and errors come from other machines.
+        self.text += &format!("{kind}: {}\n", finding.replace(char::is_control, " "));
+    }
+
+    fn refuse(&mut self, finding: &str) {
+        self.is_refused = true;
+        self.add("refused", finding);
+    }
+}
+
+/// `arguments` are etcd's flags, and `--cacert`, `--cert` and `--key` for its client port.
+pub(super) async fn run<H: UtilHost>(host: &H, arguments: &[&str]) -> Report {
+    let mut report = Report::default();
+    if let Err(problems) = check(host, arguments, &mut report).await {
+        problems.lines().for_each(|problem| report.refuse(problem));
+    }
+    let verdict =
+        if report.is_refused { "The takeover must wait." } else { "This member can be taken over." };
+    report.text += &format!("{verdict}\n");
+    report
+}
+
+async fn check<H: UtilHost>(host: &H, arguments: &[&str], report: &mut Report) -> Result<(), String> {
+    let (flags, client_files) = split_arguments(arguments);
+    let config = Config::read(host.clone(), flags, host.variables()).map_err(|error| error.to_string())?;
+    let options = &config.options;
+    options.warnings.iter().for_each(|warning| report.add("differs", warning));
+    config.check().map_err(|error| error.to_string())?;
+    let member = options.data_dir.join("member");
+    let log = options.wal_dir.clone().unwrap_or_else(|| member.join("wal"));
+    let etcd = read_running(host, &member.join("snap"), &log)?;
+    etcd.left_behind().iter().for_each(|note| report.add("differs", note));
+    report.add("differs", DIFFERENCES);
+    let secure =
+        |settings| SecureNet::<H::Runtime>::new(host.net(), settings).map_err(|error| error.to_string());
+    let (peers, clients) =
+        (secure(options.node.peer_tls.clone())?, secure(client_tls(options, client_files))?);
+    let cluster = Cluster { members: etcd.cluster.members.iter().cloned().collect(), etcd, peers, clients };
+    cluster.check_voters(report);
+    for member in &cluster.members {
+        match cluster.check_member(member).await {
+            Ok(finding) => report.add("ok", &format!("{} {finding}", name(member))),
+            Err(fault) => report.refuse(&format!("{} {fault}", name(member))),
+        }
+    }
+    cluster.check_forwarding(options, report).await;
+    let (needs, bytes, heap_bytes) = cluster.measure(options).await?;
+    let available = H::Runtime::memory().map(|memory| memory.available_bytes + heap_bytes);
+    let checks = [needs.check_memory(available), needs.check_disks(host, &member, &log).await];
+    checks.iter().filter_map(|check| check.as_ref().err()).for_each(|fault| report.refuse(fault));
+    let (memory, disk) = (needs.memory_bytes.div_ceil(MB), needs.disk_bytes().div_ceil(MB));
+    report.add(
+        "needs",
+        &format!("{memory} MB of memory and {disk} MB of disk, for {} MB of data", bytes.div_ceil(MB)),
+    );
+    let pause = PAUSE_SECONDS + bytes as f64 / PAUSE_BYTES_PER_SECOND;
+    report.add("pause", &format!("writes wait about {pause:.0} s, and for the restart of one member"));
+    Ok(())
+}
+
+fn read_running(host: &impl UtilHost, snap: &Path, log: &Path) -> Result<EtcdMember, String> {
+    let read = || EtcdMember::read(host, snap, log).map_err(String::from);
+    let etcd = (1..READ_ATTEMPTS).fold(read(), |etcd, _| etcd.or_else(|_| read()));
+    etcd.map_err(|error| format!("{error}; give all flags and variables of etcd, on its machine"))
+}
+
+/// The flags of the member, and the values of `--cacert`, `--cert` and `--key`.
+fn split_arguments(arguments: &[&str]) -> (Vec<String>, [Option<FileFlag>; 3]) {
+    const OWN: [&str; 3] = ["cacert", "cert", "key"];
+    let (mut flags, mut files, mut arguments) = (Vec::new(), [None, None, None], arguments.iter());
+    while let Some(argument) = arguments.next() {
+        let (name, value) =
+            argument.split_once('=').map_or((*argument, None), |(name, value)| (name, Some(value)));
+        match OWN.iter().position(|own| name.strip_prefix("--") == Some(own)) {
+            Some(at) => {
+                let path = value.or_else(|| arguments.next().copied()).unwrap_or_default().to_owned();
+                files[at] = Some(FileFlag { flag: OWN[at], path });
+            }
+            None => flags.push((*argument).to_owned()),
+        }
+    }
+    (flags, files)
+}
+
+/// By default the member's own certificate, which is often valid for clients, too.
+fn client_tls(options: &Options, [ca, certificate, key]: [Option<FileFlag>; 3]) -> TlsSettings {
+    let own = &options.client_tls;
+    let given = certificate.zip(key).map(|(certificate, key)| CertificateFiles { certificate, key });
+    TlsSettings {
+        certificate: given.or_else(|| own.client_certificate.clone()).or_else(|| own.certificate.clone()),
+        trusted_ca: ca.or_else(|| own.trusted_ca.clone()),
+        accepts_any_server: own.accepts_any_server,
+        ..TlsSettings::default()
+    }
+}
+
+fn name(member: &Member) -> String {
+    format!("{} {:?} ({:x})", if member.is_learner { "learner" } else { "voter" }, member.name, member.id)
+}
+
+/// The body of a page at the first of `urls` that answers.
+async fn fetch<R: Runtime>(net: &SecureNet<R>, urls: &[String], path: &str) -> Result<String, String> {
+    let mut fault = "it has never started".to_owned();
+    for url in urls {
+        fault = match timeout::<R, _>(ANSWER_TIMEOUT, pages::get(net, url, path)).await {
+            Some(Ok(response)) => return Ok(String::from_utf8_lossy(&response.body).into_owned()),
+            Some(Err(error)) if Url::of_address(url).has_tls() => {
+                format!(
+                    "{url}{path}: {error}; if it needs other certificates, give --cacert, --cert and --key"
+                )
+            }
+            Some(Err(error)) => format!("{url}{path}: {error}"),
+            None => format!("{url}{path} does not answer in time"),
+        };
+    }
+    Err(fault)
+}
+
+struct Cluster<R: Runtime> {
+    etcd: EtcdMember,
+    members: Vec<Member>,
+    peers: SecureNet<R>,
+    clients: SecureNet<R>,
+}
+
+impl<R: Runtime> Cluster<R> {
+    fn check_voters(&self, report: &mut Report) {
+        match self.members.iter().filter(|member| !member.is_learner).count() {
+            1 => report.add("ok", "the only voter needs no flag"),
+            voters if voters % 2 == 0 => report.refuse(&format!(
+                "with {voters} voters, half of them stop etcd and are too few for Etched; add or remove one"
+            )),
+            voters => report.add(
+                "warning",
+                &format!("with {} of {voters} voters replaced, and until one more is after the switch, the cluster tolerates no failure", voters / 2),
+            ),
+        }
+    }
+
+    /// What runs on `member`. Errors: why it is not healthy.
+    async fn check_member(&self, member: &Member) -> Result<String, String> {
+        let mut answer = Answer::Silent("it has no URL".to_owned());
+        for url in &member.peer_urls {
+            if matches!(answer, Answer::Silent(_)) {
+                answer = ask::<R>(&self.peers, url, self.etcd.cluster_id, true).await;
+            }
+        }
+        match answer {
+            Answer::Silent(fault) => return Err(format!("does not answer at its peer URLs: {fault}")),
+            Answer::Etched(status) => return Ok(format!("runs Etched, in stage {}", status.stage.name())),
+            Answer::Etcd(_) => {}
+        }
+        let text = |json: String, field| {
+            serde_json::from_str::<serde_json::Value>(&json).ok()?[field].as_str().map(str::to_owned)
+        };
+        let version = fetch(&self.peers, &member.peer_urls, "/version").await?;
+        let version = text(version, "etcdserver").unwrap_or_default();
+        if !ClusterVersion::parse(&version).is_some_and(|it| it.major == 3 && (4..=7).contains(&it.minor)) {
+            return Err(format!("runs etcd {version:?}; move it to a version from 3.4 to 3.7"));
+        }
+        if member.is_learner {
+            return Ok(format!("runs etcd {version}"));
+        }
+        let health = fetch(&self.clients, &member.client_urls, "/health").await;
+        let health = health.map_err(|fault| format!("cannot be checked: {fault}"))?;
+        match text(health.clone(), "health").as_deref() {
+            Some("true") => Ok(format!("runs etcd {version} and is healthy")),
+            _ => Err(format!("is not healthy: {:.200}", health.trim())),
+        }
+    }
+
+    /// Warns of ports whose clients cannot be passed on.
+    async fn check_forwarding(&self, options: &Options, report: &mut Report) {
+        let own = &options.node.advertise_client_urls;
+        let others: Vec<&Member> =
+            self.members.iter().filter(|it| it.id != self.etcd.member_id && !it.is_learner).collect();
+        if others.is_empty() {
+            return;
+        }
+        let urls: Vec<String> = others.iter().flat_map(|other| targets(other, &self.members, own)).collect();
+        let has_tls = |url: &String| Url::of_address(url).has_tls();
+        let consequence = "until the switch, its clients need the endpoints of the other members";
+        for port in
+            options.listen_client.iter().filter(|port| !urls.iter().any(|url| has_tls(url) == has_tls(port)))
+        {
+            report.add(
+                "warning",
+                &format!("no other member advertises a URL of the kind of {port}; {consequence}"),
+            );
+        }
+        let encrypted = |urls: &[String]| urls.iter().filter(|url| has_tls(url)).cloned().collect::<Vec<_>>();
+        for meant in encrypted(own) {
+            for url in encrypted(&urls) {
+                if let Some(Err(error)) =
+                    timeout::<R, _>(ANSWER_TIMEOUT, self.clients.dial_instead(&url, &meant)).await
+                {
+                    report.add(
+                        "warning",
+                        &format!("{url} cannot stand in for {meant} ({error}); {consequence}"),
+                    );
+                }
+            }
+        }
+    }
+
+    /// What the data needs, its bytes, and the memory that etcd frees when it stops.
+    async fn measure(&self, options: &Options) -> Result<(Needs, u64, u64), String> {
+        let own = self.etcd.cluster.members.get(self.etcd.member_id).map_or(&[][..], |own| &own.client_urls);
+        let page = fetch(&self.clients, own, "/metrics").await?;
+        let metric = |name: &str| {
+            let value =
+                page.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.parse::<f64>().ok());
+            value
+                .map(|value| value as u64)
+                .ok_or_else(|| format!("this member does not run etcd: it has no metric {name}"))
+        };
+        let bytes = metric("etcd_mvcc_db_total_size_in_use_in_bytes")?;
+        let [keys, revision, compacted] = ["keys_total", "current_revision", "compact_revision"]
+            .map(|name| metric(&format!("etcd_debugging_mvcc_{name}")));
+        let records = keys? + revision?.saturating_sub(compacted?);
+        Ok((Needs::of(records, bytes, &options.node), bytes, metric("go_memstats_heap_inuse_bytes")?))
+    }
+}

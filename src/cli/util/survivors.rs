@@ -1,0 +1,101 @@
+//! The directories of stopped members, and which of them has the newest log.
+
+use std::path::Path;
+
+use super::host::UtilHost;
+use crate::embed::directories;
+use crate::node::{InitialMember, Survivor};
+use crate::runtime::DiskOf;
+
+/// The data directory of a member.
+pub(super) fn open<H: UtilHost>(host: &H, path: &str) -> Result<DiskOf<H>, String> {
+    host.directory(&directories::stopped_member(host, Path::new(path))?)
+        .map_err(|error| format!("cannot open {path}: {error}"))
+}
+
+/// The members that are left, the one with the newest log first.
+pub(super) struct Survivors {
+    /// Invariant: not empty, and of one cluster.
+    pub(super) found: Vec<(String, Survivor)>,
+}
+
+impl Survivors {
+    pub(super) fn newest(&self) -> &Survivor {
+        &self.found[0].1
+    }
+
+    /// The member with the newest log, with placeholders for what its data does not tell.
+    pub(super) fn own_member(&self) -> InitialMember {
+        let (members, id) = (self.newest().members(), self.newest().member_id);
+        let own = members.iter().find(|member| member.id == id || id == 0 && members.len() == 1);
+        InitialMember {
+            name: own.filter(|own| own.is_started()).map_or("NAME", |own| &own.name).to_owned(),
+            peer_urls: own.map_or_else(|| vec!["URL".to_owned()], |own| own.peer_urls.clone()),
+        }
+    }
+
+    /// One line for each directory.
+    pub(super) fn list(&self) -> String {
+        let mut text = String::new();
+        for (path, survivor) in &self.found {
+            let last = survivor.last.map_or("no log entry".to_owned(), |last| {
+                format!("last log entry {} of term {}", last.index, last.term)
+            });
+            let (id, revision) = (survivor.member_id, survivor.revision());
+            text += &format!("{path}: member {id:x}, {last}, revision {revision}\n");
+        }
+        text
+    }
+
+    /// The number of voters that are here, and of all.
+    fn voters(&self) -> (usize, usize) {
+        let members = self.newest().members();
+        let voters: Vec<_> = members.iter().filter(|member| !member.is_learner).collect();
+        let is_here = |id: u64| self.found.iter().any(|(_, survivor)| survivor.member_id == id);
+        (voters.iter().filter(|member| is_here(member.id)).count(), voters.len())
+    }
+
+    pub(super) fn are_quorum(&self) -> bool {
+        let (here, voters) = self.voters();
+        here > voters / 2 || self.newest().members().len() == 1 && self.newest().member_id == 0
+    }
+
+    /// What the newest log may lack.
+    pub(super) fn loss(&self) -> String {
+        let (here, voters) = self.voters();
+        if self.are_quorum() {
+            return "These are a quorum, so it has every acknowledged write, unless a directory is an old copy or its \
+                    log was cut."
+                .to_owned();
+        }
+        format!(
+            "Only {here} of {voters} voters are here, so all writes that only the others have received are lost."
+        )
+    }
+}
+
+pub(super) async fn read_all<H: UtilHost>(host: &H, paths: &[String]) -> Result<Survivors, String> {
+    let mut found = Vec::new();
+    for path in paths {
+        let survivor = Survivor::read::<H::Runtime>(&open(host, path)?).await;
+        found.push((path.clone(), survivor.map_err(|error| error.to_string())?));
+    }
+    // As in an election: the higher last term wins, then the longer log.
+    found.sort_by_key(|(_, survivor)| std::cmp::Reverse(survivor.last.map(|last| (last.term, last.index))));
+    mutant!(RecoverTakesOldestLog => found.reverse());
+    let mut clusters = found.iter().map(|(path, it)| (path, it.cluster_id)).filter(|(_, id)| *id != 0);
+    if let Some((first, cluster)) = clusters.next()
+        && let Some((path, other)) = clusters.find(|(_, other)| *other != cluster)
+    {
+        return Err(format!(
+            "{first} belongs to cluster {cluster:x} and {path} to {other:x}; give those of one"
+        ));
+    }
+    if found[0].1.last.is_none() {
+        return Err(format!(
+            "{} has no data; give the directory of another member, or restore a backup",
+            found[0].0
+        ));
+    }
+    Ok(Survivors { found })
+}

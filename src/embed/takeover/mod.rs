@@ -1,0 +1,173 @@
+//! Takes a member over from etcd, before it is opened. docs/takeover.md has the protocol and why it is safe.
+//!
+//! - `rules`: what a member does next, from its own status and those of the others.
+//! - `agreement`: takes these steps until a log is chosen.
+//! - `peers`, `status_pages`: how members learn each other's status. Nothing is sent to a member; each asks.
+//! - `forwarding`: passes clients on to etcd meanwhile.
+//! - `resources`: the memory and disk space that the data needs.
+
+mod agreement;
+pub(crate) mod forwarding;
+pub(crate) mod peers;
+pub(crate) mod resources;
+mod rules;
+mod status_pages;
+
+use std::collections::BTreeSet;
+
+use super::directories::{Claim, EtcdFiles, RECORD};
+use crate::backup::EtcdDatabase;
+use crate::codec::takeover::{Decision, Stage, Status};
+use crate::config::options::Options;
+use crate::config::takeover::{ABORT_FLAG, FLAG, TakeoverMode};
+use crate::embed::DataDirectory;
+use crate::import::{EtcdMember, ImportError, with_database};
+use crate::node::{InitialMember, Node, takeover};
+use crate::pages::Pages;
+use crate::runtime::channel::watch;
+use crate::runtime::{Disk, File, FileSystem, OpenMode, Runtime};
+use crate::tls::SecureListener;
+use crate::types::Member;
+
+/// What the takeover of a data directory needs from the member's start. See [`super::Host::take_over`].
+pub struct Takeover<'a, R: Runtime> {
+    pub(super) options: &'a Options,
+    pub(super) intended: &'a [InitialMember],
+    pub(super) mode: TakeoverMode,
+    /// The ports for clients.
+    pub(super) listeners: &'a mut [SecureListener<R>],
+    /// For each of them.
+    pub(super) max_connections: usize,
+    /// What the ports for metrics serve meanwhile.
+    pub(super) pages: &'a watch::Sender<Option<Pages>>,
+    /// Called when clients are passed on to etcd.
+    pub(super) on_forwarding: &'a (dyn Fn() + Sync),
+}
+
+impl<H: FileSystem> Claim<H> {
+    /// Turns a directory of etcd into one of Etched, together with the other members. Does nothing to other directories.
+    pub async fn take_over(&mut self, start: Takeover<'_, H::Runtime>) -> Result<(), String> {
+        let (Some(files), options) = (self.etcd(), start.options) else { return Ok(()) };
+        let record = files.record().map_err(|error| files.failed(error))?;
+        let status = match record {
+            Some(done @ Status { stage: Stage::Done(_), .. }) => {
+                sometimes!("a start completes a takeover");
+                files.write_record(&done).map_err(|error| files.failed(error))?;
+                done
+            }
+            record => {
+                let (etcd, own) = examine(&files, &start, record).await?;
+                agreement::run(&files, etcd, own, start).await?
+            }
+        };
+        let Stage::Done(decision) = &status.stage else { unreachable!("the agreement ends with a decision") };
+        self.keep();
+        self.complete(&files, options, status.member_id, decision).await
+    }
+
+    async fn complete(
+        &mut self,
+        files: &EtcdFiles<H>,
+        options: &Options,
+        member_id: u64,
+        decision: &Decision,
+    ) -> Result<(), String> {
+        let kept = files.keep().map_err(|error| files.failed(error))?;
+        self.inspect(options).await?;
+        if !files.has_identity() {
+            takeover::complete::<H::Runtime>(&self.arrange()?, &options.node, member_id, decision).await?;
+        }
+        self.forget_etcd();
+        files.remove_bars().map_err(|error| files.failed(error))?;
+        let path = kept.display().to_string();
+        tracing::info!(path, "took over from etcd; its files are kept until you remove them");
+        Ok(())
+    }
+}
+
+/// Reads etcd's files, and refuses a start that cannot take them over. `record` is an endorsement.
+async fn examine<H: FileSystem>(
+    files: &EtcdFiles<H>,
+    start: &Takeover<'_, H::Runtime>,
+    record: Option<Status>,
+) -> Result<(EtcdMember, Status), String> {
+    let (found, top, config) = (files.clone(), files.top.display(), &start.options.node);
+    let read = H::Runtime::spawn_blocking("etcd's log", move || read(&found));
+    let (etcd, restored) = read.await.map_err(|error| error.to_string())??;
+    check_member(&etcd, start).map_err(|fault| format!("data directory {top} {fault}"))?;
+    let (member_id, voters) = (etcd.member_id, etcd.cluster.voters.clone());
+    let is_alone = voters.iter().all(|voters| voters.iter().eq([&member_id]));
+    if start.mode == TakeoverMode::Unasked && !(is_alone || restored.is_some() || config.force_new_cluster) {
+        let way_back = if files.is_barred() {
+            format!(", or go back to etcd with --{ABORT_FLAG}")
+        } else {
+            String::new()
+        };
+        return Err(format!(
+            "data directory {top} has the data of etcd, from a cluster of several members; add --{FLAG} to move that \
+             cluster to Etched, one member at a time{way_back}"
+        ));
+    }
+    if start.mode != TakeoverMode::Abort {
+        resources::check(files, &etcd, config).await?;
+        etcd.left_behind().iter().for_each(|note| tracing::warn!("{note}"));
+    }
+    let mut peer_urls: BTreeSet<String> = etcd.cluster.peer_urls.clone();
+    peer_urls.extend(start.intended.iter().flat_map(|member| member.peer_urls.clone()));
+    let stage = rules::free_stage(start.mode);
+    let own =
+        Status { cluster_id: etcd.cluster_id, member_id, stage, log: etcd.end, restored, voters, peer_urls };
+    match record.filter(|_| !mutant!(EndorsementForgotten)) {
+        None => Ok((etcd, own)),
+        Some(record) if record.log == own.log => Ok((etcd, record)),
+        Some(_) => Err(format!(
+            "etcd has run on data directory {top} although it was barred; if no member has completed the takeover, \
+             remove {}",
+            files.member.join(RECORD).display()
+        )),
+    }
+}
+
+/// The member, and the hash of its data if it is a fresh restore for a cluster. Blocks.
+fn read<H: FileSystem>(files: &EtcdFiles<H>) -> Result<(EtcdMember, Option<u64>), String> {
+    let etcd = EtcdMember::read(files.host(), &files.snap, &files.log).map_err(|error| {
+        let (ImportError::Database(line) | ImportError::Log(line)) = error;
+        format!("{line}; replace this member of etcd or restore a snapshot, then start Etched again")
+    })?;
+    let hash = || with_database(files.host(), &etcd.database_path, EtcdDatabase::fingerprint);
+    let restored = (etcd.is_unused() && etcd.cluster.members.iter().count() > 1).then(hash).transpose()?;
+    Ok((etcd, restored))
+}
+
+/// Errors: the flags describe another member of the cluster than the one in the directory.
+fn check_member<R: Runtime>(etcd: &EtcdMember, start: &Takeover<'_, R>) -> Result<(), String> {
+    let (name, members) = (&start.options.node.name, &etcd.cluster.members);
+    let urls = || start.intended.iter().filter(|it| it.name == *name).flat_map(|own| &own.peer_urls);
+    let is_meant = |member: &Member| member.name == *name || urls().any(|url| member.peer_urls.contains(url));
+    let own = members.get(etcd.member_id);
+    if own.is_none() && start.options.node.force_new_cluster {
+        return Err(
+            "has a member of etcd that was removed from its cluster; use that of another member".to_owned()
+        );
+    }
+    match own.filter(|own| !is_meant(own) && members.iter().any(is_meant)) {
+        None => Ok(()),
+        Some(Member { id, peer_urls, .. }) => Err(format!(
+            "has the data of etcd, but of another member ({id:x} at {}); start {name:?} with its own",
+            peer_urls.join(",")
+        )),
+    }
+}
+
+/// Lets `node` tell members that still have etcd's files of the decision, if it has taken part in one.
+pub(super) async fn announce<R: Runtime>(node: &Node<R>, disk: &R::Disk) {
+    let read = async {
+        let file = disk.open(RECORD, OpenMode::Read).await.ok()?;
+        String::from_utf8(file.read_at(0, 1 << 20).await.ok()?).ok()
+    };
+    if let Some(page) = read.await
+        && let Ok(Status { stage: Stage::Done(decision), .. }) = serde_json::from_str(&page)
+    {
+        node.serve_takeover(decision.attempt, page);
+    }
+}

@@ -1,0 +1,187 @@
+//! Asks the peer port of each member again and again what runs there.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::forwarding::{Route, targets};
+use super::rules::Peer;
+use crate::backup::parse_list;
+use crate::codec::takeover::{Stage, Status};
+use crate::pages;
+use crate::runtime::channel::watch;
+use crate::runtime::{Instant, Net, Runtime, Task, timeout};
+use crate::tls::SecureNet;
+use crate::types::Member;
+
+/// Clients wait from the stop of a majority's last etcd until the members have found each other.
+const INTERVAL: Duration = Duration::from_millis(50);
+const ETCD_INTERVAL: Duration = Duration::from_millis(200);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
+/// Bounds what other members can make this one ask.
+const MAX_URLS: usize = 64;
+
+/// What runs at a peer URL.
+#[derive(Clone, Debug)]
+pub enum Answer {
+    /// etcd, with its members.
+    Etcd(Vec<Member>),
+    Etched(Status),
+    /// No member of this cluster answers, for this reason.
+    Silent(String),
+}
+
+/// Asks once. `was_etcd` saves a request.
+pub async fn ask<R: Runtime>(net: &impl Net, url: &str, cluster_id: u64, was_etcd: bool) -> Answer {
+    let asked = async {
+        for path in if was_etcd { ["/members", "/takeover"] } else { ["/takeover", "/members"] } {
+            let response = pages::get(net, url, path).await.map_err(|error| error.to_string())?;
+            let status = serde_json::from_slice::<Status>(&response.body).ok();
+            if let Some(status) = status.filter(|status| status.cluster_id == cluster_id) {
+                return Ok(Answer::Etched(status));
+            }
+            if let Some(members) =
+                parse_list(&response.body).filter(|_| response.cluster_id == Some(cluster_id))
+            {
+                return Ok(Answer::Etcd(members));
+            }
+        }
+        Err("it is no member of this cluster".to_owned())
+    };
+    let answer = timeout::<R, _>(ANSWER_TIMEOUT, asked).await;
+    answer.unwrap_or_else(|| Err("it does not answer in time".to_owned())).unwrap_or_else(Answer::Silent)
+}
+
+/// The last answer of each URL, with the time of its question.
+type Answers = BTreeMap<String, (Instant, Answer)>;
+
+pub(super) struct Peers<R: Runtime> {
+    net: SecureNet<R>,
+    cluster_id: u64,
+    answers: watch::Sender<Answers>,
+    askers: BTreeMap<String, Task<()>>,
+}
+
+impl<R: Runtime> Peers<R> {
+    pub fn new(net: SecureNet<R>, cluster_id: u64) -> Self {
+        Peers { net, cluster_id, answers: watch::channel(Answers::new()).0, askers: BTreeMap::new() }
+    }
+
+    /// Adds the URLs in the answers to `urls`, and asks all of them from now on.
+    pub fn follow(&mut self, urls: &mut BTreeSet<String>) {
+        for (_, answer) in self.answers.borrow().values() {
+            let heard: Vec<&String> = match answer {
+                Answer::Etcd(members) => members.iter().flat_map(|member| &member.peer_urls).collect(),
+                Answer::Etched(status) => status.peer_urls.iter().collect(),
+                Answer::Silent(_) => continue,
+            };
+            let new: Vec<String> = heard.into_iter().filter(|url| !urls.contains(*url)).cloned().collect();
+            urls.extend(new.into_iter().take(MAX_URLS.saturating_sub(urls.len())));
+        }
+        for url in urls.iter() {
+            self.askers.entry(url.clone()).or_insert_with(|| {
+                let asking =
+                    keep_asking(self.net.clone(), url.clone(), self.cluster_id, self.answers.clone());
+                R::spawn("takeover questions", asking)
+            });
+        }
+    }
+
+    /// Waits for the next answer, or for a moment.
+    pub async fn changed(&self) {
+        timeout::<R, _>(INTERVAL, self.answers.subscribe().changed()).await;
+    }
+
+    /// The other members that run Etched. `own` has been in its stage `since` then.
+    pub fn statuses(&self, own: &Status, since: Instant) -> Vec<Peer> {
+        let peer = |(asked, answer): &(Instant, Answer)| match answer {
+            Answer::Etched(status) if status.member_id != own.member_id => {
+                Some(Peer { status: status.clone(), is_fresh: *asked > since })
+            }
+            _ => None,
+        };
+        self.answers.borrow().values().filter_map(peer).collect()
+    }
+
+    /// Waits at most `limit` until their statuses are as wanted.
+    pub async fn wait_for(&self, own: &Status, limit: Duration, are_wanted: impl Fn(&[Status]) -> bool) {
+        let began = R::now();
+        let statuses = || self.statuses(own, began).into_iter().map(|peer| peer.status).collect::<Vec<_>>();
+        while !are_wanted(&statuses()) && R::now() < began + limit {
+            self.changed().await;
+        }
+    }
+
+    /// Where clients go: to etcd, if it runs on a majority of its voters.
+    pub fn route(&self, own_client_urls: &[String]) -> Route {
+        let answers = self.answers.borrow();
+        let lists = answers.values().filter_map(|(asked, answer)| match answer {
+            Answer::Etcd(members) => Some((asked, members)),
+            _ => None,
+        });
+        let Some((_, members)) = lists.max_by_key(|(asked, _)| **asked) else { return Route::Hold };
+        let runs_etcd = |member: &&Member| {
+            member.peer_urls.iter().any(|url| matches!(answers.get(url), Some((_, Answer::Etcd(_)))))
+        };
+        let voters = members.iter().filter(|member| !member.is_learner);
+        let running: Vec<&Member> = voters.clone().filter(runs_etcd).collect();
+        if 2 * running.len() <= voters.count() {
+            return Route::Hold;
+        }
+        Route::Forward(running.into_iter().flat_map(|it| targets(it, members, own_client_urls)).collect())
+    }
+
+    /// The member list of a member that has completed the takeover.
+    pub async fn current_members(&self) -> Option<Vec<Member>> {
+        let is_done =
+            |answer: &Answer| matches!(answer, Answer::Etched(Status { stage: Stage::Done(_), .. }));
+        let urls: Vec<String> = self
+            .answers
+            .borrow()
+            .iter()
+            .filter(|(_, (_, it))| is_done(it))
+            .map(|(url, _)| url.clone())
+            .collect();
+        for url in urls {
+            let response = timeout::<R, _>(ANSWER_TIMEOUT, pages::get(&self.net, &url, "/members")).await;
+            let members = response.and_then(|response| parse_list(&response.ok()?.body));
+            if members.as_ref().is_some_and(|members| !members.is_empty()) {
+                return members;
+            }
+        }
+        None
+    }
+
+    /// What runs where, for the log.
+    pub fn describe(&self, own: &Status) -> String {
+        let describe = |(url, (_, answer)): (&String, &(Instant, Answer))| match answer {
+            Answer::Etcd(_) => format!("{url}: etcd"),
+            Answer::Etched(other)
+                if other.restored.zip(own.restored).is_some_and(|(one, other)| one != other) =>
+            {
+                format!("{url}: restored from another snapshot")
+            }
+            Answer::Etched(_) => format!("{url}: Etched"),
+            Answer::Silent(reason) => format!("{url}: {reason}"),
+        };
+        self.answers.borrow().iter().map(describe).collect::<Vec<_>>().join("; ")
+    }
+}
+
+async fn keep_asking<R: Runtime>(
+    net: SecureNet<R>,
+    url: String,
+    cluster_id: u64,
+    answers: watch::Sender<Answers>,
+) {
+    let mut is_etcd = false;
+    loop {
+        let asked = R::now();
+        let answer = ask::<R>(&net, &url, cluster_id, is_etcd).await;
+        is_etcd = matches!(answer, Answer::Etcd(_));
+        answers.send_if_modified(|answers| {
+            answers.insert(url.clone(), (asked, answer));
+            true
+        });
+        R::sleep(if is_etcd { ETCD_INTERVAL } else { INTERVAL }).await;
+    }
+}

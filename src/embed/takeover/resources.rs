@@ -1,0 +1,99 @@
+//! The memory and disk space that a member needs for etcd's data.
+
+use std::path::Path;
+
+use crate::backup::EtcdDatabase;
+use crate::embed::directories::EtcdFiles;
+use crate::import::{EtcdMember, with_database};
+use crate::node::NodeConfig;
+use crate::runtime::{BlockFile, Disk, FileSystem, Runtime};
+
+/// Memory for each stored revision besides its bytes, at the peak of an import.
+const RECORD_BYTES: u64 = 256;
+/// Fewer bytes than a stored revision takes in etcd's database.
+const MIN_STORED_BYTES: u64 = 48;
+/// Segments of the log: one in use, and the reserve below which a member raises NOSPACE.
+const SEGMENTS: u64 = 3;
+pub const MB: u64 = 1_000_000;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Needs {
+    pub memory_bytes: u64,
+    checkpoint_bytes: u64,
+    log_bytes: u64,
+}
+
+impl Needs {
+    /// For this many stored revisions with so many bytes.
+    pub fn of(records: u64, bytes: u64, config: &NodeConfig) -> Needs {
+        let size = bytes + records * RECORD_BYTES;
+        // The checkpoint's pages may be half empty.
+        Needs {
+            memory_bytes: size + size / 4,
+            checkpoint_bytes: 2 * size,
+            log_bytes: SEGMENTS * config.segment_bytes,
+        }
+    }
+
+    pub fn disk_bytes(&self) -> u64 {
+        self.checkpoint_bytes + self.log_bytes
+    }
+
+    /// Errors: the disk of `member` or of `log` lacks space.
+    pub async fn check_disks(&self, host: &impl FileSystem, member: &Path, log: &Path) -> Result<(), String> {
+        let (free, free_for_log) = (free_bytes(host, member).await?, free_bytes(host, log).await?);
+        // Two disks hardly have the same free space.
+        let needed = if free == free_for_log { self.disk_bytes() } else { self.checkpoint_bytes };
+        for (path, free, needed) in [(member, free, needed), (log, free_for_log, self.log_bytes)] {
+            if free < needed {
+                let (path, free, needed) = (path.display(), free / MB, needed.div_ceil(MB));
+                return Err(format!(
+                    "the takeover needs {needed} MB on the disk of {path}, which has {free} MB free; free some space, \
+                     or compact etcd"
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// Errors: `available` bytes of memory are too few.
+    pub fn check_memory(&self, available: Option<u64>) -> Result<(), String> {
+        let Some(available) = available.filter(|available| *available < self.memory_bytes) else {
+            return Ok(());
+        };
+        Err(format!(
+            "the takeover needs {} MB of memory, and {} MB are available; Etched keeps all data in memory, so add some, \
+             or compact etcd",
+            self.memory_bytes.div_ceil(MB),
+            available / MB
+        ))
+    }
+}
+
+async fn free_bytes(host: &impl FileSystem, folder: &Path) -> Result<u64, String> {
+    let free = async { host.disk(folder, false)?.free_bytes("").await };
+    free.await.map_err(|error| format!("cannot read the free space of {}: {error}", folder.display()))
+}
+
+/// Errors: the machine is too small. The database is only read if its length leaves a doubt, because clients may wait.
+pub(super) async fn check<H: FileSystem>(
+    files: &EtcdFiles<H>,
+    etcd: &EtcdMember,
+    config: &NodeConfig,
+) -> Result<(), String> {
+    let (host, path) = (files.host().clone(), etcd.database_path.clone());
+    let check = async |records, bytes| {
+        let needs = Needs::of(records, bytes, config);
+        needs.check_memory(H::Runtime::memory().map(|memory| memory.available_bytes))?;
+        needs.check_disks(files.host(), &files.member, &files.log).await
+    };
+    let length = host.open_file(&path).and_then(|file| file.len()).map_err(|error| files.failed(error))?;
+    if check(length / MIN_STORED_BYTES, 0).await.is_ok() {
+        return Ok(());
+    }
+    let measured = H::Runtime::spawn_blocking("etcd's database", move || {
+        with_database(&host, &path, EtcdDatabase::measure)
+    });
+    let (records, bytes) = measured.await.map_err(|error| error.to_string())??;
+    check(records, bytes).await
+}

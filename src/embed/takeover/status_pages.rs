@@ -1,0 +1,116 @@
+//! What a member shows during a takeover: its status, health checks and metrics.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::forwarding::Route;
+use crate::codec::takeover::{Stage, Status};
+use crate::metrics::Page as Metrics;
+use crate::pages::{self, Page, Pages};
+use crate::runtime::channel::watch;
+use crate::runtime::connections::{Connections, Usage};
+use crate::runtime::{Either, Listener, Runtime, Stream, select, timeout};
+use crate::tls::SecureListener;
+
+const STATUS: &str = "/takeover";
+const PATHS: [&str; 5] = [STATUS, "/metrics", "/health", "/livez", "/readyz"];
+const MAX_CONNECTIONS: usize = 64;
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+const ACCEPT_PAUSE: Duration = Duration::from_millis(10);
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Shown {
+    pub status: Status,
+    pub route: Route,
+}
+
+impl Shown {
+    pub fn summary(&self) -> &'static str {
+        match (&self.status.stage, &self.route) {
+            (Stage::Aborting, _) => {
+                "this member does not vote, and the takeover is aborted here; etcd can be started again"
+            }
+            (Stage::NonVoting, Route::Forward(_)) => {
+                "this member does not vote, and forwards its clients to etcd"
+            }
+            (Stage::NonVoting, _) => {
+                "this member does not vote, and waits for a majority that runs either etcd or Etched"
+            }
+            (Stage::Proposing { .. }, _) => {
+                "this member has barred etcd, and proposes its log for the takeover"
+            }
+            (Stage::Endorsing { .. }, _) => {
+                "this member has barred etcd, and waits for the member whose log it endorses"
+            }
+            (Stage::Done(_), _) => "this member has imported etcd's data",
+        }
+    }
+
+    fn is_forwarding(&self) -> bool {
+        matches!(self.route, Route::Forward(_))
+    }
+
+    /// A member that forwards counts as ready, so that a rolling update proceeds.
+    fn page(&self, path: &str, query: &str) -> Option<Page> {
+        let text = |is_ok, body| Page { is_ok, content_type: "text/plain; charset=utf-8", body };
+        Some(match path {
+            STATUS => Page::json(serde_json::to_string(&self.status).ok()?),
+            "/metrics" => text(true, self.metrics()),
+            "/livez" => text(true, "ok\n".to_owned()),
+            "/readyz" if self.is_forwarding() => text(true, format!("[+]{}\nok\n", self.summary())),
+            "/readyz" => text(false, format!("[-]{}\n", self.summary())),
+            "/health" => {
+                let is_ok = self.is_forwarding() || query.split('&').any(|it| it == "serializable=true");
+                text(is_ok, format!("{{\"health\":\"{is_ok}\",\"reason\":\"{}\"}}\n", self.summary()))
+            }
+            _ => return None,
+        })
+    }
+
+    fn metrics(&self) -> String {
+        let (mut page, is_free) =
+            (Metrics::default(), matches!(self.status.stage, Stage::NonVoting | Stage::Aborting));
+        page.gauge("etched_takeover_non_voting", "1 while the member waits for the takeover from etcd.")
+            .value(true);
+        page.gauge("etched_takeover_forwarding", "Whether clients are passed on to etcd.")
+            .value(self.is_forwarding());
+        page.gauge("etched_takeover_etcd_barred", "Whether etcd is barred from the data directory.")
+            .value(!is_free);
+        page.text()
+    }
+}
+
+pub(super) fn pages_of(shown: watch::Receiver<Shown>) -> Pages {
+    Arc::new(move |path, query| shown.borrow().page(path, query))
+}
+
+/// Whether a connection that begins with `bytes` asks for one of the pages.
+pub(super) fn is_monitoring(bytes: &[u8]) -> bool {
+    let target = bytes.strip_prefix(b"GET ").and_then(|rest| rest.split(|byte| b" ?".contains(byte)).next());
+    PATHS.iter().any(|path| Some(path.as_bytes()) == target)
+}
+
+/// Serves the status on a peer port.
+pub(super) async fn serve_peers<R: Runtime>(mut listener: SecureListener<R>, pages: Pages) {
+    let mut connections = Connections::new(MAX_CONNECTIONS);
+    loop {
+        match select(connections.ended(), listener.accept()).await {
+            Either::Second(Ok(mut stream)) if connections.make_space::<R>() => {
+                let pages = pages.clone();
+                let served = async move {
+                    stream.establish().await?;
+                    pages::serve(stream, Vec::new(), 0, |path, _| pages(path, "").filter(|_| path == STATUS))
+                        .await
+                };
+                let task =
+                    R::spawn("takeover page", async { drop(timeout::<R, _>(REQUEST_TIMEOUT, served).await) });
+                connections.add(task, Usage::default(), ());
+            }
+            Either::Second(Err(error)) => {
+                connections.report::<R>(&error);
+                R::sleep(ACCEPT_PAUSE).await;
+            }
+            _ => {}
+        }
+    }
+}

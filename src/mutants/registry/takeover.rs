@@ -1,0 +1,22 @@
+//! The mutants of the takeover from etcd.
+
+mutants! {
+    /// The entries of etcd's log behind its commit index are not replayed.
+    EtcdTailDropped => "etcd-tail-dropped", "takeover", ["kv:takeover"];
+    /// Requests in etcd's log that etcd has denied are replayed with the rights of root.
+    EtcdPermissionsIgnored => "etcd-permissions-ignored", "takeover", ["kv:takeover"];
+    /// A member endorses a log without barring etcd from its directory.
+    EtcdNotBarred => "etcd-not-barred", "takeover", ["kv:takeover", "cluster:one-system"];
+    /// A member shows the end of etcd's log although that may be in the page cache alone.
+    EtcdLogNotSynced => "etcd-log-not-synced", "takeover", ["cluster:takeover"];
+    /// A member endorses a log that is less up to date than its own.
+    OlderLogEndorsed => "older-log-endorsed", "takeover", ["kv:takeover", "cluster:one-system"];
+    /// A member forgets its endorsement when it restarts.
+    EndorsementForgotten => "endorsement-forgotten", "takeover", ["kv:takeover", "cluster:one-system"];
+    /// A member lifts its bar when the proposer does not answer.
+    SilentProposerReleases => "silent-proposer-releases", "takeover", ["kv:takeover", "cluster:one-system"];
+    /// A proposer needs no majority of the voters after a change at the end of its log.
+    PendingVotersIgnored => "pending-voters-ignored", "takeover", ["kv:takeover", "cluster:one-system"];
+    /// Members that were restored from different snapshots form one cluster.
+    OtherRestoreJoined => "other-restore-joined", "takeover", ["cluster:mistake-refused"];
+}

@@ -1,0 +1,73 @@
+//! Writes the data directory of a member that takes over from etcd (docs/takeover.md).
+//!
+//! One member begins with the state, as after a restore. The others begin empty and without a membership, so they never
+//! campaign, and receive the state from it.
+
+use std::collections::BTreeSet;
+use std::fmt::Display;
+
+use crate::checkpoint::Checkpoint;
+use crate::codec::identity::Identity;
+use crate::codec::membership::{self, Membership};
+use crate::codec::takeover::Decision;
+use crate::node::NodeConfig;
+use crate::node::members::identity;
+use crate::runtime::{Disk, Runtime};
+use crate::state::View;
+use crate::types::{LogPosition, Member, Vote};
+use crate::wal::{Wal, WalOptions};
+
+/// Term and index go on from etcd's, because clients see them.
+fn first_position(decision: &Decision) -> LogPosition {
+    LogPosition { term: decision.term, leader: 0, index: decision.log.index + 1 }
+}
+
+fn failed(disk: &impl Disk, error: &dyn Display) -> String {
+    format!("cannot write data directory {}: {error}", disk.display())
+}
+
+/// Writes the checkpoint of the proposer. There must be none.
+pub(crate) async fn save_state<R: Runtime>(
+    disk: &R::Disk,
+    view: &View,
+    decision: &Decision,
+) -> Result<(), String> {
+    let (members, first) = (view.members(), first_position(decision));
+    let ids = |learners: bool| -> BTreeSet<u64> {
+        members.iter().filter(|member| member.is_learner == learners).map(|member| member.id).collect()
+    };
+    let membership = Membership {
+        log: Some(first),
+        configs: vec![ids(false)],
+        learners: ids(true),
+        ..Membership::default()
+    };
+    let (mut checkpoint, _) =
+        Checkpoint::<R>::open(disk.clone()).await.map_err(|error| failed(disk, &error))?;
+    checkpoint
+        .replace(view, first, membership::encode(&membership))
+        .await
+        .map_err(|error| failed(disk, &error))
+}
+
+/// Writes the other files of `member_id`, the identity last. Can be repeated after a crash.
+pub(crate) async fn complete<R: Runtime>(
+    disk: &R::Disk,
+    config: &NodeConfig,
+    member_id: u64,
+    decision: &Decision,
+) -> Result<(), String> {
+    let is_founder = decision.proposer == member_id;
+    if is_founder {
+        let options = WalOptions { segment_bytes: config.segment_bytes, ..WalOptions::default() };
+        let (wal, _) = Wal::<R>::open(disk.clone(), options).await.map_err(|error| failed(disk, &error))?;
+        let vote = Vote { term: decision.term, voted_for: Some(member_id), committed: false };
+        wal.save_vote(vote).await.map_err(|error| failed(disk, &error))?;
+        wal.purge(first_position(decision)).await.map_err(|error| failed(disk, &error))?;
+    }
+    let member = |(id, peer_urls): (u64, Vec<String>)| Member { id, peer_urls, ..Member::default() };
+    let (cluster_id, members) = (decision.attempt, decision.members.iter().cloned().map(member).collect());
+    let mut identity =
+        Identity { member_id, cluster_id, directory: 0, is_founder, has_old_files: false, members };
+    identity::create::<R>(disk, &mut identity).await.map_err(|error| error.to_string())
+}
