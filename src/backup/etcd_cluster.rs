@@ -6,11 +6,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use bytes::Bytes;
 use prost::Message;
 
 use super::etcd_database::EtcdDatabase;
 use super::etcd_log::EtcdEntry;
+use super::etcd_snapshot::RaftSnapshot;
 use super::members;
 use crate::bbolt::FileError;
 use crate::state::Members;
@@ -25,69 +25,6 @@ struct ConfChange {
     /// The member as JSON.
     #[prost(bytes = "vec", tag = "4")]
     context: Vec<u8>,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct ConfState {
-    #[prost(uint64, repeated, tag = "1")]
-    voters: Vec<u64>,
-    #[prost(uint64, repeated, tag = "2")]
-    learners: Vec<u64>,
-}
-
-/// A file `*.snap`, and the snapshot in it: each has the next message in its second field.
-#[derive(Clone, PartialEq, Message)]
-struct Wrapper {
-    #[prost(bytes = "bytes", tag = "2")]
-    inner: Bytes,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct SnapshotData {
-    #[prost(bytes = "bytes", tag = "1")]
-    v2_store: Bytes,
-}
-
-#[derive(Clone, PartialEq, Message)]
-struct SnapshotMetadata {
-    #[prost(message, optional, tag = "1")]
-    state: Option<ConfState>,
-}
-
-/// A snapshot as the log notes it. Each log begins with one at index 0.
-#[derive(Clone, PartialEq, Message)]
-pub(crate) struct RaftSnapshot {
-    #[prost(uint64, tag = "1")]
-    pub index: u64,
-    #[prost(uint64, tag = "2")]
-    pub term: u64,
-    /// etcd 3.4 has it in the snapshot's file alone.
-    #[prost(message, optional, tag = "3")]
-    state: Option<ConfState>,
-}
-
-impl RaftSnapshot {
-    /// The name of its file in `member/snap`.
-    pub fn file_name(&self) -> String {
-        format!("{:016x}-{:016x}.snap", self.term, self.index)
-    }
-
-    /// Takes the members from its file. Returns the JSON of the v2 store.
-    pub fn complete(&mut self, file: Bytes) -> Bytes {
-        let unwrap = |bytes: Bytes| Wrapper::decode(bytes).unwrap_or_default().inner;
-        let snapshot = unwrap(file);
-        let state = SnapshotMetadata::decode(unwrap(snapshot.clone())).ok().and_then(|it| it.state);
-        self.state = self.state.take().or(state);
-        SnapshotData::decode(snapshot).unwrap_or_default().v2_store
-    }
-
-    /// Raft's members, if they are known.
-    fn members(&self) -> Option<ConfState> {
-        self.state
-            .clone()
-            .filter(|state| !state.voters.is_empty())
-            .or((self.index == 0).then(ConfState::default))
-    }
 }
 
 /// The members after the whole log.
@@ -158,13 +95,18 @@ fn applied_members(
     snapshot: Option<&RaftSnapshot>,
     changes: &[(&EtcdEntry, MemberChange)],
 ) -> Result<BTreeMap<u64, Member>, FileError> {
+    let is_removed = |id: &u64| {
+        let removes = |(entry, change): &(&EtcdEntry, _)| {
+            entry.index <= database.applied && *change == MemberChange::Remove(*id)
+        };
+        changes.iter().any(removes) || database.removed.contains(id)
+    };
     // Term 1 has no leader. Its entries add the first members.
     let founders = changes.iter().filter_map(|(entry, change)| match change {
-        MemberChange::Add(member) if entry.term == 1 && !database.removed.contains(&member.id) => {
-            Some(member)
-        }
+        MemberChange::Add(member) if entry.term == 1 => Some(member),
         _ => None,
     });
+    let founders = founders.filter(|member| !is_removed(&member.id));
     let mut members: BTreeMap<u64, Member> =
         founders.chain(&database.members).map(|it| (it.id, it.clone())).collect();
     let Some((index, state)) = snapshot.and_then(|it| Some((it.index, it.members()?))) else {
@@ -172,7 +114,7 @@ fn applied_members(
     };
     let mut voters: BTreeSet<u64> = state.voters.into_iter().collect();
     let mut ids: BTreeSet<u64> = voters.iter().copied().chain(state.learners).collect();
-    if let Some(id) = ids.iter().find(|id| !members.contains_key(id) && !database.removed.contains(id)) {
+    if let Some(id) = ids.iter().find(|id| !members.contains_key(id) && !is_removed(id)) {
         return Err(FileError::Damaged(format!("the URLs of member {id:x} are unknown; start or remove it")));
     }
     for (_, change) in changes.iter().filter(|(it, _)| index < it.index && it.index <= database.applied) {
@@ -191,20 +133,7 @@ fn applied_members(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::members::id::member_id;
-
-    #[test]
-    fn a_snapshot_file_of_etcd_has_the_ids() {
-        let archive = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/runbooks/etcd-3.4.tar.gz");
-        let mut snapshot = RaftSnapshot { index: 3, term: 1, state: None };
-        let name = format!("d0/member/snap/{}", snapshot.file_name());
-        let file =
-            std::process::Command::new("tar").args(["xzOf", archive, &name]).output().expect("tar runs");
-        assert!(snapshot.complete(file.stdout.into()).starts_with(b"{\"Root\""));
-        let id = |port| member_id(&[format!("http://127.0.0.1:{port}")], "etcd-cluster");
-        let voters: BTreeSet<u64> = snapshot.members().expect("known").voters.into_iter().collect();
-        assert_eq!(voters, (9380..=9382).map(id).collect());
-    }
+    use crate::backup::etcd_snapshot::ConfState;
 
     #[test]
     fn raft_decides_who_votes() {

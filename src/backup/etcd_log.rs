@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use prost::Message;
 
-use super::etcd_cluster::RaftSnapshot;
 use super::etcd_request::EtcdRequest;
+use super::etcd_snapshot::RaftSnapshot;
 use crate::bbolt::FileError;
 
 /// Types of records.

@@ -6,8 +6,11 @@ use std::path::Path;
 
 use futures_util::future::BoxFuture;
 
-use super::Takeover;
 use crate::config::options::Options;
+use crate::config::takeover::TakeoverMode;
+use crate::node::{Imported, InitialMember};
+use crate::pages::Pages;
+use crate::runtime::channel::watch;
 use crate::runtime::{Disk, DiskOf, Machine, Runtime, Task};
 use crate::tls::SecureListener;
 use crate::{node, wal};
@@ -35,8 +38,8 @@ pub trait Host: Machine {
         &self,
         _directory: &mut Self::Directory,
         _start: Takeover<'_, Self::Runtime>,
-    ) -> impl Future<Output = Result<(), String>> + Send {
-        ready(Ok(()))
+    ) -> impl Future<Output = Result<Option<Imported<Self::Runtime>>, String>> + Send {
+        ready(Ok(None))
     }
 
     /// Runs a member's `program`, and calls `report` with its result or with the reason of a [`Runtime::crash`]. By
@@ -49,6 +52,21 @@ pub trait Host: Machine {
         Self::Runtime::spawn_detached("member", async move { report(Ok(program.await)) });
         Ok(())
     }
+}
+
+/// What the takeover of a data directory needs from the member's start. See [`Host::take_over`].
+pub struct Takeover<'a, R: Runtime> {
+    pub(super) options: &'a Options,
+    pub(super) intended: &'a [InitialMember],
+    pub(super) mode: TakeoverMode,
+    /// The ports for clients.
+    pub(super) listeners: &'a mut [SecureListener<R>],
+    /// For each of them.
+    pub(super) max_connections: usize,
+    /// What the ports for metrics serve meanwhile.
+    pub(super) pages: &'a watch::Sender<Option<Pages>>,
+    /// Called when clients are passed on to etcd.
+    pub(super) on_forwarding: &'a (dyn Fn() + Sync),
 }
 
 /// A start's hold on its data directory. Errors are one line with the remedy.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::listeners::Listeners;
-use super::{Config, DataDirectory, Error, Exit, Host, Takeover, advertised, takeover};
+use super::{Config, DataDirectory, Error, Exit, Host, Imported, Takeover, advertised, takeover};
 use crate::node::{EndReason, Node, NodeConfig, Preflight, Verdict};
 use crate::runtime::channel::watch;
 use crate::runtime::{Either, Listener, Runtime, select};
@@ -91,8 +91,8 @@ pub(super) async fn run<H: Host>(
         .await
         .map_err(Error::Start)?;
     let opening = async {
-        take_over(&config, &mut directory, &mut listeners, &control).await?;
-        open(&mut config, &mut directory).await
+        let imported = take_over(&config, &mut directory, &mut listeners, &control).await?;
+        open(&mut config, &mut directory, imported).await
     };
     let opened = select(opening, control.stop_requested()).await;
     let Either::First(opened) = opened else {
@@ -128,7 +128,7 @@ async fn take_over<H: Host>(
     directory: &mut H::Directory,
     listeners: &mut Listeners<H>,
     control: &Control<H::Runtime>,
-) -> Result<(), String> {
+) -> Result<Option<Imported<H::Runtime>>, String> {
     let addresses: Vec<String> = listeners.waiting.iter().map(Listener::local_address).collect();
     let on_forwarding = || {
         if matches!(*control.phase.borrow(), Phase::Opening) {
@@ -146,6 +146,7 @@ async fn take_over<H: Host>(
 async fn open<H: Host>(
     Config { options, host, intended, .. }: &mut Config<H>,
     directory: &mut H::Directory,
+    imported: Option<Imported<H::Runtime>>,
 ) -> Result<Option<Node<H::Runtime>>, String> {
     match &options.discovery {
         Some(discovery) => discovery.complete_on(host, &mut options.node).await?,
@@ -154,7 +155,7 @@ async fn open<H: Host>(
     let (disk, log) = directory.disks()?;
     let (config, net) = (&options.node, host.net());
     let preflight = Preflight::<H::Runtime> { config, intended, net, disk: disk.clone(), log };
-    if preflight.run().await.map_err(|error| error.to_string())? == Verdict::Discard {
+    if imported.is_none() && preflight.run().await.map_err(|error| error.to_string())? == Verdict::Discard {
         tracing::warn!("the data directory has no data, and an id that the cluster refuses; joining anew");
         return directory.discard_member().await.map(|()| None);
     }
@@ -168,7 +169,9 @@ async fn open<H: Host>(
     }
     let config = NodeConfig { backup: backup.or(options.node.backup.take()), ..options.node.clone() };
     let disk = directory.arrange()?;
-    let node = Node::open(config, host.net(), disk.clone()).await.map_err(|error| error.to_string())?;
+    let node = Node::open_with(config, host.net(), disk.clone(), imported)
+        .await
+        .map_err(|error| error.to_string())?;
     directory.keep();
     takeover::announce(&node, &disk).await;
     Ok(Some(node))

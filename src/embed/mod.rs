@@ -12,11 +12,11 @@ mod member;
 mod os_host;
 pub(crate) mod takeover;
 
+pub use crate::node::Imported;
 pub use crate::os::OsHost;
 pub use config::Config;
 pub use directories::{Claim, check as check_directories, knows_its_cluster};
 pub use end::{Error, Exit};
-pub use host::{DataDirectory, Host, PlainDirectory, Workers};
+pub use host::{DataDirectory, Host, PlainDirectory, Takeover, Workers};
 pub(crate) use lifecycle::{GIT_SHA, VERSION};
 pub use member::Member;
-pub use takeover::Takeover;

@@ -6,9 +6,9 @@ use std::path::Path;
 
 use futures_util::future::BoxFuture;
 
-use super::Takeover;
 use super::directories::{self, Claim};
 use super::host::{Host, Workers};
+use super::{Imported, Takeover};
 use crate::config::options::Options;
 use crate::os::{self, ConnectionThreads, OsHost, OsRuntime};
 use crate::runtime::Task;
@@ -34,7 +34,7 @@ impl Host for OsHost {
         &self,
         directory: &mut Self::Directory,
         start: Takeover<'_, Self::Runtime>,
-    ) -> Result<(), String> {
+    ) -> Result<Option<Imported<Self::Runtime>>, String> {
         directory.take_over(start).await
     }
 

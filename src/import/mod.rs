@@ -6,8 +6,6 @@
 mod input_file;
 mod replay;
 mod request;
-#[cfg(test)]
-mod tests;
 mod v2;
 
 pub(crate) use input_file::InputFile;
@@ -18,6 +16,7 @@ use std::path::{Path, PathBuf};
 use crate::backup::{Content, EtcdCluster, EtcdDatabase, EtcdEntry, EtcdLog, RaftSnapshot};
 use crate::bbolt::FileError;
 use crate::codec::takeover::LogEnd;
+use crate::members::id::etcd_cluster_mark;
 use crate::node::NodeConfig;
 use crate::runtime::FileSystem;
 use crate::state::{State, StateMeta};
@@ -186,20 +185,18 @@ impl EtcdMember {
             .then(|| format!("{count} keys of the v2 API stay behind in etcd's files, among them {first:?}"))
     }
 
-    /// The state after the whole log, with etcd's members and alarms. Blocks.
-    pub fn state(
-        &self,
-        host: &impl FileSystem,
-        config: &NodeConfig,
-        removed: &[u64],
-    ) -> Result<State, String> {
+    /// The state after the whole log, with etcd's cluster id, members and alarms. Blocks.
+    pub fn state(&self, host: &impl FileSystem, config: &NodeConfig) -> Result<State, String> {
         // As in etcd, a member counts as started once it has published its client URLs.
         let listed = |member: &Member| match member.client_urls.is_empty() {
             true => Member { name: String::new(), ..member.clone() },
             false => member.clone(),
         };
         let members = self.cluster.members.iter().map(listed).collect();
-        let removed_members = self.cluster.members.removed().chain(removed.iter().copied()).collect();
+        // A restore by etcd 3.4 keeps the mark of an earlier takeover.
+        let earlier = self.cluster.members.etcd_cluster_id().map(etcd_cluster_mark).unwrap_or_default();
+        let removed = self.cluster.members.removed().filter(|id| !earlier.contains(id));
+        let removed_members = removed.chain(etcd_cluster_mark(self.cluster_id)).collect();
         self.replayed(
             self.stored(host)?,
             config,

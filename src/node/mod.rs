@@ -59,6 +59,7 @@ pub use open_error::OpenError;
 pub(crate) use preflight::{Preflight, Verdict};
 pub use read::range_scan::{MeasuredRange, RangeScan};
 pub(crate) use status::STALLED;
+pub use storage::Imported;
 pub use watch::WatchSession;
 
 use std::sync::{Arc, OnceLock};

@@ -15,7 +15,7 @@ use super::published::Published;
 use super::sharing::budget::{Budget, Limits};
 use super::sharing::slots::WorkSlots;
 use super::space::{self, Space};
-use super::storage::Storage;
+use super::storage::{Imported, Storage};
 use super::{Inner, Node, NodeConfig, auto_compaction, backup, peer_requests};
 use crate::codec::identity::Identity;
 use crate::codec::peer::DataDirectory;
@@ -35,12 +35,22 @@ impl<R: Runtime> Node<R> {
     /// Opens the member in the data directory `disk`, or creates it, and starts it. The node accepts requests
     /// at once; they wait for a leader.
     pub async fn open(config: NodeConfig, net: R::Net, disk: R::Disk) -> Result<Node<R>, OpenError> {
+        Node::open_with(config, net, disk, None).await
+    }
+
+    /// The same, with the checkpoint that a takeover from etcd has just written.
+    pub(crate) async fn open_with(
+        config: NodeConfig,
+        net: R::Net,
+        disk: R::Disk,
+        imported: Option<Imported<R>>,
+    ) -> Result<Node<R>, OpenError> {
         let net = peer_net::<R>(&config, net)?;
         let jwt = config.jwt.clone().map(Jwt::open).transpose().map_err(OpenError::Config)?;
         let identity = identity::claim::<R>(&disk, &net, &config).await?;
         let listeners = listen::<R>(&config, &net).await?;
         listeners.iter().for_each(|it| tracing::info!(address = it.local_address(), "serving peer traffic"));
-        let storage = Storage::<R>::open(&disk, &config).await?;
+        let storage = Storage::<R>::open(&disk, &config, imported).await?;
         let published = publish_recovered_state(&identity, &storage);
         let consensus_config = consensus_config(&config, &identity, &storage, &disk)?;
         let sink = Arc::new(NodeApplySink {

@@ -10,6 +10,10 @@ use crate::types::LogPosition;
 use crate::wal::scan::Scan;
 use crate::wal::{self, Recovered, Wal, WalError, WalOptions};
 
+/// The checkpoint that a takeover from etcd has written, with its content. Clients wait, so the member opens
+/// without reading it again.
+pub struct Imported<R: Runtime>(pub(super) Checkpoint<R>, pub(super) Loaded);
+
 /// The recovered contents of a data directory.
 pub(super) struct Storage<R: Runtime> {
     pub(super) wal: Wal<R>,
@@ -21,7 +25,11 @@ pub(super) struct Storage<R: Runtime> {
 
 impl<R: Runtime> Storage<R> {
     /// Opens log and checkpoint, which must fit together. Errors name the remedy.
-    pub(super) async fn open(disk: &R::Disk, config: &NodeConfig) -> Result<Self, OpenError> {
+    pub(super) async fn open(
+        disk: &R::Disk,
+        config: &NodeConfig,
+        imported: Option<Imported<R>>,
+    ) -> Result<Self, OpenError> {
         let damage = Damage::of(disk.display());
         let options = WalOptions {
             segment_bytes: config.segment_bytes,
@@ -30,7 +38,10 @@ impl<R: Runtime> Storage<R> {
         };
         let (wal, recovered) =
             Wal::<R>::open(disk.clone(), options).await.map_err(|error| damage.log(&error))?;
-        let opened = Checkpoint::<R>::open(disk.clone()).await;
+        let opened = match imported {
+            Some(Imported(checkpoint, loaded)) => Ok((checkpoint, Some(loaded))),
+            None => Checkpoint::<R>::open(disk.clone()).await,
+        };
         let (checkpoint, loaded) = opened.map_err(|error| damage.checkpoint(&error, Some(&recovered)))?;
         let storage = Storage { wal, recovered, checkpoint, loaded };
         storage.check_log(&damage, config).await?;

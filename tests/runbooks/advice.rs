@@ -14,10 +14,7 @@ const ADVICE: &[(&str, usize, &[&str])] = &[
     (
         "embed/directories/etcd.rs",
         2,
-        &[
-            "restored_members_of_etcd_become_one_cluster",
-            "a_restore_into_the_data_directory_is_never_ignored",
-        ],
+        &["etcds_log_may_be_elsewhere_or_lost", "a_restore_into_the_data_directory_is_never_ignored"],
     ),
     ("embed/directories/files.rs", 1, &["the_operator_chooses_between_two_stores"]),
     ("embed/directories/layout.rs", 2, &["the_operator_chooses_between_two_stores"]),

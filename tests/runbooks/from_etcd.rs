@@ -1,16 +1,27 @@
 //! Directories that etcd's own tools have written. `with-etcd --record` makes them: restores of a snapshot in which `key`
 //! has the value `saved`, for three members (`d0` to `d2`) and for one (`single`).
 
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
 use crate::site::{Site, command_in};
 
 /// The peer ports in the directories, below those of `free_port`.
 const PEER_PORTS: [u16; 3] = [9380, 9381, 9382];
 
-fn unpack(site: &Site, version: &str, names: &str) {
+pub fn unpack(site: &Site, version: &str, names: &str) {
     site.sh(&format!(
         "tar xzf \"{}/tests/runbooks/etcd-{version}.tar.gz\" {names}",
         env!("CARGO_MANIFEST_DIR")
     ));
+}
+
+/// A site with `d0` to `d2`, and the right to use their ports.
+pub fn restored_site(version: &str) -> (MutexGuard<'static, ()>, Site) {
+    static PORTS: Mutex<()> = Mutex::new(());
+    let mut site = Site::new(&format!("restored {}", etched_testkit::free_port()), 3);
+    site.peer_ports = PEER_PORTS.to_vec();
+    unpack(&site, version, "d0 d1 d2");
+    (PORTS.lock().unwrap_or_else(PoisonError::into_inner), site)
 }
 
 #[test]
@@ -19,13 +30,10 @@ fn restored_members_of_etcd_become_one_cluster() {
     for (version, copy) in
         [("3.7", "true"), ("3.4", "true"), ("3.7", "rm -r d1 d2; cp -a d0 d1; cp -a d0 d2")]
     {
-        let mut site = Site::new("restored", 3);
-        site.peer_ports = PEER_PORTS.to_vec();
-        unpack(&site, version, "d0 d1 d2");
+        let (_ports, mut site) = restored_site(version);
         site.sh(copy);
         for member in 0..3 {
-            let message = site.refused(member, &[], "has the data of etcd");
-            site.sh(&format!("{}; mv NEW new{member}", command_in(&message, "", "etched")));
+            site.sh(&format!("etched util migrate d{member} --data-dir=new{member} --name=m{member}"));
         }
         (0..3).for_each(|member| site.start(member, &[&format!("--data-dir=new{member}")]));
         site.assert_one_cluster("saved");
@@ -56,22 +64,22 @@ fn a_restore_into_the_data_directory_is_never_ignored() {
     site.sh("mv d0 current; cp -a current released");
     site.make_released("released");
     let restores = [
-        ("cp -a current d0; rm -r d0/member", "has the data of etcd"),
-        ("cp -a released d0", "has two stores"),
+        "cp -a released d0",
         // As rsync merges the folders.
-        ("cp -a current d0; rm d0/member/snap", "has two stores"),
+        "cp -a current d0; rm d0/member/snap",
     ];
-    for (before, expected) in restores {
+    let expected = "has two stores";
+    for before in restores {
         site.sh(&format!("rm -rf d0 NEW; {before}; cp -a single/member d0"));
         let message = site.refused(0, &[], expected);
         site.refused(0, &["--force-new-cluster"], expected);
         site.sh(command_in(&message, "", "etched"));
         site.assert_serves(&["--data-dir=NEW"], "saved");
-        if expected == "has two stores" {
-            site.sh(command_in(&message, "to go on with Etched", "mkdir"));
-            site.assert_serves(&[], "kept");
-        }
+        site.sh(command_in(&message, "to go on with Etched", "mkdir"));
+        site.assert_serves(&[], "kept");
     }
+    site.sh("rm -r d0/member; cp -a single/member d0");
+    site.assert_serves(&[], "saved");
 }
 
 #[test]
@@ -80,8 +88,7 @@ fn etcds_log_may_be_elsewhere_or_lost() {
     unpack(&site, "3.7", "single");
     site.sh("mv single d0; mv d0/member/wal wal");
     site.refused(0, &["--data-dir=new", "--wal-dir=wal"], "has a log of etcd");
-    let message = site.refused(0, &["--wal-dir=wal"], "has the data of etcd");
-    site.sh(command_in(&message, "", "etched"));
+    site.sh("etched util migrate d0 --data-dir=NEW --etcd-wal-dir=wal --wal-dir=NEW.wal");
     site.assert_serves(&["--data-dir=NEW", "--wal-dir=NEW.wal"], "saved");
     site.sh("rm -r NEW wal");
     let message = site.refused(0, &[], "has the data of etcd");

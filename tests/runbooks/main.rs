@@ -12,4 +12,5 @@ mod layout;
 mod members;
 mod recovery;
 mod site;
+mod takeover;
 mod wal_dir;

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -83,6 +84,9 @@ func startWorkload(c *cluster, first int64) *workload {
 	for i, user := range []string{"app", "app", "login", "root"} {
 		w.repeat(ctx, 5*time.Millisecond, w.writer(connect(user, c.members...), fmt.Sprint(user, i), &w.pause))
 	}
+	// A writer that waits for a member without a quorum would see the end of the pause late.
+	prober := w.writer(connect("app", c.members...), "prober", &w.pause)
+	w.repeat(ctx, 30*time.Millisecond, func(context.Context) { w.running.Go(func() { once(prober) }) })
 	w.repeat(ctx, 50*time.Millisecond, w.writer(connect("app", c.members[len(c.members)-1]), "pinned", &w.pinnedPause))
 	// Its endpoint is the first to forward.
 	intruder := connect("app", c.members[0])
@@ -104,21 +108,25 @@ func (w *workload) fault(format string, arguments ...any) {
 	w.faults = append(w.faults, fmt.Sprintf(format, arguments...))
 }
 
+func once(request func(context.Context)) {
+	limited, cancel := context.WithTimeout(background, requestTimeout)
+	defer cancel()
+	request(limited)
+}
+
 func (w *workload) repeat(ctx context.Context, pause time.Duration, request func(context.Context)) {
 	w.running.Go(func() {
 		for ctx.Err() == nil {
-			limited, cancel := context.WithTimeout(background, requestTimeout)
-			request(limited)
-			cancel()
+			once(request)
 			time.Sleep(pause)
 		}
 	})
 }
 
 func (w *workload) writer(client *clientv3.Client, name string, pause *gap) func(context.Context) {
-	count := 0
+	var counter atomic.Int64
 	return func(ctx context.Context) {
-		count++
+		count := counter.Add(1)
 		key, value := fmt.Sprint(prefix, name, "/", count%20), fmt.Sprint(name, "-", count)
 		response, err := client.Txn(ctx).If(clientv3.Compare(clientv3.Version(key), "<", 3)).
 			Then(clientv3.OpPut(key, value)).Else(clientv3.OpDelete(key), clientv3.OpPut(key+"/next", value)).Commit()

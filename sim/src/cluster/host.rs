@@ -4,7 +4,7 @@ use std::io;
 use std::path::Path;
 
 use etched::cli::{Options, UtilHost};
-use etched::embed::{self, Claim, Host, Takeover};
+use etched::embed::{self, Claim, Host, Imported, Takeover};
 use etched::runtime::{Disk, Machine, Runtime};
 
 use super::ClusterShape;
@@ -91,7 +91,7 @@ impl Host for SimHost {
         &self,
         directory: &mut Self::Directory,
         start: Takeover<'_, Self::Runtime>,
-    ) -> Result<(), String> {
+    ) -> Result<Option<Imported<Self::Runtime>>, String> {
         directory.take_over(start).await
     }
 }

@@ -1,4 +1,4 @@
-//! "Move from etcd": `etched util migrate`. No etcd runs here, so its directory is a snapshot as the database, and a log
+//! "Migrate to a new cluster": `etched util migrate`. No etcd runs here, so its directory is a snapshot as the database, and a log
 //! in etcd's format.
 
 use super::console::SPACE;
@@ -70,18 +70,8 @@ impl Operator {
         self.refuse("a damaged log", &command, &with(&damaged)).await?;
         request(&mut log, 4, applied + 1, UNKNOWN);
         self.refuse("a request of an unknown type", &command, &with(&log.file)).await?;
-        request(&mut log, 4, applied + 2, PUT);
-        self.refuse(
-            "a gap in the log",
-            &command,
-            &with(&{
-                let mut log = log.clone();
-                request(&mut log, 5, applied + 1, PUT);
-                request(&mut log, 5, applied + 3, PUT);
-                log.file
-            }),
-        )
-        .await?;
+        [applied + 1, applied + 3].into_iter().for_each(|index| request(&mut log, 5, index, PUT));
+        self.refuse("a gap in the log", &command, &with(&log.file)).await?;
         let lossy = Restore {
             command: command + " --ignore-log",
             inputs: with(&log.file),

@@ -6,9 +6,9 @@ use std::time::Duration;
 use super::host::UtilHost;
 use crate::config::options::Options;
 use crate::embed::Config;
-use crate::embed::takeover::forwarding::targets;
 use crate::embed::takeover::peers::{Answer, ask};
 use crate::embed::takeover::resources::{MB, Needs};
+use crate::embed::takeover::route::targets;
 use crate::import::EtcdMember;
 use crate::pages;
 use crate::runtime::{Runtime, timeout};
@@ -19,7 +19,7 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 /// etcd may change its files while they are read.
 const READ_ATTEMPTS: usize = 5;
 /// The write pause without data, and the rate at which data adds to it (docs/takeover.md).
-const PAUSE_SECONDS: f64 = 1.0;
+const PAUSE_SECONDS: f64 = 1.5;
 const PAUSE_BYTES_PER_SECOND: f64 = 50e6;
 const DIFFERENCES: &str = "leases restart with their whole TTL, and clients with simple tokens log in again";
 
@@ -88,7 +88,10 @@ async fn check<H: UtilHost>(host: &H, arguments: &[&str], report: &mut Report) -
         &format!("{memory} MB of memory and {disk} MB of disk, for {} MB of data", bytes.div_ceil(MB)),
     );
     let pause = PAUSE_SECONDS + bytes as f64 / PAUSE_BYTES_PER_SECOND;
-    report.add("pause", &format!("writes wait about {pause:.0} s, and for the restart of one member"));
+    report.add(
+        "pause",
+        &format!("writes wait about {pause:.0} s, plus the time that a member needs to restart"),
+    );
     Ok(())
 }
 

@@ -5,19 +5,19 @@ use std::time::Duration;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::Rng;
 
+use super::forwarding;
 use super::peers::Peers;
+use super::route::Route;
 use super::rules::{self, Step};
 use super::status_pages::{Shown, pages_of, serve_peers};
-use super::{Takeover, forwarding};
 use crate::codec::takeover::{Decision, Stage, Status};
 use crate::config::takeover::{FLAG, TakeoverMode};
 use crate::embed::directories::EtcdFiles;
+use crate::embed::host::Takeover;
 use crate::import::EtcdMember;
-use crate::members::id::etcd_cluster_mark;
-use crate::node::{NodeConfig, listen_for_peers, peer_net, takeover};
+use crate::node::{Imported, NodeConfig, listen_for_peers, peer_net, takeover};
 use crate::runtime::channel::watch;
 use crate::runtime::{Either, FileSystem, Instant, Runtime, select};
-use forwarding::Route;
 
 /// Time for a majority to endorse a proposal.
 const PROPOSAL_TIME: Duration = Duration::from_secs(3);
@@ -45,13 +45,13 @@ struct Agreement<'a, H: FileSystem> {
     shown: watch::Sender<Shown>,
 }
 
-/// Returns this member's status after the decision, which is durable.
+/// Returns this member's status after the decision, which is durable, and the state if it was this member's.
 pub(super) async fn run<H: FileSystem>(
     files: &EtcdFiles<H>,
     etcd: EtcdMember,
     own: Status,
     start: Takeover<'_, H::Runtime>,
-) -> Result<Status, String> {
+) -> Result<(Status, Option<Imported<H::Runtime>>), String> {
     let config = &start.options.node;
     // The last process may have ended between a change and its sync.
     let recovered = match own.stage {
@@ -91,14 +91,17 @@ pub(super) async fn run<H: FileSystem>(
         let _ = server.await;
     }
     start.pages.send_if_modified(|pages| pages.take().is_some());
-    decided.map(|()| agreement.own)
+    decided.map(|imported| (agreement.own, imported))
 }
 
 impl<H: FileSystem> Agreement<'_, H> {
-    async fn decide(&mut self, on_forwarding: &(dyn Fn() + Sync)) -> Result<(), String> {
+    async fn decide(
+        &mut self,
+        on_forwarding: &(dyn Fn() + Sync),
+    ) -> Result<Option<Imported<H::Runtime>>, String> {
         if self.config.force_new_cluster {
             let attempt = self.propose()?;
-            return self.import(attempt).await;
+            return self.import(attempt).await.map(Some);
         }
         loop {
             self.peers.follow(&mut self.own.peer_urls);
@@ -123,9 +126,9 @@ impl<H: FileSystem> Agreement<'_, H> {
                 (Step::Wait | Step::Propose { .. }, _) => self.peers.changed().await,
                 (Step::Endorse(stage), _) => self.endorse(stage)?,
                 (Step::Withdraw, _) => self.withdraw()?,
-                (Step::Import, Stage::Proposing { attempt }) => return self.import(attempt).await,
+                (Step::Import, Stage::Proposing { attempt }) => return self.import(attempt).await.map(Some),
                 (Step::Import, stage) => unreachable!("a member imports in stage {stage:?}"),
-                (Step::Join(decision), _) => return self.join(decision).await,
+                (Step::Join(decision), _) => return self.join(decision).await.map(|()| None),
                 (Step::Refuse(reason), _) => return Err(reason),
             }
         }
@@ -190,13 +193,14 @@ impl<H: FileSystem> Agreement<'_, H> {
     }
 
     /// Writes the chosen state, and then the decision. Until then a failure leaves the cluster to etcd.
-    async fn import(&mut self, attempt: u64) -> Result<(), String> {
+    async fn import(&mut self, attempt: u64) -> Result<Imported<H::Runtime>, String> {
         let (Status { member_id: proposer, log, restored, .. }, term) =
             (self.own.clone(), self.etcd.term + 1);
         let members = self.etcd.cluster.members.iter().map(|it| (it.id, it.peer_urls.clone())).collect();
         let decision = Decision { proposer, attempt, log, term, restored, members };
         let endorsing = Stage::Endorsing { proposer, attempt };
-        if let Err(error) = self.save_state(&decision).await {
+        let saved = self.save_state(&decision).await;
+        if let Err(error) = &saved {
             self.withdraw()?;
             self.show()?;
             self.peers
@@ -216,28 +220,32 @@ impl<H: FileSystem> Agreement<'_, H> {
         let are_open =
             |all: &[Status]| all.iter().filter(|it| matches!(it.stage, Stage::Done(_))).count() >= endorsers;
         self.peers.wait_for(&self.own, NOTICE_TIME, are_open).await;
-        Ok(())
+        saved
     }
 
-    async fn save_state(&self, decision: &Decision) -> Result<(), String> {
+    async fn save_state(&self, decision: &Decision) -> Result<Imported<H::Runtime>, String> {
         self.durably(EtcdFiles::remove_checkpoint)?;
         let (host, etcd, config) = (self.files.host().clone(), self.etcd.clone(), self.config.clone());
         // A leader of etcd renews leases until it notices that it has lost its quorum.
         let extra_ms =
             if etcd.cluster.members.iter().count() > 1 { 2 * config.election_timeout_ms } else { 0 };
         let read = H::Runtime::spawn_blocking("etcd's database", move || {
-            let mut state = etcd.state(&host, &config, &etcd_cluster_mark(etcd.cluster_id))?;
+            let mut state = etcd.state(&host, &config)?;
             state.restart_leases(extra_ms);
-            Ok::<_, String>(state.view())
+            Ok::<_, String>(state)
         });
-        let view = read.await.map_err(|error| error.to_string())??;
+        let state = read.await.map_err(|error| error.to_string())??;
+        let view = state.view();
         for alarm in view.alarms().iter() {
             tracing::warn!(%alarm, "an alarm of etcd stays until an operator disarms it");
         }
         tracing::info!(revision = view.revision(), bytes = view.size_bytes(), "writing etcd's data");
-        let disk =
-            self.files.host().disk(&self.files.member, true).map_err(|error| self.files.failed(error))?;
-        takeover::save_state::<H::Runtime>(&disk, &view, decision).await
+        let disk = self
+            .files
+            .host()
+            .disk(&self.files.member, self.config.sync)
+            .map_err(|error| self.files.failed(error))?;
+        takeover::save_state::<H::Runtime>(&disk, state, decision).await
     }
 
     /// Discards this member's own log.

@@ -3,57 +3,44 @@
 //! - `rules`: what a member does next, from its own status and those of the others.
 //! - `agreement`: takes these steps until a log is chosen.
 //! - `peers`, `status_pages`: how members learn each other's status. Nothing is sent to a member; each asks.
-//! - `forwarding`: passes clients on to etcd meanwhile.
+//! - `route`, `forwarding`: pass clients on to etcd meanwhile.
 //! - `resources`: the memory and disk space that the data needs.
 
 mod agreement;
-pub(crate) mod forwarding;
+mod forwarding;
 pub(crate) mod peers;
 pub(crate) mod resources;
+pub(crate) mod route;
 mod rules;
 mod status_pages;
 
 use std::collections::BTreeSet;
 
 use super::directories::{Claim, EtcdFiles, RECORD};
+use super::host::{DataDirectory, Takeover};
 use crate::backup::EtcdDatabase;
 use crate::codec::takeover::{Decision, Stage, Status};
 use crate::config::options::Options;
 use crate::config::takeover::{ABORT_FLAG, FLAG, TakeoverMode};
-use crate::embed::DataDirectory;
 use crate::import::{EtcdMember, ImportError, with_database};
-use crate::node::{InitialMember, Node, takeover};
-use crate::pages::Pages;
-use crate::runtime::channel::watch;
+use crate::jwt::Jwt;
+use crate::node::{Imported, Node, takeover};
 use crate::runtime::{Disk, File, FileSystem, OpenMode, Runtime};
-use crate::tls::SecureListener;
 use crate::types::Member;
-
-/// What the takeover of a data directory needs from the member's start. See [`super::Host::take_over`].
-pub struct Takeover<'a, R: Runtime> {
-    pub(super) options: &'a Options,
-    pub(super) intended: &'a [InitialMember],
-    pub(super) mode: TakeoverMode,
-    /// The ports for clients.
-    pub(super) listeners: &'a mut [SecureListener<R>],
-    /// For each of them.
-    pub(super) max_connections: usize,
-    /// What the ports for metrics serve meanwhile.
-    pub(super) pages: &'a watch::Sender<Option<Pages>>,
-    /// Called when clients are passed on to etcd.
-    pub(super) on_forwarding: &'a (dyn Fn() + Sync),
-}
 
 impl<H: FileSystem> Claim<H> {
     /// Turns a directory of etcd into one of Etched, together with the other members. Does nothing to other directories.
-    pub async fn take_over(&mut self, start: Takeover<'_, H::Runtime>) -> Result<(), String> {
-        let (Some(files), options) = (self.etcd(), start.options) else { return Ok(()) };
+    pub async fn take_over(
+        &mut self,
+        start: Takeover<'_, H::Runtime>,
+    ) -> Result<Option<Imported<H::Runtime>>, String> {
+        let (Some(files), options) = (self.etcd(), start.options) else { return Ok(None) };
         let record = files.record().map_err(|error| files.failed(error))?;
-        let status = match record {
+        let (status, imported) = match record {
             Some(done @ Status { stage: Stage::Done(_), .. }) => {
                 sometimes!("a start completes a takeover");
                 files.write_record(&done).map_err(|error| files.failed(error))?;
-                done
+                (done, None)
             }
             record => {
                 let (etcd, own) = examine(&files, &start, record).await?;
@@ -62,7 +49,7 @@ impl<H: FileSystem> Claim<H> {
         };
         let Stage::Done(decision) = &status.stage else { unreachable!("the agreement ends with a decision") };
         self.keep();
-        self.complete(&files, options, status.member_id, decision).await
+        self.complete(&files, options, status.member_id, decision).await.map(|()| imported)
     }
 
     async fn complete(
@@ -109,6 +96,8 @@ async fn examine<H: FileSystem>(
         ));
     }
     if start.mode != TakeoverMode::Abort {
+        // After the decision there is no way back for a member that cannot start.
+        config.jwt.clone().map(Jwt::<H::Runtime>::open).transpose()?;
         resources::check(files, &etcd, config).await?;
         etcd.left_behind().iter().for_each(|note| tracing::warn!("{note}"));
     }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::forwarding::{Route, targets};
+use super::route::{Route, targets};
 use super::rules::Peer;
 use crate::backup::parse_list;
 use crate::codec::takeover::{Stage, Status};

@@ -97,3 +97,21 @@ pub(super) async fn check<H: FileSystem>(
     let (records, bytes) = measured.await.map_err(|error| error.to_string())??;
     check(records, bytes).await
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::os::OsHost;
+
+    #[tokio::test]
+    async fn data_that_does_not_fit_is_refused() {
+        let (config, folder) = (NodeConfig::new("a", Vec::new()), std::env::temp_dir());
+        let [small, huge] = [0, 1 << 50].map(|bytes| Needs::of(1000, bytes, &config));
+        assert_eq!([small.check_memory(Some(MB)), huge.check_memory(None)], [Ok(()), Ok(())]);
+        assert!(huge.check_memory(Some(1 << 40)).is_err_and(|error| error.contains("MB of memory")));
+        assert_eq!(small.check_disks(&OsHost, &folder, &folder).await, Ok(()));
+        assert!(
+            huge.check_disks(&OsHost, &folder, &folder).await.is_err_and(|error| error.contains("MB free"))
+        );
+    }
+}

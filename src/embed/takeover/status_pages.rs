@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::forwarding::Route;
+use super::route::Route;
 use crate::codec::takeover::{Stage, Status};
 use crate::metrics::Page as Metrics;
 use crate::pages::{self, Page, Pages};

@@ -6,14 +6,15 @@
 use std::collections::BTreeSet;
 use std::fmt::Display;
 
-use crate::checkpoint::Checkpoint;
+use crate::checkpoint::{Checkpoint, Loaded};
 use crate::codec::identity::Identity;
 use crate::codec::membership::{self, Membership};
 use crate::codec::takeover::Decision;
 use crate::node::NodeConfig;
 use crate::node::members::identity;
+use crate::node::storage::Imported;
 use crate::runtime::{Disk, Runtime};
-use crate::state::View;
+use crate::state::State;
 use crate::types::{LogPosition, Member, Vote};
 use crate::wal::{Wal, WalOptions};
 
@@ -29,9 +30,10 @@ fn failed(disk: &impl Disk, error: &dyn Display) -> String {
 /// Writes the checkpoint of the proposer. There must be none.
 pub(crate) async fn save_state<R: Runtime>(
     disk: &R::Disk,
-    view: &View,
+    state: State,
     decision: &Decision,
-) -> Result<(), String> {
+) -> Result<Imported<R>, String> {
+    let view = state.view();
     let (members, first) = (view.members(), first_position(decision));
     let ids = |learners: bool| -> BTreeSet<u64> {
         members.iter().filter(|member| member.is_learner == learners).map(|member| member.id).collect()
@@ -44,10 +46,9 @@ pub(crate) async fn save_state<R: Runtime>(
     };
     let (mut checkpoint, _) =
         Checkpoint::<R>::open(disk.clone()).await.map_err(|error| failed(disk, &error))?;
-    checkpoint
-        .replace(view, first, membership::encode(&membership))
-        .await
-        .map_err(|error| failed(disk, &error))
+    let membership = membership::encode(&membership);
+    checkpoint.replace(&view, first, membership.clone()).await.map_err(|error| failed(disk, &error))?;
+    Ok(Imported(checkpoint, Loaded { state, applied: first, membership }))
 }
 
 /// Writes the other files of `member_id`, the identity last. Can be repeated after a crash.

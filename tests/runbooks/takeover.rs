@@ -1,0 +1,191 @@
+//! Starts on directories of etcd. `record-killed` makes those of a single member; `from_etcd.rs` describes the others.
+
+use std::io::{Read, Write};
+use std::net::{TcpListener, TcpStream};
+use std::sync::mpsc;
+
+use etched_testkit::free_port;
+use serde_json::{Value, json};
+
+use crate::from_etcd::{restored_site, unpack};
+use crate::site::{Site, eventually};
+
+fn killed(version: &str) -> Site {
+    let site = Site::new(&format!("killed etcd {}", free_port()), 1);
+    unpack(&site, &format!("{version}-killed"), "");
+    site
+}
+
+/// Compares member 0 with what etcd has answered. Remaining TTLs and terms may differ.
+fn assert_answers(site: &Site, has_etcds_ids: bool) {
+    let answers = std::fs::read(site.path("answers.json")).expect("unpacked");
+    let answers: Vec<(String, Value, Value)> = serde_json::from_slice(&answers).expect("JSON");
+    let header: &[&str] =
+        if has_etcds_ids { &["revision", "cluster_id", "member_id"] } else { &["revision"] };
+    for (path, request, expected) in answers {
+        let found = site.call(0, &path, &request);
+        let fields = ["kvs", "count", "grantedTTL", "keys", "users", "roles", "perm", "alarms"];
+        fields.iter().for_each(|field| assert_eq!(found[field], expected[field], "{path} {request}"));
+        if path == "kv/range" {
+            header
+                .iter()
+                .for_each(|field| assert_eq!(found["header"][field], expected["header"][field], "{field}"));
+        }
+    }
+}
+
+#[test]
+fn a_killed_etcd_loses_nothing() {
+    for version in ["3.4", "3.5", "3.6", "3.7"] {
+        let mut site = killed(version);
+        let note = site.sh("cp -a d0 original; etched util migrate d0 --data-dir=migrated");
+        site.start(0, &["--data-dir=migrated"]);
+        assert_answers(&site, false);
+        site.kill(0);
+        site.start(0, &[]);
+        assert_answers(&site, true);
+        for text in [note, site.log(0)] {
+            assert_eq!(text.contains("/flannel/config"), version < "3.6", "{text}");
+        }
+        site.sh("diff -r original d0/member/etcd; rm -r d0/member/etcd");
+        site.kill(0);
+        site.start(0, &[]);
+        assert_answers(&site, true);
+        site.call(0, "auth/enable", &json!({}));
+        site.call(0, "auth/authenticate", &json!({ "name": "app", "password": "second" }));
+    }
+}
+
+#[test]
+fn members_that_are_added_later_have_etcds_cluster_id() {
+    let mut site = killed("3.7");
+    site.start(0, &[]);
+    let header =
+        |site: &Site, member| site.call(member, "kv/range", &json!({ "key": "YQ==" }))["header"].take();
+    let update = json!({ "ID": header(&site, 0)["member_id"], "peerURLs": [site.peer_url(0)] });
+    site.call(0, "cluster/member/update", &update);
+    site.rejoin(1, &format!("'etcdctl member add m1 --peer-urls={}'", site.peer_url(1)));
+    assert_eq!(header(&site, 1)["cluster_id"], header(&site, 0)["cluster_id"]);
+    assert_answers(&site, true);
+}
+
+#[test]
+fn etcds_log_may_have_a_folder_of_its_own() {
+    for (prepare, flags) in [("true", &["--wal-dir=wal"][..]), ("ln -s ../../wal d0/member/wal", &[])] {
+        let mut site = killed("3.6");
+        site.sh(&format!("mv d0/member/wal wal; {prepare}"));
+        for _ in 0..2 {
+            site.start(0, flags);
+            assert_answers(&site, true);
+            site.kill(0);
+        }
+        site.sh("ls wal/*.log d0/member/etcd/member/wal/*-*.wal");
+    }
+}
+
+#[test]
+fn a_directory_that_cannot_be_taken_over_stays_etcds() {
+    let mut site = killed("3.7");
+    let lock = std::fs::OpenOptions::new().read(true).open(site.path("d0/member/snap/db")).expect("unpacked");
+    lock.lock().expect("nobody holds it");
+    site.refused(0, &[], "a running etcd holds");
+    drop(lock);
+    site.sh("cp -a d0 whole; printf x | dd of=$(echo d0/member/wal/*.wal) bs=1 seek=40 conv=notrunc");
+    site.refused(0, &[], "is damaged at byte");
+    // Only the import reads the records.
+    let path = site.path("whole/member/snap/db");
+    let mut database = std::fs::read(&path).expect("a file");
+    for at in 0..database.len() - 17 {
+        if database[at..at + 9] == *b"\0\0\0\0\0\0\0\x02_" {
+            database[at + 8] = b'?';
+        }
+    }
+    std::fs::write(&path, database).expect("written");
+    site.refused(0, &["--data-dir=whole"], "etcd can be started again");
+}
+
+#[test]
+fn fresh_restores_need_no_flag() {
+    for version in ["3.7", "3.4"] {
+        let (_ports, mut site) = restored_site(version);
+        site.refused(1, &["--data-dir=d0"], "of another member");
+        (0..2).for_each(|member| site.start(member, &[]));
+        site.put(1, "changed");
+        site.start(2, &[]);
+        site.assert_one_cluster("changed");
+        // etcd's id for these URLs.
+        let header = site.call(2, "kv/range", &json!({ "key": "YQ==" }))["header"].take();
+        assert_eq!(header["cluster_id"], cluster_id(&site).to_string());
+    }
+}
+
+fn cluster_id(site: &Site) -> u64 {
+    use etched::members::id::{cluster_id, member_id};
+    cluster_id(&[0, 1, 2].map(|member| member_id(&[site.peer_url(member)], "etcd-cluster")))
+}
+
+/// The response to `request`; empty if the connection is closed without one.
+fn exchange(url: &str, request: &str) -> String {
+    let mut stream =
+        eventually(|| TcpStream::connect(url.rsplit('/').next().unwrap_or(url)).map_err(|it| it.to_string()));
+    let mut response = String::new();
+    let _ = stream.write_all(request.as_bytes()).and_then(|()| stream.read_to_string(&mut response));
+    response
+}
+
+/// Answers each request at `port` with `response`, until the result is dropped.
+#[expect(clippy::disallowed_methods, reason = "a server beside a real process")]
+fn serve(port: u16, response: String) -> impl Drop {
+    struct Server(u16, Option<(mpsc::Sender<()>, std::thread::JoinHandle<()>)>);
+    impl Drop for Server {
+        fn drop(&mut self) {
+            let (running, thread) = self.1.take().expect("it runs");
+            drop((running, TcpStream::connect(("127.0.0.1", self.0))));
+            thread.join().expect("no panic");
+        }
+    }
+    let (listener, (running, stopped)) =
+        (TcpListener::bind(("127.0.0.1", port)).expect("free"), mpsc::channel());
+    let thread = std::thread::spawn(move || {
+        let is_running = |_: &_| stopped.try_recv() == Err(mpsc::TryRecvError::Empty);
+        for mut stream in listener.incoming().flatten().take_while(is_running) {
+            let _ = stream.read(&mut [0; 1024]).and_then(|_| stream.write_all(response.as_bytes()));
+        }
+    });
+    Server(port, Some((running, thread)))
+}
+
+/// Members 1 and 2 are mocks of etcd with plain ports.
+#[test]
+fn a_member_forwards_no_more_than_etcd_would_accept() {
+    let (_ports, mut site) = restored_site("3.7");
+    let (api, tls) = (free_port(), format!("https://127.0.0.1:{}", free_port()));
+    let listed = |id: usize| {
+        let client_urls = if id == 1 { vec![format!("http://127.0.0.1:{api}")] } else { Vec::new() };
+        json!({ "id": id, "peerURLs": [site.peer_url(id)], "clientURLs": client_urls })
+    };
+    let members = format!(
+        "HTTP/1.0 200 OK\r\nX-Etcd-Cluster-Id: {:x}\r\n\r\n{}",
+        cluster_id(&site),
+        json!([0, 1, 2].map(listed))
+    );
+    let _etcd = [
+        serve(site.peer_ports[1], members.clone()),
+        serve(site.peer_ports[2], members),
+        serve(api, "etcd".to_owned()),
+    ];
+    site.refused(0, &[], "add --take-over-etcd");
+    let ports = format!("--listen-client-urls={},{tls}", site.client_url(0));
+    site.start(0, &["--take-over-etcd", "--auto-tls", &ports]);
+    assert_eq!(exchange(&site.client_url(0), "request"), "etcd");
+    assert_eq!([exchange(&tls, "request"), exchange(&tls, "\x16request")], ["", ""]);
+    assert!(exchange(&site.client_url(0), "GET /readyz HTTP/1.0\r\n\r\n").contains("does not vote"));
+    // etcd would report a 404 to its client as an expired lease.
+    assert!(exchange(&site.peer_url(0), "POST /leases HTTP/1.0\r\n\r\n").contains(" 405 "));
+    site.kill(0);
+    // As a proposer that was killed leaves it.
+    site.sh("mkdir d0/.touch d0/member/.touch d0/member/checkpoint");
+    site.start(0, &["--take-over-etcd", "--abort-takeover"]);
+    assert!(exchange(&site.peer_url(0), "GET /takeover HTTP/1.0\r\n\r\n").contains("aborting"));
+    assert_eq!(site.sh("ls -A d0/member; test ! -e d0/.touch"), "snap\nwal\n");
+}
