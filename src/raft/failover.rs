@@ -52,7 +52,7 @@ impl Failover {
         *heard = (term, now).max(*heard);
     }
 
-    fn last_heard(&self) -> Instant {
+    pub fn last_heard(&self) -> Instant {
         lock(&self.heard).1
     }
 }

@@ -125,9 +125,10 @@ impl<R: Runtime> Leadership<R> {
         server.membership_config.voter_ids().all(|id| id == self.member_id)
     }
 
-    /// Notes a message from the leader of the current term.
-    pub(super) fn note_contact(&self) {
-        *lock(&self.last_contact) = Some(R::now());
+    /// Notes that a message from the leader of the current term has `arrived`. A slow disk may have held it up since.
+    pub(super) fn note_contact(&self, arrived: Instant) {
+        let mut last_contact = lock(&self.last_contact);
+        *last_contact = Some(arrived).max(*last_contact);
     }
 
     /// Waits until openraft has reported `term` or a later one. Without this wait the first responses after a

@@ -141,7 +141,7 @@ impl<R: Runtime> RaftMember<R> {
         };
         match self.raft.append_entries(rpc).await {
             Ok(AppendEntriesResponse::Success) => {
-                self.leadership.note_contact();
+                self.leadership.note_contact(self.failover.last_heard());
                 if let Some(last) = last {
                     R::observe(Observation::AppendAcknowledged(last));
                 }
@@ -151,7 +151,7 @@ impl<R: Runtime> RaftMember<R> {
                 Reply::AppendedUpTo(upto.as_ref().map(type_config::position))
             }
             Ok(AppendEntriesResponse::Conflict) => {
-                self.leadership.note_contact();
+                self.leadership.note_contact(self.failover.last_heard());
                 Reply::Conflict
             }
             Ok(AppendEntriesResponse::HigherVote(vote)) => Reply::HigherVote(type_config::vote(&vote)),

@@ -69,6 +69,7 @@ impl<R: Runtime> SnapshotReceiver<R> {
 
     /// Verifies the received snapshot and gives it to openraft.
     async fn install(&mut self) -> Result<Reply, String> {
+        let arrived = R::now();
         let transfer = self.transfer.take().ok_or("the end of a snapshot that did not begin")?;
         let snapshot = transfer.snapshot.ok_or("the snapshot ended before its last piece")?;
         let (digest, leases, records) = (snapshot.digest, snapshot.leases, snapshot.records);
@@ -91,7 +92,7 @@ impl<R: Runtime> SnapshotReceiver<R> {
         };
         let data = Box::new(SnapshotData { view: state.view(), received: Some(state) });
         let installed = self.member.raft.install_full_snapshot(vote, Snapshot { meta, snapshot: data }).await;
-        self.member.leadership.note_contact();
+        self.member.leadership.note_contact(arrived.max(self.member.failover.last_heard()));
         match installed {
             Ok(response) => Ok(Reply::Installed(type_config::vote(&response.vote))),
             Err(error) => Err(error.to_string()),
