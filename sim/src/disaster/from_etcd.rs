@@ -15,10 +15,12 @@ const LOG: &str = "etcd/member/wal/0000000000000000-0000000000000000.wal";
 const PUT: u32 = 4;
 const OTHERS: [u32; 5] = [3, 10, 11, 1012, 1300];
 const UNKNOWN: u32 = 12;
+/// Above the term in any database: entries of an older term behind it are stale, and are rightly dropped.
+const BASE_TERM: u64 = 1 << 20;
 
 fn request(log: &mut Log, term: u64, index: u64, field: u32) {
     let body = if field == PUT { message(&[], (1, b"key".to_vec())) } else { Vec::new() };
-    log.record(ENTRY, message(&[(2, term), (3, index)], (4, message(&[], (field, body)))));
+    log.record(ENTRY, message(&[(2, BASE_TERM + term), (3, index)], (4, message(&[], (field, body)))));
 }
 
 impl Operator {
