@@ -13,8 +13,8 @@ use crate::runtime::{Runtime, Task};
 
 type Socket = std::net::TcpStream;
 
-/// Maximum number of connections that wait for their thread.
-const MAX_WAITING: usize = 64;
+/// Maximum number of connections that wait for their thread. Few, because they are open but not counted yet.
+const MAX_WAITING: usize = 4;
 /// Pause after a failed accept, for example when the process is out of file descriptors.
 const RETRY_PAUSE: Duration = Duration::from_millis(10);
 

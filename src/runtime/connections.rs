@@ -3,7 +3,7 @@
 
 use std::fmt::Display;
 use std::future::{Future, pending};
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -12,7 +12,7 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 
 use super::sync::atomic::{AtomicBool, Ordering};
-use super::{Instant, Runtime, Task};
+use super::{Either, Instant, Runtime, Task, select};
 
 /// Minimum time between two reports about connections that were turned away.
 const REPORT_INTERVAL: Duration = Duration::from_secs(10);
@@ -64,6 +64,21 @@ impl<T: Unpin> Connections<T> {
         Connections { open: FuturesUnordered::new(), maximum, last_number: 0, turned_away: 0, reported: None }
     }
 
+    /// Waits for the next connection of a listener, and forgets those that end meanwhile. Accepts nothing while a
+    /// connection that has given way is still open, so a burst cannot exceed the maximum by more than one.
+    pub(crate) async fn accept<F: Future>(&mut self, accept: F) -> F::Output {
+        while self.open.len() > self.maximum {
+            self.ended().await;
+        }
+        let mut accept = pin!(accept);
+        loop {
+            // Ended connections come first, because they make space.
+            if let Either::Second(accepted) = select(self.ended(), accept.as_mut()).await {
+                return accepted;
+            }
+        }
+    }
+
     /// Makes space for a new connection. False if all are in use: the new one must be closed.
     pub fn make_space<R: Runtime>(&mut self) -> bool {
         if self.open.len() < self.maximum {
@@ -73,7 +88,7 @@ impl<T: Unpin> Connections<T> {
         let oldest = unused.min_by_key(|connection| connection.number);
         let has_space = oldest.is_some();
         if let Some(oldest) = oldest {
-            // It ends before the next connection is accepted.
+            // It ends before the next connection is accepted, see `Connections::accept`.
             oldest.usage.begin();
             oldest.task.abort();
         }
@@ -120,6 +135,24 @@ impl<T: Unpin> Connections<T> {
 mod tests {
     use super::*;
     use crate::runtime::memory::{Memory, run};
+
+    #[test]
+    fn a_burst_exceeds_the_maximum_by_one_connection() {
+        run(async {
+            let (mut connections, sockets) = (Connections::new(3), Arc::new(()));
+            for _ in 0..100 {
+                let socket = connections.accept(async { Arc::clone(&sockets) }).await;
+                assert!(Arc::strong_count(&sockets) - 1 <= 4, "the earlier ones are closed");
+                assert!(connections.make_space::<Memory>());
+                let task = Memory::spawn("connection", async move {
+                    let _socket = socket;
+                    pending().await
+                });
+                connections.add(task, Usage::default(), ());
+            }
+        })
+        .expect("no crash");
+    }
 
     #[test]
     fn unused_connections_give_way() {

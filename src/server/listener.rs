@@ -85,12 +85,9 @@ async fn serve_with<R: Runtime, L: Listener, H: Handler>(
     let refusals = Arc::new(ConnectionErrors::default());
     let mut stopping = pin!(stopping);
     loop {
-        // Ended connections come first, because they make space.
-        let accepted = select(connections.ended(), listener.accept());
-        match select(stopping.as_mut(), accepted).await {
+        match select(stopping.as_mut(), connections.accept(listener.accept())).await {
             Either::First(()) => break,
-            Either::Second(Either::First(())) => {}
-            Either::Second(Either::Second(Ok(stream))) if connections.make_space::<R>() => {
+            Either::Second(Ok(stream)) if connections.make_space::<R>() => {
                 let (stop, stopped) = oneshot::channel();
                 let client = Client { connection: number_connection(), usage: Usage::default() };
                 let (usage, writes) = (client.usage.clone(), writes.clone());
@@ -105,8 +102,8 @@ async fn serve_with<R: Runtime, L: Listener, H: Handler>(
                 });
                 connections.add(task, usage, stop);
             }
-            Either::Second(Either::Second(Ok(stream))) => drop(stream),
-            Either::Second(Either::Second(Err(error))) => {
+            Either::Second(Ok(stream)) => drop(stream),
+            Either::Second(Err(error)) => {
                 connections.report::<R>(&error);
                 R::sleep(ACCEPT_RETRY_PAUSE).await;
             }

@@ -55,7 +55,7 @@ async fn serve_port<R: Runtime>(
             select(shown.changed(), connections.ended()).await;
             continue;
         };
-        match select(select(shown.changed(), connections.ended()), listener.accept_unopened()).await {
+        match select(shown.changed(), connections.accept(listener.accept_unopened())).await {
             Either::Second(Ok(stream)) if connections.make_space::<R>() => {
                 turn = (turn + 1) % urls.len().max(1);
                 urls.rotate_left(turn);

@@ -9,7 +9,7 @@ use crate::metrics::Page as Metrics;
 use crate::pages::{self, Page, Pages};
 use crate::runtime::channel::watch;
 use crate::runtime::connections::{Connections, Usage};
-use crate::runtime::{Either, Listener, Runtime, Stream, select, timeout};
+use crate::runtime::{Listener, Runtime, Stream, timeout};
 use crate::tls::SecureListener;
 
 const STATUS: &str = "/takeover";
@@ -94,8 +94,8 @@ pub(super) fn is_monitoring(bytes: &[u8]) -> bool {
 pub(super) async fn serve_peers<R: Runtime>(mut listener: SecureListener<R>, pages: Pages) {
     let mut connections = Connections::new(MAX_CONNECTIONS);
     loop {
-        match select(connections.ended(), listener.accept()).await {
-            Either::Second(Ok(mut stream)) if connections.make_space::<R>() => {
+        match connections.accept(listener.accept()).await {
+            Ok(mut stream) if connections.make_space::<R>() => {
                 let pages = pages.clone();
                 let served = async move {
                     stream.establish().await?;
@@ -106,7 +106,7 @@ pub(super) async fn serve_peers<R: Runtime>(mut listener: SecureListener<R>, pag
                     R::spawn("takeover page", async { drop(timeout::<R, _>(REQUEST_TIMEOUT, served).await) });
                 connections.add(task, Usage::default(), ());
             }
-            Either::Second(Err(error)) => {
+            Err(error) => {
                 connections.report::<R>(&error);
                 R::sleep(ACCEPT_PAUSE).await;
             }

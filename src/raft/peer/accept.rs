@@ -69,11 +69,7 @@ pub(in crate::raft) async fn serve<R: Runtime>(
     let errors = Arc::new(ConnectionErrors::default());
     let mut connections = Connections::new(MAX_CONNECTIONS);
     loop {
-        let accepted = match select(connections.ended(), listener.accept()).await {
-            Either::First(()) => continue,
-            Either::Second(accepted) => accepted,
-        };
-        match accepted {
+        match connections.accept(listener.accept()).await {
             Ok(stream) if connections.make_space::<R>() => {
                 let (handler, roster, errors) = (handler.clone(), roster.clone(), errors.clone());
                 let usage = Usage::default();
