@@ -33,6 +33,7 @@ impl Store {
             return Err(Error::FutureRevision);
         }
         self.size.compact(revision);
+        self.counts.close_block(&self.index, &self.history);
         let first_kept = Revision { main: self.compact_revision, sub: 0 };
         sometimes!("a compaction begins while an older one still removes", self.removal_cursor < first_kept);
         mutant!(TombstonesKeptForever if self.removal_cursor > first_kept =>
@@ -61,6 +62,10 @@ impl Store {
             self.removal_cursor = Revision { main, sub: sub.saturating_add(1) };
         }
         self.size.forget_compacted();
+        self.counts.forget(self.removal_cursor.main);
+        if !more && !examined.is_empty() {
+            self.counts.join_small_buckets(&self.index);
+        }
         CompactionStep { removed, more }
     }
 

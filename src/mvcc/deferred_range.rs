@@ -4,7 +4,7 @@ use super::store::{DeferredRange, Store, Write};
 use crate::types::{Error, RangeRequest, RangeResponse};
 
 impl DeferredRange {
-    /// Reads the range. Examines all its keys.
+    /// Reads the range. May examine all its keys.
     pub fn read(&self) -> RangeResponse {
         let response = self.store.range(&self.request, self.newest);
         response.expect("the revision was readable when the transaction ran")

@@ -1,7 +1,4 @@
 //! The newest record of each key, ordered by key.
-//!
-//! Counting the keys of a range iterates over them, about 30 ns per key. A tree with subtree counts
-//! could replace the ordered set; only this file would change.
 
 use std::ops::Bound;
 
@@ -48,13 +45,19 @@ impl Index {
     /// The newest records of the keys in `range` (etcd:R2–R4), in key order.
     pub fn range<'a>(&'a self, range: &KeyRange) -> impl Iterator<Item = &'a KeyValue> + use<'a> {
         let key = range.key.as_ref();
+        // A lookup is cheaper than an iterator, which allocates.
+        let mut single = if range.is_single() { self.get(key) } else { None };
         let end = match range.range_end.as_ref() {
             _ if range.is_empty() => Bound::Excluded(key),
-            _ if range.is_single() => Bound::Included(key),
             _ if range.is_from_key() => Bound::Unbounded,
             end => Bound::Excluded(end),
         };
-        self.records.range::<_, [u8]>((Bound::Included(key), end)).map(|record| &record.0)
+        let mut several =
+            (!range.is_single()).then(|| self.records.range::<_, [u8]>((Bound::Included(key), end)));
+        std::iter::from_fn(move || match &mut several {
+            Some(records) => records.next().map(|record| &record.0),
+            None => single.take(),
+        })
     }
 
     /// Number of keys, deleted ones included.

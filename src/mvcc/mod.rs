@@ -19,6 +19,7 @@ mod deprecated;
 pub use deprecated::*;
 
 mod compaction;
+mod count;
 mod deferred_range;
 mod hash;
 mod history;

@@ -8,7 +8,7 @@ use crate::types::{Error, KeyValue, RangeRequest, RangeResponse, SortOrder, Sort
 
 impl Store {
     /// Reads a range. `newest` is the newest visible revision: inside a transaction that has written,
-    /// it is the store's revision plus one. Examines all keys of the range for the count (etcd:R10).
+    /// it is the store's revision plus one.
     pub fn range(&self, request: &RangeRequest, newest: i64) -> Result<RangeResponse, Error> {
         let mut cursor = RangeCursor::new(self, request, newest)?;
         let mut kvs = Vec::new();

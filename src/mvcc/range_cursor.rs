@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use super::store::Store;
-use crate::types::{Error, KeyRange, KeyValue, RangeRequest, SortOrder};
+use crate::types::{Error, KeyRange, KeyValue, RangeRequest, SortOrder, SortTarget};
 
 /// A range read in progress. All steps must get the same version of the store.
 #[derive(Clone, Debug)]
@@ -13,6 +13,10 @@ pub struct RangeCursor {
     revision: i64,
     /// The keys that are not examined yet.
     rest: Option<KeyRange>,
+    /// The keys that follow `rest`, after a part that was counted as a whole.
+    tail: Option<KeyRange>,
+    /// Whether the cursor has looked for such a part.
+    has_skipped: bool,
     /// Maximum number of records to return.
     max_records: usize,
     /// Keys that exist at `revision`, so far.
@@ -25,10 +29,12 @@ impl RangeCursor {
     /// Starts a read. `newest` is the newest visible revision. Errors: etcd:R6, etcd:R7.
     pub fn new(store: &Store, request: &RangeRequest, newest: i64) -> Result<RangeCursor, Error> {
         let revision = store.readable_revision(request.revision, newest)?;
-        // etcd:R14, etcd:R15: only an unsorted and unfiltered read can stop at the limit. A sort target
-        // without a sort order counts as unsorted. One record more shows that the limit cut something off.
+        // etcd:R14, etcd:R15: a read in key order can stop at the limit, and so does an unfiltered one with a sort
+        // target but no sort order. One record more shows that the limit cut something off.
         let limit = usize::try_from(request.limit).unwrap_or(0);
-        let stops_at_limit = limit > 0 && request.sort_order == SortOrder::None && !has_filter(request);
+        let in_key_order = request.sort_target == SortTarget::Key && request.sort_order != SortOrder::Descend;
+        let is_unsorted = request.sort_order == SortOrder::None && !has_filter(request);
+        let stops_at_limit = limit > 0 && (in_key_order || is_unsorted);
         mutant!(SortedReadStopsAtLimit if request.sort_order != SortOrder::None =>
             let stops_at_limit = limit > 0 && !has_filter(request));
         let max_records = match (request.count_only, stops_at_limit) {
@@ -36,39 +42,65 @@ impl RangeCursor {
             (false, true) => limit.saturating_add(1),
             (false, false) => usize::MAX,
         };
-        let rest = Some(request.range.clone());
-        Ok(RangeCursor { request: request.clone(), revision, rest, max_records, count: 0, returned: 0 })
+        Ok(RangeCursor {
+            request: request.clone(),
+            revision,
+            rest: Some(request.range.clone()),
+            tail: None,
+            has_skipped: false,
+            max_records,
+            count: 0,
+            returned: 0,
+        })
     }
 
     /// Examines up to `max_keys` keys and passes the matching records to `take`, in key order, until
     /// `take` returns false. The next step continues after the last examined key.
     pub fn step(&mut self, store: &Store, max_keys: usize, mut take: impl FnMut(&KeyValue) -> bool) {
-        let Some(rest) = self.rest.take() else { return };
         let mut left = max_keys;
-        for newest in store.index.range(&rest) {
-            if left == 0 {
-                self.rest = Some(KeyRange { key: Bytes::copy_from_slice(newest.key()), ..rest });
-                return;
-            }
-            left -= 1;
-            let Some(record) = store.live_at(newest, self.revision) else { continue };
-            let is_full = self.returned > 0 && self.returned == self.max_records;
-            sometimes!("a read counts keys beyond its limit", is_full);
-            mutant!(CountStopsAtLimit if is_full => return);
-            self.count += 1;
-            if self.returned < self.max_records && passes_filters(&self.request, record) {
-                self.returned += 1;
-                if !take(record) {
-                    self.rest = after(rest, newest.key());
-                    return;
+        'parts: while let Some(rest) = self.rest.take().or_else(|| self.tail.take()) {
+            for newest in store.index.range(&rest) {
+                let can_skip = self.returned == self.max_records && !self.has_skipped;
+                if left == 0 || can_skip {
+                    let rest = KeyRange { key: Bytes::copy_from_slice(newest.key()), ..rest };
+                    if left == 0 {
+                        self.rest = Some(rest);
+                        return;
+                    }
+                    self.skip_middle(store, rest);
+                    continue 'parts;
+                }
+                left -= 1;
+                let Some(record) = store.live_at(newest, self.revision) else { continue };
+                self.count += 1;
+                if self.returned < self.max_records && passes_filters(&self.request, record) {
+                    self.returned += 1;
+                    if !take(record) {
+                        self.rest = after(rest, newest.key());
+                        return;
+                    }
                 }
             }
         }
     }
 
+    /// Counts most of `rest`, of which no record is needed. Only its two ends remain to be examined.
+    fn skip_middle(&mut self, store: &Store, rest: KeyRange) {
+        sometimes!("a read counts keys beyond its limit", self.returned > 0);
+        mutant!(CountStopsAtLimit if self.returned > 0 => return);
+        self.has_skipped = true;
+        let Some((middle, live)) = store.counts.within(&rest, self.revision, &store.history) else {
+            self.rest = Some(rest);
+            return;
+        };
+        self.count += live;
+        self.rest = (rest.key < middle.start).then(|| KeyRange::new(rest.key, middle.start));
+        self.tail = Some(KeyRange::new(middle.end, rest.range_end));
+    }
+
     /// Whether all keys were examined.
     pub fn is_done(&self) -> bool {
-        self.rest.is_none()
+        self.rest.is_none() && self.tail.is_none()
     }
 
     /// Number of keys in the range so far, ignoring limit and filters (etcd:R10).

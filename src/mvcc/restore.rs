@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use super::count::Counts;
 use super::index::Index;
 use super::mutant_breaks_history;
 use super::size::Size;
@@ -79,6 +80,7 @@ impl Store {
         }
         store.build_index(all, live);
         mutant!(RevisionBackAfterCompaction => super::mutants::lose_revision(&mut store));
+        store.counts = Counts::of(&store.index, &store.history, compact_revision, store.revision);
         Ok(store)
     }
 

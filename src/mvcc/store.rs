@@ -1,5 +1,6 @@
 //! The store: writes, and reads of the newest records.
 
+use super::count::Counts;
 use super::history::History;
 use super::index::Index;
 use super::mutant_breaks_history;
@@ -58,6 +59,7 @@ pub struct Store {
     /// Physical compaction has examined all records before this revision.
     pub(super) removal_cursor: Revision,
     pub(super) size: Size,
+    pub(super) counts: Counts,
 }
 
 impl Default for Store {
@@ -69,6 +71,7 @@ impl Default for Store {
             compact_revision: -1,
             removal_cursor: Revision::default(),
             size: Size::new(-1),
+            counts: Counts::default(),
         }
     }
 }
@@ -137,6 +140,7 @@ impl Store {
     fn add(&mut self, write: &mut Write, record: KeyValue, replaced: Option<KeyValue>) {
         self.index.put(record.clone());
         self.history.push(record.clone());
+        self.counts.add(&self.index, &self.history);
         write.changes.push(Change { record, replaced });
     }
 }

@@ -25,6 +25,8 @@ mutants! {
     CompactRevisionUnreadable => "compact-revision-unreadable", "everything", [];
     /// The count of a limited read ends with the last returned key.
     CountStopsAtLimit => "count-stops-at-limit", "everything", [];
+    /// A count at an older revision includes keys that were created long after it.
+    CountHasLaterKeys => "count-has-later-keys", "everything", [];
     /// A read with a sort order ends at the limit before it sorts.
     SortedReadStopsAtLimit => "sorted-read-stops-at-limit", "everything", [];
     /// The filter for the greatest modification revision excludes that revision.

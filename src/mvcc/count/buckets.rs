@@ -1,0 +1,151 @@
+//! The index divided into runs of keys, with the number of live keys before each.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use super::turnover::Turnover;
+use crate::mvcc::index::Index;
+use crate::types::{KeyRange, KeyValue};
+
+/// A bucket with more keys is split. Deleted keys count too, because a walk has to pass them.
+pub(super) const MAX_KEYS: usize = if cfg!(any(test, mutants)) { 4 } else { 512 };
+/// The most keys in a bucket that was just split or joined, which leaves room to grow.
+const NEW_KEYS: usize = MAX_KEYS / 4 * 3;
+
+/// The keys from `start` to the start of the next bucket.
+#[derive(Clone, Debug, Default)]
+struct Bucket {
+    start: Bytes,
+    live: i64,
+    /// Live keys in all earlier buckets.
+    live_before: i64,
+    /// An upper bound of the keys in the index.
+    keys: usize,
+}
+
+/// A run of whole buckets, and the number of live keys in it.
+pub struct Counted {
+    pub keys: Range<Bytes>,
+    pub live: i64,
+}
+
+/// Invariant: the starts ascend, and the first is empty.
+#[derive(Clone, Debug)]
+pub struct Buckets(Arc<Vec<Bucket>>);
+
+impl Default for Buckets {
+    fn default() -> Self {
+        Buckets::new(vec![Bucket::default()])
+    }
+}
+
+impl Buckets {
+    fn new(mut buckets: Vec<Bucket>) -> Buckets {
+        let mut live = 0;
+        for bucket in &mut buckets {
+            bucket.live_before = live;
+            live += bucket.live;
+        }
+        Buckets(Arc::new(buckets))
+    }
+
+    pub fn of(index: &Index) -> Buckets {
+        Buckets::new(split(Bytes::new(), &index.iter().collect::<Vec<_>>()))
+    }
+
+    /// Counts the changes that have led to `index`, and splits the buckets that have grown too large.
+    pub fn apply(&mut self, turnover: &Turnover, index: &Index) {
+        let Turnover { created, deleted } = turnover;
+        if created.is_empty() && deleted.is_empty() {
+            return;
+        }
+        let mut changed = self.0.to_vec();
+        for (at, count) in self.distribute(created) {
+            changed[at].live += count as i64;
+            changed[at].keys += count;
+        }
+        for (at, count) in self.distribute(deleted) {
+            changed[at].live -= count as i64;
+        }
+        let mut buckets = Vec::with_capacity(changed.len());
+        for (at, bucket) in changed.into_iter().enumerate() {
+            if bucket.keys <= MAX_KEYS {
+                buckets.push(bucket);
+                continue;
+            }
+            let records: Vec<&KeyValue> = index.range(&self.keys_up_to(&bucket.start, at + 1)).collect();
+            buckets.extend(split(bucket.start, &records));
+        }
+        *self = Buckets::new(buckets);
+    }
+
+    /// Joins neighbours that have few keys in `index`.
+    pub fn join_small(&mut self, index: &Index) {
+        let mut buckets: Vec<Bucket> = Vec::with_capacity(self.0.len());
+        for (at, bucket) in self.0.iter().enumerate() {
+            if let Some(last) = buckets.last_mut()
+                && last.live + bucket.live <= (MAX_KEYS / 4) as i64
+                && let keys = index.range(&self.keys_up_to(&last.start, at + 1)).take(MAX_KEYS).count()
+                && keys <= NEW_KEYS
+            {
+                (last.live, last.keys) = (last.live + bucket.live, keys);
+            } else {
+                buckets.push(bucket.clone());
+            }
+        }
+        *self = Buckets::new(buckets);
+    }
+
+    /// The buckets that are wholly inside `range`. The last one never is, because it has no end.
+    pub fn within(&self, range: &KeyRange) -> Option<Counted> {
+        let first = self.0.get(self.0.partition_point(|bucket| bucket.start < range.key))?;
+        let after = &self.0[if range.is_from_key() { self.0.len() - 1 } else { self.find(&range.range_end) }];
+        (first.start < after.start).then(|| Counted {
+            keys: first.start.clone()..after.start.clone(),
+            live: after.live_before - first.live_before,
+        })
+    }
+
+    #[cfg(test)]
+    pub fn len(&self) -> usize {
+        self.0.len()
+    }
+
+    /// The position of the bucket of `key`.
+    fn find(&self, key: &[u8]) -> usize {
+        self.0.partition_point(|bucket| &bucket.start[..] <= key) - 1
+    }
+
+    /// For records in key order: the positions of their buckets, and the number of records in each.
+    fn distribute(&self, mut records: &[KeyValue]) -> impl Iterator<Item = (usize, usize)> {
+        std::iter::from_fn(move || {
+            let at = self.find(records.first()?.key());
+            let is_inside = |key: &[u8]| self.0.get(at + 1).is_none_or(|next| key < &next.start[..]);
+            let count = records.iter().take_while(|record| is_inside(record.key())).count();
+            records = &records[count..];
+            Some((at, count))
+        })
+    }
+
+    /// The keys from `start` to the bucket at position `end`, or all from `start` on if there is none.
+    fn keys_up_to(&self, start: &Bytes, end: usize) -> KeyRange {
+        let end = self.0.get(end).map_or(Bytes::from_static(&[0]), |bucket| bucket.start.clone());
+        KeyRange::new(start.clone(), end)
+    }
+}
+
+/// Buckets of equal size for the newest records of the keys from `start` on. At least one.
+fn split(start: Bytes, records: &[&KeyValue]) -> Vec<Bucket> {
+    let bucket = |start: Bytes, part: &[&KeyValue]| {
+        let live = part.iter().filter(|record| !record.is_tombstone()).count() as i64;
+        Bucket { start, live, live_before: 0, keys: part.len() }
+    };
+    let count = records.len().div_ceil(NEW_KEYS).max(1);
+    let mut parts = records.chunks(records.len().div_ceil(count).max(1));
+    let first = bucket(start, parts.next().unwrap_or_default());
+    std::iter::once(first)
+        .chain(parts.map(|part| bucket(Bytes::copy_from_slice(part[0].key()), part)))
+        .collect()
+}
