@@ -133,10 +133,22 @@ pub(super) fn allocate(file: &RawFile, range: Range<u64>) -> io::Result<()> {
     // The signals of a profile interrupt it.
     match retry_on_intr(|| fallocate(file, FallocateFlags::empty(), range.start, range.end - range.start)) {
         Err(Errno::OPNOTSUPP | Errno::INVAL) => range.clone().step_by(ZEROS_BYTES).try_for_each(|offset| {
-            file.write_all_at(&ZEROS[..(range.end - offset).min(ZEROS_BYTES as u64) as usize], offset)
+            write_pages(file, offset, &ZEROS[..(range.end - offset).min(ZEROS_BYTES as u64) as usize])
         }),
         result => Ok(result?),
     }
+}
+
+/// Writes page by page. Linux caches a larger write in one folio of up to 2 MiB. Each later write to a part of it
+/// dirties the whole folio and is charged for it in `/proc/PID/io`, and each sync has to go through it.
+fn write_pages(file: &RawFile, mut offset: u64, mut data: &[u8]) -> io::Result<()> {
+    let page_bytes = rustix::param::page_size();
+    while !data.is_empty() {
+        let (page, rest) = data.split_at(data.len().min(page_bytes - (offset % page_bytes as u64) as usize));
+        file.write_all_at(page, offset)?;
+        (offset, data) = (offset + page.len() as u64, rest);
+    }
+    Ok(())
 }
 
 /// An open file.
@@ -163,11 +175,11 @@ impl OpenFile {
         if unwritten.contains(&end) {
             let zeros_end = unwritten.end.min(end + ZEROS_BYTES as u64);
             unwritten.start = zeros_end;
-            self.raw.write_all_at(&ZEROS[..usize::try_from(zeros_end - end).unwrap_or(0)], end)?;
+            write_pages(&self.raw, end, &ZEROS[..usize::try_from(zeros_end - end).unwrap_or(0)])?;
         } else if unwritten.contains(&offset) {
             *unwritten = 0..0;
         }
-        self.raw.write_all_at(data, offset)
+        write_pages(&self.raw, offset, data)
     }
 
     fn sync(&self) -> io::Result<()> {
@@ -288,6 +300,10 @@ impl Disk for OsDisk {
     async fn open(&self, path: &str, mode: OpenMode) -> io::Result<OsFile> {
         let (path, sync) = (self.path(path)?, self.0.sync);
         let file = self.run(move || Ok(OpenFile::new(open(&path, mode)?, sync))).await?;
+        if mode != OpenMode::Read {
+            // Read-ahead creates large folios too, see `write_pages`. It is only advice.
+            let _ = fadvise(&file.raw, 0, None, Advice::Random);
+        }
         Ok(OsFile { file: Arc::new(file), thread: self.0.thread.clone() })
     }
 
@@ -352,5 +368,35 @@ impl Disk for OsDisk {
 
     fn display(&self) -> String {
         self.0.root.display().to_string()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_small_write_is_charged_one_page() {
+        let charged = || {
+            let io = std::fs::read_to_string("/proc/thread-self/io").expect("the kernel counts I/O");
+            let bytes = io.lines().find_map(|line| line.strip_prefix("write_bytes: ")).expect("a line");
+            bytes.parse::<usize>().expect("a number")
+        };
+        let path = std::env::temp_dir().join(format!("etched-os-{}-charged", std::process::id()));
+        let file = OpenFile::new(open(&path, OpenMode::Create).expect("a file"), true);
+        let write = |offset: usize, bytes: usize| {
+            file.write(offset as u64, &vec![1; bytes]).and_then(|()| file.sync()).expect("written");
+        };
+        file.set_len(8 * ZEROS_BYTES as u64).expect("space");
+        write(0, 2 * ZEROS_BYTES);
+        // Into the data, as in a reused segment, and into the zeros behind it.
+        for start in [ZEROS_BYTES, 2 * ZEROS_BYTES] {
+            let before = charged();
+            (0..20).for_each(|sector| write(start + 512 * sector, 512));
+            let bytes = (charged() - before) / 20;
+            // Without a journal, a sync also writes the inode.
+            assert!(bytes <= 3 * rustix::param::page_size(), "{bytes} bytes for each write");
+        }
+        std::fs::remove_file(path).expect("removed");
     }
 }
