@@ -1,5 +1,6 @@
 //! Reads a checkpoint of format 1, which differs only in its meta row, and writes its successor.
 
+use super::backend::Origin;
 use super::load::{Content, load_with};
 use super::panic_guard::{OpenDatabase, guarded};
 use super::save::{FinalChanges, save};
@@ -14,7 +15,9 @@ pub(crate) async fn read<R: Runtime>(folder: R::Disk) -> Result<Loaded, Checkpoi
     let work = R::spawn_blocking("checkpoint", move || {
         let file = folder.block_file(FILE, OpenMode::Read).and_then(Overlay::new);
         let file = file.map_err(|error| CheckpointError::io(FILE, error))?;
-        guarded(|| load_with(&OpenDatabase::new(backend::open(file, || {})?), format_1::meta::decode))
+        guarded(|| {
+            load_with(&OpenDatabase::new(backend::open(file, Origin::Stored, || {})?), format_1::meta::decode)
+        })
     });
     let content = work.await.map_err(|_| CheckpointError::Stopped)??;
     let Content { meta, state, .. } = content.ok_or(CheckpointError::Count { recorded: 1, found: 0 })?;
@@ -39,7 +42,7 @@ pub(crate) async fn write<R: Runtime>(
         let witness = folder.block_file(&name, OpenMode::Write).map_err(failed)?;
         guarded(|| {
             let (database, times) =
-                (OpenDatabase::new(backend::open(file, || {})?), Histogram::milliseconds());
+                (OpenDatabase::new(backend::open(file, Origin::New, || {})?), Histogram::milliseconds());
             save::<R>(&database, view.physical_records(0), &changes, meta, &times, REBUILD_SYNC_BYTES)
         })?;
         witness.sync().map_err(failed)

@@ -36,6 +36,7 @@ use crate::runtime::{Disk, Observation, OpenMode, Runtime};
 use crate::state::{State, View};
 use crate::types::{LeaseId, LogPosition, Revision};
 
+use backend::Origin;
 use load::Content;
 use panic_guard::{OpenDatabase, guarded};
 use save::FinalChanges;
@@ -143,7 +144,7 @@ impl<R: Runtime> Checkpoint<R> {
         let disk = folder.clone();
         let opened = R::spawn_blocking("checkpoint", move || {
             guarded(|| {
-                let database = open_file::<R>(&disk, FILE, OpenMode::Write)?;
+                let database = open_file::<R>(&disk, Origin::Stored)?;
                 Ok((load::load(&database)?, database))
             })
         });
@@ -227,7 +228,7 @@ impl<R: Runtime> Checkpoint<R> {
         let disk = self.folder.clone();
         let opened = R::spawn_blocking("checkpoint", move || {
             guarded(|| {
-                let database = open_file::<R>(&disk, FILE, OpenMode::Write)?;
+                let database = open_file::<R>(&disk, Origin::Stored)?;
                 save::remove_rows_after(&database, saved)?;
                 Ok(database)
             })
@@ -291,7 +292,7 @@ impl<R: Runtime> Checkpoint<R> {
         let (disk, from, times) = (self.folder.clone(), view.clone(), self.commit_seconds.clone());
         let built = R::spawn_blocking("checkpoint", move || {
             guarded(|| {
-                let database = open_file::<R>(&disk, NEXT_FILE, OpenMode::CreateNew)?;
+                let database = open_file::<R>(&disk, Origin::New)?;
                 let leases = from.lease_records().map(|lease| (lease.id, Some(lease))).collect();
                 let changes = FinalChanges { leases, ..FinalChanges::default() };
                 save::save::<R>(
@@ -318,7 +319,7 @@ impl<R: Runtime> Checkpoint<R> {
             self.folder.sync_dir("").await.map_err(failed)?;
         }
         let disk = self.folder.clone();
-        let opened = R::spawn_blocking("checkpoint", move || open_file::<R>(&disk, FILE, OpenMode::Write));
+        let opened = R::spawn_blocking("checkpoint", move || open_file::<R>(&disk, Origin::JustBuilt));
         let database = opened.await.map_err(|_| CheckpointError::Stopped)??;
         self.status = Status::Saved { database: Arc::new(database), revision: view.revision() };
         observe::<R>(view, applied);
@@ -332,14 +333,14 @@ async fn close<R: Runtime>(database: Arc<OpenDatabase>) -> Result<(), Checkpoint
     closed.await.map_err(|_| CheckpointError::Stopped)
 }
 
-fn open_file<R: Runtime>(
-    folder: &R::Disk,
-    name: &str,
-    mode: OpenMode,
-) -> Result<OpenDatabase, CheckpointError> {
+fn open_file<R: Runtime>(folder: &R::Disk, origin: Origin) -> Result<OpenDatabase, CheckpointError> {
+    let (name, mode) = match origin {
+        Origin::New => (NEXT_FILE, OpenMode::CreateNew),
+        Origin::JustBuilt | Origin::Stored => (FILE, OpenMode::Write),
+    };
     let file = folder.block_file(name, mode).map_err(|error| CheckpointError::io(name, error))?;
     let folder = folder.clone();
-    backend::open(file, move || failed_sync::mark::<R>(&folder)).map(OpenDatabase::new)
+    backend::open(file, origin, move || failed_sync::mark::<R>(&folder)).map(OpenDatabase::new)
 }
 
 fn observe<R: Runtime>(view: &View, position: LogPosition) {

@@ -39,7 +39,7 @@ async fn peek<R: Runtime, T: Send + 'static>(
             file => file.and_then(Overlay::new).map_err(|error| CheckpointError::io(FILE, error))?,
         };
         guarded(|| {
-            let database = OpenDatabase::new(backend::open(file, || {})?);
+            let database = OpenDatabase::new(backend::open(file, backend::Origin::Stored, || {})?);
             read(&database)?.ok_or(CheckpointError::Count { recorded: 1, found: 0 }).map(Some)
         })
     });

@@ -3,7 +3,7 @@
 use redb::{ReadableDatabase, TableError};
 
 use super::CheckpointError;
-use super::backend::open;
+use super::backend::{Origin, open};
 use super::panic_guard::guarded;
 use super::tables::{LEASES, ROWS, decode_lease, decode_row, read_meta, read_meta_with, row_key};
 use crate::codec::format_1;
@@ -36,7 +36,7 @@ pub fn read_rows<F: BlockFile>(file: F, visit: impl FnMut(Row)) -> Result<(), Ch
 }
 
 fn read<F: BlockFile>(file: F, mut visit: impl FnMut(Row)) -> Result<(), CheckpointError> {
-    let database = open(file, || {})?;
+    let database = open(file, Origin::Stored, || {})?;
     let transaction = database.begin_read().map_err(CheckpointError::database)?;
     let (mut recorded, mut end) = (None, None);
     match read_meta_with(&transaction, format_1::meta::decode).or_else(|_| read_meta(&transaction)) {
