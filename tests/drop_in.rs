@@ -109,3 +109,12 @@ fn a_configuration_file_starts_a_member() {
     let missing = run(&[&config], &[], &folder.0);
     assert!(missing.code == Some(1) && missing.stderr.contains("is its disk mounted?"), "{missing:?}");
 }
+
+/// Memory limits that were chosen for etcd leave no room for the unused parts of huge pages.
+#[test]
+fn a_small_member_uses_no_huge_pages() {
+    let folder = TempDir::new("huge-pages");
+    let member = Member::start(&folder.path("data"), &[]);
+    let status = std::fs::read_to_string(format!("/proc/{}/status", member.process_id())).expect("it runs");
+    assert!(status.contains("THP_enabled:\t0"), "{status}");
+}

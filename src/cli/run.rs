@@ -13,7 +13,7 @@ use super::supervise::supervise;
 use super::util::UtilHost;
 use super::{logging, util};
 use crate::embed::{Config, Exit, Member};
-use crate::os::{OsHost, flush_outputs, print_error, set_trace_file};
+use crate::os::{OsHost, defer_huge_pages, flush_outputs, print_error, set_trace_file};
 
 /// Runs the program. Exit codes: 0 after a graceful stop, 1 if the member could not start or failed,
 /// 2 for an invalid command line.
@@ -41,6 +41,7 @@ pub fn main() -> ExitCode {
 }
 
 fn start(config: Config) -> Result<(), String> {
+    defer_huge_pages();
     logging::start(&config.options.log)?;
     logging::abort_on_panic();
     if let Some(path) = &config.options.trace_file {

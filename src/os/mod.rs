@@ -8,6 +8,7 @@ mod dns;
 mod file_system;
 mod group;
 mod host;
+mod huge_pages;
 mod memory;
 mod net;
 mod open_files;
@@ -28,6 +29,7 @@ pub use disk::{OsBlockFile, OsDisk, OsFile};
 pub use dns::DnsResolver;
 pub(crate) use group::launch;
 pub use host::OsHost;
+pub(crate) use huge_pages::defer_huge_pages;
 pub use net::{OsListener, OsNet, OsStream};
 pub use open_files::raise_open_file_limit;
 pub(crate) use output_queue::{

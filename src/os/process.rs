@@ -24,6 +24,12 @@ pub fn usage() -> Option<ProcessUsage> {
     Some(ProcessUsage { open_files, max_open_files: open_file_limit(), ..usage })
 }
 
+/// The resident memory alone, which is cheaper to read.
+pub(super) fn resident_bytes() -> Option<u64> {
+    let process = fs::read_to_string("/proc/self/stat").ok()?;
+    Some(parse(&process, 0, clock_ticks_per_second(), page_size() as u64)?.resident_bytes)
+}
+
 fn parse(stat: &str, boot_seconds: u64, ticks: u64, page_bytes: u64) -> Option<ProcessUsage> {
     // The name is in parentheses and may hold anything.
     let fields: Vec<&str> = stat.rsplit_once(')')?.1.split_whitespace().collect();

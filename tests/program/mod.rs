@@ -91,6 +91,11 @@ impl Member {
         Member::start_by(&["sh", "-c", &script, BINARY], &[], data_dir, &[])
     }
 
+    #[allow(dead_code, reason = "few tests look at the process")]
+    pub fn process_id(&self) -> u32 {
+        self.child.id()
+    }
+
     fn start_by(program: &[&str], variables: &[(&str, &str)], data_dir: &str, more: &[&str]) -> Member {
         let mut arguments = program[1..].to_vec();
         arguments.extend([
