@@ -67,8 +67,10 @@ impl<R: Runtime> StateMachine<R> {
                 responders.extend(responder);
                 let hash = if R::observing() { hash_of(&entry) } else { 0 };
                 let (position, applied) = apply(&mut replica, entry, &self.replica);
-                let request_id = applied.as_ref().map(|entry| entry.request_id);
-                observed.push((position, hash, request_id, replica.state.revision()));
+                if R::observing() {
+                    let request_id = applied.as_ref().map(|entry| entry.request_id);
+                    observed.push((position, hash, request_id, replica.state.revision()));
+                }
                 applied_entries.extend(applied);
             }
             let level = replica.state.level();

@@ -6,19 +6,18 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
-use http::{HeaderMap, HeaderName, Request, Response};
+use http::{HeaderMap, Request, Response};
 use http_body::{Frame, SizeHint};
 use tonic::body::Body;
 use tonic::{Code, Status};
 
 use super::framing::PREFIX_BYTES;
+use super::metadata::CLIENT_VERSION;
+use super::response::STATUS;
 use crate::metrics::{Calls, Method};
 use crate::node::Node;
 use crate::runtime::{Instant, Runtime};
 use crate::server::spans::{Span, Spans};
-
-static STATUS: HeaderName = HeaderName::from_static("grpc-status");
-static CLIENT_VERSION: HeaderName = HeaderName::from_static("client-api-version");
 
 /// A call that has begun. If it is dropped before its status is known, its client has given it up.
 pub struct CountedCall<R: Runtime> {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use http::{HeaderName, HeaderValue, header};
 use tonic::metadata::MetadataMap;
 use tonic::{Code, Status};
 
@@ -10,6 +11,20 @@ use crate::node::Node;
 use crate::node::api::RequestContext;
 use crate::runtime::Runtime;
 use crate::types::Error;
+
+// Looking up a string would parse it for each request.
+static TOKEN: HeaderName = HeaderName::from_static("token");
+pub(super) static CLIENT_VERSION: HeaderName = HeaderName::from_static("client-api-version");
+static TIMEOUT: HeaderName = HeaderName::from_static("grpc-timeout");
+static TRACE: HeaderName = HeaderName::from_static("etched-trace");
+static GATEWAY: HeaderName = HeaderName::from_static("grpcgateway-accept");
+static CLIENT_ID: HeaderName = HeaderName::from_static("etched-client-id");
+static CLIENT_SEQUENCE: HeaderName = HeaderName::from_static("etched-client-sequence");
+static HAS_LEADER: HeaderName = HeaderName::from_static("hasleader");
+
+fn get<'a>(metadata: &'a MetadataMap, name: &HeaderName) -> Option<&'a HeaderValue> {
+    metadata.as_ref().get(name)
+}
 
 /// Reads a unary request's metadata and authenticates its token, if it has one.
 ///
@@ -47,7 +62,7 @@ pub async fn authenticate<R: Runtime>(
 
 /// The auth token of a request (etcd:M3).
 pub fn token(metadata: &MetadataMap) -> Option<String> {
-    let value = metadata.get("token").or_else(|| metadata.get("authorization"))?;
+    let value = get(metadata, &TOKEN).or_else(|| get(metadata, &header::AUTHORIZATION))?;
     // A token that is not text is unknown, like the empty one.
     let text = value.to_str().unwrap_or("");
     Some(text.strip_prefix("Bearer ").unwrap_or(text).to_string())
@@ -61,7 +76,7 @@ pub fn anonymous_context<R: Runtime>(
     node: &Node<R>,
     metadata: &MetadataMap,
 ) -> Result<RequestContext, Status> {
-    if let Some(version) = metadata.get("client-api-version")
+    if let Some(version) = get(metadata, &CLIENT_VERSION)
         && std::str::from_utf8(version.as_bytes()).is_err()
     {
         return Err(status(Error::InvalidClientApiVersion));
@@ -69,8 +84,7 @@ pub fn anonymous_context<R: Runtime>(
     if requires_leader(metadata) && !node.has_leader() {
         return Err(status(Error::NoLeader));
     }
-    let text = |name: &str| metadata.get(name).and_then(|value| value.to_str().ok());
-    let deadline = match metadata.get("grpc-timeout") {
+    let deadline = match get(metadata, &TIMEOUT) {
         None => None,
         Some(value) => {
             let timeout = value.to_str().ok().and_then(parse_timeout);
@@ -80,9 +94,9 @@ pub fn anonymous_context<R: Runtime>(
     if deadline.is_some_and(|deadline| deadline <= R::now()) {
         return Err(status(Error::DeadlineExceeded));
     }
-    let trace = text("etched-trace").and_then(|number| number.parse().ok());
+    let trace = get(metadata, &TRACE).and_then(|number| number.to_str().ok()?.parse().ok());
     // A gateway sends requests of many clients with its own certificate (etcd:A16).
-    let is_gateway = metadata.contains_key("grpcgateway-accept");
+    let is_gateway = get(metadata, &GATEWAY).is_some();
     let login = if is_gateway { None } else { node.certificate_login() };
     Ok(RequestContext { deadline, trace, login, ..RequestContext::default() })
 }
@@ -90,12 +104,12 @@ pub fn anonymous_context<R: Runtime>(
 /// Client id and sequence number of a write that its client may retry (docs/COORDINATION.md).
 /// Errors: RetryNumbers.
 pub fn client_sequence(metadata: &MetadataMap) -> Result<Option<(u64, u64)>, Error> {
-    let number = |name: &str| {
-        let Some(value) = metadata.get(name) else { return Ok(None) };
+    let number = |name: &HeaderName| {
+        let Some(value) = get(metadata, name) else { return Ok(None) };
         let number = value.to_str().ok().and_then(|text| text.parse().ok()).filter(|number| *number > 0);
         number.map(Some).ok_or(Error::RetryNumbers)
     };
-    match (number("etched-client-id")?, number("etched-client-sequence")?) {
+    match (number(&CLIENT_ID)?, number(&CLIENT_SEQUENCE)?) {
         (None, None) => Ok(None),
         (Some(client), Some(sequence)) => Ok(Some((client, sequence))),
         _ => Err(Error::RetryNumbers),
@@ -104,7 +118,7 @@ pub fn client_sequence(metadata: &MetadataMap) -> Result<Option<(u64, u64)>, Err
 
 /// Whether the client requires a leader (etcd:M1).
 pub fn requires_leader(metadata: &MetadataMap) -> bool {
-    metadata.get("hasleader").is_some_and(|value| value.as_bytes() == b"true")
+    get(metadata, &HAS_LEADER).is_some_and(|value| value.as_bytes() == b"true")
 }
 
 fn malformed_timeout(value: &[u8]) -> Status {

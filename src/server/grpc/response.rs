@@ -6,13 +6,15 @@ use std::task::{Context, Poll};
 
 use bytes::{BufMut, Bytes, BytesMut};
 use futures_util::Stream;
-use http::{HeaderMap, HeaderValue, Response, header};
+use http::{HeaderMap, HeaderName, HeaderValue, Response, header};
 use http_body::Frame;
 use prost::Message;
 use tonic::Status;
 use tonic::body::Body;
 
 use super::framing::{PREFIX_BYTES, message_prefix};
+
+pub(super) static STATUS: HeaderName = HeaderName::from_static("grpc-status");
 
 /// Bytes that a streaming response collects before it emits them. HTTP/2's default frame size.
 pub const FRAME_BYTES: usize = 16 * 1024;
@@ -55,7 +57,7 @@ pub fn trailers(status: &Status) -> Frame<Bytes> {
 /// The trailers of a successful response.
 pub fn ok_trailers() -> Frame<Bytes> {
     let mut trailers = HeaderMap::with_capacity(1);
-    trailers.insert("grpc-status", HeaderValue::from_static("0"));
+    trailers.insert(&STATUS, HeaderValue::from_static("0"));
     Frame::trailers(trailers)
 }
 
