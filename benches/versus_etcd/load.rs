@@ -1,5 +1,7 @@
 //! Generates load: many clients, each with one request in flight, on few connections.
 
+use std::time::Duration;
+
 use etched::os::{OsNet, OsRuntime};
 use etched::runtime::{Instant, Net, Runtime, Task};
 use etched::tls::{SecureNet, TlsSettings, TlsVersion};
@@ -152,8 +154,22 @@ impl Load {
     }
 }
 
+/// Makes `requests` puts, all of which must succeed. `key` gives the number of the key for that of the request.
+pub async fn put_keys(
+    addresses: &[&str],
+    connections: u64,
+    clients: u64,
+    requests: u64,
+    key: fn(u64) -> u64,
+) {
+    let from = OsRuntime::now();
+    let span = Span { from, to: from + Duration::from_secs(600), requests };
+    let outcome = Load::start(Work::Put { key }, addresses, connections, clients, span).await.outcome().await;
+    assert_eq!(outcome.latencies.len() as u64, requests, "all puts succeed");
+}
+
 /// TLS without a check of the server's certificate, for `https://` addresses.
-fn any_server() -> TlsSettings {
+pub fn any_server() -> TlsSettings {
     TlsSettings {
         certificate: None,
         client_certificate: None,

@@ -5,11 +5,15 @@
 
 mod failover;
 mod faults;
+mod footprint;
 mod http2;
 mod journal;
+mod kubernetes;
 mod leases;
 mod load;
 mod memory;
+mod paging;
+mod resources;
 mod servers;
 mod speed;
 
@@ -21,6 +25,10 @@ use servers::Product;
 const HELP: &str = "modes:
   speed            puts and linearizable gets: rate, latency and CPU per operation (default)
   memory           a million keys, sequential and random: memory and restart time
+  footprint        three members: peak memory during puts, bytes written for a put
+  paging           a page of a range of 100,000 and 1,000,000 keys, also at an older revision
+  kubernetes       the load of Kubernetes: highest rate with p99 under 25 ms; snapshot, restart, catch-up
+  soak             that load at one rate: memory, disk space and descriptors each minute
   failover         three members, the leader killed, frozen, stopped or slow: failed requests, longest wait
   crash            three members, all killed under load many times: acknowledged writes survive
   grants           three members, a million leases: rate, CPU per grant, memory per lease, restart time
@@ -30,7 +38,7 @@ const HELP: &str = "modes:
 options:
   --etcd PATH      the etcd program; default: etcd on PATH; `none` measures only etched
   --only NAME      measure only `etched` or `etcd`
-  --nodes N        number of members (speed: default both 1 and 3; grants, keep-alives, mass-expiry)
+  --nodes N        number of members (speed: default both 1 and 3; grants, keep-alives, mass-expiry, kubernetes, soak)
   --workloads A,B  only these workloads (speed): put-1, put-1000, get-1, get-1000
   --faults A,B     only these faults (failover): killed, frozen, stopped, slow (needs strace)
   --spread TARGET  connect many clients to `all` members (default) or to the `leader` (speed)
@@ -38,6 +46,9 @@ options:
   --clients N      number of clients, each with one request in flight (grants, keep-alives)
   --connections N  number of connections (grants, keep-alives)
   --leases N       number of leases (grants, mass-expiry)
+  --megabytes A,B  sizes of the data (kubernetes: default 400,4000; soak: 400)
+  --rate N         requests a second (kubernetes: the first step, default 250; soak: 500)
+  --minutes N      duration (soak); default 60
   --rounds N       repetitions
   --seconds N      duration of a measurement (failover: of the slow leader)
   --dir DIR        parent of the data directories; default: the system's temporary directory";
@@ -62,6 +73,12 @@ pub struct Options {
     pub connections: Option<usize>,
     /// Number of leases.
     pub leases: Option<usize>,
+    /// Sizes of the data.
+    pub megabytes: Option<Vec<u64>>,
+    /// Requests a second.
+    pub rate: Option<u64>,
+    /// Duration of a long run.
+    pub minutes: usize,
     /// Repetitions.
     pub rounds: Option<usize>,
     /// Duration of a measurement.
@@ -84,6 +101,9 @@ fn main() {
         clients: None,
         connections: None,
         leases: None,
+        megabytes: None,
+        rate: None,
+        minutes: 60,
         rounds: None,
         seconds: 5,
         dir: std::env::temp_dir(),
@@ -104,6 +124,9 @@ fn main() {
             "--clients" => options.clients = Some(number(&value())),
             "--connections" => options.connections = Some(number(&value())),
             "--leases" => options.leases = Some(number(&value())),
+            "--megabytes" => options.megabytes = Some(value().split(',').map(positive).collect()),
+            "--rate" => options.rate = Some(positive(&value())),
+            "--minutes" => options.minutes = number(&value()),
             "--rounds" => options.rounds = Some(number(&value())),
             "--seconds" => options.seconds = number(&value()) as u64,
             "--dir" => options.dir = PathBuf::from(value()),
@@ -124,6 +147,10 @@ async fn run(mode: &str, options: &Options) {
     match mode {
         "speed" => speed::run(options).await,
         "memory" => memory::run(options).await,
+        "footprint" => footprint::run(options).await,
+        "paging" => paging::run(options).await,
+        "kubernetes" => kubernetes::run(options).await,
+        "soak" => kubernetes::soak(options).await,
         "failover" => failover::run(options).await,
         "crash" => faults::crash(options).await,
         "grants" => leases::cost::grants(options).await,
@@ -141,6 +168,13 @@ fn exit_with_help(error: &str) -> ! {
 
 fn number(text: &str) -> usize {
     text.parse().unwrap_or_else(|_| exit_with_help(&format!("{text} is not a whole number")))
+}
+
+fn positive(text: &str) -> u64 {
+    match number(text) {
+        0 => exit_with_help("sizes and rates must be at least 1"),
+        number => number as u64,
+    }
 }
 
 fn fault(name: &str) -> Fault {

@@ -1,12 +1,10 @@
 //! Memory and restart time with a million keys of 16 B and values of 256 B.
 
-use std::time::Duration;
-
 use etched::os::OsRuntime;
 use etched::runtime::Runtime;
 
 use super::Options;
-use super::load::{Load, Span, Work, scatter};
+use super::load::{put_keys, scatter};
 use super::servers::{Cluster, Product};
 
 const KEYS: u64 = 1_000_000;
@@ -30,12 +28,8 @@ pub async fn run(options: &Options) {
 async fn measure(options: &Options, product: &Product, order: &str, key: fn(u64) -> u64) {
     let mut cluster = Cluster::start(product, 1, &options.dir).await;
     let began = OsRuntime::now();
-    let span = Span { from: began, to: began + Duration::from_secs(600), requests: KEYS };
-    let address = cluster.address(0).to_owned();
-    let load = Load::start(Work::Put { key }, &[&address], CONNECTIONS, CLIENTS, span).await;
-    let outcome = load.outcome().await;
+    put_keys(&[cluster.address(0)], CONNECTIONS, CLIENTS, KEYS, key).await;
     let loaded = OsRuntime::now() - began;
-    assert_eq!(outcome.errors, 0, "all puts succeed");
     let usage = cluster.usage();
     cluster.kill(0);
     let began = OsRuntime::now();

@@ -8,6 +8,7 @@ use etched::grpc_client::GrpcChannel;
 use etched::os::{OsNet, OsRuntime};
 use etched::runtime::{Listener, Net, Runtime, timeout};
 use etched_proto::etcdserverpb as pb;
+use etched_proto::etcdserverpb::cluster_client::ClusterClient;
 use etched_proto::etcdserverpb::kv_client::KvClient;
 use etched_proto::etcdserverpb::lease_client::LeaseClient;
 use etched_proto::etcdserverpb::maintenance_client::MaintenanceClient;
@@ -50,6 +51,7 @@ struct Member {
     log: PathBuf,
     client: String,
     secure: String,
+    peer: String,
     child: Option<Child>,
 }
 
@@ -75,6 +77,8 @@ pub enum Signal {
 pub struct Usage {
     /// Total CPU time.
     pub cpu: Duration,
+    /// The part of it on Etched's main threads.
+    pub main_cpu: Duration,
     /// Largest current resident size of a member in MiB.
     pub resident_mib: u64,
     /// Total current resident size in KiB.
@@ -86,36 +90,10 @@ pub struct Usage {
 impl Cluster {
     /// Starts `size` members and waits until each is ready.
     pub async fn start(product: &Product, size: usize, dir: &Path) -> Cluster {
-        let mut ports = Vec::new();
-        for _ in 0..size * 3 {
-            ports.push(OsNet.listen("127.0.0.1:0").await.expect("a port"));
-        }
-        let addresses: Vec<String> = ports.iter().map(Listener::local_address).collect();
-        drop(ports);
         let dir = dir.join(format!("versus-{}-{}", product.name, std::process::id()));
         let _ = std::fs::remove_dir_all(&dir);
         std::fs::create_dir_all(&dir).expect("a directory");
-        let peer = |n: usize| format!("http://{}", addresses[size + n]);
-        let initial: Vec<String> = (0..size).map(|n| format!("m{n}={}", peer(n))).collect();
-        let member = |n: usize| {
-            let client = format!("http://{}", addresses[n]);
-            let secure = format!("https://{}", addresses[2 * size + n]);
-            let flags = [
-                ("name", format!("m{n}")),
-                ("data-dir", dir.join(format!("m{n}")).display().to_string()),
-                ("listen-client-urls", format!("{client},{secure}")),
-                ("auto-tls", "true".to_owned()),
-                ("advertise-client-urls", client),
-                ("listen-peer-urls", peer(n)),
-                ("initial-advertise-peer-urls", peer(n)),
-                ("initial-cluster", initial.join(",")),
-                ("quota-backend-bytes", (8_u64 << 30).to_string()),
-            ];
-            let arguments = flags.map(|(flag, value)| format!("--{flag}={value}")).to_vec();
-            let log = dir.join(format!("m{n}.log"));
-            Member { arguments, log, client: addresses[n].clone(), secure, child: None }
-        };
-        let members = (0..size).map(member).collect();
+        let members = new_members(&dir, 0..size).await;
         let mut cluster = Cluster { product: product.clone(), members, tools: Vec::new(), dir };
         (0..size).for_each(|n| cluster.launch(n));
         cluster.ready().await;
@@ -124,12 +102,15 @@ impl Cluster {
 
     /// Starts member `n`. Does not wait until it is ready.
     pub fn launch(&mut self, n: usize) {
+        let initial = self.members.iter().enumerate().map(|(n, member)| format!("m{n}={}", member.peer));
+        let initial = initial.collect::<Vec<_>>().join(",");
         let member = &mut self.members[n];
         #[expect(clippy::disallowed_types, reason = "the log of the server goes to a file")]
         let log = std::fs::File::options().create(true).append(true).open(&member.log).expect("a log");
         let errors = log.try_clone().expect("a second handle");
         let child = Command::new(&self.product.path)
             .args(&member.arguments)
+            .arg(format!("--initial-cluster={initial}"))
             .stdin(Stdio::null())
             .stdout(log)
             .stderr(errors)
@@ -159,7 +140,7 @@ impl Cluster {
             }
         };
         let log = &self.members[n].log;
-        timeout::<OsRuntime, _>(Duration::from_secs(60), wait).await.unwrap_or_else(|| {
+        timeout::<OsRuntime, _>(Duration::from_secs(300), wait).await.unwrap_or_else(|| {
             panic!("{} m{n} is not ready; see its log {}", self.product.name, log.display())
         });
     }
@@ -220,6 +201,17 @@ impl Cluster {
         }
     }
 
+    /// Adds a member with an empty data directory, and returns its number. Does not start it.
+    pub async fn add_member(&mut self) -> usize {
+        let channel = GrpcChannel::connect::<OsRuntime>(&OsNet, self.address(self.leader().await)).await;
+        let n = self.members.len();
+        self.members.extend(new_members(&self.dir, n..n + 1).await);
+        self.members[n].arguments.push("--initial-cluster-state=existing".to_owned());
+        let add = pb::MemberAddRequest { peer_ur_ls: vec![self.members[n].peer.clone()], is_learner: false };
+        ClusterClient::new(channel.expect("a connection")).member_add(add).await.expect("it is added");
+        n
+    }
+
     /// Kills all members with SIGKILL at nearly the same time.
     pub fn kill_all(&mut self) {
         let mut children: Vec<Child> =
@@ -252,6 +244,11 @@ impl Cluster {
         self.members[n].child.as_ref().expect("it runs").id()
     }
 
+    /// The data directory of member `n`.
+    pub fn data_dir(&self, n: usize) -> PathBuf {
+        self.dir.join(format!("m{n}"))
+    }
+
     /// The temporary directory.
     pub fn dir(&self) -> &Path {
         &self.dir
@@ -268,6 +265,7 @@ impl Cluster {
         for child in self.members.iter().filter_map(|member| member.child.as_ref()) {
             let process = format!("/proc/{}", child.id());
             usage.cpu += cpu(&format!("{process}/stat"));
+            usage.main_cpu += main_thread_cpu(&process).unwrap_or_default();
             let resident = memory_kib(&process, "VmRSS:");
             usage.resident_kib += resident;
             usage.resident_mib = usage.resident_mib.max(resident >> 10);
@@ -275,6 +273,31 @@ impl Cluster {
         }
         usage
     }
+}
+
+/// Members with the given `numbers`, on free ports.
+async fn new_members(dir: &Path, numbers: std::ops::Range<usize>) -> Vec<Member> {
+    let mut ports = Vec::new();
+    for _ in 0..numbers.len() * 3 {
+        ports.push(OsNet.listen("127.0.0.1:0").await.expect("a port"));
+    }
+    let member = |(n, ports): (usize, &[_; 3])| {
+        let [client, secure, peer] = ports.each_ref().map(Listener::local_address);
+        let (secure, peer) = (format!("https://{secure}"), format!("http://{peer}"));
+        let flags = [
+            ("name", format!("m{n}")),
+            ("data-dir", dir.join(format!("m{n}")).display().to_string()),
+            ("listen-client-urls", format!("http://{client},{secure}")),
+            ("auto-tls", "true".to_owned()),
+            ("advertise-client-urls", format!("http://{client}")),
+            ("listen-peer-urls", peer.clone()),
+            ("initial-advertise-peer-urls", peer.clone()),
+            ("quota-backend-bytes", (8_u64 << 30).to_string()),
+        ];
+        let arguments = flags.map(|(flag, value)| format!("--{flag}={value}")).to_vec();
+        Member { arguments, log: dir.join(format!("m{n}.log")), client, secure, peer, child: None }
+    };
+    numbers.zip(ports.as_chunks().0).map(member).collect()
 }
 
 impl Drop for Cluster {
@@ -299,6 +322,14 @@ pub fn cpu(path: &str) -> Duration {
     let fields: Vec<&str> = text.rsplit(')').next().unwrap_or("").split_whitespace().collect();
     let ticks = |at: usize| fields.get(at).and_then(|field| field.parse::<u32>().ok()).unwrap_or(0);
     TICK * (ticks(11) + ticks(12))
+}
+
+/// CPU time of the first thread named `member`. The threads that it starts inherit the name.
+fn main_thread_cpu(process: &str) -> Option<Duration> {
+    let mut threads =
+        std::fs::read_dir(format!("{process}/task")).ok()?.flatten().map(|thread| thread.path());
+    let main = threads.find(|path| std::fs::read(path.join("comm")).is_ok_and(|name| name == b"member\n"))?;
+    Some(cpu(main.join("stat").to_str()?))
 }
 
 fn memory_kib(process: &str, field: &str) -> u64 {

@@ -39,6 +39,8 @@ struct Row {
     p50_ms: f64,
     p99_ms: f64,
     server_us: f64,
+    /// The part of `server_us` on the main threads.
+    main_us: f64,
     client_us: f64,
     resident_mib: u64,
 }
@@ -47,9 +49,9 @@ struct Row {
 pub async fn run(options: &Options) {
     let mut rows = Vec::new();
     println!(
-        "| workload | program | rate /s | p50 ms | p99 ms | server CPU µs/op | client CPU µs/op | RSS MiB |"
+        "| workload | program | rate /s | p50 ms | p99 ms | server CPU µs/op | main thread | client CPU µs/op | RSS MiB |"
     );
-    println!("|---|---|---|---|---|---|---|---|");
+    println!("|---|---|---|---|---|---|---|---|---|");
     for _ in 0..options.rounds.unwrap_or(1) {
         for nodes in [1, 3].into_iter().filter(|nodes| options.nodes.is_none_or(|only| only == *nodes)) {
             for product in &options.products {
@@ -72,7 +74,7 @@ async fn measure(options: &Options, product: &Product, nodes: usize) -> Vec<Row>
     OsRuntime::sleep(IDLE).await;
     let idle = (cluster.usage().cpu - before.cpu).as_secs_f64() / IDLE.as_secs_f64();
     println!(
-        "| {nodes} idle | {} | | | | {:.1} % of a core | | {} |",
+        "| {nodes} idle | {} | | | | {:.1} % of a core | | | {} |",
         product.name,
         idle * 100.0,
         before.resident_mib
@@ -102,7 +104,7 @@ async fn measure_workload(
     let span = Span { from, to: from + seconds, requests: u64::MAX };
     let load = Load::start(workload.work, targets, workload.connections, workload.clients, span).await;
     OsRuntime::sleep_until(span.from).await;
-    let (server, client) = (cluster.usage().cpu, cpu("/proc/self/stat"));
+    let (server, client) = (cluster.usage(), cpu("/proc/self/stat"));
     let began = OsRuntime::now();
     OsRuntime::sleep_until(span.to).await;
     let (usage, client) = (cluster.usage(), cpu("/proc/self/stat") - client);
@@ -118,7 +120,8 @@ async fn measure_workload(
         rate: operations / took,
         p50_ms: outcome.percentile_ms(0.5),
         p99_ms: outcome.percentile_ms(0.99),
-        server_us: (usage.cpu - server).as_secs_f64() * 1e6 / operations,
+        server_us: (usage.cpu - server.cpu).as_secs_f64() * 1e6 / operations,
+        main_us: (usage.main_cpu - server.main_cpu).as_secs_f64() * 1e6 / operations,
         client_us: client.as_secs_f64() * 1e6 / operations,
         resident_mib: usage.resident_mib,
     }
@@ -127,13 +130,14 @@ async fn measure_workload(
 impl Row {
     fn print(&self) {
         println!(
-            "| {} | {} | {:.0} | {:.2} | {:.2} | {:.1} | {:.1} | {} |",
+            "| {} | {} | {:.0} | {:.2} | {:.2} | {:.1} | {:.1} | {:.1} | {} |",
             self.workload,
             self.product,
             self.rate,
             self.p50_ms,
             self.p99_ms,
             self.server_us,
+            self.main_us,
             self.client_us,
             self.resident_mib
         );

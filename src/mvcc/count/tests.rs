@@ -65,7 +65,7 @@ proptest! {
             take(&mut store, step);
             let range = KeyRange::new(key(first), if end < 60 { key(end) } else { vec![0] });
             for revision in store.compact_revision().max(1)..=store.revision() {
-                let whole = RangeRequest { range: range.clone(), revision, ..RangeRequest::default() };
+                let whole = RangeRequest { revision, ..RangeRequest::newest(range.clone()) };
                 let page = RangeRequest { limit, count_only: limit == 0, ..whole.clone() };
                 let [whole, page] = [whole, page].map(|it| store.range(&it, store.revision()).expect("readable"));
                 prop_assert_eq!(page.count, whole.kvs.len() as i64);
@@ -84,7 +84,7 @@ fn a_page_examines_few_keys_at_any_revision() {
     for (revision, count) in [(held, 5000), (0, 7500)] {
         for sort_order in [SortOrder::None, SortOrder::Ascend] {
             let range = KeyRange::new(vec![0], vec![0]);
-            let request = RangeRequest { range, revision, sort_order, limit: 2, ..RangeRequest::default() };
+            let request = RangeRequest { revision, sort_order, limit: 2, ..RangeRequest::newest(range) };
             let mut cursor = RangeCursor::new(&store, &request, store.revision()).expect("readable");
             cursor.step(&store, 6 + 2 * MAX_KEYS + BLOCK_RECORDS, |_| true);
             assert_eq!((cursor.is_done(), cursor.count()), (true, count));

@@ -1,0 +1,151 @@
+//! The load of a Kubernetes cluster: the highest rate that a server sustains, and its resources in a long run.
+
+mod apiserver;
+mod objects;
+mod offer;
+mod recovery;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use apiserver::{ApiServers, COMPACTION_INTERVAL};
+use offer::offer;
+
+use super::Options;
+use super::resources::{descriptors, disk_bytes};
+use super::servers::{Cluster, Product, cpu};
+
+/// A rate is sustained if no request fails and p99 stays below this.
+const P99_LIMIT_MS: f64 = 25.0;
+const FIRST_RATE: u64 = 250;
+/// Steps between the highest sustained rate and twice that rate.
+const BISECTIONS: usize = 2;
+const SOAK_RATE: u64 = 500;
+const SOAK_SAMPLE: Duration = Duration::from_secs(60);
+
+/// A cluster with its data and its API servers.
+struct Run {
+    /// The first cells of each printed row.
+    label: String,
+    cluster: Cluster,
+    servers: Arc<ApiServers>,
+    /// Number of requests so far.
+    requests: u64,
+}
+
+/// Finds the highest sustained rate of each product for each size of the data.
+pub async fn run(options: &Options) {
+    println!("| MB | server | offered /s | p50 ms | p99 ms | failed | server CPU µs/op | client CPU µs/op |");
+    println!("|---|---|---|---|---|---|---|---|");
+    let mut summary = Vec::new();
+    for megabytes in options.megabytes.clone().unwrap_or(vec![400, 4000]) {
+        for product in &options.products {
+            let mut run = Run::start(options, product, megabytes).await;
+            let background = run.servers.run_background();
+            let rate = run.highest_rate(options.rate.unwrap_or(FIRST_RATE)).await;
+            drop(background);
+            let peak_mib = run.cluster.usage().peak_mib;
+            let times = recovery::measure(&mut run.cluster).await;
+            let times = [times.snapshot, times.restart, times.catch_up];
+            let times = times.map(|time| format!("{:.1}", time.as_secs_f64())).join(" | ");
+            summary.push(format!("{} {rate} | {peak_mib} | {times} |", run.label));
+        }
+    }
+    println!("\n| MB | server | sustained /s | peak MiB | snapshot s | restart s | catch-up s |");
+    println!("|---|---|---|---|---|---|---|\n{}", summary.join("\n"));
+}
+
+/// Offers one rate for a long time, and prints the largest use of resources among the members each minute.
+pub async fn soak(options: &Options) {
+    println!("| MB | server | minute | p99 ms | failed | resident MiB | disk MiB | descriptors |");
+    println!("|---|---|---|---|---|---|---|---|");
+    for megabytes in options.megabytes.clone().unwrap_or(vec![400]) {
+        for product in &options.products {
+            let mut run = Run::start(options, product, megabytes).await;
+            let _background = run.servers.run_background();
+            for minute in 1..=options.minutes {
+                let outcome = run.offer(options.rate.unwrap_or(SOAK_RATE), SOAK_SAMPLE).await;
+                let (cluster, members) = (&run.cluster, 0..run.cluster.size());
+                let disk_mib = members.clone().map(|n| disk_bytes(&cluster.data_dir(n)) >> 20).max();
+                let open = members.map(|n| descriptors(cluster.process_id(n))).max();
+                println!(
+                    "{} {minute} | {:.1} | {} | {} | {} | {} |",
+                    run.label,
+                    outcome.percentile_ms(0.99),
+                    outcome.errors,
+                    cluster.usage().resident_mib,
+                    disk_mib.unwrap_or(0),
+                    open.unwrap_or(0)
+                );
+            }
+        }
+    }
+}
+
+impl Run {
+    async fn start(options: &Options, product: &Product, megabytes: u64) -> Run {
+        let cluster = Cluster::start(product, options.nodes.unwrap_or(1), &options.dir).await;
+        let servers = ApiServers::start(&cluster, objects::pods_in(megabytes)).await;
+        cluster.ready().await;
+        Run { label: format!("| {megabytes} | {} |", product.name), cluster, servers, requests: 0 }
+    }
+
+    async fn offer(&mut self, rate: u64, duration: Duration) -> crate::load::Outcome {
+        let first = self.requests;
+        self.requests += rate * duration.as_secs();
+        offer(&self.servers, first..self.requests, rate).await
+    }
+
+    /// Doubles the rate until two in a row are not sustained, then bisects. 0 if none is sustained.
+    async fn highest_rate(&mut self, mut rate: u64) -> u64 {
+        // The first compaction goes through all the data.
+        self.offer(rate, 2 * COMPACTION_INTERVAL).await;
+        let (mut highest, mut misses) = (0, 0);
+        while misses < 2 {
+            match self.step(rate).await {
+                Verdict::Sustained => (highest, misses) = (rate, 0),
+                Verdict::Slow => misses += 1,
+                Verdict::Overloaded => break,
+            }
+            rate *= 2;
+        }
+        if highest == 0 {
+            return 0;
+        }
+        let mut too_high = 2 * highest;
+        for _ in 0..BISECTIONS {
+            let rate = highest.midpoint(too_high);
+            match self.step(rate).await {
+                Verdict::Sustained => highest = rate,
+                Verdict::Slow | Verdict::Overloaded => too_high = rate,
+            }
+        }
+        highest
+    }
+
+    /// Offers `rate` for as long as it takes to include a compaction, and prints the result.
+    async fn step(&mut self, rate: u64) -> Verdict {
+        let (server, client) = (self.cluster.usage().cpu, cpu("/proc/self/stat"));
+        let outcome = self.offer(rate, COMPACTION_INTERVAL).await;
+        let used = [self.cluster.usage().cpu - server, cpu("/proc/self/stat") - client];
+        let [server_us, client_us] = used.map(|cpu| cpu.as_secs_f64() * 1e6 / outcome.latencies.len() as f64);
+        let (p50, p99, failed) = (outcome.percentile_ms(0.5), outcome.percentile_ms(0.99), outcome.errors);
+        println!(
+            "{} {rate} | {p50:.1} | {p99:.1} | {failed} | {server_us:.0} | {client_us:.0} |",
+            self.label
+        );
+        match (failed, p99 < P99_LIMIT_MS) {
+            (0, true) => Verdict::Sustained,
+            (0, false) if p50 < P99_LIMIT_MS => Verdict::Slow,
+            _ => Verdict::Overloaded,
+        }
+    }
+}
+
+/// How a server has coped with a rate.
+enum Verdict {
+    Sustained,
+    /// Only p99 is too high.
+    Slow,
+    Overloaded,
+}

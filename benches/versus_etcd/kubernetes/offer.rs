@@ -1,0 +1,46 @@
+//! Load at a fixed rate. Latency counts from the time at which a request was due, so a server that stalls cannot
+//! slow the load down and hide its stall.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use etched::os::OsRuntime;
+use etched::runtime::{Either, Runtime, select};
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+
+use super::apiserver::ApiServers;
+use crate::load::Outcome;
+
+/// The load stops once this many requests wait. The rest count as failed.
+const MAX_WAITING: usize = 4000;
+
+/// Sends the requests with the given `numbers`, `rate` of them each second.
+pub async fn offer(servers: &Arc<ApiServers>, numbers: std::ops::Range<u64>, rate: u64) -> Outcome {
+    let (began, mut outcome, mut waiting) = (OsRuntime::now(), Outcome::default(), FuturesUnordered::new());
+    let mut note = |latency: Option<Duration>| match latency {
+        Some(latency) => outcome.latencies.push(latency.as_micros() as u32),
+        None => outcome.errors += 1,
+    };
+    for number in numbers.clone() {
+        let due = began + Duration::from_secs_f64((number - numbers.start) as f64 / rate as f64);
+        while OsRuntime::now() < due {
+            match select(waiting.next(), OsRuntime::sleep_until(due)).await {
+                Either::First(Some(latency)) => note(latency),
+                Either::First(None) => OsRuntime::sleep_until(due).await,
+                Either::Second(()) => {}
+            }
+        }
+        if waiting.len() >= MAX_WAITING {
+            (number..numbers.end).for_each(|_| note(None));
+            break;
+        }
+        waiting.push(async move { servers.request(number).await.ok().map(|()| OsRuntime::now() - due) });
+    }
+    while let Some(latency) = waiting.next().await {
+        note(latency);
+    }
+    servers.await_events().await;
+    outcome.latencies.sort_unstable();
+    outcome
+}
