@@ -140,7 +140,9 @@ fn serve(port: u16, response: String) -> impl Drop {
     impl Drop for Server {
         fn drop(&mut self) {
             let (running, thread) = self.1.take().expect("it runs");
-            drop((running, TcpStream::connect(("127.0.0.1", self.0))));
+            // Before the connection wakes the thread, or it would go back to waiting.
+            drop(running);
+            drop(TcpStream::connect(("127.0.0.1", self.0)));
             thread.join().expect("no panic");
         }
     }
