@@ -84,19 +84,19 @@ impl Counts {
     pub fn within(&self, range: &KeyRange, revision: i64, history: &History) -> Option<(Range<Bytes>, i64)> {
         let Counted { keys, live } = self.buckets.within(range)?;
         let later = first_after(revision);
-        let net = |records: Range<Revision>| {
+        let growth = |records: Range<Revision>| {
             let records = history.from(records.start).take_while(|record| record.revision() < records.end);
-            turnover::net_of(records, &keys)
+            turnover::growth_of(records, &keys)
         };
         if self.open_start <= later {
-            let live = live + net(self.open_start..later);
+            let live = live + growth(self.open_start..later);
             return Some((keys, live));
         }
         let first_whole = self.blocks.range(later..).next().map_or(self.open_start, |(start, _)| *start);
-        let in_whole: i64 = self.blocks.range(later..).map(|(_, turnover)| turnover.net(&keys)).sum();
+        let in_whole: i64 = self.blocks.range(later..).map(|(_, turnover)| turnover.growth(&keys)).sum();
         sometimes!("a count at an older revision undoes whole blocks of records", in_whole != 0);
         mutant!(CountHasLaterKeys if in_whole != 0 => let in_whole = 0);
-        let live = live - in_whole - net(later..first_whole);
+        let live = live - in_whole - growth(later..first_whole);
         Some((keys, live))
     }
 }

@@ -1,3 +1,5 @@
+//! Counts agree with a walk, and need no more than a short one.
+
 use proptest::collection::vec;
 use proptest::prelude::*;
 

@@ -31,7 +31,7 @@ impl Turnover {
     }
 
     /// By how much the number of live keys in `keys` has grown.
-    pub fn net(&self, keys: &Range<Bytes>) -> i64 {
+    pub fn growth(&self, keys: &Range<Bytes>) -> i64 {
         let count = |records: &[KeyValue]| {
             let before = |bound: &[u8]| records.partition_point(|record| record.key() < bound) as i64;
             before(&keys.end) - before(&keys.start)
@@ -40,8 +40,8 @@ impl Turnover {
     }
 }
 
-/// [`Turnover::net`] of records in any order.
-pub fn net_of<'a>(records: impl Iterator<Item = &'a KeyValue>, keys: &Range<Bytes>) -> i64 {
+/// [`Turnover::growth`] of records in any order.
+pub fn growth_of<'a>(records: impl Iterator<Item = &'a KeyValue>, keys: &Range<Bytes>) -> i64 {
     let keys = &keys.start[..]..&keys.end[..];
     records.filter(|record| keys.contains(&record.key())).map(effect).sum()
 }
