@@ -35,6 +35,7 @@ pub struct Process {
     /// The lease clock of the last tick, unless a snapshot came after it.
     pub lease_clock_ms: Option<u64>,
     pub checkpoints: u64,
+    /// Snapshots installed, also by earlier processes: a response can arrive after its process has ended.
     pub snapshots: u64,
 }
 
@@ -123,7 +124,7 @@ impl Activity {
 
     pub fn exited(&mut self, node: u32) {
         let process = self.processes.entry(node).or_default();
-        *process = Process { number: process.number + 1, ..Process::default() };
+        *process = Process { number: process.number + 1, snapshots: process.snapshots, ..Process::default() };
     }
 
     pub fn process(&self, node: u32) -> Process {
@@ -135,5 +136,24 @@ impl Activity {
         let Process { term, leader, .. } = self.process(node);
         let agrees = |other: &Process| other.id == 0 || (other.term, other.leader) == (term, leader);
         leader.is_some() && time_ns >= self.unsettled_ns + SETTLE_NS && self.processes.values().all(agrees)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use etched::types::LogPosition;
+
+    use super::*;
+
+    #[test]
+    fn an_exit_neither_hides_a_snapshot_nor_counts_as_one() {
+        let mut activity = Activity::default();
+        activity.observe(
+            0,
+            1,
+            &Observation::SnapshotInstalled { position: LogPosition::default(), digest: 0 },
+        );
+        activity.exited(1);
+        assert_eq!(activity.process(1).snapshots, 1);
     }
 }
