@@ -39,7 +39,8 @@ def latency(axes: Axes, rows: list[Row]) -> None:
     axes.set_xticks(ticks, [f"{rate:,}" for rate in ticks])
     axes.set_xticks([], minor=True)
     axes.set(title="The load of Kubernetes", xlabel="offered requests a second", ylabel="p99, ms")
-    axes.legend()
+    axes.set_ylim(bottom=1)
+    axes.legend(loc="lower right")
 
 
 def cpu(axes: Axes, rows: list[Row]) -> None:
