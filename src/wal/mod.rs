@@ -23,6 +23,7 @@ mod replay;
 pub(crate) mod scan;
 pub(crate) mod segment;
 mod shared;
+mod spares;
 mod write_batch;
 mod writer;
 
@@ -144,7 +145,9 @@ impl<R: Runtime> Wal<R> {
 
     /// Gives the space of purged segments back, instead of keeping it for reuse.
     pub(crate) async fn remove_spares(&self) -> io::Result<()> {
-        self.durably(|log| log.queue.push_back(Operation::RemoveSpares)).await
+        let (done, removed) = oneshot::channel();
+        self.durably(|log| log.queue.push_back(Operation::RemoveSpares(done))).await?;
+        removed.await.map_err(|_| io::Error::other("the log has stopped"))
     }
 
     /// Index of the first entry whose purge would release no segment.

@@ -14,6 +14,7 @@ use super::recent::RecentEntries;
 use super::replay::{Replay, Tail, is_started};
 use super::segment::{DIRECTORY, FIRST_GENERATION, Listing, list, segment_name};
 use super::shared::{Log, Operation, Shared};
+use super::spares::Spares;
 use super::writer::{ActiveSegment, Writer};
 use super::{Recovered, WalError, WalOptions};
 
@@ -62,6 +63,7 @@ pub(super) async fn open<R: Runtime>(
         files,
     };
     let shared = Arc::new(Shared::new(log));
+    let spares = Spares::new(root.subdirectory(DIRECTORY), spares, options.max_wals);
     let mut writer = Writer {
         shared: shared.clone(),
         disk,

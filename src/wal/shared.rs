@@ -5,7 +5,7 @@ use std::io;
 
 use crate::codec::log::Extent;
 use crate::metrics::{Counter, Histogram, Page};
-use crate::runtime::channel::Notify;
+use crate::runtime::channel::{Notify, oneshot};
 use crate::runtime::sync::atomic::{AtomicBool, Ordering};
 use crate::runtime::sync::{Mutex, MutexGuard};
 use crate::runtime::{Disk, Instant, Runtime, lock};
@@ -25,8 +25,8 @@ pub(super) enum Operation {
     Truncate(Option<LogPosition>),
     Purge(LogPosition),
     SaveCommitted(Option<LogPosition>),
-    /// Removes the files of purged segments, before the callbacks that follow.
-    RemoveSpares,
+    /// Deletes the files of purged segments, and reports when they are gone.
+    RemoveSpares(oneshot::Sender<()>),
     /// Called once every operation before it is durable.
     Notify(Callback),
 }

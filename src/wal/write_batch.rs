@@ -1,6 +1,7 @@
 //! Operations that one write and one sync make durable.
 
 use crate::codec::log::{BatchBuilder, EntryRef, Extent, Record};
+use crate::runtime::channel::oneshot;
 use crate::types::{LogPosition, Vote};
 
 use super::log_state::LogState;
@@ -21,7 +22,7 @@ pub(super) struct WriteBatch {
     pub(super) vote: Option<Vote>,
     /// The last purge in the batch.
     pub(super) purged: Option<LogPosition>,
-    pub(super) removes_spares: bool,
+    pub(super) removes_spares: Vec<oneshot::Sender<()>>,
     pub(super) callbacks: Vec<Callback>,
 }
 
@@ -36,7 +37,7 @@ impl WriteBatch {
             vote: None,
             purged: None,
             callbacks: Vec::new(),
-            removes_spares: false,
+            removes_spares: Vec::new(),
         }
     }
 
@@ -74,7 +75,7 @@ impl WriteBatch {
                 self.builder.push(&Record::Committed(position));
                 self.state.committed = position;
             }
-            Operation::RemoveSpares => self.removes_spares = true,
+            Operation::RemoveSpares(done) => self.removes_spares.push(done),
             Operation::Notify(callback) => self.callbacks.push(callback),
         }
     }
@@ -89,6 +90,6 @@ pub(super) fn encoded_bytes(operation: &Operation) -> usize {
         Operation::Truncate(after) => Record::Truncated(*after).encoded_bytes(),
         Operation::Purge(position) => Record::Purged(*position).encoded_bytes(),
         Operation::SaveCommitted(position) => Record::Committed(*position).encoded_bytes(),
-        Operation::RemoveSpares | Operation::Notify(_) => 0,
+        Operation::RemoveSpares(_) | Operation::Notify(_) => 0,
     }
 }

@@ -18,6 +18,7 @@ use super::newest_segment::NewestSegment;
 use super::replay::{ReplayedSegment, Tail};
 use super::segment::{FIRST_GENERATION, segment_name, spare_name};
 use super::shared::{Operation, Shared};
+use super::spares::Spares;
 use super::write_batch::{PADDING_BYTES, WriteBatch, encoded_bytes};
 
 /// Time after which a write with its sync counts as slow.
@@ -46,8 +47,7 @@ pub(super) struct Writer<R: Runtime> {
     /// Invariant: generations are consecutive and end just before the active segment's.
     pub(super) full: VecDeque<ReplayedSegment>,
     pub(super) newest: NewestSegment<<R::Disk as Disk>::File>,
-    /// File names of purged segments, kept for reuse.
-    pub(super) spares: Vec<String>,
+    pub(super) spares: Spares<R>,
     /// The log's state after the last durable batch.
     pub(super) durable: LogState,
     /// Operations taken off the shared queue but not written yet.
@@ -209,17 +209,11 @@ impl<R: Runtime> Writer<R> {
             self.shared.lock().set_locations(generation, &batch.entries);
             self.observe(&batch);
         }
-        if batch.removes_spares {
-            self.release_purged_segments().await?;
-            while let Some(spare) = self.spares.pop() {
-                self.shared.note_progress();
-                self.disk.remove(&spare).await?;
-            }
-        }
         batch.callbacks.drain(..).for_each(|done| done(Ok(())));
         if batch.purged.is_some() {
             self.release_purged_segments().await?;
         }
+        batch.removes_spares.into_iter().for_each(|done| self.spares.delete_all(done));
         Ok(())
     }
 
@@ -246,9 +240,14 @@ impl<R: Runtime> Writer<R> {
         let least = file_bytes(with_reserve).next_multiple_of(SEGMENT_UNIT_BYTES);
         let least = least.max(self.options.segment_bytes);
         let name = segment_name(generation);
-        if let Some(spare) = self.spares.pop() {
+        if let Some(spare) = self.spares.take() {
             sometimes!("a segment reuses the file of a purged one");
-            self.disk.rename(&spare, &name).await?;
+            // An operator may have deleted it, or the last process while this one started.
+            if let Err(error) = self.disk.rename(&spare, &name).await
+                && error.kind() != io::ErrorKind::NotFound
+            {
+                return Err(error);
+            }
         }
         let file = self.disk.open(&name, OpenMode::Create).await?;
         let length = file.len().await?.max(least);
@@ -320,7 +319,7 @@ impl<R: Runtime> Writer<R> {
         builder
     }
 
-    /// Releases segments whose entries are all purged. Up to `max_wals` of them (0: all) become spares.
+    /// Turns the segments whose entries are all purged into spares.
     /// The renames need no sync: a spare is written only after its next name is durable.
     pub(super) async fn release_purged_segments(&mut self) -> io::Result<()> {
         mutant!(PurgedSegmentsStay => return Ok(()));
@@ -334,14 +333,11 @@ impl<R: Runtime> Writer<R> {
             self.shared.note_progress();
             let name = segment_name(oldest.generation);
             self.shared.lock().files.remove(&oldest.generation);
-            if self.options.max_wals == 0 || self.spares.len() < self.options.max_wals {
-                let spare = spare_name(oldest.generation);
-                self.disk.rename(&name, &spare).await?;
-                self.spares.push(spare);
-            } else {
-                self.disk.remove(&name).await?;
-            }
+            let spare = spare_name(oldest.generation);
+            self.disk.rename(&name, &spare).await?;
+            self.spares.add(spare);
         }
+        self.spares.delete_surplus();
         Ok(())
     }
 

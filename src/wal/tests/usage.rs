@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Mutex};
 
-use crate::runtime::memory::{observations, run};
+use crate::runtime::memory::{observations, run, yield_now};
 
 use super::*;
 
@@ -69,6 +69,8 @@ fn purge_frees_segments_and_keeps_the_vote() {
         }
         let files = disk.names().len();
         wal.purge(at(4, 97)).await.unwrap();
+        assert_eq!(disk.names().len(), files, "the writer itself deletes nothing");
+        yield_now().await;
         assert!(disk.names().len() <= 3 && files > 10, "{:?}", disk.names());
         assert_eq!(wal.read(97, 98, 0).await.unwrap_err().kind(), io::ErrorKind::NotFound);
         drop(wal);
@@ -83,6 +85,49 @@ fn purge_frees_segments_and_keeps_the_vote() {
         let (wal, recovered) = open(&disk).await;
         assert_eq!(recovered.last, Some(at(9, 1_000_000_001)));
         assert_eq!(all(&wal).await.len(), 1);
+    })
+    .unwrap();
+}
+
+fn spares(disk: &MemoryDisk) -> Vec<String> {
+    disk.names().into_iter().filter(|name| name.ends_with(".spare")).collect()
+}
+
+/// A log whose purge has just released many segments.
+async fn just_purged(disk: &MemoryDisk) -> Wal<Memory> {
+    let (wal, _) = open(disk).await;
+    for index in 0..100 {
+        append(&wal, vec![entry(1, index, 500)]).await;
+    }
+    wal.purge(at(1, 99)).await.unwrap();
+    wal
+}
+
+#[test]
+fn a_start_finishes_the_deletion_of_spares() {
+    let disk = MemoryDisk::default();
+    run(just_purged(&disk)).unwrap();
+    assert!(spares(&disk).len() > 10);
+    run(async {
+        let (wal, _) = open(&disk).await;
+        yield_now().await;
+        assert_eq!(spares(&disk).len(), options().max_wals);
+        wal.remove_spares().await.unwrap();
+        assert_eq!(spares(&disk).len(), 0);
+    })
+    .unwrap();
+}
+
+#[test]
+fn spares_may_vanish() {
+    let disk = MemoryDisk::default();
+    run(async {
+        let wal = just_purged(&disk).await;
+        spares(&disk).iter().for_each(|spare| disk.misplace(spare, None));
+        for index in 100..120 {
+            append(&wal, vec![entry(1, index, 500)]).await;
+        }
+        assert_eq!(all(&wal).await.len(), 20);
     })
     .unwrap();
 }

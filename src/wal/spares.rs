@@ -1,0 +1,68 @@
+//! Spares: the files of purged segments. Some are kept for reuse, and the rest are deleted in the background.
+//!
+//! Deleting a segment takes tens of milliseconds on a disk that discards freed blocks, and one purge can release dozens.
+//! The log must not wait for that.
+
+use std::io::ErrorKind::NotFound;
+
+use crate::runtime::channel::oneshot;
+use crate::runtime::{Disk, Runtime, Task};
+
+pub(super) struct Spares<R: Runtime> {
+    /// The log's folder, with another I/O thread than the writer's.
+    disk: R::Disk,
+    names: Vec<String>,
+    /// Number of spares to keep.
+    limit: usize,
+    /// The latest deletion, which waits for the earlier ones.
+    deletion: Option<Task<()>>,
+}
+
+impl<R: Runtime> Spares<R> {
+    /// A `max_wals` of 0 keeps all.
+    pub(super) fn new(disk: R::Disk, names: Vec<String>, max_wals: usize) -> Self {
+        let limit = if max_wals == 0 { usize::MAX } else { max_wals };
+        Spares { disk, names, limit, deletion: None }
+    }
+
+    pub(super) fn add(&mut self, name: String) {
+        self.names.push(name);
+    }
+
+    pub(super) fn take(&mut self) -> Option<String> {
+        self.names.pop()
+    }
+
+    /// Begins to delete the spares beyond the limit.
+    pub(super) fn delete_surplus(&mut self) {
+        if self.names.len() > self.limit {
+            sometimes!("a purge releases more segments than are kept");
+            self.delete_from(self.limit, None);
+        }
+    }
+
+    /// Begins to delete all spares, and tells `done` when none is left.
+    pub(super) fn delete_all(&mut self, done: oneshot::Sender<()>) {
+        self.delete_from(0, Some(done));
+    }
+
+    fn delete_from(&mut self, first: usize, done: Option<oneshot::Sender<()>>) {
+        let (disk, names, earlier) = (self.disk.clone(), self.names.split_off(first), self.deletion.take());
+        self.deletion = Some(R::spawn("wal spares", async move {
+            if let Some(earlier) = earlier {
+                let _ = earlier.await;
+            }
+            for name in names {
+                if let Err(error) = disk.remove(&name).await
+                    && error.kind() != NotFound
+                {
+                    R::crash(&format!("log {}: deleting {name} failed: {error}", disk.display()));
+                }
+            }
+            if let Some(done) = done {
+                // Fails if the caller was dropped.
+                let _ = done.send(());
+            }
+        }));
+    }
+}
