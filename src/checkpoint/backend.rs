@@ -21,8 +21,6 @@ const SYNC_BYTES: usize = 1024 * 1024;
 pub(super) enum Origin {
     /// It is empty, and is going to be filled at once. Speed counts, so it gets no extra syncs.
     New,
-    /// This process has just filled and closed it.
-    JustBuilt,
     /// It may be damaged.
     Stored,
 }
@@ -80,7 +78,7 @@ pub(super) fn open<F: BlockFile>(
     let mut builder = Database::builder();
     builder.set_cache_size(CACHE_BYTES);
     // redb verifies all page checksums now. Otherwise damage would surface as a panic in a later transaction.
-    builder.set_check_integrity_on_open(origin != Origin::JustBuilt);
+    builder.set_check_integrity_on_open(true);
     mutant!(FreePagesTrusted => builder.set_check_integrity_on_open(false););
     let backend = Backend { file, origin, unsynced: AtomicUsize::new(0), on_failed_sync };
     builder.create_with_backend(backend).map_err(CheckpointError::database)

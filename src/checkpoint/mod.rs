@@ -68,8 +68,8 @@ enum Status {
     Empty,
     /// The database holds the state of a main revision.
     Saved { database: Arc<OpenDatabase>, revision: i64 },
-    /// The same, but the disk was full, and redb refuses all work after an error. The next save opens the database again.
-    /// It also writes `changes`, which are not saved yet.
+    /// The same, but the database was just built, or the disk was full and redb refuses all work after an error. The next
+    /// save opens and verifies the database. It also writes `changes`, which are not saved yet.
     Closed { revision: i64, changes: Changes },
     /// A save failed or was cancelled.
     Failed,
@@ -233,7 +233,6 @@ impl<R: Runtime> Checkpoint<R> {
                 Ok(database)
             })
         });
-        sometimes!("a save begins with the rows that another one has left");
         opened.await.map_err(|_| CheckpointError::Stopped)?
     }
 
@@ -318,10 +317,9 @@ impl<R: Runtime> Checkpoint<R> {
         if !mutant!(ReplacedCheckpointNotDurable) {
             self.folder.sync_dir("").await.map_err(failed)?;
         }
-        let disk = self.folder.clone();
-        let opened = R::spawn_blocking("checkpoint", move || open_file::<R>(&disk, Origin::JustBuilt));
-        let database = opened.await.map_err(|_| CheckpointError::Stopped)??;
-        self.status = Status::Saved { database: Arc::new(database), revision: view.revision() };
+        failed_sync::sync_closed::<R>(&self.folder).await?;
+        // Opening it reads the whole file. A member that catches up need not wait for that.
+        self.status = Status::Closed { revision: view.revision(), changes: Changes::default() };
         observe::<R>(view, applied);
         Ok(())
     }
@@ -336,7 +334,7 @@ async fn close<R: Runtime>(database: Arc<OpenDatabase>) -> Result<(), Checkpoint
 fn open_file<R: Runtime>(folder: &R::Disk, origin: Origin) -> Result<OpenDatabase, CheckpointError> {
     let (name, mode) = match origin {
         Origin::New => (NEXT_FILE, OpenMode::CreateNew),
-        Origin::JustBuilt | Origin::Stored => (FILE, OpenMode::Write),
+        Origin::Stored => (FILE, OpenMode::Write),
     };
     let file = folder.block_file(name, mode).map_err(|error| CheckpointError::io(name, error))?;
     let folder = folder.clone();

@@ -69,7 +69,11 @@ pub(super) fn remove_rows_after(database: &Database, revision: i64) -> Result<()
     {
         let mut rows = transaction.open_table(ROWS).map_err(CheckpointError::database)?;
         let from = row_key(Revision { main: revision.saturating_add(1), sub: 0 });
-        rows.retain_in::<&[u8; 12], _>(&from.., |_, _| false).map_err(CheckpointError::database)?;
+        let remove = |_: &[u8; 12], _: &[u8]| {
+            sometimes!("a save begins with the rows that another one has left");
+            false
+        };
+        rows.retain_in::<&[u8; 12], _>(&from.., remove).map_err(CheckpointError::database)?;
     }
     transaction.commit().map_err(CheckpointError::database)
 }

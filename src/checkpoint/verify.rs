@@ -9,8 +9,12 @@ use crate::runtime::{BlockFile, Disk, OpenMode, Overlay, Runtime};
 impl<R: Runtime> Checkpoint<R> {
     /// Reads the whole file again, as the next start would. Writes nothing, and no save can begin meanwhile.
     pub async fn verify(&mut self) -> Result<(), CheckpointError> {
-        let Status::Saved { database, .. } = &self.status else { return Ok(()) };
-        let (in_use, folder) = (Arc::clone(database), self.folder.clone());
+        let in_use = match &self.status {
+            Status::Saved { database, .. } => Some(Arc::clone(database)),
+            Status::Closed { .. } => None,
+            Status::Empty | Status::Failed => return Ok(()),
+        };
+        let folder = self.folder.clone();
         let work = R::spawn_blocking("checkpoint", move || {
             let failed = |error| CheckpointError::io(FILE, error);
             let mut found = Ok(());

@@ -139,6 +139,28 @@ fn a_save_replaces_a_damaged_file() {
 }
 
 #[test]
+fn a_new_file_is_verified_before_the_next_save() {
+    let disk = MemoryDisk::default();
+    let mut member = Member::new();
+    let mut random = 9;
+    (0..3000).for_each(|_| member.step(&mut random));
+    let (mut checkpoint, _) = run(open(&disk)).unwrap();
+    run(member.save(&mut checkpoint)).unwrap().unwrap();
+    // Only the oldest record, which a small save does not read.
+    let oldest = member.state.view().physical_records(0).next().unwrap();
+    let mut row = Vec::new();
+    crate::codec::row::encode(&oldest, &mut row);
+    disk.damage("checkpoint/state.redb", |bytes| {
+        let at = bytes.windows(row.len()).position(|window| window == row).expect("stored");
+        bytes[at] ^= 1;
+    });
+    member.changes = Changes::default();
+    run(member.save(&mut checkpoint)).unwrap().expect("written anew");
+    drop(checkpoint);
+    assert_same(&member.state, &run(open(&disk)).unwrap().1.expect("saved").state);
+}
+
+#[test]
 fn damage_is_found_while_the_file_is_in_use() {
     let disk = MemoryDisk::default();
     let mut member = Member::new();
