@@ -29,6 +29,7 @@ const HELP: &str = "modes:
   paging           a page of a range of 100,000 and 1,000,000 keys, also at an older revision
   kubernetes       the load of Kubernetes: highest rate with p99 under 25 ms; snapshot, restart, catch-up
   soak             that load at one rate: memory, disk space and descriptors each minute
+  maintenance      that load while a snapshot is saved or a learner catches up: latency
   failover         three members, the leader killed, frozen, stopped or slow: failed requests, longest wait
   crash            three members, all killed under load many times: acknowledged writes survive
   grants           three members, a million leases: rate, CPU per grant, memory per lease, restart time
@@ -46,8 +47,8 @@ options:
   --clients N      number of clients, each with one request in flight (grants, keep-alives)
   --connections N  number of connections (grants, keep-alives)
   --leases N       number of leases (grants, mass-expiry)
-  --megabytes A,B  sizes of the data (kubernetes: default 400,4000; soak: 400)
-  --rate N         requests a second (kubernetes: the first step, default 250; soak: 500)
+  --megabytes A,B  sizes of the data (kubernetes: default 400,4000; soak: 400; maintenance: 1000)
+  --rate N         requests a second (kubernetes: the first step, default 250; soak, maintenance: 500)
   --minutes N      duration (soak); default 60
   --rounds N       repetitions
   --seconds N      duration of a measurement (failover: of the slow leader)
@@ -151,6 +152,7 @@ async fn run(mode: &str, options: &Options) {
         "paging" => paging::run(options).await,
         "kubernetes" => kubernetes::run(options).await,
         "soak" => kubernetes::soak(options).await,
+        "maintenance" => kubernetes::maintenance::run(options).await,
         "failover" => failover::run(options).await,
         "crash" => faults::crash(options).await,
         "grants" => leases::cost::grants(options).await,

@@ -202,12 +202,12 @@ impl Cluster {
     }
 
     /// Adds a member with an empty data directory, and returns its number. Does not start it.
-    pub async fn add_member(&mut self) -> usize {
+    pub async fn add_member(&mut self, is_learner: bool) -> usize {
         let channel = GrpcChannel::connect::<OsRuntime>(&OsNet, self.address(self.leader().await)).await;
         let n = self.members.len();
         self.members.extend(new_members(&self.dir, n..n + 1).await);
         self.members[n].arguments.push("--initial-cluster-state=existing".to_owned());
-        let add = pb::MemberAddRequest { peer_ur_ls: vec![self.members[n].peer.clone()], is_learner: false };
+        let add = pb::MemberAddRequest { peer_ur_ls: vec![self.members[n].peer.clone()], is_learner };
         ClusterClient::new(channel.expect("a connection")).member_add(add).await.expect("it is added");
         n
     }

@@ -1,6 +1,7 @@
 //! The load of a Kubernetes cluster: the highest rate that a server sustains, and its resources in a long run.
 
 mod apiserver;
+pub mod maintenance;
 mod objects;
 mod offer;
 mod recovery;
@@ -93,7 +94,7 @@ impl Run {
     async fn offer(&mut self, rate: u64, duration: Duration) -> crate::load::Outcome {
         let first = self.requests;
         self.requests += rate * duration.as_secs();
-        offer(&self.servers, first..self.requests, rate).await
+        offer(&self.servers, first..self.requests, rate, || false).await
     }
 
     /// Doubles the rate until two in a row are not sustained, then bisects. 0 if none is sustained.

@@ -15,14 +15,19 @@ use crate::load::Outcome;
 /// The load stops once this many requests wait. The rest count as failed.
 const MAX_WAITING: usize = 4000;
 
-/// Sends the requests with the given `numbers`, `rate` of them each second.
-pub async fn offer(servers: &Arc<ApiServers>, numbers: std::ops::Range<u64>, rate: u64) -> Outcome {
+/// Sends the requests with the given `numbers`, `rate` of them each second. Stops early once `is_done` says so.
+pub async fn offer(
+    servers: &Arc<ApiServers>,
+    numbers: std::ops::Range<u64>,
+    rate: u64,
+    is_done: impl Fn() -> bool,
+) -> Outcome {
     let (began, mut outcome, mut waiting) = (OsRuntime::now(), Outcome::default(), FuturesUnordered::new());
     let mut note = |latency: Option<Duration>| match latency {
         Some(latency) => outcome.latencies.push(latency.as_micros() as u32),
         None => outcome.errors += 1,
     };
-    for number in numbers.clone() {
+    for number in numbers.clone().take_while(|_| !is_done()) {
         let due = began + Duration::from_secs_f64((number - numbers.start) as f64 / rate as f64);
         while OsRuntime::now() < due {
             match select(waiting.next(), OsRuntime::sleep_until(due)).await {

@@ -25,12 +25,13 @@ pub async fn measure(cluster: &mut Cluster) -> Times {
     let restart = start(cluster, member).await;
     // etcd adds a member only if all have been connected for five seconds.
     OsRuntime::sleep(Duration::from_secs(6)).await;
-    let new = cluster.add_member().await;
+    let new = cluster.add_member(false).await;
     let catch_up = start(cluster, new).await;
     Times { snapshot, restart, catch_up }
 }
 
-async fn snapshot(cluster: &Cluster, member: usize) -> Duration {
+/// Receives a snapshot and discards it.
+pub async fn snapshot(cluster: &Cluster, member: usize) -> Duration {
     let mut client = cluster.maintenance(member).await.expect("a connection");
     let began = OsRuntime::now();
     let mut pieces = client.snapshot(pb::SnapshotRequest {}).await.expect("a snapshot").into_inner();
