@@ -128,6 +128,10 @@ impl<R: Runtime> Checkpoint<R> {
             folder.remove(NEXT_FILE).await.map_err(|error| CheckpointError::io(NEXT_FILE, error))?;
         }
         if !has(FILE) {
+            // It was about an unfinished file, and must not be taken for a failure of the next one.
+            if has(failed_sync::MARK) {
+                folder.remove(failed_sync::MARK).await.map_err(failed)?;
+            }
             return Ok((Checkpoint { folder, status: Status::Empty, commit_seconds }, None));
         }
         if has(failed_sync::MARK) {

@@ -46,3 +46,14 @@ fn a_suspect_file_is_copied_before_it_is_loaded() {
     let (_, loaded) = run(open(&disk)).unwrap();
     assert_same(&member.state, &loaded.expect("it is still there").state);
 }
+
+#[test]
+fn a_failed_sync_of_the_first_checkpoint_does_not_fail_the_next_one() {
+    let (disk, mut random) = (MemoryDisk::default(), 5);
+    drop(run(open(&disk)).unwrap());
+    failed_sync::mark::<Memory>(&disk.subdirectory(DIRECTORY));
+    let (mut member, (mut checkpoint, _)) = (Member::new(), run(open(&disk)).unwrap());
+    (0..50).for_each(|_| member.step(&mut random));
+    run(member.save(&mut checkpoint)).unwrap().expect("saved");
+    assert_eq!(disk.names(), ["checkpoint/state.redb"]);
+}
