@@ -124,8 +124,11 @@ impl Permissions {
     /// permitted to see them.
     fn may_show(&self, call: &RpcCall, needs: &[Vec<Need>], content: Result<&AuthContent, &str>) -> bool {
         let moments = call.caller.changes_at_call..self.versions.len();
+        // A member ignores the token of a request that arrives while auth is disabled, as etcd does.
+        let is_open = needs.iter().all(Vec::is_empty) && self.may_have_been_disabled(&call.caller);
         moments.into_iter().any(|changes| {
-            let is_permitted = needs.iter().any(|needs| self.verdict(changes, &call.caller, needs).is_ok());
+            let is_permitted =
+                is_open || needs.iter().any(|needs| self.verdict(changes, &call.caller, needs).is_ok());
             let expected = self.versions[changes].content(&call.rpc);
             is_permitted
                 && expected.is_some_and(|expected| expected.as_ref().map_err(|text| *text) == content)

@@ -79,6 +79,22 @@ fn the_content_of_users_and_roles() {
     assert_eq!(violated(end(None, Rpc::AuthStatus, empty)), ENFORCED, "open to everyone");
 }
 
+#[test]
+fn a_void_token_is_ignored_only_if_it_arrives_before_auth_is_enabled() {
+    let mut script = Script::new();
+    let call = |script: &mut Script| {
+        let caller = script.caller(Some("root"));
+        script.history.permissions().rpc_called(caller, Rpc::AuthStatus)
+    };
+    script.change(Change::Disable);
+    let before = call(&mut script);
+    script.change(Change::Enable);
+    let after = call(&mut script);
+    let status = RpcOutcome::Content(AuthContent::Status(true, 8));
+    script.history.rpc_returned(&before, &status).unwrap();
+    assert_eq!(violated(script.history.rpc_returned(&after, &status)), ENFORCED);
+}
+
 /// Lease 7 has the key `z`, which `ann` may not read.
 #[test]
 fn keys_of_leases() {
