@@ -55,9 +55,11 @@ fn check_linked(
     {
         return Err(format!(
             "cannot open the log {} of data directory {}: {error}; is its disk mounted? If the log was moved, name it \
-             with --wal-dir; if it is lost, run 'mkdir -p {}' and start again for further advice",
+             with --wal-dir, or for etched util point the link {} at it; if it is lost, run 'mkdir -p {}' and start again \
+             for further advice",
             log.display(),
             layout.top.display(),
+            link.display(),
             word(log)
         ));
     }
