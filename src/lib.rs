@@ -7,7 +7,7 @@
 #![doc = include_str!("../tests/embed/example.rs")]
 //! ```
 //!
-//! The modules, lowest layer first (docs/ARCHITECTURE.md):
+//! The modules, lowest layer first (docs/internals/architecture.md):
 //!
 //! - `types`: plain values, errors and limits
 //! - `metrics`: counters, histograms and Prometheus' text format

@@ -69,7 +69,7 @@ Options:
   --json           run, mutants: print one JSON line for each seed or mutant
 
 SCENARIO is a built-in name (`everything` if not given) or the path of a file, random or scripted: see
-docs/scenarios.md. A failed seed leaves a folder in failures/ with its scenario, plan, commit, verdict and
+docs/simulate/scenarios.md. A failed seed leaves a folder in failures/ with its scenario, plan, commit, verdict and
 trace. The exit code names the kind of failure: 10 an invariant of a member, 11 a wrong response,
 12 no recovery after the faults, 13 two different runs of one seed, 14 too few events to prove much, 101 a panic.";
 

@@ -45,7 +45,7 @@ const SMALL: &str = "members = 1\nduration_ms = 3000\nvaried = false\nsnapshot_c
 #[test]
 fn the_examples_of_the_manual_work() {
     let sim = Installation::new("manual");
-    let blocks = include_str!("../../docs/scenarios.md").split("```toml\n").skip(1);
+    let blocks = include_str!("../../docs/simulate/scenarios.md").split("```toml\n").skip(1);
     for (file, block) in ["incident.toml", "random.toml"].into_iter().zip(blocks) {
         sim.write(file, block.split("```").next().expect("a block"));
     }

@@ -1,7 +1,7 @@
 //! Encoding and decoding of everything on disk and between members. Only this module uses bincode and serde.
 //!
 //! The types of `types/` do not implement serde. Each has a private wire form here (a struct such as
-//! `MemberV1`), so the types can change without changing any bytes. Rules (docs/FORMAT.md): all data begins
+//! `MemberV1`), so the types can change without changing any bytes. Rules (docs/internals/format.md): all data begins
 //! with a version, enum variants are only added at the end, each decode has a size limit, an unknown version
 //! or kind is an error that names it, and no input causes a panic or a stack overflow.
 

@@ -10,7 +10,7 @@ use crate::runtime::{Either, Listener, Runtime, select};
 use crate::tls::report_expiry_in_use;
 
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
-/// The commit, which packages name at the build (docs/OPERATIONS.md).
+/// The commit, which packages name at the build (docs/operate/install.md).
 pub const GIT_SHA: &str = match option_env!("ETCHED_GIT_SHA") {
     Some(commit) => commit,
     None => "unknown",

@@ -1,4 +1,4 @@
-//! Graceful stop (docs/OPERATIONS.md). When it begins, the API layer rejects new streams. Then the node
+//! Graceful stop (docs/operate/configure.md). When it begins, the API layer rejects new streams. Then the node
 //! transfers leadership, drains proposals and the queues of locks and elections, ends watches, and stops
 //! Raft, which syncs the log. The data directory is unlocked when the node is dropped.
 

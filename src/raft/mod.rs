@@ -1,7 +1,7 @@
 //! The consensus: openraft on top of this project's log, state machine and peer links. No other module
 //! uses openraft.
 //!
-//! The version of openraft is pinned. docs/openraft.md lists what this module does around it, and why.
+//! The version of openraft is pinned. docs/internals/openraft.md lists what this module does around it, and why.
 
 #[path = "../deprecated/raft.rs"]
 mod deprecated;

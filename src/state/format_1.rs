@@ -1,4 +1,4 @@
-//! State that comes from data directories of format 1 (docs/FORMAT.md).
+//! State that comes from data directories of format 1 (docs/internals/format.md).
 //!
 //! Format 1 did not store the user of a numbered write, so its clients belong to [`ANY_USER`]. Members migrate with
 //! different checkpoints. They only agree afterwards if the writes in their logs are stored under that user, too.

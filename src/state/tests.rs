@@ -1,4 +1,4 @@
-//! The state machine against the contract in docs/etcd-api.md.
+//! The state machine against the contract in docs/reference/api.md.
 
 use super::{Applied, State};
 use crate::types::{

@@ -1,4 +1,4 @@
-//! Limits and defaults (docs/etcd-api.md). Relations between them are checked at compile time.
+//! Limits and defaults (docs/reference/limits.md). Relations between them are checked at compile time.
 
 #[doc(hidden)]
 #[deprecated(note = "the quota no longer uses it")]

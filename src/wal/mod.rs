@@ -2,7 +2,7 @@
 //!
 //! One writer task appends batches of records to preallocated segments, which are reused after a purge.
 //! Entries, votes, truncations, purges and commit positions share one stream of records, so their order on
-//! disk is the order of the calls. Format and recovery rules: docs/FORMAT.md.
+//! disk is the order of the calls. Format and recovery rules: docs/internals/format.md.
 
 #[path = "../deprecated/wal.rs"]
 mod deprecated;

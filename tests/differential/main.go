@@ -45,7 +45,7 @@ func main() {
 
 // checkListed ends the program if the manual lacks a rule that excuses a difference here.
 func checkListed(manual string) {
-	_, table, _ := strings.Cut(string(must(os.ReadFile(manual))), "## Differences from etcd")
+	_, table, _ := strings.Cut(string(must(os.ReadFile(manual))), "# Differences from etcd")
 	for _, known := range knownDifferences {
 		if !strings.Contains(table, "\n| "+known.rule+" |") {
 			fmt.Fprintf(os.Stderr, "%s lists no difference for %s\n", manual, known.rule)

@@ -1,4 +1,4 @@
-//! Takes a cluster under load from a release to the current build and back, as docs/OPERATIONS.md describes it.
+//! Takes a cluster under load from a release to the current build and back, as docs/operate/upgrade.md describes it.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};

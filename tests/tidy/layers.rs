@@ -1,4 +1,4 @@
-//! Which module may use which other, and which crates it may name (docs/ARCHITECTURE.md).
+//! Which module may use which other, and which crates it may name (docs/internals/architecture.md).
 
 use crate::complain;
 use crate::source::{Source, all_rust, identifiers, rust};

@@ -3,6 +3,7 @@
 
 mod imports;
 mod layers;
+mod links;
 mod references;
 mod shape;
 mod source;

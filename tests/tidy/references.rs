@@ -6,15 +6,16 @@ use std::collections::BTreeSet;
 use crate::complain;
 use crate::source::{all_rust, files, root, rust};
 
-const INVARIANTS: &str = "docs/invariants.md";
-const API: &str = "docs/etcd-api.md";
+const INVARIANTS: &str = "docs/simulate/invariants.md";
+const API: &str = "docs/reference";
 
 /// Areas of invariants: the part of a name before the colon.
 const AREAS: [&str; 8] = ["raft", "kv", "watch", "lease", "lock", "election", "auth", "cluster"];
 
-/// Names in the first column of a document's tables: rows that begin with "| `area:name` |".
+/// Names in the first column of the tables of a page, or of a folder's pages: rows that begin with "| `area:name` |".
 fn defined(document: &str) -> BTreeSet<String> {
-    let text = std::fs::read_to_string(root().join(document)).expect("readable");
+    let pages = files("docs", &["md"]).into_iter().filter(|page| page.path.starts_with(document));
+    let text: String = pages.map(|page| page.text).collect();
     let name = |line: &str| Some(line.strip_prefix("| `")?.split_once("` |")?.0.to_owned());
     text.lines().filter_map(name).filter(|name| name.contains(':')).collect()
 }

@@ -14,7 +14,7 @@
 //! ```
 //!
 //! Each member is a host of the simulation, so the simulator's own functions crash, restart and partition it.
-//! [`Cluster::wipe`] and [`Cluster::pause`] add what they lack. The repository's `docs/EMBED.md` is a tutorial.
+//! [`Cluster::wipe`] and [`Cluster::pause`] add what they lack. The repository's `docs/simulate/embedding.md` is a tutorial.
 
 mod builder;
 mod client;

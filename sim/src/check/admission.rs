@@ -1,5 +1,5 @@
 //! `cluster:valid-certificate`: a model of whom a member accepts in a TLS handshake, from its flags and the files that
-//! it has at that moment (docs/OPERATIONS.md, etcd:F22).
+//! it has at that moment (docs/operate/tls.md, etcd:F22).
 
 use rustls::CipherSuite;
 

@@ -1,4 +1,4 @@
-//! `cluster:graceful-stop`: in a cluster without faults, a stop keeps the promises of docs/OPERATIONS.md, "Stop".
+//! `cluster:graceful-stop`: in a cluster without faults, a stop keeps the promises of docs/operate/configure.md.
 
 use tonic::{Code, Status};
 

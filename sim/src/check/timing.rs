@@ -7,7 +7,7 @@ pub const SETTLE_NS: u64 = 5_000_000_000;
 const SYNCS: u64 = 16;
 /// Messages in a row that a request may wait for, handshakes and a change of leader included.
 const MESSAGES: u64 = 24;
-/// Minimum election timeout of a member with a slow disk, in syncs (docs/OPERATIONS.md, "Start").
+/// Minimum election timeout of a member with a slow disk, in syncs (docs/operate/members.md).
 const SYNCS_PER_ELECTION: u64 = 6;
 
 /// The timers of the members, and the delays that a run has even without faults.

@@ -1,4 +1,4 @@
-//! Clients that number their writes and retry each until its outcome is known (docs/COORDINATION.md).
+//! Clients that number their writes and retry each until its outcome is known (docs/reference/coordination.md).
 //!
 //! Each of them acts as several clients in turn. Together they are more than the members remember, so some of
 //! them are forgotten while the outcome of their write is unknown.

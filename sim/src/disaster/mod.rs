@@ -1,4 +1,4 @@
-//! Disasters, and the operator who follows their runbooks (docs/OPERATIONS.md) with the real `etched util` commands.
+//! Disasters, and the operator who follows their runbooks (docs/operate/recover.md) with the real `etched util` commands.
 //!
 //! A run with a runbook has three parts, each in a world of its own:
 //!

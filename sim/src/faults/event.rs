@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::world::Activity;
 
-/// Something that a member has done; see docs/scenarios.md.
+/// Something that a member has done; see docs/simulate/scenarios.md.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Event {

@@ -44,7 +44,7 @@ async fn judge(Nemesis { run, cluster, .. }: Nemesis, node: NodeId) {
         if log_end() <= first_end {
             continue;
         }
-        // docs/OPERATIONS.md: three election timeouts and at least 3 s. A leader's quorum then expires.
+        // docs/operate/members.md: three election timeouts and at least 3 s. A leader's quorum then expires.
         let election_ns = open.inspect_election_timeout().as_nanos() as u64;
         let limit_ns = 3 * election_ns.max(1_000_000_000) + 3 * election_ns / 2 + 500_000_000;
         if now_ns < *appended_ns.get_or_insert(now_ns) + limit_ns + run.timing.delay_ns() {

@@ -49,7 +49,7 @@ impl Inject for Wipe {
 const UNCOMMITTED: u64 = 64;
 
 /// Whether all other members know that `node` has acknowledged more than the first `entries` of the log and
-/// [`UNCOMMITTED`]. Nobody can tell a newer copy from the original (docs/OPERATIONS.md, "Members").
+/// [`UNCOMMITTED`]. Nobody can tell a newer copy from the original (docs/operate/members.md).
 fn is_recognised(nemesis: &Nemesis, node: NodeId, entries: u64) -> bool {
     let Some(id) = nemesis.cluster.node(node).map(|open| open.member_id()) else { return false };
     nemesis.cluster.members.iter().filter(|other| **other != node).all(|other| {

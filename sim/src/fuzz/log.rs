@@ -1,6 +1,6 @@
 //! Recovery of the write-ahead log from damaged files: a prefix of the log, or an error.
 //!
-//! The prefix has every record that the recovery rule promises and no others (docs/FORMAT.md).
+//! The prefix has every record that the recovery rule promises and no others (docs/internals/format.md).
 
 use etched::runtime::channel::oneshot;
 use etched::runtime::memory::{Memory, MemoryDisk};

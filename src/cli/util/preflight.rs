@@ -18,7 +18,7 @@ use crate::types::{ClusterVersion, Member, Url};
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 /// etcd may change its files while they are read.
 const READ_ATTEMPTS: usize = 5;
-/// The write pause without data, and the rate at which data adds to it (docs/takeover.md).
+/// The write pause without data, and the rate at which data adds to it (docs/operate/move-from-etcd.md).
 const PAUSE_SECONDS: f64 = 2.0;
 const PAUSE_BYTES_PER_SECOND: f64 = 36e6;
 const DIFFERENCES: &str = "leases restart with their whole TTL, and clients with simple tokens log in again";

@@ -1,4 +1,4 @@
-//! What format 1 encodes differently from format 2 (docs/FORMAT.md). `node/migration` uses it to convert a directory.
+//! What format 1 encodes differently from format 2 (docs/internals/format.md). `node/migration` uses it to convert a directory.
 //!
 //! Each member converts its own log, so the conversion of an entry depends only on the entry and the first members.
 
@@ -20,7 +20,7 @@ use crate::types::{Command, Envelope, LogEntry, LogPosition, Member, MemberChang
 
 /// What operators of a cluster have to know.
 pub(crate) const UPGRADE_TOGETHER: &str = "members of format 1 and of later formats cannot communicate, so upgrade all \
-    members together and keep their data directories (docs/OPERATIONS.md, \"Upgrade from format 1\")";
+    members together and keep their data directories (docs/operate/upgrade.md, \"Upgrade from format 1\")";
 
 /// Number of the variant `Publish` among the commands.
 const PUBLISH: u32 = 5;

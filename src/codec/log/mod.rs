@@ -1,4 +1,4 @@
-//! Format of the write-ahead log: records, batches of records, and sectors (docs/FORMAT.md).
+//! Format of the write-ahead log: records, batches of records, and sectors (docs/internals/format.md).
 
 mod batch;
 pub mod piece;

@@ -1,11 +1,11 @@
 //! The list of flags, held against etcd's, against bad values and against the documentation.
 
-use std::collections::BTreeMap;
 use std::io;
 
 use super::super::{arguments, options};
 use super::flag::Accepts;
 use super::*;
+use crate::runtime::memory::transcript;
 
 /// All flags of etcd 3.7.1.
 const ETCD: &str = "\
@@ -103,31 +103,37 @@ fn bounds_of_numbers_are_accepted() {
     }
 }
 
-/// The rows of the table in the documentation.
-fn table() -> String {
-    let names = |flags: &[&Flag]| {
-        let names: Vec<String> = flags.iter().map(|flag| format!("`{}`", flag.name)).collect();
-        names.join(", ")
+/// `text` as code in a cell of a Markdown table.
+fn code(text: &str) -> String {
+    if text.is_empty() { String::new() } else { format!("`{}`", text.replace('|', "\\|")) }
+}
+
+fn offered_table(title: &str, flags: &[Flag]) -> String {
+    let row = |flag: &Flag| {
+        let help = flag.help.replace('|', "\\|").replace('<', "&lt;").replace('*', "\\*");
+        format!("| `--{}` | {} | {help} |\n", flag.name, code(flag.default))
     };
-    let mut rows = String::new();
-    let mut reasons = BTreeMap::new();
-    for (reason, flags) in IGNORED {
-        reasons.insert(format!("no effect: {reason}"), flags);
-    }
-    for (reason, flags) in REFUSED {
-        reasons.insert(format!("refused: {reason}"), flags);
-    }
-    let offered: Vec<&Flag> = SECTIONS.iter().flat_map(|(_, flags)| flags.iter()).collect();
-    rows.push_str(&format!("| {} | takes effect |\n", names(&offered)));
-    for (reason, flags) in reasons {
-        rows.push_str(&format!("| {} | {reason} |\n", names(&flags.iter().collect::<Vec<_>>())));
-    }
-    rows
+    format!(
+        "\n## {title}\n\n| Flag | Default | Meaning |\n|---|---|---|\n{}",
+        String::from_iter(flags.iter().map(row))
+    )
+}
+
+fn reasons_table(title: &str, groups: &[(&str, &[Flag])]) -> String {
+    let row = |(reason, flags): &(&str, &[Flag])| {
+        let names: Vec<String> = flags.iter().map(|flag| format!("`--{}`", flag.name)).collect();
+        format!("| {} | {reason} |\n", names.join(", "))
+    };
+    format!("\n## {title}\n\n| Flags | Reason |\n|---|---|\n{}", String::from_iter(groups.iter().map(row)))
 }
 
 #[test]
-fn the_documentation_lists_all_flags() {
-    let document = include_str!("../../../docs/OPERATIONS.md");
-    let table = table();
-    assert!(document.contains(&table), "docs/OPERATIONS.md must have these rows:\n{table}");
+fn the_reference_page_is_current() {
+    transcript::check("docs/reference/flags.md", |page| {
+        let introduction = page.split("\n## ").next().unwrap_or_default();
+        let offered: String = SECTIONS.iter().map(|(title, flags)| offered_table(title, flags)).collect();
+        let (ignored, refused) =
+            (reasons_table("Ignored flags", IGNORED), reasons_table("Rejected flags", REFUSED));
+        format!("{introduction}{offered}{ignored}{refused}")
+    });
 }

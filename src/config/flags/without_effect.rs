@@ -44,7 +44,7 @@ pub const IGNORED: &[(&str, &[Flag])] = &[
         other("discovery-keepalive-time", Duration),
         other("discovery-keepalive-timeout", Duration),
     ]),
-    ("the program ends if it does not find the members", &[
+    ("the member exits if it does not find the members", &[
         other("discovery-fallback", OneOf(&["exit", "proxy"])),
     ]),
     ("the API of etcd 2 is not offered", &[

@@ -122,7 +122,7 @@ pub fn parse_for(
 }
 
 /// The number of threads for client connections. With few processors a thread costs more than it gives: two threads
-/// that talk to each other need a quarter more time for a put than one (docs/PERFORMANCE.md).
+/// that talk to each other need a quarter more time for a put than one (docs/reference/performance.md).
 fn connection_threads(values: &FlagValues, processors: usize) -> usize {
     let by_processors = match processors {
         0..=2 => 0,

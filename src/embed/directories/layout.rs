@@ -1,6 +1,6 @@
 //! Where a member's files are. They belong in `member/`, because etcd's runbooks and tools delete, copy and replace
 //! that folder as the member. Released builds keep them at the top of the data directory, so a link of the same name
-//! leads from there to each, and those builds still open it (docs/FORMAT.md, "Data directory").
+//! leads from there to each, and those builds still open it (docs/internals/format.md, "Data directory").
 
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! The files of a member that takes over from etcd (docs/takeover.md). Each change is durable on return, and can be
+//! The files of a member that takes over from etcd (docs/internals/takeover.md). Each change is durable on return, and can be
 //! repeated after a crash.
 
 use std::io::{self, ErrorKind};

@@ -1,4 +1,4 @@
-//! Takes a member over from etcd, before it is opened. docs/takeover.md has the protocol and why it is safe.
+//! Takes a member over from etcd, before it is opened. docs/internals/takeover.md has the protocol and why it is safe.
 //!
 //! - `rules`: what a member does next, from its own status and those of the others.
 //! - `agreement`: takes these steps until a log is chosen.

@@ -11,7 +11,8 @@ use crate::raft::ConsensusError;
 use crate::types::Member;
 use crate::wal::{Recovered, WalError};
 
-const RESTORE: &str = "keep the directory and restore a backup (docs/OPERATIONS.md, \"Restore a cluster\")";
+const RESTORE: &str =
+    "keep the directory and restore a backup (docs/operate/backup.md, \"Restore a cluster\")";
 
 /// Makes the errors of one data directory.
 pub(in crate::node) struct Damage {

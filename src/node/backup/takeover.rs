@@ -1,4 +1,4 @@
-//! Writes the data directory of a member that takes over from etcd (docs/takeover.md).
+//! Writes the data directory of a member that takes over from etcd (docs/internals/takeover.md).
 //!
 //! One member begins with the state, as after a restore. The others begin empty and without a membership, so they never
 //! campaign, and receive the state from it.

@@ -138,8 +138,8 @@ impl<R: Runtime> Node<R> {
             member,
             index,
             "the data of this member differs from that of the other members, so it has stopped serving and voting; \
-             start it with --replace-lost-member to rebuild it from the others, or replace it (docs/OPERATIONS.md, \
-             \"Members\")"
+             start it with --replace-lost-member to rebuild it from the others, or replace it (docs/operate/members.md, \
+             \"Replace a member\")"
         );
         // The others refuse another directory, so a restart cannot bring the data back into the cluster.
         if !mutant!(WrongDataReturns)

@@ -1,5 +1,5 @@
 //! The page of `/metrics`: the member's counters, and values that are read from its parts. Names, types and labels
-//! are etcd's (docs/etcd-api.md, "Metrics"). Metrics that only Etched has begin with `etched_`.
+//! are etcd's (docs/reference/metrics.md). Metrics that only Etched has begin with `etched_`.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -152,7 +152,7 @@ fn add_own(page: &mut Page, view: &View, gauges: &Gauges) {
     for (kind, name) in [("read", "node.read_budget_bytes"), ("request", "node.request_budget_bytes")] {
         let Some(gauge) = gauges.iter().find(|gauge| gauge.name == name) else { continue };
         let add = |family: &mut Family, value: usize| family.labelled(&[("budget", kind)], value);
-        let help = "Memory in use for responses to reads, and for requests that have arrived in part.";
+        let help = "Memory in use for responses to reads, and for partially received requests.";
         add(page.gauge("etched_budget_used_bytes", help), gauge.value);
         add(page.gauge("etched_budget_limit_bytes", "Limit of that memory."), gauge.limit);
     }

@@ -162,7 +162,7 @@ pub(super) fn unreadable(path: &str, error: &dyn Display) -> OpenError {
 pub(super) fn damaged(path: &str, problem: &dyn Display, last_resort: &str) -> OpenError {
     OpenError::Damaged(format!(
         "data directory {path} has format 1 and is damaged: {problem}; it is unchanged, so keep it; if a majority of \
-         its cluster is healthy, upgrade those members and replace this one (docs/OPERATIONS.md, \"Members\"); on a \
+         its cluster is healthy, upgrade those members and replace this one (docs/operate/members.md); on a \
          single member, restore a copy of the directory{last_resort}"
     ))
 }

@@ -1,4 +1,4 @@
-//! Migrates a data directory from format 1 to format 2 (docs/FORMAT.md, "Migration").
+//! Migrates a data directory from format 1 to format 2 (docs/internals/format.md, "Migration").
 //!
 //! 1. Read and verify everything (`directory`). A refusal changes nothing.
 //! 2. Write each file in format 2 beside the old one (`stage`). The directory is still a valid one of format 1.

@@ -1,4 +1,4 @@
-//! The file of `--trace-file`: the observations of this process (docs/FORMAT.md). `cargo sim check` judges them.
+//! The file of `--trace-file`: the observations of this process (docs/internals/format.md). `cargo sim check` judges them.
 //!
 //! A record is a copy into mapped memory, so no request waits for the disk, and a killed process loses none. A thread
 //! prepares the memory and replaces a full file. If it is late, records are lost and counted.

@@ -1,4 +1,4 @@
-//! Records of the file of `--trace-file` (docs/FORMAT.md). Production writes them on the path of every put, so all
+//! Records of the file of `--trace-file` (docs/internals/format.md). Production writes them on the path of every put, so all
 //! numbers have a fixed width and nothing is compressed.
 
 use crate::runtime::{LogFingerprint, Observation, Role};

@@ -101,7 +101,7 @@ pub fn anonymous_context<R: Runtime>(
     Ok(RequestContext { deadline, trace, login, ..RequestContext::default() })
 }
 
-/// Client id and sequence number of a write that its client may retry (docs/COORDINATION.md).
+/// Client id and sequence number of a write that its client may retry (docs/reference/coordination.md).
 /// Errors: RetryNumbers.
 pub fn client_sequence(metadata: &MetadataMap) -> Result<Option<(u64, u64)>, Error> {
     let number = |name: &HeaderName| {

@@ -71,7 +71,7 @@ fn locks_are_granted_in_order() {
         assert!(is_waiting(&mut third).await);
         assert_eq!(queue(&member, "l").await, [a, b, c].map(|id| format!("l/{id:x}")));
 
-        // A write that needs the lock, as in docs/COORDINATION.md.
+        // A write that needs the lock, as in docs/reference/coordination.md.
         let guarded = |key: &bytes::Bytes, token: i64| pb::TxnRequest {
             compare: vec![pb::Compare {
                 key: key.clone(),

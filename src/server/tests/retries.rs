@@ -1,4 +1,4 @@
-//! Exactly-once retries over real gRPC (docs/COORDINATION.md).
+//! Exactly-once retries over real gRPC (docs/reference/coordination.md).
 
 use etched_proto::etcdserverpb::request_op::Request as Op;
 use tonic::Request;

@@ -1,4 +1,4 @@
-//! The example of docs/EMBED.md: a service that trusts a lock of etcd. In both simulators a seed is found with which two
+//! The example of docs/simulate/embedding.md: a service that trusts a lock of etcd. In both simulators a seed is found with which two
 //! workers write at the same time.
 #![expect(clippy::disallowed_methods, reason = "the simulation replaces tokio's clock")]
 

@@ -1,6 +1,6 @@
 //! Operations that may have more than one log entry: a numbered write, which is carried out once however
 //! often its client sends it, and a request for a lock, which joins a queue and leaves it again if the
-//! client gives up (docs/COORDINATION.md).
+//! client gives up (docs/reference/coordination.md).
 
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, VecDeque};

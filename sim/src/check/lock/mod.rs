@@ -1,7 +1,7 @@
-//! Invariants of locks (`lock:` in docs/invariants.md), checked online; one file for each.
+//! Invariants of locks (`lock:` in docs/simulate/invariants.md), checked online; one file for each.
 //!
 //! The model's history shows the queue of a lock: the keys below its name by create revision, of which
-//! the oldest is the owner's (docs/COORDINATION.md). A client whose lease has expired may still believe
+//! the oldest is the owner's (docs/reference/coordination.md). A client whose lease has expired may still believe
 //! that it owns the lock, so the checks judge its guarded writes, not its actions.
 
 mod fencing;

@@ -1,4 +1,4 @@
-//! `cluster:error-code`: an error has the text of an error in docs/etcd-api.md that Etched offers, and the
+//! `cluster:error-code`: an error has the text of an error in docs/reference/api.md that Etched offers, and the
 //! gRPC code that belongs to it (etcd:CC4).
 
 use std::collections::BTreeMap;
@@ -8,9 +8,9 @@ use tonic::Code;
 
 use crate::check::violation::{Checked, violation};
 
-const CONTRACT: &str = include_str!("../../../../docs/etcd-api.md");
+const CONTRACT: &str = include_str!("../../../../docs/reference/api.md");
 const PREFIX: &str = "etcdserver: ";
-/// An error without a counterpart in etcd (docs/OPERATIONS.md).
+/// An error without a counterpart in etcd (docs/reference/limits.md).
 const READ_BUDGET: &str = "etcdserver: too many bytes in flight for reads, try again later";
 
 /// The errors of the contract that Etched offers: the code by the text.

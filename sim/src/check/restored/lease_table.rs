@@ -1,4 +1,4 @@
-//! A model of the leases' deadlines on the replicated lease clock (docs/ARCHITECTURE.md, "Life of a lease").
+//! A model of the leases' deadlines on the replicated lease clock (docs/internals/architecture.md, "Leases").
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Alarms are raised when they are due and only then, refuse the right requests, and end (docs/OPERATIONS.md, "Space").
+//! Alarms are raised when they are due and only then, refuse the right requests, and end (docs/operate/space.md).
 
 use std::collections::BTreeSet;
 

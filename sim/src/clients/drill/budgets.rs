@@ -1,4 +1,4 @@
-//! Memory and work that clients share (docs/OPERATIONS.md, "Bounds").
+//! Memory and work that clients share (docs/reference/limits.md).
 
 use etched_proto::etcdserverpb as pb;
 use etched_testkit::Request;

@@ -151,7 +151,7 @@ pub async fn arguments(it: &mut Examiner) -> Checked {
     it.expect("its messages", reply.body.to_vec(), framed(&health::HealthCheckResponse { status: 3 }))
 }
 
-/// The refusals of exactly-once retries (docs/COORDINATION.md).
+/// The refusals of exactly-once retries (docs/reference/coordination.md).
 pub async fn numbered_writes(it: &mut Examiner) -> Checked {
     let (plain, with_records) =
         (delete("missing"), pb::DeleteRangeRequest { prev_kv: true, ..delete("missing") });

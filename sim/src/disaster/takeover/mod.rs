@@ -1,4 +1,4 @@
-//! "Take over from etcd" (docs/takeover.md). No etcd runs here: a model of its Raft commits requests and changes its
+//! "Take over from etcd" (docs/internals/takeover.md). No etcd runs here: a model of its Raft commits requests and changes its
 //! members, and leaves a generated directory wherever it stops.
 
 mod etcd;

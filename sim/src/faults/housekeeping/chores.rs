@@ -1,4 +1,4 @@
-//! The tasks of docs/data-directories.md, most of them after a mistake. Each leaves the member running with all its
+//! The tasks of docs/operate/data-directories.md, most of them after a mistake. Each leaves the member running with all its
 //! data, and no other copy of it on the disk.
 
 use serde::{Deserialize, Serialize};

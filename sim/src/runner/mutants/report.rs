@@ -99,7 +99,7 @@ impl MutantTable {
              reach and no check finds shows that a check is missing. A mutant that no run reaches shows that a \
              workload is missing.\n\n\
              This command writes the page:\n\n```\ncargo sim mutants --seeds {first}..{last} --report \
-             docs/mutants.md\n```\n\n{}\n",
+             docs/simulate/mutants.md\n```\n\n{}\n",
             self.summary()
         );
         let mut module = "";

@@ -18,7 +18,7 @@ const KEYS: [&str; 12] =
 /// The parameters of faults that hold members.
 const MEMBER_KEYS: [&str; 6] = ["member", "group", "from", "to", "a", "b"];
 
-/// A `[[step]]` of a scenario. docs/scenarios.md describes the keys.
+/// A `[[step]]` of a scenario. docs/simulate/scenarios.md describes the keys.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Step {

@@ -20,7 +20,7 @@ enum Expected {
     Silence,
     /// A watcher that is cancelled at once (etcd:W12).
     CanceledWatcher,
-    /// A response: the method is open to everyone (docs/USERS.md).
+    /// A response: the method is open to everyone (docs/operate/auth.md).
     Open,
 }
 use Expected::{CanceledWatcher, Open, Refused, RefusedByInnerClient, Silence};

@@ -1,4 +1,4 @@
-//! The permissions that the methods need, service by service (docs/USERS.md).
+//! The permissions that the methods need, service by service (docs/operate/auth.md).
 
 use super::*;
 

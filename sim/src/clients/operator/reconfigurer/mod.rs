@@ -1,4 +1,4 @@
-//! An operator who changes the membership by the runbooks of docs/OPERATIONS.md, in any order and with the usual
+//! An operator who changes the membership by the runbooks of docs/operate/members.md, in any order and with the usual
 //! mistakes. [`Membership`] judges every response. At the end each machine is a voter again.
 
 mod machines;
