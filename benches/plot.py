@@ -38,7 +38,7 @@ def latency(axes: Axes, rows: list[Row]) -> None:
     ticks = [rates[0] << step for step in range((rates[-1] // rates[0]).bit_length())]
     axes.set_xticks(ticks, [f"{rate:,}" for rate in ticks])
     axes.set_xticks([], minor=True)
-    axes.set(title="The load of Kubernetes", xlabel="offered requests a second", ylabel="p99, ms")
+    axes.set(title="Kubernetes workload", xlabel="offered requests a second", ylabel="p99, ms")
     axes.set_ylim(bottom=1)
     axes.legend(loc="lower right")
 
