@@ -56,9 +56,9 @@ fn invalid_flags_are_named() {
         (&["--listen-client-urls=localhost:2379"], &[], &["http://HOST:PORT"]),
         (&["--listen-client-urls", "http://127.0.0.1:70000"], &[], &["http://HOST:PORT"]),
         (&["--listen-peer-urls=http://etched.example:1"], &[], &["IP address"]),
-        (&["--initial-cluster=a=http://127.0.0.1:1"], &[], &["does not name this member"]),
+        (&["--initial-cluster=a=http://127.0.0.1:1"], &[], &["does not include this member"]),
         (&["--election-timeout=499"], &[], &["--election-timeout", "5 times"]),
-        (&["--heartbeat-interval=0"], &[], &["--heartbeat-interval", "whole number"]),
+        (&["--heartbeat-interval=0"], &[], &["--heartbeat-interval", "an integer"]),
         (&["--name=a"], &[("ETCD_NAME", "b")], &["ETCD_NAME", "--name"]),
         (&[], &[("ETCD_LOG_FORMAT", "xml")], &["log-format", "json"]),
         (&["--unsafe-no-fsync=perhaps"], &[], &["true or false"]),
@@ -177,7 +177,7 @@ fn a_damaged_data_directory_is_rejected_and_can_be_dumped() {
         std::fs::write(&segment, bytes).expect("written");
     };
     change(60, !good[60]);
-    assert_error(&start_in(&data, &[]), 1, &["0000000000000001.log", "damaged at offset", "member remove"]);
+    assert_error(&start_in(&data, &[]), 1, &["0000000000000001.log", "corrupt at offset", "member remove"]);
     let dumped = dump("log", &data);
     assert!(dumped.code == Some(1) && dumped.stdout.contains("\"kind\":\"damage\""), "{dumped:?}");
     change(4, 7);
@@ -345,6 +345,6 @@ fn silent_connections_do_not_disturb_the_member() {
     assert!(member.is_alive());
     let output = member.stop();
     let log = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert!(output.status.success() && log.contains("turned away connections"), "{log}");
+    assert!(output.status.success() && log.contains("rejected connections"), "{log}");
     assert!(!log.contains("Too many open files"), "{log}");
 }

@@ -433,7 +433,7 @@ pub fn is_refusal(cause: &Cause) -> bool {
     let Cause::Crashed(reason) = cause else { return false };
     reason.contains("not usable")
         || reason.contains("start a newer build")
-        || reason.contains("has the log of another member")
+        || reason.contains("contains the log of another member")
         || reason.starts_with(CANNOT_GO_ON)
 }
 

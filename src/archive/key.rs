@@ -48,7 +48,7 @@ impl BackupKey {
     fn object_key(&self, salt: &[u8]) -> io::Result<LessSafeKey> {
         let secret: Prk = Salt::new(HKDF_SHA256, salt).extract(&self.0);
         let purpose: [&[u8]; 1] = [b"etched backup"];
-        let key = secret.expand(&purpose, &AES_256_GCM).map_err(|_| error("no key can be derived"))?;
+        let key = secret.expand(&purpose, &AES_256_GCM).map_err(|_| error("cannot derive a key"))?;
         Ok(LessSafeKey::new(UnboundKey::from(key)))
     }
 
@@ -75,11 +75,11 @@ impl BackupKey {
     pub fn decrypt(&self, name: &str, object: &[u8]) -> io::Result<Vec<u8>> {
         let sealed = frame::expect("encrypted object", Kind::ArchivedSecret, object);
         let sealed = sealed.map_err(|reason| error(&reason.to_string()))?;
-        let (salt, sealed) = sealed.split_at_checked(SALT_BYTES).ok_or_else(|| error("it is cut off"))?;
+        let (salt, sealed) = sealed.split_at_checked(SALT_BYTES).ok_or_else(|| error("it is truncated"))?;
         let mut content = sealed.to_vec();
         let nonce = Nonce::assume_unique_for_key([0; 12]);
         let opened = self.object_key(salt)?.open_in_place(nonce, Aad::from(name.as_bytes()), &mut content);
-        let length = opened.map_err(|_| error("it is encrypted with another key"))?.len();
+        let length = opened.map_err(|_| error("it is encrypted with a different key"))?.len();
         content.truncate(length);
         Ok(content)
     }

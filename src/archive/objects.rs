@@ -111,13 +111,13 @@ impl Archive {
     pub async fn read(&self, history: History, section: Section, object: Object) -> io::Result<Vec<u8>> {
         let name = path(history, section, object);
         let unusable = |reason: &str| {
-            let message = format!("the object {name} of the backup is not usable: {reason}");
+            let message = format!("backup object {name} is not usable: {reason}");
             io::Error::new(io::ErrorKind::InvalidData, message)
         };
         let content = self.store.get(&name).await?;
         match &self.key {
             Some(key) => key.decrypt(&name, &content).map_err(|error| unusable(&error.to_string())),
-            None if key::is_encrypted(&content) => Err(unusable("it is encrypted; give its key")),
+            None if key::is_encrypted(&content) => Err(unusable("it is encrypted; specify its key")),
             None => Ok(content),
         }
     }
@@ -132,7 +132,7 @@ impl Archive {
         let content = self.read(history, section, object).await?;
         piece::decode(&content).map_err(|error| {
             let name = path(history, section, object);
-            let message = format!("the object {name} of the backup is damaged: {error}");
+            let message = format!("backup object {name} is corrupt: {error}");
             io::Error::new(io::ErrorKind::InvalidData, message)
         })
     }

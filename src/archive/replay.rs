@@ -51,8 +51,8 @@ impl Replay {
         let done = self.position;
         if piece.previous != done && !piece.entries.iter().any(|entry| entry.position == done) {
             return Err(format!(
-                "log entry {} of the backup does not follow entry {} of term {}: members of different clusters have \
-                 written it",
+                "log entry {} of the backup does not follow entry {} of term {}: it was written by members \
+                 of different clusters",
                 piece.previous.index + 1,
                 self.position.index,
                 self.position.term
@@ -110,8 +110,8 @@ impl Replay {
         }
         let Mark { index, revision: marked, .. } = mark;
         Err(format!(
-            "the state after log entry {index} is not that of the member: it has revision {revision} instead of \
-             {marked}, or other data; restore another time with --at"
+            "the state after log entry {index} does not match the member's: it has revision {revision} \
+             instead of {marked}, or different data; choose a different restore point with --at"
         ))
     }
 }

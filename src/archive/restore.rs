@@ -82,7 +82,7 @@ pub async fn restore(archive: &Archive, cluster_id: Option<u64>, target: Target)
         let has_revision = target == Target::Revision(replay.state.revision());
         if let Some(hole) = hole.filter(|_| !has_revision) {
             return Err(format!(
-                "log entries {} to {} are missing in the backup; it can be restored up to revision {} ({})",
+                "log entries {} to {} are missing from the backup; it can be restored up to revision {} ({})",
                 replay.next(),
                 hole - 1,
                 replay.state.revision(),
@@ -159,7 +159,7 @@ async fn end_of_log(
         None => None,
     };
     Err(match begin {
-        Some(begin) => format!("{ends} and goes on at revision {} ({})", begin.revision, time(begin.time_ms)),
+        Some(begin) => format!("{ends} and resumes at revision {} ({})", begin.revision, time(begin.time_ms)),
         None => ends,
     })
 }
@@ -211,7 +211,7 @@ async fn find_base(
         Some(Section { revision, time_ms, .. }) if target != Target::Newest => {
             format!("the backup begins later, at revision {revision} ({})", time(time_ms))
         }
-        _ => "the backup has no complete base yet".to_owned(),
+        _ => "the backup has no complete base snapshot yet".to_owned(),
     })
 }
 
@@ -223,13 +223,14 @@ async fn read_base(
 ) -> Result<Replay, String> {
     let objects = archive.objects(history, section).await.map_err(failed)?;
     let mut parts = objects.into_iter().filter(|object| matches!(object, Object::Base { .. }));
-    let first = parts.next().ok_or("a base has disappeared")?;
+    let first = parts.next().ok_or("a base snapshot has disappeared")?;
     let head = archive.read_piece(history, section, first).await.map_err(failed)?;
-    let mark = head.marks.first().copied().ok_or("a base has no mark")?;
+    let mark = head.marks.first().copied().ok_or("a base snapshot has no mark")?;
     let mut parts = stream::iter(parts).map(|part| archive.read(history, section, part)).buffered(READS);
     let (mut receiver, mut snapshot) = (Receiver::default(), None);
-    let damaged =
-        |error: &dyn Display| format!("the base at revision {} is damaged: {error}", section.revision);
+    let damaged = |error: &dyn Display| {
+        format!("the base snapshot at revision {} is corrupt: {error}", section.revision)
+    };
     while let Some(part) = parts.next().await {
         let part = part.map_err(failed)?;
         let mut rest = &part[..];
@@ -240,13 +241,13 @@ async fn read_base(
             rest = after;
         }
     }
-    let snapshot = snapshot.ok_or_else(|| damaged(&"it has no end"))?;
+    let snapshot = snapshot.ok_or_else(|| damaged(&"it is truncated"))?;
     let position: LogPosition = snapshot.meta.applied;
     let state = State::restore(snapshot.meta.state, snapshot.leases, snapshot.records.into_iter())
         .map_err(|error| damaged(&error))?;
     let found = Mark { index: position.index, revision: state.revision(), digest: state.digest(), ..mark };
     if found != mark || position != head.previous || snapshot.digest != mark.digest {
-        return Err(damaged(&"it is not the state that the member had"));
+        return Err(damaged(&"it does not match the member's state"));
     }
     Ok(Replay::new(target, state, position, mark))
 }

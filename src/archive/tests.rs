@@ -193,7 +193,7 @@ fn missing_and_damaged_parts_are_named() {
         source.write(object, piece::encode(&foreign)).await;
         assert!(source.error(Target::Newest).await.contains("does not follow"));
         source.write(Object::Base { part: 1, is_last: false }, b"x".to_vec()).await;
-        assert!(source.error(Target::Newest).await.contains("base at revision 1 is damaged"));
+        assert!(source.error(Target::Newest).await.contains("base snapshot at revision 1 is corrupt"));
     })
     .expect("no crash");
 }
@@ -213,7 +213,7 @@ fn gaps_between_histories_are_refused() {
         for target in [Target::Revision(8), Target::Time(7000)] {
             let error = source.error(target).await;
             assert!(
-                error.contains("ends at revision 6") && error.contains("goes on at revision 10"),
+                error.contains("ends at revision 6") && error.contains("resumes at revision 10"),
                 "{error}"
             );
         }
@@ -243,7 +243,7 @@ fn another_key_cannot_read() {
         };
         let mut source = Source { archive: archive(Some("01")), ..Source::new(None).await };
         source.base().await;
-        for (other, reason) in [(None, "give its key"), (Some("02"), "another key")] {
+        for (other, reason) in [(None, "specify its key"), (Some("02"), "a different key")] {
             source.archive = archive(other);
             let error = source.error(Target::Newest).await;
             assert!(error.contains(reason), "{error}");
@@ -266,7 +266,7 @@ fn an_older_base_replaces_a_damaged_one() {
         source.check_all().await;
         let log = Object::Log { first: 1, last: 5 };
         source.archive.delete(source.history, first, log).await.expect("removed");
-        assert!(source.error(Target::Newest).await.contains("base at revision 6 is damaged"));
+        assert!(source.error(Target::Newest).await.contains("base snapshot at revision 6 is corrupt"));
     })
     .expect("no crash");
 }
@@ -278,7 +278,7 @@ fn a_later_mark_outweighs_that_of_a_leader_with_wrong_data() {
         source.put(1);
         source.unsaved[0].1.digest ^= 1;
         source.save(1).await;
-        assert!(source.error(Target::Newest).await.contains("is not that of the member"));
+        assert!(source.error(Target::Newest).await.contains("does not match the member"));
         source.put(2);
         source.save(1).await;
         assert_eq!(source.restored(Target::Newest).await, Ok(source.state.digest()));

@@ -111,7 +111,9 @@ impl<'s, S: Source + ?Sized> File<'s, S> {
         let reader = Reader::open(file)?;
         let buckets: BTreeMap<Vec<u8>, Bucket> = reader.buckets()?.into_iter().collect();
         if !buckets.contains_key(buckets::KEY.as_bytes()) {
-            return Err(FileError::Damaged("it has no bucket \"key\", so it is not from etcd".to_owned()));
+            return Err(FileError::Damaged(
+                "it has no \"key\" bucket, so it is not an etcd database".to_owned(),
+            ));
         }
         Ok(File { reader, buckets })
     }
@@ -176,7 +178,7 @@ impl<'s, S: Source + ?Sized> File<'s, S> {
                 auth.revision = number(value)?;
                 if auth.revision > MAX_AUTH_REVISION {
                     let revision = auth.revision;
-                    return Err(FileError::Damaged(format!("the auth revision {revision} is impossible")));
+                    return Err(FileError::Damaged(format!("the auth revision {revision} is invalid")));
                 }
             }
             Ok(())
@@ -242,7 +244,7 @@ impl History {
             };
             if message.version < 1 || !(1..=revision.main).contains(&message.create_revision) {
                 let Revision { main, sub } = revision;
-                return Err(FileError::Damaged(format!("the record at revision {main}.{sub} is impossible")));
+                return Err(FileError::Damaged(format!("the record at revision {main}.{sub} is invalid")));
             }
             KeyValue::new(fields, &message.key, &message.value)
         };

@@ -85,7 +85,7 @@ fn change_in(entry: &EtcdEntry) -> Result<MemberChange, FileError> {
             _ => return None,
         })
     };
-    let unknown = || FileError::Damaged(format!("entry {} is an unknown change of the members", entry.index));
+    let unknown = || FileError::Damaged(format!("entry {} is an unknown membership change", entry.index));
     read().filter(|_| entry.kind == 1).ok_or_else(unknown)
 }
 

@@ -83,7 +83,7 @@ fn check_version(stored: &[u8]) -> Result<(), FileError> {
     let ClusterVersion { major, minor } = ClusterVersion::PRESENT;
     match ClusterVersion::parse(&String::from_utf8_lossy(stored)) {
         Some(found) if (found.major, found.minor) > (major, minor) => Err(FileError::Damaged(format!(
-            "it has the format of etcd {found}; downgrade etcd to {major}.{minor} first"
+            "it uses the storage format of etcd {found}; downgrade etcd to {major}.{minor} first"
         ))),
         _ => Ok(()),
     }

@@ -110,7 +110,7 @@ impl EtcdLog {
                     sometimes!("etcd's log ends with a torn record");
                     break;
                 }
-                None => return Err(FileError::Damaged(format!("it is damaged at byte {offset}"))),
+                None => return Err(FileError::Damaged(format!("it is corrupt at byte {offset}"))),
             }
         }
         Ok(())

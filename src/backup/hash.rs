@@ -28,7 +28,7 @@ impl<'s, S: Source + ?Sized> Data<'s, S> {
     /// Compares the data with the hash. Errors: there is no hash, or it is the one of other data.
     pub fn check_hash(&self) -> Result<(), FileError> {
         if !self.has_hash {
-            return Err(FileError::Damaged("it has no hash at its end".to_owned()));
+            return Err(FileError::Damaged("it has no trailing hash".to_owned()));
         }
         let (mut hash, mut offset, length) = (Context::new(&SHA256), 0, self.file_bytes());
         let mut buffer = Vec::new();
@@ -42,7 +42,7 @@ impl<'s, S: Source + ?Sized> Data<'s, S> {
         let mut stored = [0; HASH_BYTES as usize];
         self.file.read(length, &mut stored)?;
         if hash.finish().as_ref() != stored && !mutant!(SnapshotHashIgnored) {
-            return Err(FileError::Damaged("its data does not have the hash at its end".to_owned()));
+            return Err(FileError::Damaged("its data does not match its trailing hash".to_owned()));
         }
         Ok(())
     }

@@ -37,7 +37,8 @@ pub(super) fn parse_key(key: &[u8]) -> Result<(Revision, bool), FileError> {
         let is_valid = main >= 0 && matches!(mark, [] | [TOMBSTONE]);
         is_valid.then_some((Revision { main, sub }, !mark.is_empty()))
     };
-    parse().ok_or_else(|| FileError::Damaged(format!("{:?} is no revision", key.escape_ascii().to_string())))
+    parse()
+        .ok_or_else(|| FileError::Damaged(format!("{:?} is not a revision", key.escape_ascii().to_string())))
 }
 
 /// Reads the value of the record at `revision`.

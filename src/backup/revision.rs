@@ -15,7 +15,7 @@ impl Content {
         let raised = i64::try_from(by).ok().and_then(|by| self.revision.checked_add(by));
         let raised = raised.filter(|raised| *raised <= i64::MAX / 4);
         let revision = self.revision;
-        self.revision = raised.ok_or_else(|| format!("revision {revision} cannot be raised by {by}"))?;
+        self.revision = raised.ok_or_else(|| format!("revision {revision} cannot be bumped by {by}"))?;
         self.compact_revision = self.revision;
         let mut superseded: Vec<Revision> = self.records.iter().filter_map(KeyValue::previous).collect();
         superseded.sort_unstable();

@@ -249,7 +249,7 @@ fn damaged_files_are_refused() {
         data.check_hash().and_then(|()| Content::read(&data).map(drop)).expect_err("damaged").to_string()
     };
     assert!(error(|file| *file.last_mut().expect("long") ^= 1).contains("hash"));
-    assert!(error(|file| file.truncate(file.len() - 32)).contains("no hash"));
+    assert!(error(|file| file.truncate(file.len() - 32)).contains("no trailing hash"));
     assert!(error(|file| file.truncate(9 * 512 + 32)).contains("hash"));
     assert!(Content::read(&[7_u8; 9000][..]).expect_err("no file").to_string().contains("meta page"));
 }

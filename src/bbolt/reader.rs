@@ -110,11 +110,11 @@ impl<'s, S: Source + ?Sized> Reader<'s, S> {
         }
         let meta = newest.ok_or_else(|| damaged("it has no valid meta page".to_owned()))?;
         if !PAGE_LENGTHS.contains(&meta.page_bytes) || !meta.page_bytes.is_power_of_two() {
-            return Err(damaged(format!("its pages have the impossible length {}", meta.page_bytes)));
+            return Err(damaged(format!("it has an invalid page size of {}", meta.page_bytes)));
         }
         let (needed, found) = (meta.pages.saturating_mul(u64::from(meta.page_bytes)), source.file_bytes());
         if needed > found {
-            return Err(damaged(format!("it is cut off: {found} of {needed} bytes are there")));
+            return Err(damaged(format!("it is truncated: only {found} of {needed} bytes are present")));
         }
         Ok(Reader { source, meta })
     }
@@ -130,7 +130,9 @@ impl<'s, S: Source + ?Sized> Reader<'s, S> {
         self.walk(&Tree::Root(self.meta.root), &mut |flags, name, value| {
             let root = u64_at(value, 0).filter(|_| flags & IS_BUCKET != 0 && value.len() >= BUCKET_BYTES);
             let tree = match root {
-                None => return Err(damaged(format!("{:?} is no bucket", name.escape_ascii().to_string()))),
+                None => {
+                    return Err(damaged(format!("{:?} is not a bucket", name.escape_ascii().to_string())));
+                }
                 Some(0) => Tree::Inline(value[BUCKET_BYTES..].to_vec()),
                 Some(root) => Tree::Root(root),
             };
@@ -159,7 +161,7 @@ impl<'s, S: Source + ?Sized> Reader<'s, S> {
             Tree::Inline(page) => {
                 let head = page.first_chunk().map(Head::decode);
                 let head = head.filter(|head| head.kind == LEAF);
-                let head = head.ok_or_else(|| damaged("a small bucket has no leaf page".to_owned()))?;
+                let head = head.ok_or_else(|| damaged("an inline bucket has no leaf page".to_owned()))?;
                 walk.visit_leaf(head, page, visit)
             }
         }
@@ -175,7 +177,7 @@ impl<'s, S: Source + ?Sized> Reader<'s, S> {
         let (head, page) = self.page(number)?;
         let covered = 1 + u64::from(head.overflow);
         let left = walk.pages_left.checked_sub(covered).filter(|_| height > 0);
-        walk.pages_left = left.ok_or_else(|| damaged(format!("page {number} is in a circle of pages")))?;
+        walk.pages_left = left.ok_or_else(|| damaged(format!("page {number} is part of a page cycle")))?;
         match head.kind {
             LEAF => walk.visit_leaf(head, &page, visit),
             BRANCH => {
@@ -186,7 +188,7 @@ impl<'s, S: Source + ?Sized> Reader<'s, S> {
                 }
                 Ok(())
             }
-            other => Err(damaged(format!("page {number} has the unexpected kind {other}"))),
+            other => Err(damaged(format!("page {number} has unexpected type {other}"))),
         }
     }
 
@@ -215,7 +217,7 @@ impl<'s, S: Source + ?Sized> Reader<'s, S> {
 }
 
 fn outside(head: Head, element: usize) -> FileError {
-    damaged(format!("record {element} of page {} is not inside the page", head.number))
+    damaged(format!("record {element} of page {} lies outside the page", head.number))
 }
 
 /// The meta page at `offset`, if there is a valid one.

@@ -102,7 +102,7 @@ fn circles_of_pages_end() {
     let child = branch * PAGE_BYTES + HEAD_BYTES + 16 + 8;
     file[child..child + 8].copy_from_slice(&(branch as u64).to_le_bytes());
     let error = read(&file).expect_err("a circle").to_string();
-    assert!(error.contains("circle") || error.contains("order"), "{error}");
+    assert!(error.contains("cycle") || error.contains("order"), "{error}");
 }
 
 #[test]

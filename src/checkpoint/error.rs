@@ -44,7 +44,7 @@ pub enum CheckpointError {
 impl CheckpointError {
     /// What a member logs when it replaces a damaged checkpoint.
     pub const WRITTEN_ANEW: &str =
-        "the checkpoint is damaged and is written anew from memory; check this machine's disk";
+        "the checkpoint is corrupt and is being rewritten from memory; check this machine's disk";
 
     pub(super) fn io(file: &str, error: io::Error) -> Self {
         CheckpointError::Io { file: file.to_owned(), error }
@@ -107,10 +107,10 @@ impl fmt::Display for CheckpointError {
         match self {
             CheckpointError::Io { file, error } => write!(f, "checkpoint {file}: {error}"),
             CheckpointError::Database(error) => write!(f, "checkpoint database: {error}"),
-            CheckpointError::Damaged(message) => write!(f, "checkpoint database is damaged: {message}"),
+            CheckpointError::Damaged(message) => write!(f, "checkpoint database is corrupt: {message}"),
             CheckpointError::Row { row, error } => write!(f, "checkpoint row {row}: {error}"),
             CheckpointError::Count { recorded, found } => {
-                write!(f, "checkpoint has {found} rows where {recorded} belong to it")
+                write!(f, "checkpoint has {found} rows, expected {recorded}")
             }
             CheckpointError::State(error) => write!(f, "checkpoint: {error}"),
             CheckpointError::Stopped => f.write_str("checkpoint: stopped after an earlier failure"),

@@ -34,7 +34,7 @@ pub(super) fn guarded<T>(work: impl FnOnce() -> Result<T, CheckpointError>) -> R
             PANICS.set(PANICS.get() + 1);
             if PANICS.get() > 1 {
                 tracing::error!(
-                    "the checkpoint is damaged, and redb cannot go on: {info}; start this member again"
+                    "the checkpoint is corrupt, and redb cannot continue: {info}; restart this member"
                 );
             }
         }));
@@ -94,7 +94,7 @@ mod tests {
     #[test]
     fn a_panic_becomes_an_error() {
         let found = guarded(|| -> Result<(), CheckpointError> { panic!("page {} is\nbad", 7) });
-        assert_eq!(found.unwrap_err().to_string(), "checkpoint database is damaged: page 7 is");
+        assert_eq!(found.unwrap_err().to_string(), "checkpoint database is corrupt: page 7 is");
         assert_eq!(guarded(|| Ok(5)).unwrap(), 5);
     }
 }

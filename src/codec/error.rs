@@ -91,19 +91,22 @@ impl fmt::Display for CodecError {
                 write!(f, "{subject}: wrong magic number {found:#010x}")
             }
             CodecError::Version { subject, kind, found, known } => {
-                write!(f, "{subject}: kind {kind} has format version {found}, this build knows up to {known}")
+                write!(
+                    f,
+                    "{subject}: kind {kind} has format version {found}, but this build supports up to {known}"
+                )
             }
             CodecError::Kind { subject, found, version } => {
                 write!(f, "{subject}: unknown kind {found} of format version {version}")
             }
             CodecError::Checksum { subject, stored, computed } => {
-                write!(f, "{subject}: checksum is {computed:#010x}, stored is {stored:#010x}")
+                write!(f, "{subject}: checksum is {computed:#010x}, expected {stored:#010x}")
             }
             CodecError::Short { subject, needed, found } => {
-                write!(f, "{subject}: {found} bytes where {needed} are needed")
+                write!(f, "{subject}: {found} bytes, expected {needed}")
             }
             CodecError::TooLong { subject, found, limit } => {
-                write!(f, "{subject}: length {found} is above the limit {limit}")
+                write!(f, "{subject}: length {found} exceeds the limit of {limit}")
             }
             CodecError::TooDeep { limit } => {
                 write!(f, "transaction: nested deeper than {limit}")

@@ -130,10 +130,10 @@ impl Receiver {
     fn rows(&mut self, mut payload: &[u8]) -> Result<(), CodecError> {
         while !payload.is_empty() {
             let (length, rest) =
-                payload.split_first_chunk::<4>().ok_or_else(|| malformed("a row's length is cut off"))?;
+                payload.split_first_chunk::<4>().ok_or_else(|| malformed("a row's length is truncated"))?;
             let (row, rest) = rest
                 .split_at_checked(u32::from_le_bytes(*length) as usize)
-                .ok_or_else(|| malformed("a row is cut off"))?;
+                .ok_or_else(|| malformed("a row is truncated"))?;
             self.records.push(row::decode(row)?);
             payload = rest;
         }
@@ -144,7 +144,7 @@ impl Receiver {
         let EndV1 { rows, digest } = decode_exact(SUBJECT, payload)?;
         if rows != self.records.len() as u64 {
             let found = self.records.len();
-            return Err(malformed(&format!("{found} rows where the end chunk counts {rows}")));
+            return Err(malformed(&format!("{found} rows, but the end chunk counts {rows}")));
         }
         self.digest = Some(digest);
         let meta = self.meta.take().ok_or_else(|| malformed("the meta chunk is missing"))?;

@@ -73,7 +73,7 @@ fn read_arguments(mut arguments: impl Iterator<Item = String>) -> FlagValues {
 
 /// The name of `flag` on the command line if it is not its own.
 fn given_as(flag: &flags::Flag, name: &str) -> String {
-    if flag.name == name { String::new() } else { format!("given as --{name}") }
+    if flag.name == name { String::new() } else { format!("set as --{name}") }
 }
 
 fn unknown(name: &str) -> String {
@@ -85,7 +85,7 @@ fn read_variables(values: &mut FlagValues, variables: Vec<(String, String)>) {
     let arguments: Vec<&str> = values.names().collect();
     for (variable, value) in variables {
         let name = variable.trim_start_matches("ETCD_").to_ascii_lowercase().replace('_', "-");
-        let place = format!("given as {variable}");
+        let place = format!("set as {variable}");
         match (flags::gate_instead_of(&name), flags::find(&name)) {
             (Some(gate), _) => {
                 if let Some(flag) = flags::find("feature-gates") {
@@ -121,7 +121,9 @@ fn read_file_instead(
     let ignored: Vec<String> = flags.chain(variables).collect();
     if !ignored.is_empty() {
         let ignored = ignored.join(", ");
-        values.warnings.push(format!("the configuration is that of {path:?}; ignored beside it: {ignored}"));
+        values.warnings.push(format!(
+            "using the configuration in {path:?}; these other settings are ignored: {ignored}"
+        ));
     }
     values
 }
@@ -198,7 +200,7 @@ mod tests {
             assert_eq!((values.given("name"), values.given("max-wals")), (Some("from-file"), None));
             assert!(values.is_on("check-config") && values.problems.clone().or(()).is_ok());
             let [warning] = &values.warnings[..] else { panic!("one warning: {values:?}") };
-            assert!(warning.ends_with("ignored beside it: --name, ETCD_MAX_WALS"), "{warning}");
+            assert!(warning.ends_with("are ignored: --name, ETCD_MAX_WALS"), "{warning}");
         }
     }
 }

@@ -65,7 +65,10 @@ pub fn read_key<R: Runtime>(path: &Path) -> Result<BackupKey, String> {
     let text = R::read_file(&path.to_string_lossy())
         .map_err(|error| format!("--backup-key-file {shown}: {error}"))?;
     BackupKey::parse(&String::from_utf8_lossy(&text)).ok_or_else(|| {
-        format!("--backup-key-file {shown} has no key: 64 hexadecimal digits, as 'openssl rand -hex 32' prints them")
+        format!(
+            "--backup-key-file {shown} does not contain a key: expected 64 hexadecimal digits, as printed \
+             by 'openssl rand -hex 32'"
+        )
     })
 }
 

@@ -5,7 +5,7 @@ const GATES: &[(&str, Option<&str>)] = &[
     ("AllAlpha", Some("no gate of this group has one")),
     ("AllBeta", Some("no gate of this group has one")),
     ("CompactHashCheck", Some("members compare their data every second while there are writes")),
-    ("FastLeaseKeepAlive", Some("keep-alives are logged before they are answered")),
+    ("FastLeaseKeepAlive", Some("keep-alives are logged before they are acknowledged")),
     (INITIAL_CORRUPT_CHECK, None),
     ("LeaseCheckpoint", Some("the remaining time of leases is always replicated")),
     ("LeaseCheckpointPersist", Some("the remaining time of leases is always replicated")),

@@ -99,7 +99,7 @@ fn rotation(text: &str, warnings: &mut Vec<String>) -> Result<Rotation, String> 
     let number = |name: &str| match field(name) {
         None | Some(Value::Null) => Ok(0),
         Some(value) => {
-            value.as_u64().ok_or_else(|| format!("{FLAG}: {name} must be a whole number, not {value}"))
+            value.as_u64().ok_or_else(|| format!("{FLAG}: {name} must be an integer, not {value}"))
         }
     };
     let switch = |name: &str| match field(name) {
@@ -109,7 +109,7 @@ fn rotation(text: &str, warnings: &mut Vec<String>) -> Result<Rotation, String> 
         }
     };
     if switch("localtime")? {
-        warnings.push(format!("{FLAG}: localtime has no effect: names of full files have UTC"));
+        warnings.push(format!("{FLAG}: localtime has no effect: rotated file names use UTC"));
     }
     let megabytes = match number("maxsize")? {
         0 => 100,

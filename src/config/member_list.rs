@@ -17,7 +17,7 @@ pub fn parse(text: &str) -> Result<Vec<InitialMember>, String> {
             None => members.push(InitialMember { name: name.to_owned(), peer_urls: vec![stored_url(url)] }),
         }
     }
-    if members.is_empty() { Err("give it as name=http://HOST:PORT,...".to_owned()) } else { Ok(members) }
+    if members.is_empty() { Err("specify it as name=http://HOST:PORT,...".to_owned()) } else { Ok(members) }
 }
 
 /// A member as [`parse`] reads it.

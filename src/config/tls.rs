@@ -112,14 +112,15 @@ fn settings(
     if certificate == Ok(None) && is_needed {
         let ([certificate, key], urls, auto) = (names.certificate, names.urls, names.auto);
         problems.add(format!(
-            "--{urls} has an https URL, which needs a certificate; give --{certificate} and --{key}, or --{auto}"
+            "--{urls} has an https URL, which needs a certificate; set --{certificate} and --{key}, or --{auto}"
         ));
     }
     let (allowed_names, allowed_hosts) = (values.list(names.allowed_names), values.list(names.allowed_hosts));
     if !allowed_names.is_empty() && !allowed_hosts.is_empty() {
         let Names { allowed_names, allowed_hosts, .. } = names;
-        problems
-            .add(format!("--{allowed_names} and --{allowed_hosts} exclude each other; remove one of them"));
+        problems.add(format!(
+            "--{allowed_names} and --{allowed_hosts} are mutually exclusive; remove one of them"
+        ));
     }
     let client_certificate = pair(names.client_certificate);
     TlsSettings {
@@ -157,7 +158,7 @@ fn common(values: &FlagValues, problems: &mut Problems) -> TlsSettings {
     }
     if lowest == TlsVersion::Tls13 && !cipher_suites.is_empty() {
         let line =
-            "--cipher-suites only concerns TLS 1.2, which --tls-min-version excludes; remove one of them";
+            "--cipher-suites only applies to TLS 1.2, which --tls-min-version excludes; remove one of them";
         problems.add(line.to_owned());
     }
     TlsSettings { cipher_suites, versions: (lowest, highest), ..TlsSettings::default() }
@@ -204,7 +205,7 @@ pub fn create_certificate<M: Machine>(
     let (certificate, key) = self_signed(&hosts, now, years * 365 * 86_400).map_err(|error| {
         format!("--{flag}: cannot create a certificate for {}: {error}", hosts.join(", "))
     })?;
-    tracing::warn!(path = certificate_path, years, "creating a certificate that signs itself");
+    tracing::warn!(path = certificate_path, years, "creating a self-signed certificate");
     let written = machine
         .write_file(certificate_path, certificate.as_bytes(), 0o644)
         .and_then(|()| machine.write_file(key_path, key.as_bytes(), 0o600));
@@ -216,5 +217,7 @@ pub fn warnings(settings: &TlsSettings, addresses: &[String], urls: &str) -> Vec
     let ignored = settings.certificate.is_some() || settings.client_cert_auth;
     let plain =
         addresses.iter().map(|address| Url::of_address(address)).filter(|url| ignored && !url.has_tls());
-    plain.map(|url| format!("--{urls}: {url} is not encrypted; certificates do not concern it")).collect()
+    plain
+        .map(|url| format!("--{urls}: {url} is not encrypted; the certificate settings do not apply to it"))
+        .collect()
 }

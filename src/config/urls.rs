@@ -11,7 +11,7 @@ pub const LISTEN_URLS: &str = "comma-separated URLs of the form http://HOST:PORT
 
 /// The forms of the URL of a backup.
 pub const BACKUP_URL: &str =
-    "file:///DIRECTORY, s3://BUCKET/FOLDER, gs://BUCKET/FOLDER or az://CONTAINER/FOLDER";
+    "file:///DIRECTORY, s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://CONTAINER/PREFIX";
 
 /// Whether `text` is empty or has the scheme of a backup, however wrong the rest is.
 pub fn is_meant_as_backup(text: &str) -> bool {

@@ -94,7 +94,7 @@ impl FlagValues {
         for (name, line) in std::mem::take(&mut self.foreign) {
             match has_backup && name.starts_with("backup-") {
                 true => self.problems.add(line),
-                false => self.warnings.push(format!("{line}; it is ignored, as by etcd")),
+                false => self.warnings.push(format!("{line}; it is ignored, as in etcd")),
             }
         }
         if !has_backup && !self.text("backup-key-file").is_empty() {
@@ -104,7 +104,7 @@ impl FlagValues {
             match flags::effect(name) {
                 Effect::None(reason) => self.warnings.push(format!("--{name} has no effect: {reason}")),
                 Effect::Refused(reason) if !["", "*"].contains(&value.as_str()) => {
-                    self.problems.add(format!("--{name} is refused: {reason}"));
+                    self.problems.add(format!("--{name} is rejected: {reason}"));
                 }
                 Effect::Refused(_) | Effect::Full => {}
             }

@@ -23,7 +23,7 @@ pub(super) async fn check<R: Runtime>(
     let Some(fault) = fault.filter(|_| !config.joins_existing_cluster) else { return Ok(()) };
     let resolved = async {
         while !are_same_urls(net, &listed.peer_urls, &advertised.peer_urls).await {
-            tracing::warn!("{fault}, or let their names lead to the same address; will retry");
+            tracing::warn!("{fault}, or make their names resolve to the same address; will retry");
             R::sleep(PAUSE).await;
         }
     };

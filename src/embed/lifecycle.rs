@@ -156,7 +156,9 @@ async fn open<H: Host>(
     let (config, net) = (&options.node, host.net());
     let preflight = Preflight::<H::Runtime> { config, intended, net, disk: disk.clone(), log };
     if imported.is_none() && preflight.run().await.map_err(|error| error.to_string())? == Verdict::Discard {
-        tracing::warn!("the data directory has no data, and an id that the cluster refuses; joining anew");
+        tracing::warn!(
+            "the data directory has no data, and the cluster rejects its member ID; rejoining as a new member"
+        );
         return directory.discard_member().await.map(|()| None);
     }
     let backup = match &options.backup {

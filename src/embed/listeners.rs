@@ -111,11 +111,11 @@ impl<H: Host> Listeners<H> {
 /// The number of client connections that leaves enough open files for the log, the checkpoint and other members.
 fn max_client_connections(host: &impl Host) -> Result<usize, String> {
     let limit =
-        host.open_file_limit().map_err(|error| format!("cannot read the limit of open files: {error}"))?;
+        host.open_file_limit().map_err(|error| format!("cannot read the open file limit: {error}"))?;
     let reserved = (limit / 4).clamp(MIN_RESERVED_FILES, MAX_RESERVED_FILES);
     if limit <= reserved {
         return Err(format!(
-            "the limit of {limit} open files is too low; raise it with 'ulimit -n {}' or higher",
+            "the open file limit of {limit} is too low; raise it with 'ulimit -n {}' or higher",
             2 * MIN_RESERVED_FILES
         ));
     }

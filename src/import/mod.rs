@@ -121,7 +121,10 @@ impl EtcdMember {
         if let Some((index, _)) =
             (database.applied..).skip(1).zip(&tail).find(|(index, it)| *index != it.index)
         {
-            return Err(ImportError::Log(format!("etcd's log in {} lacks entry {index}", wal.display())));
+            return Err(ImportError::Log(format!(
+                "etcd's log in {} is missing entry {index}",
+                wal.display()
+            )));
         }
         let index_at_end = tail.last().map_or(database.applied, |last| last.index);
         let end =
@@ -181,8 +184,9 @@ impl EtcdMember {
     /// Names what is not imported.
     pub fn left_behind(&self) -> Option<String> {
         let (count, first) = (self.v2_keys.len(), &self.v2_keys[..self.v2_keys.len().min(NAMED_KEYS)]);
-        (count > 0)
-            .then(|| format!("{count} keys of the v2 API stay behind in etcd's files, among them {first:?}"))
+        (count > 0).then(|| {
+            format!("{count} v2 API keys remain in etcd's files and are not imported, including {first:?}")
+        })
     }
 
     /// The state after the whole log, with etcd's cluster id, members and alarms. Blocks.
@@ -226,7 +230,7 @@ impl EtcdMember {
             mutant!(EtcdTailDropped if entry.index > self.commit => break);
             replay::apply(&mut state, entry, config).map_err(|reason| {
                 let index = entry.index;
-                format!("entry {index} of etcd's log cannot be replayed: {reason}; start etcd again and stop it with SIGTERM")
+                format!("entry {index} of etcd's log cannot be replayed: {reason}; restart etcd and stop it with SIGTERM")
             })?;
         }
         Ok(state)

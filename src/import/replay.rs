@@ -20,7 +20,7 @@ pub(super) fn apply(state: &mut State, entry: &EtcdEntry, config: &NodeConfig) -
     if !entry.is_request() {
         return Ok(());
     }
-    let request = EtcdRequest::parse(&entry.data).ok_or("it is no request")?;
+    let request = EtcdRequest::parse(&entry.data).ok_or("it is not a request")?;
     let command = match request::command(&request, entry.index, config) {
         Ok(command) => command,
         Err(Skipped::NoEffect) => return Ok(()),
@@ -34,7 +34,7 @@ pub(super) fn apply(state: &mut State, entry: &EtcdEntry, config: &NodeConfig) -
         let command = Command::Txn(as_older_releases_check(txn));
         if !is_denied(&mut state.clone(), &Envelope { command, ..envelope }) {
             let user = request.header.user;
-            return Err(format!("only some releases of etcd permit this transaction of user {user:?}"));
+            return Err(format!("only some etcd releases permit this transaction by user {user:?}"));
         }
     }
     Ok(())

@@ -102,6 +102,6 @@ fn auth(request: &EtcdRequest, index: u64, config: &NodeConfig) -> Result<AuthCo
             let pb::AuthRoleRevokePermissionRequest { role, key, range_end } = body(request)?;
             AuthCommand::RoleRevokePermission { role, range: KeyRange::new(key, range_end) }
         }
-        kind => return Err(Skipped::Unreadable(format!("requests of type {kind} are unknown"))),
+        kind => return Err(Skipped::Unreadable(format!("unknown request type {kind}"))),
     })
 }

@@ -54,7 +54,7 @@ impl Key {
                     _ => true,
                 };
                 if given.is_some_and(is_other) {
-                    return Err(KeyError::Public("this is not the public half of priv-key".to_owned()));
+                    return Err(KeyError::Public("this public key does not match priv-key".to_owned()));
                 }
                 derived
             }
@@ -84,7 +84,7 @@ impl PrivateKey {
         let der =
             first_block(pem, |label| label.ends_with(b"PRIVATE KEY") && !label.starts_with(b"ENCRYPTED"));
         let der = der.ok_or_else(|| {
-            KeyError::Private("there is no unencrypted private key in PEM in the file".to_owned())
+            KeyError::Private("the file contains no unencrypted PEM private key".to_owned())
         })?;
         let key = match method.algorithm {
             Algorithm::Rsa(encoding, _) => RsaKeyPair::from_pkcs8(&der)
@@ -128,9 +128,8 @@ fn public_key(method: SignMethod, pem: &[u8]) -> Result<ParsedPublicKey, KeyErro
     // As in Go, the content tells the format, and not the label.
     let der = first_block(pem, |label| label.ends_with(b"PUBLIC KEY") || label.ends_with(b"CERTIFICATE"));
     let der = der.map(|der| public_key_of(&der).unwrap_or(der));
-    let der = der.ok_or_else(|| {
-        KeyError::Public("there is no public key or certificate in PEM in the file".to_owned())
-    })?;
+    let der =
+        der.ok_or_else(|| KeyError::Public("the file contains no PEM public key or certificate".to_owned()))?;
     verifier(method, &der).ok_or_else(|| KeyError::Public(unsuitable(method)))
 }
 
@@ -145,9 +144,9 @@ fn verifier(method: SignMethod, public: &[u8]) -> Option<ParsedPublicKey> {
 
 fn unsuitable(method: SignMethod) -> String {
     let expected = match method.name {
-        "ES256" => "a key of the curve P-256",
-        "ES384" => "a key of the curve P-384",
-        "ES512" => "a key of the curve P-521",
+        "ES256" => "a P-256 key",
+        "ES384" => "a P-384 key",
+        "ES512" => "a P-521 key",
         "EdDSA" => "an Ed25519 key",
         _ => "an RSA key of 2048 to 8192 bits",
     };

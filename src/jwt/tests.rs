@@ -130,11 +130,11 @@ fn unusable_keys_are_named() {
     let (private, other_public) = (files.write("key", &private), files.write("other.pub", &other_public));
     let empty = files.write("empty", b"");
     let cases = [
-        (settings("ES384", private.clone(), None), "priv-key=", "needs a key of the curve P-384"),
+        (settings("ES384", private.clone(), None), "priv-key=", "needs a P-384 key"),
         (settings("RS256", private.clone(), None), "priv-key=", "needs an RSA key"),
-        (settings("ES256", private, other_public), "pub-key=", "not the public half"),
+        (settings("ES256", private, other_public), "pub-key=", "does not match priv-key"),
         (settings("HS256", empty.clone(), None), "priv-key=", "is empty"),
-        (settings("ES256", empty, None), "priv-key=", "no unencrypted private key"),
+        (settings("ES256", empty, None), "priv-key=", "no unencrypted PEM private key"),
         (settings("ES256", Some("/missing".into()), None), "priv-key=/missing", "cannot read the file"),
     ];
     for (settings, file, fault) in cases {

@@ -35,10 +35,7 @@ impl fmt::Display for BadHistory {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (at, what) = match self {
             BadHistory::Revisions { revision, compact_revision } => {
-                return write!(
-                    f,
-                    "revision {revision} with compact revision {compact_revision} is impossible"
-                );
+                return write!(f, "revision {revision} with compact revision {compact_revision} is invalid");
             }
             BadHistory::Order(at) => (at, "is out of order or links forward"),
             BadHistory::Future(at) => (at, "is newer than the store"),

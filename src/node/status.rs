@@ -12,7 +12,7 @@ use crate::types::limits::ETCD_VERSION;
 use crate::types::{Error, Gauges};
 
 /// What a member says of itself while its log waits for a disk that hangs.
-pub(crate) const STALLED: &str = "a sync of the log hangs";
+pub(crate) const STALLED: &str = "a log sync is stalled";
 
 impl<R: Runtime> Node<R> {
     /// Maintenance.Status: local, no quorum (etcd:MA6). Errors as those of [`Node::permit_any`].

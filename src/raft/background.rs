@@ -54,7 +54,7 @@ impl<R: Runtime> RaftMember<R> {
             match timeout::<R, _>(CHECKPOINT_TIMEOUT, ended).await {
                 Some(Either::First(())) => R::sleep(FULL_DISK_PAUSE).await,
                 Some(Either::Second(())) => {}
-                None => tracing::warn!(index = applied.index, "a checkpoint takes longer than usual"),
+                None => tracing::warn!(index = applied.index, "a checkpoint is taking longer than usual"),
             }
         }
     }

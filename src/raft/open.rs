@@ -289,7 +289,7 @@ pub(super) fn recover(loaded: Option<Loaded>) -> Result<ReplicaState, ConsensusE
         None => (State::new(), None, StoredMembership::default()),
         Some(Loaded { state, applied, membership }) => {
             let membership = type_config::decode_stored(&membership).map_err(|error| {
-                ConsensusError::Unusable(format!("the checkpoint's membership is damaged: {error}"))
+                ConsensusError::Unusable(format!("the checkpoint's membership is corrupt: {error}"))
             })?;
             (state, Some(applied), membership)
         }

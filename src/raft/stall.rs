@@ -30,7 +30,7 @@ impl<R: Runtime> RaftMember<R> {
             let pending = self.wal.waits_since();
             if std::mem::replace(&mut seen, pending) != pending {
                 if looks >= LOOKS {
-                    tracing::info!("the disk responds again");
+                    tracing::info!("the disk is responding again");
                 }
                 looks = 0;
             }
@@ -44,7 +44,7 @@ impl<R: Runtime> RaftMember<R> {
                 let pending_ms = (R::now() - since).as_millis();
                 tracing::error!(
                     pending_ms,
-                    "a sync of the log hangs, so this member stores nothing; check its disk"
+                    "a log sync is stalled, so this member cannot persist anything; check its disk"
                 );
                 sometimes!("a leader's disk hangs", self.leadership.is_leader());
                 // openraft may wait for the disk itself. It then sends no heartbeats, and the others elect a leader.

@@ -92,7 +92,7 @@ impl<T: Unpin> Connections<T> {
             oldest.usage.begin();
             oldest.task.abort();
         }
-        self.report::<R>(&"there are too many");
+        self.report::<R>(&"too many connections");
         has_space
     }
 
@@ -125,7 +125,7 @@ impl<T: Unpin> Connections<T> {
         let now = R::now();
         if self.reported.is_none_or(|reported| now >= reported + REPORT_INTERVAL) {
             let (open, turned_away) = (self.open.len(), std::mem::take(&mut self.turned_away));
-            tracing::warn!(%reason, open, turned_away, "turned away connections");
+            tracing::warn!(%reason, open, turned_away, "rejected connections");
             self.reported = Some(now);
         }
     }

@@ -92,7 +92,7 @@ impl<R: Runtime> Bucket<R> {
         thread: Option<Handle>,
     ) -> Result<Self, String> {
         let prefix =
-            Path::parse(prefix).map_err(|error| format!("the folder in {url} is not usable: {error}"))?;
+            Path::parse(prefix).map_err(|error| format!("the prefix in {url} is not usable: {error}"))?;
         Ok(Bucket { client, url, prefix, thread, runtime: PhantomData })
     }
 

@@ -138,7 +138,7 @@ fn s3(bucket: &str, variable: impl Fn(&str) -> Option<String>) -> Result<AmazonS
         if let Some(value) = variable(name) {
             if value.contains(char::is_control) {
                 return Err(format!(
-                    "the variable {name} has a line break or another control character; remove it"
+                    "the variable {name} contains a line break or another control character; remove it"
                 ));
             }
             builder = builder.with_config(key, value);
@@ -172,7 +172,7 @@ fn s3(bucket: &str, variable: impl Fn(&str) -> Option<String>) -> Result<AmazonS
     let url = format!("{endpoint}/{bucket}");
     if url.parse::<http::Uri>().is_err() || url.parse::<reqwest::Url>().is_err() {
         return Err(format!(
-            "{url:?} is no URL; correct the name of the bucket, AWS_ENDPOINT_URL or AWS_REGION"
+            "{url:?} is not a valid URL; correct the bucket name, AWS_ENDPOINT_URL or AWS_REGION"
         ));
     }
     Ok(builder.with_endpoint(endpoint))

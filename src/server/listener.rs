@@ -97,7 +97,7 @@ async fn serve_with<R: Runtime, L: Listener, H: Handler>(
                     connection::serve::<R, _, _>(stream, client, writes, handler, options, stopped);
                 let task = R::spawn("client connection", async move {
                     if let Some(error) = connection.await.err().filter(connection::is_refusal) {
-                        refusals.report::<R>("refused a client connection", &address, &error);
+                        refusals.report::<R>("rejected a client connection", &address, &error);
                     }
                 });
                 connections.add(task, usage, stop);

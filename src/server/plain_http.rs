@@ -48,7 +48,7 @@ impl<R: Runtime, H: Handler> PlainHttp<R, H> {
     async fn respond(self, request: Request<RequestBody>) -> Response<EitherBody<H::ResponseBody, Body>> {
         let host = host(&request).to_owned();
         if !self.is_encrypted && !self.shared.allows_host(&host) {
-            tracing::warn!(host, "refused an HTTP request to a host that is not in --host-whitelist");
+            tracing::warn!(host, "rejected an HTTP request to a host that is not in --host-whitelist");
             let text =
                 format!("The host {host:?} is not in --host-whitelist. Add it there, or use an https URL.\n");
             return refuse(StatusCode::MISDIRECTED_REQUEST, text);

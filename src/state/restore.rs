@@ -49,15 +49,21 @@ impl fmt::Display for RestoreError {
                 limits::MAX_LEVEL
             ),
             RestoreError::Entry(id) => {
-                write!(f, "lease, member, alarm or client {id:x} is repeated or invalid")
+                write!(f, "lease, member, alarm or client {id:x} is duplicated or invalid")
             }
-            RestoreError::Auth(name) => write!(f, "user or role {name:?} is repeated or invalid"),
+            RestoreError::Auth(name) => write!(f, "user or role {name:?} is duplicated or invalid"),
             RestoreError::Lease { record, lease } => {
                 let Revision { main, sub } = record;
-                write!(f, "the record at revision {main}.{sub} names lease {lease:x}, which does not exist")
+                write!(
+                    f,
+                    "the record at revision {main}.{sub} refers to lease {lease:x}, which does not exist"
+                )
             }
             RestoreError::Sum { stored, restored } => {
-                write!(f, "digest sum {restored:032x} of the restored state is not the stored {stored:032x}")
+                write!(
+                    f,
+                    "digest sum {restored:032x} of the restored state does not match the stored {stored:032x}"
+                )
             }
         }
     }

@@ -51,7 +51,7 @@ impl<R: Runtime> Endpoint<R> {
         };
         if endpoint.settings.certificate.is_some() {
             for suite in endpoint.settings.cipher_suites.iter().filter(|suite| is_insecure_suite(suite)) {
-                tracing::warn!(suite, "a suite of --cipher-suites is insecure and is not offered");
+                tracing::warn!(suite, "a suite in --cipher-suites is insecure and is not offered");
             }
             endpoint.server_config(false, &[])?;
             endpoint.revoked.load::<R>(endpoint.settings.revocation_list.as_ref())?;

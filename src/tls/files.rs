@@ -71,7 +71,7 @@ impl<T, C: PartialEq> Reloaded<T, C> {
                 Ok(previous)
             }
             (Err(error), Some(_), Unusable::Refuse) => {
-                tracing::error!(error = %error, "refusing new TLS connections until the file is repaired");
+                tracing::error!(error = %error, "rejecting new TLS connections until the file is repaired");
                 Err(error)
             }
         };
@@ -131,7 +131,7 @@ fn anchors(file: &FileFlag, pem: &[u8], is_reload: bool) -> Result<Pool, TlsErro
         Some(error) => return Err(error),
         None if pool.certificates().is_empty() => {
             return Err(
-                file.error("there is no certificate; the file must hold the authority's certificate in PEM")
+                file.error("no certificate found; the file must contain the CA certificate in PEM format")
             );
         }
         None => {}
@@ -149,8 +149,8 @@ fn anchors(file: &FileFlag, pem: &[u8], is_reload: bool) -> Result<Pool, TlsErro
 fn system_anchors(pem: &[u8]) -> Result<Pool, TlsError> {
     let (pool, _) = Pool::read(pem);
     if pool.certificates().is_empty() {
-        let fault = "the machine's trusted authorities: there is no certificate; name the authority with \
-                     --trusted-ca-file or --peer-trusted-ca-file";
+        let fault = "the system trust store contains no certificates; specify the CA with --trusted-ca-file \
+                     or --peer-trusted-ca-file";
         return Err(TlsError(fault.to_owned()));
     }
     Ok(pool)
@@ -164,8 +164,8 @@ pub fn read_chain(
     let chain = blocks(pem).filter(|(label, _)| *label == b"CERTIFICATE").map(|(_, der)| der.map(Into::into));
     let chain: Vec<CertificateDer<'static>> = chain
         .collect::<Option<_>>()
-        .ok_or_else(|| file.error("a certificate in the file is cut off or damaged"))?;
-    let leaf = chain.first().ok_or_else(|| file.error("there is no certificate in PEM in the file"))?;
+        .ok_or_else(|| file.error("a certificate in the file is truncated or corrupt"))?;
+    let leaf = chain.first().ok_or_else(|| file.error("the file contains no PEM certificate"))?;
     let leaf =
         Certificate::parse(leaf).map_err(|refusal| file.error(format!("{}; reissue it", refusal.message)))?;
     Ok((chain, leaf))
@@ -180,17 +180,17 @@ fn identity(
     let der = first_block(key, |label| label.ends_with(b"PRIVATE KEY") && !label.starts_with(b"ENCRYPTED"));
     // As in Go, the content tells the format of a key, and not the label.
     let key = der.and_then(|der| PrivateKeyDer::try_from(der).ok()).ok_or_else(|| {
-        files.key.error("there is no private key in PEM in the file; encrypted keys are not supported")
+        files.key.error("the file contains no PEM private key; encrypted keys are not supported")
     })?;
     let certificate = format!("{leaf} in --{} {}", files.certificate.flag, files.certificate.path);
     let key = keys.load_private_key(key).map_err(|_| {
         files.key.error(format!(
-            "the key of {certificate} is too weak or damaged; reissue both with RSA of 2048 to 8192 bits, ECDSA on \
-             P-256, P-384 or P-521, or Ed25519"
+            "the key of {certificate} is too weak or corrupt; reissue both with RSA of 2048 to 8192 bits, \
+             ECDSA on P-256, P-384 or P-521, or Ed25519"
         ))
     })?;
     if key.public_key().is_some_and(|public| public.as_ref() != leaf.key.der) {
-        return Err(files.key.error(format!("the key does not belong to {certificate}")));
+        return Err(files.key.error(format!("the key does not match {certificate}")));
     }
     Ok(Presented { key: Arc::new(CertifiedKey::new(chain, key).into()), validity: leaf.validity })
 }

@@ -63,7 +63,7 @@ fn process<D: SideData>(session: &mut ConnectionCommon<D>, mut received: &[u8]) 
 fn refused(error: rustls::Error) -> io::Error {
     let text = match error {
         rustls::Error::InvalidMessage(InvalidMessage::InvalidContentType) => {
-            "the other side does not use TLS".to_owned()
+            "the remote end does not use TLS".to_owned()
         }
         error => error.to_string(),
     };

@@ -166,7 +166,7 @@ pub fn check_cipher_suite(name: &str) -> Result<(), String> {
         .map(|suite| format!("{:?}", suite.suite()))
         .collect();
     Err(format!(
-        "{name:?} is not offered (suites with CBC, RC4, 3DES or without forward secrecy are insecure); use some of {}",
+        "{name:?} is not supported (suites with CBC, RC4, 3DES or without forward secrecy are insecure); choose from {}",
         offered.join(", ")
     ))
 }

@@ -89,7 +89,7 @@ impl<R: Runtime> SecureStream<R> {
 }
 
 async fn within_limit<R: Runtime, T>(handshake: impl Future<Output = io::Result<T>>) -> io::Result<T> {
-    let late = || io::Error::new(io::ErrorKind::TimedOut, "the TLS handshake took too long");
+    let late = || io::Error::new(io::ErrorKind::TimedOut, "the TLS handshake timed out");
     timeout::<R, _>(HANDSHAKE_TIMEOUT, handshake).await.unwrap_or_else(|| Err(late()))
 }
 
@@ -203,7 +203,7 @@ macro_rules! forward {
 }
 
 fn not_established<T>() -> Poll<io::Result<T>> {
-    Poll::Ready(Err(io::Error::new(io::ErrorKind::NotConnected, "the TLS handshake has not ended")))
+    Poll::Ready(Err(io::Error::new(io::ErrorKind::NotConnected, "the TLS handshake has not completed")))
 }
 
 impl<R: Runtime> AsyncRead for SecureStream<R> {

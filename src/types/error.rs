@@ -192,7 +192,7 @@ errors! {
     /// etcd:ERR72.
     LeaderKeyMissing, Unknown, "\"leader\" field must be provided";
     /// Exactly-once retries: the client id or the sequence number is missing or invalid.
-    RetryNumbers, InvalidArgument, "etched: etched-client-id and etched-client-sequence are whole numbers from 1 and come together";
+    RetryNumbers, InvalidArgument, "etched: etched-client-id and etched-client-sequence must be positive integers and must be set together";
     /// Exactly-once retries: the stored outcome of a write has no records.
     RetryWithRecords, InvalidArgument, "etched: a numbered write cannot request records";
     /// Exactly-once retries: a later write has replaced the stored outcome.

@@ -144,8 +144,8 @@ fn checksum(mod_revision: i64, key_length: u32, has_extra: bool, slice: &[u8], l
 }
 
 /// Begin of the message with which a member ends that has found a damaged record.
-pub const DAMAGED_RECORD: &str = "a record has changed by itself in memory, so the memory of this machine may be \
-                                  faulty; start this member again, and it reads its data from the disk";
+pub const DAMAGED_RECORD: &str = "a record was corrupted in memory, so this machine's RAM may be faulty; \
+                                  restart this member to reload its data from disk";
 
 impl KeyValue {
     /// Creates a record. The request limit keeps keys below 4 GiB.

@@ -81,14 +81,14 @@ impl fmt::Display for WalError {
         match self {
             WalError::Io { file, error } => write!(f, "log {file}: {error}"),
             WalError::Corrupt { file, offset, reason } => {
-                write!(f, "log {file}: damaged at offset {offset}: {reason}")
+                write!(f, "log {file}: corrupt at offset {offset}: {reason}")
             }
             WalError::Format { file, offset, error } => write!(f, "log {file}: at offset {offset}: {error}"),
             WalError::Shortened { file, file_bytes, found } => {
-                write!(f, "log {file}: the file had {file_bytes} bytes and has {found} now")
+                write!(f, "log {file}: the file had {file_bytes} bytes and now has {found}")
             }
             WalError::Deleted { file, .. } => {
-                write!(f, "log {file}: the newest segment is missing, with the entries that it held")
+                write!(f, "log {file}: the newest segment is missing, along with the entries that it held")
             }
             WalError::Missing { from, to, file } => {
                 write!(f, "log entries {from} to {} are missing before segment {file}", to - 1)

@@ -53,7 +53,10 @@ pub(super) async fn read<R: Runtime>(
 }
 
 fn purged(from: u64, first: u64) -> io::Error {
-    io::Error::new(io::ErrorKind::NotFound, format!("log entry {from} is purged, the first is {first}"))
+    io::Error::new(
+        io::ErrorKind::NotFound,
+        format!("log entry {from} has been purged; the first entry is {first}"),
+    )
 }
 
 fn plan<R: Runtime>(log: &Log<R>, from: u64, to: u64, max_bytes: usize) -> io::Result<Plan<R>> {

@@ -174,7 +174,7 @@ impl Replay {
             Record::Entry(entry) => {
                 let (index, expected) = (entry.position.index, next_index(self.state.last));
                 if index != expected {
-                    return Err(format!("entry {index} follows where {expected} belongs"));
+                    return Err(format!("found entry {index}, expected {expected}"));
                 }
                 self.state.last = Some(entry.position);
                 self.index.push(Slot { position: entry.position, location: Some((generation, extent)) });
@@ -191,10 +191,10 @@ impl Replay {
 fn check_end(generation: u64, image: &SegmentImage, end: u32) -> Result<bool, String> {
     if let Some(proof) = durable_after(generation, image, end) {
         let (offset, durable) = (file_offset(proof.offset), file_offset(proof.durable));
-        return Err(format!("the batch at {offset} was written when all below {durable} was durable"));
+        return Err(format!("the batch at {offset} was written when everything below {durable} was durable"));
     }
     if end == 0 {
-        return Err("the segment's first batch is not there".into());
+        return Err("the segment's first batch is missing".into());
     }
     match remainder(generation, image, end) {
         Remainder::Nothing => Ok(false),

@@ -357,7 +357,7 @@ impl<R: Runtime> Writer<R> {
 async fn wait_for_space<R: Runtime>(shared: &Shared<R>, disk: &R::Disk) -> bool {
     if shared.set_full(true) {
         let disk = disk.display();
-        tracing::error!(disk, "the disk is full, so this member writes nothing; free some space on it");
+        tracing::error!(disk, "the disk is full, so this member cannot write; free some space on it");
     }
     sometimes!("the log waits for space on its disk");
     mutant!(FullDiskForever => std::future::pending::<()>().await);

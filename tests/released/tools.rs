@@ -89,7 +89,7 @@ fn a_damaged_log_of_format_1_is_refused_and_the_advice_works() {
 
     let before = listing(&directory);
     let refusal = member.refusal(CURRENT);
-    assert!(refusal.contains(&format!("damaged at offset {offset}")), "{refusal}");
+    assert!(refusal.contains(&format!("corrupt at offset {offset}")), "{refusal}");
     assert!(refusal.contains(&format!("'etched util recover {directory}'")), "{refusal}");
     assert_eq!(util(&["log", "dump", &directory]).output().expect("it runs").status.code(), Some(1));
     assert_eq!(listing(&directory), before);

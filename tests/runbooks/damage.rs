@@ -22,7 +22,7 @@ fn a_member_with_a_damaged_log_is_replaced() {
     site.kill(2);
     damage(&site, &format!("d2/{SEGMENT}"), "kept");
     let message = site.refused(2, &[], "if the other members have a quorum");
-    let on_a_copy = site.refused(3, &["--data-dir=d2"], "damaged at offset");
+    let on_a_copy = site.refused(3, &["--data-dir=d2"], "corrupt at offset");
     assert!(!on_a_copy.contains(&site.id(0, 2)), "{on_a_copy}");
     site.sh("rm -rf d2");
     site.rejoin(2, &message);
@@ -34,8 +34,8 @@ fn a_single_member_goes_on_without_the_damaged_part_of_its_log() {
     let mut site = Site::stopped("damaged log", &[]);
     site.change(&[], "damaged");
     damage(&site, &format!("d0/{SEGMENT}"), "damaged");
-    let message = site.refused(0, &[], "damaged at offset");
-    site.refused(0, &["--force-new-cluster"], "damaged at offset");
+    let message = site.refused(0, &[], "corrupt at offset");
+    site.refused(0, &["--force-new-cluster"], "corrupt at offset");
     assert!(site.sh(command_in(&message, "otherwise", "etched")).contains("may have been acknowledged"));
     site.assert_serves(&[], "kept");
 }

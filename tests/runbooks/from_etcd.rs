@@ -75,7 +75,7 @@ fn a_restore_into_the_data_directory_is_never_ignored() {
         site.refused(0, &["--force-new-cluster"], expected);
         site.sh(command_in(&message, "", "etched"));
         site.assert_serves(&["--data-dir=NEW"], "saved");
-        site.sh(command_in(&message, "to go on with Etched", "mkdir"));
+        site.sh(command_in(&message, "to continue with Etched", "mkdir"));
         site.assert_serves(&[], "kept");
     }
     site.sh("rm -r d0/member; cp -a single/member d0");
@@ -87,11 +87,11 @@ fn etcds_log_may_be_elsewhere_or_lost() {
     let mut site = Site::new("etcd log", 1);
     unpack(&site, "3.7", "single");
     site.sh("mv single d0; mv d0/member/wal wal");
-    site.refused(0, &["--data-dir=new", "--wal-dir=wal"], "has a log of etcd");
+    site.refused(0, &["--data-dir=new", "--wal-dir=wal"], "contains an etcd log");
     site.sh("etched util migrate d0 --data-dir=NEW --etcd-wal-dir=wal --wal-dir=NEW.wal");
     site.assert_serves(&["--data-dir=NEW", "--wal-dir=NEW.wal"], "saved");
     site.sh("rm -r NEW wal");
-    let message = site.refused(0, &[], "has the data of etcd");
+    let message = site.refused(0, &[], "contains etcd data");
     let migrate = command_in(&message, "", "etched");
     assert!(site.try_sh(migrate).is_err_and(|error| error.contains("add --ignore-log")));
     site.sh(&format!("{migrate} --ignore-log"));

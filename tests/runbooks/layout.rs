@@ -23,7 +23,7 @@ fn the_folder_member_is_deleted_saved_and_put_back() {
     site.change(&[], "other");
     site.sh("rm -rf d0/member/*");
     site.assert_serves(&[], "");
-    site.refused(0, &["--data-dir=saved"], "is the folder member/ of a data directory");
+    site.refused(0, &["--data-dir=saved"], "is the member/ subdirectory of a data directory");
     site.sh("rm -rf d0/member; cp -a saved d0/member");
     site.assert_serves(&[], "kept");
     site.sh("rm -rf d0/member; etched util recover saved --data-dir=d0");

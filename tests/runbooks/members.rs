@@ -51,7 +51,7 @@ fn a_member_that_was_not_added_is_told_how() {
     let cluster = format!("--initial-cluster=m0={},m1={}", site.peer_url(0), site.peer_url(1));
     let message = site.refused(1, &[&cluster, EXISTING], "add this one first");
     let printed = site.etcdctl(0, &command_in(&message, "", "etcdctl").replace("NAME", "m1"));
-    site.refused(1, &[&format!("{cluster},m2=http://127.0.0.1:1"), EXISTING], "has printed it");
+    site.refused(1, &[&format!("{cluster},m2=http://127.0.0.1:1"), EXISTING], "add' printed");
     site.start(1, &[&printed, EXISTING]);
     site.assert_one_cluster("kept");
 }

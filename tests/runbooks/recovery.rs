@@ -44,16 +44,16 @@ fn force_without_data_serves_alone_or_is_refused() {
     single.refused(
         0,
         &[FORCE, "--data-dir=new", "--initial-cluster-state=existing"],
-        "has no data to go on with",
+        "has no data to continue from",
     );
     let mut site = Site::new("force three", 3);
-    site.refused(0, &[FORCE], "has no data to go on with");
+    site.refused(0, &[FORCE], "has no data to continue from");
     site.start(0, &[]);
     eventually(|| if site.log(0).contains("started member") { Ok(()) } else { Err(site.log(0)) });
     site.kill(0);
     // A first start that has crashed before its log, and one that has never met the others.
     site.sh("mkdir -p early/member; cp d0/identity early/member");
-    site.refused(0, &[FORCE, "--data-dir=early"], "has no data to go on with");
+    site.refused(0, &[FORCE, "--data-dir=early"], "has no data to continue from");
     site.assert_serves(&[FORCE], "");
 }
 

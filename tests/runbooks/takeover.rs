@@ -91,7 +91,7 @@ fn a_directory_that_cannot_be_taken_over_stays_etcds() {
     site.refused(0, &[], "a running etcd holds");
     drop(lock);
     site.sh("cp -a d0 whole; printf x | dd of=$(echo d0/member/wal/*.wal) bs=1 seek=40 conv=notrunc");
-    site.refused(0, &[], "is damaged at byte");
+    site.refused(0, &[], "is corrupt at byte");
     // Only the import reads the records.
     let path = site.path("whole/member/snap/db");
     let mut database = std::fs::read(&path).expect("a file");

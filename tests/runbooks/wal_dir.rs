@@ -82,7 +82,7 @@ fn the_operator_chooses_between_two_logs() {
 fn a_missing_or_foreign_log_is_refused() {
     let mut site = Site::stopped("missing", &[WAL]);
     site.change(&["--data-dir=other", "--wal-dir=other-wal"], "other");
-    site.refused(0, &["--data-dir=new", WAL], "has the log of another member");
+    site.refused(0, &["--data-dir=new", WAL], "contains the log of another member");
     site.sh("mv wal unmounted");
     for flags in [&[][..], &[WAL], &[WAL, "--force-new-cluster"]] {
         let message = site.refused(0, flags, "is its disk mounted?");
@@ -90,9 +90,9 @@ fn a_missing_or_foreign_log_is_refused() {
         site.refused(0, flags, "restore a backup");
         site.sh("rmdir wal");
     }
-    site.refused(0, &["--wal-dir=other-wal"], "has the log of another member");
+    site.refused(0, &["--wal-dir=other-wal"], "contains the log of another member");
     site.sh("etched util recover other --data-dir=restored; rm -r restored/member/wal");
-    site.refused(0, &["--data-dir=restored", "--wal-dir=unmounted"], "has the log of another member");
+    site.refused(0, &["--data-dir=restored", "--wal-dir=unmounted"], "contains the log of another member");
     site.assert_serves(&["--wal-dir=unmounted"], "kept");
 }
 

@@ -62,7 +62,7 @@ impl Operator {
                 "a repair of {damage:?} at {segment} left the log up to {end:?}, not {last:?}"
             );
         }
-        self.succeed(&command, &repair.files).await?.expect("The log has no damage.")?;
+        self.succeed(&command, &repair.files).await?.expect("The log is not corrupt.")?;
         self.run.count(Counter::LogsRepaired, 1);
         Ok(Some(repaired))
     }

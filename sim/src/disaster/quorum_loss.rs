@@ -143,7 +143,7 @@ impl Operator {
     fn check_advice(&self, comparison: &Output, here: usize, newest: NodeId) -> Checked {
         let voters = self.cluster.members.len();
         let loss = if here * 2 > voters {
-            "These are a quorum".to_owned()
+            "These members form a quorum".to_owned()
         } else {
             format!("Only {here} of {voters} voters")
         };

@@ -15,12 +15,12 @@ const AT: &str = "at";
 
 /// Opens the backup that the arguments name.
 fn open<H: UtilHost>(host: &H, given: &Given, usage: &str) -> Result<Archive, String> {
-    let [url] = &given.paths[..] else { return Err(format!("give one URL: {usage}")) };
+    let [url] = &given.paths[..] else { return Err(format!("specify one URL: {usage}")) };
     let url = BackupUrl::parse(url).map_err(|forms| format!("the URL must be {forms}, not {url:?}"))?;
     if let BackupUrl::Directory(path) = &url
         && !host.is_dir(path)
     {
-        return Err(format!("there is no directory {}", path.display()));
+        return Err(format!("directory {} does not exist", path.display()));
     }
     let key = given.text(KEY_FILE).map(|path| read_key::<H::Runtime>(path.as_ref())).transpose()?;
     Ok(Archive::new::<H::Runtime>(url.open(host, "restore")?, key))
@@ -60,8 +60,8 @@ pub(super) async fn run_restore(host: &impl UtilHost, arguments: &[&str]) -> Res
         restored.time
     );
     if restored.lacks_newest {
-        text +=
-            "The backup has a newer part, which cannot be restored because its first base is not complete.\n";
+        text += "The backup has a newer part, which cannot be restored because its first base snapshot is \
+                 not complete.\n";
     }
     Ok(text + &new_directory::write(host, Content::of(&restored.view), bump, &options).await?)
 }

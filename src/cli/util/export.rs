@@ -17,23 +17,23 @@ pub(super) async fn run(host: &impl UtilHost, arguments: &[&str]) -> Result<Stri
     let given = Given::read(arguments, &[(OUTPUT, Takes::Value)])?;
     let Some(output) = given.text(OUTPUT).filter(|_| !given.paths.is_empty()) else {
         return Err(format!(
-            "give the directories of stopped members: etched util export DIR... --{OUTPUT}=FILE"
+            "specify the directories of stopped members: etched util export DIR... --{OUTPUT}=FILE"
         ));
     };
     if host.link_status(Path::new(output)).is_ok() {
-        return Err(format!("--{OUTPUT}: {output} exists; give a new file"));
+        return Err(format!("--{OUTPUT}: {output} already exists; specify a new file"));
     }
     let survivors = read_all(host, &given.paths).await?;
     write(host, Path::new(output), survivors.newest().snapshot_for_etcd())
         .map_err(|error| format!("cannot write {output}: {error}"))?;
     let verdict = match survivors.are_quorum() {
-        true => "These members are a quorum, so it has every acknowledged write.",
+        true => "These members form a quorum, so the export contains every acknowledged write.",
         false => {
-            "These members are no quorum. Export a majority of the voters, and use the file with the highest term and, \
-             among those, the highest entry."
+            "These members do not form a quorum. Export a majority of the voters, and use the file with the \
+             highest term and, among those, the highest entry."
         }
     };
-    Ok(format!("{}{output} has the data of {}. {verdict}\n", survivors.list(), survivors.found[0].0))
+    Ok(format!("{}{output} contains the data of {}. {verdict}\n", survivors.list(), survivors.found[0].0))
 }
 
 /// The file has its name only once it is complete.

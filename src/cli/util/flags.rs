@@ -33,7 +33,7 @@ impl Given {
                 body.split_once('=').map_or((body, None), |(name, value)| (name, Some(value)));
             let Some((name, takes)) = known.iter().find(|(known, _)| *known == name) else {
                 let known: Vec<String> = known.iter().map(|(name, _)| format!("--{name}")).collect();
-                return Err(format!("unknown flag {argument}; there are {}", known.join(", ")));
+                return Err(format!("unknown flag {argument}; valid flags: {}", known.join(", ")));
             };
             let value = match (value, takes) {
                 (Some(value), _) => value,

@@ -61,14 +61,14 @@ pub(super) fn dump<W: Write>(
 
 fn generations(host: &impl UtilHost, folder: &Path) -> Result<Vec<u64>, DumpError> {
     let failed = |error: io::Error| {
-        let message = format!("cannot list {}: {error}; give a member's data directory", folder.display());
+        let message = format!("cannot list {}: {error}; specify a member's data directory", folder.display());
         DumpError::Input(message)
     };
     let paths = host.list(folder).map_err(failed)?;
     let names = paths.iter().filter_map(|path| path.file_name()?.to_str());
     let mut generations: Vec<u64> = names.filter_map(parse_segment_name).collect();
     if generations.is_empty() {
-        let message = format!("{} holds no log; give a member's data directory", folder.display());
+        let message = format!("{} contains no log; specify a member's data directory", folder.display());
         return Err(DumpError::Input(message));
     }
     generations.sort_unstable();

@@ -18,7 +18,7 @@ const FLAGS: [(&str, Takes); 3] =
 pub(super) async fn run(host: &impl UtilHost, arguments: &[&str]) -> Result<String, String> {
     let mut given = Given::read(arguments, &new_directory::flags(&FLAGS))?;
     let [directory] = &given.paths[..] else {
-        return Err("give one directory: etched util migrate ETCD_DATA_DIR --data-dir DIR".to_owned());
+        return Err("specify one directory: etched util migrate ETCD_DATA_DIR --data-dir DIR".to_owned());
     };
     // Clients may go on where they were only if no write is missing.
     let bump = new_directory::bump(&given, if given.is_on(IGNORE_LOG)? { DEFAULT_BUMP } else { 0 })?;
@@ -31,9 +31,9 @@ pub(super) async fn run(host: &impl UtilHost, arguments: &[&str]) -> Result<Stri
     let etcd = match given.is_on(IGNORE_LOG)? {
         true => EtcdMember::read_database(host, &snap, &log)?,
         false => EtcdMember::read(host, &snap, &log).map_err(|error| match error {
-            ImportError::Database(line) => format!("{line}; give the directory that etcd has as its --data-dir"),
+            ImportError::Database(line) => format!("{line}; specify the directory that etcd uses as its --data-dir"),
             ImportError::Log(line) => format!(
-                "{line}; name the log's folder with --{ETCD_WAL_DIR}, or if it is lost or damaged, add --{IGNORE_LOG}"
+                "{line}; specify the log directory with --{ETCD_WAL_DIR}, or if it is lost or corrupt, add --{IGNORE_LOG}"
             ),
         })?,
     };

@@ -23,8 +23,8 @@ pub(super) fn complete(given: &mut Given, members: &[Member], owner: Option<u64>
         // A member that has joined later, or before others, has such flags.
         if member_list::parse(cluster).is_ok_and(|cluster| cluster.len() < voters.len()) {
             return Err(format!(
-                "--{CLUSTER} has fewer members than etcd's cluster ({list}), so they would form separate clusters; \
-                 remove the flag, or add --{FORCE} if the others are gone for good"
+                "--{CLUSTER} has fewer members than etcd's cluster ({list}), so they would form separate \
+                 clusters; remove the flag, or add --{FORCE} if the others are permanently lost"
             ));
         }
         return Ok(String::new());
@@ -47,7 +47,7 @@ pub(super) fn complete(given: &mut Given, members: &[Member], owner: Option<u64>
         given.set(URLS, own.peer_urls.join(","));
     }
     let note =
-        |learner| format!("A learner is left out. Add it again with {}.\n", add_learner(learner, members));
+        |learner| format!("A learner was left out. Add it again with {}.\n", add_learner(learner, members));
     Ok(members.iter().filter(|member| member.is_learner).map(note).collect())
 }
 
@@ -62,10 +62,11 @@ fn own_member<'m>(given: &Given, members: &'m [Member], owner: Option<u64>) -> R
     let fitting: Vec<&Member> = members.iter().filter(fits).collect();
     let own = fitting.iter().find(|member| fitting.len() == 1 || Some(member.id) == owner);
     own.copied().ok_or_else(|| {
-        let listed: Vec<String> = members.iter().map(|it| member_list::write(&initial(it, members))).collect();
+        let listed: Vec<String> =
+            members.iter().map(|it| member_list::write(&initial(it, members))).collect();
         format!(
-            "cannot tell which of etcd's members ({}) this is; give its --{URLS}, or describe the new cluster with \
-             --{NAME}, --{URLS} and --{CLUSTER}",
+            "cannot tell which of etcd's members ({}) this is; pass its --{URLS}, or describe the new \
+             cluster with --{NAME}, --{URLS} and --{CLUSTER}",
             listed.join(",")
         )
     })

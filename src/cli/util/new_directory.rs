@@ -37,12 +37,12 @@ pub(super) fn options(host: &impl UtilHost, given: &Given) -> Result<Options, St
 }
 
 fn not_empty(options: &Options) -> String {
-    format!("--data-dir: {} is not empty; give a new directory", options.data_dir.display())
+    format!("--data-dir: {} is not empty; specify a new directory", options.data_dir.display())
 }
 
 /// By how much the revision is raised. As in etcd, a raise needs `--mark-compacted`; here it is the default, too.
 pub(super) fn bump(given: &Given, default: u64) -> Result<u64, String> {
-    let bump = given.parsed(BUMP_REVISION, "a whole number")?;
+    let bump = given.parsed(BUMP_REVISION, "an integer")?;
     let compacted: Option<bool> = given.parsed(MARK_COMPACTED, "true or false")?;
     match (bump, compacted) {
         (Some(0), Some(true)) => Err("--mark-compacted needs a --bump-revision above 0".to_owned()),
@@ -82,13 +82,13 @@ pub(super) async fn write<H: UtilHost>(
             format!("It is the only member ({only}). Start it, and add others with empty data directories.")
         }
         _ => format!(
-            "Write the directories of all members ({}) from the same data, then start them.",
+            "Create the data directories of all members ({}) from the same data, then start them.",
             members.join(",")
         ),
     };
     let name = &options.node.name;
     let raised = if bump > 0 {
-        format!("The revision was {found} and is now {revision}, so clients begin anew.")
+        format!("The revision was {found} and is now {revision}, so clients will resync.")
     } else {
         format!("The revision is {revision}, as before.")
     };

@@ -21,7 +21,8 @@ const READ_ATTEMPTS: usize = 5;
 /// The write pause without data, and the rate at which data adds to it (docs/operate/move-from-etcd.md).
 const PAUSE_SECONDS: f64 = 2.0;
 const PAUSE_BYTES_PER_SECOND: f64 = 36e6;
-const DIFFERENCES: &str = "leases restart with their whole TTL, and clients with simple tokens log in again";
+const DIFFERENCES: &str =
+    "leases restart with their full TTL, and clients with simple tokens must log in again";
 
 /// The findings, one a line.
 #[derive(Default)]
@@ -90,7 +91,7 @@ async fn check<H: UtilHost>(host: &H, arguments: &[&str], report: &mut Report) -
     let pause = PAUSE_SECONDS + bytes as f64 / PAUSE_BYTES_PER_SECOND;
     report.add(
         "pause",
-        &format!("writes wait about {pause:.0} s, plus the time that a member needs to restart"),
+        &format!("writes pause for about {pause:.0} s, plus the time that a member needs to restart"),
     );
     Ok(())
 }
@@ -98,7 +99,9 @@ async fn check<H: UtilHost>(host: &H, arguments: &[&str], report: &mut Report) -
 fn read_running(host: &impl UtilHost, snap: &Path, log: &Path) -> Result<EtcdMember, String> {
     let read = || EtcdMember::read(host, snap, log).map_err(String::from);
     let etcd = (1..READ_ATTEMPTS).fold(read(), |etcd, _| etcd.or_else(|_| read()));
-    etcd.map_err(|error| format!("{error}; give all flags and variables of etcd, on its machine"))
+    etcd.map_err(|error| {
+        format!("{error}; run this on etcd's machine, with all of etcd's flags and environment variables")
+    })
 }
 
 /// The flags of the member, and the values of `--cacert`, `--cert` and `--key`.
@@ -143,11 +146,12 @@ async fn fetch<R: Runtime>(net: &SecureNet<R>, urls: &[String], path: &str) -> R
             Some(Ok(response)) => return Ok(String::from_utf8_lossy(&response.body).into_owned()),
             Some(Err(error)) if Url::of_address(url).has_tls() => {
                 format!(
-                    "{url}{path}: {error}; if it needs other certificates, give --cacert, --cert and --key"
+                    "{url}{path}: {error}; if it needs different certificates, pass --cacert, --cert and \
+                     --key"
                 )
             }
             Some(Err(error)) => format!("{url}{path}: {error}"),
-            None => format!("{url}{path} does not answer in time"),
+            None => format!("{url}{path} timed out"),
         };
     }
     Err(fault)
@@ -165,11 +169,12 @@ impl<R: Runtime> Cluster<R> {
         match self.members.iter().filter(|member| !member.is_learner).count() {
             1 => report.add("ok", "the only voter needs no flag"),
             voters if voters % 2 == 0 => report.refuse(&format!(
-                "with {voters} voters, half of them stop etcd and are too few for Etched; add or remove one"
+                "with {voters} voters, replacing half of them leaves neither etcd nor Etched with a quorum; \
+                 add or remove one"
             )),
             voters => report.add(
                 "warning",
-                &format!("with {} of {voters} voters replaced, and until one more is after the switch, the cluster tolerates no failure", voters / 2),
+                &format!("with {} of {voters} voters replaced, and until one more is replaced after the switch, the cluster tolerates no failure", voters / 2),
             ),
         }
     }
@@ -183,7 +188,7 @@ impl<R: Runtime> Cluster<R> {
             }
         }
         match answer {
-            Answer::Silent(fault) => return Err(format!("does not answer at its peer URLs: {fault}")),
+            Answer::Silent(fault) => return Err(format!("does not respond at its peer URLs: {fault}")),
             Answer::Etched(status) => return Ok(format!("runs Etched, in stage {}", status.stage.name())),
             Answer::Etcd(_) => {}
         }
@@ -193,7 +198,7 @@ impl<R: Runtime> Cluster<R> {
         let version = fetch(&self.peers, &member.peer_urls, "/version").await?;
         let version = text(version, "etcdserver").unwrap_or_default();
         if !ClusterVersion::parse(&version).is_some_and(|it| it.major == 3 && (4..=7).contains(&it.minor)) {
-            return Err(format!("runs etcd {version:?}; move it to a version from 3.4 to 3.7"));
+            return Err(format!("runs etcd {version:?}; switch it to a version from 3.4 to 3.7"));
         }
         if member.is_learner {
             return Ok(format!("runs etcd {version}"));
@@ -222,7 +227,7 @@ impl<R: Runtime> Cluster<R> {
         {
             report.add(
                 "warning",
-                &format!("no other member advertises a URL of the kind of {port}; {consequence}"),
+                &format!("no other member advertises a URL of the same kind as {port}; {consequence}"),
             );
         }
         let encrypted = |urls: &[String]| urls.iter().filter(|url| has_tls(url)).cloned().collect::<Vec<_>>();

@@ -15,7 +15,7 @@ use crate::{checkpoint, wal};
 pub(super) async fn run(host: &impl UtilHost, arguments: &[&str]) -> Result<String, String> {
     let given = Given::read(arguments, &new_directory::flags(&[]))?;
     match (&given.paths[..], given.text(DATA_DIR)) {
-        ([], _) => Err("give the data directories that are left: etched util recover DIR...".to_owned()),
+        ([], _) => Err("specify the surviving data directories: etched util recover DIR...".to_owned()),
         (paths @ [path], None) => {
             let repaired = repair_log(host, path).await?;
             let survivors = read_all(host, paths).await.map_err(|error| format!("{repaired}{error}"))?;
@@ -42,9 +42,9 @@ async fn repair_log<H: UtilHost>(host: &H, shown: &str) -> Result<String, String
         },
     };
     if found.is_empty() {
-        return Ok("The log has no damage. Nothing was changed.\n".to_owned());
+        return Ok("The log is not corrupt. Nothing was changed.\n".to_owned());
     }
-    let removed: String = found.iter().map(|error| format!("Removed from here on: {error}\n")).collect();
+    let removed: String = found.iter().map(|error| format!("Truncated the log here: {error}\n")).collect();
     let last = last.map_or("none".to_owned(), |last| format!("{} of term {}", last.index, last.term));
     Ok(format!(
         "{removed}Last entry now: {last}. Later entries may have been acknowledged to clients.\n\
@@ -71,7 +71,8 @@ fn compare(survivors: &Survivors) -> String {
     let paths: Vec<String> = survivors.found.iter().map(|(path, _)| shell_word(path)).collect();
     let own = survivors.own_member();
     text + &format!(
-        "If the cluster cannot get its quorum back, stop all its members and begin a new one, on one machine only, with \
+        "If the cluster cannot regain its quorum, stop all its members and create a new one, on one machine \
+         only, with \
          'etched util recover {} --data-dir=NEW --name={} --initial-advertise-peer-urls={} --initial-cluster={}'.\n",
         paths.join(" "),
         shell_word(&own.name),

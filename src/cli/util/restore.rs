@@ -16,7 +16,7 @@ const FLAGS: [(&str, Takes); 2] =
 pub(super) async fn run(host: &impl UtilHost, arguments: &[&str]) -> Result<String, String> {
     let given = Given::read(arguments, &new_directory::flags(&FLAGS))?;
     let [path] = &given.paths[..] else {
-        return Err("give one file: etched util snapshot restore FILE --data-dir DIR".to_owned());
+        return Err("specify one file: etched util snapshot restore FILE --data-dir DIR".to_owned());
     };
     let bump = new_directory::bump(&given, DEFAULT_BUMP)?;
     let options = new_directory::options(host, &given)?;
@@ -25,7 +25,8 @@ pub(super) async fn run(host: &impl UtilHost, arguments: &[&str]) -> Result<Stri
     if !given.is_on(SKIP_HASH_CHECK)? {
         data.check_hash().map_err(|error| {
             format!(
-                "{path} is damaged, or a copy of a database: {error}; for a copy give --{SKIP_HASH_CHECK}"
+                "{path} is corrupt, or is a copy of a database file: {error}; for a copy, pass \
+                 --{SKIP_HASH_CHECK}"
             )
         })?;
     }

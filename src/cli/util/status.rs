@@ -15,7 +15,7 @@ const FLAGS: [(&str, Takes); 2] = [("write-out", Takes::Value), ("w", Takes::Val
 pub(super) fn run(host: &impl UtilHost, arguments: &[&str]) -> Result<String, String> {
     let given = Given::read(arguments, &FLAGS)?;
     let [path] = &given.paths[..] else {
-        return Err("give one file: etched util snapshot status FILE".to_owned());
+        return Err("specify one file: etched util snapshot status FILE".to_owned());
     };
     let form = given.text("write-out").or(given.text("w")).unwrap_or("simple");
     let show: fn(&Status) -> String = match form {
@@ -27,7 +27,7 @@ pub(super) fn run(host: &impl UtilHost, arguments: &[&str]) -> Result<String, St
     };
     let file = InputFile::open(host, Path::new(path))?;
     let status = backup::status(&Data::of(&file));
-    let status = status.map_err(|error| format!("{path} is no snapshot of etcd: {error}"))?;
+    let status = status.map_err(|error| format!("{path} is not an etcd snapshot: {error}"))?;
     Ok(show(&status) + "\n")
 }
 

@@ -64,12 +64,12 @@ impl Survivors {
     pub(super) fn loss(&self) -> String {
         let (here, voters) = self.voters();
         if self.are_quorum() {
-            return "These are a quorum, so it has every acknowledged write, unless a directory is an old copy or its \
-                    log was cut."
+            return "These members form a quorum, so it has every acknowledged write, unless a directory is \
+                    an old copy or its log was truncated."
                 .to_owned();
         }
         format!(
-            "Only {here} of {voters} voters are here, so all writes that only the others have received are lost."
+            "Only {here} of {voters} voters are present, so all writes that only the others received are lost."
         )
     }
 }
@@ -88,12 +88,13 @@ pub(super) async fn read_all<H: UtilHost>(host: &H, paths: &[String]) -> Result<
         && let Some((path, other)) = clusters.find(|(_, other)| *other != cluster)
     {
         return Err(format!(
-            "{first} belongs to cluster {cluster:x} and {path} to {other:x}; give those of one"
+            "{first} belongs to cluster {cluster:x} and {path} to {other:x}; specify directories from a \
+             single cluster"
         ));
     }
     if found[0].1.last.is_none() {
         return Err(format!(
-            "{} has no data; give the directory of another member, or restore a backup",
+            "{} has no data; specify the directory of another member, or restore a backup",
             found[0].0
         ));
     }

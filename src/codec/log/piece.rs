@@ -73,10 +73,10 @@ pub fn encode(piece: &LogPiece) -> Vec<u8> {
 pub fn decode(bytes: &[u8]) -> Result<LogPiece, CodecError> {
     let payload = frame::expect(SUBJECT, Kind::ArchivedLog, bytes)?;
     let malformed = |reason: &str| CodecError::Malformed { subject: SUBJECT, reason: reason.to_owned() };
-    let (length, rest) = payload.split_first_chunk::<4>().ok_or_else(|| malformed("it has no head"))?;
+    let (length, rest) = payload.split_first_chunk::<4>().ok_or_else(|| malformed("it has no header"))?;
     let (head, mut rest) = rest
         .split_at_checked(u32::from_le_bytes(*length) as usize)
-        .ok_or_else(|| malformed("its head is cut off"))?;
+        .ok_or_else(|| malformed("its header is truncated"))?;
     let HeadV1 { previous, marks } = decode_exact(SUBJECT, head)?;
     let mark = |(index, time_ms, revision, digest)| Mark { index, time_ms, revision, digest };
     let mut piece = LogPiece {
@@ -86,9 +86,11 @@ pub fn decode(bytes: &[u8]) -> Result<LogPiece, CodecError> {
     };
     while !rest.is_empty() {
         let (record, body) = Record::read(rest)?;
-        let Record::Entry(entry) = record else { return Err(malformed("it has more than entries")) };
+        let Record::Entry(entry) = record else {
+            return Err(malformed("it contains records other than entries"));
+        };
         if Some(entry.position.index) != piece.last().index.checked_add(1) {
-            return Err(malformed("its entries do not follow each other"));
+            return Err(malformed("its entries are not consecutive"));
         }
         piece.entries.push(entry.to_entry());
         rest = &rest[body.end..];

@@ -96,8 +96,8 @@ fn restriction(key: &str, is_peer: bool) -> Option<&'static str> {
 
 fn advice(flag: &str) -> String {
     match keys::of_flag(flag).split_once('.') {
-        Some((section, key)) => format!("write {key} below {section} instead, or remove it"),
-        None => format!("write {flag} at the top level instead, or remove it"),
+        Some((section, key)) => format!("put {key} under {section} instead, or remove it"),
+        None => format!("put {flag} at the top level instead, or remove it"),
     }
 }
 

@@ -52,9 +52,7 @@ fn read_documents(values: &mut FlagValues, path: &str, documents: &Documents) {
     }
     if !documents.repeated.is_empty() {
         let keys: Vec<String> = documents.repeated.iter().map(|key| key.escape_debug().to_string()).collect();
-        values
-            .warnings
-            .push(format!("keys are repeated in {path:?}, and the last value counts: {}", keys.join(", ")));
+        values.warnings.push(format!("duplicate keys in {path:?}; the last value wins: {}", keys.join(", ")));
     }
     if documents.error.is_some() || !others.iter().all(Node::is_null) {
         values.warnings.push(format!("everything after the first YAML document in {path:?} is ignored"));
@@ -76,7 +74,7 @@ fn read_keys(values: &mut FlagValues, path: &str, map: &Map) {
             Some(meaning) => drop(known.insert(entry.key.clone(), (meaning, entry))),
             None if keys::inside(&entry.key).is_empty() => unknown.push(entry),
             None if entry.node.is_null() => {}
-            None => values.problems.add(format!("{} in {path:?} must have keys of its own", entry.written)),
+            None => values.problems.add(format!("{} in {path:?} must contain nested keys", entry.written)),
         }
     }
     // Current names replace former ones. Go's field names come last, because they depend on what is set.

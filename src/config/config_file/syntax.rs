@@ -63,7 +63,7 @@ fn describe(error: &libyaml_safer::Error, text: &str) -> String {
     let Some(mark) = error.problem_mark() else { return error.problem().to_owned() };
     let hint = match text.lines().nth(mark.line as usize) {
         Some(line) if line.trim_start_matches(' ').starts_with('\t') => "; indent with spaces, not tabs",
-        _ if text.contains('\u{a0}') => "; replace the no-break spaces in the file",
+        _ if text.contains('\u{a0}') => "; replace the non-breaking spaces in the file",
         _ => "",
     };
     format!("line {}: {}{hint}", mark.line + 1, error.problem())

@@ -198,7 +198,7 @@ fn other_encodings_are_refused() {
 #[test]
 fn syntax_errors_name_the_line_and_invisible_causes() {
     for (text, part) in
-        [("a:\n\tb: c", "not tabs"), ("a:\u{a0}b\nc: d", "no-break"), ("a: b\nc: [!<d>,", "line ")]
+        [("a:\n\tb: c", "not tabs"), ("a:\u{a0}b\nc: d", "non-breaking"), ("a: b\nc: [!<d>,", "line ")]
     {
         assert!(problems(text).contains(part), "{}", problems(text));
     }

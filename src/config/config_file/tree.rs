@@ -78,7 +78,7 @@ pub struct Documents {
 /// Errors: the first document is invalid. etcd does not look further.
 pub fn parse(text: &str) -> Result<Documents, String> {
     if text.contains('\0') {
-        return Err("it has zero bytes; save it as UTF-8".to_owned());
+        return Err("it contains NUL bytes; save it as UTF-8".to_owned());
     }
     let text = text.trim_start_matches('\u{feff}');
     if syntax::may_have_comma_after_tag(text) {
@@ -130,7 +130,7 @@ impl Builder {
             Event::MapStart => self.open.push(Open { is_map: true, anchor, line, children: Vec::new() }),
             Event::End => self.close()?,
             Event::Scalar(Scalar { kind: Kind::Invalid, .. }) => {
-                return Err(format!("line {line}: the value does not fit its tag"));
+                return Err(format!("line {line}: the value does not match its tag"));
             }
             Event::Scalar(scalar) => {
                 let size = 1 + scalar.text.len();

@@ -38,7 +38,7 @@ impl DnsNames {
         own: &InitialMember,
     ) -> Result<Vec<InitialMember>, String> {
         let found = timeout::<M::Runtime, _>(TIMEOUT, self.find(machine, own)).await;
-        let found = found.unwrap_or_else(|| Err(format!("the name servers take more than {TIMEOUT:?}")));
+        let found = found.unwrap_or_else(|| Err(format!("the DNS lookup timed out after {TIMEOUT:?}")));
         found.map_err(|reason| format!("--discovery-srv={}: {reason}", self.domain))
     }
 
@@ -83,13 +83,13 @@ async fn identify(
         [] => {
             let found: Vec<&str> = members.iter().map(|member| member.name.as_str()).collect();
             Err(format!(
-                "the SRV records lead to {}, and none of them to this member; correct them, or \
+                "the SRV records point to {}, but none points to this member; correct them, or \
                  --initial-advertise-peer-urls, which is {advertised}",
                 found.join(",")
             ))
         }
         _ => Err(format!(
-            "several SRV records lead to this member: {}; keep one for each member",
+            "several SRV records point to this member: {}; keep one for each member",
             own_urls.join(",")
         )),
     }

@@ -28,11 +28,11 @@ pub fn from_flags(values: &FlagValues, problems: &mut Problems) -> Option<Discov
     let is_given = |flag: &&&str| values.given(flag).is_some_and(|value| !value.is_empty());
     let given: Vec<&&str> = SOURCES.iter().filter(is_given).collect();
     if let [first, second, ..] = given[..] {
-        problems.add(format!("--{first} and --{second} exclude each other; remove one of them"));
+        problems.add(format!("--{first} and --{second} are mutually exclusive; remove one of them"));
         return None;
     }
     if values.text("discovery-endpoints").is_empty() != values.text("discovery-token").is_empty() {
-        let line = "--discovery-endpoints and --discovery-token are only of use together; give both";
+        let line = "--discovery-endpoints and --discovery-token must be used together; set both";
         problems.add(line.to_owned());
         return None;
     }
@@ -75,7 +75,7 @@ impl Discovery {
         }
         let members = config.initial_cluster.iter().map(member_list::write);
         let members = members.collect::<Vec<_>>().join(",");
-        tracing::info!(members, "discovery has found the members of the cluster");
+        tracing::info!(members, "discovery found the cluster members");
         Ok(())
     }
 }

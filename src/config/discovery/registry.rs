@@ -107,7 +107,7 @@ impl Registry {
             .map_err(|error| error.to_string())?;
         let mut state = "no endpoint was reached".to_owned();
         let members = timeout::<M::Runtime, _>(PATIENCE, self.retry(&net, own, &mut state)).await;
-        let members = members.unwrap_or_else(|| Err(format!("given up after {PATIENCE:?}: {state}")));
+        let members = members.unwrap_or_else(|| Err(format!("gave up after {PATIENCE:?}: {state}")));
         members.map_err(|reason| format!("discovery with the token {}: {reason}", self.token))
     }
 
@@ -170,7 +170,7 @@ impl Registry {
     /// The number of members of the new cluster.
     async fn size<R: Runtime>(&self, client: &mut KeysClient, key: &str) -> Result<usize, KeysError> {
         let found = within::<R, _>(self.request_timeout, client.range(key, "")).await?;
-        let remedy = format!("put the number of members there, as in 'etcdctl put {key} 3'");
+        let remedy = format!("set it to the number of members, as in 'etcdctl put {key} 3'");
         let Some(found) = found.first() else {
             return Err(KeysError::Refused(format!("the registry has no key {key}; {remedy}")));
         };
@@ -184,7 +184,7 @@ async fn within<R: Runtime, T>(
     limit: Duration,
     request: impl Future<Output = Result<T, KeysError>>,
 ) -> Result<T, KeysError> {
-    let late = || Err(KeysError::Unavailable(format!("it has not answered within {limit:?}")));
+    let late = || Err(KeysError::Unavailable(format!("it did not respond within {limit:?}")));
     timeout::<R, _>(limit, request).await.unwrap_or_else(late)
 }
 
@@ -197,9 +197,9 @@ fn place(found: Vec<FoundKey>, own_key: &str, size: usize) -> Result<Place, Stri
     let is_registered = registered.iter().any(|key| key.key == own_key.as_bytes());
     match (is_registered, registered.len() == size) {
         (false, true) => Err(format!(
-            "the cluster is full: {size} other members have registered; take another token, or add this member \
-             with 'etcdctl member add NAME --peer-urls=URL' and start it with the flags that the command prints, \
-             without discovery"
+            "the cluster is full: {size} other members have registered; use a different token, or add this \
+             member with 'etcdctl member add NAME --peer-urls=URL' and start it with the flags that the \
+             command prints, without discovery"
         )),
         (false, false) => Ok(Place::Absent),
         (true, false) => Ok(Place::Waiting(registered.len())),
@@ -209,7 +209,7 @@ fn place(found: Vec<FoundKey>, own_key: &str, size: usize) -> Result<Place, Stri
             let members = member_list::parse(&texts.join(","))?;
             if members.len() != size {
                 let texts = texts.join(",");
-                return Err(format!("two members have the same name in {texts}; give each another --name"));
+                return Err(format!("two members have the same name in {texts}; give each a unique --name"));
             }
             Ok(Place::Complete(members))
         }

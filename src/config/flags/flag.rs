@@ -116,7 +116,7 @@ impl Flag {
             }
             Number(low, high) => {
                 let number = integer(&value).filter(|number| (low..=high).contains(number));
-                let expected = || format!("a whole number from {low} to {high}");
+                let expected = || format!("an integer from {low} to {high}");
                 return number.map(|number| number.to_string()).ok_or_else(expected);
             }
             Clamped(low, high) => {
@@ -124,7 +124,7 @@ impl Flag {
                     integer(&value).filter(|number| low < 0 || *number >= 0 || SIGNED.contains(&self.name));
                 return number
                     .map(|it| it.clamp(low, high).to_string())
-                    .ok_or_else(|| "a whole number".to_owned());
+                    .ok_or_else(|| "an integer".to_owned());
             }
             OneOf([only]) => (value == *only, (*only).to_owned()),
             OneOf(allowed) => {

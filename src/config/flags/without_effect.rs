@@ -12,17 +12,17 @@ const fn other(name: &'static str, accepts: Accepts) -> Flag {
 /// Accepted. The reason ends the sentence "--name has no effect: ...".
 #[rustfmt::skip]
 pub const IGNORED: &[(&str, &[Flag])] = &[
-    ("the checkpoint is a single file without settings", &[
+    ("the checkpoint is a single file with no tunable settings", &[
         other("backend-batch-interval", Duration),
         other("backend-batch-limit", COUNT),
         other("backend-bbolt-freelist-type", Text),
         other("bootstrap-defrag-threshold-megabytes", COUNT),
         other("max-snapshots", COUNT),
     ]),
-    ("memory is not locked; to keep it from being swapped, turn swap off", &[
+    ("memory is not locked; to keep it from being swapped, disable swap", &[
         other("memory-mlock", Switch),
     ]),
-    ("pre-votes are always on", &[
+    ("pre-vote is always enabled", &[
         other("pre-vote", Switch),
     ]),
     ("elections follow --election-timeout from the start", &[
@@ -32,7 +32,7 @@ pub const IGNORED: &[(&str, &[Flag])] = &[
         other("raft-read-timeout", Duration),
         other("raft-write-timeout", Duration),
     ]),
-    ("the port of a stopped member is free at once, and a port serves one process", &[
+    ("a stopped member's port is released immediately, and ports are not shared between processes", &[
         other("socket-reuse-address", Switch),
         other("socket-reuse-port", Switch),
     ]),
@@ -40,14 +40,14 @@ pub const IGNORED: &[(&str, &[Flag])] = &[
         other("compact-hash-check-time", Duration),
         other("corrupt-check-time", Duration),
     ]),
-    ("each request to the other cluster has a time limit", &[
+    ("each request to the other cluster has a timeout", &[
         other("discovery-keepalive-time", Duration),
         other("discovery-keepalive-timeout", Duration),
     ]),
-    ("the member exits if it does not find the members", &[
+    ("the member exits if it cannot discover the other members", &[
         other("discovery-fallback", OneOf(&["exit", "proxy"])),
     ]),
-    ("the API of etcd 2 is not offered", &[
+    ("the etcd v2 API is not supported", &[
         other("enable-v2", Switch),
         other("experimental-enable-v2v3", Text),
         other("proxy", OneOf(&["off"])),
@@ -86,7 +86,7 @@ const OF_ETCD_2: &str = "etcd 3 ignores it, too";
 /// Refused, unless the value is empty or `*`. The reason ends the sentence "--name is refused: ...".
 #[rustfmt::skip]
 pub const REFUSED: &[(&str, &[Flag])] = &[
-    ("the discovery service of etcd 2 is not supported; use --discovery-endpoints and --discovery-token", &[
+    ("etcd v2 discovery is not supported; use --discovery-endpoints and --discovery-token", &[
         other("discovery", Text),
     ]),
 ];

@@ -62,7 +62,7 @@ fn jwt(options: &BTreeMap<&str, &str>, problems: &mut Problems) -> Option<JwtSet
         problems.add("--auth-token: ttl must be a duration such as 5m".to_owned());
     }
     if public_key.is_none() && private_key.is_none() {
-        problems.add("--auth-token=jwt needs a key; give priv-key=FILE".to_owned());
+        problems.add("--auth-token=jwt needs a key; set priv-key=FILE".to_owned());
     }
     Some(JwtSettings { sign_method: sign_method.ok()?, public_key, private_key, ttl_seconds: ttl? })
 }

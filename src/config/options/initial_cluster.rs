@@ -20,7 +20,7 @@ pub fn members(values: &FlagValues, problems: &mut Problems) -> Option<Vec<Initi
     let members = problems.keep(&["initial-cluster"], members)?;
     let Some(own) = members.iter().find(|member| member.name == own_name) else {
         let own = own_urls.join(",");
-        let line = format!("--initial-cluster does not name this member; add {own_name}={own}");
+        let line = format!("--initial-cluster does not include this member; add {own_name}={own}");
         problems.add_for(&["initial-advertise-peer-urls"], line);
         return None;
     };

@@ -94,8 +94,8 @@ pub fn parse_for(
     let listen_metrics = listen_addresses(values, &["listen-metrics-urls"]);
     if client_tls.certificate.is_none() && urls::has_tls(&listen_metrics) {
         problems.add(
-            "--listen-metrics-urls has an https URL, which needs a certificate; give --cert-file and --key-file, or \
-             --auto-tls"
+            "--listen-metrics-urls has an https URL, which needs a certificate; set --cert-file and \
+             --key-file, or --auto-tls"
                 .to_owned(),
         );
     }
@@ -141,7 +141,7 @@ fn node_config(
 ) -> NodeConfig {
     if values.text("name").is_empty() {
         // A member without a name counts as not started (etcd:CL7).
-        problems.add("--name is empty; give it as --name=NAME".to_owned());
+        problems.add("--name is empty; set it with --name=NAME".to_owned());
     }
     let (heartbeat_interval_ms, election_timeout_ms) = raft_intervals(values, problems);
     let defaults = NodeConfig::new(values.text("name"), initial_cluster);
@@ -205,7 +205,7 @@ fn path(values: &FlagValues, flag: &str) -> Option<PathBuf> {
 
 fn data_dir(values: &FlagValues, warnings: &mut Vec<String>) -> PathBuf {
     if values.given("data-dir") == Some("") {
-        warnings.push("--data-dir is empty, so the data is in the working directory".to_owned());
+        warnings.push("--data-dir is empty, so the data is stored in the working directory".to_owned());
     }
     let default = || PathBuf::from(format!("{}.etcd", values.text("name")));
     path(values, "data-dir").unwrap_or_else(default)
@@ -286,8 +286,7 @@ fn cors_origins(values: &FlagValues, problems: &mut Problems) -> Vec<String> {
     for origin in &origins {
         let host = origin.strip_prefix("http://").or_else(|| origin.strip_prefix("https://"));
         if host.is_none_or(|host| host.is_empty() || host.contains('/')) && Url::parse(origin).is_none() {
-            problems
-                .add(format!("--cors must be * or web sites such as https://example.com, not {origin:?}"));
+            problems.add(format!("--cors must be * or origins such as https://example.com, not {origin:?}"));
         }
     }
     origins

@@ -50,24 +50,24 @@ fn errors_name_the_accepted_values() {
         (&["--name="], "--name=NAME"),
         (&["--listen-client-urls=localhost:2379"], "http://HOST:PORT"),
         (&["--listen-client-urls=http://example.com:2379"], "IP address or localhost"),
-        (&["--listen-peer-urls=https://127.0.0.1:1"], "give --peer-cert-file and --peer-key-file"),
+        (&["--listen-peer-urls=https://127.0.0.1:1"], "set --peer-cert-file and --peer-key-file"),
         (&["--listen-peer-urls=http://127.0.0.1:99999"], "http://HOST:PORT"),
         (&["--election-timeout=400"], "at least as 5 times"),
-        (&["--max-txn-ops=x"], "whole number"),
-        (&["--initial-cluster=a=http://127.0.0.1:1"], "does not name this member"),
+        (&["--max-txn-ops=x"], "an integer"),
+        (&["--initial-cluster=a=http://127.0.0.1:1"], "does not include this member"),
         (&["--log-format=xml"], "json, console"),
         (&["--enable-log-rotation"], "needs one file in --log-outputs"),
         (&["--discovery=https://example.com/x"], "use --discovery-endpoints"),
-        (&["--discovery-srv=x", "--discovery-endpoints=x", "--discovery-token=x"], "exclude each other"),
-        (&["--discovery-token=x"], "give both"),
+        (&["--discovery-srv=x", "--discovery-endpoints=x", "--discovery-token=x"], "mutually exclusive"),
+        (&["--discovery-token=x"], "set both"),
         (&["--discovery-endpoints=x", "--discovery-token=x", "--discovery-user=x"], "--discovery-password"),
-        (&["--auth-token=jwt,sign-method=RS256"], "give priv-key=FILE"),
+        (&["--auth-token=jwt,sign-method=RS256"], "set priv-key=FILE"),
         (&["--auth-token=jwt,priv-key=k"], "must be one of RS256, "),
         (&["--auth-token=jwt,priv-key=k,sign-method=none"], "must be one of RS256, "),
         (&["--auth-token=jwt,priv-key=k,sign-method=HS256,ttl=5"], "such as 5m"),
         (&["--auth-token=jwt,priv-key=k,priv-key=k,sign-method=HS256"], "each once, not \"priv-key=k\""),
         (&["--auth-token=simple,key"], "each once, not \"key\""),
-        (&["--auth-token-ttl=5m"], "whole number"),
+        (&["--auth-token-ttl=5m"], "an integer"),
     ];
     for (arguments, part) in cases {
         let error = problem(arguments);
@@ -157,7 +157,7 @@ fn odd_values_mean_what_they_mean_to_etcd() {
         assert_eq!(node(&format!("--snapshot-count={number}")).snapshot_count, value, "{number}");
     }
     for number in ["1__0", "_1", "1_", "0x", "--1", "1e3"] {
-        assert!(problem(&[&format!("--snapshot-count={number}")]).contains("whole number"), "{number}");
+        assert!(problem(&[&format!("--snapshot-count={number}")]).contains("an integer"), "{number}");
     }
     assert_eq!(node("--listen-peer-urls=").listen_peer, ["localhost:2380"]);
     assert_eq!(node("--listen-peer-urls=UNIX://a:1").listen_peer, ["unix://a:1"]);

@@ -43,7 +43,7 @@ pub fn check(layout: &Layout<impl FileSystem>, wal_dir: Option<&Path>, name: &st
     }
     if found.is_empty() {
         let refusal = |folder: &Path| {
-            format!("--wal-dir: {} has a log of etcd; give another directory", folder.display())
+            format!("--wal-dir: {} contains an etcd log; specify a different directory", folder.display())
         };
         return elsewhere.map(refusal).map_or(Ok(()), Err);
     }
@@ -56,18 +56,18 @@ pub fn check(layout: &Layout<impl FileSystem>, wal_dir: Option<&Path>, name: &st
         found.extend(log_files(files, folder));
     }
     migrate += if wal_dir.is_some() {
-        " --wal-dir=NEW.wal', then give the new directories"
+        " --wal-dir=NEW.wal', then use the new directories"
     } else {
-        "', then give the new directory"
+        "', then use the new directory"
     };
     if !layout.has_member() {
         return Err(format!(
-            "--data-dir: {top} has the data of etcd, but not a whole member by itself; take it over with {migrate}"
+            "--data-dir: {top} contains etcd data, but not a complete member; take it over with {migrate}"
         ));
     }
     Err(format!(
-        "data directory {top} has two stores, one of etcd and one of Etched; to go on with etcd's, run {migrate}; to go \
-         on with Etched's, run {}",
+        "data directory {top} has two stores, one from etcd and one from Etched; to continue with etcd's, \
+         run {migrate}; to continue with Etched's, run {}",
         files.move_aside(&found, &layout.top)
     ))
 }

@@ -54,9 +54,9 @@ fn check_linked(
         && layout.has_member()
     {
         return Err(format!(
-            "cannot open the log {} of data directory {}: {error}; is its disk mounted? If the log was moved, name it \
-             with --wal-dir, or for etched util point the link {} at it; if it is lost, run 'mkdir -p {}' and start again \
-             for further advice",
+            "cannot open the log {} of data directory {}: {error}; is its disk mounted? If the log was \
+             moved, specify it with --wal-dir, or for etched util point the link {} at it; if it is lost, \
+             run 'mkdir -p {}' and restart for further advice",
             log.display(),
             layout.top.display(),
             link.display(),
@@ -74,8 +74,8 @@ fn check_owner(
 ) -> Result<(), String> {
     let (files, top, shown) = (&layout.files, layout.top.display(), log.display());
     let copy = format!(
-        "a copy needs a log of its own: while the original is stopped, run 'cp -a {} NEW && ln -sfn \"$(realpath NEW)\" \
-         {}', and give --wal-dir=NEW or no --wal-dir",
+        "a copy needs its own log: while the original is stopped, run \
+         'cp -a {} NEW && ln -sfn \"$(realpath NEW)\" {}', and pass --wal-dir=NEW or no --wal-dir",
         word(log),
         word(link)
     );
@@ -83,12 +83,12 @@ fn check_owner(
         Relation::UsedBy(user) => {
             Err(format!("the log {shown} belongs to {}, not to {top}; {copy}", user.display()))
         }
-        Relation::Foreign if files.has_log(log) => {
-            Err(format!("{shown} has the log of another member; name that of {top} with --wal-dir"))
-        }
+        Relation::Foreign if files.has_log(log) => Err(format!(
+            "{shown} contains the log of another member; specify the log of {top} with --wal-dir"
+        )),
         Relation::OfOriginal if files.has_log(log) && !is_named => Err(format!(
-            "data directory {top} is a copy, but {shown} is the log of its original; if the original is gone for good, \
-             start once with --wal-dir={}; otherwise {copy}",
+            "data directory {top} is a copy, but {shown} is the log of its original; if the original is \
+             permanently lost, start once with --wal-dir={}; otherwise {copy}",
             word(log)
         )),
         _ => Ok(()),
@@ -110,7 +110,7 @@ fn check_change(layout: &Layout<impl FileSystem>, link: &Path, named: &Path) -> 
             (_, true) => {
                 format!("copy the log of the stopped original with 'mkdir -p {to} && cp -a {from}/*.* {to}'")
             }
-            _ => "name the folder that has the log".to_owned(),
+            _ => "specify the directory that contains the log".to_owned(),
         };
         let linked = linked.display();
         return Err(format!(
@@ -134,12 +134,12 @@ fn check_unused(layout: &Layout<impl FileSystem>, named: &Path) -> Result<(), St
     match owner::relation(layout, named) {
         _ if !files.has_log(named) => Ok(()),
         Relation::UsedBy(user) => Err(format!(
-            "--wal-dir: {shown} has the log of another member, {}; give another directory",
+            "--wal-dir: {shown} contains the log of another member, {}; specify a different directory",
             user.display()
         )),
         _ => Err(format!(
-            "--wal-dir: {shown} has the log of another member, for {top} has no data (is its disk mounted?); give \
-             another directory, or if that member is gone for good, run {}",
+            "--wal-dir: {shown} contains the log of another member, since {top} has no data (is its disk \
+             mounted?); specify a different directory, or if that member is permanently lost, run {}",
             files.move_aside(&files.log_files(named), named)
         )),
     }

@@ -96,8 +96,8 @@ fn inspect<H: FileSystem>(
         if files.is_file(&snap) && files.exists(&layout.top.join(IDENTITY)) || files.is_file(&snap.join("db"))
         {
             return Err(format!(
-                "--data-dir: {} is the folder {MEMBER}/ of a data directory; give a directory that has it under that \
-                 name",
+                "--data-dir: {} is the {MEMBER}/ subdirectory of a data directory; specify a directory that \
+                 contains it under that name",
                 layout.top.display()
             ));
         }
@@ -120,7 +120,7 @@ pub fn stopped_member(host: &impl FileSystem, data_dir: &Path) -> Result<PathBuf
         }
         if !layout.has_member() && !files.exists(&layout.root().join(wal::NEWEST_SEGMENT)) {
             return Err(format!(
-                "{shown} is no data directory of a member; give the value of its --data-dir"
+                "{shown} is not a member's data directory; specify the value of its --data-dir"
             ));
         }
         log::locate(&layout, None)?;

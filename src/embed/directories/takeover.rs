@@ -123,7 +123,7 @@ impl<H: FileSystem> EtcdFiles<H> {
 
     pub fn record(&self) -> io::Result<Option<Status>> {
         let path = self.member.join(RECORD);
-        let damaged = |error| io::Error::other(format!("{} is damaged: {error}", path.display()));
+        let damaged = |error| io::Error::other(format!("{} is corrupt: {error}", path.display()));
         match self.files.read(&path) {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
             read => serde_json::from_slice(&read?).map(Some).map_err(damaged),

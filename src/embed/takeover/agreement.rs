@@ -237,7 +237,7 @@ impl<H: FileSystem> Agreement<'_, H> {
         let state = read.await.map_err(|error| error.to_string())??;
         let view = state.view();
         for alarm in view.alarms().iter() {
-            tracing::warn!(%alarm, "an alarm of etcd stays until an operator disarms it");
+            tracing::warn!(%alarm, "an etcd alarm remains active until an operator disarms it");
         }
         tracing::info!(revision = view.revision(), bytes = view.size_bytes(), "writing etcd's data");
         let disk = self
@@ -252,8 +252,9 @@ impl<H: FileSystem> Agreement<'_, H> {
     async fn join(&mut self, mut decision: Decision) -> Result<(), String> {
         if self.etcd.commit > decision.log.index && !mutant!(OlderLogEndorsed | EtcdNotBarred) {
             return Err(format!(
-                "etcd has committed entry {} here, but the other members have taken over a log that ends at {}, so they \
-                 have other data; to go on with theirs, remove this member from the cluster and add it again",
+                "etcd has committed entry {} here, but the other members have taken over a log that ends at \
+                 {}, so they have different data; to continue with theirs, remove this member from the \
+                 cluster and add it again",
                 self.etcd.commit, decision.log.index
             ));
         }

@@ -48,7 +48,7 @@ pub async fn ask<R: Runtime>(net: &impl Net, url: &str, cluster_id: u64, was_etc
         Err("it is no member of this cluster".to_owned())
     };
     let answer = timeout::<R, _>(ANSWER_TIMEOUT, asked).await;
-    answer.unwrap_or_else(|| Err("it does not answer in time".to_owned())).unwrap_or_else(Answer::Silent)
+    answer.unwrap_or_else(|| Err("it did not respond in time".to_owned())).unwrap_or_else(Answer::Silent)
 }
 
 /// The last answer of each URL, with the time of its question.

@@ -62,8 +62,8 @@ impl Needs {
             return Ok(());
         };
         Err(format!(
-            "the takeover needs {} MB of memory, and {} MB are available; Etched keeps all data in memory, so add some, \
-             or compact etcd",
+            "the takeover needs {} MB of memory, and {} MB are available; Etched keeps all data in memory, \
+             so add memory, or compact etcd",
             self.memory_bytes.div_ceil(MB),
             available / MB
         ))

@@ -57,11 +57,11 @@ fn may_endorse(own: &Status, proposer: &Status) -> bool {
 fn check_origin(own: &Status, restored: Option<u64>, mode: TakeoverMode) -> Result<(), String> {
     match (own.restored, restored) {
         (Some(own), Some(other)) if own != other && !mutant!(OtherRestoreJoined) => {
-            Err("were restored from another snapshot; restore all members from the same one".to_owned())
+            Err("were restored from a different snapshot; restore all members from the same one".to_owned())
         }
-        (Some(_), None) if mode == TakeoverMode::Unasked => {
-            Err(format!("have been in use, so they may have other data; add --{FLAG} to go on with theirs"))
-        }
+        (Some(_), None) if mode == TakeoverMode::Unasked => Err(format!(
+            "have been in use, so they may have different data; add --{FLAG} to continue with theirs"
+        )),
         _ => Ok(()),
     }
 }

@@ -31,16 +31,16 @@ impl Shown {
                 "this member does not vote, and the takeover is aborted here; etcd can be started again"
             }
             (Stage::NonVoting, Route::Forward(_)) => {
-                "this member does not vote, and forwards its clients to etcd"
+                "this member does not vote, and forwards client requests to etcd"
             }
             (Stage::NonVoting, _) => {
                 "this member does not vote, and waits for a majority that runs either etcd or Etched"
             }
             (Stage::Proposing { .. }, _) => {
-                "this member has barred etcd, and proposes its log for the takeover"
+                "this member has locked etcd out, and proposes its log for the takeover"
             }
             (Stage::Endorsing { .. }, _) => {
-                "this member has barred etcd, and waits for the member whose log it endorses"
+                "this member has locked etcd out, and waits for the member whose log it endorses"
             }
             (Stage::Done(_), _) => "this member has imported etcd's data",
         }

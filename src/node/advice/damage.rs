@@ -71,7 +71,7 @@ impl Damage {
             WalError::Io { .. } => return self.io(PART, error),
             WalError::Missing { .. } => RESTORE.to_owned(),
             _ => format!(
-                "make a copy of the directory and run 'etched util recover {}' to go on without the damaged part",
+                "make a copy of the directory and run 'etched util recover {}' to continue without the corrupt part",
                 shell_word(&self.path)
             ),
         };
@@ -83,8 +83,8 @@ impl Damage {
         let fault =
             format!("the write-ahead log of data directory {} is missing (is its disk mounted?)", self.path);
         let by_force = format!(
-            "run 'etched util recover {}', then start it with --force-new-cluster to go on alone without the writes \
-             after the checkpoint",
+            "run 'etched util recover {}', then start it with --force-new-cluster to continue alone, \
+             without the writes after the checkpoint",
             shell_word(&self.path)
         );
         self.damaged(&fault, if has_checkpoint { &by_force } else { RESTORE })
@@ -98,16 +98,15 @@ impl Damage {
         }
         let is_in_log = log.is_some_and(|log| log.last.is_some() && log.purged.is_none());
         let file = shell_word(format_args!("{}/{}/{}", self.path, checkpoint::DIRECTORY, checkpoint::FILE));
-        let from_log =
-            format!("run 'mv {file} {file}.damaged' and start again: the log still has all writes");
+        let from_log = format!("run 'mv {file} {file}.damaged' and restart: the log still has all writes");
         self.unusable(PART, error, error.is_newer_format(), if is_in_log { &from_log } else { RESTORE })
     }
 
     /// The log begins after the end of the checkpoint.
     pub fn gap(&self, from: u64, to: u64) -> OpenError {
         let fault = format!(
-            "the checkpoint in data directory {} is missing or older than its log: neither has the entries {from} \
-             to {to}",
+            "the checkpoint in data directory {} is missing or older than its log: neither has entries \
+             {from} to {to}",
             self.path
         );
         self.damaged(&fault, RESTORE)

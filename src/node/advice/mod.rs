@@ -39,8 +39,8 @@ pub(super) fn replace(member: Option<&Member>) -> String {
 /// For a member that has forgotten what it acknowledged.
 pub(super) fn lost_data(id: u64, member: Option<&Member>) -> String {
     format!(
-        "member {id:x} has already been bootstrapped, but its data directory is empty, an old copy, or was given up \
-         because its data differed from that of the others; check --data-dir, or {}",
+        "member {id:x} has already been bootstrapped, but its data directory is empty, an old copy, or was \
+         abandoned because its data differed from the other members'; check --data-dir, or {}",
         replace(member)
     )
 }
@@ -48,8 +48,8 @@ pub(super) fn lost_data(id: u64, member: Option<&Member>) -> String {
 /// For a member that was removed.
 pub(super) fn removed(id: u64, member: Option<&Member>) -> String {
     format!(
-        "member {id:x} has been permanently removed from the cluster; to join it again, run {} on another member \
-         unless it is listed already, {JOIN}",
+        "member {id:x} has been permanently removed from the cluster; to rejoin, run {} on another member \
+         unless it is already listed, {JOIN}",
         member_add(member)
     )
 }

@@ -31,7 +31,7 @@ impl Survivor {
         let (path, damage) = (disk.display(), Damage::of(disk.display()));
         let names = disk.list("").await.unwrap_or_default();
         if !names.iter().any(|name| name == identity::FILE || name == wal::NEWEST_SEGMENT) {
-            return Err(OpenError::Disk(format!("{path} is no data directory of a member")));
+            return Err(OpenError::Disk(format!("{path} is not a member's data directory")));
         }
         identity::lock::<R>(disk).await?;
         if let Some(Whole { member_id, cluster_id, last, state }) = read_whole::<R>(disk).await? {

@@ -113,7 +113,7 @@ impl<R: Runtime> Node<R> {
         }
         if let Err(error) = left {
             let key = own.key.escape_ascii().to_string();
-            tracing::warn!(key, error = %error, "cannot leave the queue of a lock; the key stays until its lease expires");
+            tracing::warn!(key, error = %error, "cannot leave a lock's wait queue; the key stays until its lease expires");
         }
     }
 

@@ -124,7 +124,7 @@ async fn raise_alarm<R: Runtime>(node: &Node<R>, index: u64) {
     let alarm = Alarm { kind: AlarmKind::CORRUPT, member: 0, cause: AlarmCause::Operator };
     let raised = node.propose(Command::Alarm(AlarmChange::Raise(alarm)), RequestContext::default()).await;
     if let Err(error) = raised {
-        tracing::error!(%error, "cannot raise the alarm CORRUPT");
+        tracing::error!(%error, "cannot raise the CORRUPT alarm");
     }
 }
 

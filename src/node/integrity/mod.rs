@@ -111,7 +111,7 @@ impl<R: Runtime> Node<R> {
             }
             if R::now() >= deadline {
                 tracing::warn!(
-                    "the other members have not confirmed this member's data in time; serving nevertheless"
+                    "the other members have not confirmed this member's data in time; serving anyway"
                 );
                 return;
             }
@@ -145,7 +145,7 @@ impl<R: Runtime> Node<R> {
         if !mutant!(WrongDataReturns)
             && let Err(error) = identity::disown::<R>(&inner.disk).await
         {
-            tracing::error!(%error, "the data directory is not marked as unusable; do not start this member again");
+            tracing::error!(%error, "the data directory could not be marked as unusable; do not restart this member");
         }
         let _ = timeout::<R, _>(TRANSFER_TIMEOUT, inner.consensus.transfer_leadership()).await;
         inner.published.stop();

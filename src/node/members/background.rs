@@ -88,8 +88,12 @@ async fn report_leader<R: Runtime>(node: Node<R>) {
         match (known, leader) {
             (Some(lost), None) => {
                 let last_leader = format!("{lost:x}");
-                let reason = if lost == node.inner.member_id { "no quorum replies" } else { "it is silent" };
-                tracing::warn!(last_leader, reason, "leader lost; writes and linearizable reads wait");
+                let reason = if lost == node.inner.member_id {
+                    "no response from a quorum"
+                } else {
+                    "it is not responding"
+                };
+                tracing::warn!(last_leader, reason, "leader lost; writes and linearizable reads are blocked");
             }
             (None, Some(leader)) => tracing::info!(leader = format!("{leader:x}"), "leader found"),
             _ => {}

@@ -92,7 +92,7 @@ pub(in crate::node) async fn claim<R: Runtime>(
         tracing::info!(
             member_id = format!("{:x}", identity.member_id),
             cluster_id = format!("{:x}", identity.cluster_id),
-            "the data directory has a member; the --initial-* flags are ignored"
+            "the data directory is already initialized; the --initial-* flags are ignored"
         );
         return Ok(identity);
     }
@@ -129,8 +129,8 @@ pub(in crate::node) fn check_unforced<D: Disk>(
         return Ok(());
     }
     Err(OpenError::Config(format!(
-        "--force-new-cluster: data directory {} has no data to go on with; give the --data-dir of a member that has, \
-         or remove the flag",
+        "--force-new-cluster: data directory {} has no data to continue from; specify the --data-dir of a \
+         member that has data, or remove the flag",
         disk.display()
     )))
 }

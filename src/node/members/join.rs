@@ -35,7 +35,9 @@ pub(super) async fn join<R: Runtime>(net: &SecureNet<R>, config: &NodeConfig) ->
     let question = question::<R>(&own.peer_urls, config.replace_lost_member);
     let rounds = if config.replace_lost_member { replacement_rounds(config) } else { ROUNDS };
     let cluster = ask_members::<R>(net, &urls, &question, rounds).await.map_err(|reason| {
-        OpenError::Config(format!("cannot fetch the cluster from the members in --initial-cluster: {reason}"))
+        OpenError::Config(format!(
+            "cannot fetch the cluster membership from the members in --initial-cluster: {reason}"
+        ))
     })?;
     identify(net, cluster, config).await
 }
@@ -63,7 +65,7 @@ pub(super) async fn ask_members<R: Runtime>(
             let reason = match asked.unwrap_or_else(|| Err(io::ErrorKind::TimedOut.into())) {
                 Ok(Ok(cluster)) => return Ok(cluster),
                 Ok(Err(reason)) => reason,
-                Err(error) => format!("it does not answer: {error}"),
+                Err(error) => format!("it does not respond: {error}"),
             };
             last_reason = format!("{url}: {reason}");
         }
@@ -101,7 +103,7 @@ pub(in crate::node) async fn exchange<R: Runtime>(
     stream.read_exact(&mut head).await?;
     let head = frame::head(&head).map_err(|error| invalid(error.to_string()))?;
     if head.kind != expected || head.length > MAX_ANSWER_BYTES {
-        return Err(invalid("this is no answer of a member".to_owned()));
+        return Err(invalid("the response is not from a cluster member".to_owned()));
     }
     let mut payload = vec![0; head.length];
     stream.read_exact(&mut payload).await?;
@@ -114,8 +116,8 @@ async fn identify(net: &impl Net, cluster: Cluster, config: &NodeConfig) -> Resu
     let (found, given) = (cluster.members.len(), config.initial_cluster.len());
     if found != given {
         return Err(OpenError::Config(format!(
-            "member count is unequal: the cluster has {found} members and --initial-cluster {given}; give it as \
-             'etcdctl member add' has printed it"
+            "member count is unequal: the cluster has {found} members and --initial-cluster {given}; set it \
+             to the value that 'etcdctl member add' printed"
         )));
     }
     let mut member_id = 0;

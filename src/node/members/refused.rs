@@ -43,7 +43,7 @@ impl<R: Runtime> Node<R> {
                         let text = format!("a new member replaces member {id} in its data directory");
                         return (EndReason::Replaced, text);
                     }
-                    Err(reason) => tracing::warn!(reason, "the member is not replaced"),
+                    Err(reason) => tracing::warn!(reason, "the member was not replaced"),
                 }
             }
             match self.has_diverged() {

@@ -101,7 +101,7 @@ impl OldDirectory {
         let word = shell_word(&path);
         let last_resort = format!(
             "; otherwise 'etched util recover {word} --data-dir=NEW', with the member's --name and \
-             --initial-* flags, begins a new cluster with its checkpoint"
+             --initial-* flags, creates a new cluster with its checkpoint"
         );
         Err(damaged(
             &path,
@@ -149,7 +149,7 @@ pub(super) fn unusable_log(path: &str, error: &WalError) -> OpenError {
         WalError::Corrupt { .. } => damaged(
             path,
             error,
-            &format!("; otherwise run 'etched util recover {word}' to go on without the damaged part"),
+            &format!("; otherwise run 'etched util recover {word}' to continue without the corrupt part"),
         ),
         _ => damaged(path, error, ""),
     }
@@ -161,8 +161,8 @@ pub(super) fn unreadable(path: &str, error: &dyn Display) -> OpenError {
 
 pub(super) fn damaged(path: &str, problem: &dyn Display, last_resort: &str) -> OpenError {
     OpenError::Damaged(format!(
-        "data directory {path} has format 1 and is damaged: {problem}; it is unchanged, so keep it; if a majority of \
-         its cluster is healthy, upgrade those members and replace this one (docs/operate/members.md); on a \
-         single member, restore a copy of the directory{last_resort}"
+        "data directory {path} has format 1 and is corrupt: {problem}; it is unchanged, so keep it; if a \
+         majority of its cluster is healthy, upgrade those members and replace this one \
+         (docs/operate/members.md); on a single member, restore a copy of the directory{last_resort}"
     ))
 }

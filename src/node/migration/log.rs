@@ -82,13 +82,13 @@ impl LogReader {
         }
         if let Some(proof) = segment.durable_after(end) {
             let reason = format!(
-                "the batch at {} was written when all below {} was durable",
+                "the batch at {} was written when everything below {} was durable",
                 proof.offset, proof.durable
             );
             return Err(corrupt(generation, end, reason));
         }
         if end == 0 {
-            return Err(corrupt(generation, 0, "the segment's first batch is not there"));
+            return Err(corrupt(generation, 0, "the segment's first batch is missing"));
         }
         if segment.ends_inside(end) {
             return Err(corrupt(generation, end, "the file ends inside this batch"));
@@ -121,7 +121,7 @@ impl LogReader {
             Record::Entry(entry) => {
                 let (index, expected) = (entry.position.index, next_index(self.last));
                 if index != expected {
-                    return Err(format!("entry {index} follows where {expected} belongs"));
+                    return Err(format!("found entry {index}, expected {expected}"));
                 }
                 self.last = Some(entry.position);
             }

@@ -84,7 +84,7 @@ pub(in crate::node) async fn migrate<R: Runtime>(
         }
     };
     stage::switch(disk, segments).await.map_err(|error| interrupted(&path, &error))?;
-    tracing::info!(path, "migrated the data directory to format 2; builds of format 1 refuse it from now on");
+    tracing::info!(path, "migrated the data directory to format 2; builds of format 1 can no longer open it");
     Ok(())
 }
 
@@ -124,9 +124,9 @@ fn first_members(old: &OldDirectory, config: &NodeConfig, path: &str) -> Result<
 
 fn interrupted(path: &str, error: &io::Error) -> OpenError {
     let remedy =
-        if is_disk_full(error) { "free as much space as the directory takes" } else { "check the disk" };
+        if is_disk_full(error) { "free as much space as the directory occupies" } else { "check the disk" };
     OpenError::Disk(format!(
-        "cannot migrate data directory {path} to format 2: {error}; no data is lost: {remedy}, then start again"
+        "cannot migrate data directory {path} to format 2: {error}; no data is lost: {remedy}, then restart"
     ))
 }
 

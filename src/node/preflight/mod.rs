@@ -99,8 +99,8 @@ impl<R: Runtime> Preflight<'_, R> {
         let (path, urls, name) = (self.disk.display(), own.peer_urls.join(","), &self.config.name);
         let known_as = if own.is_started() { format!("{:?}, ", own.name) } else { String::new() };
         format!(
-            "data directory {path} belongs to another member ({known_as}{:x} at {urls}), and members never share or \
-             copy one; start {name:?} with its own",
+            "data directory {path} belongs to another member ({known_as}{:x} at {urls}), and members never \
+             share or copy one; start {name:?} with its own directory",
             own.id
         )
     }

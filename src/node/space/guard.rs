@@ -60,7 +60,7 @@ impl<'a, R: Runtime> SpaceGuard<'a, R> {
         let (used, quota) = (self.state.view().size_bytes(), self.space.quota);
         match self.log.propose(change, RequestContext::default()).await {
             Ok(_) => tracing::warn!(used, quota, "{}", explanation(cause)),
-            Err(error) => tracing::warn!(%error, "cannot raise the alarm NOSPACE"),
+            Err(error) => tracing::warn!(%error, "cannot raise the NOSPACE alarm"),
         }
     }
 
@@ -69,9 +69,12 @@ impl<'a, R: Runtime> SpaceGuard<'a, R> {
         let change = AlarmChange::Clear { kind: AlarmKind::NO_SPACE, member };
         match self.log.propose(Command::Alarm(change), RequestContext::default()).await {
             Ok(_) => {
-                tracing::info!(member = format!("{member:x}"), "there is space again; alarm NOSPACE ended")
+                tracing::info!(
+                    member = format!("{member:x}"),
+                    "space is available again; NOSPACE alarm cleared"
+                )
             }
-            Err(error) => tracing::warn!(%error, "cannot end the alarm NOSPACE; will retry"),
+            Err(error) => tracing::warn!(%error, "cannot clear the NOSPACE alarm; will retry"),
         }
     }
 }
@@ -80,13 +83,14 @@ impl<'a, R: Runtime> SpaceGuard<'a, R> {
 fn explanation(cause: AlarmCause) -> &'static str {
     match cause {
         AlarmCause::Operator | AlarmCause::Quota => {
-            "the storage quota is used up, so writes are refused; delete keys, compact, or raise --quota-backend-bytes"
+            "the storage quota is exhausted, so writes are rejected; delete keys, compact, or raise --quota-backend-bytes"
         }
         AlarmCause::Memory => {
-            "memory runs short, so writes are refused; delete keys, compact, or give this machine more memory"
+            "memory is running low, so writes are rejected; delete keys, compact, or add memory to this machine"
         }
         AlarmCause::Disk => {
-            "the disk is nearly full; free some space. Writes are refused once too few members have any"
+            "the disk is nearly full; free some space. Writes are rejected once too few members have free \
+             space"
         }
     }
 }

@@ -62,8 +62,8 @@ impl<R: Runtime> Keeper<'_, R> {
             tracing::warn!(
                 quota = self.config.quota_bytes,
                 memory = memory.total_bytes,
-                "data is held in memory, and the quota does not fit into it; set --quota-backend-bytes to {fitting} or \
-                 less, or use a machine with more memory"
+                "data is held in memory, and the quota exceeds the available memory; set \
+                 --quota-backend-bytes to {fitting} or less, or use a machine with more memory"
             );
         }
     }

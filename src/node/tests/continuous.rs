@@ -142,7 +142,7 @@ fn a_gap_begins_another_history() {
         assert_eq!(restored.view.digest(), digest);
         assert_eq!(status(&cluster.archive()).await.expect("readable").len(), 2);
         let error = restore_backup(&cluster.archive(), None, Target::Revision(last - 25)).await;
-        assert!(error.expect_err("in the gap").contains("goes on at revision"));
+        assert!(error.expect_err("in the gap").contains("resumes at revision"));
         node.stop().await;
     });
 }

@@ -66,9 +66,9 @@ impl<R: Runtime> Replica<R> {
         let membership = type_config::encode_stored(&meta.last_membership);
         while let Err(error) = checkpoint.replace(&view, position, membership.clone()).await {
             if !error.is_disk_full() {
-                R::crash(&format!("the checkpoint cannot be written anew: {error}"));
+                R::crash(&format!("the checkpoint cannot be rewritten: {error}"));
             }
-            tracing::error!(%error, "the disk is full, so the checkpoint stays damaged; free some space on it");
+            tracing::error!(%error, "the disk is full, so the checkpoint remains corrupt; free some space on it");
             R::sleep(FULL_DISK_PAUSE).await;
         }
         self.set_durable(position);

@@ -275,7 +275,7 @@ impl<R: Runtime> RaftStateMachine<TypeConfig<R>> for StateMachine<R> {
         let (mut checkpoint, began) = (self.replica.checkpoint.lock().await, R::now());
         while let Err(error) = checkpoint.replace(&view, position, membership.clone()).await {
             if !error.is_disk_full() {
-                R::crash(&format!("the checkpoint cannot take the snapshot at {}: {error}", position.index));
+                R::crash(&format!("the checkpoint cannot store the snapshot at {}: {error}", position.index));
             }
             if !self.replica.snapshot_lacks_space.swap(true, Ordering::Relaxed) {
                 tracing::error!(%error, "the disk is full, so this member cannot catch up; free some space on it");

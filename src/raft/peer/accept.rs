@@ -105,7 +105,7 @@ pub(super) async fn serve_connection<R: Runtime>(
     let (reader, mut writer) = tokio::io::split(stream);
     let mut reader = FrameReader::new(reader);
     let invalid = |reason: String| io::Error::new(io::ErrorKind::InvalidData, reason);
-    let late = || io::Error::new(io::ErrorKind::TimedOut, "no hello within the time limit");
+    let late = || io::Error::new(io::ErrorKind::TimedOut, "timed out waiting for a hello");
     let first = timeout::<R, _>(HANDSHAKE_TIMEOUT, reader.next_within(HELLO_BYTES)).await;
     if pages::is_request(reader.unread()) {
         let (received, stream) = (reader.unread().to_vec(), reader.into_stream().unsplit(writer));

@@ -54,7 +54,7 @@ impl<R: Runtime> Route<R> {
         };
         sometimes!("a link uses a callback");
         let (to, address) = (format!("{:x}", self.to), self.addresses.join(","));
-        tracing::warn!(to, address, error = %error, "cannot dial peer; using a connection that it has opened");
+        tracing::warn!(to, address, error = %error, "cannot dial peer; using a connection that it opened");
         Ok(welcomed)
     }
 

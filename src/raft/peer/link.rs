@@ -96,7 +96,7 @@ impl Link {
         let reply = ReplySender { sender, _open: self.open_requests.clone() };
         if let Err(error) = self.requests.try_send(QueuedRequest { request: request.into(), reply }) {
             sometimes!("the queue of a link is full");
-            let reason = LinkError::Unreachable("too many requests wait for the link".to_string());
+            let reason = LinkError::Unreachable("too many requests are waiting for the link".to_string());
             let (mpsc::error::TrySendError::Full(queued) | mpsc::error::TrySendError::Closed(queued)) = error;
             queued.reply.send(Err(reason));
         }

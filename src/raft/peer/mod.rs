@@ -80,7 +80,7 @@ impl LocalMember {
     fn check(&self, hello: &Hello, level: Option<u32>) -> Result<(), Refused> {
         let reason = if hello.cluster_id != self.cluster_id {
             let (theirs, ours) = (format!("{:x}", hello.cluster_id), format!("{:x}", self.cluster_id));
-            tracing::warn!(theirs, ours, "a member of another cluster connects");
+            tracing::warn!(theirs, ours, "a member of another cluster tried to connect");
             "cluster id mismatch: the members belong to different clusters; check --initial-cluster and \
              --initial-cluster-token, and restore all members from the same snapshot"
                 .to_owned()

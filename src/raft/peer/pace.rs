@@ -30,7 +30,7 @@ pub(super) async fn write_slowly<R: Runtime, W: AsyncWrite + Unpin>(
             has_waited |= written.is_pending();
             written
         });
-        let stuck = || io::Error::new(io::ErrorKind::TimedOut, "the peer accepts no data");
+        let stuck = || io::Error::new(io::ErrorKind::TimedOut, "the peer is not accepting data");
         timeout::<R, _>(limit, write).await.unwrap_or_else(|| Err(stuck()))?;
         if has_waited {
             progressed();

@@ -94,7 +94,7 @@ impl JsonRequests {
         loop {
             let end = self.object_end.find(&self.buffer);
             if self.object_end.cost > self.max_cost {
-                let text = "the JSON of the request has too many values; split it, or raise --max-txn-ops";
+                let text = "the JSON request has too many values; split it, or raise --max-txn-ops";
                 return Poll::Ready(Err(Status::resource_exhausted(text)));
             }
             if let Some(end) = end {
@@ -137,7 +137,7 @@ impl JsonRequests {
                 let data = frame.into_data().unwrap_or_default();
                 let length = self.buffer.len() + data.len();
                 if length > self.max_bytes {
-                    let text = format!("the JSON of the request is larger than {} bytes", self.max_bytes);
+                    let text = format!("the JSON request is larger than {} bytes", self.max_bytes);
                     return Poll::Ready(Err(Status::resource_exhausted(text)));
                 }
                 self.buffer.extend_from_slice(&data);
@@ -151,7 +151,10 @@ impl JsonRequests {
         let options = DeserializeOptions::new().deny_unknown_fields(false);
         let message =
             DynamicMessage::deserialize_with_options(message, &mut json, &options).map_err(|error| {
-                Status::invalid_argument(format!("the body is no {}: {error}", self.message.full_name()))
+                Status::invalid_argument(format!(
+                    "the body is not a valid {}: {error}",
+                    self.message.full_name()
+                ))
             })?;
         let length = message.encoded_len();
         let mut bytes = BytesMut::with_capacity(PREFIX_BYTES + length);

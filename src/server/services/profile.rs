@@ -102,9 +102,11 @@ pub async fn serve<R: Runtime>(request: &Request<RequestBody>) -> Response<Full<
             response.headers_mut().insert(header::CONTENT_TYPE, kind);
             response
         }
-        Err(error) => {
-            respond(StatusCode::SERVICE_UNAVAILABLE, PLAIN_TEXT, format!("no CPU profile: {error}\n"))
-        }
+        Err(error) => respond(
+            StatusCode::SERVICE_UNAVAILABLE,
+            PLAIN_TEXT,
+            format!("cannot take a CPU profile: {error}\n"),
+        ),
     }
 }
 

@@ -105,13 +105,13 @@ fn unusable_requests_are_refused() {
         let member = Member::start("gateway-refused", 1).await;
         let large = |bytes: usize| format!("{{\"key\":\"YQ==\",\"value\":\"{}\"}}", "x".repeat(bytes));
         for (body, status, text) in [
-            ("{", 400, "the body is no etcdserverpb.PutRequest: EOF while parsing an object"),
-            ("[]", 400, "the body is no etcdserverpb.PutRequest: invalid type: sequence"),
+            ("{", 400, "the body is not a valid etcdserverpb.PutRequest: EOF while parsing an object"),
+            ("[]", 400, "the body is not a valid etcdserverpb.PutRequest: invalid type: sequence"),
             (r#"{"key":"-"}"#, 400, "invalid base64"),
             (r#"{"key":5}"#, 400, "expected a base64-encoded string"),
             // Base64 of 2.25 MB.
             (&large(3_000_000), 429, "grpc: received message larger than max (2250008 vs. 2097152)"),
-            (&large(5_000_000), 429, "the JSON of the request is larger than 4194304 bytes"),
+            (&large(5_000_000), 429, "the JSON request is larger than 4194304 bytes"),
         ] {
             let response = post(&member, "/v3/kv/put", "", body).await;
             assert!(response.starts_with(&format!("HTTP/1.1 {status} ")), "{response}");

@@ -81,7 +81,7 @@ fn nobody_connects_while_the_lists_are_unreadable() {
     block_on(async {
         folder.write("list", &authority.revoke(&[alice.serial])[..90]);
         for _ in 0..2 {
-            assert!(refusal(connect(&server, &client).await).contains("no revocation list"));
+            assert!(refusal(connect(&server, &client).await).contains("no DER or PEM CRL"));
         }
         std::fs::remove_file(&list.path).expect("removed");
         assert!(refusal(connect(&server, &client).await).contains("does not exist"));

@@ -257,19 +257,13 @@ fn errors_name_the_flag_the_file_and_the_fault() {
     let swapped = Issued { key: two.key, ..one.clone() };
     let missing = FileFlag { flag: "a-flag", path: "/nowhere".to_owned() };
     let cases = [
-        (
-            TlsSettings { certificate: folder.issued("swapped", &swapped), ..good.clone() },
-            "does not belong to",
-        ),
+        (TlsSettings { certificate: folder.issued("swapped", &swapped), ..good.clone() }, "does not match"),
         (
             TlsSettings { trusted_ca: Some(missing), ..good.clone() },
             "--a-flag /nowhere: the file does not exist",
         ),
-        (
-            TlsSettings { trusted_ca: Some(folder.write("empty", "")), ..good.clone() },
-            "there is no certificate",
-        ),
-        (TlsSettings { revocation_list: Some(folder.write("list", "x")), ..good }, "no revocation list"),
+        (TlsSettings { trusted_ca: Some(folder.write("empty", "")), ..good.clone() }, "no certificate found"),
+        (TlsSettings { revocation_list: Some(folder.write("list", "x")), ..good }, "no DER or PEM CRL"),
     ];
     for (settings, fault) in cases {
         let error = SecureNet::<OsRuntime>::new(OsNet, settings).err().expect(fault).to_string();

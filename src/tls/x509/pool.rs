@@ -14,7 +14,7 @@ impl Pool {
         while let Some(piece) = next_piece(&mut file) {
             let Piece::Block { label, der } = piece else { continue };
             number += 1;
-            let der = der.ok_or_else(|| "it is cut off or damaged".to_owned());
+            let der = der.ok_or_else(|| "it is truncated or corrupt".to_owned());
             match der.and_then(|der| Certificate::parse(&der).map_err(|refusal| refusal.message)) {
                 // As in etcd, a certificate counts under any label.
                 Ok(certificate) => pool.add(certificate),

@@ -27,7 +27,7 @@ impl Revoked {
             let offset = file.len() - rest.len();
             let is_understood = match next_piece(&mut rest) {
                 None if lists > 0 => return Ok(revoked),
-                None => return Err("there is no revocation list in DER or PEM in the file".to_owned()),
+                None => return Err("the file contains no DER or PEM CRL".to_owned()),
                 Some(Piece::Line(line)) => is_commentary(line),
                 Some(Piece::Block { der: None, .. }) => false,
                 Some(Piece::Block { label, der: Some(der) }) => {
@@ -42,9 +42,7 @@ impl Revoked {
                 }
             };
             if !is_understood {
-                return Err(format!(
-                    "there is no revocation list in DER or PEM at byte {offset}; repair or remove that part"
-                ));
+                return Err(format!("no DER or PEM CRL found at byte {offset}; repair or remove that part"));
             }
         }
     }

@@ -9,7 +9,7 @@ use crate::check::violation::{Checked, violation};
 pub const READY_CHECKS: [&str; 5] =
     ["data_corruption", "serializable_read", "linearizable_read", "non_learner", "log_sync"];
 const DIFFERS: &str = "the data of this member differs from that of the other members";
-pub(in crate::check) const STALLED: &str = "a sync of the log hangs";
+pub(in crate::check) const STALLED: &str = "a log sync is stalled";
 const NO_LEADER: &str = "etcdserver: no leader";
 
 /// Judges the response to a GET of `target`.

@@ -157,7 +157,7 @@ pub async fn numbered_writes(it: &mut Examiner) -> Checked {
         (delete("missing"), pb::DeleteRangeRequest { prev_kv: true, ..delete("missing") });
     let put = pb::PutRequest { prev_kv: true, ..put("key", 1) };
     let (numbers, records) =
-        ((Code::InvalidArgument, "whole numbers"), (Code::InvalidArgument, "request records"));
+        ((Code::InvalidArgument, "positive integers"), (Code::InvalidArgument, "request records"));
     let cases = [
         (["7", ""], DELETE, framed(&plain), numbers),
         (["", "1"], DELETE, framed(&plain), numbers),

@@ -153,7 +153,7 @@ impl Site {
         let new = self.fresh("data");
         self.sh(&format!("mkdir {new} && mv {top}/member {new} && rm -rf {}", all_in(top)))?;
         self.set_data_dir(&format!("{new}/member"));
-        self.refuse("member/ as its data directory", "is the folder member/").await?;
+        self.refuse("member/ as its data directory", "is the member/ subdirectory").await?;
         self.set_data_dir(&new);
         Ok(())
     }
@@ -163,7 +163,7 @@ impl Site {
         self.sh(&format!("mkdir {new} && cp -a {original} {new}"))?;
         self.set_data_dir(&new);
         let Some(log) = outside else { return self.sh(&format!("rm -rf {original}")) };
-        let message = self.refuse("the log of its original", "a copy needs a log of its own").await?;
+        let message = self.refuse("the log of its original", "a copy needs its own log").await?;
         self.set_wal_dir(None);
         if self.random.coin() {
             let parent = self.fresh("log");

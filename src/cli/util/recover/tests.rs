@@ -75,9 +75,12 @@ fn a_new_cluster_begins_with_the_newest_log() {
     let [first, second, third] = [0, 1, 2].map(|n| lost.directory(n));
     let nowhere = lost.directory(9);
     let text = run(&[&nowhere, &first]).expect_err("no directory");
-    assert!(text.contains("n9 is no data directory of a member"), "{text}");
+    assert!(text.contains("n9 is not a member's data directory"), "{text}");
     let text = run(&[&third, &first, &second]).expect("readable");
-    assert!(text.contains("These are a quorum") && !text.contains(&format!("newest is {third}")), "{text}");
+    assert!(
+        text.contains("These members form a quorum") && !text.contains(&format!("newest is {third}")),
+        "{text}"
+    );
     let new = Cluster::new("new", 1);
     let (directory, url) = (new.directory(0), &new.members[0].peer_urls[0]);
     let member = [
@@ -113,6 +116,6 @@ fn a_single_member_may_lack_writes_and_raises_the_revision() {
     assert!(text.contains("Nothing was changed"), "{text}");
     let new = lost.directory(2);
     let text = run(&[&lost.directory(1), "--data-dir", &new]).expect("written");
-    assert!(text.contains("Only 1 of 2 voters are here"), "{text}");
+    assert!(text.contains("Only 1 of 2 voters are present"), "{text}");
     assert!(text.contains("is now 1000000002"), "{text}");
 }

@@ -24,8 +24,8 @@ pub(super) async fn check(disk: &impl Disk, store: &dyn ObjectStore) -> io::Resu
     let names = store.list("").await?;
     if names.is_empty() && has_seen_backup(disk, store).await {
         return Err(io::Error::other(format!(
-            "the backup directory {store:?} has become empty or missing; mount its share, or begin a new backup by \
-             creating any file in it"
+            "the backup directory {store:?} has become empty or missing; mount its share, or start a new \
+             backup by creating any file in it"
         )));
     }
     // The file of an upload that is under way does not count: a crash may remove it.

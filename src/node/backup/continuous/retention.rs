@@ -11,7 +11,7 @@ impl<R: Runtime> Uploader<'_, R> {
     pub(super) async fn remove_old(&mut self) {
         if let Err(error) = self.remove().await {
             self.backlog.failures.increment();
-            tracing::warn!(%error, "old parts of the backup cannot be removed");
+            tracing::warn!(%error, "cannot remove old backup objects");
         }
     }
 

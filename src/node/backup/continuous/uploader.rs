@@ -91,7 +91,7 @@ impl<'a, R: Runtime> Uploader<'a, R> {
         let Some((lost, loss)) = self.backlog.verification.take_lost() else { return };
         let Some(place) = self.place.as_mut().filter(|place| place.section == lost.section) else { return };
         self.backlog.failures.increment();
-        tracing::error!(lost = ?loss, "objects of the backup were removed or damaged; saving the whole state again");
+        tracing::error!(lost = ?loss, "backup objects were removed or corrupted; saving the full state again");
         match loss {
             Loss::Base => place.has_base = false,
             Loss::Log => self.place = None,
@@ -146,7 +146,7 @@ impl<'a, R: Runtime> Uploader<'a, R> {
             return tracing::warn!(
                 kept,
                 own,
-                "the backup has writes that this cluster lacks, so it is kept, and this cluster is saved under another id"
+                "the backup has writes that this cluster lacks, so it is kept, and this cluster is saved under a different ID"
             );
         }
         self.next_number = history.number + 1;
@@ -271,7 +271,7 @@ impl<'a, R: Runtime> Uploader<'a, R> {
                 place.last = applied.position;
             });
         }
-        tracing::info!(revision = section.revision, "saved the whole state in the backup");
+        tracing::info!(revision = section.revision, "saved the full state to the backup");
         true
     }
 

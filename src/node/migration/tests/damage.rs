@@ -48,16 +48,16 @@ fn damage_is_refused_and_nothing_changes() {
     let cases: [(&str, Damage); 12] = [
         ("identity is not usable: frame: checksum", |files| file(files, "identity")[20] ^= 1),
         ("identity is not usable: it is missing", |files| drop(files.remove("identity"))),
-        ("1.log: damaged at offset 0", |files| file(files, FIRST_SEGMENT)[4] ^= 1),
-        ("2.log: damaged at offset 0", |files| file(files, SECOND_SEGMENT)[50] ^= 1),
+        ("1.log: corrupt at offset 0", |files| file(files, FIRST_SEGMENT)[4] ^= 1),
+        ("2.log: corrupt at offset 0", |files| file(files, SECOND_SEGMENT)[50] ^= 1),
         ("was durable", |files| file(files, FIRST_SEGMENT)[2048..2560].fill(0)),
         ("the next segment follows another one", |files| file(files, FIRST_SEGMENT)[2048..].fill(0)),
         ("the file ends inside", |files| file(files, SECOND_SEGMENT).truncate(140)),
         ("are missing before", |files| drop(files.remove(FIRST_SEGMENT))),
         ("log is missing", |files| files.retain(|path, _| !path.starts_with("wal/"))),
         ("neither in the log nor in a checkpoint", |files| drop(files.remove(CHECKPOINT))),
-        ("damaged: checkpoint", |files| file(files, CHECKPOINT)[4096..].fill(7)),
-        ("damaged: checkpoint", |files| file(files, CHECKPOINT).clear()),
+        ("corrupt: checkpoint", |files| file(files, CHECKPOINT)[4096..].fill(7)),
+        ("corrupt: checkpoint", |files| file(files, CHECKPOINT).clear()),
     ];
     for (expected, damage) in cases {
         let mut files = intact.clone();
