@@ -53,7 +53,7 @@ impl MutantTable {
     /// A table by module, in Markdown that reads well in a terminal.
     pub fn summary(&self) -> String {
         let mut text = String::new();
-        let header = ["module", "mutants", "found", "median seeds", "slowest", "no check", "no workload"];
+        let header = ["module", "mutants", "found", "median seeds", "max seeds", "missed", "not triggered"];
         let [module, mutants, found, median, slowest, check, workload] = header;
         // Writing into a string cannot fail.
         let _ = writeln!(
@@ -82,7 +82,7 @@ impl MutantTable {
             |search: &&&Search| matches!(search.outcome(), Outcome::NotReached | Outcome::NoEffect);
         let unreached = rows.iter().filter(without_workload).count();
         format!(
-            "| {name:10} | {:7} | {:5} | {median:>12} | {slowest:>7} | {:8} | {unreached:11} |",
+            "| {name:10} | {:7} | {:5} | {median:>12} | {slowest:>9} | {:6} | {unreached:13} |",
             rows.len(),
             seeds.len(),
             rows.len() - seeds.len() - unreached
@@ -94,11 +94,12 @@ impl MutantTable {
         let (first, last) = (self.seeds.start(), self.seeds.end());
         let mut text = format!(
             "# Mutants\n\n\
-             A mutant is a deliberate bug that only the simulator's build contains. The tables show which \
-             [check](invariants.md) finds each mutant and how many seeds the search takes. A mutant that runs \
-             reach and no check finds shows that a check is missing. A mutant that no run reaches shows that a \
-             workload is missing.\n\n\
-             This command writes the page:\n\n```\ncargo sim mutants --seeds {first}..{last} --report \
+             A mutant is a bug planted by a model to test the simulator. Only the simulator's build contains \
+             mutants. The tables show which [check](invariants.md) finds each one, and after how many seeds. \
+             A *missed* mutant took effect without failing its check, which indicates a gap in the checks. \
+             A mutant that was *not triggered* was never reached or had no effect, which indicates a gap in \
+             the workloads.\n\n\
+             To regenerate this page:\n\n```\ncargo sim mutants --seeds {first}..{last} --report \
              docs/simulate/mutants.md\n```\n\n{}\n",
             self.summary()
         );
@@ -137,7 +138,7 @@ mod tests {
         let page = table.page();
         assert!(
             page.contains(
-                "| all        |       2 |     1 |            4 |       4 |        0 |           1 |"
+                "| all        |       2 |     1 |            4 |         4 |      0 |             1 |"
             ),
             "{page}"
         );
