@@ -48,7 +48,8 @@ class Service:
                 settings["NOTIFY_SOCKET"] = f"@{uuid.uuid4()}"
                 notices.bind(settings["NOTIFY_SOCKET"].replace("@", "\0"))
                 notices.setblocking(False)
-            command = self.unit["ExecStart"].split()
+            program, *arguments = self.unit["ExecStart"].split()
+            command = [str(self.root / "usr/local/bin" / program), *arguments]
             self.process = processes.start(command, self.root, self.environment | settings, log, log)
             if wait:
                 waiting.eventually("it is ready", lambda: not self.is_running() or b"READY=1" in notices.recv(4096))
