@@ -2,6 +2,8 @@
 //!
 //! Each run of this script recompiles the simulator, which takes minutes. So development builds run it only when the
 //! code changes, and read scenarios from the checkout (`src/build_info.rs`).
+//!
+//! `repository/` has links to all files that the simulator uses from outside its directory. `cargo package` follows them.
 
 use std::hash::{DefaultHasher, Hasher};
 use std::io;
@@ -10,29 +12,38 @@ use std::path::{Path, PathBuf};
 #[path = "src/git.rs"]
 mod git;
 
+/// The code that determines a run: each path in the repository, and the same from this directory.
+const SOURCES: [(&str, &str); 4] = [
+    ("src", "repository/src"),
+    ("sim/src", "src"),
+    ("sim/testkit/src", "repository/testkit"),
+    ("Cargo.lock", "repository/dependencies.lock"),
+];
+
 fn main() -> io::Result<()> {
     let variable = |name| PathBuf::from(std::env::var_os(name).expect("set by cargo"));
-    let (root, out) = (variable("CARGO_MANIFEST_DIR").join("..").canonicalize()?, variable("OUT_DIR"));
+    let (package, out) = (variable("CARGO_MANIFEST_DIR"), variable("OUT_DIR"));
+    let (root, scenarios_path) = (package.join("..").canonicalize()?, package.join("repository/scenarios"));
     let build = out.ancestors().find(|folder| folder.ends_with("build"));
     let target = build.and_then(Path::parent).unwrap_or(&out).canonicalize()?;
     if !target.ends_with("sim") && !target.ends_with("debug") {
-        watch(&root.join("scenarios"));
+        watch(&scenarios_path.canonicalize()?);
         for file in ["HEAD", "logs/HEAD"] {
             git::output(&root, &["rev-parse", "--git-path", file]).inspect(|path| watch(&root.join(path)));
         }
     }
 
     let (mut sources, mut scenarios) = (Vec::new(), Vec::new());
-    for path in ["src", "sim/src", "sim/testkit/src", "Cargo.lock"] {
-        read_all(&root, path, &["rs", "lock"], &mut sources)?;
+    for (name, path) in SOURCES {
+        let mut files = Vec::new();
+        read_all(&package.join(path), name, &["rs", "lock"], &mut files)?;
+        files.retain(|(file, _)| !file.contains("/tests/") && !file.ends_with("/tests.rs"));
+        files.iter().for_each(|(file, _)| watch(&package.join(file.replacen(name, path, 1))));
+        sources.append(&mut files);
     }
-    sources.retain(|(path, _)| !path.contains("/tests/") && !path.ends_with("/tests.rs"));
-    read_all(&root, "scenarios", &["toml", "json"], &mut scenarios)?;
+    read_all(&scenarios_path, "scenarios", &["toml", "json"], &mut scenarios)?;
     let mut hasher = DefaultHasher::new();
-    for (path, text) in &sources {
-        watch(&root.join(path));
-        hasher.write(text.as_bytes());
-    }
+    sources.iter().for_each(|(_, text)| hasher.write(text.as_bytes()));
 
     let (commit, source_hash) = (git::describe(&root), hasher.finish());
     let (marks, sites) = (labels(&sources, "sometimes!("), labels(&sources, "buggify!("));
@@ -50,19 +61,18 @@ fn watch(path: &Path) {
     }
 }
 
-/// Adds the path and text of each file at or below `path`, sorted by path.
+/// Adds the path and text of each file at or below `full`, sorted by path. `path` is its name in the repository.
 fn read_all(
-    root: &Path,
+    full: &Path,
     path: &str,
     extensions: &[&str],
     files: &mut Vec<(String, String)>,
 ) -> io::Result<()> {
-    let full = root.join(path);
     if full.is_dir() {
         let mut entries = full.read_dir()?.collect::<io::Result<Vec<_>>>()?;
         entries.sort_by_key(|entry| entry.file_name());
         for entry in entries {
-            read_all(root, &format!("{path}/{}", entry.file_name().display()), extensions, files)?;
+            read_all(&entry.path(), &format!("{path}/{}", entry.file_name().display()), extensions, files)?;
         }
     } else if full.is_file() && path.rsplit('.').next().is_some_and(|found| extensions.contains(&found)) {
         files.push((path.to_owned(), std::fs::read_to_string(full)?));

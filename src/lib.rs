@@ -4,7 +4,7 @@
 //! client can connect to it:
 //!
 //! ```no_run
-#![doc = include_str!("../tests/embed/example.rs")]
+#![cfg_attr(not(mutants), doc = include_str!("../tests/embed/example.rs"))]
 //! ```
 //!
 //! The modules, lowest layer first (docs/internals/architecture.md):

@@ -3,9 +3,8 @@
 
 #[cfg(not(madsim))]
 compile_error!(
-    "the simulator needs `--cfg madsim`. The committed .cargo/config.toml sets it: run cargo \
-     inside the repository (not with --manifest-path from elsewhere), and do not set RUSTFLAGS, \
-     which replaces the committed flags (or add `--cfg madsim` to it)."
+    "the simulator needs `--cfg madsim`: set RUSTFLAGS=\"--cfg madsim\", or run cargo inside the repository \
+     without RUSTFLAGS, where .cargo/config.toml sets it"
 );
 
 mod build_info;

@@ -1,12 +1,9 @@
 //! Tells systemd how far the member is (`Type=notify`).
 
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsString;
 use std::io::{self, Write};
-use std::os::linux::net::SocketAddrExt;
-use std::os::unix::ffi::OsStrExt;
-use std::os::unix::net::{SocketAddr, UnixDatagram};
 
-use crate::os::{OutputQueue, Urgency};
+use crate::os::{OutputQueue, Urgency, notify_service_manager};
 
 /// The member serves clients.
 pub const READY: &str = "READY=1";
@@ -39,7 +36,7 @@ struct Manager(OsString);
 impl Write for Manager {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let (socket, state) = (&self.0, String::from_utf8_lossy(bytes));
-        if let Err(error) = send(socket, &state) {
+        if let Err(error) = notify_service_manager(socket, &state) {
             tracing::warn!(?socket, %error, "cannot notify the service manager of {state}");
         }
         Ok(bytes.len())
@@ -47,39 +44,5 @@ impl Write for Manager {
 
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
-    }
-}
-
-/// A name that begins with `@` is in Linux's abstract namespace.
-fn send(socket: &OsStr, state: &str) -> io::Result<()> {
-    let address = match socket.as_bytes().strip_prefix(b"@") {
-        Some(name) => SocketAddr::from_abstract_name(name)?,
-        None => SocketAddr::from_pathname(socket)?,
-    };
-    UnixDatagram::unbound()?.send_to_addr(state.as_bytes(), &address).map(drop)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn states_reach_sockets_with_a_path_and_abstract_ones() {
-        let name = format!("etched-{}-notify", std::process::id());
-        let path = std::env::temp_dir().join(&name);
-        let _ = std::fs::remove_file(&path);
-        let abstract_address = SocketAddr::from_abstract_name(&name).expect("a short name");
-        let sockets = [
-            (path.clone().into_os_string(), UnixDatagram::bind(&path)),
-            (format!("@{name}").into(), UnixDatagram::bind_addr(&abstract_address)),
-        ];
-        for (socket, receiver) in sockets {
-            send(&socket, READY).expect("sent");
-            let mut received = [0; 64];
-            let length = receiver.expect("bound").recv(&mut received).expect("received");
-            assert_eq!(&received[..length], READY.as_bytes());
-        }
-        std::fs::remove_file(&path).expect("removed");
-        assert!(send(path.as_os_str(), READY).is_err());
     }
 }

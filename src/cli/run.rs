@@ -1,11 +1,6 @@
 //! The program from the command line to the end of the process.
 
-use std::os::unix::process::CommandExt;
-use std::process::{Command, ExitCode};
-
-use futures_util::{Stream, stream};
-use rustix::process::Signal;
-use tokio::signal::unix::{SignalKind, signal};
+use std::process::ExitCode;
 
 use super::command_line::{Printed, read_command_line};
 use super::notify::Notifier;
@@ -13,7 +8,9 @@ use super::supervise::supervise;
 use super::util::UtilHost;
 use super::{logging, util};
 use crate::embed::{Config, Exit, Member};
-use crate::os::{OsHost, defer_huge_pages, flush_outputs, print_error, set_trace_file};
+use crate::os::{
+    OsHost, defer_huge_pages, flush_outputs, print_error, replace_process, set_trace_file, stop_signals,
+};
 
 /// Runs the program. Exit codes: 0 after a graceful stop, 1 if the member could not start or failed,
 /// 2 for an invalid command line.
@@ -24,7 +21,9 @@ pub fn main() -> ExitCode {
     if let Some(("util", rest)) = arguments.split_first().map(|(first, rest)| (first.as_str(), rest)) {
         return util::run(rest);
     }
-    let code = match read_command_line(OsHost, arguments, OsHost.variables()).map(start) {
+    let code = match read_command_line(OsHost, arguments.clone(), OsHost.variables())
+        .map(|config| start(config, &arguments))
+    {
         Ok(Ok(())) => ExitCode::SUCCESS,
         Ok(Err(error)) => {
             print_error(&format!("etched: {error}"));
@@ -40,7 +39,7 @@ pub fn main() -> ExitCode {
     code
 }
 
-fn start(config: Config) -> Result<(), String> {
+fn start(mut config: Config, arguments: &[String]) -> Result<(), String> {
     defer_huge_pages();
     logging::start(&config.options.log)?;
     logging::abort_on_panic();
@@ -52,43 +51,23 @@ fn start(config: Config) -> Result<(), String> {
     // This thread only waits for signals and for the member.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|error| format!("cannot start the async runtime: {error}"))?;
-    let supervised = async {
-        let signals = stop_signals().map_err(|error| format!("cannot handle signals: {error}"))?;
-        ignore_unused_signals().map_err(|error| format!("cannot handle signals: {error}"))?;
-        supervise(&Member::start(config), signals, |state| notifier.notify(state)).await
-    };
-    match runtime.block_on(supervised)? {
-        Exit::Stopped | Exit::Removed => Ok(()),
-        Exit::Restart => Err(start_again()),
-    }
+    runtime.block_on(async {
+        let mut signals = stop_signals().map_err(|error| format!("cannot handle signals: {error}"))?;
+        loop {
+            let exit =
+                supervise(&Member::start(config), &mut signals, |state| notifier.notify(state)).await?;
+            match exit {
+                Exit::Stopped | Exit::Removed => return Ok(()),
+                Exit::Restart => config = restart(arguments)?,
+            }
+        }
+    })
 }
 
-/// Replaces this process by a new one with the same command line. Returns only after an error.
-fn start_again() -> String {
+/// Replaces this process by a new one with the same command line. Where that is not possible, reads the flags again.
+fn restart(arguments: &[String]) -> Result<Config, String> {
+    let failed = |error: String| format!("cannot restart: {error}; start this member with the same flags");
     flush_outputs();
-    let error = match std::env::current_exe() {
-        Ok(program) => Command::new(program).args(std::env::args_os().skip(1)).exec(),
-        Err(error) => error,
-    };
-    format!("cannot start again: {error}; start this member with the same flags")
-}
-
-/// Go ignores these signals, so tools that rotate logs may send them to etcd.
-fn ignore_unused_signals() -> std::io::Result<()> {
-    let unused = [Signal::USR1, Signal::USR2, Signal::ALARM, Signal::IO, Signal::POWER, Signal::VTALARM];
-    // The handlers stay.
-    let mut unused = unused.into_iter().chain([Signal::XCPU, Signal::XFSZ]);
-    unused.try_for_each(|unused| signal(SignalKind::from_raw(unused.as_raw())).map(drop))
-}
-
-/// SIGTERM and SIGINT from now on.
-fn stop_signals() -> std::io::Result<impl Stream<Item = &'static str> + Unpin> {
-    let named = |kind, name| {
-        let received = signal(kind);
-        received.map(|mut it| stream::poll_fn(move |cx| it.poll_recv(cx).map(|got| got.map(|()| name))))
-    };
-    Ok(stream::select(
-        named(SignalKind::terminate(), "terminated")?,
-        named(SignalKind::interrupt(), "interrupt")?,
-    ))
+    replace_process().map_err(|error| failed(error.to_string()))?;
+    Config::read(OsHost, arguments.to_vec(), OsHost.variables()).map_err(|error| failed(error.to_string()))
 }

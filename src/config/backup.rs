@@ -9,7 +9,7 @@ use super::urls::BACKUP_URL;
 use super::values::{FlagValues, Problems};
 use crate::archive::{BackupKey, BackupSettings, BaseLimits, Directory, ObjectStore};
 use crate::node::has_seen_backup;
-use crate::os::{OsHost, OsRuntime};
+use crate::os::{OsHost, OsRuntime, path_of_url};
 use crate::runtime::{DiskOf, Machine, Runtime};
 use crate::s3::{self, Service};
 
@@ -26,7 +26,7 @@ impl BackupUrl {
         if let Some(path) = url.strip_prefix("file://")
             && path.starts_with('/')
         {
-            return Ok(BackupUrl::Directory(PathBuf::from(path)));
+            return Ok(BackupUrl::Directory(path_of_url(path)));
         }
         let at = |service: Service| Some((service, url.strip_prefix(service.scheme())?));
         let (service, place) = Service::ALL.into_iter().find_map(at).ok_or(BACKUP_URL)?;

@@ -3,23 +3,15 @@
 
 use std::io;
 use std::ops::Range;
-use std::os::fd::AsRawFd;
-use std::os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt};
 use std::path::{Component, Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::sync::{Arc, Mutex};
 
-use rustix::fs::{
-    Advice, FallocateFlags, IFlags, fadvise, fallocate, fstatvfs, ioctl_getflags, ioctl_setflags,
-};
-use rustix::io::{Errno, retry_on_intr};
-
+use super::platform::{self, RawFile};
 use crate::runtime::channel::oneshot;
 use crate::runtime::{BlockFile, Disk, File, OpenMode, lock};
 
-#[expect(clippy::disallowed_types, reason = "this is the disk")]
-type RawFile = std::fs::File;
 type Work = Box<dyn FnOnce() + Send>;
 
 /// Maximum number of operations queued for an I/O thread.
@@ -51,7 +43,7 @@ impl OsDisk {
         create_private(root)?;
         for created in missing.into_iter().rev().filter(|_| sync) {
             let parent = created.parent().filter(|parent| !parent.as_os_str().is_empty());
-            open(parent.unwrap_or(Path::new(".")), OpenMode::Read)?.sync_all()?;
+            platform::sync_path(parent.unwrap_or(Path::new(".")))?;
         }
         Ok(OsDisk::at(root.to_path_buf(), sync, None))
     }
@@ -102,12 +94,12 @@ async fn run_on<T: Send + 'static>(
 
 /// Creates a folder and those above it for this user alone, because the data includes secrets.
 fn create_private(path: impl AsRef<Path>) -> io::Result<()> {
-    std::fs::DirBuilder::new().recursive(true).mode(0o700).create(path)
+    platform::create_directory(path.as_ref(), 0o700)
 }
 
 fn open(path: &Path, mode: OpenMode) -> io::Result<RawFile> {
-    let mut options = std::fs::OpenOptions::new();
-    options.read(true).mode(0o600);
+    let mut options = platform::open_options(0o600);
+    options.read(true);
     match mode {
         OpenMode::Read => {}
         OpenMode::Write => drop(options.write(true)),
@@ -116,36 +108,27 @@ fn open(path: &Path, mode: OpenMode) -> io::Result<RawFile> {
     }
     let file = options.open(path)?;
     if matches!(mode, OpenMode::Create | OpenMode::CreateNew) && file.metadata()?.len() == 0 {
-        // With copy on write, space that was allocated for a file would not last. Only btrfs has this flag.
-        let _ = ioctl_getflags(&file).and_then(|flags| ioctl_setflags(&file, flags | IFlags::NOCOW));
+        platform::disable_copy_on_write(&file);
     }
     Ok(file)
 }
 
-/// Free space on the disk of an open folder.
-fn free_bytes(folder: &RawFile) -> io::Result<u64> {
-    let status = fstatvfs(folder)?;
-    Ok(status.f_bavail.saturating_mul(status.f_frsize))
-}
-
 /// Takes space on the disk for `range`, which begins at the end of the file.
 pub(super) fn allocate(file: &RawFile, range: Range<u64>) -> io::Result<()> {
-    // The signals of a profile interrupt it.
-    match retry_on_intr(|| fallocate(file, FallocateFlags::empty(), range.start, range.end - range.start)) {
-        Err(Errno::OPNOTSUPP | Errno::INVAL) => range.clone().step_by(ZEROS_BYTES).try_for_each(|offset| {
-            write_pages(file, offset, &ZEROS[..(range.end - offset).min(ZEROS_BYTES as u64) as usize])
-        }),
-        result => Ok(result?),
+    if platform::reserve(file, range.clone())? {
+        return Ok(());
     }
+    range.clone().step_by(ZEROS_BYTES).try_for_each(|offset| {
+        write_pages(file, offset, &ZEROS[..(range.end - offset).min(ZEROS_BYTES as u64) as usize])
+    })
 }
 
-/// Writes page by page. Linux caches a larger write in one folio of up to 2 MiB. Each later write to a part of it
-/// dirties the whole folio and is charged for it in `/proc/PID/io`, and each sync has to go through it.
+/// Writes in aligned parts of at most [`platform::max_write_bytes`].
 fn write_pages(file: &RawFile, mut offset: u64, mut data: &[u8]) -> io::Result<()> {
-    let page_bytes = rustix::param::page_size();
+    let page_bytes = platform::max_write_bytes();
     while !data.is_empty() {
         let (page, rest) = data.split_at(data.len().min(page_bytes - (offset % page_bytes as u64) as usize));
-        file.write_all_at(page, offset)?;
+        platform::write_all_at(file, offset, page)?;
         (offset, data) = (offset + page.len() as u64, rest);
     }
     Ok(())
@@ -228,7 +211,7 @@ impl File for OsFile {
             let mut buffer = vec![0; length];
             let mut filled = 0;
             while filled < length {
-                match file.raw.read_at(&mut buffer[filled..], offset + filled as u64)? {
+                match platform::read_at(&file.raw, offset + filled as u64, &mut buffer[filled..])? {
                     0 => break,
                     read => filled += read,
                 }
@@ -261,17 +244,17 @@ pub struct OsBlockFile(OpenFile);
 
 impl std::fmt::Debug for OsBlockFile {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "OsBlockFile({})", self.0.raw.as_raw_fd())
+        write!(f, "OsBlockFile({:?})", self.0.raw)
     }
 }
 
 impl BlockFile for OsBlockFile {
     fn read_exact_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
-        self.0.raw.read_exact_at(buffer, offset)
+        platform::read_exact_at(&self.0.raw, offset, buffer)
     }
 
     fn write_all_at(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        self.0.raw.write_all_at(data, offset)
+        platform::write_all_at(&self.0.raw, offset, data)
     }
 
     fn set_len(&self, length: u64) -> io::Result<()> {
@@ -288,8 +271,7 @@ impl BlockFile for OsBlockFile {
     }
 
     fn drop_cache(&self) {
-        // It is only advice.
-        let _ = fadvise(&self.0.raw, 0, None, Advice::DontNeed);
+        platform::drop_cache(&self.0.raw);
     }
 }
 
@@ -301,8 +283,7 @@ impl Disk for OsDisk {
         let (path, sync) = (self.path(path)?, self.0.sync);
         let file = self.run(move || Ok(OpenFile::new(open(&path, mode)?, sync))).await?;
         if mode != OpenMode::Read {
-            // Read-ahead creates large folios too, see `write_pages`. It is only advice.
-            let _ = fadvise(&file.raw, 0, None, Advice::Random);
+            platform::disable_read_ahead(&file.raw);
         }
         Ok(OsFile { file: Arc::new(file), thread: self.0.thread.clone() })
     }
@@ -341,7 +322,7 @@ impl Disk for OsDisk {
 
     async fn sync_dir(&self, path: &str) -> io::Result<()> {
         let (path, sync) = (self.path(path)?, self.0.sync);
-        self.run(move || if sync { open(&path, OpenMode::Read)?.sync_all() } else { Ok(()) }).await
+        self.run(move || if sync { platform::sync_path(&path) } else { Ok(()) }).await
     }
 
     fn subdirectory(&self, path: &str) -> OsDisk {
@@ -353,7 +334,7 @@ impl Disk for OsDisk {
         let file = self
             .run(move || {
                 let file = open(&path, OpenMode::Create)?;
-                file.try_lock()?;
+                platform::try_lock(&file)?;
                 Ok(file)
             })
             .await?;
@@ -363,7 +344,7 @@ impl Disk for OsDisk {
 
     async fn free_bytes(&self, path: &str) -> io::Result<u64> {
         let path = self.path(path)?;
-        self.run(move || free_bytes(&open(&path, OpenMode::Read)?)).await
+        self.run(move || platform::free_bytes(&path)).await
     }
 
     fn display(&self) -> String {
@@ -371,6 +352,7 @@ impl Disk for OsDisk {
     }
 }
 
+#[cfg(target_os = "linux")]
 #[cfg(test)]
 mod tests {
     use super::*;

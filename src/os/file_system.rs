@@ -1,16 +1,15 @@
 //! The operating system's files, by path.
 
-use std::fs::{self, DirBuilder, Metadata, OpenOptions};
+use std::fs::{self, Metadata};
 use std::io::{self, Write};
-use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
 use super::read_only::{PathLock, ReadOnlyFile, is_locked};
-use super::{OsDisk, OsHost};
+use super::{OsDisk, OsHost, platform};
 use crate::runtime::{FileKind, FileStatus, FileSystem, WallTime};
 
-fn status(found: Metadata) -> FileStatus {
+fn status(path: &Path, found: Metadata) -> FileStatus {
     let kind = match found.file_type() {
         kind if kind.is_file() => FileKind::File,
         kind if kind.is_dir() => FileKind::Folder,
@@ -18,15 +17,12 @@ fn status(found: Metadata) -> FileStatus {
         _ => FileKind::Other,
     };
     let age = found.created().ok().and_then(|created| created.duration_since(UNIX_EPOCH).ok());
-    FileStatus { kind, inode: found.ino(), created: age.map(|age| WallTime(age.as_nanos().cast_signed())) }
+    let inode = platform::inode(path, &found);
+    FileStatus { kind, inode, created: age.map(|age| WallTime(age.as_nanos().cast_signed())) }
 }
 
-/// The standard library has no stable kind for a loop of links.
 fn name_loop(error: io::Error) -> io::Error {
-    match error.raw_os_error() {
-        Some(libc::ELOOP) => io::Error::new(io::ErrorKind::InvalidInput, error),
-        _ => error,
-    }
+    if platform::is_link_loop(&error) { io::Error::new(io::ErrorKind::InvalidInput, error) } else { error }
 }
 
 impl FileSystem for OsHost {
@@ -35,15 +31,15 @@ impl FileSystem for OsHost {
     type Lock = PathLock;
 
     fn status(&self, path: &Path) -> io::Result<FileStatus> {
-        path.metadata().map(status).map_err(name_loop)
+        path.metadata().map(|found| status(path, found)).map_err(name_loop)
     }
 
     fn link_status(&self, path: &Path) -> io::Result<FileStatus> {
-        path.symlink_metadata().map(status).map_err(name_loop)
+        path.symlink_metadata().map(|found| status(path, found)).map_err(name_loop)
     }
 
     fn read_link(&self, path: &Path) -> io::Result<PathBuf> {
-        path.read_link().map_err(name_loop)
+        platform::read_link(path).map_err(name_loop)
     }
 
     fn absolute(&self, path: &Path) -> io::Result<PathBuf> {
@@ -67,22 +63,26 @@ impl FileSystem for OsHost {
     }
 
     fn create_file(&self, path: &Path, content: &[u8]) -> io::Result<()> {
-        let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
+        let mut file = platform::open_options(0o600).write(true).create_new(true).open(path)?;
         file.write_all(content).and_then(|()| file.sync_all())
     }
 
     fn append(&self, path: &Path, mode: u32) -> io::Result<(Self::Appender, u64)> {
-        let file = OpenOptions::new().append(true).create(true).mode(mode).open(path)?;
+        let file = platform::open_options(mode).append(true).create(true).open(path)?;
         let length = file.metadata()?.len();
         Ok((Box::new(file), length))
     }
 
     fn create_folder(&self, path: &Path, mode: u32) -> io::Result<()> {
-        DirBuilder::new().recursive(true).mode(mode).create(path)
+        platform::create_directory(path, mode)
     }
 
     fn create_link(&self, path: &Path, target: &Path) -> io::Result<()> {
-        symlink(target, path)
+        platform::create_link(path, target)
+    }
+
+    fn has_relative_links(&self) -> bool {
+        platform::HAS_RELATIVE_LINKS
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
@@ -90,7 +90,7 @@ impl FileSystem for OsHost {
     }
 
     fn remove_file(&self, path: &Path) -> io::Result<()> {
-        fs::remove_file(path)
+        platform::remove_file_or_link(path)
     }
 
     fn remove_folder(&self, path: &Path) -> io::Result<()> {
@@ -98,11 +98,11 @@ impl FileSystem for OsHost {
     }
 
     fn sync_folder(&self, path: &Path) -> io::Result<()> {
-        OpenOptions::new().read(true).open(path)?.sync_all()
+        platform::sync_path(path)
     }
 
     fn sync_file(&self, path: &Path) -> io::Result<()> {
-        self.sync_folder(path)
+        platform::sync_path(path)
     }
 
     fn lock(&self, path: &Path) -> io::Result<Option<PathLock>> {

@@ -1,10 +1,9 @@
 //! The machine on which this process runs.
 
 use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
-use super::{DnsResolver, OsDisk, OsNet, OsRuntime, group, raise_open_file_limit};
+use super::{DnsResolver, OsDisk, OsNet, OsRuntime, group, platform, raise_open_file_limit};
 use crate::runtime::Machine;
 
 /// The machine on which this process runs.
@@ -40,8 +39,7 @@ impl Machine for OsHost {
 
     fn write_file(&self, path: &str, content: &[u8], mode: u32) -> io::Result<()> {
         Path::new(path).parent().map_or(Ok(()), std::fs::create_dir_all)?;
-        let mut options = std::fs::OpenOptions::new();
-        options.write(true).create(true).truncate(true).mode(mode).open(path)?.write_all(content)
+        platform::open_options(mode).write(true).create(true).truncate(true).open(path)?.write_all(content)
     }
 
     fn library_thread(&self, name: &str) -> io::Result<Option<tokio::runtime::Handle>> {

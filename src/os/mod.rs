@@ -8,35 +8,33 @@ mod dns;
 mod file_system;
 mod group;
 mod host;
-mod huge_pages;
-mod memory;
 mod net;
-mod open_files;
 mod output_queue;
-mod process;
-#[cfg(any(target_arch = "x86_64", target_arch = "aarch64"))]
-mod profile;
+mod platform;
 mod read_only;
 mod shared_listener;
 mod sockets;
 #[cfg(test)]
 mod tests;
 pub mod trace;
-mod unix_socket;
 
 pub use connection_threads::ConnectionThreads;
 pub use disk::{OsBlockFile, OsDisk, OsFile};
 pub use dns::DnsResolver;
 pub(crate) use group::launch;
 pub use host::OsHost;
-pub(crate) use huge_pages::defer_huge_pages;
 pub use net::{OsListener, OsNet, OsStream};
-pub use open_files::raise_open_file_limit;
 pub(crate) use output_queue::{
     Notice, OutputQueue, Urgency, flush_outputs, flush_outputs_on_abort, print_error,
 };
+#[cfg(mutants)]
+pub use platform::children_cpu_time;
+pub(crate) use platform::{
+    abort, defer_huge_pages, notify_service_manager, path_of_url, replace_process, stop_signals,
+};
+pub use platform::{machine_time, raise_open_file_limit};
 pub use read_only::{OverlayFile, is_locked};
-pub use trace::{machine_time, set_trace_file};
+pub use trace::set_trace_file;
 
 use std::future::Future;
 use std::io;
@@ -49,7 +47,6 @@ use connection_threads::with_queued_wakes;
 use futures_util::future::BoxFuture;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
-use rustix::rand::{GetRandomFlags, getrandom};
 
 use crate::runtime::{
     AbortOnDrop, CpuProfile, Instant, MachineMemory, Observation, ProcessUsage, Runtime, Task, WallTime,
@@ -141,16 +138,15 @@ impl Runtime for OsRuntime {
     }
 
     fn process_usage() -> Option<ProcessUsage> {
-        process::usage()
+        platform::process_usage()
     }
 
-    #[cfg(any(target_arch = "x86_64", target_arch = "aarch64"))]
     fn profile_cpu(duration: Duration) -> BoxFuture<'static, io::Result<CpuProfile>> {
-        Box::pin(profile::record(duration))
+        Box::pin(platform::profile_cpu(duration))
     }
 
     fn memory() -> Option<MachineMemory> {
-        memory::memory()
+        platform::memory()
     }
 
     fn observing() -> bool {
@@ -174,11 +170,7 @@ impl Runtime for OsRuntime {
 /// Fills `buffer` from the operating system's random number generator. Ends the process on failure:
 /// ids and tokens would be predictable.
 fn fill_with_entropy(buffer: &mut [u8]) {
-    let mut filled = 0;
-    while filled < buffer.len() {
-        match rustix::io::retry_on_intr(|| getrandom(&mut buffer[filled..], GetRandomFlags::empty())) {
-            Ok(read) => filled += read,
-            Err(_) => OsRuntime::crash("getrandom failed: the operating system provides no random numbers"),
-        }
+    if let Err(error) = getrandom::fill(buffer) {
+        OsRuntime::crash(&format!("the operating system provides no random numbers: {error}"));
     }
 }

@@ -10,9 +10,9 @@ use std::time::Duration;
 use socket2::{SockRef, TcpKeepalive};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
+use super::platform::{self, UnixSocket};
 use super::shared_listener::{OpenConnection, Share};
 use super::sockets::Sockets;
-use super::unix_socket::{self, UnixSocket};
 use super::{ConnectionThreads, DnsResolver, OsRuntime};
 use crate::runtime::{Listener, Net, Stream, dial_any};
 use crate::types::Url;
@@ -81,7 +81,7 @@ fn stream(inner: tcp::TcpStream, open: Option<OpenConnection>) -> io::Result<OsS
 fn listen_everywhere(port: u16) -> io::Result<tcp::TcpListener> {
     let socket = tcp::TcpSocket::new_v6()?;
     SockRef::from(&socket).set_only_v6(false)?;
-    socket.set_reuseaddr(true)?;
+    socket.set_reuseaddr(platform::NEEDS_REUSE_ADDRESS)?;
     socket.bind((Ipv6Addr::UNSPECIFIED, port).into())?;
     socket.listen(BACKLOG)
 }
@@ -110,7 +110,7 @@ impl Net for OsNet {
 
     async fn dial(&self, address: &str) -> io::Result<OsStream> {
         if let Url { is_unix: true, place, .. } = Url::of_address(address) {
-            return stream(tcp::TcpStream::from_std(unix_socket::dial(place).await?)?, None);
+            return stream(tcp::TcpStream::from_std(platform::dial_unix_socket(place).await?)?, None);
         }
         stream(dial_any::<OsRuntime, _, _, _>(look_up(address).await?, tcp::TcpStream::connect).await?, None)
     }

@@ -173,21 +173,10 @@ pub(crate) fn flush_outputs() {
     }
 }
 
-/// Makes SIGABRT wait for [`flush_outputs`]. A panic hook is not enough: Rust aborts by itself after a panic during
+/// Makes an abort wait for [`flush_outputs`]. A panic hook is not enough: Rust aborts by itself after a panic during
 /// unwinding, and without memory.
 pub(crate) fn flush_outputs_on_abort() {
-    extern "C" fn on_abort(signal: libc::c_int) {
-        flush_outputs();
-        #[expect(unsafe_code, reason = "both calls take numbers, and are safe in a signal handler")]
-        unsafe {
-            libc::signal(signal, libc::SIG_DFL);
-            libc::raise(signal);
-        }
-    }
-    #[expect(unsafe_code, reason = "the handler takes no lock and allocates nothing")]
-    unsafe {
-        libc::signal(libc::SIGABRT, on_abort as *const () as libc::sighandler_t);
-    }
+    super::platform::on_abort(flush_outputs);
 }
 
 #[cfg(test)]

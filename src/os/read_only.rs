@@ -1,14 +1,14 @@
 //! Read-only access to the files of a data directory, for `etched util` and the checks before a start.
 
 use std::io;
-use std::os::unix::fs::FileExt;
 use std::path::Path;
 
+use super::platform::{self, RawFile};
 use crate::runtime::{BlockFile, Overlay};
 
 /// A file that is only read.
 #[derive(Debug)]
-pub struct ReadOnlyFile(#[expect(clippy::disallowed_types, reason = "this is the disk")] std::fs::File);
+pub struct ReadOnlyFile(RawFile);
 
 /// A file whose changes stay in memory.
 pub type OverlayFile = Overlay<ReadOnlyFile>;
@@ -28,7 +28,7 @@ impl ReadOnlyFile {
 
 impl BlockFile for ReadOnlyFile {
     fn read_exact_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
-        self.0.read_exact_at(buffer, offset)
+        platform::read_exact_at(&self.0, offset, buffer)
     }
     fn write_all_at(&self, _: u64, _: &[u8]) -> io::Result<()> {
         Err(io::ErrorKind::PermissionDenied.into())
@@ -47,26 +47,27 @@ impl BlockFile for ReadOnlyFile {
 /// Whether a process holds a lock on the file `path`. A missing file is not locked.
 pub fn is_locked(path: &Path) -> bool {
     let Ok(file) = std::fs::OpenOptions::new().read(true).open(path) else { return false };
-    matches!(file.try_lock_shared(), Err(std::fs::TryLockError::WouldBlock))
+    matches!(platform::try_lock_shared(&file), Err(std::fs::TryLockError::WouldBlock))
 }
 
 /// An exclusive lock on a file or folder, which stays as it is. Dropping it releases the lock.
 #[derive(Debug)]
 pub struct PathLock {
-    _file: ReadOnlyFile,
+    _file: RawFile,
 }
 
 impl PathLock {
     /// `None` if another process holds the lock.
     pub(super) fn take(path: &Path) -> io::Result<Option<PathLock>> {
+        if !path.is_file() {
+            return Ok(platform::lock_directory(path)?.map(|_file| PathLock { _file }));
+        }
         // NFS locks only files that are open for writing.
-        let is_file = path.is_file();
-        let file = std::fs::OpenOptions::new().read(true).write(is_file).open(path)?;
-        match file.try_lock() {
+        let file = std::fs::OpenOptions::new().read(true).write(true).open(path)?;
+        match platform::try_lock(&file) {
+            Ok(()) => Ok(Some(PathLock { _file: file })),
             Err(std::fs::TryLockError::WouldBlock) => Ok(None),
-            Err(std::fs::TryLockError::Error(error)) if is_file => Err(error),
-            // Some file systems do not lock folders.
-            _ => Ok(Some(PathLock { _file: ReadOnlyFile(file) })),
+            Err(std::fs::TryLockError::Error(error)) => Err(error),
         }
     }
 }

@@ -5,8 +5,8 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::platform::UnixSocket;
 use super::sockets::Sockets;
-use super::unix_socket::UnixSocket;
 use super::{ConnectionThreads, OsRuntime};
 use crate::runtime::channel::mpsc;
 use crate::runtime::{Runtime, Task};

@@ -54,7 +54,7 @@ impl<R: Runtime> RequestHandler for RaftMember<R> {
                 return Box::pin(async move { Reply::ReadIndex(self.void_ticket(ticket).await) });
             }
             Message::Probe | Message::Callback(_) | Message::Read(_) => {
-                return Box::pin(async { Reply::Failed("the message is no request".to_owned()) });
+                return Box::pin(async { Reply::Failed("the message is not a request".to_owned()) });
             }
         };
         match request {

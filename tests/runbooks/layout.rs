@@ -81,7 +81,7 @@ fn the_operator_chooses_between_two_stores() {
     site.change(&[], "later");
     site.make_released("d0");
     site.sh("mv restored/member d0; mv d0 both");
-    for (choice, value) in [("to go on with member/", "kept"), ("to go on with the other", "later")] {
+    for (choice, value) in [("to continue with member/", "kept"), ("to continue with the other", "later")] {
         site.sh("rm -rf d0; cp -a both d0");
         let message = site.refused(0, &[], "has two stores");
         site.sh(command_in(&message, choice, "mkdir"));

@@ -122,7 +122,7 @@ const NAMED_IN: &[(&str, &[&str])] = &[
     ("base64", &["tls", "jwt", "server", "os", "config", "cli"]),
     ("tokio", &["runtime", "tls", "pages", "embed", "archive", "raft", "node", "server", "s3", "os", "cli"]),
     ("hickory_resolver", &["os"]),
-    ("rustix", &["os", "cli"]),
+    ("rustix", &["os"]),
     ("reqwest", &["s3"]),
     ("opentelemetry", &["server"]),
     ("tokio_tungstenite", &["server"]),

@@ -4,6 +4,7 @@
 mod imports;
 mod layers;
 mod links;
+mod portability;
 mod references;
 mod shape;
 mod source;

@@ -15,7 +15,7 @@ pub fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
-/// All files below `folder` whose extension is one of `extensions`, sorted. Build output is left out.
+/// All files below `folder` whose extension is one of `extensions`, sorted. Build output and links are left out.
 pub fn files(folder: &str, extensions: &[&str]) -> Vec<Source> {
     let mut paths = Vec::new();
     collect(&root().join(folder), extensions, &mut paths);
@@ -32,6 +32,9 @@ fn collect(folder: &Path, extensions: &[&str], into: &mut Vec<PathBuf>) {
     let Ok(entries) = std::fs::read_dir(folder) else { return };
     for entry in entries {
         let path = entry.expect("readable").path();
+        if path.is_symlink() {
+            continue;
+        }
         if path.is_dir() {
             if path.file_name().is_some_and(|name| name != "target" && name != "failures") {
                 collect(&path, extensions, into);

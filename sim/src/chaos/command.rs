@@ -16,11 +16,14 @@ pub fn chaos(
     server: Option<&Path>,
     html: Option<&Path>,
 ) -> Result<bool, String> {
+    if !cfg!(target_os = "linux") {
+        return Err("chaos runs only on Linux, where /proc shows which member owns a connection".to_owned());
+    }
     let server = server.map_or_else(default_server, Path::to_owned);
     if !server.is_file() {
         let build = "cargo build --release -p etched";
         return Err(format!(
-            "there is no program {}; build it with `{build}` or name it with --server",
+            "cannot find the binary {}; build it with `{build}` or specify it with --server",
             server.display()
         ));
     }

@@ -1,6 +1,6 @@
 //! The store of the workspace's tests, compiled here with the mutants.
 
-#[path = "../../../tests/store/mod.rs"]
+#[path = "../../repository/store.rs"]
 mod shared;
 
 pub use shared::{Store, check_history, command, event, failure};

@@ -94,13 +94,7 @@ impl SeedProcess {
 
 /// CPU time of all processes that this process has started and waited for.
 pub fn children_cpu_ms() -> u64 {
-    /// Linux reports CPU time in hundredths of a second.
-    const MS_PER_TICK: u64 = 10;
-    let stat = std::fs::read_to_string("/proc/self/stat").unwrap_or_default();
-    // The program's name may contain spaces and ends with the last parenthesis. Of the fields after it, the
-    // 14th and 15th are the children's time in user and in kernel mode.
-    let fields = stat.rsplit(')').next().unwrap_or("").split_whitespace().skip(13).take(2);
-    fields.filter_map(|field| field.parse::<u64>().ok()).sum::<u64>() * MS_PER_TICK
+    etched::os::children_cpu_time().as_millis() as u64
 }
 
 /// The command that runs one seed.

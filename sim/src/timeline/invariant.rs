@@ -1,6 +1,6 @@
 //! The description of an invariant in docs/simulate/invariants.md.
 
-const INVARIANTS: &str = include_str!("../../../docs/simulate/invariants.md");
+const INVARIANTS: &str = include_str!("../../repository/invariants.md");
 
 /// Describes the invariant `name`: its rule, the section of the document, and the file of the check.
 pub fn describe(name: &str) -> Option<String> {

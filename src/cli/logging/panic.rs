@@ -4,7 +4,7 @@ use std::backtrace::{Backtrace, BacktraceStatus};
 use std::panic::PanicHookInfo;
 
 use super::source_path;
-use crate::os::{flush_outputs_on_abort, print_error};
+use crate::os::{abort, flush_outputs_on_abort, print_error};
 use crate::runtime::is_caught;
 
 /// Makes every panic end the process by SIGABRT after logging it: a member must not go on without the task that
@@ -22,7 +22,7 @@ pub fn abort_on_panic() {
             print_error(&backtrace.to_string());
         }
         if !is_caught() {
-            std::process::abort();
+            abort();
         }
     }));
 }

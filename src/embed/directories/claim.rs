@@ -81,6 +81,18 @@ impl<H: FileSystem> Claim<H> {
         self.etcd.clone()
     }
 
+    /// Moves etcd's files out of the way, after the decision. Returns the folder that has them now.
+    pub(in crate::embed) fn set_aside(&mut self, etcd: &EtcdFiles<H>) -> io::Result<PathBuf> {
+        match etcd.keep() {
+            // Windows does not rename a folder that has an open file, and etcd is barred by now.
+            Err(error) if error.kind() == io::ErrorKind::PermissionDenied && self.etcd_lock.is_some() => {
+                self.etcd_lock = None;
+                etcd.keep()
+            }
+            kept => kept,
+        }
+    }
+
     /// Ends the takeover. Nothing that it has written is removed again, even if the cluster refuses the member.
     pub(in crate::embed) fn forget_etcd(&mut self) {
         (self.created, self.etcd, self.etcd_lock) = (Created::new(&self.layout.files), None, None);

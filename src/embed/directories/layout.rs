@@ -110,8 +110,8 @@ impl<H: FileSystem> Layout<H> {
         let is_whole = NAMES.iter().all(|name| !self.is_linked(name));
         let inner = if is_whole { vec![self.member.clone()] } else { inner.collect() };
         Err(format!(
-            "data directory {} has two stores, one at its top and one in {MEMBER}/; to go on with {MEMBER}/, run {}; \
-             to go on with the other, run {}",
+            "data directory {} has two stores, one at the top level and one in {MEMBER}/; to continue with {MEMBER}/, run {}; \
+             to continue with the other, run {}",
             self.top.display(),
             self.files.move_aside(&outer, &self.top),
             self.files.move_aside(&inner, &self.top)
@@ -181,6 +181,10 @@ impl<H: FileSystem> Layout<H> {
     }
 
     fn link(&self, name: &str) -> io::Result<()> {
+        // No build that needs the links runs on such a machine.
+        if !self.files.host.has_relative_links() {
+            return Ok(());
+        }
         match self.files.link(&self.top.join(name), &Path::new(MEMBER).join(name)) {
             // A file system without links.
             Err(error) if matches!(error.kind(), ErrorKind::Unsupported | ErrorKind::PermissionDenied) => {

@@ -59,7 +59,7 @@ impl<H: FileSystem> Claim<H> {
         member_id: u64,
         decision: &Decision,
     ) -> Result<(), String> {
-        let kept = files.keep().map_err(|error| files.failed(error))?;
+        let kept = self.set_aside(files).map_err(|error| files.failed(error))?;
         self.inspect(options).await?;
         if !files.has_identity() {
             takeover::complete::<H::Runtime>(&self.arrange()?, &options.node, member_id, decision).await?;
@@ -91,7 +91,7 @@ async fn examine<H: FileSystem>(
             String::new()
         };
         return Err(format!(
-            "data directory {top} has the data of etcd, from a cluster of several members; add --{FLAG} to move that \
+            "data directory {top} contains etcd data from a cluster of several members; add --{FLAG} to move that \
              cluster to Etched, one member at a time{way_back}"
         ));
     }
@@ -121,7 +121,7 @@ async fn examine<H: FileSystem>(
 fn read<H: FileSystem>(files: &EtcdFiles<H>) -> Result<(EtcdMember, Option<u64>), String> {
     let etcd = EtcdMember::read(files.host(), &files.snap, &files.log).map_err(|error| {
         let (ImportError::Database(line) | ImportError::Log(line)) = error;
-        format!("{line}; replace this member of etcd or restore a snapshot, then start Etched again")
+        format!("{line}; replace this etcd member or restore a snapshot, then restart Etched")
     })?;
     let hash = || with_database(files.host(), &etcd.database_path, EtcdDatabase::fingerprint);
     let restored = (etcd.is_unused() && etcd.cluster.members.iter().count() > 1).then(hash).transpose()?;
@@ -136,13 +136,13 @@ fn check_member<R: Runtime>(etcd: &EtcdMember, start: &Takeover<'_, R>) -> Resul
     let own = members.get(etcd.member_id);
     if own.is_none() && start.options.node.force_new_cluster {
         return Err(
-            "has a member of etcd that was removed from its cluster; use that of another member".to_owned()
+            "has a member of etcd that was removed from its cluster; use the data directory of another member".to_owned()
         );
     }
     match own.filter(|own| !is_meant(own) && members.iter().any(is_meant)) {
         None => Ok(()),
         Some(Member { id, peer_urls, .. }) => Err(format!(
-            "has the data of etcd, but of another member ({id:x} at {}); start {name:?} with its own",
+            "contains the etcd data of another member ({id:x} at {}); start {name:?} with its own data directory",
             peer_urls.join(",")
         )),
     }

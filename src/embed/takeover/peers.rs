@@ -45,7 +45,7 @@ pub async fn ask<R: Runtime>(net: &impl Net, url: &str, cluster_id: u64, was_etc
                 return Ok(Answer::Etcd(members));
             }
         }
-        Err("it is no member of this cluster".to_owned())
+        Err("it is not a member of this cluster".to_owned())
     };
     let answer = timeout::<R, _>(ANSWER_TIMEOUT, asked).await;
     answer.unwrap_or_else(|| Err("it did not respond in time".to_owned())).unwrap_or_else(Answer::Silent)

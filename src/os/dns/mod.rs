@@ -1,6 +1,8 @@
 //! SRV and PTR records from the name servers of the machine. The system's resolver returns no SRV records, and one PTR
 //! record at most.
 
+// They name their servers in the text of a resolv.conf.
+#[cfg(target_os = "linux")]
 #[cfg(test)]
 mod tests;
 
@@ -10,9 +12,9 @@ use std::net::IpAddr;
 use hickory_resolver::TokioResolver;
 use hickory_resolver::net::runtime::TokioRuntimeProvider;
 use hickory_resolver::proto::rr::{Name, RData, RecordType};
-use hickory_resolver::system_conf::parse_resolv_conf;
 
-const CONFIGURATION: &str = "/etc/resolv.conf";
+use super::platform;
+
 const PORT: u16 = 53;
 
 /// Where a service is, according to an SRV record.
@@ -24,7 +26,7 @@ pub struct Service {
     pub port: u16,
 }
 
-/// The settings of the system's resolver (resolv.conf(5)).
+/// The settings of the system's resolver.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DnsResolver {
     configuration: Vec<u8>,
@@ -35,23 +37,12 @@ pub struct DnsResolver {
 impl DnsResolver {
     /// The resolver of this machine.
     pub fn of_system() -> io::Result<DnsResolver> {
-        let configuration = match std::fs::read(CONFIGURATION) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
-            read => read.map_err(|error| {
-                io::Error::new(error.kind(), format!("cannot read {CONFIGURATION}: {error}"))
-            })?,
-        };
-        Ok(DnsResolver { configuration, port: PORT })
+        Ok(DnsResolver { configuration: platform::resolver_file()?, port: PORT })
     }
 
     /// A resolver, and the domains in which names are looked up, too.
     fn open(&self) -> io::Result<(TokioResolver, Vec<Name>)> {
-        // Without a name server the system asks this machine.
-        let with_local =
-            || parse_resolv_conf([&self.configuration[..], b"\nnameserver 127.0.0.1\n"].concat());
-        let parsed = parse_resolv_conf(&self.configuration).or_else(|_| with_local());
-        let (mut config, options) =
-            parsed.map_err(|error| io::Error::other(format!("{CONFIGURATION}: {error}")))?;
+        let (mut config, options) = platform::resolver_settings(&self.configuration)?;
         let connections = config.name_servers.iter_mut().flat_map(|server| &mut server.connections);
         connections.for_each(|connection| connection.port = self.port);
         let search = config.search.clone();
@@ -89,7 +80,7 @@ impl DnsResolver {
 /// The names for which `name` may stand, in the order in which they are looked up.
 fn whole_names(name: &str, search: &[Name], dots: usize) -> io::Result<Vec<Name>> {
     let mut whole = Name::from_str_relaxed(name)
-        .map_err(|_| io::Error::new(io::ErrorKind::InvalidInput, format!("{name:?} is no domain name")))?;
+        .map_err(|_| io::Error::new(io::ErrorKind::InvalidInput, format!("{name:?} is not a domain name")))?;
     let domains = search.iter().filter(|_| !whole.is_fqdn());
     let mut names: Vec<Name> =
         domains.filter_map(|domain| whole.clone().append_domain(domain).ok()).collect();
@@ -102,7 +93,7 @@ async fn records(resolver: &TokioResolver, name: Name, kind: RecordType) -> io::
     match resolver.lookup(name, kind).await {
         Ok(found) => Ok(found.answers().iter().map(|record| record.data.clone()).collect()),
         Err(error) if error.is_no_records_found() => Ok(Vec::new()),
-        Err(error) => Err(io::Error::other(format!("the name servers fail: {error}"))),
+        Err(error) => Err(io::Error::other(format!("DNS lookup failed: {error}"))),
     }
 }
 

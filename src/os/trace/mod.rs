@@ -15,6 +15,8 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use super::platform::boot_id;
+pub use super::platform::machine_time;
 use crate::runtime::{Observation, Runtime, lock};
 use latest::Latest;
 use segment::Segment;
@@ -74,18 +76,6 @@ pub(super) fn write(observation: &Observation) {
     {
         trace.write(observation);
     }
-}
-
-/// The monotonic clock of the machine, in ns. All processes share it, until the machine starts again.
-pub fn machine_time() -> u64 {
-    let time = rustix::time::clock_gettime(rustix::time::ClockId::Monotonic);
-    time.tv_sec as u64 * 1_000_000_000 + time.tv_nsec as u64
-}
-
-/// Id of the machine's start; 0 if the operating system has no `/proc`.
-fn boot_id() -> u128 {
-    let id = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
-    u128::from_str_radix(&id.trim().replace('-', ""), 16).unwrap_or(0)
 }
 
 fn with_ending(path: &Path, ending: &str) -> PathBuf {
@@ -182,7 +172,6 @@ fn visit(trace: &Mutex<Option<Trace>>, path: &Path, file_bytes: usize) -> io::Re
     if full.is_some() {
         rename(path)?;
     }
-    // Only this thread drops segments, so the memory exists.
     ahead.prepare();
     if needs_next {
         let next = Segment::open(&with_ending(path, ".next"), file_bytes)?;

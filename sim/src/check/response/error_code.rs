@@ -8,7 +8,7 @@ use tonic::Code;
 
 use crate::check::violation::{Checked, violation};
 
-const CONTRACT: &str = include_str!("../../../../docs/reference/api.md");
+const CONTRACT: &str = include_str!("../../../repository/api.md");
 const PREFIX: &str = "etcdserver: ";
 /// An error without a counterpart in etcd (docs/reference/limits.md).
 const READ_BUDGET: &str = "etcdserver: too many bytes in flight for reads, try again later";

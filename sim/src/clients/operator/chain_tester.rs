@@ -20,7 +20,7 @@ use crate::run_context::RunContext;
 use crate::world::rng::RandomStream;
 use crate::world::{NodeId, SimRuntime, World};
 
-const TABLE: &str = include_str!("../../../../tests/certificates/chains.txt");
+const TABLE: &str = include_str!("../../../repository/chains.txt");
 /// Chains that Go accepts, and Etched refuses as insecure (docs/reference/differences.md).
 const INSECURE: [&str; 3] = ["version 1 anchor with CA:FALSE", "signature: RSA-1024", "signature: P-224"];
 /// This many consecutive seeds try all chains.

@@ -221,7 +221,7 @@ impl Site {
     async fn meet_two_stores(&mut self, top: &str) -> Checked {
         let (links, files) = (all_in(top), all_in(&format!("{top}/member")));
         self.sh(&format!("rm -rf {links} && cp -a {files} {top} && echo other > {top}/identity"))?;
-        self.sh(advice(&self.refuse("two stores", "two stores").await?, "go on with member/"))?;
+        self.sh(advice(&self.refuse("two stores", "two stores").await?, "continue with member/"))?;
         self.sh(&format!("rm -rf {top}/unused-1"))
     }
 }

@@ -2,13 +2,12 @@
 
 use std::io;
 
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use rustix::process::{Resource, getrlimit};
 
-/// Raises the soft limit of this process to the hard limit, as Go's runtime does. Returns the new limit.
+/// Raises the soft limit of this process as far as the system allows, as Go's runtime does. Returns the new limit.
 pub fn raise_open_file_limit() -> io::Result<u64> {
-    let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
     // After an error the process goes on with the limit that it has.
-    let _ = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
+    let _ = rlimit::increase_nofile_limit(u64::MAX);
     Ok(open_file_limit())
 }
 

@@ -7,6 +7,9 @@ use std::os::unix::fs::{FileTypeExt, MetadataExt};
 
 use tokio::net::{UnixListener, UnixStream};
 
+/// Whether a listener needs `SO_REUSEADDR` to bind a port on which old connections linger.
+pub const NEEDS_REUSE_ADDRESS: bool = true;
+
 /// A listening socket, whose file is removed with it.
 pub struct UnixSocket {
     listener: UnixListener,
@@ -38,7 +41,7 @@ impl Drop for UnixSocket {
     }
 }
 
-pub async fn dial(path: &str) -> io::Result<TcpStream> {
+pub async fn dial_unix_socket(path: &str) -> io::Result<TcpStream> {
     detach(UnixStream::connect(path).await?)
 }
 

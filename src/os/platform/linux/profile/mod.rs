@@ -12,7 +12,7 @@ mod tests;
 use std::io;
 use std::time::Duration;
 
-use super::OsRuntime;
+use crate::os::OsRuntime;
 use crate::runtime::{CpuProfile, Runtime};
 use call_stacks::CallStacks;
 use sampler::Sampler;

@@ -4,7 +4,7 @@ use std::fs;
 
 use rustix::param::{clock_ticks_per_second, page_size};
 
-use super::open_files::open_file_limit;
+use crate::os::platform::open_file_limit;
 use crate::runtime::ProcessUsage;
 
 /// Fields of `/proc/self/stat` behind the name, from 0.

@@ -1,0 +1,1 @@
+../../tests/store/mod.rs

@@ -1,0 +1,35 @@
+//! Hints to the page cache and the file system. A hint that fails only costs time.
+
+use std::ops::Range;
+
+use memmap2::MmapRaw;
+use rustix::fs::{Advice, IFlags, fadvise, ioctl_getflags, ioctl_setflags};
+
+use crate::os::platform::RawFile;
+
+/// The alignment and maximum size of one write to the log: a page. Linux caches a larger write in one folio of up to
+/// 2 MiB. Each later write to a part of it dirties the whole folio and is charged for it in `/proc/PID/io`, and each sync
+/// has to go through it.
+pub fn max_write_bytes() -> usize {
+    rustix::param::page_size()
+}
+
+/// Read-ahead creates large folios too.
+pub fn disable_read_ahead(file: &RawFile) {
+    let _ = fadvise(file, 0, None, Advice::Random);
+}
+
+/// Makes the next reads go to the disk.
+pub fn drop_cache(file: &RawFile) {
+    let _ = fadvise(file, 0, None, Advice::DontNeed);
+}
+
+/// With copy on write, space that was allocated for a file would not last. Only btrfs has this flag, for empty files.
+pub fn disable_copy_on_write(file: &RawFile) {
+    let _ = ioctl_getflags(file).and_then(|flags| ioctl_setflags(file, flags | IFlags::NOCOW));
+}
+
+/// Prepares mapped pages for writes. Has no effect before Linux 5.14.
+pub fn populate(map: &MmapRaw, range: Range<usize>) {
+    let _ = map.advise_range(memmap2::Advice::PopulateWrite, range.start, range.len());
+}

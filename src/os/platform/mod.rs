@@ -1,0 +1,31 @@
+//! Everything that differs between Linux, macOS and Windows. Each platform provides the same names, and no other module
+//! refers to an operating system (docs/internals/architecture.md, "Platforms").
+
+#[cfg(not(any(target_os = "linux", target_os = "macos", windows)))]
+compile_error!("Etched supports Linux, macOS and Windows; add this operating system to src/os/platform/");
+
+#[cfg(not(target_os = "linux"))]
+mod fallback;
+#[cfg(target_os = "linux")]
+mod linux;
+#[cfg(target_os = "macos")]
+mod macos;
+#[cfg(unix)]
+mod unix;
+#[cfg(windows)]
+mod windows;
+
+#[cfg(not(target_os = "linux"))]
+pub use fallback::*;
+#[cfg(target_os = "linux")]
+pub use linux::*;
+#[cfg(target_os = "macos")]
+pub use macos::*;
+#[cfg(unix)]
+pub use unix::*;
+#[cfg(windows)]
+pub use windows::*;
+
+/// An open file or directory.
+#[expect(clippy::disallowed_types, reason = "this is the disk")]
+pub type RawFile = std::fs::File;

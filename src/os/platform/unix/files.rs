@@ -1,0 +1,108 @@
+//! Files, directories, links and locks. On macOS, where fsync stops at the drive's cache, the standard library's
+//! `sync_all` and `sync_data` use `F_FULLFSYNC`.
+
+use std::fs::{DirBuilder, Metadata, OpenOptions, TryLockError};
+use std::io;
+use std::ops::Range;
+use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt, symlink};
+use std::path::{Path, PathBuf};
+
+use rustix::fs::{FallocateFlags, fallocate, statvfs};
+use rustix::io::{Errno, retry_on_intr};
+
+use crate::os::platform::RawFile;
+
+/// Whether links may have relative targets, and targets that are files.
+pub const HAS_RELATIVE_LINKS: bool = true;
+
+/// Options that create a file with the permissions `mode`.
+pub fn open_options(mode: u32) -> OpenOptions {
+    let mut options = OpenOptions::new();
+    options.mode(mode);
+    options
+}
+
+/// Creates a directory and its parents with the permissions `mode`, if they are missing.
+pub fn create_directory(path: &Path, mode: u32) -> io::Result<()> {
+    DirBuilder::new().recursive(true).mode(mode).create(path)
+}
+
+pub fn read_at(file: &RawFile, offset: u64, buffer: &mut [u8]) -> io::Result<usize> {
+    file.read_at(buffer, offset)
+}
+
+pub fn read_exact_at(file: &RawFile, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
+    file.read_exact_at(buffer, offset)
+}
+
+pub fn write_all_at(file: &RawFile, offset: u64, data: &[u8]) -> io::Result<()> {
+    file.write_all_at(data, offset)
+}
+
+/// Extends the file by `range` and reserves the space. False if the file system cannot do that.
+pub fn reserve(file: &RawFile, range: Range<u64>) -> io::Result<bool> {
+    // The signals of a profile interrupt it.
+    match retry_on_intr(|| fallocate(file, FallocateFlags::empty(), range.start, range.end - range.start)) {
+        // The first two differ only on macOS.
+        Err(error) if [Errno::OPNOTSUPP, Errno::NOTSUP, Errno::INVAL].contains(&error) => Ok(false),
+        result => Ok(result.map(|()| true)?),
+    }
+}
+
+/// Makes the content of a file, or the names in a directory, durable.
+pub fn sync_path(path: &Path) -> io::Result<()> {
+    RawFile::open(path)?.sync_all()
+}
+
+/// The space that this user may still use on the disk of `directory`.
+pub fn free_bytes(directory: &Path) -> io::Result<u64> {
+    let status = statvfs(directory)?;
+    Ok(status.f_bavail.saturating_mul(status.f_frsize))
+}
+
+/// A number that a rename keeps and a copy does not. `found` is the status of `path`.
+pub fn inode(_path: &Path, found: &Metadata) -> u64 {
+    found.ino()
+}
+
+/// The standard library has no stable error kind for a loop of links.
+pub fn is_link_loop(error: &io::Error) -> bool {
+    error.raw_os_error() == Some(libc::ELOOP)
+}
+
+pub fn create_link(path: &Path, target: &Path) -> io::Result<()> {
+    symlink(target, path)
+}
+
+/// Anything but a link is an error of kind `InvalidInput`.
+pub fn read_link(path: &Path) -> io::Result<PathBuf> {
+    path.read_link()
+}
+
+pub fn remove_file_or_link(path: &Path) -> io::Result<()> {
+    std::fs::remove_file(path)
+}
+
+/// The file that the path of a `file://` URL names.
+pub fn path_of_url(path: &str) -> PathBuf {
+    path.into()
+}
+
+/// Takes an exclusive, advisory lock until the file is closed. It conflicts with the lock of etcd's database.
+pub fn try_lock(file: &RawFile) -> Result<(), TryLockError> {
+    file.try_lock()
+}
+
+pub fn try_lock_shared(file: &RawFile) -> Result<(), TryLockError> {
+    file.try_lock_shared()
+}
+
+/// Locks a directory until the result is dropped. `None` if someone else holds the lock.
+pub fn lock_directory(path: &Path) -> io::Result<Option<RawFile>> {
+    let directory = RawFile::open(path)?;
+    match directory.try_lock() {
+        Err(TryLockError::WouldBlock) => Ok(None),
+        // Some file systems do not lock directories.
+        _ => Ok(Some(directory)),
+    }
+}
