@@ -16,7 +16,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: etcd
-      image: REGISTRY/etcd:etched
+      image: REGISTRY/etched:0.1.0
       command:
         - etcd
         - --name=NODE
