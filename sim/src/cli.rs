@@ -23,55 +23,55 @@ use crate::{chaos, names, recorded};
 const VIOLATED: i32 = 1;
 
 const USAGE: &str = "\
-cargo sim runs a cluster of Etched in simulation, with its clients, and injects faults: partitions, crashes,
-power cuts, slow disks, wrong clocks. A seed decides everything, so the same seed is always the same run.
+cargo sim runs an Etched cluster and its clients in a simulation, and injects faults: partitions, crashes,
+power cuts, slow disks and clock skew. The seed determines everything, so the same seed always gives the same run.
 
-Begin with:
-  cargo sim run --seeds 1..20          run 20 seeds; a failed one prints the command that replays it
-  cargo sim list                       show the scenarios
+Start with:
+  cargo sim run --seeds 1..20          run 20 seeds; each failure prints the command that replays it
+  cargo sim list                       list the scenarios
 
 Commands:
-  run [SCENARIO]... [--seeds A..B]     run the seeds from A to B, both included (0..19), in each scenario in turn
+  run [SCENARIO]... [--seeds A..B]     run seeds A to B, inclusive (0..19), of each scenario in turn
   replay SEED [SCENARIO]               run one seed and show its faults and its verdict
-  replay FILE                          run a failure's folder, a plan (JSON), or seed 0 of a scenario (TOML)
-  explain SEED [SCENARIO]              run one seed and explain its violation: the events that led to it
-  explain FILE                         the same for a folder, a plan or a scenario
-  shrink SEED|FILE [SCENARIO]          make a failing plan minimal, for at most --seconds N (60)
-  promote FILE [--about TEXT]          keep a failing script or plan in scenarios/corpus/
-  fresh [COMMIT]                       run seeds that follow from a commit (this build's) for a minute
-  campaign FOLDER [SCENARIO]...        run seeds of all scenarios for hours, and go on after a stop; sums them up
-  corpus                               prove that each regression passes, and fails with its bug
-  mutants [--seeds A..B]               add known bugs to Etched, one by one, until a check finds each
+  replay FILE                          run a failure's directory, a plan (JSON), or seed 0 of a scenario (TOML)
+  explain SEED [SCENARIO]              run one seed and show the events that led to its violation
+  explain FILE                         the same for a directory, a plan or a scenario
+  shrink SEED|FILE [SCENARIO]          minimize a failing plan, for at most --seconds N (60)
+  promote FILE [--about TEXT]          add a failing script or plan to scenarios/corpus/
+  fresh [COMMIT]                       run seeds derived from a commit (this build's) for a minute
+  campaign DIR [SCENARIO]...           run all scenarios for hours and summarize the results; resumable
+  corpus                               check that each regression test passes, and fails with its bug
+  mutants [--seeds A..B]               enable known bugs one at a time, until a checker finds each
   coverage [SCENARIO]... --seeds A..B  list the rare branches of Etched that the seeds reach
-  meta [SCENARIO] --seeds A..B         run each seed twice and compare both runs event by event
-  list                                 show the scenarios by subject
-  check FILE|FOLDER...                 judge real runs: traces of members (--trace-file), histories of clients
-  chaos SCENARIO|FILE [--seeds A..B]   run the plans of seeds against real processes on this machine
+  meta [SCENARIO] --seeds A..B         run each seed twice and compare the runs event by event
+  list                                 list the scenarios by subject
+  check FILE|DIR...                    check real runs: member traces (--trace-file) and client histories
+  chaos SCENARIO|FILE [--seeds A..B]   run the seeds' plans against real processes on this machine
 
 Options:
   --seeds A..B     a range, or one seed; decimal, or hexadecimal with 0x
-  --jobs N         seeds that run at the same time (2)
-  --mutant ID      add a known bug to Etched; `cargo sim mutants` prints the ids
+  --jobs N         number of seeds to run in parallel (2)
+  --mutant ID      enable a known bug; `cargo sim mutants` prints the IDs
   --all            run, coverage: all built-in scenarios except the corpus
   --fail-fast      run: stop at the first failure
   --cpu-seconds N  run: stop once the seeds have used this much CPU time
   --version        print the commit of this build
   --trace          replay: write every event of the run to a file
-  --html FILE      explain, check, chaos: write a page with a picture of the run, for any browser
-  --server FILE    chaos: the program (target/release/etched)
-  --only LIST      mutants: ids or modules of src/, separated by commas
+  --html FILE      explain, check, chaos: write an HTML page with a timeline of the run
+  --server FILE    chaos: the server binary (target/release/etched)
+  --only LIST      mutants: comma-separated IDs, or modules of src/
   --report FILE    mutants: write the results to a Markdown file
-  --seconds N      fresh: time limit (60); mutants: time limit for each mutant (none)
+  --seconds N      fresh: time limit (60); mutants: time limit per mutant (none)
   --for TIME       campaign: time limit, such as 90s, 30m or 8h (none)
-  --part K/N       campaign: run part K of N, counted from 0; each machine runs another part
+  --part K/N       campaign: run part K of N, counted from 0; give each machine a different part
   --strict         fresh: exit with an error if a seed fails
   --histogram      run: show the outcomes of the clients' requests
-  --json           run, mutants: print one JSON line for each seed or mutant
+  --json           run, mutants: print one JSON line per seed or mutant
 
-SCENARIO is a built-in name (`everything` if not given) or the path of a file, random or scripted: see
-docs/simulate/scenarios.md. A failed seed leaves a folder in failures/ with its scenario, plan, commit, verdict and
-trace. The exit code names the kind of failure: 10 an invariant of a member, 11 a wrong response,
-12 no recovery after the faults, 13 two different runs of one seed, 14 too few events to prove much, 101 a panic.";
+SCENARIO is a built-in name (default: `everything`) or the path of a scenario file; see docs/simulate/scenarios.md.
+A failed seed leaves a directory in failures/ with its scenario, plan, commit, verdict and trace.
+Exit codes: 10 a member broke an invariant, 11 a wrong response, 12 no recovery after the faults,
+13 two runs of one seed differed, 14 too few events to prove much, 101 a panic.";
 
 const COMMANDS: [&str; 14] = [
     "run", "replay", "explain", "shrink", "promote", "fresh", "campaign", "corpus", "mutants", "coverage",

@@ -15,7 +15,7 @@ struct Bug {
 const BUGS: [Bug; 2] = [
     // A receiver looks for a new value while senders cannot take the list of waiting receivers.
     Bug {
-        file: "../../src/runtime/channel/watch.rs",
+        file: "product/runtime/channel/watch.rs",
         correct: "let mut waiting = shared.lock();
             let version = shared.version();",
         wrong: "let version = shared.version();
@@ -24,7 +24,7 @@ const BUGS: [Bug; 2] = [
     },
     // A task may be queued again before it runs.
     Bug {
-        file: "../../src/runtime/wake_queue.rs",
+        file: "product/runtime/wake_queue.rs",
         correct: "waker.is_queued.swap(false, Ordering::AcqRel);
                 waker.task.wake_by_ref();",
         wrong: "waker.task.wake_by_ref();

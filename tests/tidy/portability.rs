@@ -5,8 +5,8 @@ use std::path::{Component, Path, PathBuf};
 use super::complain;
 use super::source::{Source, identifiers, rust};
 
-/// The directories of the packages that users install, inner ones first.
-const PACKAGES: [&str; 5] = ["sim/embed", "sim/testkit", "sim", "proto", ""];
+/// The directories of the packages, inner ones first.
+const PACKAGES: [&str; 6] = ["sim/embed", "sim/testkit", "sim/threads", "sim", "proto", ""];
 
 /// The files of those packages' libraries and binaries, each with its package.
 fn packaged() -> impl Iterator<Item = (&'static str, Source)> {

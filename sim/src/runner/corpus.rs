@@ -128,6 +128,9 @@ pub fn run(mutant: Option<Mutant>, seeds: Option<RangeInclusive<u64>>) -> Result
             }
         }
     }
+    if let Some(mutant) = mutant.filter(|_| expected + unexpected == 0) {
+        return Err(format!("the corpus has no script for the mutant {}", mutant.id()));
+    }
     println!("corpus: {expected} as expected, {unexpected} not");
     Ok(worst)
 }

@@ -23,45 +23,45 @@
 )]
 
 #[macro_use]
-#[path = "../../../src/mutants/mod.rs"]
+#[path = "../product/mutants/mod.rs"]
 pub mod mutants;
 
-#[path = "../../../src/auth/mod.rs"]
+#[path = "../product/auth/mod.rs"]
 pub mod auth;
-#[path = "../../../src/codec/mod.rs"]
+#[path = "../product/codec/mod.rs"]
 pub mod codec;
-#[path = "../../../src/lease/mod.rs"]
+#[path = "../product/lease/mod.rs"]
 pub mod lease;
-#[path = "../../../src/members/mod.rs"]
+#[path = "../product/members/mod.rs"]
 pub mod members;
-#[path = "../../../src/metrics/mod.rs"]
+#[path = "../product/metrics/mod.rs"]
 pub mod metrics;
-#[path = "../../../src/mvcc/mod.rs"]
+#[path = "../product/mvcc/mod.rs"]
 pub mod mvcc;
-#[path = "../../../src/runtime/mod.rs"]
+#[path = "../product/runtime/mod.rs"]
 pub mod runtime;
-#[path = "../../../src/state/mod.rs"]
+#[path = "../product/state/mod.rs"]
 pub mod state;
-#[path = "../../../src/types/mod.rs"]
+#[path = "../product/types/mod.rs"]
 pub mod types;
-#[path = "../../../src/wal/mod.rs"]
+#[path = "../product/wal/mod.rs"]
 pub mod wal;
-#[path = "../../../src/watch/mod.rs"]
+#[path = "../product/watch/mod.rs"]
 pub mod watch;
 
-#[path = "../../../src/node"]
+#[path = "../product/node"]
 pub mod node {
     pub mod pending;
     pub mod published;
     pub mod sharing;
 }
 
-#[path = "../../../src/raft"]
+#[path = "../product/raft"]
 pub mod raft {
     pub mod applied_index;
 }
 
-#[path = "../../../src/server"]
+#[path = "../product/server"]
 pub mod server {
     pub mod http {
         pub mod write_batcher;
