@@ -87,7 +87,7 @@ const FILES: &[(&str, &str)] = &[
     ("ListenClientUrls: [{Host: '127.0.0.1:7'}]\n", "127.0.0.1:7\""),
     (
         "listen-peer-urls: https://10.0.0.1:2380\npeer-trusted-ca: ca.pem\npeer:\n  trusted-ca-file: ca.pem\n",
-        "below peer-transport-security",
+        "under peer-transport-security",
     ),
     ("x: &n b\nname: *n\n", "name: \"b\""),
     ("tls-min-version: TLS1.3\ntls-max-version: TLS1.2\n", "is greater than --tls-max-version"),
