@@ -27,7 +27,7 @@ services:
       ETCD_ADVERTISE_CLIENT_URLS: http://a:2379
       ETCD_INITIAL_ADVERTISE_PEER_URLS: http://a:2380
     ports: ["127.0.0.1:2379:2379"]
-    volumes: ["a:/var/lib/etcd"]
+    volumes: ["data-a:/var/lib/etcd"]
   b:
     <<: *member
     environment:
@@ -36,7 +36,7 @@ services:
       ETCD_ADVERTISE_CLIENT_URLS: http://b:2379
       ETCD_INITIAL_ADVERTISE_PEER_URLS: http://b:2380
     ports: ["127.0.0.1:22379:2379"]
-    volumes: ["b:/var/lib/etcd"]
+    volumes: ["data-b:/var/lib/etcd"]
   c:
     <<: *member
     environment:
@@ -45,9 +45,9 @@ services:
       ETCD_ADVERTISE_CLIENT_URLS: http://c:2379
       ETCD_INITIAL_ADVERTISE_PEER_URLS: http://c:2380
     ports: ["127.0.0.1:32379:2379"]
-    volumes: ["c:/var/lib/etcd"]
+    volumes: ["data-c:/var/lib/etcd"]
 
 volumes:
-  a:
-  b:
-  c:
+  data-a:
+  data-b:
+  data-c:
