@@ -8,7 +8,7 @@ from pages import Page
 
 
 def check_get_started(lab: Lab, page: Page) -> None:
-    lab.a.launch(page.containing("cargo run"))
+    lab.a.launch(page.containing("cargo test"))
     assert lab.a.client.get("greeting") is None
     assert lab.a.path("default.etcd/member").is_dir()
     out = lab.a.run(page.containing("etcdctl put")).out
@@ -17,7 +17,7 @@ def check_get_started(lab: Lab, page: Page) -> None:
 
 
 def check_replay_a_failure(lab: Lab, page: Page) -> None:
-    explain = page.containing("cargo sim")
+    explain = page.containing("etched-sim")
     if not lab.programs.sim:
         explain.needs = "--sim"
         return
