@@ -69,7 +69,7 @@ fn invalid_flags_are_named() {
         (
             &["--peer-cert-allowed-cn=a", "--peer-cert-allowed-hostname=b"],
             &[],
-            &["--peer-cert-allowed-cn", "exclude"],
+            &["--peer-cert-allowed-cn", "mutually exclusive"],
         ),
     ];
     for (arguments, variables, parts) in cases {

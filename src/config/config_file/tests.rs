@@ -170,7 +170,7 @@ fn a_misplaced_restriction_stops_the_start_if_a_listener_would_lack_it() {
 fn values_that_do_not_count_are_logged() {
     let warnings =
         values("name: a\nname: b\nwal-dir: c\n<<: {wal-dir: d, cors: e}\ncors: f\n---\nname: g").warnings;
-    assert!(warnings[0].ends_with("counts: name, wal-dir") && warnings[1].contains("first YAML document"));
+    assert!(warnings[0].ends_with("wins: name, wal-dir") && warnings[1].contains("first YAML document"));
 }
 
 #[test]
