@@ -15,8 +15,10 @@ use crate::timeline::operation::{client, events};
 use crate::timeline::{Event, Recording};
 use crate::world::Cause;
 
-/// Events that a page shows.
+/// Events that a page shows without gaps.
 pub const MAX_ROWS: usize = 3000;
+/// Notable events, such as elections, that it shows from before those.
+const MAX_EARLIER_ROWS: usize = 500;
 
 /// Machine, time, weight, text, and for a sync the time of the write before it.
 #[derive(Debug, Serialize)]
@@ -45,7 +47,13 @@ pub fn rows(recording: &Recording, names: &Names) -> Vec<Row> {
         }
         marks.members.update(event);
     }
-    last(marks.rows, MAX_ROWS)
+    shown(marks.rows)
+}
+
+fn shown(mut rows: Vec<Row>) -> Vec<Row> {
+    let recent = rows.split_off(rows.len().saturating_sub(MAX_ROWS));
+    rows.retain(|row| row.2 == Weight::Notable as u8);
+    last(rows, MAX_EARLIER_ROWS).into_iter().chain(recent).collect()
 }
 
 fn death(cause: &Cause) -> String {
@@ -170,5 +178,18 @@ impl Marks {
             _ => return None,
         };
         Some((Weight::Normal, text))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_early_election_outlasts_routine_events() {
+        let weight = |time| if time == 1 { Weight::Notable } else { Weight::Normal };
+        let rows = (0..MAX_ROWS as u64 + 5).map(|time| Row(1, time, weight(time) as u8, String::new(), None));
+        let times: Vec<u64> = shown(rows.collect()).iter().map(|row| row.1).collect();
+        assert_eq!((&times[..2], times.len()), (&[1, 5][..], MAX_ROWS + 1));
     }
 }

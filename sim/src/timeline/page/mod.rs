@@ -189,7 +189,7 @@ impl Picture {
         let messages = messages::rows(&recording.facts, names, end_ns);
         let marks = marks::rows(recording, names);
         let first_message = messages.first().filter(|_| messages.len() == messages::MAX_ROWS);
-        let first_mark = marks.first().filter(|_| marks.len() == marks::MAX_ROWS);
+        let first_mark = marks.iter().nth_back(marks::MAX_ROWS - 1);
         Picture {
             complete_from: first_message.map_or(0, |row| row.2).max(first_mark.map_or(0, |row| row.1)),
             faults,
