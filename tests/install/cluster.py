@@ -103,8 +103,9 @@ def replicate(site: Site) -> list[Member]:
     site.check(a, b, c)
     passed("three members replicate over TLS, and find each other by name")
 
-    assert a.metric("process_resident_memory_bytes") > 1 << 20 and a.metric("process_cpu_seconds_total") > 0
-    assert abs(a.metric("process_start_time_seconds") - time.time()) < 3600
+    resident, cpu, start = (a.metric(f"process_{it}") for it in ["resident_memory_bytes", "cpu_seconds_total", "start_time_seconds"])
+    # QEMU shows its guest a /proc/self/stat of zeros.
+    assert "qemu" in site.command[0] or resident > 1 << 20 and cpu > 0 and abs(start - time.time()) < 3600
     assert (site.work / "a.trace").read_bytes().strip(b"\0")
     passed("the process has metrics and writes its trace")
 
