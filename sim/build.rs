@@ -26,7 +26,7 @@ fn main() -> io::Result<()> {
     let (root, scenarios_path) = (package.join("..").canonicalize()?, package.join("repository/scenarios"));
     let build = out.ancestors().find(|folder| folder.ends_with("build"));
     let target = build.and_then(Path::parent).unwrap_or(&out).canonicalize()?;
-    if !target.ends_with("sim") && !target.ends_with("debug") {
+    if !["sim", "debug", "quick"].iter().any(|profile| target.ends_with(profile)) {
         watch(&scenarios_path.canonicalize()?);
         for file in ["HEAD", "logs/HEAD"] {
             git::output(&root, &["rev-parse", "--git-path", file]).inspect(|path| watch(&root.join(path)));

@@ -135,7 +135,12 @@ def recover(site: Site, a: Member, b: Member, c: Member) -> None:
     lost = c.id()
     assert c.stop(signal.SIGINT) == 0
     shutil.rmtree(site.work / "c")
-    site.check(c.start())
+    c.start()
+    if "qemu" in site.command[0] and not Path("/proc/sys/fs/binfmt_misc/qemu-aarch64").exists():
+        # The kernel cannot exec the binary, so the member asks to be restarted.
+        assert c.process and c.process.wait(PATIENCE_SECONDS) == 1
+        c.start()
+    site.check(c)
     assert c.id() != lost
     passed("a member stops gracefully, and is replaced after it has lost its data")
 
