@@ -55,12 +55,4 @@ impl Body for RequestBody {
             None => None,
         })
     }
-
-    fn is_end_stream(&self) -> bool {
-        match self {
-            RequestBody::Http1(body, _) => body.is_end_stream(),
-            RequestBody::Converted(body, _) => body.is_end_stream(),
-            RequestBody::Http2(stream, _) => stream.is_end_stream(),
-        }
-    }
 }
