@@ -9,6 +9,7 @@ pub mod host;
 mod logs;
 mod process;
 mod shape;
+pub(crate) mod spans;
 pub mod spelling;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -54,6 +54,12 @@ pub trait Machine: Clone + Send + Sync + 'static {
         Ok(None)
     }
 
+    /// On a simulated machine, a provider whose spans arrive at `collector`.
+    #[cfg(mutants)]
+    fn span_provider(&self, _collector: &str) -> Option<opentelemetry_sdk::trace::TracerProviderBuilder> {
+        None
+    }
+
     /// Host and port of each SRV record of `name`.
     fn services(&self, _name: &str) -> impl Future<Output = io::Result<Vec<(String, u16)>>> + Send {
         ready(Err(io::ErrorKind::Unsupported.into()))

@@ -9,7 +9,7 @@ use opentelemetry::{Context, KeyValue};
 use opentelemetry_otlp::{SpanExporter, WithExportConfig};
 use opentelemetry_sdk::Resource;
 use opentelemetry_sdk::propagation::TraceContextPropagator;
-use opentelemetry_sdk::trace::{Sampler, SdkTracer, SdkTracerProvider};
+use opentelemetry_sdk::trace::{Sampler, SdkTracer, SdkTracerProvider, TracerProviderBuilder};
 use tonic::Code;
 
 use crate::runtime::{Machine, Runtime};
@@ -37,22 +37,13 @@ pub(crate) struct Spans {
 }
 
 impl Spans {
-    /// `None` on a simulated machine.
+    /// `None` on a machine that cannot reach a collector.
     pub fn start(machine: &impl Machine, settings: &SpanSettings) -> Result<Option<Spans>, String> {
-        let failed = |error: &dyn std::fmt::Display| {
-            format!("cannot send spans to --distributed-tracing-address {:?}: {error}", settings.collector)
-        };
-        let Some(thread) = machine.library_thread("spans").map_err(|error| failed(&error))? else {
-            return Ok(None);
-        };
-        let _connections = thread.enter();
-        let exporter =
-            SpanExporter::builder().with_tonic().with_endpoint(format!("http://{}", settings.collector));
+        let Some(provider) = exporting(machine, &settings.collector)? else { return Ok(None) };
         let instance = Some(settings.instance_id.clone()).filter(|id| !id.is_empty());
         let resource = Resource::builder().with_service_name(settings.service_name.clone());
         let share = Sampler::TraceIdRatioBased(f64::from(settings.rate_per_million) / 1e6);
-        let provider = SdkTracerProvider::builder()
-            .with_batch_exporter(exporter.build().map_err(|error| failed(&error))?)
+        let provider = provider
             .with_resource(
                 resource.with_attributes(instance.map(|id| KeyValue::new("service.instance.id", id))).build(),
             )
@@ -81,6 +72,24 @@ impl Spans {
     }
 }
 
+/// A provider whose spans go to `collector`.
+fn exporting(machine: &impl Machine, collector: &str) -> Result<Option<TracerProviderBuilder>, String> {
+    #[cfg(mutants)]
+    if let Some(provider) = machine.span_provider(collector) {
+        return Ok(Some(provider));
+    }
+    let failed = |error: &dyn std::fmt::Display| {
+        format!("cannot send spans to --distributed-tracing-address {collector:?}: {error}")
+    };
+    let Some(thread) = machine.library_thread("spans").map_err(|error| failed(&error))? else {
+        return Ok(None);
+    };
+    let _connections = thread.enter();
+    let exporter = SpanExporter::builder().with_tonic().with_endpoint(format!("http://{collector}"));
+    let exporter = exporter.build().map_err(|error| failed(&error))?;
+    Ok(Some(SdkTracerProvider::builder().with_batch_exporter(exporter)))
+}
+
 /// The span of a call.
 pub(super) struct Span(opentelemetry_sdk::trace::Span);
 
@@ -88,6 +97,7 @@ impl Span {
     pub fn end(mut self, code: Code) {
         use Code::{DataLoss, DeadlineExceeded, Internal, Unavailable, Unimplemented, Unknown};
         self.0.set_attribute(KeyValue::new("rpc.grpc.status_code", code as i64));
+        mutant!(ClientErrorFailsSpan if code != Code::Ok => let code = Unknown);
         // By OpenTelemetry's conventions the other codes are faults of the client.
         if matches!(code, DataLoss | DeadlineExceeded | Internal | Unavailable | Unimplemented | Unknown) {
             self.0.set_status(Status::error(code.description()));

@@ -104,13 +104,21 @@ fn start_workloads(start: &mut Start<'_>, cluster: &Cluster, scenario: &Scenario
     if varies(Variation::Operator) {
         start.client(operator::run);
     }
-    for _ in 0..scenario.monitors.max(u32::from(varies(Variation::Monitor))) {
-        start.client(|run, node, _| monitor::run(run, node, cluster.clone(), scenario.encrypted));
-    }
+    start_monitors(start, cluster, scenario, varies(Variation::Monitor));
     if scenario.stops_members {
         start.client(|run, node, number| stop_drill::run(run, node, number, cluster.clone(), plan.network));
     }
     start_operators(start, cluster, scenario);
+}
+
+/// Starts the scenario's monitors, and one in any case if the seed `adds_one`.
+fn start_monitors(start: &mut Start<'_>, cluster: &Cluster, scenario: &Scenario, adds_one: bool) {
+    if scenario.monitors > 0 {
+        monitor::secure_metrics_port(&start.run.world, cluster);
+    }
+    for _ in 0..scenario.monitors.max(u32::from(adds_one)) {
+        start.client(|run, node, _| monitor::run(run, node, cluster.clone(), scenario.encrypted));
+    }
 }
 
 /// Starts the users and their administrator. Chooses their credentials, so no member may have started.

@@ -15,11 +15,11 @@ use super::transport::plain::{self, HttpClient, Reply};
 use super::transport::{WINDOW_BYTES, framed};
 use crate::check::monitoring::{Condition, Moment, Page, Truth, health, metrics};
 use crate::check::{Checked, Violation, violation};
-use crate::cluster::{CLIENT_PORT, Cluster, certificates};
+use crate::cluster::{CLIENT_PORT, Cluster, METRICS_PORT, certificates};
 use crate::counters::Counter;
 use crate::run_context::RunContext;
 use crate::world::rng::RandomStream;
-use crate::world::{NodeId, SimRuntime};
+use crate::world::{NodeId, SimRuntime, World};
 
 const TIMEOUT: Duration = Duration::from_millis(400);
 
@@ -48,6 +48,12 @@ pub struct Monitor {
     /// Whether an answer has contradicted the member's contact with the leader before and after it. The contact can
     /// lapse and return within one round trip, but hardly twice in a run.
     has_seen_lapse: bool,
+}
+
+/// If the run has certificates, gives the first member's port for metrics an `https` URL. No member may have started.
+pub(super) fn secure_metrics_port(world: &World, cluster: &Cluster) {
+    let member = cluster.members[0];
+    cluster.set_flag(member, "listen-metrics-urls", &certificates::address(world, member, METRICS_PORT));
 }
 
 /// Probes random members until the run is over.

@@ -56,6 +56,10 @@ impl Machine for SimHost {
         Ok(if inside.is_empty() { disk } else { disk.subdirectory(inside) })
     }
 
+    fn span_provider(&self, collector: &str) -> Option<opentelemetry_sdk::trace::TracerProviderBuilder> {
+        Some(super::spans::provider(&self.world, collector))
+    }
+
     /// As from a name server, the records come in varying order.
     async fn services(&self, name: &str) -> io::Result<Vec<(String, u16)>> {
         let Ok(zone) = SimRuntime::read_file(&format!("dns/{name}")) else { return Ok(Vec::new()) };

@@ -75,6 +75,11 @@ impl Drill {
                     ("enable-grpc-gateway", (random.below(4) != 0).to_string()),
                     ("enable-pprof", (random.below(4) != 0).to_string()),
                     ("metrics", "extensive".to_owned()),
+                    ("enable-distributed-tracing", "true".to_owned()),
+                    ("distributed-tracing-address", "collector.test:4317".to_owned()),
+                    ("distributed-tracing-service-name", "store".to_owned()),
+                    ("distributed-tracing-instance-id", "first".to_owned()),
+                    ("distributed-tracing-sampling-rate", (250_000 * random.between(1, 4)).to_string()),
                     ("cors", "https://a.example,http://b.example:8080".to_owned()),
                     ("host-whitelist", format!("a.example,::1,{}", NodeId(1).ip())),
                 ];
@@ -95,7 +100,8 @@ impl Drill {
                 }
                 optional.push(("max-concurrent-streams", random.between(16, 40).to_string()));
             }
-            Drill::Alarms | Drill::Outages | Drill::Repairs => {}
+            Drill::Outages => optional.push(("enable-distributed-tracing", "true".to_owned())),
+            Drill::Alarms | Drill::Repairs => {}
         }
         optional.retain(|_| random.below(4) != 0);
         shape.flags.extend(optional.into_iter().map(|(name, value)| (name.to_owned(), value)));

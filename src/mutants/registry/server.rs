@@ -61,6 +61,16 @@ mutants! {
     LargestMessageRefused => "largest-message-refused", "protocol", ["cluster:limits"];
     /// A `grpc-timeout` may have nine digits.
     LongTimeoutAccepted => "long-timeout-accepted", "protocol", ["cluster:protocol"];
+    /// A watch gets the next free ID although its client has chosen one.
+    ChosenWatchIdIgnored => "chosen-watch-id-ignored", "watchers", ["watch:created"];
+    /// A compressed message that expands to exactly the largest size is refused.
+    LargestGzipMessageRefused => "largest-gzip-message-refused", "protocol", ["cluster:limits"];
+    /// The token in the subprotocols of a WebSocket is lost.
+    WebSocketTokenIgnored => "websocket-token-ignored", "protocol", ["cluster:gateway"];
+    /// The span of a call has the status Error although the client is at fault.
+    ClientErrorFailsSpan => "client-error-fails-span", "protocol", ["cluster:spans"];
+    /// The GOAWAY for too many pings is sent in the middle of another frame.
+    GoAwayInsideFrame => "go-away-inside-frame", "limits", ["cluster:limits"];
     /// A client's third ping strike is tolerated.
     ThirdStrikeTolerated => "third-strike-tolerated", "limits", ["cluster:limits"];
     /// A full disk of one member stops the writes of all.

@@ -23,7 +23,7 @@ pub fn watch_create(request: pb::WatchCreateRequest) -> WatchCreate {
         progress_notify: request.progress_notify,
         filters: request.filters.into_iter().filter_map(filter).collect(),
         prev_kv: request.prev_kv,
-        watch_id: request.watch_id,
+        watch_id: if mutant!(ChosenWatchIdIgnored if request.watch_id != 0) { 0 } else { request.watch_id },
         fragment: request.fragment,
     }
 }

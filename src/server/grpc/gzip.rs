@@ -67,7 +67,7 @@ impl Decompressed {
             MultiGzDecoder::new(&message[PREFIX_BYTES..]).take(max_bytes as u64 + 1).read_to_end(&mut plain);
         let length = read
             .map_err(|error| Status::internal(format!("grpc: failed to decompress the message: {error}")))?;
-        if length > max_bytes {
+        if length > max_bytes || mutant!(LargestGzipMessageRefused if length == max_bytes) {
             let text = format!("grpc: received message after decompression larger than max {max_bytes}");
             return Err(Status::resource_exhausted(text));
         }

@@ -19,7 +19,7 @@ const READS: &str = "etched_budget_used_bytes{budget=\"read\"}";
 const REQUESTS: &str = "etched_budget_used_bytes{budget=\"request\"}";
 
 /// The first `bytes` of a message of 60 KB.
-fn unfinished(bytes: usize) -> Body {
+pub fn unfinished(bytes: usize) -> Body {
     endless([&[0, 0, 0, 0xea, 0x60][..], &vec![0; bytes - 5]].concat())
 }
 
@@ -60,7 +60,7 @@ pub async fn requests(it: &mut Examiner) -> Checked {
 }
 
 /// Writes 360 KB. Returns the range that reads them.
-async fn fill(it: &mut Examiner) -> Examined<pb::RangeRequest> {
+pub async fn fill(it: &mut Examiner) -> Examined<pb::RangeRequest> {
     if it.run.checks().revision() == 1 {
         for number in 0..24 {
             it.call("a put", Request::Put(put(&format!("a{number}"), 15_000)), "").await?;

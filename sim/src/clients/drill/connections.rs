@@ -3,14 +3,17 @@
 use futures_util::future::{try_join, try_join_all};
 use http::Version;
 
+use super::budgets::fill;
 use super::examiner::*;
-use super::frames::{ACK, GO_AWAY, HEADERS, PING, PREFACE, RESET, Wire, frame};
+use super::frames::*;
 use crate::check::Checked;
-use crate::clients::transport::WINDOW_BYTES;
 use crate::clients::transport::plain::get;
+use crate::clients::transport::{WINDOW_BYTES, framed};
 use crate::cluster::{CLIENT_PORT, METRICS_PORT, PREFACE_TIMEOUT_MS};
 
 const CANCEL: [u8; 4] = [0, 0, 0, 8];
+/// The error code ENHANCE_YOUR_CALM and the debug data.
+const TOO_MANY_PINGS: &[u8] = b"\0\0\0\x0btoo_many_pings";
 
 /// At the limit, connections without a request give way, the oldest first. Then new ones are closed.
 pub async fn numbers(it: &mut Examiner) -> Checked {
@@ -95,7 +98,7 @@ pub async fn pings(it: &mut Examiner) -> Checked {
             let (kind, payload) = it.wait("the answer to a ping", wire.next(&[PING, GO_AWAY])).await?;
             it.expect(&format!("GOAWAY after {strikes} strikes"), kind == GO_AWAY, strikes == 3)?;
             if kind == GO_AWAY {
-                it.expect("its reason", payload.get(4..), Some(b"\0\0\0\x0btoo_many_pings"))?;
+                it.expect("its reason", payload.get(4..), Some(TOO_MANY_PINGS))?;
                 break;
             }
         }
@@ -104,6 +107,22 @@ pub async fn pings(it: &mut Examiner) -> Checked {
         }
     }
     Ok(())
+}
+
+/// The GOAWAY for too many pings does not break the frame that the member is sending.
+pub async fn pings_during_response(it: &mut Examiner) -> Checked {
+    let (all, (mut wire, _)) = (fill(it).await?, Wire::open_http2(it).await?);
+    let window = 1_000_000_u32.to_be_bytes();
+    wire.send(&frame(SETTINGS, 0, 0, &[&[0, 4], &window[..]].concat())).await;
+    wire.send(&frame(WINDOW_UPDATE, 0, 0, &window)).await;
+    wire.call(1, RANGE).await;
+    wire.send(&frame(DATA, END_STREAM, 1, &framed(&all))).await;
+    // The response fills the socket, because the client does not read.
+    pause(SLACK_MS).await;
+    wire.send(&frame(PING, 0, 0, &[0; 8]).repeat(12)).await;
+    pause(SLACK_MS).await;
+    let (_, payload) = it.wait("GOAWAY", wire.next(&[GO_AWAY])).await?;
+    it.expect("its reason", payload.get(4..), Some(TOO_MANY_PINGS))
 }
 
 /// Clients that fall silent in each phase of a connection.

@@ -11,15 +11,18 @@ use crate::cluster::CLIENT_PORT;
 use crate::world::{SimNet, SimRuntime};
 
 pub const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
+pub const DATA: u8 = 0;
 pub const HEADERS: u8 = 1;
 pub const RESET: u8 = 3;
-const SETTINGS: u8 = 4;
+pub const SETTINGS: u8 = 4;
 pub const PING: u8 = 6;
 pub const GO_AWAY: u8 = 7;
+pub const WINDOW_UPDATE: u8 = 8;
 pub const ACK: u8 = 1;
-const END_HEADERS: u8 = 4;
+pub const END_STREAM: u8 = 1;
+pub const END_HEADERS: u8 = 4;
 
-pub struct Wire(<SimNet as Net>::Stream);
+pub struct Wire(pub <SimNet as Net>::Stream);
 
 impl Wire {
     /// Connects to the examined member, and sends `bytes`.

@@ -151,6 +151,51 @@ pub async fn arguments(it: &mut Examiner) -> Checked {
     it.expect("its messages", reply.body.to_vec(), framed(&health::HealthCheckResponse { status: 3 }))
 }
 
+/// etcd:CL1, etcd:CL5. Valid URLs get as far as the search for the member.
+pub async fn peer_urls(it: &mut Examiner) -> Checked {
+    let valid = [
+        "http://a:1",
+        " HTTPS://a.test:1 ",
+        "http://me:secret@a:1?b#c",
+        "http://[::1]:1",
+        "http://a:",
+        "http://[fe80::1%25eth0]:1",
+        "unix://a:1",
+        "unixs://a:1",
+        "unix:/run/a",
+    ];
+    let invalid = [
+        "",
+        "a:1",
+        "ftp://a:1",
+        "http:a:1",
+        "http://",
+        "http://a",
+        "http://a:1/",
+        "http://a/b:1",
+        "http://a:b",
+        "http://a b:1",
+        "http://::1:1",
+        "http://[::1]",
+        "http://[a]:1",
+        "http://[10.0.0.1]:1",
+        "https+http://a:1",
+        "unix://",
+        "unix:a",
+        "unix://a\nb",
+    ];
+    for url in [&valid[..], &invalid].concat() {
+        let update = pb::MemberUpdateRequest { id: 404, peer_ur_ls: vec![url.to_owned()] };
+        let reply = it.grpc("/etcdserverpb.Cluster/MemberUpdate", &[], message(&update)).await?;
+        let (code, text) = match valid.contains(&url) {
+            true => (Code::NotFound, "member not found"),
+            false => (Code::InvalidArgument, "given member URLs are invalid"),
+        };
+        it.expect_status(&format!("the peer URL {url:?}"), &reply, code, text)?;
+    }
+    Ok(())
+}
+
 /// The refusals of exactly-once retries (docs/reference/coordination.md).
 pub async fn numbered_writes(it: &mut Examiner) -> Checked {
     let (plain, with_records) =

@@ -2,16 +2,24 @@
 //! boundary from both sides, and leaves the cluster healthy.
 
 mod alarms;
+mod authority;
 mod budgets;
 mod connections;
 mod counts;
+mod embedded_ports;
 mod examiner;
 mod frames;
+mod gateway_tokens;
 mod grpc;
+mod gzip;
+mod large_responses;
 mod outages;
+mod pages;
 mod repairs;
 mod sizes;
+mod spans;
 mod web;
+mod websockets;
 
 use std::time::Duration;
 
@@ -43,6 +51,12 @@ fn exercises(drill: Drill) -> Vec<Exercise> {
         Drill::Protocol => exercises! {
             "cluster:protocol": grpc::framing, grpc::heads, grpc::arguments, grpc::numbered_writes;
             "cluster:protocol": web::paths, web::hosts, web::origins, web::profiles;
+            "cluster:protocol": gzip::messages, authority::invalid, grpc::peer_urls, embedded_ports::serve;
+            "cluster:protocol": pages::redirects, pages::peer_port;
+            "cluster:gateway": websockets::handshakes, websockets::calls, websockets::watches, gateway_tokens::carriers;
+            "cluster:limits": gzip::sizes, websockets::sizes, large_responses::split;
+            "cluster:metrics": pages::formats;
+            "cluster:spans": spans::contents, spans::sampling;
             "cluster:deadline": grpc::deadlines;
             "cluster:gateway": web::json_bodies, web::json_streams;
             "cluster:limits": sizes::messages, sizes::json, sizes::proposals, sizes::transactions, sizes::leases;
@@ -51,6 +65,7 @@ fn exercises(drill: Drill) -> Vec<Exercise> {
         },
         Drill::Limits => exercises! {
             "cluster:limits": connections::numbers, connections::streams, connections::pings;
+            "cluster:limits": connections::pings_during_response, websockets::stalls, gzip::stalls;
             "cluster:limits": connections::silent_clients, budgets::requests, budgets::reads, budgets::transfers;
         },
         Drill::Alarms => exercises! {

@@ -9,6 +9,8 @@ use http::Version;
 use tonic::Code;
 
 use super::examiner::*;
+use super::spans::{SAMPLED, expect_last_span};
+use super::websockets::WebSocket;
 use crate::check::monitoring::Page;
 use crate::check::{Checked, Link};
 use crate::clients::monitor::Probe;
@@ -155,7 +157,8 @@ pub async fn pending_proposals(it: &mut Examiner) -> Checked {
 /// A follower stops, and starts with a slow disk.
 pub async fn restart(it: &mut Examiner) -> Checked {
     let (leader, node) = (it.use_follower()?, it.member());
-    let watch = start(&it.connect().await?, open_stream(HEALTH_WATCH, &[]));
+    let watch = start(&it.connect().await?, open_stream(HEALTH_WATCH, &[SAMPLED]));
+    let socket = WebSocket::watch(it).await?;
     pause(SLACK_MS).await;
     it.set_healthy(node, false);
     it.cluster.start_at(node, u64::MAX);
@@ -164,7 +167,9 @@ pub async fn restart(it: &mut Examiner) -> Checked {
     let (reply, _) = it.finish("the end of Health.Watch", watch).await?;
     let statuses = [1, 2].map(|status| framed(&HealthCheckResponse { status }));
     it.expect("the statuses of a member that stops", reply.body.to_vec(), statuses.concat())?;
+    socket.expect_stop(it).await?;
     pause(1500).await;
+    expect_last_span(it)?;
     it.use_member(leader);
     let page = it.expect_growth(&Page::default(), &[(ACTIVE_PEERS, 1)]).await?;
     for name in ["etcd_network_disconnected_peers_total", "etcd_network_peer_sent_failures_total"] {

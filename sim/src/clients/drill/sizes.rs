@@ -14,10 +14,10 @@ use crate::clients::transport::plain::{request, whole};
 
 /// A field that no message has.
 #[derive(Message)]
-struct Padding(#[prost(bytes, tag = "1000")] Vec<u8>);
+pub struct Padding(#[prost(bytes, tag = "1000")] pub Vec<u8>);
 
 /// etcd:M7.
-fn message_limit(it: &Examiner) -> usize {
+pub fn message_limit(it: &Examiner) -> usize {
     it.shape.max_request_bytes + 512 * 1024
 }
 

@@ -29,6 +29,11 @@ impl NetControl {
         self.world.net().hosts[node.0 as usize].aliases.push(name.to_owned());
     }
 
+    /// Whether streams offer vectored writes. Those of another runtime may not.
+    pub(crate) fn set_vectored_writes(&self, has_vectored_writes: bool) {
+        self.world.net().has_vectored_writes = has_vectored_writes;
+    }
+
     fn fault(&self, what: &'static str, nodes: &[&[NodeId]], act: impl FnOnce(&mut NetState)) {
         act(&mut self.world.net());
         let cut_links = || Fact::CutLinks(self.world.net().cut_links());

@@ -140,7 +140,7 @@ impl AsyncWrite for SimStream {
     }
 
     fn is_write_vectored(&self) -> bool {
-        true
+        self.world.net().has_vectored_writes
     }
 
     /// Nothing to do: written bytes are already on their way. A wake-up here would start an endless exchange
