@@ -27,7 +27,7 @@ pub(super) async fn respond_early<R: Runtime>(
             let response = Ok(Response::Put(PutResponse::default()));
             Ok(Applied { response, revision, events: Vec::new(), ranges: Vec::new() })
         }
-        Either::Second(Err(error)) if error.is_definite() => Err(node.propose_error(error, context)),
+        Either::Second(Err(error)) if error.is_definite() => Err(node.call_error(error, context)),
         Either::Second(Err(_)) => outcome.await.map_err(|_| Error::Stopped),
     }
 }

@@ -225,7 +225,8 @@ impl<R: Runtime> Node<R> {
         }
     }
 
-    pub(super) fn propose_error(&self, error: CallError, context: RequestContext) -> Error {
+    /// The client's error for a call to the leader that has failed.
+    pub(super) fn call_error(&self, error: CallError, context: RequestContext) -> Error {
         match error {
             CallError::Stopped => Error::Stopped,
             CallError::NoLeader | CallError::Unknown => self.timed_out(context),
@@ -260,7 +261,7 @@ impl<R: Runtime> PendingRequest<'_, R> {
             Ok(position) => published.pending().committed(self.request_id, position.index),
             Err(ProposalError::Skipped) => drop(published.pending().forget(self.request_id)),
             Err(ProposalError::Call(CallError::Unknown)) => {}
-            Err(ProposalError::Call(error)) => return Err(self.node.propose_error(error, context)),
+            Err(ProposalError::Call(error)) => return Err(self.node.call_error(error, context)),
         }
         Ok(())
     }

@@ -18,7 +18,6 @@ use leader::{LeaseLeader, ReadLeaseClock};
 use super::Node;
 use super::api::{Header, RequestContext};
 use crate::lease::Leases;
-use crate::raft::CallError;
 use crate::runtime::{Either, Runtime, select};
 use crate::state::View;
 use crate::types::limits::{MAX_LEASE_TTL_S, min_lease_ttl_s};
@@ -98,7 +97,7 @@ impl<R: Runtime> Node<R> {
         let header = self.newest_header(view.revision());
         drop(view);
         let renewed = self.lease_leader().keep_alive_by_leader(id, self.deadline(context)).await;
-        Ok((renewed.map_err(|error| self.lease_error(error, context))?, header))
+        Ok((renewed.map_err(|error| self.call_error(error, context))?, header))
     }
 
     /// Lease.LeaseTimeToLive (etcd:L6): the remaining TTL by the leader's clock, and the lease's keys if
@@ -114,7 +113,7 @@ impl<R: Runtime> Node<R> {
     ) -> Result<(Option<LeaseTimeToLiveResponse>, Header), Error> {
         self.permit_any(context)?;
         let deadline = self.deadline(context);
-        let fail = |error| self.lease_error(error, context);
+        let fail = |error| self.call_error(error, context);
         let consensus = &self.inner.consensus;
         let reading =
             consensus.call_leader(&ReadLeaseClock(self.lease_leader()), deadline).await.map_err(fail)?;
@@ -161,12 +160,5 @@ impl<R: Runtime> Node<R> {
     pub(super) fn lease_leader(&self) -> LeaseLeader<'_, R> {
         let inner = &self.inner;
         LeaseLeader { lessor: &inner.lessor, consensus: &inner.consensus, member_id: inner.member_id }
-    }
-
-    fn lease_error(&self, error: CallError, context: RequestContext) -> Error {
-        match error {
-            CallError::Stopped => Error::Stopped,
-            CallError::NoLeader | CallError::Unknown => self.timed_out(context),
-        }
     }
 }

@@ -134,7 +134,7 @@ impl<R: Runtime> KeepAliveSession<R> {
             let (node, context) = (self.node.clone(), self.context);
             self.calls.push_back(Box::pin(async move {
                 let renewed = node.lease_leader().finish_keep_alive(outcome, id, deadline).await;
-                let ttl = renewed.map_err(|error| node.lease_error(error, context))?;
+                let ttl = renewed.map_err(|error| node.call_error(error, context))?;
                 Ok(KeepAliveResponse { id, ttl, header })
             }));
         }
