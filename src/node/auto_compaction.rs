@@ -101,6 +101,7 @@ impl Periodic {
     /// The number of samples that span the retention.
     fn max_samples(&self) -> usize {
         let nanos = self.pause().as_nanos().max(1);
+        mutant!(HalfPeriodRetained => let nanos = 2 * nanos);
         usize::try_from(self.retention.as_nanos() / nanos).unwrap_or(usize::MAX) + 1
     }
 }

@@ -82,7 +82,7 @@ impl<R: Runtime> SnapshotReceiver<R> {
             State::restore(meta, leases, records.into_iter()).map_err(|error| error.to_string())
         });
         let state = restored.await.map_err(|error| error.to_string())??;
-        if state.digest() != digest {
+        if state.digest() != digest && !mutant!(SnapshotDigestIgnored) {
             return Err(format!("the snapshot has digest {:032x}, not {digest:032x}", state.digest()));
         }
         let vote = type_config::raft_vote(transfer.vote).ok_or("a vote without a candidate")?;

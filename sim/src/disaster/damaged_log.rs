@@ -1,8 +1,9 @@
 //! "Damaged logs": a member refuses one, `log dump` locates the damage, and `recover` removes exactly what follows it.
 
 use super::console::{Mishap, in_folder};
-use super::dumps::{read_log, segments};
+use super::dumps::read_log;
 use super::operator::{Operator, RUNBOOK};
+use crate::check::disk_log::segments;
 use crate::check::{Violation, last_batch, violation};
 use crate::counters::Counter;
 use crate::world::{Files, NodeId};

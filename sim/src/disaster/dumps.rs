@@ -9,19 +9,10 @@ use serde_json::{Value, json};
 
 use super::console::{Output, in_folder};
 use super::operator::{Operator, RUNBOOK};
-use crate::check::disk_log::DiskLog;
+use crate::check::disk_log::{DiskLog, segments};
 use crate::check::restored::{Image, dumped_bytes};
 use crate::check::{Checked, Violation, violation};
 use crate::world::Files;
-
-/// The paths of the log's segments, in order. Those before a gap were purged, and a power cut has brought them back.
-pub fn segments(directory: &Files) -> Vec<&String> {
-    let generation =
-        |path: &String| u64::from_str_radix(path.strip_prefix("member/wal/")?.strip_suffix(".log")?, 16).ok();
-    let all: Vec<&String> = directory.keys().filter(|path| generation(path).is_some()).collect();
-    let mut runs = all.chunk_by(|older, newer| generation(older).map(|it| it + 1) == generation(newer));
-    runs.next_back().unwrap_or_default().to_vec()
-}
 
 /// The log of a data directory, by the checks' own reader.
 pub fn read_log(directory: &Files) -> DiskLog {

@@ -85,7 +85,7 @@ impl Handover {
                 continue;
             };
             run.world.disk(*node).set_files(directory);
-            let segments = super::dumps::segments(directory).into_iter();
+            let segments = crate::check::disk_log::segments(directory).into_iter();
             run.checks().on_disk_replaced(
                 node.0,
                 segments.map(|path| (path.clone(), directory[path].clone())).collect(),

@@ -10,7 +10,7 @@ mod disks;
 mod diverge;
 mod downgrade;
 mod event;
-mod housekeeping;
+pub mod housekeeping;
 mod hung_disk;
 mod impairments;
 mod lookout;

@@ -26,6 +26,8 @@ pub enum Drill {
     Outages,
     /// Backups that lose objects, and full disks.
     Repairs,
+    /// Membership rules, the peer protocol, compaction schedules and bad disks.
+    Replicas,
 }
 
 impl Drill {
@@ -38,7 +40,7 @@ impl Drill {
         let has_settings = match self {
             Drill::Limits => shape.bounds.is_some(),
             Drill::Alarms => QUOTAS.contains(&shape.quota_bytes),
-            Drill::Protocol | Drill::Outages | Drill::Repairs => true,
+            Drill::Protocol | Drill::Outages | Drill::Repairs | Drill::Replicas => true,
         };
         has_settings && shape.members == self.members()
     }
@@ -102,6 +104,7 @@ impl Drill {
             }
             Drill::Outages => optional.push(("enable-distributed-tracing", "true".to_owned())),
             Drill::Alarms | Drill::Repairs => {}
+            Drill::Replicas => shape.compaction_batch_limit = random.between(5, 10) as usize,
         }
         optional.retain(|_| random.below(4) != 0);
         shape.flags.extend(optional.into_iter().map(|(name, value)| (name.to_owned(), value)));

@@ -1,6 +1,8 @@
 //! The mutants of the member list.
 
 mutants! {
+    /// The cluster accepts one learner more than `--max-learners`.
+    OneLearnerTooMany => "one-learner-too-many", "replicas", ["cluster:reconfiguration"];
     /// A member that publishes new URLs keeps the old ones in the member list.
     RepublishIgnored => "republish-ignored", "everything", ["cluster:liveness"];
     /// Members count the votes and acknowledgements of a member that returns with an emptied data directory.

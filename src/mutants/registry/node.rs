@@ -1,6 +1,8 @@
 //! The mutants of the node.
 
 mutants! {
+    /// Periodic compaction keeps only half of the retention period.
+    HalfPeriodRetained => "half-period-retained", "replicas", ["kv:retention"];
     /// A put loses its lease, or has key and value swapped, before it is proposed.
     RequestMistranslated => "request-mistranslated", "calm", [
         "kv:correct-response", "kv:correct-revision", "watch:reliable",

@@ -1,6 +1,8 @@
 //! The mutants of the consensus.
 
 mutants! {
+    /// A received snapshot is not compared with its digest.
+    SnapshotDigestIgnored => "snapshot-digest-ignored", "replicas", ["raft:peer-protocol"];
     /// A follower acknowledges an append before its own sync.
     AppendAckBeforeFollowerSync => "append-ack-before-follower-sync", "power-cut", [
         "raft:committed-durable-on-quorum", "raft:durable-before-reply",

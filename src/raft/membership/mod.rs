@@ -221,6 +221,7 @@ impl<R: Runtime> RaftMember<R> {
         match change {
             MemberChange::Add(member) if member.is_learner => {
                 let learners = members.iter().filter(|member| member.is_learner).count();
+                mutant!(OneLearnerTooMany => let learners = learners.saturating_sub(1));
                 if learners >= rules.max_learners {
                     Err(Error::TooManyLearners)
                 } else {

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use etched::runtime::{Runtime, Task, timeout};
+use etched::state::View;
 use etched_proto::etcdserverpb as pb;
 use etched_testkit::Request;
 use futures_util::stream::{self, StreamExt};
@@ -126,6 +127,12 @@ impl Examiner {
             self.session.next_member();
         }
         Ok(leader)
+    }
+
+    /// The state of the examined member.
+    pub fn view(&self) -> Examined<View> {
+        let open = self.cluster.node(self.member());
+        open.map(|open| open.inspect()).ok_or_else(|| self.failure("the member is down".to_owned()))
     }
 
     pub fn id_of(&self, node: NodeId) -> u64 {

@@ -82,6 +82,12 @@ impl Wire {
         true
     }
 
+    /// Whether the member closes the connection at once, without sending anything.
+    pub async fn ends_silently(&mut self) -> bool {
+        let read = timeout::<SimRuntime, _>(Duration::from_millis(SLACK_MS), self.0.read_u8()).await;
+        matches!(read, Some(Err(_)))
+    }
+
     /// Whether the member closes the connection within `ms`.
     pub async fn closes_within(&mut self, ms: u64) -> bool {
         let mut rest = Vec::new();

@@ -3,7 +3,9 @@
 
 mod alarms;
 mod authority;
+mod bad_disks;
 mod budgets;
+mod compaction;
 mod connections;
 mod counts;
 mod embedded_ports;
@@ -13,8 +15,12 @@ mod gateway_tokens;
 mod grpc;
 mod gzip;
 mod large_responses;
+mod membership;
+mod mock_peer;
 mod outages;
 mod pages;
+mod peer_protocol;
+mod peer_snapshots;
 mod repairs;
 mod sizes;
 mod spans;
@@ -80,6 +86,15 @@ fn exercises(drill: Drill) -> Vec<Exercise> {
         Drill::Repairs => exercises! {
             "kv:backup": repairs::backup;
             "cluster:availability": repairs::full_disk;
+        },
+        Drill::Replicas => exercises! {
+            "cluster:reconfiguration": membership::health, membership::learner, membership::unstarted_voters;
+            "raft:peer-protocol": peer_protocol::hellos, peer_protocol::frames, peer_protocol::requests;
+            "raft:peer-protocol": peer_protocol::older_learner, peer_snapshots::defects;
+            "kv:retention": compaction::periodic, compaction::by_revision, compaction::physical;
+            "raft:crash-recovery": bad_disks::restart_when_full, bad_disks::damaged_files;
+            "cluster:damage-found": bad_disks::unreadable_checkpoint;
+            "cluster:deadline": outages::leases;
         },
     }
 }

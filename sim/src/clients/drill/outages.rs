@@ -131,6 +131,28 @@ async fn time_out(it: &mut Examiner, http: &HttpClient) -> Checked {
     it.expect(last_check, after.get(last_check), Some(0.0))
 }
 
+/// etcd:L8. Without a quorum, no member renews a lease or tells its remaining time.
+pub async fn leases(it: &mut Examiner) -> Checked {
+    const TIME_TO_LIVE: &str = "/etcdserverpb.Lease/LeaseTimeToLive";
+    let (id, http) = (41, it.connect().await?);
+    it.call("a grant", grant(id, 600), "").await?;
+    set_links(it, Link::Cut);
+    it.run.checks().on_keep_alive_call(id);
+    let calls = [
+        (TIME_TO_LIVE, message(&pb::LeaseTimeToLiveRequest { id, keys: false })),
+        (KEEP_ALIVE, endless(framed(&pb::LeaseKeepAliveRequest { id }))),
+    ];
+    for (path, call) in calls.map(|(path, body)| (path, start(&http, plain::grpc(path, &[], body)))) {
+        let (reply, took_ms) = it.finish(path, call).await?;
+        it.expect_status(path, &reply, Code::Unavailable, TIMED_OUT)?;
+        it.expect_time("its ms", took_ms, 7000)?;
+    }
+    set_links(it, Link::Good);
+    pause(2000).await;
+    it.settle().await?;
+    it.call("a revocation", revoke(id), "").await
+}
+
 /// A member has 5,000 pending proposals at most. Expensive, so in few seeds.
 pub async fn pending_proposals(it: &mut Examiner) -> Checked {
     if it.random.below(10) != 0 {

@@ -31,8 +31,8 @@ pub async fn backup(it: &mut Examiner) -> Checked {
     it.expect_in(VERIFIED_AGE, age, 0.0..(period_ms + 3000) as f64 / 1000.0)
 }
 
-/// A follower with a full disk falls behind, and its linearizable reads stay current.
-pub async fn full_disk(it: &mut Examiner) -> Checked {
+/// Fills the disk of a follower until that falls behind, and examines it from now on.
+pub async fn fill_disk(it: &mut Examiner, value_bytes: usize) -> Checked {
     let (leader, node) = (it.use_follower()?, it.member());
     let disk = it.run.world.disk(node);
     it.set_healthy(node, false);
@@ -40,7 +40,7 @@ pub async fn full_disk(it: &mut Examiner) -> Checked {
     it.use_member(leader);
     let applied = |it: &Examiner, node| it.run.moment(node).process.applied;
     for _ in 0..400 {
-        it.call("a put", Request::Put(put("x", it.shape.segment_bytes as usize / 40)), "").await?;
+        it.call("a put", Request::Put(put("x", value_bytes)), "").await?;
         if applied(it, node) + 10 < applied(it, leader) {
             break;
         }
@@ -48,6 +48,13 @@ pub async fn full_disk(it: &mut Examiner) -> Checked {
     }
     it.expect_in("the applied index of a member with a full disk", applied(it, node), ..applied(it, leader))?;
     it.use_member(node);
+    Ok(())
+}
+
+/// A follower with a full disk falls behind, and its linearizable reads stay current.
+pub async fn full_disk(it: &mut Examiner) -> Checked {
+    fill_disk(it, it.shape.segment_bytes as usize / 40).await?;
+    let node = it.member();
     it.call("a range", Request::Range(range("x")), "").await?;
     it.call("a transaction that reads", Request::Txn(txn(vec![Op::RequestRange(range("x"))], vec![])), "")
         .await?;

@@ -3,7 +3,7 @@
 
 mod chores;
 mod shell;
-mod site;
+pub mod site;
 
 use std::sync::{Arc, Mutex};
 

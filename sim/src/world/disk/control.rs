@@ -189,6 +189,19 @@ impl DiskControl {
         self.edit(Tree::wipe);
     }
 
+    /// Makes reads of the file's blocks fail with EIO, as after a checksum error of the file system.
+    pub(crate) fn make_unreadable(&self, path: &str) {
+        let mut medium = self.disk.medium();
+        medium.unreadable = medium.tree.find_file(path).ok();
+    }
+
+    /// Whether `path` leads to that file. If not, the disk forgets the fault.
+    pub(crate) fn is_unreadable(&self, path: &str) -> bool {
+        let mut medium = self.disk.medium();
+        medium.unreadable = medium.tree.find_file(path).ok().filter(|id| medium.unreadable == Some(*id));
+        medium.unreadable.is_some()
+    }
+
     /// Flips the bits of `mask` in one durable byte. False if there is no such file.
     pub fn rot(&self, path: &str, offset: u64, mask: u8) -> bool {
         let mut medium = self.disk.medium();

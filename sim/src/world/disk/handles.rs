@@ -172,7 +172,11 @@ impl std::fmt::Debug for SimBlockFile {
 
 impl BlockFile for SimBlockFile {
     fn read_exact_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
+        const EIO: i32 = 5;
         self.0.step_now("read", false)?;
+        if self.0.disk.medium().unreadable == Some(self.0.id) {
+            return Err(io::Error::from_raw_os_error(EIO));
+        }
         let read = self.0.read(offset, buffer.len());
         if read.len() < buffer.len() {
             return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "the file ends before that"));

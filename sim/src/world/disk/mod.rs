@@ -52,6 +52,8 @@ struct Medium {
     usual: DiskFaults,
     /// The free space that the disk reports, whatever is written.
     reported_free: Option<u64>,
+    /// The file whose blocks cannot be read.
+    unreadable: Option<Inode>,
     operations: u64,
     /// The power is cut when this many operations have begun.
     cut_at: Option<u64>,
@@ -79,6 +81,7 @@ impl DiskNode {
             usual: world.config.disk.clone(),
             operations: 0,
             reported_free: None,
+            unreadable: None,
             cut_at: None,
             cut: false,
             locks: BTreeMap::new(),

@@ -1,0 +1,120 @@
+//! A member whose disk is full, has lost or damaged files, or has an unreadable sector.
+
+use etched::types::limits::SCRUB_INTERVAL_MS;
+use etched_testkit::Request;
+
+use super::examiner::*;
+use super::repairs::fill_disk;
+use crate::check::disk_log::segments;
+use crate::check::{Checked, last_batch};
+use crate::faults::housekeeping::site::Site;
+use crate::world::{Cause, Files};
+
+const DEFRAGMENT: &str = "/etcdserverpb.Maintenance/Defragment";
+const CHECKPOINT: &str = "state.redb";
+const IDENTITY: &str = "member/identity";
+
+/// A member with a full disk stops and starts, and catches up once it has space (docs/operate/space.md, "Full disk").
+pub async fn restart_when_full(it: &mut Examiner) -> Checked {
+    // Smaller values would fit into reused segments.
+    fill_disk(it, it.shape.segment_bytes as usize / 8).await?;
+    let (node, world) = (it.member(), it.run.world.clone());
+    it.cluster.start_at(node, world.now_ns() + 1_000_000_000);
+    it.run.checks().on_stop(node.0);
+    it.cluster.stop(node);
+    pause(900).await;
+    let end = world.deaths().pop().filter(|_| !world.is_alive(node)).map(|death| death.cause);
+    it.expect("the end of a member that stops", end, Some(Cause::Exited))?;
+    pause(1000).await;
+    it.expect("whether it has opened its data again", it.cluster.node(node).is_some(), true)?;
+    world.disk(node).end_faults();
+    it.settle().await?;
+    it.set_healthy(node, true);
+    Ok(())
+}
+
+/// The scrub replaces a checkpoint that the disk cannot read.
+pub async fn unreadable_checkpoint(it: &mut Examiner) -> Checked {
+    it.unary::<()>(DEFRAGMENT, message(&())).await?;
+    let (node, world) = (it.member(), &it.run.world);
+    let (disk, incarnation) = (world.disk(node), world.incarnation(node));
+    let path = disk.files().into_iter().find(|path| path.ends_with(CHECKPOINT)).unwrap_or_default();
+    disk.make_unreadable(&path);
+    it.expect("whether there is a checkpoint to damage", disk.is_unreadable(&path), true)?;
+    pause(SCRUB_INTERVAL_MS + 500).await;
+    it.expect("whether it is unreadable after a scrub", disk.is_unreadable(&path), false)?;
+    it.expect("the member's process", (world.is_alive(node), world.incarnation(node)), (true, incarnation))
+}
+
+/// Damaged copies of a directory with two segments or more and a purged log: the damage, the files, and a part of the
+/// member's message.
+fn damaged_copies(intact: &Files) -> Vec<(&'static str, Files, &'static str)> {
+    let [.., older, newest] = segments(intact)[..] else { return Vec::new() };
+    let without = |suffix: &str| {
+        let mut files = intact.clone();
+        files.retain(|path, _| !path.ends_with(suffix));
+        files
+    };
+    let edited = |path: &str, edit: &dyn Fn(&mut Vec<u8>)| {
+        let mut files = intact.clone();
+        files.get_mut(path).into_iter().for_each(edit);
+        files
+    };
+    let lose_last_batch = |image: &mut Vec<u8>| {
+        let start = last_batch(older, image).map_or(0, |batch| batch.start);
+        image[start / 512 * 512..].fill(0);
+    };
+    vec![
+        ("a lost end of an older segment", edited(older, &lose_last_batch), "corrupt at offset"),
+        ("a short segment", edited(older, &|image| image.truncate(image.len() - 512)), "and now has"),
+        ("a copied segment", edited(older, &|image| image.clone_from(&intact[newest])), "is not usable"),
+        ("a missing segment", without(older), "are missing"),
+        ("no newest segment", without(newest), "the newest segment is missing"),
+        ("no log", without(".log"), "is missing"),
+        ("no checkpoint", without(CHECKPOINT), "missing or older than its log"),
+        ("no identity", without(IDENTITY), "no file identity"),
+        ("a changed identity", edited(IDENTITY, &|bytes| bytes[20] ^= 1), "is not usable"),
+    ]
+}
+
+/// Writes to the examined member until it begins another segment. A catch-up may have left a large one.
+async fn fill_segment(it: &mut Examiner) -> Checked {
+    let disk = it.run.world.disk(it.member());
+    let newest = || disk.files().into_iter().filter(|path| path.ends_with(".log")).max();
+    let mut first = None;
+    while first.is_none() || first == newest() {
+        it.call("a put", Request::Put(put("x", it.shape.segment_bytes as usize / 3)), "").await?;
+        pause(SLACK_MS).await;
+        first = first.or_else(newest);
+    }
+    Ok(())
+}
+
+/// A member refuses to start with damaged files, and leaves them as they are (docs/operate/recover.md).
+pub async fn damaged_files(it: &mut Examiner) -> Checked {
+    it.use_follower()?;
+    let node = it.member();
+    fill_segment(it).await?;
+    it.unary::<()>(DEFRAGMENT, message(&())).await?;
+    fill_segment(it).await?;
+    it.settle().await?;
+    it.set_healthy(node, false);
+    it.cluster.hold(node);
+    it.run.world.power_cut(node);
+    let (disk, random) = (it.run.world.disk(node), it.run.world.stream("damaged files", 0));
+    let site =
+        Site { run: it.run.clone(), cluster: it.cluster.clone(), node, random, top: node.mount_point() };
+    let intact = disk.durable_files();
+    let copies = damaged_copies(&intact);
+    it.expect_in("the number of damaged copies", copies.len(), 1..)?;
+    for (damage, files, words) in copies {
+        disk.set_files(&files);
+        site.refuse(damage, words).await?;
+    }
+    disk.set_files(&intact);
+    site.start().await?;
+    it.cluster.release(node);
+    it.settle().await?;
+    it.set_healthy(node, true);
+    Ok(())
+}

@@ -1,0 +1,196 @@
+//! How a member treats peers of another cluster or version, and their invalid messages.
+
+use bytes::Bytes;
+use etched::codec::frame::{self, Kind};
+use etched::codec::peer::{
+    self, DataDirectory, EndReason, Hello, Message, Purpose, Refusal, Reply, Request, Welcome,
+};
+use etched::runtime::{Listener, Net};
+use etched::types::{LogEntry, LogPosition, Payload, Vote};
+
+use super::examiner::*;
+use super::frames::Wire;
+use super::membership::{add_learner, remove};
+use super::mock_peer::*;
+use crate::check::Checked;
+use crate::cluster::PEER_PORT;
+
+/// Time within which a connection must send its hello.
+const HANDSHAKE_MS: u64 = 5000;
+
+/// Expects a refusal whose reason contains `text`, and the end of the connection.
+async fn expect_refusal(it: &Examiner, hello: &Hello, text: &str, expected: Option<EndReason>) -> Checked {
+    let (mut wire, welcome, _) = greet(it, hello).await?;
+    let is_right =
+        matches!(&welcome, Welcome::Refused { end, reason } if *end == expected && reason.contains(text));
+    it.expect(&format!("whether {hello:?} is refused with {text:?}, given {welcome:?}"), is_right, true)?;
+    it.expect("whether the connection closes after a refusal", wire.closes_within(0).await, true)
+}
+
+/// A member works only with members of its cluster that have a version in common with it and have kept their data.
+pub async fn hellos(it: &mut Examiner) -> Checked {
+    let learner = add_learner(it, PEER_PORT + 1).await?;
+    let (valid, level) = (hello(it, learner, Purpose::Appends), it.view()?.level());
+    let own = listed(it, valid.to)?.directory;
+    for (protocol, suffix) in [((1, 1), &[][..]), ((1, 2), &[2]), ((2, 9), &[2])] {
+        let (_, welcome, bytes) = greet(it, &Hello { protocol, level: (level, level), ..valid }).await?;
+        let is_right =
+            matches!(welcome, Welcome::Accepted { level: LEVELS, directory, .. } if directory.id == own);
+        it.expect(&format!("whether {welcome:?} is the member's own"), is_right, true)?;
+        let of_protocol_1 = &peer::encode_welcome(&welcome)[frame::HEAD_BYTES..];
+        let what = format!("the welcome for protocols {protocol:?}");
+        it.expect(&what, bytes.to_vec(), [of_protocol_1, suffix].concat())?;
+    }
+    let other = it.run.members.iter().map(|node| it.id_of(*node)).find(|id| *id != valid.to);
+    let (other, lost) = (listed(it, other.unwrap_or_default())?, Some(EndReason::LostData));
+    let of = |from, id, held| Hello { from, directory: DataDirectory { id, held }, ..valid };
+    let cases = [
+        (Hello { cluster_id: valid.cluster_id ^ 1, ..valid }, "cluster id mismatch", None),
+        (Hello { to: other.id, ..valid }, "belongs to another member", None),
+        (Hello { protocol: (3, 4), ..valid }, "do not overlap", None),
+        (Hello { protocol: (0, 0), ..valid }, "do not overlap", None),
+        (Hello { level: (level + 1, level + 2), ..valid }, "supports levels", None),
+        (Hello { level: (0, level - 1), ..valid }, "supports levels", None),
+        (Hello { from: learner ^ 1, ..valid }, "no member of this cluster", None),
+        (Hello { from: learner ^ 1, to_directory: own ^ 1, ..valid }, "no member of this cluster", None),
+        (of(learner, DIRECTORY.id + 1, 0), "another data directory", lost),
+        (of(other.id, other.directory ^ 1, other.acknowledged), "another data directory", lost),
+    ];
+    let old_copy =
+        other.acknowledged.checked_sub(1).map(|held| (of(other.id, other.directory, held), "old copy", lost));
+    for (hello, text, end) in cases.into_iter().chain(old_copy) {
+        expect_refusal(it, &hello, text, end).await?;
+    }
+    let mut replaced = PeerLink::open(it, learner, Purpose::Appends).await?;
+    let mut link = PeerLink::open(it, learner, Purpose::Appends).await?;
+    it.expect("whether a replaced connection closes", replaced.wire.closes_within(0).await, true)?;
+    remove(it, learner).await?;
+    it.settle().await?;
+    link.wire.send(&peer::encode_request(1, &Request::Ping)).await;
+    it.expect("whether a removed member's connection closes", link.wire.closes_within(0).await, true)?;
+    expect_refusal(it, &valid, "permanently removed", Some(EndReason::Removed)).await
+}
+
+/// A connection ends if it sends anything but the expected frame, or nothing.
+pub async fn frames(it: &mut Examiner) -> Checked {
+    let (mut silent, began_ms) = (Wire::open(it, PEER_PORT, b"").await?, now_ms());
+    let valid = peer::encode_hello(&hello(it, 1, Purpose::Control));
+    let payload = &valid[frame::HEAD_BYTES..];
+    let flipped = |at: usize| {
+        let mut bytes = valid.clone();
+        bytes[at] ^= 0x40;
+        bytes
+    };
+    let cases = [
+        ("a wrong magic number", flipped(1)),
+        ("a newer version", flipped(4)),
+        ("an unknown kind", flipped(6)),
+        ("too long a hello", flipped(9)),
+        ("a wrong checksum", flipped(12)),
+        ("a changed payload", flipped(valid.len() - 1)),
+        ("a hello in a frame of another kind", frame::encode(Kind::PeerWelcome, payload)),
+        ("a truncated hello", frame::encode(Kind::PeerHello, &payload[..payload.len() - 1])),
+        ("bytes after a hello", frame::encode(Kind::PeerHello, &[payload, &[0]].concat())),
+        ("a request without a hello", peer::encode_request(1, &Request::Ping)),
+    ];
+    for (what, bytes) in cases {
+        let mut wire = Wire::open(it, PEER_PORT, &bytes).await?;
+        it.expect(&format!("whether {what} ends the connection silently"), wire.ends_silently().await, true)?;
+    }
+    silent.closes_within(HANDSHAKE_MS).await;
+    it.expect_time("the ms of silence before a hello", now_ms() - began_ms, HANDSHAKE_MS)
+}
+
+/// A follower refuses invalid requests and those for the leader, and keeps its term.
+pub async fn requests(it: &mut Examiner) -> Checked {
+    it.use_follower()?;
+    let learner = add_learner(it, PEER_PORT + 2).await?;
+    let mut link = PeerLink::open(it, learner, Purpose::Forward).await?;
+    let term = it.run.moment(it.member()).process.term;
+    invalid_requests(it, &mut link, learner).await?;
+    let cases = [
+        (Request::Ping, Reply::Pong),
+        (Request::ReadIndex, Reply::ReadIndex(Err(Refusal::NotLeader))),
+        (Request::LeaseClock, Reply::LeaseClock(Err(Refusal::NotLeader))),
+        (Request::LeaseKeepAlive(vec![1]), Reply::LeaseKeepAlive(Err(Refusal::NotLeader))),
+    ];
+    for (request, expected) in cases {
+        it.expect(&format!("the reply to {request:?}"), link.call(it, request).await?, expected)?;
+    }
+    let stale = Request::Append { vote: stale_vote(learner), previous: None, entries: vec![], commit: None };
+    let reply = link.call(it, stale).await?;
+    let is_right = matches!(reply, Reply::HigherVote(vote) if vote.term == term);
+    it.expect(&format!("whether {reply:?} shows a stale leader term {term}"), is_right, true)?;
+    for part in peer::encode_request(99, &Request::Ping).chunks(10) {
+        let reply = link.call(it, Request::Part(Bytes::copy_from_slice(part))).await?;
+        it.expect("the reply to a part", reply, Reply::PieceTaken)?;
+    }
+    it.expect("the reply to a request in parts", link.reply(it, 99).await?, Reply::Pong)?;
+    for bytes in [peer::encode_reply(1, &Reply::Pong), frame::encode(Kind::PeerRequest, &[0x7f; 9])] {
+        let mut link = PeerLink::open(it, learner, Purpose::Forward).await?;
+        link.wire.send(&bytes).await;
+        it.expect("whether a frame without a request ends the link", link.wire.ends_silently().await, true)?;
+    }
+    it.expect("the term", it.run.moment(it.member()).process.term, term)?;
+    remove(it, learner).await
+}
+
+async fn invalid_requests(it: &Examiner, link: &mut PeerLink, learner: u64) -> Checked {
+    let (stale, junk) = (stale_vote(learner), Bytes::from_static(&[0xff; 3]));
+    let (highest, nobody) = (Vote { term: u64::MAX, ..stale }, Vote { voted_for: None, ..stale });
+    let append = |vote, entries| Request::Append { vote, previous: None, entries, commit: None };
+    let vote = |vote| Request::Vote { vote, last: None, transfer: false, pre: false };
+    let position = LogPosition { term: 0, leader: learner, index: 0 };
+    let cases = [
+        (append(highest, vec![]), "the term is too high"),
+        (vote(highest), "the term is too high"),
+        (append(nobody, vec![]), "without a candidate"),
+        (vote(nobody), "without a candidate"),
+        (Request::TransferLeader { vote: nobody, to: learner, last: None }, "without a candidate"),
+        (append(stale, vec![LogEntry { position, payload: Payload::Membership(junk.clone()) }]), ""),
+        (Request::Forward(vec![junk.clone()]), "does not decode"),
+        (Request::SnapshotEnd, "does not accept"),
+    ];
+    for (request, text) in cases {
+        expect_failure(it, &format!("{request:?}"), &link.call(it, request).await?, text)?;
+    }
+    expect_failure(it, "an invalid read", &link.call(it, Message::Read(junk)).await?, "not served")
+}
+
+/// The leader greets a new member, and sends a member of the previous release only what that understands.
+pub async fn older_learner(it: &mut Examiner) -> Checked {
+    let (leader, port) = (it.use_follower()?, PEER_PORT + 3);
+    it.use_member(leader);
+    let (net, leader) = (it.run.world.net_of(it.node), listed(it, it.id_of(leader))?);
+    let mut listener = it.wait("a port", net.listen(&it.node.address(port))).await?;
+    let learner = add_learner(it, port).await?;
+    let (mut wire, found) = loop {
+        let mut wire = Wire(it.wait("a connection", listener.accept()).await?);
+        let payload = receive(it, &mut wire, Kind::PeerHello).await?;
+        let found = peer::decode_hello(&payload).map_err(|error| it.failure(error.to_string()))?;
+        if (found.from, found.purpose) == (leader.id, Purpose::Control) {
+            break (wire, found);
+        }
+    };
+    let expected = Hello {
+        to: learner,
+        incarnation: found.incarnation,
+        directory: DataDirectory { id: leader.directory, ..found.directory },
+        ..hello(it, leader.id, Purpose::Control)
+    };
+    it.expect("the leader's hello", found, expected)?;
+    let welcome = Welcome::Accepted { incarnation: 1, level: LEVELS, directory: DIRECTORY };
+    wire.send(&peer::encode_welcome(&welcome)).await;
+    let mut pings = 0;
+    while pings < 2 {
+        let payload = receive(it, &mut wire, Kind::PeerRequest).await?;
+        let (number, request) =
+            peer::decode_request(&payload).map_err(|error| it.failure(error.to_string()))?;
+        let reply = if request == Request::Ping { Reply::Pong } else { Reply::Failed("starting".to_owned()) };
+        pings += u32::from(reply == Reply::Pong);
+        wire.send(&peer::encode_reply(number, &reply)).await;
+    }
+    wire.send(&peer::encode_reply(u64::MAX, &Reply::Pong)).await;
+    it.expect("whether a reply without a request ends the link", wire.closes_within(2500).await, true)?;
+    remove(it, learner).await
+}
