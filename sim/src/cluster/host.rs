@@ -103,5 +103,6 @@ impl Host for SimHost {
 impl UtilHost for SimHost {
     fn adjust(&self, options: &mut Options) {
         options.node.segment_bytes = ClusterShape::default().segment_bytes;
+        options.node.bcrypt_cost = 4;
     }
 }

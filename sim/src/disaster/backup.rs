@@ -4,6 +4,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce};
+use aws_lc_rs::hkdf::{HKDF_SHA256, Salt};
 use etched::runtime::WallTime;
 
 use super::new_directory::{Restore, Saved, Verified};
@@ -12,7 +14,7 @@ use super::{Handover, Remains};
 use crate::check::restored::{Base, Catalog};
 use crate::check::{Checked, Violation, violation};
 use crate::cluster::Cluster;
-use crate::cluster::backup::{Backup, BackupCopy, KEY_FILE, OTHER_KEY_FILE};
+use crate::cluster::backup::{Backup, BackupCopy, KEY_DIGITS, KEY_FILE, OTHER_KEY_FILE};
 use crate::counters::Counter;
 use crate::run_context::RunContext;
 use crate::world::Files;
@@ -59,6 +61,16 @@ fn time(time_ms: i64) -> WallTime {
 fn since_ms(restored: &Verified) -> i64 {
     WallTime::parse(restored.output.between("its state since ", ".\n"))
         .map_or(i64::MAX, |it| (it.0 / 1_000_000) as i64)
+}
+
+/// Whether an object is encrypted as docs/internals/format.md says.
+fn can_decrypt(name: &str, object: &[u8]) -> bool {
+    let Some((head, sealed)) = object.split_at_checked(16 + 32) else { return false };
+    let key = u64::from_str_radix(KEY_DIGITS, 16).expect("hexadecimal").to_be_bytes().repeat(4);
+    let secret = Salt::new(HKDF_SHA256, &head[16..]).extract(&key);
+    let key =
+        LessSafeKey::new(secret.expand(&[b"etched backup"], &AES_256_GCM).expect("a key is short").into());
+    key.open_in_place(Nonce::assume_unique_for_key([0; 12]), Aad::from(name), &mut sealed.to_vec()).is_ok()
 }
 
 /// `kv:backup`: at the end of a run the backup has the last write, and restores what it has.
@@ -118,6 +130,8 @@ impl Operator {
             }
             self.restore_from_third_base(source, &all).await?;
             self.interrupt_upload(source, base).await?;
+            self.restore_among_other_objects(source, &all).await?;
+            self.refuse_wrong_arguments(source).await?;
             backup.stage(&copy.objects);
         }
         Ok(restores.into_iter().flatten().collect())
@@ -288,8 +302,63 @@ impl Operator {
             if !object.chunks_exact(8).skip(2).take(16).all(|word| seen.insert(word)) {
                 violation!("kv:backup", "the object {name} is not encrypted, or has the salt of another one");
             }
+            if name.starts_with(&source.section(source.newest)) && !can_decrypt(name, object) {
+                violation!("kv:backup", "the object {name} is not encrypted as the format prescribes");
+            }
         }
         Ok(())
+    }
+
+    /// Objects of other programs are ignored, and so are bases that lack a part.
+    async fn restore_among_other_objects(&self, source: &Source<'_>, all: &Restore) -> Checked {
+        let (newest, id, mut objects) = (source.newest, source.copy.cluster_id, source.copy.objects.clone());
+        let (section, next) = (source.section(newest), source.catalog.reach(newest) + 1);
+        let later = |history| source.section(Base { history, index: next + 9, ..newest });
+        let (begun, parted) =
+            (later(source.catalog.last_history + 1), later(source.catalog.last_history + 2));
+        let names = [
+            "notes.txt".to_owned(),
+            format!("{:x}-1/base-000000", id ^ 1),
+            format!("{id:016x}-{:06}/{}-1-1/base-000000-last", newest.history, next + 9),
+            format!("{section}base-1"),
+            format!("{section}base-000001.tmp"),
+            format!("{section}log-{next}-{next}"),
+            format!("{begun}base-000000"),
+            format!("{parted}base-000000"),
+            format!("{parted}base-000002-last"),
+        ];
+        objects.extend(names.map(|name| (name, b"not of this backup".to_vec())));
+        source.backup.stage(&objects);
+        self.write(all, all.founders[0]).await?.output.expect("has a newer part")?;
+        self.check_backup_status(source).await?;
+        // Each frame has a valid checksum, but the base goes on after its end.
+        objects.retain(|name, _| name.starts_with(&section));
+        objects
+            .iter_mut()
+            .filter(|(name, _)| name.ends_with("-last"))
+            .for_each(|(_, part)| part.extend_from_within(..));
+        source.backup.stage(&objects);
+        self.refuse_restore("a repeated part of the only base", source, "").await
+    }
+
+    async fn refuse_wrong_arguments(&self, source: &Source<'_>) -> Checked {
+        let (new, none, key) = (self.console.path("new"), Files::new(), KEY_DIGITS.repeat(4));
+        let restore = |flags: &str| format!("restore {} --data-dir={new} {flags}", source.place());
+        for text in [key[2..].to_owned(), format!("{key}00"), key.replacen('1', "g", 1)] {
+            self.world.write_file("malformed.key", text.into());
+            self.refuse_because("does not contain a key", &restore("--backup-key-file=malformed.key"), &none)
+                .await?;
+        }
+        for (reason, flags) in [
+            ("--at must be", "--at=0"),
+            ("--at must be", "--at=2026-01-31"),
+            ("must be hexadecimal", "--cluster-id=x"),
+            ("specify one URL", "second"),
+        ] {
+            self.refuse_because(reason, &restore(flags), &none).await?;
+        }
+        source.backup.stage(&none);
+        self.refuse_because("there is no backup here", &restore(""), &none).await
     }
 
     /// The newest two bases are damaged, and the one before them replaces both.

@@ -1,6 +1,7 @@
 //! The operator's machine. Each command is a process, after which the machine loses power: only durable files count.
 
 use std::fmt;
+use std::io::{self, ErrorKind, Write};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -8,12 +9,14 @@ use etched::checkpoint::Checkpoint;
 use etched::cli::run_util;
 use etched::runtime::Disk;
 use etched::state::View;
+use etched::types::LogEntry;
+use etched::wal::{Wal, WalOptions};
 use serde_json::Value;
 
 use crate::check::{Checked, Violation, violation};
 use crate::cluster::host::SimHost;
 use crate::run_context::lock;
-use crate::world::{DiskFaults, Files, SimRuntime};
+use crate::world::{DiskFaults, Files, NodeId, SimRuntime};
 
 /// Stands for a space inside an argument.
 pub const SPACE: &str = "␣";
@@ -27,6 +30,20 @@ pub enum Mishap {
     /// After this number of disk operations.
     PowerCut(u64),
     DiskErrors,
+    /// Writes to standard output fail.
+    BrokenOutput(ErrorKind),
+}
+
+struct BrokenOutput(ErrorKind);
+
+impl Write for BrokenOutput {
+    fn write(&mut self, _: &[u8]) -> io::Result<usize> {
+        Err(self.0.into())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
 }
 
 /// The result of a command.
@@ -47,6 +64,10 @@ impl Console {
         Console(host)
     }
 
+    pub fn node(&self) -> NodeId {
+        self.0.node
+    }
+
     /// The path of a file of [`Console::run`].
     pub fn path(&self, name: impl fmt::Display) -> String {
         format!("{}/{name}", self.0.node.mount_point())
@@ -60,7 +81,11 @@ impl Console {
             let words: Vec<String> = line.split_whitespace().map(|word| word.replace(SPACE, " ")).collect();
             let (arguments, mut text): (Vec<&str>, Vec<u8>) =
                 (words.iter().map(String::as_str).collect(), Vec::new());
-            let (code, error) = run_util(&host, &arguments, &mut text).await;
+            let out: &mut (dyn Write + Send) = match mishap {
+                Mishap::BrokenOutput(fault) => &mut BrokenOutput(fault),
+                _ => &mut text,
+            };
+            let (code, error) = run_util(&host, &arguments, out).await;
             (Some(code), String::from_utf8_lossy(&text).into_owned() + &error.unwrap_or_default())
         };
         world.note(*node, &format!("etched util {command}"));
@@ -85,6 +110,19 @@ impl Console {
         loaded.flatten().ok_or_else(|| "has no checkpoint".to_owned())
     }
 
+    /// A data directory with one more entry in its log.
+    pub async fn append(&self, directory: &Files, entry: LogEntry) -> Files {
+        let disk = self.0.world.disk_of(self.0.node).subdirectory("member");
+        let program = async move {
+            let options = WalOptions { segment_bytes: 8192, ..WalOptions::default() };
+            let (wal, _) = Wal::<SimRuntime>::open(disk, options).await.ok()?;
+            wal.append(vec![entry], drop);
+            wal.flush().await.ok()
+        };
+        self.process(directory, Mishap::None, program).await;
+        self.0.world.disk(self.0.node).durable_files()
+    }
+
     async fn process<T: Send + 'static>(
         &self,
         files: &Files,
@@ -100,7 +138,7 @@ impl Console {
             *lock(&slot) = Some(value);
         });
         match mishap {
-            Mishap::None => {}
+            Mishap::None | Mishap::BrokenOutput(_) => {}
             Mishap::PowerCut(operations) => disk.cut_after(operations),
             Mishap::DiskErrors => {
                 disk.set_faults(DiskFaults {

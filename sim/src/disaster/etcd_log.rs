@@ -1,4 +1,4 @@
-//! Writes etcd's log.
+//! Writes etcd's log, and the keys in its database.
 
 use prost::encoding::{bytes, uint64};
 
@@ -21,6 +21,12 @@ pub fn message(first: &[(u32, u64)], (field, data): (u32, Vec<u8>)) -> Vec<u8> {
     let mut encoded = numbers(first);
     bytes::encode(field, &data, &mut encoded);
     encoded
+}
+
+/// The key of a record in the database.
+pub fn revision_key((main, sub): (i64, u32), is_tombstone: bool) -> Vec<u8> {
+    let mark: &[u8] = if is_tombstone { b"t" } else { b"" };
+    [&main.to_be_bytes()[..], b"_", &u64::from(sub).to_be_bytes(), mark].concat()
 }
 
 #[derive(Clone, Default)]

@@ -7,13 +7,16 @@
 //! 3. Another ordinary run, whose cluster and checks begin with the operator's [`Handover`].
 
 mod backup;
+mod bucket;
 mod console;
 mod damaged_log;
 mod dumps;
 mod etcd_log;
+mod foreign;
 mod format_1;
 mod from_etcd;
 mod handover;
+mod logged_requests;
 mod new_directory;
 mod operator;
 mod quorum_loss;
@@ -84,6 +87,19 @@ impl Remains {
             Runbook::TakeOverEtcd => operator.take_over_etcd().await.map(|()| None)?,
             Runbook::UpgradeFormat1 => operator.upgrade_format_1().await.map(|()| None)?,
         };
+        match runbook {
+            Runbook::RestoreSnapshot => operator.read_foreign_files().await?,
+            Runbook::RestoreBackup | Runbook::StartEmpty => operator.misconfigure_bucket(self).await?,
+            Runbook::Recover | Runbook::ForceNewCluster => {
+                operator.dump_requests().await?;
+                operator.misconfigure_bucket(self).await?;
+            }
+            Runbook::TakeOverEtcd => {
+                operator.make_takeover_mistakes().await?;
+                operator.read_foreign_files().await?;
+            }
+            Runbook::UpgradeFormat1 => {}
+        }
         operator.check_panics().map(|()| handover)
     }
 }

@@ -50,6 +50,20 @@ impl Operator {
 
     /// Runs a command with a mistake. It must fail with a message, and change nothing.
     pub async fn refuse(&self, mistake: impl Display, command: &str, files: &Files) -> Checked {
+        self.refusal(mistake, command, files).await.map(drop)
+    }
+
+    /// The same, with `reason` in the message.
+    pub async fn refuse_because(&self, reason: &str, command: &str, files: &Files) -> Checked {
+        self.refusal(format!("the error {reason:?}"), command, files).await?.expect(reason)
+    }
+
+    async fn refusal(
+        &self,
+        mistake: impl Display,
+        command: &str,
+        files: &Files,
+    ) -> Result<Output, Violation> {
         let output = self.console.run(command, files, Mishap::None).await;
         if output.code != Some(1) || output.text.is_empty() {
             violation!(MISTAKE, "in spite of {mistake}, {output}");
@@ -58,7 +72,15 @@ impl Operator {
             violation!(MISTAKE, "a command changed files although it refused {mistake}: {output}");
         }
         self.run.count(Counter::MistakesRefused, 1);
-        Ok(())
+        Ok(output)
+    }
+
+    /// Switches the members' machines off, and ends the faults of their disks.
+    pub fn reset_machines(&self) {
+        for node in &self.cluster.members {
+            self.world.power_cut(*node);
+            self.world.disk(*node).end_faults();
+        }
     }
 
     /// Flips a bit in `file`, or cuts it off.

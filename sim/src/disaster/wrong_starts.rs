@@ -1,14 +1,19 @@
 //! Members that are started with the wrong directory or a damaged one.
 
 use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use etched::node::Node;
+use etched::runtime::Net;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::dumps::read_log;
 use super::operator::{MISTAKE, Operator, RUNBOOK};
 use crate::check::{Checked, Violation, violation};
+use crate::cluster::CLIENT_PORT;
 use crate::counters::Counter;
+use crate::run_context::lock;
 use crate::world::{Files, NodeId, SimRuntime};
 
 /// Time in which idle members start and elect a leader.
@@ -24,6 +29,27 @@ impl Operator {
                 return holds();
             }
         }
+    }
+
+    /// The response of the client port of `node`.
+    pub async fn ask(&self, node: NodeId, request: &str) -> String {
+        self.ask_at(node.address(CLIENT_PORT), request).await
+    }
+
+    pub async fn ask_at(&self, address: String, request: &str) -> String {
+        let (client, response) = (self.world.add_node("client"), Arc::new(Mutex::new(String::new())));
+        let (net, slot, request) = (self.world.net_of(client), response.clone(), request.to_owned());
+        self.world.start(client, async move {
+            let (Ok(mut stream), mut text) = (net.dial(&address).await, String::new()) else {
+                return;
+            };
+            // The check sees what is missing.
+            let _ = stream.write_all(request.as_bytes()).await;
+            let _ = stream.read_to_string(&mut text).await;
+            *lock(&slot) = text;
+        });
+        self.eventually(|| !self.world.is_alive(client)).await;
+        lock(&response).clone()
     }
 
     /// Starts `node` with its usual flags. Errors: why it has exited instead.

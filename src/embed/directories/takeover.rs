@@ -103,6 +103,7 @@ impl<H: FileSystem> EtcdFiles<H> {
     /// Leaves the directory to etcd again.
     pub fn lift_bar(&self) -> io::Result<()> {
         self.remove(&self.member.join(RECORD))?;
+        mutant!(AbortKeepsCheckpoint => return self.remove_bars());
         self.remove_checkpoint()?;
         self.remove_bars()
     }

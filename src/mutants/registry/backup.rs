@@ -22,6 +22,8 @@ mutants! {
     BackupSaltRepeats => "backup-salt-repeats", "restores", ["kv:backup"];
     /// The list of a bucket ends after its first names.
     BucketListsOnePage => "bucket-lists-one-page", "restores", ["kv:backup", "kv:restore", "cluster:runbook"];
+    /// Uploads to a bucket have no checksum.
+    BucketChecksumOmitted => "bucket-checksum-omitted", "restores", ["kv:backup"];
     /// `etched util backup status` ignores a section whose last piece has no mark. Etched had this bug.
     StatusNeedsLastMark => "status-needs-last-mark", "restored-users", ["cluster:runbook"];
     /// The restore of a time includes the writes up to the next mark.

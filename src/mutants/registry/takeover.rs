@@ -5,6 +5,12 @@ mutants! {
     EtcdTailDropped => "etcd-tail-dropped", "takeover", ["kv:takeover"];
     /// Requests in etcd's log that etcd has denied are replayed with the rights of root.
     EtcdPermissionsIgnored => "etcd-permissions-ignored", "takeover", ["kv:takeover"];
+    /// The first valid meta page of a bbolt file counts, even if the second one is newer.
+    FirstMetaPageWins => "first-meta-page-wins", "takeover", ["cluster:runbook"];
+    /// A lease in etcd's log keeps a TTL below the minimum, which etcd has raised.
+    EtcdTtlNotRaised => "etcd-ttl-not-raised", "takeover", ["kv:takeover"];
+    /// An aborted takeover leaves its checkpoint in etcd's directory.
+    AbortKeepsCheckpoint => "abort-keeps-checkpoint", "takeover", ["cluster:takeover", "cluster:mistake-refused"];
     /// A member endorses a log without barring etcd from its directory.
     EtcdNotBarred => "etcd-not-barred", "takeover", ["kv:takeover", "cluster:one-system"];
     /// A member shows the end of etcd's log although that may be in the page cache alone.

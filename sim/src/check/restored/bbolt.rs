@@ -27,11 +27,15 @@ pub fn read(file: &[u8]) -> Result<BTreeMap<&[u8], Records<'_>>, String> {
     }
 }
 
+/// The checksum that belongs in a meta page.
+pub fn meta_checksum(page: &[u8]) -> u64 {
+    let fnv = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3);
+    page[HEAD..72].iter().fold(0xcbf2_9ce4_8422_2325, fnv)
+}
+
 /// The root that the meta page `id` names.
 fn root(file: &[u8], id: usize) -> Result<usize, String> {
     let page = slice(file, id * PAGE, PAGE)?;
-    let fnv = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3);
-    let checksum = page[HEAD..72].iter().fold(0xcbf2_9ce4_8422_2325, fnv);
     let fields = [
         ("id", 0, 8, id),
         ("kind", 8, 2, META),
@@ -40,7 +44,7 @@ fn root(file: &[u8], id: usize) -> Result<usize, String> {
         ("page size", 24, 4, PAGE),
         ("free list", 48, 8, usize::MAX),
         ("number of pages", 56, 8, file.len() / PAGE),
-        ("checksum", 72, 8, checksum as usize),
+        ("checksum", 72, 8, meta_checksum(page) as usize),
     ];
     match fields.iter().find(|(_, at, length, right)| number(page, *at, *length) != Ok(*right)) {
         Some((name, ..)) => Err(format!("the {name} in meta page {id} is wrong")),

@@ -14,6 +14,7 @@ mod snapshot_file;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use bbolt::meta_checksum;
 pub(crate) use catalog::{Base, Catalog};
 pub(crate) use compare::{Expectation, LeasePrecision};
 pub(crate) use image::Image;

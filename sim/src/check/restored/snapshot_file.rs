@@ -123,7 +123,7 @@ impl<'f> SnapshotFile<'f> {
         self.buckets[name.as_bytes()].iter().copied()
     }
 
-    fn value(&self, bucket: &'static str, key: &str) -> Option<&'f [u8]> {
+    pub fn value(&self, bucket: &'static str, key: &str) -> Option<&'f [u8]> {
         self.bucket(bucket).find(|record| record.0 == key.as_bytes()).map(|record| record.1)
     }
 
@@ -148,7 +148,7 @@ impl<'f> SnapshotFile<'f> {
         }
     }
 
-    fn image(&self) -> Result<Image, String> {
+    pub fn image(&self) -> Result<Image, String> {
         let compaction = self.value("meta", "scheduledCompactRev");
         let mut image = Image {
             compact_revision: compaction.map_or(-1, |key| big_endian(key).cast_signed()),

@@ -3,6 +3,7 @@
 mod monitor;
 mod plan;
 mod s3;
+mod settings;
 mod signature;
 
 use std::future::pending;
@@ -14,8 +15,10 @@ use crate::run_context::lock;
 use crate::world::{DiskFaults, Files, NodeId, World};
 pub use monitor::monitor;
 pub use plan::BackupPlan;
-use s3::Service;
+pub use s3::Service;
 
+/// A quarter of the key.
+pub const KEY_DIGITS: &str = "0123456789abcdeF";
 pub const KEY_FILE: &str = "backup.key";
 pub const OTHER_KEY_FILE: &str = "other-backup.key";
 
@@ -70,7 +73,7 @@ impl Backup {
     /// Adds the machines.
     pub fn new(world: &World, plan: BackupPlan, members: &[NodeId]) -> Backup {
         // They differ in one digit.
-        let key = "0123456789abcdeF".repeat(4);
+        let key = KEY_DIGITS.repeat(4);
         let (mut other, at) = (key.clone().into_bytes(), world.stream("other key", 0).below(64) as usize);
         other[at] = if other[at] == b'0' { b'1' } else { b'0' };
         world.write_file(KEY_FILE, (key + "\n").into_bytes());

@@ -2,12 +2,14 @@
 //! outage fails before or after it has carried out a request.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::future::pending;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use etched::runtime::{Listener, Net, Runtime, Stream, timeout};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 
+use super::settings::Settings;
 use super::signature::{ACCESS_KEY, Account, Request, SECRET_KEY, decode};
 use crate::cluster::host::set_variable;
 use crate::run_context::lock;
@@ -19,12 +21,14 @@ const IDLE_TIMEOUT: Duration = Duration::from_millis(800);
 struct State {
     buckets: BTreeMap<String, Files>,
     error_ppm: u32,
+    is_hung: bool,
     random: RandomStream,
 }
 
 #[derive(Clone)]
 pub struct Service {
     account: Account,
+    settings: Settings,
     /// The backup's folder in each bucket: empty, or with a `/` at its end.
     folder: &'static str,
     state: Arc<Mutex<State>>,
@@ -42,8 +46,9 @@ impl Service {
     pub fn start(world: &World, bucket: &str) -> Service {
         let (node, mut random) = (world.add_node("s3"), world.stream("s3", 0));
         let address = node.address(if random.coin() { 80 } else { 9000 });
+        let settings = Settings::draw(world, node);
         let account = Account {
-            host: address.trim_end_matches(":80").to_owned(),
+            host: address.replace(&node.ip(), &settings.host).trim_end_matches(":80").to_owned(),
             region: if random.coin() { "us-east-1" } else { "sim-north-2" },
             session_token: random.coin().then_some("simulated/session=="),
         };
@@ -55,18 +60,18 @@ impl Service {
             set_variable(world, fallback, overruled);
             set_variable(world, if random.coin() { preferred } else { fallback }, value);
         };
-        set_either(
-            ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"],
-            &endpoint,
-            &format!("http://{}", node.address(1)),
-        );
+        set_either(["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"], &endpoint, &settings.closed_endpoint());
         if account.region != "us-east-1" {
             set_either(["AWS_REGION", "AWS_DEFAULT_REGION"], account.region, "sim-south-1");
         }
         let folder = random.pick(&["", "etcd/", "r&d/<ü>+'a'=\"~&lt;\"/"]).copied().unwrap_or_default();
-        let state =
-            State { buckets: BTreeMap::from([(bucket.to_owned(), Files::new())]), error_ppm: 0, random };
-        let service = Service { account, folder, state: Arc::new(Mutex::new(state)) };
+        let state = State {
+            buckets: BTreeMap::from([(bucket.to_owned(), Files::new())]),
+            error_ppm: 0,
+            is_hung: false,
+            random,
+        };
+        let service = Service { account, settings, folder, state: Arc::new(Mutex::new(state)) };
         let (net, served) = (world.net_of(node), service.clone());
         world.start(node, async move {
             let mut listener = net.listen(&address).await.expect("the port is free");
@@ -79,6 +84,19 @@ impl Service {
 
     pub fn url(&self, bucket: &str) -> String {
         format!("s3://{bucket}/{}", self.folder)
+    }
+
+    pub fn endpoint(&self) -> String {
+        format!("http://{}", self.account.host)
+    }
+
+    pub fn closed_endpoint(&self) -> String {
+        self.settings.closed_endpoint()
+    }
+
+    /// Answers no more requests.
+    pub fn hang(&self) {
+        lock(&self.state).is_hung = true;
     }
 
     pub fn set_error_ppm(&self, error_ppm: u32) {
@@ -108,14 +126,31 @@ impl Service {
         key.strip_prefix(self.folder).map(str::to_owned)
     }
 
+    fn respond(&self, mut request: Request) -> Response {
+        let Some(bucket) = self.settings.bucket_in_host(&request, &self.account.host) else {
+            return error(400, "InvalidURI");
+        };
+        let host = format!("{bucket}{}", self.account.host);
+        if !(Account { host, ..self.account.clone() }).has_signed(&request) {
+            return error(403, "SignatureDoesNotMatch");
+        }
+        if !self.settings.has_right_headers(&request) {
+            return error(400, "InvalidRequest");
+        }
+        if let Some(bucket) = bucket.strip_suffix('.') {
+            request.path = format!("/{bucket}{}", request.path);
+        }
+        lock(&self.state).respond(request)
+    }
+
     async fn serve(self, stream: impl Stream) -> Option<()> {
         let mut stream = BufReader::new(stream);
         let mut request = read_request(&mut stream).await?;
         loop {
-            let (status, body) = match self.account.has_signed(&request) {
-                true => lock(&self.state).respond(request),
-                false => error(403, "SignatureDoesNotMatch"),
-            };
+            if lock(&self.state).is_hung {
+                pending::<()>().await;
+            }
+            let (status, body) = self.respond(request);
             let head = format!("HTTP/1.1 {status} \r\netag: \"1\"\r\ncontent-length: {}\r\n\r\n", body.len());
             stream.write_all(&[head.into_bytes(), body].concat()).await.ok()?;
             request = timeout::<SimRuntime, _>(IDLE_TIMEOUT, read_request(&mut stream)).await??;

@@ -11,7 +11,9 @@ use serde_json::{Value, json};
 use super::etcd::{Entry, Payload, Replica, members_after, store_after};
 use super::store::{APP_KEYS, Change, Record, Request, Store, TTL};
 use crate::cluster::{CLIENT_PORT, PEER_PORT};
-use crate::disaster::etcd_log::{CHECKSUM, ENTRY, Log, METADATA, SNAPSHOT, STATE, message, numbers};
+use crate::disaster::etcd_log::{
+    CHECKSUM, ENTRY, Log, METADATA, SNAPSHOT, STATE, message, numbers, revision_key,
+};
 use crate::world::rng::RandomStream;
 use crate::world::{Files, NodeId};
 
@@ -79,7 +81,7 @@ type Records = BTreeMap<Vec<u8>, Vec<u8>>;
 fn stored(
     Record { revision: (main, sub), key, value, created, version, lease }: Record,
 ) -> (Vec<u8>, Vec<u8>) {
-    let (mark, mod_revision) = if version == 0 { (&b"t"[..], 0) } else { (&b""[..], main) };
+    let mod_revision = if version == 0 { 0 } else { main };
     let message = mvccpb::KeyValue {
         key: key.into(),
         value: value.into(),
@@ -88,7 +90,7 @@ fn stored(
         version,
         lease,
     };
-    ([&main.to_be_bytes()[..], b"_", &u64::from(sub).to_be_bytes(), mark].concat(), message.encode_to_vec())
+    (revision_key((main, sub), version == 0), message.encode_to_vec())
 }
 
 /// The database after `log`.

@@ -24,6 +24,9 @@ pub const ECHO: &str = "etcd has received: ";
 const METRICS: &str = "etcd_mvcc_db_total_size_in_use_in_bytes 3e+06\netcd_debugging_mvcc_keys_total 9\n\
     etcd_debugging_mvcc_current_revision 90\netcd_debugging_mvcc_compact_revision 0\ngo_memstats_heap_inuse_bytes 1\n";
 
+/// The pages that differ between the members, by machine and path.
+type Pages = Arc<Mutex<BTreeMap<(NodeId, String), String>>>;
+
 pub struct Machines {
     pub world: World,
     pub cluster: Cluster,
@@ -31,8 +34,7 @@ pub struct Machines {
     pub etcd: Etcd,
     /// The store before the log.
     pub first: Store,
-    /// The page `/members` of each etcd.
-    lists: Arc<Mutex<BTreeMap<NodeId, String>>>,
+    pages: Pages,
     /// Machines that have a directory.
     pub written: BTreeSet<NodeId>,
 }
@@ -40,9 +42,9 @@ pub struct Machines {
 impl Machines {
     pub fn new(world: &World, cluster: &Cluster, founders: &[NodeId]) -> Machines {
         let (world, cluster, random) = (world.clone(), cluster.clone(), world.stream("takeover", 0));
-        let (etcd, first, lists, written) =
+        let (etcd, first, pages, written) =
             (Etcd::new(founders), Store::new(), Arc::default(), BTreeSet::new());
-        Machines { world, cluster, random, etcd, first, lists, written }
+        Machines { world, cluster, random, etcd, first, pages, written }
     }
 
     pub fn runs_etcd(&self, node: NodeId) -> bool {
@@ -61,6 +63,15 @@ impl Machines {
         serde_json::from_slice(&file.unwrap_or_default()).unwrap_or_default()
     }
 
+    /// `None` for the usual page.
+    pub fn set_page(&self, node: NodeId, path: &str, body: Option<&str>) {
+        let (mut pages, key) = (lock(&self.pages), (node, path.to_owned()));
+        match body {
+            Some(body) => pages.insert(key, body.to_owned()),
+            None => pages.remove(&key),
+        };
+    }
+
     /// Steps of etcd. One in `changes_in` proposals changes the members.
     pub fn run_etcd(&mut self, steps: u64, changes_in: u64) {
         for _ in 0..steps {
@@ -69,7 +80,7 @@ impl Machines {
         for (node, replica) in &self.etcd.replicas {
             let members =
                 replica.members().into_iter().map(|(node, is_learner)| member_json(node, is_learner));
-            lock(&self.lists).insert(*node, Value::from_iter(members).to_string());
+            self.set_page(*node, "/members", Some(&Value::from_iter(members).to_string()));
         }
     }
 
@@ -81,8 +92,8 @@ impl Machines {
         }
         self.etcd.replicas.entry(node).or_default().is_running = true;
         self.run_etcd(0, 1);
-        let (net, lists) = (self.world.net_of(node), self.lists.clone());
-        let serve = move |port| serve(net.clone(), node, port, lists.clone());
+        let (net, pages) = (self.world.net_of(node), self.pages.clone());
+        let serve = move |port| serve(net.clone(), node, port, pages.clone());
         self.world.start(node, async move {
             join(serve(PEER_PORT), serve(CLIENT_PORT)).await;
         });
@@ -130,10 +141,10 @@ impl Machines {
 }
 
 /// etcd's pages, and an echo in place of its API.
-async fn serve(net: impl Net, node: NodeId, port: u16, lists: Arc<Mutex<BTreeMap<NodeId, String>>>) {
+async fn serve(net: impl Net, node: NodeId, port: u16, pages: Pages) {
     let mut listener = net.listen(&node.address(port)).await.expect("the port is free");
     while let Ok(mut stream) = listener.accept().await {
-        let lists = lists.clone();
+        let pages = pages.clone();
         SimRuntime::spawn_detached("etcd", async move {
             let mut request = Vec::with_capacity(1024);
             while !request.ends_with(b"\n") && stream.read_buf(&mut request).await.is_ok_and(|read| read > 0)
@@ -142,8 +153,10 @@ async fn serve(net: impl Net, node: NodeId, port: u16, lists: Arc<Mutex<BTreeMap
             let request = String::from_utf8_lossy(&request);
             let page =
                 |body: &str| format!("HTTP/1.0 200 OK\r\nX-Etcd-Cluster-Id: {CLUSTER_ID:x}\r\n\r\n{body}");
-            let response = match request.strip_prefix("GET ").and_then(|rest| rest.split(' ').next()) {
-                Some("/members") => page(&lock(&lists)[&node]),
+            let path = request.strip_prefix("GET ").and_then(|rest| rest.split(' ').next());
+            let own = path.and_then(|path| lock(&pages).get(&(node, path.to_owned())).cloned());
+            let response = match path {
+                _ if own.is_some() => page(&own.unwrap_or_default()),
                 Some("/version") => page(r#"{"etcdserver":"3.6.0"}"#),
                 Some("/health") => page(r#"{"health":"true"}"#),
                 Some("/metrics") => page(METRICS),

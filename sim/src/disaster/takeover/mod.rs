@@ -4,6 +4,7 @@
 mod etcd;
 mod files;
 mod machines;
+mod mistakes;
 mod rollout;
 mod store;
 
@@ -28,6 +29,7 @@ const STATE: &str = "kv:takeover";
 /// The documented steps work.
 const TAKEOVER: &str = "cluster:takeover";
 const FLAG: &str = "take-over-etcd";
+const ABORT_FLAG: &str = "abort-takeover";
 
 fn compare(expected: &Store, view: &View, whose: &str) -> Checked {
     let difference = expected.difference(&Store::of(view));

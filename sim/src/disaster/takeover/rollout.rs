@@ -1,28 +1,21 @@
 //! The takeover of a running cluster by a careless operator, under faults.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
-
-use etched::runtime::Net;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::etcd::{Entry, members_after};
 use super::files::member_id;
 use super::machines::{ECHO, Machines};
-use super::{FLAG, TAKEOVER};
+use super::{ABORT_FLAG, FLAG, TAKEOVER};
 use crate::check::{Checked, Violation, violation};
-use crate::cluster::CLIENT_PORT;
 use crate::cluster::flags::initial_cluster;
 use crate::disaster::console::in_folder;
 use crate::disaster::operator::Operator;
-use crate::run_context::lock;
 use crate::world::rng::Latency;
 use crate::world::{Cause, DiskFaults, NodeId};
 
 /// One log is chosen, and etcd commits nothing beyond it.
 const ONE_SYSTEM: &str = "cluster:one-system";
-const ABORT_FLAG: &str = "abort-takeover";
 
 impl Machines {
     /// The log that was chosen, if a disk has the decision.
@@ -130,24 +123,6 @@ impl Operator {
             return self.refuse("an even number of voters", &command, &in_folder("etcd", &directory)).await;
         }
         self.succeed(&command, &in_folder("etcd", &directory)).await?.expect("tolerates no failure")
-    }
-
-    /// The response of the client port of `node`.
-    async fn ask(&self, node: NodeId, request: &'static str) -> String {
-        let (client, response) = (self.world.add_node("client"), Arc::new(Mutex::new(String::new())));
-        let (net, slot) = (self.world.net_of(client), response.clone());
-        self.world.start(client, async move {
-            let (Ok(mut stream), mut text) = (net.dial(&node.address(CLIENT_PORT)).await, String::new())
-            else {
-                return;
-            };
-            // The check sees what is missing.
-            let _ = stream.write_all(request.as_bytes()).await;
-            let _ = stream.read_to_string(&mut text).await;
-            *lock(&slot) = text;
-        });
-        self.eventually(|| !self.world.is_alive(client)).await;
-        lock(&response).clone()
     }
 
     /// Waits for a while, but no longer than until a member has barred etcd or written a record.
