@@ -15,7 +15,7 @@ impl Permissions {
             return false;
         };
         let was = |is_present| {
-            self.versions[caller.changes_on_member..].iter().any(|users| {
+            self.versions[self.changes_on_member(caller)..].iter().any(|users| {
                 users.content(&Rpc::UserGet(user.to_owned())).is_some_and(|it| it.is_ok() == is_present)
             })
         };

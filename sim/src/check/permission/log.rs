@@ -95,7 +95,7 @@ impl Permissions {
         leases: &LeaseKeys,
         error: &'static str,
     ) -> bool {
-        let is_older = self.versions[caller.changes_on_member].revision() < self.newest().revision();
+        let is_older = self.versions[self.changes_on_member(caller)].revision() < self.newest().revision();
         match error {
             _ if matches!(request, Request::LeaseGrant(_)) => false,
             _ if self.may_refuse_stranger(caller, error) => true,

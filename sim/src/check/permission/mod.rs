@@ -5,7 +5,7 @@
 //! A logged request is judged by the users at its place in the log ([`Permissions::refuse`]). Any other
 //! request must be right by the users of some moment between its call and its response ([`Permissions::may_end`]).
 //! For a linearizable one this range begins with the changes that were committed at the call, for others with
-//! the changes that the member had applied.
+//! the changes that the member had applied, or that it has restarted with since.
 
 mod certificates;
 mod changes;
@@ -42,8 +42,6 @@ pub struct Caller {
     /// How often the member has started.
     starts: u64,
     applied_on_member: u64,
-    /// Number of changes of users that the member had applied.
-    changes_on_member: usize,
     /// Number of changes of users that any member had applied.
     changes_at_call: usize,
     /// Whether the token must have expired on the member.
@@ -169,6 +167,11 @@ impl Permissions {
         self.by_index.range(..=index).next_back().map_or(0, |(_, changes)| *changes)
     }
 
+    /// The fewest changes that the member may have applied when it received the request of `caller`.
+    fn changes_on_member(&self, caller: &Caller) -> usize {
+        self.changes_at(self.tokens.least_applied(caller))
+    }
+
     /// The caller of a request that is about to be sent to `node` with `token`.
     pub fn caller(&self, token: Option<&Token>, node: Option<u32>) -> Caller {
         let node = node.unwrap_or(0);
@@ -180,7 +183,6 @@ impl Permissions {
             called_ns,
             starts,
             applied_on_member,
-            changes_on_member: self.changes_at(applied_on_member),
             changes_at_call: self.versions.len() - 1,
             is_expired: issued.is_some_and(|issued| match issued.proof {
                 Proof::Logged(index) => self.tokens.is_expired(node, index),
@@ -225,7 +227,7 @@ impl Permissions {
         needs: &[Vec<Need>],
         outcome: Result<(), &str>,
     ) -> bool {
-        let first = if is_linearizable { caller.changes_at_call } else { caller.changes_on_member };
+        let first = if is_linearizable { caller.changes_at_call } else { self.changes_on_member(caller) };
         match outcome {
             Err(USER_EMPTY) => self.may_be_user_empty(caller),
             Err(error) if self.may_refuse_stranger(caller, error) => true,
@@ -237,11 +239,11 @@ impl Permissions {
 
     /// Whether auth may have been disabled on the member that received the request.
     fn may_have_been_disabled(&self, caller: &Caller) -> bool {
-        self.versions[caller.changes_on_member..].iter().any(|users| !users.is_enabled())
+        self.versions[self.changes_on_member(caller)..].iter().any(|users| !users.is_enabled())
     }
 
     fn may_have_been_enabled(&self, caller: &Caller) -> bool {
-        self.versions[caller.changes_on_member..].iter().any(Users::is_enabled)
+        self.versions[self.changes_on_member(caller)..].iter().any(Users::is_enabled)
     }
 
     /// Whether the error UserEmpty is right: for a request without a token if auth is enabled, for a

@@ -60,6 +60,32 @@ fn every_rpc_in_both_directions() {
     }
 }
 
+/// The next process may receive a request that was sent before it had recovered.
+#[test]
+fn a_restart_takes_back_the_end_of_authentication() {
+    let refused = |restarts| {
+        let mut script = Script::new();
+        let enabled = Some(LogPosition { term: 1, leader: 1, index: script.index });
+        script.change(Change::Disable);
+        let caller = script.caller(Some("root"));
+        let call = script.history.permissions().rpc_called(caller, Rpc::RoleList);
+        if restarts {
+            let recovered = Observation::Recovered {
+                member: 1,
+                incarnation: 2,
+                applied: enabled,
+                digest: 0,
+                last_log: enabled,
+                vote: None,
+            };
+            script.history.permissions().observe(1, &recovered);
+        }
+        script.history.rpc_returned(&call, &RpcOutcome::Failure(failure(INVALID_TOKEN)))
+    };
+    refused(true).unwrap();
+    assert_eq!(violated(refused(false)), ENFORCED);
+}
+
 #[test]
 fn the_content_of_users_and_roles() {
     let names = |names: &[&str]| {
