@@ -28,6 +28,8 @@ mutants! {
     SignedRevisionIgnored => "signed-revision-ignored", "users", ["auth:permissions-enforced"];
     /// The common name of a certificate is a user even without `--client-cert-auth`.
     CertificateAlwaysNamesUser => "certificate-always-names-user", "users", ["auth:permissions-enforced"];
+    /// A password of more than 72 bytes is accepted, and its end is ignored.
+    LongPasswordTruncated => "long-password-truncated", "protocol", ["cluster:limits"];
     /// MemberPromote needs no permission.
     AnyUserPromotes => "any-user-promotes", "users", ["auth:permissions-enforced"];
 }

@@ -90,6 +90,18 @@ impl AuthUser {
         }
     }
 
+    /// The client's simple token with a slight flaw. `None` without a token.
+    fn draw_misspelled_token(&mut self) -> Option<HeldToken> {
+        let (letters, index) = self.token.as_ref()?.text.split_once('.')?;
+        let text = match self.random.below(4) {
+            0 => format!("{letters}.0{index}"),
+            1 => format!("{letters}.+{index}"),
+            2 => format!("{}.{index}", letters.get(1..)?),
+            _ => format!("{letters}x.{index}"),
+        };
+        Some(HeldToken { text, known: Token::forged() })
+    }
+
     /// The token of the next request: mostly the newest one, sometimes an earlier one, a forged one or none.
     pub(super) fn draw_token(&mut self) -> Option<HeldToken> {
         match self.random.below(20) {
@@ -100,7 +112,7 @@ impl AuthUser {
                 Some(HeldToken { text, known: Token::forged() })
             }
             2..5 => self.random.pick(&self.old_tokens).cloned().or_else(|| self.token.clone()),
-            5 | 6 => self.draw_signed_token().or_else(|| self.token.clone()),
+            5 | 6 => self.draw_signed_token().or_else(|| self.draw_misspelled_token()),
             7..13 if self.certificate.is_some() => None,
             _ => self.token.clone(),
         }

@@ -24,6 +24,7 @@ mod peer_snapshots;
 mod repairs;
 mod sizes;
 mod spans;
+mod users;
 mod web;
 mod websockets;
 
@@ -67,6 +68,7 @@ fn exercises(drill: Drill) -> Vec<Exercise> {
             "cluster:gateway": web::json_bodies, web::json_streams;
             "cluster:limits": sizes::messages, sizes::json, sizes::proposals, sizes::transactions, sizes::leases;
             "cluster:limits": budgets::scrapes;
+            "cluster:limits": users::passwords, users::names, users::root;
             "cluster:metrics": counts::methods, counts::store, counts::streams, counts::probes, counts::times;
         },
         Drill::Limits => exercises! {
