@@ -23,7 +23,7 @@ pub(crate) async fn report_expiry_in_use<R: Runtime>(files: Vec<FileFlag>, nets:
     let mut reported = i64::MIN;
     loop {
         let (files, nets, now) = (files.clone(), nets.clone(), now::<R>());
-        if now.saturating_sub(reported) >= DAY {
+        if now.saturating_sub(reported) >= DAY || mutant!(ExpiryReportedHourly) {
             let check = move || files.iter().filter(|file| is_reported(file, &nets, now)).count();
             if R::spawn_blocking("certificate expiry", check).await.is_ok_and(|count| count > 0) {
                 reported = now;

@@ -65,6 +65,12 @@ impl<R: Runtime> SecureNet<R> {
         let (endpoint, signatures) = (self.endpoint.clone(), self.endpoint.signature_verifier());
         self.endpoint.client_config_with(Arc::new(AnyHost { endpoint, signatures }))
     }
+
+    /// The same for the simulator, in which such libraries cannot run.
+    #[cfg(mutants)]
+    pub fn inspect_library_config(&self) -> Result<rustls::ClientConfig, TlsError> {
+        self.client_config_for_any_host()
+    }
 }
 
 /// The name that the certificate of the server at `url` must have. A Unix socket may be named like a host.

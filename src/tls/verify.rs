@@ -160,6 +160,7 @@ impl ClientCertVerifier for Verifier {
     ) -> Result<HandshakeSignatureValid, Error> {
         // A client signs the whole transcript.
         let restored = self.conditions.hides_name.then(|| server_name::restored(message));
+        mutant!(HiddenNameNotSigned if restored.is_some() => let restored = None);
         self.check_possession(
             TlsVersion::Tls12,
             restored.as_deref().unwrap_or(message),

@@ -31,6 +31,8 @@ pub struct Files {
 pub struct Applicant {
     pub usage: Usage,
     pub suite: CipherSuite,
+    /// Whether the server name that it sends has a port, which must not matter.
+    pub names_port: bool,
     pub certificate: Option<Certificate>,
     /// Whether it has the certificate's private key.
     pub has_key: bool,

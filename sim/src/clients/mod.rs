@@ -20,7 +20,7 @@ pub(crate) mod transport;
 pub(crate) mod watcher;
 
 use operator::{backup, downgrader, maintenance, member_replacer, stop_drill};
-use operator::{certificate_rotator, chain_tester, reconfigurer, token_tester};
+use operator::{certificate_rotator, chain_tester, expiry_tester, file_tester, reconfigurer, token_tester};
 
 use crate::cluster::Cluster;
 use crate::run_context::RunContext;
@@ -141,6 +141,8 @@ fn start_operators(start: &mut Start<'_>, cluster: &Cluster, scenario: &Scenario
     if scenario.encrypted {
         start.client(|run, node, _| certificate_rotator::run(run, node, cluster.clone(), scenario));
         start.client(chain_tester::run);
+        start.client(|run, node, _| file_tester::run(run, cluster.host(node)));
+        start.client(|run, node, _| expiry_tester::run(run, cluster.host(node)));
     }
     for _ in 0..scenario.backup_clients {
         start.client(backup::run);

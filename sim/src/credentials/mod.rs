@@ -3,6 +3,7 @@
 
 pub mod certificate;
 pub mod jwt;
+mod port_in_name;
 pub mod tls;
 
 use aws_lc_rs::digest::{SHA256, digest};

@@ -12,13 +12,14 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{
-    CipherSuite, ClientConfig, DigitallySignedStruct, DistinguishedName, Error, NamedGroup, ServerConfig,
-    SignatureScheme,
+    CipherSuite, ClientConfig, ClientConnection, DigitallySignedStruct, DistinguishedName, Error, NamedGroup,
+    ServerConfig, SignatureScheme,
 };
-use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
 use super::certificate::{Identity, Usage};
+use super::port_in_name::{self, Renaming, STAND_IN, renamed};
 
 /// A suite of TLS 1.3, and those of TLS 1.2 that work with Ed25519.
 pub const SUITES: [CipherSuite; 4] = [
@@ -28,20 +29,23 @@ pub const SUITES: [CipherSuite; 4] = [
     CipherSuite::TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256,
 ];
 
-/// Runs a handshake with only this suite, and so with only its version. A server needs an identity.
+/// Runs a handshake with only this suite, and so with only its version. A server needs an identity. With
+/// `names_port`, the server name that a client sends has a port.
 pub async fn handshake<S: AsyncRead + AsyncWrite + Unpin>(
-    stream: S,
+    mut stream: S,
     usage: Usage,
     suite: CipherSuite,
+    names_port: bool,
     identity: Option<Identity>,
 ) -> io::Result<TlsStream<S>> {
     let standard = rustls::crypto::aws_lc_rs::default_provider();
     let mut provider = CryptoProvider { kx_groups: vec![&Constant], secure_random: &Constant, ..standard };
-    provider.cipher_suites.retain(|offered| offered.suite() == suite);
+    provider.cipher_suites = port_in_name::SUITES.iter().copied().filter(|it| it.suite() == suite).collect();
     let versions = [provider.cipher_suites[0].version()];
     let resolver = identity.map(|Identity { chain, key }| {
         let key = provider.key_provider.load_private_key(PrivateKeyDer::Pkcs8(key.into())).expect("a key");
-        Arc::new(SingleCertAndKey::from(CertifiedKey::new(chain.into_iter().map(Into::into).collect(), key)))
+        let chain = chain.into_iter().map(Into::into).collect();
+        Arc::new(SingleCertAndKey::from(CertifiedKey::new(chain, Arc::new(Renaming(key)))))
     });
     if usage == Usage::Server {
         let builder = ServerConfig::builder_with_provider(provider.into()).with_protocol_versions(&versions);
@@ -56,8 +60,15 @@ pub async fn handshake<S: AsyncRead + AsyncWrite + Unpin>(
         None => builder.with_no_client_auth(),
     };
     config.alpn_protocols = vec![b"http/1.1".to_vec(), b"h2".to_vec()];
-    let name = ServerName::try_from("member").expect("a name");
-    Ok(TlsConnector::from(Arc::new(config)).connect(name, stream).await?.into())
+    let name = ServerName::try_from(if names_port { STAND_IN } else { "member" }).expect("a name");
+    let (config, mut hello) = (Arc::new(config), Vec::new());
+    let mut session = ClientConnection::new(config.clone(), name.clone()).expect("a client");
+    session.write_tls(&mut hello)?;
+    // The first record arrives in pieces, the first of which ends inside its head.
+    for piece in [&hello[..3], &renamed(&hello)[3..]] {
+        stream.write_all(piece).await?;
+    }
+    Ok(TlsConnector::from(config).connect_with(name, stream, |new| *new = session).await?.into())
 }
 
 /// Whether the error is a failed handshake, and not a broken connection.

@@ -17,6 +17,12 @@ mutants! {
     DamagedRevocationsIgnored => "damaged-revocations-ignored", "certificates", ["cluster:valid-certificate"];
     /// The certificate of a member may be for another address.
     PeerAddressIgnored => "peer-address-ignored", "certificates", ["cluster:valid-certificate"];
+    /// In TLS 1.2, a client whose server name has a port is expected to sign the altered ClientHello.
+    HiddenNameNotSigned => "hidden-name-not-signed", "certificates", ["cluster:valid-certificate"];
+    /// The HTTP library of backups accepts any certificate.
+    ObjectStoreNotVerified => "object-store-not-verified", "certificates", ["cluster:valid-certificate"];
+    /// A certificate that expires soon is reported every hour.
+    ExpiryReportedHourly => "expiry-reported-hourly", "certificates", ["cluster:valid-certificate"];
     /// A chain is valid without the policies that its CAs require.
     PoliciesIgnored => "policies-ignored", "certificates", ["cluster:valid-certificate"];
 }

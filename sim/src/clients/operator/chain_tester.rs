@@ -2,14 +2,17 @@
 //! tests/certificates/ has the verdicts of Go's `crypto/x509`. Both ends run on the tester's own machine.
 
 use std::io;
+use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use etched::runtime::{Listener, Net, Stream};
 use etched::tls::{SecureNet, TlsSettings, expiry_of, self_signed};
 use futures_util::future::join;
+use rustls::pki_types::ServerName;
 use serde::Deserialize;
 use tokio::io::AsyncReadExt;
+use tokio_rustls::TlsConnector;
 
 use crate::check::{Checked, violation};
 use crate::cluster::certificates::{settings, write_identity};
@@ -66,8 +69,13 @@ async fn try_chains(run: &RunContext, node: NodeId) -> Checked {
         let identity = Identity { chain: decode(&case.presented), key: key.clone() };
         let verdicts = match SecureNet::<SimRuntime>::new(world.net_of(node), settings) {
             Ok(product) => {
-                let trial = Trial { world, node, product, identity, suite: SUITES[random.below(2) as usize] };
-                (trial.as_client().await.ok(), trial.as_server(&case.host).await.is_ok())
+                let mut trial =
+                    Trial { world, node, product, identity, suite: SUITES[random.below(2) as usize] };
+                let verdicts = (trial.as_client().await.ok(), trial.as_server(&case.host).await.is_ok());
+                if random.below(3) == 0 {
+                    trial.as_object_store(&case, verdicts.1, random.below(4) != 0).await?;
+                }
+                verdicts
             }
             Err(_) => (None, false),
         };
@@ -101,15 +109,20 @@ impl Trial<'_> {
         usage: Usage,
     ) -> io::Result<u8> {
         let socket = socket.await?;
-        handshake(socket, usage, self.suite, Some(self.identity.clone())).await?.read_u8().await
+        handshake(socket, usage, self.suite, false, Some(self.identity.clone())).await?.read_u8().await
     }
 
     /// The user that the product takes a client with the chain for.
     async fn as_client(&self) -> io::Result<String> {
-        let (net, mut listener) =
+        let (net, listener) =
             (self.world.net_of(self.node), self.product.listen("https://localhost:1").await?);
+        // The binary accepts clients through a share of the socket for each thread.
+        let mut listener = listener.share(|socket| Ok(vec![socket]))?.remove(0);
         let accept = async {
             let mut stream = listener.accept().await?;
+            if stream.read_u8().await.is_ok() {
+                return Ok("(readable before the handshake)".to_owned());
+            }
             stream.establish().await?;
             Ok(stream.user_name().unwrap_or_default().to_string())
         };
@@ -120,6 +133,34 @@ impl Trial<'_> {
         let mut listener = self.world.net_of(self.node).listen("localhost:2").await?;
         let dial = async { self.product.dial(&format!("https://{host}:2")).await.map(drop) };
         join(dial, self.present(listener.accept(), Usage::Server)).await.0
+    }
+
+    /// The HTTP library of backups dials by itself. It must accept the servers that members accept, if they have the key.
+    async fn as_object_store(&mut self, case: &Case, is_accepted: bool, has_key: bool) -> Checked {
+        // rustls drops a final dot.
+        let Some(name) = ServerName::try_from(case.host.clone()).ok().filter(|_| !case.host.ends_with('.'))
+        else {
+            return Ok(());
+        };
+        if !has_key {
+            self.identity.key = Certificate::root(0).key();
+        }
+        let net = self.world.net_of(self.node);
+        let mut listener = net.listen("localhost:3").await.expect("the tester's own port");
+        let dial = async {
+            let socket = net.dial("localhost:3").await?;
+            let config = self.product.inspect_library_config().map_err(io::Error::other)?;
+            TlsConnector::from(Arc::new(config)).connect(name, socket).await.map(drop)
+        };
+        let dialled = join(dial, self.present(listener.accept(), Usage::Server)).await.0;
+        if dialled.is_ok() != (is_accepted && has_key) {
+            let (about, key) = (&case.about, if has_key { "with" } else { "without" });
+            violation!(
+                "cluster:valid-certificate",
+                "an object store with the chain `{about}`, {key} its key: {dialled:?}"
+            );
+        }
+        Ok(())
     }
 }
 

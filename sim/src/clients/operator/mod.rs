@@ -5,6 +5,8 @@ pub(super) mod backup;
 pub(super) mod certificate_rotator;
 pub(super) mod chain_tester;
 pub(super) mod downgrader;
+pub(super) mod expiry_tester;
+pub(super) mod file_tester;
 pub(super) mod maintenance;
 pub(super) mod member_replacer;
 pub(super) mod reconfigurer;

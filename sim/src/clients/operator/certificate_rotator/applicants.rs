@@ -17,6 +17,7 @@ impl Rotator {
         Applicant {
             usage,
             suite: *self.random.pick(&self.policies[&side].suites).unwrap_or(&SUITES[0]),
+            names_port: self.random.below(3) == 0,
             certificate: Some(side.issue(ca, serial, self.node)),
             has_key: true,
             address: self.node.ip(),

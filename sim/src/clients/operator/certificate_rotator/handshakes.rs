@@ -117,8 +117,9 @@ impl Rotator {
             if let Some(identity) = identity.as_mut().filter(|_| !applicant.has_key) {
                 identity.key = Certificate::root(0).key();
             }
-            let mut stream = handshake(socket, applicant.usage, applicant.suite, identity).await?;
-            match applicant.usage {
+            let Applicant { usage, suite, names_port, .. } = *applicant;
+            let mut stream = handshake(socket, usage, suite, names_port, identity).await?;
+            match usage {
                 Usage::Client => greet(&mut stream, side).await?,
                 Usage::Server => stream.read_u16().await?,
             };
@@ -186,6 +187,30 @@ impl Rotator {
                 CHECK,
                 "{member} listens on {urls}, and responded to a plain connection with {response:x?}"
             );
+        }
+        Ok(())
+    }
+
+    /// A joining process is recognized by any name of its machine, and turned away if that member has started before.
+    pub(super) async fn join_by_name(&mut self, member: NodeId) -> Checked {
+        let (port, began_ns) = ((member, Side::Peer), self.run.world.now_ns());
+        let Applicant { usage, suite, names_port, certificate, .. } =
+            self.valid_applicant(port, Usage::Client);
+        let question =
+            join::Question { peer_urls: vec![format!("https://{member}:{PEER_PORT}")], replacement: None };
+        let answer = within(600, async {
+            let identity = certificate.as_ref().map(Certificate::identity);
+            let mut stream = handshake(self.dial(port).await?, usage, suite, names_port, identity).await?;
+            stream.write_all(&join::encode_question(&question)).await?;
+            stream.flush().await?;
+            let mut answer = Vec::with_capacity(1024);
+            stream.read_buf(&mut answer).await?;
+            Ok(String::from_utf8_lossy(&answer).into_owned())
+        });
+        let answer = answer.await;
+        let is_recognized = answer.as_ref().is_ok_and(|text| text.contains("has already been bootstrapped"));
+        if !is_recognized && is_undisturbed(&self.run, member, began_ns) {
+            violation!(CHECK, "{member} responded to {question:?} with {answer:?}");
         }
         Ok(())
     }

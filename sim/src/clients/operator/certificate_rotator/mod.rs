@@ -143,6 +143,9 @@ impl Rotator {
             return Ok(());
         }
         self.try_revocation(port).await?;
+        if port.1 == Side::Peer {
+            self.join_by_name(port.0).await?;
+        }
         for _ in 0..5 {
             let applicant = self.draw_applicant(port, Usage::Client);
             self.connect(port, &applicant).await?;
