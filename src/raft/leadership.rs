@@ -9,9 +9,9 @@ use openraft::metrics::{RaftDataMetrics, RaftServerMetrics};
 use openraft::type_config::alias::WatchReceiverOf;
 
 use super::adapter::state_machine::StateMachine;
-use super::adapter::type_config::TypeConfig;
+use super::adapter::type_config::{LEASE_PERCENT, TypeConfig};
 use crate::metrics::Counter;
-use crate::runtime::{Instant, Role, Runtime, lock};
+use crate::runtime::{Instant, Role, Runtime, lock, select, timeout};
 use crate::types::Vote;
 
 type Raft<R> = openraft::Raft<TypeConfig<R>, StateMachine<R>>;
@@ -117,6 +117,21 @@ impl<R: Runtime> Leadership<R> {
             *lock(&self.last_contact)
         };
         last_contact.filter(|at| R::now() - *at < self.election_timeout).map(|_| leader)
+    }
+
+    /// If this member leads in `term` and its lease has expired, waits up to an election timeout for a quorum to renew it.
+    pub(super) async fn lease_renewed(&self, term: u64) {
+        let lease = self.election_timeout * LEASE_PERCENT / 100;
+        let is_expired = |data: &RaftDataMetrics<TypeConfig<R>>| {
+            data.last_quorum_acked.as_ref().is_some_and(|at| R::now() - (**at).into_inner() >= lease)
+        };
+        let has_expired = is_expired(&self.data.borrow_watched());
+        if has_expired && !self.is_only_voter() {
+            sometimes!("a forwarded proposal waits for the leader's lease");
+            let mut data = self.data.clone();
+            let renewed = select(data.wait_until(|data| !is_expired(data)), self.deposed(term));
+            timeout::<R, _>(self.election_timeout, Box::pin(renewed)).await;
+        }
     }
 
     /// Whether this member is a quorum by itself. No other member then acknowledges its leadership.

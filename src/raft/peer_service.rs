@@ -207,6 +207,9 @@ impl<R: Runtime> RaftMember<R> {
         if let Some(error) = envelopes.iter().find_map(|bytes| envelope::decode(bytes).err()) {
             return Reply::Failed(format!("a forwarded proposal does not decode: {error}"));
         }
+        // openraft rejects writes between the expiry of its lease and the next acknowledgement. On a slow link, every
+        // retry can arrive in such a gap.
+        self.leadership.lease_renewed(ticket.term).await;
         Reply::Forwarded(self.propose_many(envelopes, ticket).await)
     }
 

@@ -128,6 +128,9 @@ impl<R: Runtime> RaftTypeConfig for TypeConfig<R> {
     type ErrorSource = BoxedErrorSource;
 }
 
+/// openraft's longest election timeout, in percent of Etched's. It is also the length of a leader's lease.
+pub(crate) const LEASE_PERCENT: u32 = 65;
+
 /// openraft's settings for heartbeats every `heartbeat_ms` and an election timeout T of `election_ms`.
 ///
 /// openraft's leader lease lasts `election_timeout_max`, and a follower campaigns after the lease plus its
@@ -138,7 +141,7 @@ pub fn raft_config(heartbeat_ms: u64, election_ms: u64) -> openraft::Config {
         cluster_name: "etched".to_string(),
         heartbeat_interval: heartbeat_ms,
         election_timeout_min: election_ms * 45 / 100,
-        election_timeout_max: election_ms * 65 / 100,
+        election_timeout_max: election_ms * u64::from(LEASE_PERCENT) / 100,
         max_payload_entries: 1024,
         max_append_entries: Some(4096),
         snapshot_policy: SnapshotPolicy::Never,

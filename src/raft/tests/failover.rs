@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use futures_util::future::join;
+
 use super::block_on;
 use super::cluster::{Cluster, Running, proposal, soon, wait_until};
 use crate::codec::peer::{Message, Purpose, Refusal, Reply, Ticket};
@@ -104,5 +106,28 @@ fn a_leader_appends_nothing_under_a_void_ticket_or_one_of_another_term() {
         }
         assert_eq!(forward(Ticket { epoch: 4, ..ticket }).await, Ok(last + 1));
         assert_eq!(forward(Ticket { sender: 8, ..ticket }).await, Ok(last + 2));
+    });
+}
+
+#[test]
+fn a_forwarded_proposal_waits_for_an_expired_lease_to_be_renewed() {
+    block_on(async {
+        let cluster = Cluster::new("expired-lease", 3);
+        let (leader, followers) = settled(&cluster).await;
+        let member = &leader.consensus.member;
+        leader.consensus.read_index(soon()).await.expect("a round of heartbeats");
+        member.raft.runtime_config().heartbeat(false);
+        TestRuntime::sleep(ELECTION * 7 / 10).await;
+
+        let ticket = Ticket { term: member.leadership.term(), sender: 7, epoch: 0 };
+        let (peers, message) =
+            (&followers[0].consensus.member.peers, Message::Forward(ticket, vec![proposal(2)]));
+        let renewal = async {
+            TestRuntime::sleep(HEARTBEAT).await;
+            member.raft.trigger().heartbeat().await.expect("a running leader");
+        };
+        let (reply, ()) =
+            join(peers.call(member.local.member_id, Purpose::Forward, message, ELECTION), renewal).await;
+        assert!(matches!(&reply, Ok(Reply::Forwarded(outcomes)) if outcomes[0].is_ok()), "{reply:?}");
     });
 }
