@@ -7,6 +7,7 @@ mod file_system;
 pub mod flags;
 pub mod host;
 mod logs;
+pub mod outputs;
 mod process;
 mod shape;
 pub(crate) mod spans;

@@ -19,6 +19,7 @@ pub use run::main;
 pub use {
     command_line::{Printed, read_command_line},
     logging::open_log,
+    run::run_member,
     supervise::supervise,
     util::{UtilHost, run_util},
 };

@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 use std::io::{self, Write};
 
-use crate::os::{OutputQueue, Urgency, notify_service_manager};
+use crate::runtime::{LineQueue, ProgramHost, Urgency};
 
 /// The member serves clients.
 pub const READY: &str = "READY=1";
@@ -11,15 +11,16 @@ pub const READY: &str = "READY=1";
 pub const STOPPING: &str = "STOPPING=1";
 
 /// Sends states to the socket that the service manager has named in `NOTIFY_SOCKET`. Does nothing without one.
-pub(super) struct Notifier(Option<OutputQueue>);
+pub(super) struct Notifier<H: ProgramHost>(Option<H::Queue>);
 
-impl Notifier {
+impl<H: ProgramHost> Notifier<H> {
     /// Errors: no thread.
-    pub(super) fn start() -> Result<Notifier, String> {
-        let socket = std::env::var_os("NOTIFY_SOCKET").filter(|socket| !socket.is_empty());
+    pub(super) fn start(host: &H) -> Result<Self, String> {
+        let socket = host.raw_variable("NOTIFY_SOCKET").filter(|socket| !socket.is_empty());
+        let manager = socket.map(|socket| Manager(host.clone(), socket));
         // Two states never fill the queue, and the protocol has no notice.
-        let start = |socket| OutputQueue::start(|| Ok(Manager(socket)), |_| String::new());
-        socket.map(start).transpose().map(Notifier)
+        let start = |manager| host.start_queue(|| Ok(manager), |_| String::new());
+        manager.map(start).transpose().map(Notifier)
     }
 
     /// Does not wait for a manager whose socket is full.
@@ -30,13 +31,13 @@ impl Notifier {
     }
 }
 
-/// The name of the manager's socket. Each write is one state.
-struct Manager(OsString);
+/// The machine and the name of the manager's socket. Each write is one state.
+struct Manager<H>(H, OsString);
 
-impl Write for Manager {
+impl<H: ProgramHost> Write for Manager<H> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let (socket, state) = (&self.0, String::from_utf8_lossy(bytes));
-        if let Err(error) = notify_service_manager(socket, &state) {
+        let (socket, state) = (&self.1, String::from_utf8_lossy(bytes));
+        if let Err(error) = self.0.notify(socket, &state) {
             tracing::warn!(?socket, %error, "cannot notify the service manager of {state}");
         }
         Ok(bytes.len())

@@ -2,15 +2,16 @@
 
 use std::process::ExitCode;
 
+use futures_util::Stream;
+
 use super::command_line::{Printed, read_command_line};
 use super::notify::Notifier;
 use super::supervise::supervise;
 use super::util::UtilHost;
 use super::{logging, util};
-use crate::embed::{Config, Exit, Member};
-use crate::os::{
-    OsHost, defer_huge_pages, flush_outputs, print_error, replace_process, set_trace_file, stop_signals,
-};
+use crate::embed::{Config, Error, Exit, Host, Member};
+use crate::os::{OsHost, defer_huge_pages, flush_outputs, print_error, set_trace_file, stop_signals};
+use crate::runtime::ProgramHost;
 
 /// Runs the program. Exit codes: 0 after a graceful stop, 1 if the member could not start or failed,
 /// 2 for an invalid command line.
@@ -39,7 +40,7 @@ pub fn main() -> ExitCode {
     code
 }
 
-fn start(mut config: Config, arguments: &[String]) -> Result<(), String> {
+fn start(config: Config, arguments: &[String]) -> Result<(), String> {
     defer_huge_pages();
     logging::start(&config.options.log)?;
     logging::abort_on_panic();
@@ -47,27 +48,40 @@ fn start(mut config: Config, arguments: &[String]) -> Result<(), String> {
         set_trace_file(path)
             .map_err(|error| format!("cannot write --trace-file {}: {error}", path.display()))?;
     }
-    let notifier = Notifier::start()?;
     // This thread only waits for signals and for the member.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|error| format!("cannot start the async runtime: {error}"))?;
     runtime.block_on(async {
-        let mut signals = stop_signals().map_err(|error| format!("cannot handle signals: {error}"))?;
-        loop {
-            let exit =
-                supervise(&Member::start(config), &mut signals, |state| notifier.notify(state)).await?;
-            match exit {
-                Exit::Stopped | Exit::Removed => return Ok(()),
-                Exit::Restart => config = restart(arguments)?,
-            }
-        }
+        let signals = stop_signals().map_err(|error| format!("cannot handle signals: {error}"))?;
+        run_member(&OsHost, config, signals, || Config::read(OsHost, arguments.to_vec(), OsHost.variables()))
+            .await
     })
 }
 
+/// Runs the member until it ends for good or one of the named `signals` stops it. `read_again` reads its flags for a
+/// restart. Errors: why it has failed.
+pub async fn run_member<H: Host + ProgramHost>(
+    host: &H,
+    mut config: Config<H>,
+    mut signals: impl Stream<Item = &'static str> + Unpin,
+    read_again: impl Fn() -> Result<Config<H>, Error>,
+) -> Result<(), String> {
+    let notifier = Notifier::start(host)?;
+    loop {
+        let exit = supervise(&Member::start(config), &mut signals, |state| notifier.notify(state)).await?;
+        match exit {
+            Exit::Stopped | Exit::Removed => return Ok(()),
+            Exit::Restart => config = restart(host, &read_again)?,
+        }
+    }
+}
+
 /// Replaces this process by a new one with the same command line. Where that is not possible, reads the flags again.
-fn restart(arguments: &[String]) -> Result<Config, String> {
+fn restart<H: ProgramHost>(
+    host: &H,
+    read_again: impl Fn() -> Result<Config<H>, Error>,
+) -> Result<Config<H>, String> {
     let failed = |error: String| format!("cannot restart: {error}; start this member with the same flags");
-    flush_outputs();
-    replace_process().map_err(|error| failed(error.to_string()))?;
-    Config::read(OsHost, arguments.to_vec(), OsHost.variables()).map_err(|error| failed(error.to_string()))
+    host.replace_process().map_err(|error| failed(error.to_string()))?;
+    read_again().map_err(|error| failed(error.to_string()))
 }

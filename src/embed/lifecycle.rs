@@ -200,7 +200,7 @@ async fn serve<H: Host>(
         EndReason::Replaced => Ok(Exit::Restart),
         EndReason::Removed if has_joined => Ok(Exit::Removed),
         EndReason::Removed | EndReason::LostData => {
-            if !has_joined {
+            if !has_joined && !mutant!(RefusedMemberKept) {
                 directory.give_up();
             }
             Err(Error::Refused(text))

@@ -24,14 +24,10 @@ pub use dns::DnsResolver;
 pub(crate) use group::launch;
 pub use host::OsHost;
 pub use net::{OsListener, OsNet, OsStream};
-pub(crate) use output_queue::{
-    Notice, OutputQueue, Urgency, flush_outputs, flush_outputs_on_abort, print_error,
-};
+pub(crate) use output_queue::{flush_outputs, flush_outputs_on_abort, print_error};
 #[cfg(mutants)]
 pub use platform::children_cpu_time;
-pub(crate) use platform::{
-    abort, defer_huge_pages, notify_service_manager, path_of_url, replace_process, stop_signals,
-};
+pub(crate) use platform::{abort, defer_huge_pages, path_of_url, stop_signals};
 pub use platform::{machine_time, raise_open_file_limit};
 pub use read_only::{OverlayFile, is_locked};
 pub use trace::set_trace_file;

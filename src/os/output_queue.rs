@@ -1,56 +1,63 @@
-//! Outputs that may block: pipes, sockets, files on a hung disk. Each has a bounded queue and a thread that writes it, so
-//! no other thread waits for the output. What has no space in the queue is dropped and counted.
+//! The outputs of the program. Each has a thread that writes its queue, so no other thread waits for the output.
 
+use std::ffi::{OsStr, OsString};
 use std::io::{self, Write};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Condvar, Mutex, PoisonError, mpsc};
 use std::time::Duration;
 
-use super::machine_time;
-use crate::runtime::DROPPED_LOG_LINES;
+use super::{OsHost, machine_time, platform};
+use crate::runtime::{DROPPED_LOG_LINES, LineBatch, LineQueue, Notice, ProgramHost, Urgency};
 
-/// Bytes that may wait for one output. Its thread holds as many again while it writes them.
-const QUEUE_BYTES: usize = 1 << 20;
-/// More bytes for urgent lines, so that the reason for an exit follows a flood of other lines.
-const RESERVE_BYTES: usize = 256 << 10;
 /// How long the start and the end of the process wait for outputs.
 const PATIENCE: Duration = Duration::from_secs(2);
 
 /// Lines of all queues that are neither written nor given up. An atomic, because a signal handler reads it.
 static UNFINISHED: AtomicU64 = AtomicU64::new(0);
 
-/// Makes the line that tells an output how many lines it has missed.
-pub(crate) type Notice = fn(u64) -> String;
-
-/// Whether a line may use the reserve of a queue.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Urgency {
-    Normal,
-    Urgent,
-}
-
 /// The queue of one output. Its thread lasts as long as the process.
 #[derive(Clone)]
-pub(crate) struct OutputQueue(Arc<Shared>);
+pub struct OutputQueue(Arc<Shared>);
 
 #[derive(Default)]
 struct Shared {
-    waiting: Mutex<Batch>,
+    waiting: Mutex<LineBatch>,
     filled: Condvar,
 }
 
-/// Lines that wait, and the number of later ones that had no space.
-#[derive(Default)]
-struct Batch {
-    lines: Vec<Box<[u8]>>,
-    bytes: usize,
-    dropped: u64,
+impl ProgramHost for OsHost {
+    type Queue = OutputQueue;
+
+    fn start_queue<W: Write + Send + 'static>(
+        &self,
+        open: impl FnOnce() -> Result<W, String> + Send + 'static,
+        notice: Notice,
+    ) -> Result<OutputQueue, String> {
+        OutputQueue::start(open, notice)
+    }
+
+    fn stderr(&self, notice: Notice) -> Result<OutputQueue, String> {
+        OutputQueue::stderr(notice)
+    }
+
+    fn raw_variable(&self, name: &str) -> Option<OsString> {
+        std::env::var_os(name)
+    }
+
+    fn notify(&self, socket: &OsStr, state: &str) -> io::Result<()> {
+        platform::notify_service_manager(socket, state)
+    }
+
+    fn replace_process(&self) -> io::Result<()> {
+        flush_outputs();
+        platform::replace_process()
+    }
 }
 
 impl OutputQueue {
     /// Starts the thread, which calls `open`. If that takes longer than [`PATIENCE`], lines wait for it, and its error
     /// goes to standard error. Errors: that of `open`; no thread.
-    pub(crate) fn start<W: Write>(
+    fn start<W: Write>(
         open: impl FnOnce() -> Result<W, String> + Send + 'static,
         notice: Notice,
     ) -> Result<OutputQueue, String> {
@@ -75,7 +82,7 @@ impl OutputQueue {
     }
 
     /// The one queue of standard error, with the `notice` of the first call. Errors: no thread.
-    pub(crate) fn stderr(notice: Notice) -> Result<OutputQueue, String> {
+    fn stderr(notice: Notice) -> Result<OutputQueue, String> {
         static STDERR: Mutex<Option<OutputQueue>> = Mutex::new(None);
         let mut known = STDERR.lock().unwrap_or_else(PoisonError::into_inner);
         match &*known {
@@ -83,11 +90,12 @@ impl OutputQueue {
             None => Ok(known.insert(OutputQueue::start(|| Ok(io::stderr()), notice)?).clone()),
         }
     }
+}
 
-    /// Queues `line` for one write, or drops it. Never waits for the output.
-    pub(crate) fn push(&self, line: &[u8], urgency: Urgency) {
+impl LineQueue for OutputQueue {
+    fn push(&self, line: &[u8], urgency: Urgency) {
         UNFINISHED.fetch_add(1, Ordering::AcqRel);
-        self.0.waiting.lock().unwrap_or_else(PoisonError::into_inner).add(line, urgency);
+        self.0.waiting.lock().unwrap_or_else(PoisonError::into_inner).add(line, urgency, &DROPPED_LOG_LINES);
         self.0.filled.notify_one();
     }
 }
@@ -97,47 +105,11 @@ impl Shared {
         let mut missed = 0;
         loop {
             let waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
-            let waiting = self.filled.wait_while(waiting, |batch| batch.lines.is_empty());
+            let waiting = self.filled.wait_while(waiting, |batch| batch.count() == 0);
             let batch = std::mem::take(&mut *waiting.unwrap_or_else(PoisonError::into_inner));
-            missed = batch.write(&mut output, notice, missed);
-            UNFINISHED.fetch_sub(batch.lines.len() as u64 + batch.dropped, Ordering::AcqRel);
+            missed = batch.write(&mut output, notice, missed, &DROPPED_LOG_LINES);
+            UNFINISHED.fetch_sub(batch.count(), Ordering::AcqRel);
         }
-    }
-}
-
-impl Batch {
-    /// The last line may exceed the limit. So no line is too long, and no shorter one follows a dropped one.
-    fn add(&mut self, line: &[u8], urgency: Urgency) {
-        let limit = match urgency {
-            Urgency::Normal => QUEUE_BYTES,
-            Urgency::Urgent => QUEUE_BYTES + RESERVE_BYTES,
-        };
-        if self.bytes < limit {
-            self.bytes += line.len();
-            self.lines.push(line.into());
-        } else {
-            self.dropped += 1;
-            DROPPED_LOG_LINES.fetch_add(1, Ordering::Relaxed);
-        }
-    }
-
-    /// Writes the lines, and notices in the place of those that are missing. A line that the output refuses is dropped.
-    /// `missed` and the result count the lines of which the output has not been told.
-    fn write(&self, output: &mut impl Write, notice: Notice, mut missed: u64) -> u64 {
-        let mut tell = |output: &mut dyn Write, more: u64| {
-            missed += more;
-            if missed > 0 && output.write_all(notice(missed).as_bytes()).is_ok() {
-                missed = 0;
-            }
-        };
-        let mut refused = 0;
-        for line in &self.lines {
-            tell(output, refused);
-            refused = u64::from(output.write_all(line).is_err());
-            DROPPED_LOG_LINES.fetch_add(refused, Ordering::Relaxed);
-        }
-        tell(output, refused + self.dropped);
-        missed
     }
 }
 
@@ -176,36 +148,5 @@ pub(crate) fn flush_outputs() {
 /// Makes an abort wait for [`flush_outputs`]. A panic hook is not enough: Rust aborts by itself after a panic during
 /// unwinding, and without memory.
 pub(crate) fn flush_outputs_on_abort() {
-    super::platform::on_abort(flush_outputs);
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    const NOTICE: Notice = |lines| format!("({lines} dropped)");
-
-    #[test]
-    fn a_full_queue_takes_only_urgent_lines_and_not_all_of_them() {
-        let mut batch = Batch::default();
-        let (flood, reserve) = (".".repeat(QUEUE_BYTES), "!".repeat(RESERVE_BYTES));
-        batch.add(flood.as_bytes(), Urgency::Normal);
-        batch.add(b"normal", Urgency::Normal);
-        batch.add(reserve.as_bytes(), Urgency::Urgent);
-        batch.add(b"urgent", Urgency::Urgent);
-        let mut output = Vec::new();
-        assert_eq!(batch.write(&mut output, NOTICE, 0), 0);
-        assert!(output == format!("{flood}{reserve}(2 dropped)").as_bytes());
-    }
-
-    #[test]
-    fn refused_lines_are_told_once_the_output_works() {
-        let mut batch = Batch::default();
-        batch.add(b"a", Urgency::Normal);
-        batch.add(b"b", Urgency::Normal);
-        let missed = batch.write(&mut Unopened, NOTICE, 1);
-        let mut output = Vec::new();
-        assert_eq!(batch.write(&mut output, NOTICE, missed), 0);
-        assert_eq!(output, b"(3 dropped)ab");
-    }
+    platform::on_abort(flush_outputs);
 }

@@ -29,6 +29,8 @@ pub mod memory;
 mod names;
 mod net;
 mod observe;
+#[cfg(not(threads))]
+mod outputs;
 mod process;
 mod profile;
 mod select;
@@ -49,6 +51,8 @@ pub use machine::{DiskOf, Machine, NetOf};
 pub(crate) use names::{are_same_urls, dial_any, is_same_url, may_be_same_url, member_at, worse_failure};
 pub use net::{Listener, Net, Stream};
 pub use observe::{LogFingerprint, Observation, Role};
+#[cfg(not(threads))]
+pub use outputs::{LineBatch, LineQueue, Notice, ProgramHost, Urgency};
 #[cfg(not(threads))]
 pub(crate) use process::DROPPED_LOG_LINES;
 pub use process::{MachineMemory, ProcessUsage};

@@ -28,11 +28,13 @@ pub enum Drill {
     Repairs,
     /// Membership rules, the peer protocol, compaction schedules and bad disks.
     Replicas,
+    /// Further processes: their flags, discovery, starts, logs and ends.
+    Startup,
 }
 
 impl Drill {
     fn members(self) -> u32 {
-        if matches!(self, Drill::Protocol | Drill::Limits) { 1 } else { 3 }
+        if matches!(self, Drill::Protocol | Drill::Limits | Drill::Startup) { 1 } else { 3 }
     }
 
     /// Whether the drill can run on this cluster. Shrinking tries smaller ones, and the default settings.
@@ -40,7 +42,7 @@ impl Drill {
         let has_settings = match self {
             Drill::Limits => shape.bounds.is_some(),
             Drill::Alarms => QUOTAS.contains(&shape.quota_bytes),
-            Drill::Protocol | Drill::Outages | Drill::Repairs | Drill::Replicas => true,
+            Drill::Protocol | Drill::Outages | Drill::Repairs | Drill::Replicas | Drill::Startup => true,
         };
         has_settings && shape.members == self.members()
     }
@@ -103,7 +105,7 @@ impl Drill {
                 optional.push(("max-concurrent-streams", random.between(16, 40).to_string()));
             }
             Drill::Outages => optional.push(("enable-distributed-tracing", "true".to_owned())),
-            Drill::Alarms | Drill::Repairs => {}
+            Drill::Alarms | Drill::Repairs | Drill::Startup => {}
             Drill::Replicas => shape.compaction_batch_limit = random.between(5, 10) as usize,
         }
         optional.retain(|_| random.below(4) != 0);

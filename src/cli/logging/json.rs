@@ -78,15 +78,18 @@ where
 
 #[cfg(test)]
 mod tests {
-    use crate::cli::logging::open_log;
-    use crate::config::log::{LogOutput, LogSettings};
-    use crate::os::OsHost;
+    use std::sync::Mutex;
+
+    use crate::cli::logging::file::LogFile;
+    use crate::cli::logging::subscriber;
+    use crate::config::log::LogSettings;
+    use crate::os::{OsHost, OsRuntime};
 
     #[test]
     fn a_field_does_not_hide_the_level_of_its_line() {
         let path = std::env::temp_dir().join(format!("etched-{}-fields.log", std::process::id()));
-        let settings = LogSettings { outputs: vec![LogOutput::File(path.clone())], ..LogSettings::default() };
-        let log = open_log(&OsHost, &settings).expect("writable");
+        let file = LogFile::open(&OsHost, &path, None).expect("writable");
+        let log = subscriber::new::<OsRuntime>(&LogSettings::default(), Mutex::new(file));
         tracing::dispatcher::with_default(&log, || tracing::warn!(level = 2, msg = "other", "raised"));
         let line: serde_json::Value =
             serde_json::from_slice(&std::fs::read(&path).expect("there")).expect("JSON");

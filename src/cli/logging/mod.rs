@@ -1,7 +1,5 @@
 //! The log: its lines and where they go.
 
-#[cfg(any(test, mutants))]
-mod direct;
 mod file;
 mod json;
 mod outputs;
@@ -10,21 +8,26 @@ mod queues;
 mod source_path;
 mod subscriber;
 
+use tracing::Dispatch;
 use tracing_subscriber::util::SubscriberInitExt;
 
-#[cfg(any(test, mutants))]
-pub use direct::open_log;
 pub use panic::abort_on_panic;
 use queues::Queues;
 
 use crate::config::log::LogSettings;
-use crate::os::OsRuntime;
+use crate::os::OsHost;
+use crate::runtime::ProgramHost;
 
 /// Starts logging. Errors: a file that cannot be written, in one line.
 pub fn start(settings: &LogSettings) -> Result<(), String> {
     // Fails if a test has already set a subscriber.
-    let _ = subscriber::new::<OsRuntime>(settings, Queues::start(settings)?).try_init();
+    let _ = open_log(&OsHost, settings)?.try_init();
     Ok(())
+}
+
+/// The subscriber that writes the log on `host`. Errors: a file that cannot be written, in one line.
+pub fn open_log<H: ProgramHost>(host: &H, settings: &LogSettings) -> Result<Dispatch, String> {
+    Ok(subscriber::new::<H::Runtime>(settings, Queues::start(host, settings)?))
 }
 
 #[cfg(test)]
@@ -34,6 +37,7 @@ mod tests {
 
     use super::subscriber::filter;
     use super::*;
+    use crate::os::OsRuntime;
     use crate::runtime::{Runtime, catch};
 
     /// Set for the child process, which runs the same test.

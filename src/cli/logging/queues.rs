@@ -7,25 +7,25 @@ use tracing_subscriber::fmt::MakeWriter;
 
 use super::outputs;
 use crate::config::log::{LogOutput, LogSettings};
-use crate::os::{Notice, OsHost, OsRuntime, OutputQueue, Urgency};
-use crate::runtime::Runtime;
+use crate::runtime::{LineQueue, Notice, ProgramHost, Runtime, Urgency};
 
 const DROPPED: &str = "dropped log lines that this output did not take";
 
 /// The queues of all outputs.
-pub(super) struct Queues(Vec<OutputQueue>);
+pub(super) struct Queues<Q>(Vec<Q>);
 
-impl Queues {
+impl<Q: LineQueue> Queues<Q> {
     /// Errors: a file that cannot be written.
-    pub(super) fn start(settings: &LogSettings) -> Result<Queues, String> {
-        let notice: Notice = if settings.is_json { json_notice } else { console_notice };
+    pub(super) fn start<H: ProgramHost<Queue = Q>>(host: &H, settings: &LogSettings) -> Result<Self, String> {
+        let notice: Notice =
+            if settings.is_json { json_notice::<H::Runtime> } else { console_notice::<H::Runtime> };
         // Fatal errors go there in any case, and a process that fails may not get another thread.
-        let stderr = OutputQueue::stderr(notice)?;
+        let stderr = host.stderr(notice)?;
         let start = |output: &LogOutput| match output {
             LogOutput::Stderr => Ok(stderr.clone()),
             LogOutput::Stdout | LogOutput::File(_) => {
-                let (output, rotation) = (output.clone(), settings.rotation);
-                OutputQueue::start(move || outputs::open(&OsHost, &output, rotation), notice)
+                let (own, output, rotation) = (host.clone(), output.clone(), settings.rotation);
+                host.start_queue(move || outputs::open(&own, &output, rotation), notice)
             }
         };
         settings.outputs.iter().map(start).collect::<Result<_, _>>().map(Queues)
@@ -33,37 +33,39 @@ impl Queues {
 }
 
 /// No event of `tracing`, because it is for one output and for every `--log-level`.
-fn json_notice(lines: u64) -> String {
-    let (time, caller) = (OsRuntime::wall_time(), concat!(file!(), ":", line!()));
+fn json_notice<R: Runtime>(lines: u64) -> String {
+    let (time, caller) = (R::wall_time(), concat!(file!(), ":", line!()));
     let caller = caller.rsplit_once("src/").map_or(caller, |(_, caller)| caller);
     format!(r#"{{"level":"warn","ts":"{time}","caller":"{caller}","msg":"{DROPPED}","lines":{lines}}}"#)
         + "\n"
 }
 
-fn console_notice(lines: u64) -> String {
-    format!("{}  WARN {}: {DROPPED} lines={lines}\n", OsRuntime::wall_time(), module_path!())
+fn console_notice<R: Runtime>(lines: u64) -> String {
+    format!("{}  WARN {}: {DROPPED} lines={lines}\n", R::wall_time(), module_path!())
 }
 
 /// Takes the line of one event, in one write.
-pub(super) struct LineWriter<'a> {
-    queues: &'a [OutputQueue],
+pub(super) struct LineWriter<'a, Q> {
+    queues: &'a [Q],
     urgency: Urgency,
 }
 
-impl<'a> MakeWriter<'a> for Queues {
-    type Writer = LineWriter<'a>;
+impl<'a, Q: LineQueue> MakeWriter<'a> for Queues<Q> {
+    type Writer = LineWriter<'a, Q>;
 
-    fn make_writer(&'a self) -> LineWriter<'a> {
+    fn make_writer(&'a self) -> Self::Writer {
         LineWriter { queues: &self.0, urgency: Urgency::Normal }
     }
 
-    fn make_writer_for(&'a self, event: &Metadata<'_>) -> LineWriter<'a> {
-        let urgency = if *event.level() == Level::ERROR { Urgency::Urgent } else { Urgency::Normal };
-        LineWriter { queues: &self.0, urgency }
+    fn make_writer_for(&'a self, event: &Metadata<'_>) -> Self::Writer {
+        match *event.level() {
+            Level::ERROR => LineWriter { queues: &self.0, urgency: Urgency::Urgent },
+            _ => self.make_writer(),
+        }
     }
 }
 
-impl Write for LineWriter<'_> {
+impl<Q: LineQueue> Write for LineWriter<'_, Q> {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         self.queues.iter().for_each(|queue| queue.push(line, self.urgency));
         Ok(line.len())

@@ -192,7 +192,9 @@ async fn within<R: Runtime, T>(
 fn place(found: Vec<FoundKey>, own_key: &str, size: usize) -> Result<Place, String> {
     // As in etcd, anything else is ignored.
     let mut registered: Vec<FoundKey> = found.into_iter().filter(|key| key.value.contains(&b'=')).collect();
-    registered.sort_by_key(|key| key.create_revision);
+    if !mutant!(RegistryPlacesByKey) {
+        registered.sort_by_key(|key| key.create_revision);
+    }
     registered.truncate(size);
     let is_registered = registered.iter().any(|key| key.key == own_key.as_bytes());
     match (is_registered, registered.len() == size) {

@@ -7,4 +7,8 @@ mutants! {
     FieldHidesLevel => "field-hides-level", "users", ["cluster:log"];
     /// The service manager is told that a member is ready before it has joined its cluster.
     ReadyBeforeJoining => "ready-before-joining", "bootstrap", ["cluster:health"];
+    /// An error that explains an exit is dropped from a full log queue like any other line.
+    ErrorLineDropped => "error-line-dropped", "startup", ["cluster:log"];
+    /// A member that its cluster has never admitted leaves its files behind.
+    RefusedMemberKept => "refused-member-kept", "startup", ["cluster:mistake-refused"];
 }

@@ -24,6 +24,7 @@ mod peer_snapshots;
 mod repairs;
 mod sizes;
 mod spans;
+mod startup;
 mod users;
 mod web;
 mod websockets;
@@ -98,6 +99,21 @@ fn exercises(drill: Drill) -> Vec<Exercise> {
             "cluster:damage-found": bad_disks::unreadable_checkpoint;
             "cluster:deadline": outages::leases;
         },
+        Drill::Startup => startup_exercises(),
+    }
+}
+
+fn startup_exercises() -> Vec<Exercise> {
+    use startup::{discovery, embedded, joins, logs, settings, starts};
+    exercises! {
+        "cluster:configuration": settings::command_lines, settings::recorded_files;
+        "cluster:configuration": starts::identities, starts::names;
+        "cluster:discovery": discovery::registry, discovery::wrong_registrations;
+        "cluster:discovery": discovery::logins, discovery::records;
+        "cluster:mistake-refused": starts::refusals, joins::mistakes, embedded::missing_features;
+        "cluster:runbook": joins::late_flag, embedded::late_flag;
+        "cluster:health": starts::notifications;
+        "cluster:log": logs::messages, logs::rotation, logs::stalled_output, logs::failing_output;
     }
 }
 

@@ -1,0 +1,10 @@
+//! The `etched` program from its command line to its end. Each exercise runs processes on machines of its own, and sees
+//! only what an operator sees: their ports, files, logs, notifications and exits.
+
+pub mod discovery;
+pub mod embedded;
+pub mod joins;
+pub mod logs;
+mod program;
+pub mod settings;
+pub mod starts;
