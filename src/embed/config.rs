@@ -63,11 +63,17 @@ impl<H: Host> Config<H> {
             self.host.check_directories(options),
             if is_encrypted { self.check_certificates(&options.client_tls) } else { Ok(()) },
             self.check_certificates(&options.node.peer_tls),
-            discovery.map_or(Ok(()), |settings| self.check_certificates(settings)),
+            discovery.map_or(Ok(()), |settings| self.check_registry(settings)),
             options.node.jwt.clone().map_or(Ok(()), |jwt| Jwt::<H::Runtime>::open(jwt).map(drop)),
         ];
         let problems: Vec<String> = checks.into_iter().filter_map(Result::err).collect();
         if problems.is_empty() { Ok(()) } else { Err(Error::Config(problems)) }
+    }
+
+    /// Reads the files for the registry of a discovery, which may be only its CAs.
+    fn check_registry(&self, settings: &TlsSettings) -> Result<(), String> {
+        let net = SecureNet::<H::Runtime>::new(self.host.net(), settings.clone());
+        net.and_then(|net| net.check_authorities()).map_err(|error| error.to_string())
     }
 
     /// Reads the files. Automatic certificates are created at the start.

@@ -31,6 +31,14 @@ impl<R: Runtime> SecureNet<R> {
         Ok(SecureNet { net, endpoint: Endpoint::open(settings)? })
     }
 
+    /// Reads the CAs for servers, which a network without a certificate otherwise reads at its first dial.
+    pub(crate) fn check_authorities(&self) -> Result<(), TlsError> {
+        match self.endpoint.settings.trusted_ca {
+            Some(_) => self.endpoint.server_verifier(String::new()).map(drop),
+            None => Ok(()),
+        }
+    }
+
     /// Listens on `address`, which is one of `all`.
     pub(crate) async fn listen_among(&self, address: &str, all: &[String]) -> io::Result<SecureListener<R>> {
         self.listen(&without_overlap(address, all)).await
