@@ -92,6 +92,11 @@ impl PreVote {
         }
     }
 
+    /// All faults end early. An unhealthy node may act from now on, although it has yet to be reported as healthy.
+    pub(super) fn healed(&mut self, time_ns: u64) {
+        self.healthy_since.extend(self.unhealthy.iter().map(|node| (*node, time_ns)));
+    }
+
     /// The node's member stops gracefully. If it leads, its successor starts an election without a pre-vote.
     pub fn stops(&mut self, node: u32) {
         if etched::mutants::in_simulator("handover-needs-pre-vote") {
@@ -259,6 +264,19 @@ mod tests {
         let mut check = cluster();
         check.node(5 * SECOND, 1, false);
         assert_eq!(start_election(&mut check, 7 * SECOND, 2, 2), Ok(()));
+    }
+
+    #[test]
+    fn a_paused_leader_may_grant_a_pre_vote_only_once_it_is_resumed() {
+        for is_healed in [false, true] {
+            let mut check = cluster();
+            check.voters.remove(&3);
+            check.node(5 * SECOND, 1, false);
+            if is_healed {
+                check.healed(7 * SECOND);
+            }
+            assert_eq!(start_election(&mut check, 7 * SECOND, 2, 2).is_ok(), is_healed);
+        }
     }
 
     #[test]

@@ -379,6 +379,9 @@ impl Checks {
         // The clients that write to every member have ended. From here on `cluster:liveness` holds.
         self.availability.end();
         self.leases.healed(time_ns);
+        if let Some(pre_vote) = &mut self.pre_vote {
+            pre_vote.healed(time_ns);
+        }
     }
 
     /// The run is over. `ends` are the members that must have converged.
