@@ -190,6 +190,7 @@ impl<R: Runtime> Checkpoint<R> {
             Status::Empty => return self.rebuild(view, applied, membership, Status::Empty).await,
             Status::Saved { database, revision } => (database, revision),
             Status::Closed { revision, changes: earlier } => {
+                mutant!(UnsavedLeasesForgotten => let earlier = Changes { leases: Vec::new(), ..earlier });
                 changes.extend(earlier);
                 match self.open_again(revision).await {
                     Ok(database) => (Arc::new(database), revision),

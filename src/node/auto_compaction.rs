@@ -130,6 +130,7 @@ impl Schedule {
             Schedule::Periodic(periodic) => {
                 let revision = *periodic.samples.front()?;
                 let is_old = is_low && periodic.samples.len() >= periodic.max_samples();
+                mutant!(LowSpaceShortensRetention if is_low && !is_old => let is_old = true);
                 let is_due = now - periodic.since >= periodic.wait || is_old;
                 (is_due && revision != periodic.last).then_some(revision)
             }

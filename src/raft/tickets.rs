@@ -57,6 +57,7 @@ impl Tickets {
     pub async fn admit(&self, ticket: Ticket) -> Result<Admission<'_>, Refusal> {
         let void = self.void.read().await;
         let is_void = void.get(&(ticket.term, ticket.sender)).is_some_and(|last| ticket.epoch <= *last);
+        mutant!(VoidTicketAdmitted if is_void => let is_void = false);
         if is_void { Err(Refusal::NotLeader) } else { Ok(void) }
     }
 

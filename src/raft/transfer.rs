@@ -49,7 +49,8 @@ impl<R: Runtime> RaftMember<R> {
         let leadership = &self.leadership;
         let membership = leadership.server.borrow_watched().membership_config.clone();
         let others = membership.voter_ids().filter(|id| *id != leadership.member_id);
-        let ranked = others.map(|id| (self.peers.connected_since(id).is_some(), self.progress(id).0, id));
+        let is_connected = |id| self.peers.connected_since(id).is_some() || mutant!(LostMemberSucceeds);
+        let ranked = others.map(|id| (is_connected(id), self.progress(id).0, id));
         let Some((.., successor)) = ranked.max().filter(|_| leadership.is_leader()) else { return false };
         // An error means that openraft has already ended.
         self.raft.trigger().transfer_leader(successor).await.is_ok()

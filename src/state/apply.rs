@@ -26,6 +26,7 @@ impl State {
             true => super::format_1::ANY_USER,
             false => envelope.caller.map_or(0, |caller| caller.user),
         };
+        mutant!(RetryIgnoresUser if envelope.client.is_some() => let user = 0);
         if let Some((client, sequence)) = envelope.client
             && let Some(applied) = self.repeated_write((user, client), sequence, &envelope.command)
         {

@@ -59,6 +59,9 @@ impl State {
                     may_fail |= put.ignore_value || put.ignore_lease;
                 }
                 RequestOp::DeleteRange(_) => {}
+                RequestOp::Txn(nested) if mutant!(NestedTxnNotRolledBack) => {
+                    _ = self.check(nested, branches)?
+                }
                 RequestOp::Txn(nested) => may_fail |= self.check(nested, branches)?,
             }
         }

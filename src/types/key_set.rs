@@ -69,6 +69,7 @@ impl KeySet {
             if *other_end < End::Before(begin.clone()) {
                 break;
             }
+            mutant!(TouchingRangesNotMerged if *other_end == End::Before(begin.clone()) => break);
             let other = other.clone();
             end = end.max(self.0.remove(&other).expect("was just found"));
             begin = begin.min(other);

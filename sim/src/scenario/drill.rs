@@ -16,6 +16,8 @@ const QUOTAS: RangeInclusive<i64> = 50_000..=1_000_000;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Drill {
+    /// Transcripts of the rules of the API.
+    Api,
     /// Malformed and oversized requests, plain HTTP, and the metrics that count requests.
     Protocol,
     /// Connections, streams, pings, timeouts and memory budgets.
@@ -34,7 +36,7 @@ pub enum Drill {
 
 impl Drill {
     fn members(self) -> u32 {
-        if matches!(self, Drill::Protocol | Drill::Limits | Drill::Startup) { 1 } else { 3 }
+        if matches!(self, Drill::Api | Drill::Protocol | Drill::Limits | Drill::Startup) { 1 } else { 3 }
     }
 
     /// Whether the drill can run on this cluster. Shrinking tries smaller ones, and the default settings.
@@ -42,6 +44,7 @@ impl Drill {
         let has_settings = match self {
             Drill::Limits => shape.bounds.is_some(),
             Drill::Alarms => QUOTAS.contains(&shape.quota_bytes),
+            Drill::Api => true,
             Drill::Protocol | Drill::Outages | Drill::Repairs | Drill::Replicas | Drill::Startup => true,
         };
         has_settings && shape.members == self.members()
@@ -105,7 +108,7 @@ impl Drill {
                 optional.push(("max-concurrent-streams", random.between(16, 40).to_string()));
             }
             Drill::Outages => optional.push(("enable-distributed-tracing", "true".to_owned())),
-            Drill::Alarms | Drill::Repairs | Drill::Startup => {}
+            Drill::Api | Drill::Alarms | Drill::Repairs | Drill::Startup => {}
             Drill::Replicas => shape.compaction_batch_limit = random.between(5, 10) as usize,
         }
         optional.retain(|_| random.below(4) != 0);

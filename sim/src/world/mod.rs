@@ -32,6 +32,7 @@ pub mod trace;
 pub(crate) use activity::Activity;
 pub use atlas::FaultAtlas;
 pub use clock::ClockControl;
+pub(crate) use disk::Volume;
 pub use disk::{DiskControl, DiskFaults, Files, Inode, Kind, SimAppender, SimDisk, SimLock, SyncEvent, Tree};
 pub use facts::{Fact, FactLog, Facts, Message};
 pub use net::{NetControl, OpenConnection, SimNet};

@@ -16,6 +16,8 @@ mutants! {
     OnlyFirstRoleCounts => "only-first-role-counts", "users", ["auth:permissions-enforced"];
     /// Access to all keys from a key on needs permission for that key only (GHSA-xg4h-6gfc-h4m8).
     OpenRangeIsOneKey => "open-range-is-one-key", "users", ["auth:permissions-enforced"];
+    /// A range is denied if it takes two adjacent permissions to cover it.
+    TouchingRangesNotMerged => "touching-ranges-not-merged", "api", ["cluster:transcript"];
     /// A write is applied although users have changed since its token was checked.
     OldRevisionPermitted => "old-revision-permitted", "users", ["auth:permissions-enforced"];
     /// The token of a deleted user is still valid, although it permits no keys.

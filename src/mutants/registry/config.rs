@@ -7,4 +7,6 @@ mutants! {
     RegistryPlacesByKey => "registry-places-by-key", "startup", ["cluster:discovery"];
     /// `--discovery-password` appears among the settings in the log.
     PasswordInSettings => "password-in-settings", "startup", ["cluster:configuration", "cluster:log"];
+    /// A lost connection to the registry counts as a refusal, and ends the start.
+    LostRegistryRefuses => "lost-registry-refuses", "startup", ["cluster:discovery"];
 }

@@ -45,6 +45,8 @@ mutants! {
     LeaderFromOldView => "leader-from-old-view", "leases", [
         "election:current-leader", "election:observe", "lock:mutual-exclusion",
     ];
+    /// Proclaim without a lease detaches the key of the leader from its lease.
+    ProclaimDetachesLease => "proclaim-detaches-lease", "api", ["cluster:transcript"];
     /// Resigning deletes the key even if it belongs to a new leadership by now.
     ResignWithoutGuard => "resign-without-guard", "leases", [
         "kv:correct-revision", "kv:correct-response", "lease:atomic",
@@ -138,4 +140,8 @@ mutants! {
     DivergedMemberVotes => "diverged-member-votes", "wrong-member", ["cluster:divergence-ends"];
     /// A member waits for the outcome of a write that a snapshot has covered.
     CoveredWriteWaits => "covered-write-waits", "graceful-stops", ["cluster:graceful-stop"];
+    /// The free space of a separate disk for the log is ignored.
+    LogDiskIgnored => "log-disk-ignored", "replicas", ["cluster:alarms"];
+    /// While space is low, a member compacts before it has run for one retention period.
+    LowSpaceShortensRetention => "low-space-shortens-retention", "startup", ["kv:retention"];
 }

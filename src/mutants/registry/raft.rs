@@ -90,4 +90,8 @@ mutants! {
     HungDiskUnnoticed => "hung-disk-unnoticed", "half-failed", ["cluster:hung-disk"];
     /// A read replaces an earlier one that waits for the same index.
     WaitingReadReplaced => "waiting-read-replaced", "late-answers", ["cluster:availability"];
+    /// A leader appends a forwarded proposal whose ticket is void.
+    VoidTicketAdmitted => "void-ticket-admitted", "replicas", ["raft:peer-protocol"];
+    /// A stopping leader hands over to a member that is down.
+    LostMemberSucceeds => "lost-member-succeeds", "startup", ["cluster:graceful-stop"];
 }

@@ -81,6 +81,8 @@ mutants! {
     HeaderOfReadRevision => "header-of-read-revision", "calm", [
         "kv:no-stale-read", "kv:monotonic-session", "cluster:response-header",
     ];
+    /// An unknown filter of a watch counts as NOPUT.
+    UnknownFilterDropsPuts => "unknown-filter-drops-puts", "api", ["cluster:transcript"];
     /// Keep-alives get no response once the client has closed its side of the stream.
     HalfCloseDropsKeepAlives => "half-close-drops-keep-alives", "silence", ["lease:keep-alive-answered"];
 }

@@ -40,6 +40,10 @@ mutants! {
     DeletedRoleStaysOnUsers => "deleted-role-stays-on-users", "users", ["auth:permissions-enforced"];
     /// A full table of numbered writes forgets the client with the newest write.
     NewestRetryClientForgotten => "newest-retry-client-forgotten", "retries", ["kv:exactly-once"];
+    /// A transaction keeps its earlier changes if a put in a nested one fails.
+    NestedTxnNotRolledBack => "nested-txn-not-rolled-back", "api", ["cluster:transcript"];
+    /// Clients of different users that have the same ID count as one client.
+    RetryIgnoresUser => "retry-ignores-user", "api", ["cluster:transcript"];
     /// The deleted records are returned in reverse order.
     DeletedRecordsReversed => "deleted-records-reversed", "calm", ["kv:correct-response"];
 }

@@ -35,7 +35,7 @@ impl<R: Runtime> Node<R> {
             key: leader.key.clone(),
             value,
             lease: leader.lease,
-            ignore_lease: leader.lease == 0,
+            ignore_lease: leader.lease == 0 && !mutant!(ProclaimDetachesLease),
             ..PutRequest::default()
         };
         let (succeeded, header) = self.as_leader(&leader, RequestOp::Put(put), context).await?;

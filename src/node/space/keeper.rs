@@ -73,6 +73,7 @@ impl<R: Runtime> Keeper<'_, R> {
         let memory = R::spawn_blocking("memory", R::memory).await.ok().flatten();
         // The log may be on another disk.
         let (data, log) = (self.disk.free_bytes("").await, self.disk.free_bytes(wal::DIRECTORY).await);
+        mutant!(LogDiskIgnored => let log = log.map(|_| u64::MAX));
         let free_bytes = data.ok().into_iter().chain(log.ok()).min();
         let reserve_bytes = self.config.segment_bytes * RESERVED_SEGMENTS;
         let disk = free_bytes.map(|free_bytes| DiskSpace { free_bytes, reserve_bytes });

@@ -15,6 +15,7 @@ pub fn watch_create(request: pb::WatchCreateRequest) -> WatchCreate {
     let filter = |filter: i32| match FilterType::try_from(filter) {
         Ok(FilterType::Noput) => Some(WatchFilter::NoPut),
         Ok(FilterType::Nodelete) => Some(WatchFilter::NoDelete),
+        Err(_) if mutant!(UnknownFilterDropsPuts) => Some(WatchFilter::NoPut),
         Err(_) => None,
     };
     WatchCreate {

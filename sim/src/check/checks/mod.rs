@@ -14,6 +14,7 @@ mod silence;
 use std::collections::{BTreeMap, BTreeSet};
 
 use etched::runtime::{Observation, Role};
+use etched::types::RequestId;
 use etched_proto::etcdserverpb as pb;
 use etched_testkit::Request;
 use etched_testkit::model::Alarms;
@@ -187,6 +188,11 @@ impl Checks {
             return Ok(());
         }
         self.observe_outcome(time_ns, node, observation)
+    }
+
+    /// A client that plays a member proposes a command of its own.
+    pub fn on_mock_proposal(&mut self, request_id: RequestId) -> Checked {
+        self.history.proposed(request_id, None)
     }
 
     /// Follows proposals and their outcomes in the model.

@@ -21,7 +21,7 @@ const NOSPACE: i32 = 1;
 const CORRUPT: i32 = 2;
 const CORRUPT_CLUSTER: &str = "etcdserver: corrupt cluster";
 /// Time in which a member looks at its machine and has its finding committed.
-const LOOK_MS: u64 = 1150;
+pub const LOOK_MS: u64 = 1150;
 /// What the quota counts for a record with a key of one byte, and what it demands for the put, besides the value.
 const RECORD_BYTES: usize = 129;
 const PUT_BYTES: usize = 257;
@@ -39,7 +39,7 @@ async fn alarm(it: &Examiner, action: AlarmAction, alarm: Alarm) -> Examined<BTr
 }
 
 /// Expects NOSPACE for exactly these members.
-async fn expect_full(it: &Examiner, when: &str, members: &[u64]) -> Checked {
+pub async fn expect_full(it: &Examiner, when: &str, members: &[u64]) -> Checked {
     let expected = members.iter().map(|member| (NOSPACE, *member)).collect();
     it.expect(&format!("the alarms {when}"), alarm(it, Get, (0, 0)).await?, expected)
 }

@@ -3,16 +3,20 @@
 use etched::types::limits::SCRUB_INTERVAL_MS;
 use etched_testkit::Request;
 
+use super::alarms::{LOOK_MS, expect_full};
 use super::examiner::*;
+use super::membership::restart;
 use super::repairs::fill_disk;
 use crate::check::disk_log::segments;
 use crate::check::{Checked, last_batch};
 use crate::faults::housekeeping::site::Site;
-use crate::world::{Cause, Files};
+use crate::world::{Cause, Files, Volume};
 
 const DEFRAGMENT: &str = "/etcdserverpb.Maintenance/Defragment";
 const CHECKPOINT: &str = "state.redb";
 const IDENTITY: &str = "member/identity";
+/// Time after which a member repeats a save that found no space.
+const SAVE_RETRY_MS: u64 = 5000;
 
 /// A member with a full disk stops and starts, and catches up once it has space (docs/operate/space.md, "Full disk").
 pub async fn restart_when_full(it: &mut Examiner) -> Checked {
@@ -30,6 +34,58 @@ pub async fn restart_when_full(it: &mut Examiner) -> Checked {
     world.disk(node).end_faults();
     it.settle().await?;
     it.set_healthy(node, true);
+    Ok(())
+}
+
+/// The log goes on while the checkpoint has no space. The next save has the changes of the failed one.
+pub async fn full_data_disk(it: &mut Examiner) -> Checked {
+    let (leader, node) = (it.use_follower()?, it.member());
+    let (disk, id) = (it.run.world.disk(node), it.id_of(node));
+    let [ended, granted] = [901, 902];
+    it.use_member(leader);
+    it.set_healthy(node, false);
+    it.call("a grant", grant(ended, 60), "").await?;
+    write_until_checkpoint(it).await?;
+    disk.fill_volume(Volume::Data);
+    it.call("a revocation", revoke(ended), "").await?;
+    it.call("a grant", grant(granted, 60), "").await?;
+    write_until_checkpoint(it).await?;
+    pause(LOOK_MS).await;
+    expect_full(it, "with a full data disk", &[id]).await?;
+    disk.end_faults();
+    pause(SAVE_RETRY_MS).await;
+    write_until_checkpoint(it).await?;
+    it.use_member(node);
+    restart(it).await?;
+    let leases = [ended, granted].map(|lease| it.view().map(|view| view.leases().get(lease).is_some()).ok());
+    it.expect("which leases exist after a restart", leases, [Some(false), Some(true)])?;
+    it.call("a revocation", revoke(granted), "").await?;
+    pause(LOOK_MS).await;
+    expect_full(it, "with space on both disks", &[]).await
+}
+
+/// A separate disk for the log raises the alarm too.
+pub async fn full_log_disk(it: &mut Examiner) -> Checked {
+    let (leader, node) = (it.use_follower()?, it.member());
+    let (disk, id) = (it.run.world.disk(node), it.id_of(node));
+    it.use_member(leader);
+    it.set_healthy(node, false);
+    disk.fill_volume(Volume::Log);
+    pause(LOOK_MS).await;
+    expect_full(it, "with a full log disk", &[id]).await?;
+    disk.end_faults();
+    pause(2 * LOOK_MS).await;
+    it.settle().await?;
+    it.set_healthy(node, true);
+    expect_full(it, "with space on both disks", &[]).await
+}
+
+/// Appends enough entries to the log for every member to save a checkpoint.
+async fn write_until_checkpoint(it: &mut Examiner) -> Checked {
+    for _ in 0..=it.number("snapshot-count", 0) {
+        it.call("a delete", Request::DeleteRange(delete("missing")), "").await?;
+    }
+    pause(300).await;
     Ok(())
 }
 

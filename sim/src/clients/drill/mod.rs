@@ -25,6 +25,7 @@ mod repairs;
 mod sizes;
 mod spans;
 mod startup;
+mod transcripts;
 mod users;
 mod web;
 mod websockets;
@@ -56,6 +57,7 @@ macro_rules! exercises {
 
 fn exercises(drill: Drill) -> Vec<Exercise> {
     match drill {
+        Drill::Api => api_exercises(),
         Drill::Protocol => exercises! {
             "cluster:protocol": grpc::framing, grpc::heads, grpc::arguments, grpc::numbered_writes;
             "cluster:protocol": web::paths, web::hosts, web::origins, web::profiles;
@@ -93,9 +95,11 @@ fn exercises(drill: Drill) -> Vec<Exercise> {
         Drill::Replicas => exercises! {
             "cluster:reconfiguration": membership::health, membership::learner, membership::unstarted_voters;
             "raft:peer-protocol": peer_protocol::hellos, peer_protocol::frames, peer_protocol::requests;
-            "raft:peer-protocol": peer_protocol::older_learner, peer_snapshots::defects;
+            "raft:peer-protocol": peer_protocol::older_learner, peer_protocol::tickets, peer_snapshots::defects;
             "kv:retention": compaction::periodic, compaction::by_revision, compaction::physical;
             "raft:crash-recovery": bad_disks::restart_when_full, bad_disks::damaged_files;
+            "raft:crash-recovery": bad_disks::full_data_disk;
+            "cluster:alarms": bad_disks::full_log_disk;
             "cluster:damage-found": bad_disks::unreadable_checkpoint;
             "cluster:deadline": outages::leases;
         },
@@ -103,8 +107,16 @@ fn exercises(drill: Drill) -> Vec<Exercise> {
     }
 }
 
+fn api_exercises() -> Vec<Exercise> {
+    use transcripts::{elections, locks, permissions, retries, store, transactions, unions, watches};
+    exercises! {
+        "cluster:transcript": store, transactions, retries, watches, transcripts::large_responses;
+        "cluster:transcript": elections, locks, transcripts::users, permissions, unions;
+    }
+}
+
 fn startup_exercises() -> Vec<Exercise> {
-    use startup::{discovery, embedded, joins, logs, settings, starts};
+    use startup::{discovery, embedded, joins, logs, restarts, settings, starts};
     exercises! {
         "cluster:configuration": settings::command_lines, settings::recorded_files;
         "cluster:configuration": starts::identities, starts::names;
@@ -113,6 +125,8 @@ fn startup_exercises() -> Vec<Exercise> {
         "cluster:mistake-refused": starts::refusals, joins::mistakes, embedded::missing_features;
         "cluster:runbook": joins::late_flag, embedded::late_flag;
         "cluster:health": starts::notifications;
+        "cluster:graceful-stop": restarts::handover;
+        "kv:retention": restarts::retention;
         "cluster:log": logs::messages, logs::rotation, logs::stalled_output, logs::failing_output;
     }
 }

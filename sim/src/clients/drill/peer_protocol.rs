@@ -1,12 +1,14 @@
 //! How a member treats peers of another cluster or version, and their invalid messages.
 
 use bytes::Bytes;
+use etched::codec::envelope;
 use etched::codec::frame::{self, Kind};
 use etched::codec::peer::{
-    self, DataDirectory, EndReason, Hello, Message, Purpose, Refusal, Reply, Request, Welcome,
+    self, DataDirectory, EndReason, Hello, Message, Purpose, Refusal, Reply, Request, Ticket, Welcome,
 };
 use etched::runtime::{Listener, Net};
-use etched::types::{LogEntry, LogPosition, Payload, Vote};
+use etched::types::{Command, Envelope, LogEntry, LogPosition, Payload, RequestId, Vote};
+use serde_json::json;
 
 use super::examiner::*;
 use super::frames::Wire;
@@ -192,5 +194,40 @@ pub async fn older_learner(it: &mut Examiner) -> Checked {
     }
     wire.send(&peer::encode_reply(u64::MAX, &Reply::Pong)).await;
     it.expect("whether a reply without a request ends the link", wire.closes_within(2500).await, true)?;
+    remove(it, learner).await
+}
+
+/// The leader appends a forwarded proposal only in the ticket's term, and only if the sender has not voided its epoch.
+pub async fn tickets(it: &mut Examiner) -> Checked {
+    let leader = it.use_follower()?;
+    it.use_member(leader);
+    let learner = add_learner(it, PEER_PORT + 4).await?;
+    let mut link = PeerLink::open(it, learner, Purpose::Forward).await?;
+    let term = it.run.moment(leader).process.term;
+    let ticket = |term: u64, sender: u64, epoch: u64| -> Ticket {
+        let fields = json!({ "term": term, "sender": sender, "epoch": epoch });
+        serde_json::from_value(fields).expect("the fields of a ticket")
+    };
+    let mut last_void = 0;
+    for sequence in 1..=24 {
+        let (epoch, applied) = (it.random.below(5) + sequence / 4, it.run.moment(leader).process.applied);
+        if sequence % 4 == 1 {
+            let reply = link.call(it, Message::Void(ticket(term, 1, epoch))).await?;
+            let is_right = matches!(reply, Reply::ReadIndex(Ok(index)) if index >= applied.checked_sub(1));
+            it.expect(&format!("whether {reply:?} covers {applied} entries"), is_right, true)?;
+            last_void = epoch.max(last_void);
+            continue;
+        }
+        let (its_term, sender) =
+            [(term, 1), (term, 1), (term, 2), (term + 1, 2)][it.random.below(4) as usize];
+        let (ticket, command) = (ticket(its_term, sender, epoch), Command::Acknowledged(Vec::new()));
+        let request_id = RequestId { member: learner, incarnation: 1, sequence };
+        it.run.checks().on_mock_proposal(request_id)?;
+        let proposal = envelope::encode(&Envelope { request_id, caller: None, client: None, command });
+        let reply = link.call(it, Message::Forward(ticket, vec![proposal])).await?;
+        let is_appended = matches!(&reply, Reply::Forwarded(outcomes) if matches!(outcomes[..], [Ok(_)]));
+        let what = format!("whether {ticket:?} is valid after voiding epoch {last_void}, given {reply:?}");
+        it.expect(&what, is_appended, its_term == term && (sender != 1 || epoch > last_void))?;
+    }
     remove(it, learner).await
 }

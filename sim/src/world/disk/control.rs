@@ -42,6 +42,19 @@ impl Default for DiskFaults {
     }
 }
 
+/// One of the two file systems of a member that has its log on a separate disk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Volume {
+    Data,
+    Log,
+}
+
+impl Volume {
+    pub(super) fn of(path: &str) -> Volume {
+        if path.split('/').any(|name| name == etched::wal::DIRECTORY) { Volume::Log } else { Volume::Data }
+    }
+}
+
 /// A copy of a disk's durable content.
 #[derive(Clone, Debug)]
 pub struct DiskCopy(Files);
@@ -178,10 +191,16 @@ impl DiskControl {
         self.disk.medium().reported_free = bytes;
     }
 
+    /// Leaves no space on one volume until the faults end.
+    pub(crate) fn fill_volume(&self, volume: Volume) {
+        self.disk.medium().full_volume = Some(volume);
+    }
+
     /// Replaces delays and faults by the usual ones.
     pub fn end_faults(&self) {
         let mut medium = self.disk.medium();
         medium.faults = medium.usual.clone();
+        medium.full_volume = None;
     }
 
     /// Replaces the disk by an empty one.

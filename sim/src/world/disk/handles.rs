@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use etched::runtime::{BlockFile, Disk, File, OpenMode};
 
-use super::{DiskNode, Holder, Kind, SyncEvent};
+use super::{DiskNode, Holder, Kind, SyncEvent, Volume};
 use crate::world::blocking::add_delay;
 use crate::world::process_id::{ProcessId, current_process};
 use crate::world::{Activity, Fact, NodeId, WorldState};
@@ -103,6 +103,10 @@ impl OpenFile {
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
         let mut medium = self.disk.medium();
+        // The segments of the log are allocated in advance, but a checkpoint is a sparse file.
+        if medium.is_on_full_volume(&self.path) && Volume::of(&self.path) == Volume::Data {
+            return Err(io::ErrorKind::StorageFull.into());
+        }
         medium.check_growth(self.id, offset + data.len() as u64)?;
         medium.tree.content_mut(self.id).write(offset, data);
         self.record(|node, path| Fact::Written { node, path });
@@ -130,6 +134,9 @@ impl OpenFile {
     /// Allocates the whole length, as the production runtime does for the log.
     fn set_len(&self, length: u64) -> io::Result<()> {
         let mut medium = self.disk.medium();
+        if medium.is_on_full_volume(&self.path) && length > medium.tree.content(self.id).length() {
+            return Err(io::ErrorKind::StorageFull.into());
+        }
         medium.check_growth(self.id, length)?;
         medium.tree.content_mut(self.id).set_length(length);
         Ok(())
@@ -278,8 +285,11 @@ impl Disk for SimDisk {
         is_taken.then_some(()).ok_or_else(held)
     }
 
-    async fn free_bytes(&self, _path: &str) -> io::Result<u64> {
+    async fn free_bytes(&self, path: &str) -> io::Result<u64> {
         let medium = self.disk.medium();
+        if medium.is_on_full_volume(&self.path(path)?) {
+            return Ok(0);
+        }
         let capacity = medium.faults.capacity_bytes.unwrap_or(u64::MAX);
         Ok(medium.reported_free.unwrap_or(capacity.saturating_sub(medium.tree.used_bytes())))
     }

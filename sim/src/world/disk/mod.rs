@@ -11,6 +11,7 @@ mod paths;
 mod tests;
 mod tree;
 
+pub(crate) use control::Volume;
 pub use control::{DiskControl, DiskFaults, Files};
 pub use handles::SimDisk;
 pub use paths::{SimAppender, SimLock};
@@ -52,6 +53,8 @@ struct Medium {
     usual: DiskFaults,
     /// The free space that the disk reports, whatever is written.
     reported_free: Option<u64>,
+    /// The volume that has no space left.
+    full_volume: Option<Volume>,
     /// The file whose blocks cannot be read.
     unreadable: Option<Inode>,
     operations: u64,
@@ -81,6 +84,7 @@ impl DiskNode {
             usual: world.config.disk.clone(),
             operations: 0,
             reported_free: None,
+            full_volume: None,
             unreadable: None,
             cut_at: None,
             cut: false,
@@ -189,6 +193,10 @@ impl DiskNode {
 }
 
 impl Medium {
+    fn is_on_full_volume(&self, path: &str) -> bool {
+        self.full_volume.is_some_and(|full| full == Volume::of(path))
+    }
+
     /// Fails if the disk has no space for a file of `length` bytes.
     fn check_growth(&self, id: usize, length: u64) -> io::Result<()> {
         let Some(capacity) = self.faults.capacity_bytes else { return Ok(()) };

@@ -33,7 +33,7 @@ async fn peer_urls(it: &Examiner, program: &Program) -> Examined<Vec<String>> {
 
 /// Members wait for each other, and register under their IDs as etcd's do. The first ones get the places.
 pub async fn registry(it: &mut Examiner) -> Checked {
-    let [registry] = found(it, ["registry"]).await?;
+    let [mut registry] = found(it, ["registry"]).await?;
     let [mut a, mut b, mut c] = ["a", "b", "c"].map(|name| seeker(it, name, &registry));
     put(it, &registry, "_config/size", "2").await?;
     put(it, &registry, "members/note", "no member").await?;
@@ -41,6 +41,8 @@ pub async fn registry(it: &mut Examiner) -> Checked {
     a.until(|| !a.logged("1 of 2 members have registered").is_null()).await;
     pause(300).await;
     it.expect("the states and files of a member that waits", (a.states(), a.files()), Default::default())?;
+    // It loses its connection, and goes on waiting.
+    registry.start().expect_ready(it).await?;
     b.start();
     b.until(|| !b.logged("discovery found").is_null()).await;
     put(it, &registry, "members/0", &c.entry()).await?;

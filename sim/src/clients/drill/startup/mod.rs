@@ -5,6 +5,7 @@ pub mod discovery;
 pub mod embedded;
 pub mod joins;
 pub mod logs;
-mod program;
+pub mod program;
+pub mod restarts;
 pub mod settings;
 pub mod starts;
