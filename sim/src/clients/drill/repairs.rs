@@ -1,7 +1,7 @@
 //! What members do without an operator when their backup loses objects or their disk is full.
 
-use etched_proto::etcdserverpb::RangeRequest;
 use etched_proto::etcdserverpb::request_op::Request as Op;
+use etched_proto::etcdserverpb::{PutRequest, RangeRequest};
 use etched_testkit::Request;
 
 use super::examiner::*;
@@ -53,8 +53,19 @@ pub async fn fill_disk(it: &mut Examiner, value_bytes: usize) -> Checked {
 
 /// A follower with a full disk falls behind, and its linearizable reads stay current.
 pub async fn full_disk(it: &mut Examiner) -> Checked {
+    let lease = 61;
+    it.call("a grant", grant(lease, 600), "").await?;
+    it.call("a put", Request::Put(PutRequest { lease, ..put("y", 1) }), "").await?;
     fill_disk(it, it.shape.segment_bytes as usize / 40).await?;
     let node = it.member();
+    let both = RangeRequest { range_end: "z".into(), ..range("x") };
+    for request in [
+        RangeRequest { keys_only: true, ..both.clone() },
+        RangeRequest { count_only: true, ..both.clone() },
+        RangeRequest { limit: 1, ..both },
+    ] {
+        it.call("a range with options", Request::Range(request), "").await?;
+    }
     it.call("a range", Request::Range(range("x")), "").await?;
     it.call("a transaction that reads", Request::Txn(txn(vec![Op::RequestRange(range("x"))], vec![])), "")
         .await?;
@@ -64,5 +75,5 @@ pub async fn full_disk(it: &mut Examiner) -> Checked {
     it.run.world.disk(node).end_faults();
     pause(3000).await;
     it.set_healthy(node, true);
-    Ok(())
+    it.call("a revocation", revoke(lease), "").await
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use etched::runtime::{BlockFile, Disk, File, OpenMode};
 
-use super::{DiskNode, Holder, Kind, SyncEvent, Volume};
+use super::{DiskNode, Holder, Kind, SyncEvent};
 use crate::world::blocking::add_delay;
 use crate::world::process_id::{ProcessId, current_process};
 use crate::world::{Activity, Fact, NodeId, WorldState};
@@ -103,8 +103,8 @@ impl OpenFile {
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
         let mut medium = self.disk.medium();
-        // The segments of the log are allocated in advance, but a checkpoint is a sparse file.
-        if medium.is_on_full_volume(&self.path) && Volume::of(&self.path) == Volume::Data {
+        // A checkpoint is a sparse file. The others are allocated in advance.
+        if medium.is_on_full_volume(&self.path) && self.path.ends_with(".redb") {
             return Err(io::ErrorKind::StorageFull.into());
         }
         medium.check_growth(self.id, offset + data.len() as u64)?;

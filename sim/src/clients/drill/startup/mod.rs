@@ -4,6 +4,7 @@
 pub mod discovery;
 pub mod embedded;
 pub mod joins;
+pub mod learners;
 pub mod logs;
 pub mod program;
 pub mod restarts;
