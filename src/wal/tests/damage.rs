@@ -2,7 +2,7 @@
 
 use crate::codec::log::Record;
 use crate::runtime::Disk;
-use crate::runtime::memory::run;
+use crate::runtime::memory::{Loss, run};
 
 use super::*;
 
@@ -107,6 +107,38 @@ fn a_repaired_log_opens() {
     assert_eq!(repaired(&|bytes| bytes[60] ^= 1), None);
     assert_eq!(repaired(&|bytes| bytes.truncate(1024)), Some(at(1, 1)));
     assert_eq!(repaired(&Vec::clear), None);
+}
+
+#[test]
+fn a_repair_can_be_repeated_after_a_power_cut_at_any_operation() {
+    let damaged = || {
+        let (disk, batches) = written();
+        run(async {
+            let (wal, _) = open(&disk).await;
+            for index in 5..12 {
+                append(&wal, vec![entry(1, index, 1500)]).await;
+            }
+        })
+        .unwrap();
+        disk.damage(FIRST, |bytes| bytes[batches[6].start + 60] ^= 1);
+        disk.cut(Loss::None);
+        disk
+    };
+    let whole = damaged();
+    run(repair::<Memory>(&whole)).unwrap().unwrap();
+    for (step, seed) in (0..whole.operations()).flat_map(|step| (0..16).map(move |seed| (step, seed))) {
+        let disk = damaged();
+        disk.fail_at(step);
+        assert!(!matches!(run(repair::<Memory>(&disk)), Ok(Ok(_))), "operation {step}");
+        disk.cut(Loss::Some(seed));
+        let repaired = run(repair::<Memory>(&disk)).unwrap().map(|repair| repair.last);
+        assert_eq!(
+            repaired.map_err(|error| error.to_string()),
+            Ok(Some(at(1, 3))),
+            "operation {step}, {seed}"
+        );
+        assert_eq!(reopen(&disk).unwrap().last, Some(at(1, 3)), "operation {step}, {seed}");
+    }
 }
 
 #[test]
