@@ -1,6 +1,8 @@
 //! The last applied index, and the reads waiting for a later one.
 
 use std::collections::BTreeMap;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
 
 use crate::runtime::channel::oneshot;
 use crate::runtime::lock;
@@ -17,6 +19,33 @@ struct State {
     is_closed: bool,
 }
 
+/// Completes once an index is applied, or fails if nothing more is. The index may never come: a deposed leader can name
+/// one beyond the end of its successor's log.
+pub struct Waiter<'a> {
+    applied: &'a AppliedIndex,
+    /// Its place among the waiters, until it has completed.
+    key: Option<(u64, u64)>,
+    receiver: oneshot::Receiver<()>,
+}
+
+impl Future for Waiter<'_> {
+    type Output = Result<(), oneshot::error::RecvError>;
+
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
+        let received = ready!(Pin::new(&mut self.receiver).poll(context));
+        self.key = None;
+        Poll::Ready(received)
+    }
+}
+
+impl Drop for Waiter<'_> {
+    fn drop(&mut self) {
+        if let Some(key) = self.key {
+            self.applied.lock().waiters.remove(&key);
+        }
+    }
+}
+
 impl AppliedIndex {
     pub fn new(index: Option<u64>) -> Self {
         AppliedIndex(Mutex::new(State { index, waiters: BTreeMap::new(), next_waiter: 0, is_closed: false }))
@@ -31,7 +60,7 @@ impl AppliedIndex {
         self.lock().index
     }
 
-    /// Number of waiting reads, those that gave up a moment ago included.
+    /// Number of waiting reads.
     pub fn waiters(&self) -> usize {
         self.lock().waiters.len()
     }
@@ -61,25 +90,21 @@ impl AppliedIndex {
         state.waiters.clear();
     }
 
-    /// A channel that receives once `index` is applied; `None` if it is applied already.
-    pub fn wait(&self, index: u64) -> Option<oneshot::Receiver<()>> {
+    /// Waits for `index`; `None` if it is applied already.
+    pub fn wait(&self, index: u64) -> Option<Waiter<'_>> {
         let mut state = self.lock();
         if state.index.is_some_and(|applied| applied >= index) {
             return None;
         }
         let (sender, receiver) = oneshot::channel();
         if state.is_closed {
-            return Some(receiver);
+            return Some(Waiter { applied: self, key: None, receiver });
         }
         let number = state.next_waiter;
         state.next_waiter += 1;
-        // Without this, abandoned waiters would accumulate while the member applies nothing.
-        if state.waiters.len().is_power_of_two() {
-            state.waiters.retain(|_, waiter| !waiter.is_closed());
-        }
         mutant!(WaitingReadReplaced => let number = 0);
         state.waiters.insert((index, number), sender);
-        Some(receiver)
+        Some(Waiter { applied: self, key: Some((index, number)), receiver })
     }
 }
 
@@ -92,22 +117,23 @@ mod tests {
         let applied = AppliedIndex::new(None);
         let (mut first, mut second) = (applied.wait(3).unwrap(), applied.wait(5).unwrap());
         applied.advance(2);
-        assert!(first.try_recv().is_err());
+        assert!(first.receiver.try_recv().is_err());
         applied.advance(4);
-        assert!(first.try_recv().is_ok());
-        assert!(second.try_recv().is_err());
+        assert!(first.receiver.try_recv().is_ok());
+        assert!(second.receiver.try_recv().is_err());
         assert!(applied.wait(4).is_none());
         applied.advance(9);
-        assert!(second.try_recv().is_ok());
+        assert!(second.receiver.try_recv().is_ok());
         assert_eq!(applied.get(), Some(9));
     }
 
     #[test]
     fn abandoned_waiters_are_removed() {
         let applied = AppliedIndex::new(Some(0));
-        for index in 1..1000 {
+        let _waiting = applied.wait(5);
+        for index in 1..10 {
             drop(applied.wait(index));
         }
-        assert!(applied.lock().waiters.len() < 600);
+        assert_eq!(applied.waiters(), 1);
     }
 }

@@ -14,7 +14,7 @@ use super::{Consensus, RaftMember};
 use crate::codec::peer::{Refusal, Reply, Request};
 use crate::runtime::channel::BatchQueue;
 use crate::runtime::channel::batch_queue::respond_to_all;
-use crate::runtime::{Instant, Observation, Runtime, timeout};
+use crate::runtime::{Either, Instant, Observation, Runtime, select, timeout};
 use crate::types::Gauges;
 
 /// A read index; `None` for an empty log.
@@ -75,6 +75,20 @@ impl<R: Runtime> Consensus<R> {
     /// led when it was called.
     pub async fn read_index_here(&self) -> Result<Option<u64>, Refusal> {
         self.member.reads.serve().await
+    }
+
+    /// The term of the last applied entry.
+    pub(crate) fn applied_term(&self) -> u64 {
+        self.member.replica.milestones.borrow().term
+    }
+
+    /// As [`Consensus::wait_applied`], for an index that a leader has named after an entry of `term` was applied. Returns
+    /// false if an entry of a later term comes first: the log of a new leader may end before the index.
+    pub(crate) async fn reaches(&self, index: u64, term: u64, deadline: Instant) -> Result<bool, CallError> {
+        match select(self.wait_applied(index, deadline), self.member.replica.term_applied_after(term)).await {
+            Either::First(applied) => applied.map(|()| true),
+            Either::Second(()) => Ok(false),
+        }
     }
 
     /// Waits until this member has applied `index`. Errors: NoLeader after `deadline`, Stopped.

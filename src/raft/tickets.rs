@@ -114,8 +114,7 @@ impl<R: Runtime> RaftMember<R> {
 
     async fn term_applied_after(&self, term: u64) {
         mutant!(LostProposalWaits => std::future::pending::<()>().await);
-        // Waiting cannot fail: `self` holds the sender.
-        let _ = self.replica.milestones.subscribe().wait_for(|applied| applied.term > term).await;
+        self.replica.term_applied_after(term).await;
     }
 
     /// Lets the leader void the ticket, and applies its log. Never completes once that leader is replaced.

@@ -115,11 +115,15 @@ impl<R: Runtime> Node<R> {
         let deadline = self.deadline(context);
         let fail = |error| self.call_error(error, context);
         let consensus = &self.inner.consensus;
-        let reading =
-            consensus.call_leader(&ReadLeaseClock(self.lease_leader()), deadline).await.map_err(fail)?;
-        if let Some(index) = reading.index {
-            consensus.wait_applied(index, deadline).await.map_err(fail)?;
-        }
+        let reading = loop {
+            let term = consensus.applied_term();
+            let reading =
+                consensus.call_leader(&ReadLeaseClock(self.lease_leader()), deadline).await.map_err(fail)?;
+            match reading.index {
+                Some(index) if !consensus.reaches(index, term, deadline).await.map_err(fail)? => {}
+                _ => break reading,
+            }
+        };
         if buggify!("late look at a lease") {
             R::sleep(LATE_LOOK).await;
         }

@@ -132,13 +132,17 @@ impl<R: Runtime> Node<R> {
     pub async fn read_barrier(&self, context: RequestContext) -> Result<View, Error> {
         let deadline = self.deadline(context);
         let barrier = async {
-            let index = self.inner.consensus.read_index(deadline).await?;
-            if buggify!("slow read") {
-                R::sleep(Duration::from_millis(50)).await;
-            }
-            match index {
-                Some(index) => self.inner.consensus.wait_applied(index, deadline).await,
-                None => Ok(()),
+            let consensus = &self.inner.consensus;
+            loop {
+                let term = consensus.applied_term();
+                let index = consensus.read_index(deadline).await?;
+                if buggify!("slow read") {
+                    R::sleep(Duration::from_millis(50)).await;
+                }
+                match index {
+                    Some(index) if !consensus.reaches(index, term, deadline).await? => {}
+                    _ => return Ok(()),
+                }
             }
         };
         match timeout::<R, _>(deadline - R::now(), barrier).await {

@@ -182,6 +182,12 @@ impl<R: Runtime> Replica<R> {
         })
     }
 
+    /// Completes once an entry of a later term than `term` is applied.
+    pub async fn term_applied_after(&self, term: u64) {
+        // Waiting cannot fail: `self` holds the sender.
+        let _ = self.milestones.subscribe().wait_for(|applied| applied.term > term).await;
+    }
+
     /// Notes that openraft runs: from now on the current state counts as a snapshot.
     pub fn set_started(&self) {
         self.lock().loaded = None;

@@ -75,6 +75,21 @@ fn a_leader_stays_if_its_chosen_successor_is_down() {
     });
 }
 
+/// A read index can be that of a new leader's first entry, which its successor may never get.
+#[test]
+fn a_read_stops_waiting_for_its_index_when_a_later_term_is_applied() {
+    block_on(async {
+        let cluster = Cluster::new("lost-read-index", 3);
+        let (leader, followers) = settled(&cluster).await;
+        let reader = &followers[0].consensus;
+        let (term, index) = (reader.applied_term(), reader.read_index(soon()).await.expect("a leader"));
+        let index = index.expect("a log");
+        assert_eq!(reader.reaches(index, term, soon()).await, Ok(true));
+        let (reached, ()) = join(reader.reaches(index + 10, term, soon()), leader.consensus.stop()).await;
+        assert_eq!(reached, Ok(false));
+    });
+}
+
 #[test]
 fn a_leader_appends_nothing_under_a_void_ticket_or_one_of_another_term() {
     block_on(async {
