@@ -21,9 +21,10 @@ const IDLE_SEEDS: u64 = 8;
 const SETTLE_TIME: Duration = Duration::from_secs(35);
 /// Length of the idle period after that.
 const IDLE_PERIOD: Duration = Duration::from_secs(60);
-/// Samples at both ends of the idle period, and the time between two of them.
+/// Samples at both ends of the idle period, and the time between two of them. They span the second between two probes of
+/// a peer, because the probe of a machine that is down stays unanswered for a good part of it.
 const SAMPLES: u32 = 8;
-const SAMPLE_PAUSE: Duration = Duration::from_millis(37);
+const SAMPLE_PAUSE: Duration = Duration::from_millis(137);
 
 /// Connections between two members: one in each direction for every purpose of a link.
 const PEER_CONNECTIONS: usize = 8;

@@ -85,6 +85,11 @@ impl DiskLog {
         self.unmarked
     }
 
+    /// The position of the entry at `index` in the synced log.
+    pub fn position(&self, index: u64) -> Option<LogPosition> {
+        self.entries.get(&index).copied()
+    }
+
     /// Whether this position is in the synced log or was purged from it.
     pub fn holds(&self, position: LogPosition) -> bool {
         if self.purged.is_some_and(|purged| purged.index >= position.index) {

@@ -37,7 +37,9 @@ impl Checks {
     pub fn on_status_return(&mut self, recipient: &Recipient, status: &pb::StatusResponse) -> Checked {
         let status = &mut self.without_divergence(recipient.node(), status);
         status.errors.retain(|error| error != STALLED || !self.hung_disks.contains(&recipient.node()));
-        let checked = self.headers.status_returned(&self.headers.process_of(recipient), status);
+        let last = status.raft_index.checked_sub(1);
+        let is_on_quorum = last.is_some_and(|index| self.raft.has_on_quorum(recipient.node(), index));
+        let checked = self.headers.status_returned(&self.headers.process_of(recipient), status, is_on_quorum);
         self.record(checked)
     }
 

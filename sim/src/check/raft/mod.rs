@@ -202,6 +202,13 @@ impl Raft {
         self.is_on_quorum(node, position)
     }
 
+    /// Whether the entry at `index` in the log of `node` is durable on a quorum.
+    pub fn has_on_quorum(&self, node: u32, index: u64) -> bool {
+        let term = self.replicas.get(&node).and_then(|replica| replica.log.get(&index));
+        let mut synced = self.replicas.values().filter_map(|replica| replica.disk.position(index));
+        synced.any(|position| Some(&position.term) == term && self.is_on_quorum(node, position).is_ok())
+    }
+
     /// `raft:committed-durable-on-quorum`, by the membership of the member that has committed the entry. The leader need
     /// not be in the quorum.
     fn is_on_quorum(&self, node: u32, position: LogPosition) -> Checked {

@@ -13,8 +13,14 @@ const OLDER_VERSION: &str = "3.6.0";
 const NO_LEADER: &str = "etcdserver: no leader";
 
 impl Headers {
-    /// `recipient` responded with its status.
-    pub fn status_returned(&self, recipient: &Recipient, status: &pb::StatusResponse) -> Checked {
+    /// `recipient` responded with its status. `is_on_quorum` tells whether a quorum has the last entry that it calls
+    /// committed: a commit is observed only once a member applies it, which an election can delay.
+    pub fn status_returned(
+        &self,
+        recipient: &Recipient,
+        status: &pb::StatusResponse,
+        is_on_quorum: bool,
+    ) -> Checked {
         let Some(before) = recipient.member() else { return Ok(()) };
         let node = recipient.node();
         let (committed, leader) = (self.committed(), self.leader_of(status.raft_term));
@@ -33,7 +39,7 @@ impl Headers {
             ("errors", other_errors == errors),
             ("term", status.raft_term >= before.term),
             ("applied index", (before.applied..=status.raft_index).contains(&status.raft_applied_index)),
-            ("index", status.raft_index <= committed),
+            ("index", status.raft_index <= committed || is_on_quorum),
             ("role", !status.is_learner),
             ("downgrade", downgrade.target_version == target),
         ];
