@@ -28,9 +28,21 @@ impl<R: Runtime> Uploader<'_, R> {
             return Ok(());
         };
         for history in histories.into_iter().filter(|history| *history <= needed) {
-            let sections = self.archive.sections(history).await?.into_iter();
-            for section in sections.filter(|section| history < needed || *section < base) {
-                self.remove_section(history, section, (history == needed).then_some(base)).await?;
+            let mut sections = self.archive.sections(history).await?;
+            sections.retain(|section| history < needed || *section < base);
+            // First all bases, because a base is of no use without its log, which may be in an earlier section.
+            for section in &sections {
+                self.remove_objects(history, *section, |object| matches!(object, Object::Base { .. }))
+                    .await?;
+            }
+            // Another leader may have written a part of the newer log here.
+            let is_old = |object: &Object| {
+                history < needed || !matches!(object, Object::Log { last, .. } if *last > base.index)
+            };
+            for section in sections {
+                if self.remove_objects(history, section, is_old).await? {
+                    self.archive.delete_section(history, section).await?;
+                }
                 self.upload_log_if_due().await;
             }
             if history < needed {
@@ -56,29 +68,19 @@ impl<R: Runtime> Uploader<'_, R> {
         Ok(None)
     }
 
-    /// Removes the objects of a section that come before `base`, or all.
-    async fn remove_section(
+    /// Removes the old objects of a section. Returns whether none is left.
+    async fn remove_objects(
         &mut self,
         history: History,
         section: Section,
-        base: Option<Section>,
-    ) -> io::Result<()> {
-        let is_old = |object: &Object| match (base, object) {
-            (None, _) => true,
-            (Some(base), Object::Base { .. }) => section < base,
-            // Another leader may have written a part of the newer log here.
-            (Some(base), Object::Log { last, .. }) => *last <= base.index,
-        };
+        is_old: impl Fn(&Object) -> bool,
+    ) -> io::Result<bool> {
         let objects = self.archive.objects(history, section).await?;
         let (old, kept): (Vec<Object>, Vec<Object>) = objects.into_iter().partition(is_old);
-        // First the base, because a base without its log is of no use.
         for object in old {
             self.archive.delete(history, section, object).await?;
             self.upload_log_if_due().await;
         }
-        if kept.is_empty() {
-            self.archive.delete_section(history, section).await?;
-        }
-        Ok(())
+        Ok(kept.is_empty())
     }
 }
