@@ -92,6 +92,8 @@ mutants! {
     WaitingReadReplaced => "waiting-read-replaced", "late-answers", ["cluster:availability"];
     /// A leader appends a forwarded proposal whose ticket is void.
     VoidTicketAdmitted => "void-ticket-admitted", "replicas", ["raft:peer-protocol"];
+    /// A link waits for the handshake of a process that has been replaced. Etched had this bug.
+    HandshakeOutlivesPeer => "handshake-outlives-peer", "power-cut-in-a-handshake", ["cluster:failover"];
     /// A stopping leader hands over to a member that is down.
     LostMemberSucceeds => "lost-member-succeeds", "startup", ["cluster:graceful-stop"];
 }

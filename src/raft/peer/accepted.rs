@@ -80,6 +80,13 @@ impl AcceptedConnections {
         self.control.borrow().contains(&member)
     }
 
+    /// Waits until a process of `member` that has not connected so far has such a connection.
+    pub async fn restarted(&self, member: u64) {
+        let (mut control, known) = (self.control.subscribe(), self.incarnation(member));
+        // Waiting cannot fail: `self` holds the sender.
+        while self.incarnation(member) <= known && control.changed().await.is_ok() {}
+    }
+
     /// Waits until `member` has had such a connection, and has none any more.
     pub async fn control_ended(&self, member: u64) {
         let mut control = self.control.subscribe();

@@ -11,7 +11,7 @@ use super::roster::Roster;
 use super::{HANDSHAKE_TIMEOUT, LocalMember};
 use crate::codec::frame::Kind;
 use crate::codec::peer::{self, EndReason, Purpose, Welcome};
-use crate::runtime::{Runtime, timeout, worse_failure};
+use crate::runtime::{Either, Runtime, select, timeout, worse_failure};
 use crate::tls::{SecureNet, SecureStream};
 
 /// The way from the member `local` to the member `to`.
@@ -65,14 +65,27 @@ impl<R: Runtime> Route<R> {
             let dial = async {
                 self.greet(self.net.dial_within(&self.addresses[0], self.local.connect_timeout).await?).await
             };
-            let late = || Err(io::Error::new(io::ErrorKind::TimedOut, "the handshake timed out"));
-            match timeout::<R, _>(HANDSHAKE_TIMEOUT, dial).await.unwrap_or_else(late) {
-                Ok(welcomed) => return Ok(welcomed),
-                Err(error) => failure = Some(worse_failure(failure, error)),
-            }
+            let error = match select(dial, self.handshake_expires()).await {
+                Either::First(Ok(welcomed)) => return Ok(welcomed),
+                Either::First(Err(error)) => error,
+                Either::Second(()) => io::Error::new(io::ErrorKind::TimedOut, "the handshake timed out"),
+            };
+            failure = Some(worse_failure(failure, error));
             self.addresses.rotate_left(1);
         }
         Err(failure.unwrap_or_else(|| io::ErrorKind::NotFound.into()))
+    }
+
+    /// A handshake has less time once a new process of the member has connected. If the old one lost power during the
+    /// handshake, nothing else ends it.
+    async fn handshake_expires(&self) {
+        let is_replaced = async {
+            mutant!(HandshakeOutlivesPeer => std::future::pending::<()>().await);
+            self.roster.accepted.restarted(self.to).await;
+            R::sleep(self.local.connect_timeout).await;
+            sometimes!("a handshake is given up because the peer has restarted");
+        };
+        timeout::<R, _>(HANDSHAKE_TIMEOUT, is_replaced).await;
     }
 
     async fn greet(&self, stream: SecureStream<R>) -> io::Result<Welcomed<R>> {
