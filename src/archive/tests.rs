@@ -302,3 +302,18 @@ fn the_status_ends_at_the_last_mark_of_an_interrupted_upload() {
     })
     .expect("no crash");
 }
+
+#[test]
+fn a_backup_that_a_later_history_hides_does_not_verify() {
+    run(async {
+        let mut source = Source::new(None).await;
+        let saved = Saved { history: source.history, section: source.section, last: 0 };
+        source.history = History { cluster_id: CLUSTER + 1, number: 2 };
+        source.base().await;
+        assert_eq!(verify(&source.archive, saved, 0).await, Ok(None));
+        source.history = History { cluster_id: CLUSTER, number: 2 };
+        source.base().await;
+        assert_eq!(verify(&source.archive, saved, 0).await, Ok(Some(Loss::Hidden { by: source.history })));
+    })
+    .unwrap();
+}

@@ -23,12 +23,21 @@ pub(crate) struct Saved {
 pub(crate) enum Loss {
     Base,
     Log,
+    /// Nothing is, but a restore would prefer a later history, which nobody continues.
+    Hidden {
+        by: History,
+    },
 }
 
 /// Checks that all objects of `saved` are there, and the content of a few of them, which take turns by `round`.
 /// Errors: the backup cannot be reached.
 pub(crate) async fn verify(archive: &Archive, saved: Saved, round: usize) -> Result<Option<Loss>, String> {
     let Saved { history, section, last } = saved;
+    let histories = archive.histories().await.map_err(|error| error.to_string())?;
+    let newest = histories.into_iter().rfind(|other| other.cluster_id == history.cluster_id);
+    if let Some(by) = newest.filter(|newest| newest.number > history.number) {
+        return Ok(Some(Loss::Hidden { by }));
+    }
     let sections = archive.sections(history).await.map_err(|error| error.to_string())?;
     let Some(base) = sections.iter().position(|other| *other == section) else { return Ok(Some(Loss::Log)) };
     let (chain, _) = find_log(archive, history, &sections, base, section.index + 1).await?;

@@ -66,10 +66,10 @@ impl<'a> Era<'a> {
             && plan.network == NetworkProfile::Rack
             && scenario.sync_ms.is_none();
         let start_ms = if self.handover().is_some() { scenario.duration_ms as i64 + 2000 } else { 0 };
-        (scenario.continuous_backup || plan.variations.contains(&Variation::Backup)).then(|| BackupPlan {
-            start_ms,
-            ..BackupPlan::draw(seed, has_right_clocks && is_fast && scenario.drill.is_none())
-        })
+        let drawn = BackupPlan::draw(seed, has_right_clocks && is_fast && scenario.drill.is_none());
+        let interval_ms = scenario.backup_interval_ms.map_or(drawn.interval_ms, i64::from);
+        let has_backup = scenario.continuous_backup || plan.variations.contains(&Variation::Backup);
+        has_backup.then_some(BackupPlan { start_ms, interval_ms, ..drawn })
     }
 }
 

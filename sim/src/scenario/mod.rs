@@ -74,6 +74,9 @@ pub struct Scenario {
     /// Whether the members save a continuous backup in all seeds.
     #[serde(default)]
     pub continuous_backup: bool,
+    /// Time between two uploads to the backup, if the seed does not draw it.
+    #[serde(default)]
+    pub backup_interval_ms: Option<u32>,
     /// With any of these, the cluster is lost at the end of the phase with faults. Each seed has an operator follow one of
     /// them, and goes on with the new cluster.
     #[serde(default)]
@@ -331,6 +334,7 @@ fn check_limits(scenario: &Scenario) -> Result<(), String> {
         ("duration_ms", Some(scenario.duration_ms), 0..=DAY_MS),
         ("liveness_ms", Some(scenario.liveness_ms), 0..=DAY_MS),
         ("stagger_ms", Some(scenario.stagger_ms), 0..=DAY_MS),
+        ("backup_interval_ms", scenario.backup_interval_ms.map(u64::from), 50..=5000),
         ("sync_ms", scenario.sync_ms, 0..=DAY_MS),
         ("sync_from_ms", Some(scenario.sync_from_ms), 0..=DAY_MS),
         ("link_bytes_per_second", scenario.link_bytes_per_second, 1..=1_000_000_000_000),

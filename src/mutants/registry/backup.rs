@@ -10,6 +10,8 @@ mutants! {
     BackupSkipsEntries => "backup-skips-entries", "snapshots", ["kv:backup"];
     /// The log that belongs to a base begins after the upload of the base, so writes during the upload are missing.
     BackupLogAfterBase => "backup-log-after-base", "snapshots", ["kv:backup"];
+    /// A deposed leader begins a history, which hides the one that its successor continues. Etched had this bug.
+    DeposedLeaderBeginsHistory => "deposed-leader-begins-history", "deposed-leader-hides-backup", ["kv:backup"];
     /// Only the newest base is kept, whatever the retention is.
     RetentionIgnored => "retention-ignored", "restores", ["kv:backup"];
     /// Nothing is ever removed from the backup.

@@ -19,9 +19,12 @@ pub struct Base {
 pub struct Catalog {
     /// The bases that have all their parts, oldest first.
     pub bases: Vec<Base>,
-    /// The newest history, and the last entry in it, even if its first base is not complete.
+    /// The newest history, and the last entry in it, even if its first base is not complete. While that history is
+    /// abandoned, the last entry is in an older one.
     pub last_history: u64,
     pub last_index: u64,
+    /// Whether the newest history has no complete base, and an older one has passed it. A deposed leader leaves that.
+    pub is_abandoned: bool,
     /// All bases that were begun, each with the number of its parts.
     sections: BTreeMap<Base, u64>,
     /// History, first index and last index of each piece of the log.
@@ -47,7 +50,11 @@ impl Catalog {
         }
         let ends = catalog.pieces.iter().map(|(history, _, last)| (*history, *last));
         let ends = ends.chain(catalog.sections.keys().map(|base| (base.history, base.index)));
-        (catalog.last_history, catalog.last_index) = ends.max().unwrap_or_default();
+        let (last_history, last_index) = ends.max().unwrap_or_default();
+        let passed = catalog.end().filter(|end| *end >= last_index);
+        let passed = passed.filter(|_| catalog.bases.iter().all(|base| base.history < last_history));
+        (catalog.last_history, catalog.last_index) = (last_history, passed.unwrap_or(last_index));
+        catalog.is_abandoned = passed.is_some();
         catalog
     }
 

@@ -134,6 +134,10 @@ impl Monitor {
         if before.last_history == 0 || self.catalog.last_history == before.last_history {
             return Ok(());
         }
+        // No entries are missing before an abandoned history, or before the one that replaces it.
+        if self.catalog.is_abandoned || before.is_abandoned {
+            return Ok(());
+        }
         let (end, leader, checks) = (before.last_index, self.cluster.leader(), self.run.checks());
         let (Some(saved), Some(leader)) = (checks.ledger().at(end), leader) else { return Ok(()) };
         let has_restarted =

@@ -18,6 +18,8 @@ use crate::types::LogPosition;
 const OBJECT_BYTES: usize = 4 * 1024 * 1024;
 /// Time between two attempts to reach the backup.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
+/// Time between two attempts to confirm the leadership.
+const CONFIRM_PAUSE: Duration = Duration::from_millis(100);
 
 /// Uploads as long as its member leads.
 pub(super) struct Uploader<'a, R: Runtime> {
@@ -85,17 +87,22 @@ impl<'a, R: Runtime> Uploader<'a, R> {
         Some(Saved { history: *history, section: *section, last: last.index })
     }
 
-    /// Makes a new base due if the current one or its log was found lost.
+    /// Makes a new base due if the current one or its log was found lost, or hidden.
     fn give_up_lost(&mut self) {
         mutant!(BackupNotRepaired => return);
         let Some((lost, loss)) = self.backlog.verification.take_lost() else { return };
         let Some(place) = self.place.as_mut().filter(|place| place.section == lost.section) else { return };
-        self.backlog.failures.increment();
-        tracing::error!(lost = ?loss, "backup objects were removed or corrupted; saving the full state again");
         match loss {
             Loss::Base => place.has_base = false,
             Loss::Log => self.place = None,
+            Loss::Hidden { by } => {
+                (place.has_base, self.next_number) = (false, by.number.saturating_add(1));
+                tracing::warn!(%by, "a deposed leader has written to the backup; saving the full state again");
+                return;
+            }
         }
+        self.backlog.failures.increment();
+        tracing::error!(lost = ?loss, "backup objects were removed or corrupted; saving the full state again");
     }
 
     async fn write(
@@ -235,16 +242,9 @@ impl<'a, R: Runtime> Uploader<'a, R> {
         let AppliedState { position, membership, view } = applied;
         // The section before has the log up to here.
         self.upload_log(Some(position.index)).await;
-        let history = match &self.place {
-            Some(place) => place.history,
-            None => {
-                self.next_number += 1;
-                History { cluster_id: self.cluster_id, number: self.next_number - 1 }
-            }
-        };
         let section = Section { index: mark.index, revision: mark.revision, time_ms: mark.time_ms };
         let head = LogPiece { previous: position, marks: vec![mark], entries: Vec::new() };
-        self.store(history, section, Object::Base { part: 0, is_last: false }, piece::encode(&head)).await;
+        let history = self.begin_section(section, piece::encode(&head)).await;
         self.backlog.saved(position.index);
         self.place = Some(Place { history, section, last: position, has_base: false, pieces: 0, bytes: 0 });
         sometimes!("a base of the backup has its head and nothing else");
@@ -273,6 +273,35 @@ impl<'a, R: Runtime> Uploader<'a, R> {
         }
         tracing::info!(revision = section.revision, "saved the full state to the backup");
         true
+    }
+
+    /// Stores the `head` of a base. Returns its history, which is a new one after a gap or if another hides it.
+    ///
+    /// A restore takes the newest history that has a complete base, so a deposed leader must not complete one. If this
+    /// member still leads once the head is stored, every successor finds it. The first check only avoids useless heads.
+    async fn begin_section(&mut self, section: Section, head: Vec<u8>) -> History {
+        let object = Object::Base { part: 0, is_last: false };
+        if let Some(Place { history, .. }) = self.place
+            && history.number.saturating_add(1) == self.next_number
+        {
+            self.store(history, section, object, head).await;
+            return history;
+        }
+        let history = History { cluster_id: self.cluster_id, number: self.next_number };
+        self.next_number = self.next_number.saturating_add(1);
+        self.confirm_leadership().await;
+        sometimes!("a leader begins a history of the backup after a gap", history.number > 1);
+        self.store(history, section, object, head).await;
+        self.confirm_leadership().await;
+        history
+    }
+
+    /// Never completes if this member has a successor.
+    async fn confirm_leadership(&self) {
+        mutant!(DeposedLeaderBeginsHistory => return);
+        while self.consensus.read_index_here().await.is_err() {
+            R::sleep(CONFIRM_PAUSE).await;
+        }
     }
 
     /// Stores a part of a base. The log goes on meanwhile.
