@@ -242,7 +242,7 @@ impl<R: Runtime> Checkpoint<R> {
     }
 
     /// Handles the error of a save; the status was `before`. If the disk is full, the next save can repeat this one. A
-    /// damaged file is written anew from memory.
+    /// damaged or unreadable file is written anew from memory, because no later start could open it.
     async fn save_failed(
         &mut self,
         error: CheckpointError,
@@ -254,7 +254,7 @@ impl<R: Runtime> Checkpoint<R> {
         if error.is_disk_full() {
             sometimes!("a checkpoint waits for space on its disk");
             self.status = before;
-        } else if error.is_damage() {
+        } else if error.is_damage() || error.is_unreadable() && !mutant!(UnreadableCheckpointEndsSave) {
             sometimes!("a save finds the checkpoint damaged and writes it anew");
             tracing::error!(%error, "{}", CheckpointError::WRITTEN_ANEW);
             return self.rebuild(view, applied, membership, before).await;

@@ -21,6 +21,8 @@ mutants! {
     EndedLeaseSaved => "ended-lease-saved", "everything", [];
     /// The new name of a complete checkpoint is not synced before the log is purged.
     ReplacedCheckpointNotDurable => "replaced-checkpoint-not-durable", "power-cut", [];
+    /// A save that finds an unreadable sector ends the member, which cannot start again. Etched had this bug.
+    UnreadableCheckpointEndsSave => "unreadable-checkpoint-ends-save", "replicas", ["cluster:damage-found"];
     /// The save after one that found the disk full leaves out the leases that changed before that one.
     UnsavedLeasesForgotten => "unsaved-leases-forgotten", "replicas", [
         "raft:crash-recovery", "raft:state-machine-safety",

@@ -89,17 +89,24 @@ async fn write_until_checkpoint(it: &mut Examiner) -> Checked {
     Ok(())
 }
 
-/// The scrub replaces a checkpoint that the disk cannot read.
+/// The scrub or the next save, whichever comes first, replaces a checkpoint that the disk cannot read.
 pub async fn unreadable_checkpoint(it: &mut Examiner) -> Checked {
-    it.unary::<()>(DEFRAGMENT, message(&())).await?;
-    let (node, world) = (it.member(), &it.run.world);
+    let (node, world) = (it.member(), it.run.world.clone());
     let (disk, incarnation) = (world.disk(node), world.incarnation(node));
-    let path = disk.files().into_iter().find(|path| path.ends_with(CHECKPOINT)).unwrap_or_default();
-    disk.make_unreadable(&path);
-    it.expect("whether there is a checkpoint to damage", disk.is_unreadable(&path), true)?;
-    pause(SCRUB_INTERVAL_MS + 500).await;
-    it.expect("whether it is unreadable after a scrub", disk.is_unreadable(&path), false)?;
-    it.expect("the member's process", (world.is_alive(node), world.incarnation(node)), (true, incarnation))
+    for is_saved in [false, true] {
+        it.unary::<()>(DEFRAGMENT, message(&())).await?;
+        let path = disk.files().into_iter().find(|path| path.ends_with(CHECKPOINT)).unwrap_or_default();
+        disk.make_unreadable(&path);
+        it.expect("whether there is a checkpoint to damage", disk.is_unreadable(&path), true)?;
+        match is_saved {
+            true => write_until_checkpoint(it).await?,
+            false => pause(SCRUB_INTERVAL_MS + 500).await,
+        }
+        it.expect("whether it is still unreadable", disk.is_unreadable(&path), false)?;
+        let process = (world.is_alive(node), world.incarnation(node));
+        it.expect("the member's process", process, (true, incarnation))?;
+    }
+    Ok(())
 }
 
 /// Damaged copies of a directory with two segments or more and a purged log: the damage, the files, and a part of the
