@@ -23,7 +23,7 @@ pub(crate) struct Saved {
 pub(crate) enum Loss {
     Base,
     Log,
-    /// Nothing is, but a restore would prefer a later history, which nobody continues.
+    /// No object is lost, but a restore would prefer a later history, which nobody continues.
     Hidden {
         by: History,
     },

@@ -52,10 +52,12 @@ async fn cut<R: Runtime>(root: &R::Disk, folder: &R::Disk, file: &str, offset: u
     let kept = if offset == 0 { damaged.saturating_sub(1) } else { damaged };
     set_newest::<R>(root, kept).await?;
     for generation in list(folder).await?.segments.into_iter().rev().filter(|generation| *generation > kept) {
-        folder.remove(&segment_name(generation)).await.map_err(failed)?;
-        // One by one, or a power cut could leave a gap. The segments below a gap count as purged.
+        // Earlier removals must be durable, also those of a repair that was killed. Otherwise a power cut could leave a
+        // gap, and the segments below a gap count as purged.
         folder.sync_dir("").await.map_err(failed)?;
+        folder.remove(&segment_name(generation)).await.map_err(failed)?;
     }
+    folder.sync_dir("").await.map_err(failed)?;
     if offset == 0 {
         return Ok(());
     }
