@@ -5,7 +5,7 @@
 //! - A cut link delays data until it is opened again. It loses no data, but it loses resets.
 //! - A connect over a cut link or to a machine without power retries like SYNs and times out after about
 //!   two minutes. A connect to a port without a listener is refused.
-//! - The end of a process resets its connections. If the link is cut, the peer gets the reset in response
+//! - The end of a process closes its connections. If the link is cut, the peer gets a reset in response
 //!   to its next data.
 //! - Closing a connection with unread data resets it.
 //! - A link may have a limited bandwidth, which its connections share.
@@ -234,6 +234,21 @@ impl NetState {
         }
     }
 
+    /// Closes the socket of `side`.
+    fn close(&mut self, slot: usize, side: usize, now: u64, effects: &mut Effects) {
+        let Some(conn) = self.conns[slot].as_deref_mut() else { return };
+        conn.ends[side].gone = true;
+        let unread = conn.pipes[1 - side].has_unread();
+        conn.pipes[1 - side].forget_inbox();
+        let finished = conn.ends[side].reset || conn.pipes[side].finish_sent;
+        if unread {
+            self.send_reset(slot, side, now, effects);
+        } else if !finished {
+            self.send(slot, side, Payload::Finish, now, effects);
+        }
+        self.reap(slot);
+    }
+
     /// Frees a connection whose both sockets are gone.
     fn reap(&mut self, slot: usize) {
         let is_closed = self.conns[slot].as_ref().is_some_and(|conn| conn.ends.iter().all(|end| end.gone));
@@ -339,12 +354,14 @@ impl NetState {
                 }
                 let open = self.open(node, conn.ends[1 - side].node);
                 let Some(conn) = self.conns[slot].as_deref_mut() else { continue };
+                if open && !power_cut {
+                    self.close(slot, side, now, effects);
+                    continue;
+                }
                 conn.ends[side].gone = true;
                 conn.pipes[1 - side].forget_inbox();
                 if !open {
                     conn.pipes[side].purge();
-                } else if !power_cut {
-                    self.send_reset(slot, side, now, effects);
                 }
                 self.reap(slot);
             }

@@ -166,20 +166,9 @@ impl Drop for SimStream {
     fn drop(&mut self) {
         let (slot, side) = (self.slot, self.side);
         with_effects(&self.world, |net, now, effects| {
-            let Some(conn) = net.conn(slot, self.generation) else { return };
-            if conn.ends[side].gone {
-                return;
+            if net.conn(slot, self.generation).is_some_and(|conn| !conn.ends[side].gone) {
+                net.close(slot, side, now, effects);
             }
-            conn.ends[side].gone = true;
-            let unread = conn.pipes[1 - side].has_unread();
-            conn.pipes[1 - side].forget_inbox();
-            let finished = conn.ends[side].reset || conn.pipes[side].finish_sent;
-            if unread {
-                net.send_reset(slot, side, now, effects);
-            } else if !finished {
-                net.send(slot, side, Payload::Finish, now, effects);
-            }
-            net.reap(slot);
         });
     }
 }

@@ -240,7 +240,7 @@ impl World {
         self.start(node, async move { boot().await })
     }
 
-    /// Kills the process: tasks dropped, connections reset where the link is up, written data
+    /// Kills the process: tasks dropped, connections closed where the link is up, written data
     /// stays. No effect on a dead node.
     pub fn kill(&self, node: NodeId) {
         self.state.end(self.state.latest_process(node.0), Cause::Killed);
