@@ -1,13 +1,17 @@
 //! Continuous backups of running clusters in a directory.
 
-use std::sync::Arc;
+use std::io;
+use std::sync::{Arc, Mutex};
+
+use futures_util::future::BoxFuture;
 
 use super::*;
 use crate::archive::{
-    Archive, BackupKey, BackupSettings, BaseLimits, Directory, Restored, Target, restore as restore_backup,
-    status,
+    Archive, BackupKey, BackupSettings, BaseLimits, Directory, History, ObjectStore, Restored, Target,
+    restore as restore_backup, status,
 };
 use crate::backup::Content;
+use crate::runtime::lock;
 use crate::types::Digest;
 
 const INTERVAL_MS: u64 = 50;
@@ -195,4 +199,62 @@ fn removed_objects_are_saved_again() {
         }
         node.stop().await;
     });
+}
+
+/// Notes the names that are deleted.
+#[derive(Debug)]
+struct Deletions {
+    store: Arc<dyn ObjectStore>,
+    names: Mutex<Vec<String>>,
+}
+
+impl ObjectStore for Deletions {
+    fn put<'a>(&'a self, name: &'a str, content: Vec<u8>) -> BoxFuture<'a, io::Result<()>> {
+        self.store.put(name, content)
+    }
+
+    fn get<'a>(&'a self, name: &'a str) -> BoxFuture<'a, io::Result<Vec<u8>>> {
+        self.store.get(name)
+    }
+
+    fn list<'a>(&'a self, folder: &'a str) -> BoxFuture<'a, io::Result<Vec<String>>> {
+        self.store.list(folder)
+    }
+
+    fn delete<'a>(&'a self, name: &'a str) -> BoxFuture<'a, io::Result<()>> {
+        lock(&self.names).push(name.to_owned());
+        self.store.delete(name)
+    }
+}
+
+/// After two concurrent leaders the log of a base can be in an earlier section, and a cleanup can stop anywhere.
+#[test]
+fn expired_bases_are_deleted_before_any_log() {
+    let mut cluster = Cluster::new("continuous-retention", 1);
+    cluster.back_up(None);
+    let (history, sections) = block_on(async {
+        let (node, archive) = (cluster.start(0).await, cluster.archive());
+        let history = History { cluster_id: node.cluster_id(), number: 1 };
+        while archive.sections(history).await.expect("listed").len() < 4 {
+            write(&node, 0..10).await;
+        }
+        node.stop().await;
+        // The newest base may be unfinished.
+        (history, archive.sections(history).await.expect("listed")[..3].to_vec())
+    });
+    let settings = cluster.configs[0].backup.as_mut().expect("a backup");
+    let deletions = Arc::new(Deletions { store: settings.store.clone(), names: Mutex::default() });
+    (settings.store, settings.retention_ms) = (deletions.clone(), 0);
+    block_on(async {
+        let (node, archive) = (cluster.start(0).await, cluster.archive());
+        while archive.sections(history).await.expect("listed").iter().any(|it| sections.contains(it)) {
+            write(&node, 0..10).await;
+        }
+        node.stop().await;
+    });
+    let mut names = lock(&deletions.names).clone();
+    names.retain(|name| sections.iter().any(|section| name.contains(&format!("/{section}/"))));
+    let first_log = names.iter().position(|name| name.contains("/log-")).expect("a log was deleted");
+    let last_base = names.iter().rposition(|name| name.contains("/base-")).expect("a base was deleted");
+    assert!(last_base < first_log, "{names:#?}");
 }

@@ -109,21 +109,23 @@ fn a_repaired_log_opens() {
     assert_eq!(repaired(&Vec::clear), None);
 }
 
+/// A log of several segments, the first of which is damaged behind entry 3.
+fn damaged() -> MemoryDisk {
+    let (disk, batches) = written();
+    run(async {
+        let (wal, _) = open(&disk).await;
+        for index in 5..12 {
+            append(&wal, vec![entry(1, index, 1500)]).await;
+        }
+    })
+    .unwrap();
+    disk.damage(FIRST, |bytes| bytes[batches[6].start + 60] ^= 1);
+    disk.cut(Loss::None);
+    disk
+}
+
 #[test]
 fn a_repair_can_be_repeated_after_a_power_cut_at_any_operation() {
-    let damaged = || {
-        let (disk, batches) = written();
-        run(async {
-            let (wal, _) = open(&disk).await;
-            for index in 5..12 {
-                append(&wal, vec![entry(1, index, 1500)]).await;
-            }
-        })
-        .unwrap();
-        disk.damage(FIRST, |bytes| bytes[batches[6].start + 60] ^= 1);
-        disk.cut(Loss::None);
-        disk
-    };
     let whole = damaged();
     run(repair::<Memory>(&whole)).unwrap().unwrap();
     for (step, seed) in (0..whole.operations()).flat_map(|step| (0..16).map(move |seed| (step, seed))) {
@@ -138,6 +140,28 @@ fn a_repair_can_be_repeated_after_a_power_cut_at_any_operation() {
             "operation {step}, {seed}"
         );
         assert_eq!(reopen(&disk).unwrap().last, Some(at(1, 3)), "operation {step}, {seed}");
+    }
+}
+
+#[test]
+fn a_repair_can_be_repeated_after_a_kill_and_then_a_power_cut() {
+    let whole = damaged();
+    run(repair::<Memory>(&whole)).unwrap().unwrap();
+    let steps = || 0..whole.operations();
+    for (kill, cut) in steps().flat_map(|kill| steps().map(move |cut| (kill, cut))) {
+        for seed in 0..4 {
+            let disk = damaged();
+            disk.fail_at(kill);
+            assert!(!matches!(run(repair::<Memory>(&disk)), Ok(Ok(_))), "operation {kill}");
+            disk.restart();
+            disk.fail_at(cut);
+            // It has less to do, and may end before the cut.
+            let _ = run(repair::<Memory>(&disk));
+            disk.cut(Loss::Some(seed));
+            let repaired = run(repair::<Memory>(&disk)).unwrap().map(|repair| repair.last);
+            let repaired = repaired.map_err(|error| error.to_string());
+            assert_eq!(repaired, Ok(Some(at(1, 3))), "operations {kill} and {cut}, {seed}");
+        }
     }
 }
 
