@@ -15,6 +15,8 @@ pub enum Event {
     Voted,
     Elected,
     SentHello,
+    /// A part of a long request, other than the last, was sent to a peer.
+    SentPart,
     SentAppend,
     SentSnapshot,
     Appended,
@@ -34,8 +36,9 @@ pub enum Event {
 }
 
 /// Events that the product reports by a mark.
-const MARKS: [(&str, Event); 3] = [
+const MARKS: [(&str, Event); 4] = [
     ("a member sends its hello to a peer", Event::SentHello),
+    ("a member sends a part of a request", Event::SentPart),
     ("a leader sends an append with entries", Event::SentAppend),
     ("a leader sends the end of a snapshot", Event::SentSnapshot),
 ];

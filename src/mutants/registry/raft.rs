@@ -31,7 +31,7 @@ mutants! {
     PurgeBeforeCheckpoint => "purge-before-checkpoint", "power-cut", [
         "raft:purged-is-checkpointed", "raft:recovery-keeps-acknowledged", "raft:crash-recovery",
     ];
-    /// Without pings, requests wait on a connection that the other member has lost.
+    /// Neither pings nor the other member's restart end the requests on a connection that it has lost.
     HalfOpenLink => "half-open-link", "everything", ["cluster:liveness", "watch:progress"];
     /// A proposal whose entry was replaced by that of another leader counts as refused and is proposed
     /// again.
@@ -94,6 +94,10 @@ mutants! {
     VoidTicketAdmitted => "void-ticket-admitted", "replicas", ["raft:peer-protocol"];
     /// A link waits for the handshake of a process that has been replaced. Etched had this bug.
     HandshakeOutlivesPeer => "handshake-outlives-peer", "power-cut-in-a-handshake", ["cluster:failover"];
+    /// A request in parts waits on the connection to a process that has been replaced. Etched had this bug.
+    ConnectionOutlivesPeer => "connection-outlives-peer", "power-cut-between-parts", ["cluster:liveness"];
+    /// A write goes on waiting after its connection has ended. Etched had this bug.
+    WriteOutlivesConnection => "write-outlives-connection", "exit-between-parts", ["cluster:liveness"];
     /// A stopping leader hands over to a member that is down.
     LostMemberSucceeds => "lost-member-succeeds", "startup", ["cluster:graceful-stop"];
 }

@@ -149,6 +149,7 @@ async fn serve_requests<R: Runtime>(
     roster: Arc<Roster<R>>,
     handler: Arc<dyn RequestHandler>,
 ) -> io::Result<()> {
+    roster.incarnations.note(hello.from, hello.incarnation);
     let (from, replaced) = (hello.from, roster.accepted.add(hello));
     let _control = (hello.purpose == Purpose::Control).then(|| roster.accepted.serve_control(from));
     let (traffic, parts) = (roster.traffic.of(from), BytesMut::new());

@@ -56,11 +56,6 @@ impl AcceptedConnections {
         replaced
     }
 
-    /// The incarnation with which `member` has connected last; 0 if it never has.
-    pub fn incarnation(&self, member: u64) -> u64 {
-        lock(&self.newest).iter().find(|((from, _), _)| *from == member).map_or(0, |(_, it)| it.incarnation)
-    }
-
     /// Ends the connections of removed members.
     pub fn end_removed(&self, is_removed: impl Fn(u64) -> bool) {
         lock(&self.newest).retain(|(member, _), _| !is_removed(*member));
@@ -78,13 +73,6 @@ impl AcceptedConnections {
     /// Whether `member` has such a connection.
     pub fn has_control(&self, member: u64) -> bool {
         self.control.borrow().contains(&member)
-    }
-
-    /// Waits until a process of `member` that has not connected so far has such a connection.
-    pub async fn restarted(&self, member: u64) {
-        let (mut control, known) = (self.control.subscribe(), self.incarnation(member));
-        // Waiting cannot fail: `self` holds the sender.
-        while self.incarnation(member) <= known && control.changed().await.is_ok() {}
     }
 
     /// Waits until `member` has had such a connection, and has none any more.

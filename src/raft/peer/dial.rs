@@ -81,7 +81,8 @@ impl<R: Runtime> Route<R> {
     async fn handshake_expires(&self) {
         let is_replaced = async {
             mutant!(HandshakeOutlivesPeer => std::future::pending::<()>().await);
-            self.roster.accepted.restarted(self.to).await;
+            let incarnations = &self.roster.incarnations;
+            incarnations.restarted(self.to, incarnations.of(self.to)).await;
             R::sleep(self.local.connect_timeout).await;
             sometimes!("a handshake is given up because the peer has restarted");
         };
@@ -108,6 +109,7 @@ impl<R: Runtime> Route<R> {
             Welcome::Accepted { directory, level, incarnation } => {
                 let checked = self.roster.check_directory(self.to, directory).await;
                 checked.map_err(|refused| io::Error::new(io::ErrorKind::PermissionDenied, refused.reason))?;
+                self.roster.incarnations.note(self.to, incarnation);
                 (level.1, incarnation)
             }
             Welcome::Refused { end, reason } => {

@@ -55,8 +55,6 @@ pub(in crate::raft) struct Connected {
     pub newest_level: u32,
     /// The peer protocol that both have agreed on.
     pub protocol: u32,
-    /// Number of starts of the other member.
-    pub incarnation: u64,
 }
 
 impl Link {
@@ -124,26 +122,26 @@ struct Dialer<R: Runtime> {
     is_logged: bool,
 }
 
-/// An open connection. A task reads its replies.
+/// The writing half of an open connection.
 struct Connection<R: Runtime> {
     writer: WriteHalf<SecureStream<R>>,
     unanswered: SharedUnanswered,
     traffic: Arc<Traffic>,
     pace: Pace,
     protocol: u32,
-    /// The newest incarnation of the member that was known at the handshake.
-    newest_known: u64,
-    reader: Task<()>,
 }
+
+/// The task that reads the replies of a connection. It ends when the connection breaks or the peer restarts.
+type Reader = Task<()>;
 
 impl<R: Runtime> Dialer<R> {
     /// Sends queued requests until the link is dropped.
     async fn run(mut self, mut queue: mpsc::Receiver<QueuedRequest>) {
-        let mut connection: Option<Connection<R>> = None;
+        let mut connection: Option<(Connection<R>, Reader)> = None;
         loop {
             let first = match &mut connection {
-                Some(open) if open.has_unanswered() => self.next_or_ping(&mut queue).await,
-                Some(open) => match select(queue.recv(), &mut open.reader).await {
+                Some((open, _)) if open.has_unanswered() => self.next_or_ping(&mut queue).await,
+                Some((_, reader)) => match select(queue.recv(), reader).await {
                     Either::First(request) => request,
                     // An idle link would keep its half of the broken connection for good.
                     Either::Second(_) => {
@@ -155,33 +153,24 @@ impl<R: Runtime> Dialer<R> {
                 None => queue.recv().await,
             };
             let Some(first) = first else { return };
-            if connection.as_ref().is_some_and(|open| self.is_outdated(open) || open.is_dead()) {
+            if connection.as_ref().is_some_and(|(open, _)| open.is_dead()) {
                 connection = None;
             }
             if connection.is_none() {
                 self.note_disconnected();
                 connection = self.connect().await;
             }
-            let Some(open) = &mut connection else {
+            let Some((open, reader)) = &mut connection else {
                 self.fail_queued(first, &mut queue);
                 continue;
             };
-            if let Err(error) = open.write(first, &mut queue).await {
+            if let Err(error) = open.write_while_read(first, &mut queue, reader).await {
                 open.fail(&error.to_string());
                 self.traffic.failed_sends.increment();
                 self.note_disconnected();
                 connection = None;
             }
         }
-    }
-
-    /// Whether a later process of the member has connected. If it has another address, nothing else ends `connection`.
-    fn is_outdated(&self, connection: &Connection<R>) -> bool {
-        let is_outdated = self.route.roster.accepted.incarnation(self.route.to) > connection.newest_known;
-        if is_outdated {
-            connection.fail("the peer has restarted");
-        }
-        is_outdated
     }
 
     fn note_disconnected(&self) {
@@ -200,7 +189,7 @@ impl<R: Runtime> Dialer<R> {
     }
 
     /// Dials, unless a dial failed a moment ago. Logs the first failure of an outage.
-    async fn connect(&mut self) -> Option<Connection<R>> {
+    async fn connect(&mut self) -> Option<(Connection<R>, Reader)> {
         if R::now() < self.retry_at {
             return None;
         }
@@ -231,16 +220,26 @@ impl<R: Runtime> Dialer<R> {
     }
 
     /// Begins to read the replies of a new connection.
-    fn start(&self, welcomed: Welcomed<R>) -> Connection<R> {
+    fn start(&self, welcomed: Welcomed<R>) -> (Connection<R>, Reader) {
         let Welcomed { reader, writer, round_trip, newest_level, protocol, incarnation } = welcomed;
         let (pace, unanswered) = (Pace::new(round_trip), SharedUnanswered::default());
         lock(&unanswered).last_reply = R::now();
-        let connected = Connected { since: R::now(), newest_level, protocol, incarnation };
+        let connected = Connected { since: R::now(), newest_level, protocol };
         *lock(&self.connected) = Some((connected, unanswered.clone()));
         let traffic = self.traffic.clone();
-        let task = R::spawn("peer replies", read_replies::<R>(reader, unanswered.clone(), traffic.clone()));
-        let newest_known = incarnation.max(self.route.roster.accepted.incarnation(self.route.to));
-        Connection { writer, unanswered, traffic, pace, protocol, newest_known, reader: task }
+        let replies = read_replies::<R>(reader, unanswered.clone(), traffic.clone());
+        let (roster, to, waiting) = (self.route.roster.clone(), self.route.to, unanswered.clone());
+        let reader = R::spawn("peer replies", async move {
+            if mutant!(HalfOpenLink) || mutant!(ConnectionOutlivesPeer) {
+                return replies.await;
+            }
+            if let Either::Second(()) = select(replies, roster.incarnations.restarted(to, incarnation)).await
+            {
+                sometimes!("a connection is given up because the peer has restarted");
+                lock(&waiting).fail("the peer has restarted");
+            }
+        });
+        (Connection { writer, unanswered, traffic, pace, protocol }, reader)
     }
 
     /// Fails a request and all queued ones. None was sent.
@@ -303,6 +302,24 @@ impl<R: Runtime> Connection<R> {
         Some(peer::encode_message(number, &request))
     }
 
+    /// Like [`Connection::write`], but fails once `reader` has ended. A write may wait for space or for the reply to a
+    /// part, and would get neither.
+    async fn write_while_read(
+        &mut self,
+        first: QueuedRequest,
+        queue: &mut mpsc::Receiver<QueuedRequest>,
+        reader: &mut Reader,
+    ) -> io::Result<()> {
+        mutant!(WriteOutlivesConnection => return self.write(first, queue).await);
+        match select(self.write(first, queue), reader).await {
+            Either::First(written) => written,
+            Either::Second(_) => {
+                sometimes!("a connection ends during a write");
+                Err(io::Error::other("the connection ended during a write"))
+            }
+        }
+    }
+
     /// Writes a request and the queued ones together.
     async fn write(
         &mut self,
@@ -335,6 +352,7 @@ impl<R: Runtime> Connection<R> {
             let (sender, receiver) = oneshot::channel();
             let number = lock(&self.unanswered).add(began, ReplySender { sender, _open: Arc::new(()) });
             self.send(&peer::encode_request(number, &Request::Part(part))).await?;
+            sometimes!("a member sends a part of a request", !bytes.is_empty());
             match reply_within::<R>(receiver, SILENCE_TIMEOUT).await {
                 Ok(Reply::PieceTaken) => self.pace.arrived(length, R::now() - began),
                 other => {

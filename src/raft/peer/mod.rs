@@ -12,6 +12,7 @@ mod callbacks;
 mod contacts;
 mod dial;
 mod frames;
+mod incarnations;
 mod link;
 mod pace;
 mod probes;

@@ -11,7 +11,7 @@ use futures_util::stream::FuturesUnordered;
 use tokio::io::AsyncWriteExt;
 
 use super::accept::{RequestHandler, serve_connection};
-use super::{Connected, HANDSHAKE_TIMEOUT, LINKS_PER_MEMBER, Peers};
+use super::{HANDSHAKE_TIMEOUT, LINKS_PER_MEMBER, Peers};
 use crate::codec::peer::{self, Message, Purpose, Reply};
 use crate::runtime::connections::Usage;
 use crate::runtime::{Runtime, lock, timeout};
@@ -31,21 +31,12 @@ impl<R: Runtime> Peers<R> {
             let ids = self.roster.ids();
             lock(&self.links).retain(|(member, _), _| ids.contains(member));
             self.roster.accepted.end_removed(|member| self.roster.is_removed(member));
+            self.roster.incarnations.forget(|member| self.roster.is_removed(member));
             self.roster.callbacks.expire();
             for member in ids.into_iter().filter(|id| *id != self.local.member_id) {
-                self.close_outdated(member);
                 probes.push(self.probe(member, &handler));
             }
         }
-    }
-
-    /// Closes the links to an earlier process of `member`, also those that are stuck in a write. After a power cut or a
-    /// change of its address only their silence would end them.
-    fn close_outdated(&self, member: u64) {
-        let Some(newest) = self.connected(member) else { return };
-        let is_outdated = |it: Connected| it.incarnation < newest.incarnation;
-        lock(&self.links)
-            .retain(|(to, _), (_, link)| *to != member || !link.connected().is_some_and(is_outdated));
     }
 
     /// Completes when the callbacks that it has opened end.

@@ -13,6 +13,7 @@ use bytes::Bytes;
 use super::accepted::AcceptedConnections;
 use super::callbacks::Callbacks;
 use super::contacts::Contacts;
+use super::incarnations::Incarnations;
 use super::traffic::TrafficByMember;
 use crate::codec::envelope;
 use crate::codec::peer::{DataDirectory, EndReason, Hello};
@@ -33,6 +34,8 @@ pub(in crate::raft) struct Roster<R: Runtime> {
     pub(super) accepted: AcceptedConnections,
     /// The connections that they have opened for this member's use.
     pub(super) callbacks: Callbacks<R>,
+    /// The processes at the other end of all connections.
+    pub(super) incarnations: Incarnations,
     /// The traffic with each member.
     pub traffic: TrafficByMember,
     /// The reason why this member must end, once another member has given it.
@@ -81,7 +84,18 @@ impl<R: Runtime> Roster<R> {
     ) -> io::Result<Self> {
         let (contacts, (end, _)) = (Contacts::open(disk).await?, watch::channel(None));
         let (known, accepted, callbacks, traffic) = Default::default();
-        Ok(Roster { own_directory, held: Box::new(held), known, contacts, accepted, callbacks, traffic, end })
+        let incarnations = Incarnations::default();
+        Ok(Roster {
+            own_directory,
+            held: Box::new(held),
+            known,
+            contacts,
+            accepted,
+            callbacks,
+            incarnations,
+            traffic,
+            end,
+        })
     }
 
     /// What this member says of its data directory.
