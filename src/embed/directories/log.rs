@@ -117,7 +117,7 @@ fn check_change(layout: &Layout<impl FileSystem>, link: &Path, named: &Path) -> 
             "--wal-dir: {shown} has no log (is its disk mounted?), and the last start used {linked}; {advice}"
         ));
     }
-    if is_own && (is_inside || !files.is_contained(&linked, named)) {
+    if is_own && (is_inside || !is_copy(files, &linked, named)) {
         return Err(format!(
             "--wal-dir: {shown} has a log, but this member's is in {}; remove the flag, or if {shown} is a current copy \
              of it, run {}",
@@ -126,6 +126,13 @@ fn check_change(layout: &Layout<impl FileSystem>, link: &Path, named: &Path) -> 
         ));
     }
     Ok(())
+}
+
+/// Whether `copy` has all of `log`. The owner's record does not count: an interrupted start may have rewritten it.
+fn is_copy(files: &Files<impl FileSystem>, log: &Path, copy: &Path) -> bool {
+    mutant!(OwnerRecordCompared => return files.is_contained(log, copy));
+    let has = |path: &PathBuf| files.is_contained(path, &copy.join(path.file_name().unwrap_or_default()));
+    files.log_files(log).iter().all(has)
 }
 
 /// A new member is about to begin its log in `named`.

@@ -3,6 +3,8 @@
 mutants! {
     /// A file whose lookup fails counts as missing.
     FailedLookupMeansMissing => "failed-lookup-means-missing", "directories", ["cluster:runbook", "raft:recovery-keeps-acknowledged"];
+    /// The copy of a log is refused once an interrupted start has become its owner. Etched had this bug.
+    OwnerRecordCompared => "owner-record-compared", "copied-log-interrupted", ["cluster:runbook"];
     /// A field of a log event that is called `level` repeats that key of its line.
     FieldHidesLevel => "field-hides-level", "users", ["cluster:log"];
     /// The service manager is told that a member is ready before it has joined its cluster.

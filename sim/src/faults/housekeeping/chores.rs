@@ -3,7 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::site::{RUNBOOK, Site, advice};
+use super::site::{RUNBOOK, START_OPERATIONS, Site, advice};
 use crate::check::{Checked, violation};
 
 /// The files of a member, and the links to them at the top of its data directory.
@@ -141,6 +141,10 @@ impl Site {
         self.sh(&format!("mkdir {parent} && cp -a {log} {parent}"))?;
         self.set_wal_dir(Some(&format!("{parent}/wal")));
         if is_outside {
+            // Each start gets one operation further, until one has switched to the copy.
+            for operations in (0..START_OPERATIONS).take_while(|_| self.log() == log) {
+                self.start_disturbed(|disk| disk.cut_after(operations)).await?;
+            }
             self.start().await?;
             self.run.world.kill(self.node);
             return self.sh(&format!("rm -rf {log}"));

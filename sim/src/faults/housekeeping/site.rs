@@ -13,6 +13,8 @@ use crate::world::{Cause, DiskControl, DiskFaults, NodeId};
 pub const RUNBOOK: &str = "cluster:runbook";
 pub const MISTAKE: &str = "cluster:mistake-refused";
 pub const POLL: Duration = Duration::from_millis(5);
+/// Disk operations of a start, reads included, within which it has usually arranged its directories.
+pub const START_OPERATIONS: u64 = 120;
 
 /// How a start has ended.
 enum Start {
@@ -126,7 +128,7 @@ impl Site {
     /// Starts the member with a power cut or a failing disk. It may get as far as it likes, but must not refuse.
     pub async fn start_with_mishap(&mut self) -> Checked {
         let (operations, error_ppm) =
-            (self.random.below(30), self.random.log_uniform(10_000, 400_000) as u32);
+            (self.random.below(START_OPERATIONS), self.random.log_uniform(10_000, 400_000) as u32);
         let has_errors = self.random.coin();
         let mishap = |disk: &DiskControl| match has_errors {
             true => {
@@ -134,6 +136,11 @@ impl Site {
             }
             false => disk.cut_after(operations),
         };
+        self.start_disturbed(mishap).await
+    }
+
+    /// Like [`Site::start_with_mishap`], with this `mishap`.
+    pub async fn start_disturbed(&self, mishap: impl FnOnce(&DiskControl)) -> Checked {
         let started = self.try_start(mishap).await;
         self.run.world.kill(self.node);
         self.disk().end_faults();
