@@ -230,7 +230,7 @@ impl<R: Runtime> Dialer<R> {
         let replies = read_replies::<R>(reader, unanswered.clone(), traffic.clone());
         let (roster, to, waiting) = (self.route.roster.clone(), self.route.to, unanswered.clone());
         let reader = R::spawn("peer replies", async move {
-            if mutant!(HalfOpenLink) || mutant!(ConnectionOutlivesPeer) {
+            if mutant!(HalfOpenLink | ConnectionOutlivesPeer) {
                 return replies.await;
             }
             if let Either::Second(()) = select(replies, roster.incarnations.restarted(to, incarnation)).await
