@@ -242,6 +242,11 @@ impl Cluster {
         self.world.disk(node).wipe();
     }
 
+    /// Whether the member was removed, and has not been added again.
+    pub fn is_retired(&self, node: NodeId) -> bool {
+        lock(&self.retired).contains(&node)
+    }
+
     /// Starts a member that was added to the cluster of `members`.
     pub fn join(&self, node: NodeId, members: &[NodeId]) {
         self.set_flag(node, "initial-cluster-state", "existing");
@@ -307,7 +312,7 @@ impl Cluster {
     pub async fn keep_alive(self) {
         loop {
             for node in &self.members {
-                let stays_down = lock(&self.refused).contains(node) || lock(&self.retired).contains(node);
+                let stays_down = lock(&self.refused).contains(node) || self.is_retired(*node);
                 if self.world.is_alive(*node) || stays_down || self.is_held(*node) || self.has_refused(*node)
                 {
                     continue;

@@ -51,7 +51,8 @@ pub async fn probe_watches(run: &RunContext, cluster: &Cluster, node: NodeId, li
     let had_auth = run.checks().permissions().counts().changes > 0;
     let mut stream = PROBER << 32;
     for member in &run.members {
-        let deadline_ns = run.world.now_ns() + limit.as_nanos() as u64;
+        let deadline = || run.world.now_ns() + limit.as_nanos() as u64;
+        let mut deadline_ns = deadline();
         // A damaged member may refuse to start at any time.
         while cluster.usable().contains(member) {
             // A lagging member may not have applied the end of authentication yet.
@@ -66,6 +67,10 @@ pub async fn probe_watches(run: &RunContext, cluster: &Cluster, node: NodeId, li
             run.checks().on_watch_stream_end(stream);
             if is_served || run.is_broken() {
                 break;
+            }
+            // A removed member cannot serve before the operator has added it. `cluster:liveness` limits that time.
+            if cluster.is_retired(*member) {
+                deadline_ns = deadline();
             }
             if run.world.now_ns() > deadline_ns {
                 let message = format!("a watch at member {member} received no progress after the faults");
