@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 /// The release with format 1. It has neither snapshots nor backups.
 pub const FORMAT_1: &str = "2f8634b";
 /// All releases, oldest first.
-pub const RELEASES: [&str; 2] = [FORMAT_1, "fc9b338"];
+pub const RELEASES: [&str; 3] = [FORMAT_1, "fc9b338", "83d205d"];
 
 /// The commit and the binary that `run` was given.
 pub fn given_release() -> (String, String) {
