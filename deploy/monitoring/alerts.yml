@@ -26,6 +26,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: the last verified restore point is {{ $value }} s old."
           description: The log of the leader says what is missing from the backup, or why it cannot be read.
+      - alert: EtchedSideJobPanics
+        expr: increase(etched_side_job_failures_total{kind="panic"}[10m]) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }}: the side job {{ $labels.task }} has panicked."
+          description: The member continues, but the job may not be doing its work. Its log has the reason.
       - alert: EtchedBudgetExhausted
         expr: etched_budget_used_bytes / etched_budget_limit_bytes > 0.9
         for: 10m

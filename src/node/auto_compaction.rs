@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use super::Node;
 use super::api::RequestContext;
-use crate::runtime::{Either, Instant, Runtime, select};
+use crate::runtime::{Either, Instant, Runtime, SideJob, select};
 use crate::types::{Command, CompactionRequest, Error};
 
 /// The value of `--auto-compaction-mode` and `--auto-compaction-retention`.
@@ -63,7 +63,10 @@ pub(super) async fn run<R: Runtime>(node: Node<R>) {
                 tracing::info!(revision, "auto compaction");
                 schedule.done(R::now(), revision);
             }
-            Err(error) => tracing::warn!(revision, error = %error, "auto compaction failed; will retry"),
+            Err(error) => {
+                SideJob::Compaction.count_error();
+                tracing::warn!(revision, error = %error, "auto compaction failed; will retry");
+            }
         }
     }
 }

@@ -23,7 +23,7 @@ use crate::jwt::Jwt;
 use crate::raft::{ChangeRules, Consensus, ConsensusConfig, RemovalPace, Start};
 use crate::runtime::channel::watch as follow;
 use crate::runtime::sync::atomic::AtomicU64;
-use crate::runtime::{Listener, Observation, Runtime, SlowLog};
+use crate::runtime::{Listener, Observation, Runtime, SideJob, SlowLog};
 use crate::state::State;
 use crate::tls::{SecureListener, SecureNet};
 use crate::types::Error;
@@ -99,6 +99,16 @@ impl<R: Runtime> Node<R> {
         start_tasks(&node);
         Ok(node)
     }
+
+    /// Starts `run`, which must end when the node stops, and starts it again after each panic.
+    pub(super) fn start_side_job<F>(&self, job: SideJob, run: fn(Node<R>) -> F)
+    where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        let node = self.clone();
+        let running = async move { job.keep_running::<R, _>(|| run(node.clone()), node.stopping()).await };
+        R::spawn(job.name(), running).detach();
+    }
 }
 
 fn slow_requests(config: &NodeConfig) -> SlowLog {
@@ -110,11 +120,11 @@ fn start_tasks<R: Runtime>(node: &Node<R>) {
     node.note_etcd_cluster_id();
     members::background::start(node);
     node.inner.logins.follow_keys();
-    R::spawn("auto compaction", auto_compaction::run(node.clone())).detach();
+    node.start_side_job(SideJob::Compaction, auto_compaction::run);
     if node.inner.config.backup.is_some() {
-        R::spawn("backup", backup::run(node.clone())).detach();
+        node.start_side_job(SideJob::Backup, backup::run);
     }
-    R::spawn("space", space::run(node.clone())).detach();
+    node.start_side_job(SideJob::Space, space::run);
     R::spawn("integrity", integrity::run(node.clone())).detach();
     peer_requests::install(node);
     lease::start(node);

@@ -6,7 +6,7 @@ use super::Node;
 use super::api::{Header, RequestContext, Status};
 use super::integrity::DIVERGED;
 use crate::metrics::Histogram;
-use crate::runtime::{Either, Runtime, select};
+use crate::runtime::{Either, Runtime, SideJob, select};
 use crate::state::{HashKv, View};
 use crate::types::limits::ETCD_VERSION;
 use crate::types::{Error, Gauges};
@@ -128,8 +128,8 @@ impl<R: Runtime> Node<R> {
         let view = if self.is_behind_shown() { self.read_barrier(context).await? } else { self.view() };
         let header = self.header(view.revision());
         let began = R::now();
-        let hash = R::spawn_blocking("hash", move || hash(view)).await;
+        let hash = R::spawn_blocking("hash", move || SideJob::Maintenance.call(|| hash(view))).await;
         seconds.observe_time(R::now() - began);
-        hash.map_err(|_| Error::Stopped).map(|hash| (hash, header))
+        hash.ok().and_then(Result::ok).map(|hash| (hash, header)).ok_or(Error::Stopped)
     }
 }

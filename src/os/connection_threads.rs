@@ -51,7 +51,7 @@ impl ConnectionThreads {
 }
 
 fn start_thread(number: usize) -> io::Result<Handle> {
-    group::start_thread(format!("connections-{}", number + 1), async {
+    group::start_thread(format!("connections-{}", number + 1), None, async {
         queue_wakes();
         loop {
             OsRuntime::sleep(TICK).await;

@@ -14,7 +14,7 @@ use std::thread::JoinHandle;
 use tokio::runtime::{Builder, Handle};
 
 use crate::runtime::channel::watch;
-use crate::runtime::{Either, lock, select};
+use crate::runtime::{Either, SideJob, lock, panic_message, select};
 
 /// As much as the main thread of a process has.
 const STACK_BYTES: usize = 8 << 20;
@@ -55,15 +55,18 @@ impl Group {
     }
 }
 
-fn enter(group: Option<Arc<Group>>) {
+fn enter(group: Option<Arc<Group>>, job: Option<SideJob>) {
+    if let Some(job) = job {
+        job.adopt_thread();
+    }
     if let Some(group) = group {
         CURRENT.with(|current| drop(current.set(group)));
     }
 }
 
-/// A runtime whose blocking threads belong to `group`.
-fn runtime(group: Option<Arc<Group>>) -> io::Result<tokio::runtime::Runtime> {
-    Builder::new_current_thread().enable_all().on_thread_start(move || enter(group.clone())).build()
+/// A runtime whose blocking threads belong to `group` and work for `job`.
+fn runtime(group: Option<Arc<Group>>, job: Option<SideJob>) -> io::Result<tokio::runtime::Runtime> {
+    Builder::new_current_thread().enable_all().on_thread_start(move || enter(group.clone(), job)).build()
 }
 
 /// Runs `program` on a new thread, as a new group. `report` gets its result once the group has released everything, or
@@ -75,8 +78,8 @@ pub fn launch<T: Send + 'static>(
     let (has_ended, end) = (AtomicBool::new(false), watch::channel(None).0);
     let group = Arc::new(Group { has_ended, end, threads: Mutex::default() });
     let run = move || {
-        enter(Some(group.clone()));
-        let runtime = match runtime(Some(group.clone())) {
+        enter(Some(group.clone()), None);
+        let runtime = match runtime(Some(group.clone()), None) {
             Ok(runtime) => runtime,
             Err(error) => return report(Err(format!("cannot start the async runtime: {error}"))),
         };
@@ -103,13 +106,14 @@ pub fn launch<T: Send + 'static>(
 /// Starts a thread that runs `main` and the tasks of the returned handle. It ends with the current group, if any.
 pub(super) fn start_thread(
     name: String,
+    job: Option<SideJob>,
     main: impl Future<Output = ()> + Send + 'static,
 ) -> io::Result<Handle> {
     let group = Group::current();
-    let runtime = runtime(group.clone())?;
+    let runtime = runtime(group.clone(), job)?;
     let (handle, own) = (runtime.handle().clone(), group.clone());
     let thread = std::thread::Builder::new().name(name).spawn(move || {
-        enter(own.clone());
+        enter(own.clone(), job);
         match own {
             Some(group) => drop(runtime.block_on(select(group.ended(), main))),
             None => runtime.block_on(main),
@@ -142,9 +146,7 @@ pub(super) fn step<T>(work: impl FnOnce() -> T) -> Option<T> {
             Err(payload) => payload,
         };
         let Some(group) = group else { resume_unwind(payload) };
-        let text = payload.downcast_ref::<String>().map(String::as_str);
-        let text = text.or_else(|| payload.downcast_ref::<&str>().copied());
-        group.end(&format!("panicked: {}", text.unwrap_or("without a message")));
+        group.end(&format!("panicked: {}", panic_message(&*payload).unwrap_or("without a message")));
         None
     })
 }
@@ -176,7 +178,8 @@ mod tests {
 
     use super::*;
     use crate::os::{ConnectionThreads, OsRuntime};
-    use crate::runtime::Runtime;
+    use crate::runtime::{Runtime, vital};
+    use crate::types::{KeyValue, KeyValueFields};
 
     fn outcome(program: impl Future<Output = ()> + Send + 'static) -> Result<(), String> {
         let (sender, receiver) = mpsc::channel();
@@ -209,6 +212,43 @@ mod tests {
         });
         assert_eq!(blocking, Err("panicked: on purpose".to_owned()));
         assert_eq!(connection, blocking);
+    }
+
+    /// How a member ends that runs `job` as a side job and then stops.
+    fn outcome_of_job(job: impl Future<Output = ()> + Send + 'static) -> Result<(), String> {
+        outcome(async {
+            let _ = SideJob::Maintenance.attempt(job).await;
+            // The group's end is noticed between two polls.
+            crate::runtime::yield_now().await;
+        })
+    }
+
+    #[test]
+    fn a_panic_in_a_side_job_or_its_blocking_work_leaves_the_group_running() {
+        assert_eq!(outcome_of_job(async { panic!("on purpose") }), Ok(()));
+        let blocking = async {
+            let _: Result<(), _> = OsRuntime::spawn_blocking("work", || panic!("on purpose")).await;
+        };
+        assert_eq!(outcome_of_job(blocking), Ok(()));
+        assert_eq!(SideJob::Maintenance.failures()[1], ("panic", 2));
+    }
+
+    #[test]
+    fn a_side_job_does_not_hide_a_failure_of_the_member() {
+        let crashed = outcome_of_job(async { OsRuntime::crash("the sync failed") });
+        assert_eq!(crashed, Err("the sync failed".to_owned()));
+        let in_storage = outcome_of_job(vital(async { panic!("on purpose") }));
+        assert_eq!(in_storage, Err("panicked: on purpose".to_owned()));
+        let in_task = outcome_of_job(async {
+            let _: Result<(), _> = OsRuntime::spawn("peer link", async { panic!("on purpose") }).await;
+        });
+        assert_eq!(in_task, in_storage);
+        let record = KeyValue::new(KeyValueFields::default(), b"key", b"value").with_flipped_bit(0);
+        let corrupted = outcome_of_job(async {
+            let _ = OsRuntime::spawn_blocking("work", move || record.verify()).await;
+            pending().await
+        });
+        assert!(corrupted.is_err_and(|reason| reason.contains("corrupted in memory")));
     }
 
     #[test]

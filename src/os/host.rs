@@ -4,7 +4,7 @@ use std::io::{self, Write};
 use std::path::Path;
 
 use super::{DnsResolver, OsDisk, OsNet, OsRuntime, group, platform, raise_open_file_limit};
-use crate::runtime::Machine;
+use crate::runtime::{Machine, SideJob};
 
 /// The machine on which this process runs.
 #[derive(Clone, Copy, Debug, Default)]
@@ -43,7 +43,8 @@ impl Machine for OsHost {
     }
 
     fn library_thread(&self, name: &str) -> io::Result<Option<tokio::runtime::Handle>> {
-        group::start_thread(name.to_owned(), std::future::pending()).map(Some)
+        let job = SideJob::ALL.into_iter().find(|job| job.name() == name).unwrap_or(SideJob::Library);
+        group::start_thread(name.to_owned(), Some(job), std::future::pending()).map(Some)
     }
 
     async fn services(&self, name: &str) -> io::Result<Vec<(String, u16)>> {

@@ -45,8 +45,8 @@ use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 
 use crate::runtime::{
-    AbortOnDrop, CpuProfile, Instant, MachineMemory, Observation, ProcessUsage, Runtime, Task, WallTime,
-    channel::oneshot,
+    AbortOnDrop, CpuProfile, Instant, MachineMemory, Observation, ProcessUsage, Runtime, SideJob, Task,
+    WallTime, channel::oneshot,
 };
 
 /// The production runtime.
@@ -104,10 +104,15 @@ impl Runtime for OsRuntime {
         F: FnOnce() -> T + Send + 'static,
     {
         let (sender, receiver) = oneshot::channel();
+        let job = SideJob::current();
+        let work = move || match job {
+            Some(job) => job.call(work).ok(),
+            None => Some(work()),
+        };
         #[expect(clippy::disallowed_methods, reason = "this is how blocking work is run")]
         drop(tokio::task::spawn_blocking(move || {
             // Fails if the task was dropped.
-            let _ = group::step(work).map(|result| sender.send(result));
+            let _ = group::step(work).flatten().map(|result| sender.send(result));
         }));
         // Blocking work cannot be aborted.
         Task::new(receiver, AbortOnDrop::new(|| {}))

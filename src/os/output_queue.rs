@@ -7,7 +7,7 @@ use std::sync::{Arc, Condvar, Mutex, PoisonError, mpsc};
 use std::time::Duration;
 
 use super::{OsHost, machine_time, platform};
-use crate::runtime::{DROPPED_LOG_LINES, LineBatch, LineQueue, Notice, ProgramHost, Urgency};
+use crate::runtime::{DROPPED_LOG_LINES, LineBatch, LineQueue, Notice, ProgramHost, SideJob, Urgency};
 
 /// How long the start and the end of the process wait for outputs.
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -107,8 +107,17 @@ impl Shared {
             let waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
             let waiting = self.filled.wait_while(waiting, |batch| batch.count() == 0);
             let batch = std::mem::take(&mut *waiting.unwrap_or_else(PoisonError::into_inner));
-            missed = batch.write(&mut output, notice, missed, &DROPPED_LOG_LINES);
+            let written =
+                SideJob::Logging.call(|| batch.write(&mut output, notice, missed, &DROPPED_LOG_LINES));
             UNFINISHED.fetch_sub(batch.count(), Ordering::AcqRel);
+            missed = written.unwrap_or(missed + batch.count());
+            if written.is_err() {
+                #[expect(
+                    clippy::disallowed_methods,
+                    reason = "the report of the panic may cause the next one"
+                )]
+                std::thread::sleep(PATIENCE);
+            }
         }
     }
 }

@@ -6,8 +6,8 @@ use bytes::Bytes;
 
 use super::Consensus;
 use super::adapter::type_config;
-use crate::runtime::Runtime;
 use crate::runtime::sync::atomic::{AtomicU64, Ordering};
+use crate::runtime::{Runtime, vital};
 use crate::state::View;
 use crate::types::{LogEntry, LogPosition};
 
@@ -51,7 +51,7 @@ impl<R: Runtime> Consensus<R> {
     /// Entries of the log from index `from` to `to`, as many as fit into `max_bytes` and at least one. They must be
     /// committed. Errors: they are purged, or damaged.
     pub async fn read_log(&self, from: u64, to: u64, max_bytes: usize) -> io::Result<Vec<LogEntry>> {
-        self.member.wal.read(from, to.saturating_add(1), max_bytes).await
+        vital(self.member.wal.read(from, to.saturating_add(1), max_bytes)).await
     }
 
     /// Whether the log holds the entry at `position`, or was purged up to there.

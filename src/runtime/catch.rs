@@ -1,4 +1,4 @@
-//! Panics that the caller handles. All other panics end the process (`cli/logging/panic.rs`).
+//! Panics that the caller handles. Outside of side jobs, all other panics end the process (`cli/logging/panic.rs`).
 
 use std::any::Any;
 use std::cell::Cell;

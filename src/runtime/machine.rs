@@ -49,7 +49,8 @@ pub trait Machine: Clone + Send + Sync + 'static {
         Err(io::ErrorKind::Unsupported.into())
     }
 
-    /// Starts a thread for libraries that use tokio's sockets and timers. `None` if the machine is simulated.
+    /// Starts a thread for libraries that use tokio's sockets and timers. `None` if the machine is simulated. A panic
+    /// on it is reported as one of the side job `name`, and does not end the member.
     fn library_thread(&self, _name: &str) -> io::Result<Option<tokio::runtime::Handle>> {
         Ok(None)
     }

@@ -34,6 +34,8 @@ mod outputs;
 mod process;
 mod profile;
 mod select;
+#[cfg(not(threads))]
+mod side_job;
 mod slow_log;
 pub mod sync;
 mod task;
@@ -58,6 +60,8 @@ pub(crate) use process::DROPPED_LOG_LINES;
 pub use process::{MachineMemory, ProcessUsage};
 pub use profile::CpuProfile;
 pub use select::{Either, Select, Timeout, select, timeout};
+#[cfg(not(threads))]
+pub(crate) use side_job::{SideJob, message as panic_message, vital};
 pub use slow_log::SlowLog;
 pub use task::{AbortOnDrop, Task, TaskError};
 

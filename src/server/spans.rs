@@ -1,5 +1,6 @@
 //! A span of OpenTelemetry for each gRPC call (`--enable-distributed-tracing`), named as etcd names it.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use http::HeaderMap;
@@ -8,11 +9,12 @@ use opentelemetry::trace::{Span as _, SpanKind, Status, Tracer as _, TracerProvi
 use opentelemetry::{Context, KeyValue};
 use opentelemetry_otlp::{SpanExporter, WithExportConfig};
 use opentelemetry_sdk::Resource;
+use opentelemetry_sdk::error::OTelSdkResult;
 use opentelemetry_sdk::propagation::TraceContextPropagator;
-use opentelemetry_sdk::trace::{Sampler, SdkTracer, SdkTracerProvider, TracerProviderBuilder};
+use opentelemetry_sdk::trace::{Sampler, SdkTracer, SdkTracerProvider, SpanData, TracerProviderBuilder};
 use tonic::Code;
 
-use crate::runtime::{Machine, Runtime};
+use crate::runtime::{Machine, Runtime, SideJob};
 
 /// Time for the last spans when the member stops.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
@@ -54,12 +56,16 @@ impl Spans {
 
     /// Sends the last spans.
     pub async fn stop<R: Runtime>(self) {
-        let _ =
-            R::spawn_blocking("last spans", move || self.provider.shutdown_with_timeout(FLUSH_TIMEOUT)).await;
+        let flush = move || SideJob::Tracing.call(move || self.provider.shutdown_with_timeout(FLUSH_TIMEOUT));
+        let _ = R::spawn_blocking("last spans", flush).await;
     }
 
     /// The span of a call of the method at `path`, unless it is not sampled.
     pub(super) fn begin(&self, path: &str, headers: &HeaderMap) -> Option<Box<Span>> {
+        SideJob::Tracing.call(|| self.sampled(path, headers)).ok()?
+    }
+
+    fn sampled(&self, path: &str, headers: &HeaderMap) -> Option<Box<Span>> {
         let parent = TraceContextPropagator::new().extract_with_context(&Context::new(), &Headers(headers));
         let name = path.trim_start_matches('/');
         let span = self.tracer.span_builder(name.to_owned()).with_kind(SpanKind::Server);
@@ -81,20 +87,58 @@ fn exporting(machine: &impl Machine, collector: &str) -> Result<Option<TracerPro
     let failed = |error: &dyn std::fmt::Display| {
         format!("cannot send spans to --distributed-tracing-address {collector:?}: {error}")
     };
-    let Some(thread) = machine.library_thread("spans").map_err(|error| failed(&error))? else {
+    let Some(thread) = machine.library_thread(SideJob::Tracing.name()).map_err(|error| failed(&error))?
+    else {
         return Ok(None);
     };
     let _connections = thread.enter();
     let exporter = SpanExporter::builder().with_tonic().with_endpoint(format!("http://{collector}"));
     let exporter = exporter.build().map_err(|error| failed(&error))?;
-    Ok(Some(SdkTracerProvider::builder().with_batch_exporter(exporter)))
+    Ok(Some(
+        SdkTracerProvider::builder().with_batch_exporter(Exporter { exporter, is_failing: false.into() }),
+    ))
+}
+
+/// Exports as a side job, and reports the errors that the library would drop.
+#[derive(Debug)]
+struct Exporter {
+    exporter: SpanExporter,
+    is_failing: AtomicBool,
+}
+
+impl opentelemetry_sdk::trace::SpanExporter for Exporter {
+    async fn export(&self, batch: Vec<SpanData>) -> OTelSdkResult {
+        // The library has started this thread by itself.
+        SideJob::Tracing.adopt_thread();
+        let sent =
+            SideJob::Tracing.attempt(async { self.exporter.export(batch).await }).await.unwrap_or(Ok(()));
+        let was_failing = self.is_failing.swap(sent.is_err(), Ordering::Relaxed);
+        sent.inspect_err(|error| {
+            SideJob::Tracing.count_error();
+            if !was_failing {
+                tracing::warn!(%error, "dropping spans until --distributed-tracing-address responds");
+            }
+        })
+    }
+
+    fn shutdown_with_timeout(&self, timeout: Duration) -> OTelSdkResult {
+        self.exporter.shutdown_with_timeout(timeout)
+    }
+
+    fn set_resource(&mut self, resource: &Resource) {
+        self.exporter.set_resource(resource);
+    }
 }
 
 /// The span of a call.
 pub(super) struct Span(opentelemetry_sdk::trace::Span);
 
 impl Span {
-    pub fn end(mut self, code: Code) {
+    pub fn end(self, code: Code) {
+        let _ = SideJob::Tracing.call(|| self.record(code));
+    }
+
+    fn record(mut self, code: Code) {
         use Code::{DataLoss, DeadlineExceeded, Internal, Unavailable, Unimplemented, Unknown};
         self.0.set_attribute(KeyValue::new("rpc.grpc.status_code", code as i64));
         mutant!(ClientErrorFailsSpan if code != Code::Ok => let code = Unknown);

@@ -1,12 +1,13 @@
 //! Warns in the log before certificates expire.
 
+use std::future::pending;
 use std::time::Duration;
 
 use super::SecureNet;
 use super::files::read_chain;
 use super::provider::now;
 use super::settings::FileFlag;
-use crate::runtime::Runtime;
+use crate::runtime::{Runtime, SideJob};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(3600);
 const DAY: i64 = 86_400;
@@ -20,6 +21,10 @@ pub async fn report_expiry<R: Runtime>(files: Vec<FileFlag>) {
 
 /// Like [`report_expiry`], with the certificates of [`validity_in_use`].
 pub(crate) async fn report_expiry_in_use<R: Runtime>(files: Vec<FileFlag>, nets: Vec<SecureNet<R>>) {
+    SideJob::Credentials.keep_running::<R, _>(|| report(files.clone(), nets.clone()), pending::<()>()).await;
+}
+
+async fn report<R: Runtime>(files: Vec<FileFlag>, nets: Vec<SecureNet<R>>) {
     let mut reported = i64::MIN;
     loop {
         let (files, nets, now) = (files.clone(), nets.clone(), now::<R>());

@@ -194,6 +194,15 @@ impl Processes {
         })
     }
 
+    /// Errors: a side job has panicked, which a real member survives.
+    pub fn check_logs(&self) -> Result<(), String> {
+        self.numbers().try_for_each(|number| {
+            let log = self.with(number, |member| std::fs::read_to_string(&member.log)).unwrap_or_default();
+            let panic = log.lines().find(|line| line.contains("a side job panicked"));
+            panic.map_or(Ok(()), |line| Err(format!("n{number} panicked:\n{line}")))
+        })
+    }
+
     /// The member whose process has a connection from this port of the machine. One search serves all that wait for it.
     fn owner(&self, port: u16) -> Option<u32> {
         let asked = OsRuntime::now();

@@ -76,6 +76,7 @@ async fn simulate(
     for watcher in watchers {
         watcher.await.map_err(|_| "a watcher ended early")?;
     }
+    run.processes.check_logs()?;
     run.check_failure()
 }
 

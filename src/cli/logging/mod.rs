@@ -38,7 +38,7 @@ mod tests {
     use super::subscriber::filter;
     use super::*;
     use crate::os::OsRuntime;
-    use crate::runtime::{Runtime, catch};
+    use crate::runtime::{Machine, Runtime, SideJob, catch};
 
     /// Set for the child process, which runs the same test.
     const PANICS: &str = "ETCHED_TEST_PANICS";
@@ -65,15 +65,29 @@ mod tests {
         assert_eq!(output.status.signal(), Some(libc::SIGABRT), "{stderr}");
         assert!(stderr.contains(r#"{"level":"error","ts":""#) && stderr.contains("on purpose"), "{stderr}");
         assert!(stderr.contains("fatal: panicked at src/cli/logging/mod.rs:"), "{stderr}");
+        let reports: Vec<&str> = stderr.lines().filter(|line| line.contains("a side job panicked")).collect();
+        assert_eq!(reports.len(), 4, "{stderr}");
+        let is_complete =
+            |line: &&str| line.contains(r#""job":"backup""#) && line.contains("logging/mod.rs:");
+        assert!(reports.iter().all(is_complete), "{stderr}");
     }
 
-    /// Panics twice: first inside `catch`, which must not end the process.
+    /// Only the last panic may end the process.
     fn panic_in_a_task() {
         start(&LogSettings::default()).expect("standard error is open");
         abort_on_panic();
         assert!(catch(|| panic!("caught")).is_err());
         let runtime = tokio::runtime::Builder::new_current_thread().build().expect("a runtime");
         runtime.block_on(async {
+            let job = SideJob::Backup.attempt(async {
+                assert!(OsRuntime::spawn_blocking("work", || panic!("in blocking work")).await.is_err());
+                panic!("in the job")
+            });
+            assert!(job.await.is_err());
+            let library = OsHost.library_thread("backup").expect("a thread").expect("a real machine");
+            assert!(library.spawn(async { panic!("in a library's task") }).await.is_err());
+            assert!(library.spawn_blocking(|| panic!("in a library's blocking work")).await.is_err());
+            assert_eq!(SideJob::Backup.failures(), [("error", 0), ("panic", 4)]);
             let task = OsRuntime::spawn("task", async { panic!("on purpose") });
             let _: Result<(), _> = task.await;
         });

@@ -1,5 +1,6 @@
 //! Passwords and tokens: what a member knows of its users beyond the replicated state.
 
+use std::future::pending;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -17,7 +18,7 @@ use crate::node::propose::unexpected;
 use crate::node::sharing::Requester;
 use crate::node::sharing::slots::WorkSlots;
 use crate::raft::{AppliedEntry, CallError};
-use crate::runtime::{Runtime, lock, timeout};
+use crate::runtime::{Runtime, SideJob, lock, timeout};
 use crate::types::{AuthCommand, Command, Error, Gauges, LogPosition, Login, Response};
 
 /// Logins that may wait for each slot: about as many as are served before the first of them times out.
@@ -56,7 +57,9 @@ impl<R: Runtime> Logins<R> {
     /// Takes up changes of the key files from now on.
     pub fn follow_keys(&self) {
         if let Some(jwt) = self.jwt.clone() {
-            R::spawn("token keys", jwt.follow_files()).detach();
+            let follow = move || jwt.clone().follow_files();
+            R::spawn("token keys", SideJob::Credentials.keep_running::<R, _>(follow, pending::<()>()))
+                .detach();
         }
     }
 

@@ -3,7 +3,7 @@
 use crate::backup::{Origin, SnapshotStream};
 use crate::node::Node;
 use crate::node::api::RequestContext;
-use crate::runtime::Runtime;
+use crate::runtime::{Runtime, SideJob};
 use crate::types::Error;
 
 impl<R: Runtime> Node<R> {
@@ -18,6 +18,7 @@ impl<R: Runtime> Node<R> {
         let origin = Origin { applied_index, term: status.term };
         // Taken after the index, so it holds all entries up to there.
         let view = self.view();
-        self.read_slowly(context, move || SnapshotStream::new(view, &origin)).await
+        let begin = move || SideJob::Backup.call(|| SnapshotStream::new(view, &origin));
+        self.read_slowly(context, begin).await?.map_err(|_| Error::Stopped)
     }
 }

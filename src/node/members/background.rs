@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::{downgrade, level};
 use crate::node::Node;
 use crate::node::api::RequestContext;
-use crate::runtime::{Runtime, select};
+use crate::runtime::{Runtime, SideJob, select};
 use crate::types::{Command, Member};
 
 /// Time between attempts to publish this member's name and client URLs.
@@ -18,10 +18,10 @@ const REPORT_INTERVAL: Duration = Duration::from_millis(500);
 /// Starts all of them. They end when the node stops.
 pub(in crate::node) fn start<R: Runtime>(node: &Node<R>) {
     R::spawn("publish", publish(node.clone())).detach();
-    R::spawn("leader report", report_leader(node.clone())).detach();
+    node.start_side_job(SideJob::Logging, report_leader);
     R::spawn("acknowledged", record_acknowledged(node.clone())).detach();
     R::spawn("level", level::follow_members(node.clone())).detach();
-    R::spawn("downgrade", downgrade::end_when_complete(node.clone())).detach();
+    node.start_side_job(SideJob::Maintenance, downgrade::end_when_complete);
 }
 
 /// Publishes this member's name, client URLs and data directory through the log, until it succeeds once (etcd:CL11).

@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 use super::Metrics;
 use crate::metrics::{Family, Page};
 use crate::node::Node;
-use crate::runtime::{DROPPED_LOG_LINES, ProcessUsage, Runtime};
+use crate::runtime::{DROPPED_LOG_LINES, ProcessUsage, Runtime, SideJob};
 use crate::state::View;
 use crate::tls::validity_in_use;
 use crate::types::limits::ETCD_VERSION;
@@ -163,6 +163,12 @@ fn add_process(page: &mut Page, usage: &ProcessUsage) {
     page.counter("process_cpu_seconds_total", "CPU time of the process.").value(cpu_seconds);
     page.counter("etched_log_lines_dropped_total", "Log lines that an output did not take.")
         .value(DROPPED_LOG_LINES.load(Ordering::Relaxed));
+    for job in SideJob::ALL {
+        for (kind, count) in job.failures() {
+            page.counter("etched_side_job_failures_total", "Errors and panics of side jobs.")
+                .labelled(&[("kind", kind), ("task", job.name())], count);
+        }
+    }
     page.gauge("process_start_time_seconds", "Unix time at which the process started.").value(start_seconds);
     page.gauge("process_resident_memory_bytes", "Memory in use.").value(resident_bytes);
     page.gauge("process_virtual_memory_bytes", "Address space in use.").value(virtual_bytes);

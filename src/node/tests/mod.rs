@@ -8,6 +8,7 @@ mod integrity;
 mod leases;
 mod members;
 mod new_cluster;
+mod side_jobs;
 
 use std::time::Duration;
 

@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use super::platform::boot_id;
 pub use super::platform::machine_time;
-use crate::runtime::{Observation, Runtime, lock};
+use crate::runtime::{Observation, Runtime, SideJob, lock};
 use latest::Latest;
 use segment::Segment;
 
@@ -54,8 +54,12 @@ pub fn set_trace_file(path: &Path) -> io::Result<()> {
     std::thread::Builder::new().name("trace".to_owned()).spawn(move || {
         loop {
             std::thread::sleep(INTERVAL);
-            if let Err(error) = visit(&TRACE, &path, FILE_BYTES) {
+            let visited = SideJob::Tracing.call(|| visit(&TRACE, &path, FILE_BYTES));
+            if let Ok(Err(error)) = &visited {
+                SideJob::Tracing.count_error();
                 tracing::warn!(file = %path.display(), %error, "the trace has no space; events are lost");
+            }
+            if !matches!(visited, Ok(Ok(()))) {
                 std::thread::sleep(INTERVAL * 200);
             }
         }
@@ -73,8 +77,10 @@ pub(super) fn write(observation: &Observation) {
     if is_on()
         && is_needed
         && let Some(trace) = lock(&TRACE).as_mut()
+        && SideJob::Tracing.call(|| trace.write(observation)).is_err()
     {
-        trace.write(observation);
+        // The trace may end in a part of a record now.
+        IS_ON.store(false, Ordering::Release);
     }
 }
 

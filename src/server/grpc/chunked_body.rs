@@ -53,6 +53,8 @@ pub enum SourceStep {
     Message(Encoded),
     /// There are no more messages.
     End,
+    /// The response ends with this error.
+    Failed(Status),
 }
 
 /// The source of a unary response: its only message is given to [`ChunkedBody::new`].
@@ -245,6 +247,10 @@ impl<R: Runtime, M: MessageSource> http_body::Body for ChunkedBody<R, M> {
                     self.is_ended = true;
                     self.permit = None;
                     return Poll::Ready(Some(Ok(ok_trailers())));
+                }
+                SourceStep::Failed(status) => {
+                    (self.is_ended, self.permit) = (true, None);
+                    return Poll::Ready(Some(Ok(super::response::trailers(&status))));
                 }
             }
         }

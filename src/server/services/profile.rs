@@ -11,7 +11,7 @@ use http_body_util::Full;
 use prost::Message;
 
 use super::monitoring::{PLAIN_TEXT, method_not_allowed, parameters, respond};
-use crate::runtime::{CpuProfile, Runtime};
+use crate::runtime::{CpuProfile, Runtime, SideJob};
 use crate::server::http::request_body::RequestBody;
 
 /// The only profile. Those of Go's memory, locks and goroutines have no counterpart.
@@ -94,9 +94,16 @@ pub async fn serve<R: Runtime>(request: &Request<RequestBody>) -> Response<Full<
     };
     let (start, duration) = (R::wall_time().0, Duration::from_secs(seconds));
     tracing::info!(seconds, "taking a CPU profile");
-    match R::profile_cpu(duration).await {
-        Ok(profile) => {
-            let bytes = encode(profile, i64::try_from(start).unwrap_or_default(), duration);
+    let start = i64::try_from(start).unwrap_or_default();
+    let taken = SideJob::Profile.attempt(async {
+        let profile = R::profile_cpu(duration).await.inspect_err(|error| {
+            SideJob::Profile.count_error();
+            tracing::warn!(%error, "cannot take a CPU profile");
+        });
+        profile.map(|profile| encode(profile, start, duration)).map_err(|error| error.to_string())
+    });
+    match taken.await.unwrap_or_else(|panicked| Err(panicked.to_string())) {
+        Ok(bytes) => {
             let mut response = Response::new(Full::new(Bytes::from(bytes)));
             let kind = HeaderValue::from_static("application/octet-stream");
             response.headers_mut().insert(header::CONTENT_TYPE, kind);

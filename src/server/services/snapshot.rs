@@ -10,7 +10,7 @@ use tonic::metadata::MetadataMap;
 
 use crate::node::api::RequestContext;
 use crate::node::{Node, SnapshotStream, StreamStep};
-use crate::runtime::Runtime;
+use crate::runtime::{Runtime, SideJob};
 use crate::server::convert::response_encoder::{Encoded, Segment};
 use crate::server::grpc::chunked_body::{MessageSource, SourceStep, streaming_response};
 use crate::server::grpc::metadata::context;
@@ -44,7 +44,11 @@ struct Chunks(SnapshotStream, Box<dyn Fn() + Send + Sync>);
 
 impl MessageSource for Chunks {
     fn step(&mut self) -> SourceStep {
-        match self.0.step() {
+        let step = match SideJob::Backup.call(|| self.0.step()) {
+            Ok(step) => step,
+            Err(error) => return SourceStep::Failed(Status::internal(error.to_string())),
+        };
+        match step {
             StreamStep::Working => SourceStep::Working,
             StreamStep::End => {
                 (self.1)();

@@ -61,6 +61,8 @@ async fn note_mount<R: Runtime>(node: &Node<R>, settings: &BackupSettings) {
 /// Uploads while this member leads.
 async fn upload<R: Runtime>(node: &Node<R>, archive: &Archive, settings: &BackupSettings) {
     let leadership = node.inner.consensus.leadership();
+    // A panic may have ended the last run in the middle of a term.
+    node.inner.backlog.set_leading::<R>(false);
     loop {
         let term = leadership.elected().await;
         node.inner.backlog.set_leading::<R>(true);

@@ -208,8 +208,7 @@ impl<'a, R: Runtime> Uploader<'a, R> {
             piece.marks = self.backlog.marks(previous.index, last.index);
             // Besides other work: a piece of a busy log has thousands of entries.
             let encoded = R::spawn_blocking("encode log", move || piece::encode(&piece)).await;
-            let content =
-                encoded.unwrap_or_else(|error| R::crash(&format!("cannot encode the log: {error}")));
+            let content = encoded.expect("the log is encoded");
             let bytes = content.len() as u64;
             self.store(history, section, Object::Log { first, last: last.index }, content).await;
             self.backlog.saved(last.index);

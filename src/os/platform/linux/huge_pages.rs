@@ -6,6 +6,7 @@ use std::time::Duration;
 use rustix::thread::{disable_transparent_huge_pages, transparent_huge_pages_are_disabled};
 
 use super::process::resident_bytes;
+use crate::runtime::SideJob;
 
 /// Resident memory from which on huge pages are used.
 const LARGE_BYTES: u64 = 256 << 20;
@@ -19,6 +20,7 @@ pub fn defer_huge_pages() {
     }
     // After an error the process stays without them, which is only slower.
     let _ = std::thread::Builder::new().name("huge-pages".to_owned()).spawn(|| {
+        SideJob::Space.adopt_thread();
         while resident_bytes().is_none_or(|bytes| bytes < LARGE_BYTES) {
             std::thread::sleep(CHECK_INTERVAL);
         }

@@ -13,8 +13,8 @@ use http_body_util::Full;
 use crate::node::Node;
 use crate::node::sharing::Origin;
 use crate::pages::{Page, Pages};
-use crate::runtime::Runtime;
 use crate::runtime::channel::watch;
+use crate::runtime::{Runtime, SideJob};
 use crate::server::grpc::chunked_body::charged;
 use crate::server::http::handler::Handler;
 use crate::server::http::request_body::RequestBody;
@@ -101,7 +101,13 @@ pub async fn serve<R: Runtime>(
 /// The page is written off the async threads, because it reads files and has more than a thousand lines.
 async fn metrics<R: Runtime>(node: &Node<R>, origin: Origin) -> Result<Response<Full<Bytes>>, Error> {
     let member = node.clone();
-    let text = node.metrics().scrapes.run::<R, _>(origin, move || member.metrics_page().text()).await?;
+    let write = move || SideJob::Metrics.call(|| member.metrics_page().text());
+    let text = match node.metrics().scrapes.run::<R, _>(origin, write).await? {
+        Ok(text) => text,
+        Err(error) => {
+            return Ok(respond(StatusCode::INTERNAL_SERVER_ERROR, PLAIN_TEXT, format!("{error}\n")));
+        }
+    };
     let (permit, revoked) = node.take_read_budget(origin, text.capacity())?;
     let mut response = respond(StatusCode::OK, METRICS, charged(text.into_bytes(), permit));
     response.extensions_mut().insert(Revocation::new(revoked));
