@@ -22,13 +22,12 @@ impl Store {
         if limit > 0 {
             kvs.truncate(limit);
         }
-        let by_value = request.sort_target == SortTarget::Value;
         Ok(RangeResponse {
             kvs,
             more,
             count: cursor.count(),
             keys_only: request.keys_only,
-            keys_only_with_lease: request.keys_only && by_value,
+            keys_only_with_lease: request.keys_only,
         })
     }
 

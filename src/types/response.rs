@@ -14,10 +14,9 @@ pub struct RangeResponse {
     pub more: bool,
     /// Keys in the range at the requested revision, not reduced by limit or filters (etcd:R10).
     pub count: i64,
-    /// The request asked for keys only (etcd:R12): encode neither the value nor, unless
-    /// `keys_only_with_lease`, the lease.
+    /// The request asked for keys only (etcd:R12): the values are not encoded.
     pub keys_only: bool,
-    /// With `keys_only`: the sort target was the value, so the lease is encoded (etcd:R12).
+    /// Equals `keys_only`. Members of earlier releases omit the leases of a forwarded read without it.
     pub keys_only_with_lease: bool,
 }
 

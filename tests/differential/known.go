@@ -16,6 +16,13 @@ type knownDifference struct {
 }
 
 var knownDifferences = []knownDifference{
+	{rule: "R12", hide: func(e *exchange) {
+		if strings.Contains(text(e.message), `"keys_only":true`) {
+			for i := range min(len(e.responses[0]), len(e.responses[1])) {
+				withoutOmittedLeases(e.responses[0][i], e.responses[1][i], false)
+			}
+		}
+	}},
 	{rule: "MA1", hide: sorted("Alarm", "alarms")},
 	{rule: "MA8", hide: without("Hash", "hash")},
 	{rule: "MA9", hide: without("HashKV", "hash", "compact_revision", "hash_revision")},
@@ -87,6 +94,25 @@ func forget(value any) {
 		}
 		for _, item := range value {
 			forget(item)
+		}
+	}
+}
+
+// withoutOmittedLeases removes Etched's lease from each record of a range for which etcd has neither value nor lease.
+func withoutOmittedLeases(ofEtcd, ofEtched any, isRecord bool) {
+	switch ofEtcd := ofEtcd.(type) {
+	case []any:
+		items, _ := ofEtched.([]any)
+		for i := range min(len(ofEtcd), len(items)) {
+			withoutOmittedLeases(ofEtcd[i], items[i], isRecord)
+		}
+	case object:
+		fields, _ := ofEtched.(object)
+		if isRecord && ofEtcd["value"] == nil && ofEtcd["lease"] == nil {
+			delete(fields, "lease")
+		}
+		for name, field := range ofEtcd {
+			withoutOmittedLeases(field, fields[name], name == "kvs")
 		}
 	}
 }

@@ -75,8 +75,8 @@ mutants! {
     ThirdStrikeTolerated => "third-strike-tolerated", "limits", ["cluster:limits"];
     /// A full disk of one member stops the writes of all.
     OneFullDiskStopsWrites => "one-full-disk-stops-writes", "alarms", ["cluster:alarms"];
-    /// Records without values keep their leases.
-    KeysOnlyWithLease => "keys-only-with-lease", "leases", ["kv:correct-response"];
+    /// Records without values lose their leases.
+    KeysOnlyDropsLease => "keys-only-drops-lease", "leases", ["kv:correct-response"];
     /// The header of a read has the revision that was read, not the current one.
     HeaderOfReadRevision => "header-of-read-revision", "calm", [
         "kv:no-stale-read", "kv:monotonic-session", "cluster:response-header",

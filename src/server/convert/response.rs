@@ -64,7 +64,7 @@ pub fn range_response(header: pb::ResponseHeader, response: &RangeResponse) -> p
             mod_revision: fields.mod_revision,
             version: fields.version,
             value: Bytes::new(),
-            lease: if response.keys_only_with_lease { fields.lease } else { 0 },
+            lease: fields.lease,
         }
     };
     pb::RangeResponse {

@@ -172,9 +172,7 @@ fn keys_only() {
     };
     assert_eq!((first(&whole).value.as_ref(), first(&whole).lease), (b"value".as_slice(), 5));
     let keys_only = RangeResponse { keys_only: true, ..whole };
-    assert_eq!((first(&keys_only).value.as_ref(), first(&keys_only).lease), (b"".as_slice(), 0));
-    let by_value = RangeResponse { keys_only_with_lease: true, ..keys_only };
-    assert_eq!((first(&by_value).value.as_ref(), first(&by_value).lease), (b"".as_slice(), 5));
+    assert_eq!((first(&keys_only).value.as_ref(), first(&keys_only).lease), (b"".as_slice(), 5));
 }
 
 /// etcd:D5.

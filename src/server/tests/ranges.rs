@@ -104,6 +104,45 @@ async fn chunks(member: &Member, request: pb::RangeRequest) -> Vec<pb::RangeResp
     chunks
 }
 
+/// etcd:R12.
+#[test]
+fn keys_only_ranges_have_leases_on_every_path() {
+    block_on(async {
+        let member = Member::start("keys-only", 1).await;
+        let mut kv = member.kv().await;
+        let grant = pb::LeaseGrantRequest { id: 7, ttl: 600 };
+        pb::lease_client::LeaseClient::new(member.channel().await).lease_grant(grant).await.expect("a lease");
+        kv.put(pb::PutRequest { lease: 7, ..put("a", "old") }).await.expect("a put");
+        // The second round has responses that are encoded in steps.
+        for more_keys in [0, 5000] {
+            fill(&member, more_keys, 1).await;
+            for (sort_target, sort_order, revision) in [(0, 0, 0), (0, 1, 0), (2, 0, 0), (4, 0, 0), (0, 0, 2)]
+            {
+                let request =
+                    pb::RangeRequest { keys_only: true, sort_target, sort_order, revision, ..all() };
+                let mut found = vec![kv.range(request.clone()).await.expect("a range").into_inner().kvs];
+                found
+                    .push(chunks(&member, request.clone()).await.into_iter().flat_map(|it| it.kvs).collect());
+                for writes in [None, Some(Op::RequestPut(put("b", "")))] {
+                    let success = [Op::RequestRange(request.clone())].into_iter().chain(writes);
+                    let success = success.map(|op| pb::RequestOp { request: Some(op) }).collect();
+                    let txn = kv.txn(pb::TxnRequest { success, ..Default::default() }).await.expect("a txn");
+                    let Some(pb::response_op::Response::ResponseRange(range)) =
+                        txn.into_inner().responses.remove(0).response
+                    else {
+                        panic!("no range")
+                    };
+                    found.push(range.kvs);
+                }
+                for (path, kvs) in found.iter().enumerate() {
+                    let leased = kvs.iter().find(|kv| kv.key == "a").expect("the key");
+                    assert_eq!((leased.lease, leased.value.len()), (7, 0), "path {path} of {request:?}");
+                }
+            }
+        }
+    });
+}
+
 /// etcd:RS1–RS6.
 #[test]
 fn streams_join_to_the_whole_range() {

@@ -107,8 +107,7 @@ fn keys_only_is_flagged() {
     let state = filled();
     let request = RangeRequest { keys_only: true, ..all_at(0) };
     let by_key = answer(&state, &request);
-    assert!(by_key.keys_only && !by_key.keys_only_with_lease);
-    assert!(answer(&state, &RangeRequest { sort_target: SortTarget::Value, ..request }).keys_only_with_lease);
+    assert!(by_key.keys_only && by_key.keys_only_with_lease);
 }
 
 /// etcd:R13.

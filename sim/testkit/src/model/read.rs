@@ -45,9 +45,6 @@ impl Model {
         if request.keys_only {
             for kv in &mut kvs {
                 kv.value = Default::default();
-                if request.sort_target != BY_VALUE {
-                    kv.lease = 0;
-                }
             }
         }
         Ok(pb::RangeResponse { header: header(now), kvs, more, count })

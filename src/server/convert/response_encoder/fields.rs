@@ -7,7 +7,7 @@ use prost::encoding::{WireType, encode_key, encode_varint, encoded_len_varint};
 
 use crate::node::api::Header;
 use crate::server::convert;
-use crate::types::{KeyValue, RangeRequest, RangeResponse, SortTarget};
+use crate::types::{KeyValue, RangeRequest, RangeResponse};
 
 /// Number of `WatchResponse.events`.
 const EVENTS: u32 = 11;
@@ -16,25 +16,22 @@ const EVENTS: u32 = 11;
 #[derive(Clone, Copy, Debug)]
 pub struct RecordFields {
     value: bool,
-    lease: bool,
 }
 
 impl RecordFields {
-    pub const ALL: RecordFields = RecordFields { value: true, lease: true };
+    pub const ALL: RecordFields = RecordFields { value: true };
 
     pub fn of_request(request: &RangeRequest) -> Self {
-        let by_value = request.sort_target == SortTarget::Value;
-        RecordFields {
-            value: !request.keys_only,
-            lease: !request.keys_only || by_value || mutant!(KeysOnlyWithLease),
-        }
+        RecordFields { value: !request.keys_only }
     }
 
     pub fn of_response(response: &RangeResponse) -> Self {
-        RecordFields {
-            value: !response.keys_only,
-            lease: !response.keys_only || response.keys_only_with_lease,
-        }
+        RecordFields { value: !response.keys_only }
+    }
+
+    fn lease_of(self, record: &KeyValue) -> i64 {
+        mutant!(KeysOnlyDropsLease if !self.value => return 0);
+        record.fields().lease
     }
 }
 
@@ -89,7 +86,7 @@ fn record_content_len(record: &KeyValue, shown: RecordFields) -> usize {
         + number_len(fields.mod_revision)
         + number_len(fields.version)
         + if shown.value { bytes_len(record.value()) } else { 0 }
-        + if shown.lease { number_len(fields.lease) } else { 0 }
+        + number_len(shown.lease_of(record))
 }
 
 /// Length of a record as an element of a repeated field.
@@ -109,9 +106,7 @@ pub fn put_record(field: u32, record: &KeyValue, shown: RecordFields, into: &mut
     if shown.value {
         put_bytes(5, record.value(), into);
     }
-    if shown.lease {
-        put_number(6, fields.lease, into);
-    }
+    put_number(6, shown.lease_of(record), into);
 }
 
 /// An event as an element of `WatchResponse.events`, with the previous record if there is one. Such elements,

@@ -22,12 +22,12 @@ fn record() -> impl Strategy<Value = KeyValue> {
 fn range() -> impl Strategy<Value = RangeResponse> {
     let kvs = prop::collection::vec(record(), 0..4);
     (kvs, any::<bool>(), any::<i64>(), any::<bool>(), any::<bool>()).prop_map(
-        |(kvs, more, count, keys_only, by_value)| RangeResponse {
+        |(kvs, more, count, keys_only, with_lease)| RangeResponse {
             kvs,
             more,
             count,
             keys_only,
-            keys_only_with_lease: keys_only && by_value,
+            keys_only_with_lease: keys_only && with_lease,
         },
     )
 }
