@@ -170,7 +170,11 @@ impl OpenFile {
             return Ok(());
         }
         // fdatasync covers data and length. After an allocation, fsync also writes the state of the blocks.
-        if self.resized.swap(false, Ordering::AcqRel) { self.raw.sync_all() } else { self.raw.sync_data() }
+        if self.resized.swap(false, Ordering::AcqRel) {
+            platform::sync_all(&self.raw)
+        } else {
+            platform::sync_data(&self.raw)
+        }
     }
 
     /// Grows the file by allocating blocks, so that later writes change less metadata. Shrinks it by

@@ -64,7 +64,7 @@ impl FileSystem for OsHost {
 
     fn create_file(&self, path: &Path, content: &[u8]) -> io::Result<()> {
         let mut file = platform::open_options(0o600).write(true).create_new(true).open(path)?;
-        file.write_all(content).and_then(|()| file.sync_all())
+        file.write_all(content).and_then(|()| platform::sync_all(&file))
     }
 
     fn append(&self, path: &Path, mode: u32) -> io::Result<(Self::Appender, u64)> {

@@ -7,13 +7,15 @@ use std::ops::Range;
 use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt, symlink};
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{FallocateFlags, fallocate, statvfs};
+use rustix::fs::{FallocateFlags, fallocate, fsync, statvfs};
 use rustix::io::{Errno, retry_on_intr};
 
 use crate::os::platform::RawFile;
 
 /// Whether links may have relative targets, and targets that are files.
 pub const HAS_RELATIVE_LINKS: bool = true;
+/// Whether the standard library syncs with `F_FULLFSYNC`.
+const HAS_FULL_SYNC: bool = cfg!(target_os = "macos");
 
 /// Options that create a file with the permissions `mode`.
 pub fn open_options(mode: u32) -> OpenOptions {
@@ -51,7 +53,32 @@ pub fn reserve(file: &RawFile, range: Range<u64>) -> io::Result<bool> {
 
 /// Makes the content of a file, or the names in a directory, durable.
 pub fn sync_path(path: &Path) -> io::Result<()> {
-    RawFile::open(path)?.sync_all()
+    sync_all(&RawFile::open(path)?)
+}
+
+/// Makes the content and all metadata of a file durable.
+pub fn sync_all(file: &RawFile) -> io::Result<()> {
+    or_plain_sync(file.sync_all(), HAS_FULL_SYNC, || fsync(file))
+}
+
+/// Makes the content and the length of a file durable.
+pub fn sync_data(file: &RawFile) -> io::Result<()> {
+    or_plain_sync(file.sync_data(), HAS_FULL_SYNC, || fsync(file))
+}
+
+/// As in Go, `plain` replaces a full sync that the file system does not support, as on an SMB mount. Any other
+/// failure may have lost data, so a second sync must not hide it.
+fn or_plain_sync(
+    synced: io::Result<()>,
+    was_full: bool,
+    plain: impl FnMut() -> Result<(), Errno>,
+) -> io::Result<()> {
+    match synced {
+        Err(error) if was_full && Errno::from_io_error(&error) == Some(Errno::NOTSUP) => {
+            Ok(retry_on_intr(plain)?)
+        }
+        synced => synced,
+    }
 }
 
 /// The space that this user may still use on the disk of `directory`.
@@ -104,5 +131,27 @@ pub fn lock_directory(path: &Path) -> io::Result<Option<RawFile>> {
         Err(TryLockError::WouldBlock) => Ok(None),
         // Some file systems do not lock directories.
         _ => Ok(Some(directory)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_an_unsupported_full_sync_is_replaced() {
+        let outcome = |synced: Result<(), Errno>, was_full, plain: &[Result<(), Errno>]| {
+            let mut plain = plain.iter();
+            let result =
+                or_plain_sync(synced.map_err(Into::into), was_full, || *plain.next().expect("no sync"));
+            result.map_err(|error| Errno::from_io_error(&error).expect("a number"))
+        };
+        assert_eq!(outcome(Ok(()), true, &[]), Ok(()));
+        assert_eq!(outcome(Err(Errno::NOTSUP), true, &[Err(Errno::INTR), Ok(())]), Ok(()));
+        assert_eq!(outcome(Err(Errno::NOTSUP), true, &[Err(Errno::IO)]), Err(Errno::IO));
+        assert_eq!(outcome(Err(Errno::NOTSUP), false, &[]), Err(Errno::NOTSUP));
+        for error in [Errno::IO, Errno::NOSPC, Errno::INVAL] {
+            assert_eq!(outcome(Err(error), true, &[]), Err(error));
+        }
     }
 }

@@ -63,6 +63,14 @@ pub fn sync_path(path: &Path) -> io::Result<()> {
     OpenOptions::new().write(true).custom_flags(FILE_FLAG_BACKUP_SEMANTICS).open(path)?.sync_all()
 }
 
+pub fn sync_all(file: &RawFile) -> io::Result<()> {
+    file.sync_all()
+}
+
+pub fn sync_data(file: &RawFile) -> io::Result<()> {
+    file.sync_data()
+}
+
 pub fn free_bytes(directory: &Path) -> io::Result<u64> {
     // The path of a network share must end with a separator.
     let path: Vec<u16> = directory.join("").as_os_str().encode_wide().chain([0]).collect();
