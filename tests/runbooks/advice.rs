@@ -41,9 +41,10 @@ const ADVICE: &[(&str, usize, &[&str])] = &[
     ),
     (
         "node/advice/mod.rs",
-        4,
+        5,
         &[
             "a_wiped_member_is_refused_and_joins_anew",
+            "old_copies_of_all_members_lead_to_a_recovery",
             "a_removed_member_is_refused_and_joins_anew",
             "a_member_with_a_damaged_log_is_replaced",
             "the_data_outlives_its_identity",

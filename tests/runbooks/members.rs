@@ -56,29 +56,57 @@ fn a_member_that_was_not_added_is_told_how() {
     site.assert_one_cluster("kept");
 }
 
+/// Writes `value` through `member` until the log proves that earlier copies lack acknowledged entries.
+fn outdate_copies(site: &Site, member: usize, value: &str) {
+    // The leader records what the members have acknowledged once a second.
+    let records = || {
+        site.try_sh("etched util log dump d0 | grep -ci acknowledged")
+            .map_or(0, |it| it.trim().parse().expect("a count"))
+    };
+    (0..5).for_each(|_| site.put(member, value));
+    let before: u32 = records();
+    eventually(|| {
+        site.put(member, value);
+        if records() > before + 2 { Ok(()) } else { Err("no record".to_owned()) }
+    });
+}
+
 #[test]
 fn an_old_copy_is_refused_and_joins_anew() {
     let mut site = Site::serving("old", 3, &[]);
     site.kill(2);
     site.sh("cp -a d2 old");
     site.start(2, &[]);
-    // The leader records what the members have acknowledged once a second.
-    let records = || {
-        site.try_sh("etched util log dump d0 | grep -ci acknowledged")
-            .map_or(0, |it| it.trim().parse().expect("a count"))
-    };
-    (0..5).for_each(|_| site.put(2, "later"));
-    let before: u32 = records();
-    eventually(|| {
-        site.put(2, "later");
-        if records() > before + 2 { Ok(()) } else { Err("no record".to_owned()) }
-    });
+    outdate_copies(&site, 2, "later");
     site.kill(2);
     site.sh("rm -rf d2; mv old d2");
     let message = site.refused(2, &[], "an old copy");
     site.sh("rm -rf d2");
     site.rejoin(2, &message);
     site.assert_one_cluster("later");
+}
+
+#[test]
+fn old_copies_of_all_members_lead_to_a_recovery() {
+    let mut site = Site::serving("all old", 3, &[]);
+    for (member, value) in [(2, "later"), (1, "latest")] {
+        site.kill(member);
+        site.sh(&format!("cp -a d{member} old{member}"));
+        site.start(member, &[]);
+        outdate_copies(&site, member, value);
+    }
+    (0..3).for_each(|member| site.kill(member));
+    site.sh("rm -rf d1 d2; mv old1 d1; mv old2 d2");
+    site.start(0, &[]);
+    let [message, _] = [1, 2].map(|member| {
+        site.start(member, &[]);
+        site.exit(member).1
+    });
+    assert!(message.contains("an old copy") && message.contains("delete no directory"), "{message}");
+    site.kill(0);
+    let advice = site.sh(&command_in(&message, "otherwise", "etched").replace("DIR...", "d1 d2 d0"));
+    site.sh(command_in(&advice, "", "etched"));
+    site.assert_serves(&["--data-dir=NEW"], "latest");
 }
 
 #[test]

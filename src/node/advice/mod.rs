@@ -36,11 +36,15 @@ pub(super) fn replace(member: Option<&Member>) -> String {
     format!("run 'etcdctl member remove {id}' and {} on another member, {JOIN}", member_add(member))
 }
 
-/// For a member that has forgotten what it acknowledged.
+/// For a member that has forgotten what it acknowledged. It cannot know whether the others are old copies too, and
+/// then its directory may be the best that is left.
 pub(super) fn lost_data(id: u64, member: Option<&Member>) -> String {
     format!(
         "member {id:x} has already been bootstrapped, but its data directory is empty, an old copy, or was \
-         abandoned because its data differed from the other members'; check --data-dir, or {}",
+         abandoned because its data differed from the other members'; check --data-dir, and delete no directory \
+         until the cluster serves again; if the other members have a quorum, {}; otherwise, as when all members \
+         were restored from backups, stop them all, run 'etched util recover DIR...' with a copy of each data \
+         directory and follow its advice (docs/operate/recover.md, \"Quorum loss\")",
         replace(member)
     )
 }
