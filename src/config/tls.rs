@@ -217,7 +217,11 @@ pub fn warnings(settings: &TlsSettings, addresses: &[String], urls: &str) -> Vec
     let ignored = settings.certificate.is_some() || settings.client_cert_auth;
     let plain =
         addresses.iter().map(|address| Url::of_address(address)).filter(|url| ignored && !url.has_tls());
+    let unchecked = settings.revocation_list.iter().filter(|_| !settings.needs_client_certificate());
     plain
         .map(|url| format!("--{urls}: {url} is not encrypted; the certificate settings do not apply to it"))
+        .chain(unchecked.map(|FileFlag { flag, .. }| {
+            format!("--{flag} keeps nobody from connecting, because --{urls} requires no certificate; set a trusted CA file")
+        }))
         .collect()
 }

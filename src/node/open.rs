@@ -202,7 +202,7 @@ fn consensus_config<R: Runtime>(
 
 /// The network between members.
 pub(crate) fn peer_net<R: Runtime>(config: &NodeConfig, net: R::Net) -> Result<SecureNet<R>, OpenError> {
-    SecureNet::new(net, config.peer_tls.clone()).map_err(|error| OpenError::Config(error.to_string()))
+    SecureNet::for_members(net, config.peer_tls.clone()).map_err(|error| OpenError::Config(error.to_string()))
 }
 
 pub(crate) async fn listen<R: Runtime>(

@@ -1,23 +1,30 @@
 //! [`TlsSettings`] as a configuration of rustls for each handshake.
 
+use std::future::pending;
 use std::io;
 use std::marker::PhantomData;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock, Weak};
+use std::time::Duration;
 
 use rustls::client::Resumption;
 use rustls::client::danger::ServerCertVerifier;
 use rustls::crypto::CryptoProvider;
+use rustls::pki_types::CertificateDer;
 use rustls::server::NoServerSessionStorage;
 use rustls::{ClientConfig, NamedGroup, ServerConfig};
 use tokio::sync::Semaphore;
 
 use super::files::{Identity, Reloaded};
 use super::provider::{FromRuntime, client_provider, for_client, is_insecure_suite, provider, versions};
+use super::revocations::{Revocations, Standing};
 use super::server_name;
 use super::settings::{FileFlag, TlsError, TlsSettings};
 use super::verify::{Conditions, Verifier};
 use super::x509::{Pool, Revoked};
-use crate::runtime::Runtime;
+use crate::runtime::{Runtime, SideJob, Task};
+
+/// Time between two looks at a revocation list that also applies to open connections.
+const REVOCATION_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Certificates for connections with etcd clients, or with other members. `server` accepts, `client` dials.
 pub struct Endpoint<R: Runtime> {
@@ -26,6 +33,8 @@ pub struct Endpoint<R: Runtime> {
     client: Side,
     trusted: Reloaded<Pool>,
     revoked: Reloaded<Revoked>,
+    /// If revocations end open connections: the list for them, and the task that keeps it current.
+    followed: OnceLock<(Arc<Revocations>, Task<()>)>,
     /// Bounds the cryptography of new connections, so that many at once leave cores for requests.
     slots: Arc<Semaphore>,
     runtime: PhantomData<R>,
@@ -45,6 +54,7 @@ impl<R: Runtime> Endpoint<R> {
             client: side(client_provider::<R>(&settings)),
             trusted: Reloaded::default(),
             revoked: Reloaded::default(),
+            followed: OnceLock::new(),
             slots: Arc::new(Semaphore::new(settings.handshakes_at_a_time)),
             settings,
             runtime: PhantomData,
@@ -54,13 +64,47 @@ impl<R: Runtime> Endpoint<R> {
                 tracing::warn!(suite, "a suite in --cipher-suites is insecure and is not offered");
             }
             endpoint.server_config(false, &[])?;
-            endpoint.revoked.load::<R>(endpoint.settings.revocation_list.as_ref())?;
+            endpoint.revoked()?;
             // A machine without authorities of its own can still listen.
             if endpoint.settings.trusted_ca.is_some() || endpoint.settings.accepts_any_server {
                 endpoint.client_config(String::new())?;
             }
         }
         Ok(Arc::new(endpoint))
+    }
+
+    /// From now on, a connection fails as soon as the revocation list has a certificate of its other side.
+    pub(super) fn follow_revocations(self: &Arc<Self>) {
+        if self.settings.revocation_list.is_some() {
+            let endpoint = Arc::downgrade(self);
+            let follow = move || Self::read_revocations(endpoint.clone());
+            let job = SideJob::Credentials.keep_running::<R, _>(follow, pending::<()>());
+            self.followed.get_or_init(|| (Arc::default(), R::spawn("revocations", job)));
+        }
+    }
+
+    async fn read_revocations(endpoint: Weak<Self>) {
+        loop {
+            R::sleep(REVOCATION_INTERVAL).await;
+            let endpoint = endpoint.clone();
+            // An unreadable file is logged, and stops only new connections.
+            let _ = R::spawn_blocking("revocations", move || endpoint.upgrade().map(|it| it.revoked())).await;
+        }
+    }
+
+    /// The revoked certificates. Blocks while it reads the file.
+    fn revoked(&self) -> Result<Arc<Revoked>, TlsError> {
+        let revoked = self.revoked.load::<R>(self.settings.revocation_list.as_ref())?;
+        if let Some((revocations, _)) = self.followed.get() {
+            revocations.set(&revoked);
+        }
+        Ok(revoked)
+    }
+
+    /// What ends a connection whose other side has presented `chain`, if revocations do.
+    pub(super) fn standing(&self, chain: Option<&[CertificateDer<'_>]>) -> io::Result<Option<Standing>> {
+        let followed = self.followed.get().zip(chain);
+        followed.map(|((revocations, _), chain)| Standing::new(revocations.clone(), chain)).transpose()
     }
 
     /// Runs a step of a handshake off the async threads.
@@ -89,8 +133,6 @@ impl<R: Runtime> Endpoint<R> {
         let mut conditions = Conditions::default();
         if settings.needs_client_certificate() {
             conditions = Conditions { hides_name, ..self.conditions()? };
-            // As in etcd, only listeners look at the revocation lists.
-            conditions.revoked = self.revoked.load::<R>(settings.revocation_list.as_ref())?;
         }
         let verifier = Verifier::new(conditions, provider.signature_verification_algorithms);
         let clock = Arc::new(FromRuntime::<R>(PhantomData));
@@ -172,6 +214,7 @@ impl<R: Runtime> Endpoint<R> {
     fn conditions(&self) -> Result<Conditions, TlsError> {
         Ok(Conditions {
             trusted: self.trusted.load::<R>(self.settings.trusted_ca.as_ref())?,
+            revoked: self.revoked()?,
             allowed_names: self.settings.allowed_names.clone(),
             allowed_hosts: self.settings.allowed_hosts.clone(),
             ..Conditions::default()

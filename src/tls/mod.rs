@@ -7,7 +7,7 @@
 //! - `settings`: what the flags say.
 //! - `x509`: certificates, their chains, and revocation lists.
 //! - `provider`: cipher suites, key exchange, randomness and time.
-//! - `verify`, `any_host`, `address`: who is accepted.
+//! - `verify`, `any_host`, `address`, `revocations`: who is accepted.
 //! - `files`, `endpoint`: files become configurations of rustls.
 //! - `handshake`, `client_hello`, `server_name`, `stream`, `net`: connections.
 //! - `self_signed`, `expiry`: automatic certificates, and warnings before certificates expire.
@@ -21,6 +21,7 @@ mod files;
 mod handshake;
 mod net;
 mod provider;
+mod revocations;
 mod self_signed;
 mod server_name;
 mod settings;

@@ -31,6 +31,11 @@ impl<R: Runtime> SecureNet<R> {
         Ok(SecureNet { net, endpoint: Endpoint::open(settings)? })
     }
 
+    /// Like [`SecureNet::new`], for links between members: a revocation also ends the connections that are open.
+    pub(crate) fn for_members(net: R::Net, settings: TlsSettings) -> Result<Self, TlsError> {
+        Self::new(net, settings).inspect(|net| net.endpoint.follow_revocations())
+    }
+
     /// Reads the CAs for servers, which a network without a certificate otherwise reads at its first dial.
     pub(crate) fn check_authorities(&self) -> Result<(), TlsError> {
         match self.endpoint.settings.trusted_ca {

@@ -13,6 +13,7 @@ use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
 use super::client_hello::{self, RECORD_HEAD_BYTES};
 use super::endpoint::Endpoint;
+use super::revocations::Standing;
 use super::x509::Certificate;
 use super::{address, handshake, server_name};
 use crate::runtime::{Net, Runtime, Stream, timeout};
@@ -58,6 +59,8 @@ struct Encrypted<R: Runtime> {
     stream: TlsStream<RawStream<R>>,
     /// See [`Stream::user_name`].
     user_name: Option<Arc<str>>,
+    /// `None` if a revocation leaves the connection open.
+    standing: Option<Standing>,
 }
 
 impl<R: Runtime> SecureStream<R> {
@@ -83,8 +86,9 @@ impl<R: Runtime> SecureStream<R> {
         endpoint: Arc<Endpoint<R>>,
         host: &str,
     ) -> io::Result<Self> {
-        let stream = within_limit::<R, _>(connect(stream, endpoint, host)).await?;
-        Ok(SecureStream(State::Encrypted(Box::new(Encrypted { stream, user_name: None }))))
+        let stream = within_limit::<R, _>(connect(stream, endpoint.clone(), host)).await?;
+        let standing = endpoint.standing(stream.get_ref().1.peer_certificates())?;
+        Ok(SecureStream(State::Encrypted(Box::new(Encrypted { stream, user_name: None, standing }))))
     }
 }
 
@@ -153,8 +157,9 @@ impl<R: Runtime> Accepted<R> {
             mutant!(CertificateAlwaysNamesUser => let is_user = !parsed.subject.common_name.is_empty());
             user_name = is_user.then(|| parsed.subject.common_name.into());
         }
+        let standing = endpoint.standing(session.peer_certificates())?;
         let stream = TlsAcceptor::from(config).accept_with(stream, |new| *new = session).await?;
-        Ok(State::Encrypted(Box::new(Encrypted { stream: stream.into(), user_name })))
+        Ok(State::Encrypted(Box::new(Encrypted { stream: stream.into(), user_name, standing })))
     }
 }
 
@@ -195,7 +200,10 @@ macro_rules! forward {
     ($stream:ident.$method:ident($($argument:expr),*), $before_handshake:expr) => {
         match &mut $stream.get_mut().0 {
             State::Plain(stream) => Pin::new(stream).$method($($argument),*),
-            State::Encrypted(encrypted) => Pin::new(&mut encrypted.stream).$method($($argument),*),
+            State::Encrypted(encrypted) => {
+                encrypted.standing.as_mut().map_or(Ok(()), Standing::check)?;
+                Pin::new(&mut encrypted.stream).$method($($argument),*)
+            }
             State::Detected(detected) => Pin::new(&mut detected.stream).$method($($argument),*),
             State::Accepted(..) => $before_handshake,
         }

@@ -64,14 +64,14 @@ impl Policy {
         let (names, hosts) = (&self.allowed_names, &self.allowed_hosts);
         require(names.is_empty() || names.contains(&leaf.common_name), "its common name is not allowed")?;
         require(hosts.is_empty() || hosts.iter().any(covers), "none of its hosts is allowed")?;
+        let revoked = files.revoked.as_ref().ok_or("the revocation file is damaged")?;
+        require(leaf.chain().all(|it| !revoked.contains(&it.serial)), "it is revoked")?;
         if !is_client {
             return require(
                 leaf.hosts.contains(&applicant.address),
                 "it is not for the host that was dialled",
             );
         }
-        let revoked = files.revoked.as_ref().ok_or("the revocation file is damaged")?;
-        require(leaf.chain().all(|it| !revoked.contains(&it.serial)), "it is revoked")?;
         let is_own = |host: &String| match host.strip_prefix('*') {
             Some(domain) => APPLICANT_NAMES[0].ends_with(domain),
             None => *host == applicant.address || APPLICANT_NAMES.contains(&host.as_str()),

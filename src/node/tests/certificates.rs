@@ -25,6 +25,52 @@ fn settings(folder: &Path, name: &str, issued: &Issued, authority: &Authority) -
     }
 }
 
+fn use_https(config: &mut NodeConfig) {
+    config.listen_peer[0].insert_str(0, "https://");
+    for member in &mut config.initial_cluster {
+        member.peer_urls[0] = member.peer_urls[0].replace("http://", "https://");
+    }
+}
+
+/// The revoked member has no list, so it would go on with any connection, whoever has dialled it.
+#[test]
+fn a_revoked_member_loses_its_connections_and_gets_no_new_ones() {
+    block_on(async {
+        let (mut cluster, mut authority) = (Cluster::new("revoked", 3), Authority::new(32));
+        let issued = [(); 3].map(|()| authority.issue("member", &["127.0.0.1"]));
+        let path = cluster.root.join("list").display().to_string();
+        for (n, config) in cluster.configs.iter_mut().enumerate() {
+            config.peer_tls = settings(&cluster.root, &config.name, &issued[n], &authority);
+            config.peer_tls.revocation_list =
+                (n < 2).then(|| FileFlag { flag: "peer-crl-file", path: path.clone() });
+            use_https(config);
+        }
+        let revoke = async |list: Vec<u8>| {
+            std::fs::write(&path, list).expect("a file");
+            TestRuntime::sleep(Duration::from_millis(1100)).await;
+        };
+        revoke(authority.revoke(&[])).await;
+        let (first, second, third) = (cluster.start(0).await, cluster.start(1).await, cluster.start(2).await);
+        third.put(put("a", "before"), RequestContext::default()).await.expect("a put");
+        revoke(b"unreadable".to_vec()).await;
+        third.put(put("a", "meanwhile"), RequestContext::default()).await.expect("open connections stay");
+        revoke(authority.revoke(&[issued[2].serial])).await;
+        let revision = third.view().revision();
+        // It may have led.
+        TestRuntime::sleep(Duration::from_secs(3)).await;
+        first.put(put("a", "secret"), RequestContext::default()).await.expect("a quorum of two");
+        third.put(put("a", "forged"), RequestContext::default()).await.expect_err("it is shut out");
+        TestRuntime::sleep(Duration::from_secs(10)).await;
+        assert_eq!(third.view().revision(), revision);
+        assert_eq!(get(&second, "a").await.as_deref(), Some(b"secret".as_slice()));
+        revoke(authority.revoke(&[])).await;
+        assert_eq!(get(&third, "a").await.as_deref(), Some(b"secret".as_slice()));
+        for node in [first, second, third] {
+            node.stop().await;
+        }
+    });
+}
+
 #[test]
 fn members_exchange_messages_over_tls_and_exclude_others() {
     block_on(async {
@@ -34,10 +80,7 @@ fn members_exchange_messages_over_tls_and_exclude_others() {
             let own = if n == 2 { &mut other } else { &mut authority };
             let issued = own.issue("member", &["127.0.0.1"]);
             config.peer_tls = settings(&cluster.root, &config.name, &issued, &authority);
-            config.listen_peer[0].insert_str(0, "https://");
-            for member in &mut config.initial_cluster {
-                member.peer_urls[0] = member.peer_urls[0].replace("http://", "https://");
-            }
+            use_https(config);
         }
         let (first, second, excluded) =
             (cluster.start(0).await, cluster.start(1).await, cluster.start(2).await);

@@ -174,6 +174,20 @@ fn files_are_read_again_for_each_handshake() {
 }
 
 #[test]
+fn a_revoked_server_is_not_dialled() {
+    let (folder, mut authority) = (Folder::new("revoked-server"), Authority::new(11));
+    let issued = authority.issue("server", &["127.0.0.1"]);
+    let mut settings = folder.settings("alice", &authority.issue("alice", &[]), &authority);
+    settings.revocation_list = Some(folder.write("list", authority.revoke(&[issued.serial])));
+    let (server, client) = (net(folder.settings("server", &issued, &authority)), net(settings));
+    for (list, fault) in [(None, "is revoked"), (Some("unreadable"), "no DER or PEM CRL")] {
+        list.into_iter().for_each(|list| drop(folder.write("list", list)));
+        let error = block_on(connect(&server, &client)).1.expect_err("refused").to_string();
+        assert!(error.contains(fault), "{error}");
+    }
+}
+
+#[test]
 fn a_pinned_certificate_cannot_issue_others() {
     let (folder, mut authority, mut pinned) =
         (Folder::new("pinned"), Authority::new(1), Authority::not_a_ca(3));

@@ -67,7 +67,7 @@ impl Rotator {
         self.model(port).revoked = Some(revoked);
     }
 
-    /// Revokes a certificate that is in use. New connections are refused, and the open one goes on.
+    /// Revokes a certificate that is in use. New connections are refused, and a client's open one goes on.
     pub(super) async fn try_revocation(&mut self, port: Port) -> Checked {
         let (applicant, began_ns) = (self.valid_applicant(port, Usage::Client), self.run.world.now_ns());
         let open = self.connect(port, &applicant).await?;
