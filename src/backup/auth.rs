@@ -75,17 +75,33 @@ pub(super) fn read_user(name: &[u8], value: &[u8]) -> Result<User, FileError> {
     })
 }
 
+/// etcd sorts the empty key after all others, so such a permission covers none. Here it would begin before all keys.
+fn is_inert(permission: &authpb::Permission) -> bool {
+    permission.key.is_empty()
+}
+
+/// Whether [`read_role`] leaves out a permission of this role.
+pub(super) fn has_inert_permission(value: &[u8]) -> bool {
+    authpb::Role::decode(value).is_ok_and(|role| role.key_permission.iter().any(is_inert))
+}
+
 /// Reads a role.
 pub(super) fn read_role(name: &[u8], value: &[u8]) -> Result<Role, FileError> {
     let bad = || undecodable("role", name);
     let message = authpb::Role::decode(value).map_err(|_| bad())?;
     let mut permissions: Vec<Permission> = Vec::new();
-    for permission in message.key_permission {
+    for permission in message.key_permission.into_iter().filter(|it| !is_inert(it)) {
         let access = match Type::try_from(permission.perm_type) {
             Ok(Type::Read) => Access::Read,
             Ok(Type::Write) => Access::Write,
             Ok(Type::Readwrite) => Access::ReadWrite,
-            Err(_) => return Err(bad()),
+            Err(_) => {
+                let (name, key) = (name.escape_ascii(), permission.key.escape_ascii());
+                return Err(FileError::Damaged(format!(
+                    "the role \"{name}\" has a permission of unknown type {} for the key \"{key}\"; revoke it in etcd",
+                    permission.perm_type
+                )));
+            }
         };
         let range = KeyRange::new(permission.key, permission.range_end);
         // etcd may hold several permissions for one range, and all of them count.

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use prost::Message;
 
+use super::etcd_hash::Originals;
 use super::messages::Lease;
 use super::{auth, buckets, record};
 use crate::bbolt::{Bucket, FileError, Reader, Source};
@@ -40,13 +41,23 @@ pub(super) fn marker(revision: i64) -> KeyValue {
 impl Content {
     /// Reads a file without its hash.
     pub fn read<S: Source + ?Sized>(file: &S) -> Result<Content, FileError> {
+        Content::read_with_originals(file).map(|(content, _)| content)
+    }
+
+    /// The same, with what the file has in place of the records that are changed.
+    pub(crate) fn read_with_originals<S: Source + ?Sized>(
+        file: &S,
+    ) -> Result<(Content, Originals), FileError> {
         let file = File::open(file)?;
         let compact_revision = file.compact_revision()?;
         let leases = file.leases()?;
         let mut history = History::new(compact_revision);
         file.for_each(buckets::KEY, |key, value| history.add(key, value))?;
-        let content = history.finish(&leases);
-        Ok(Content { applied_index: file.applied_index()?, leases, auth: file.auth()?, ..content })
+        let (content, originals) = history.finish(&leases);
+        Ok((
+            Content { applied_index: file.applied_index()?, leases, auth: file.auth()?, ..content },
+            originals,
+        ))
     }
 
     /// What a new cluster takes from a state.
@@ -127,6 +138,18 @@ impl<'s, S: Source + ?Sized> File<'s, S> {
         self.buckets.get(bucket.as_bytes()).map_or(Ok(()), |bucket| self.reader.for_each(bucket, visit))
     }
 
+    /// Reads each page that a running etcd may replace outside of a compaction: it only appends to the bucket `key`.
+    pub(super) fn read_changing_pages(&self) -> Result<(), FileError> {
+        self.buckets.iter().try_for_each(|(name, bucket)| match name == buckets::KEY.as_bytes() {
+            true => self.reader.read_last_leaf(bucket),
+            false => self.reader.for_each(bucket, |_, _| Ok(())),
+        })
+    }
+
+    pub(super) fn transaction(&self) -> u64 {
+        self.reader.transaction()
+    }
+
     /// The revision of the last compaction, also of one whose records are not all removed.
     fn compact_revision(&self) -> Result<i64, FileError> {
         let mut compact_revision = -1;
@@ -202,11 +225,13 @@ struct History {
     records: Vec<KeyValue>,
     /// The newest record of each key so far.
     newest: BTreeSet<ByKey>,
+    originals: Originals,
 }
 
 impl History {
     fn new(compact_revision: i64) -> Self {
-        History { compact_revision, records: Vec::new(), newest: BTreeSet::new() }
+        let originals = Originals { compact_revision, ..Originals::default() };
+        History { compact_revision, records: Vec::new(), newest: BTreeSet::new(), originals }
     }
 
     fn last(&self) -> Revision {
@@ -220,11 +245,13 @@ impl History {
             self.complete_compact_revision();
         } else {
             // A compaction may have removed some records of a revision.
-            let last = self.last();
+            let (last, stored) = (self.last(), revision.sub);
             revision.sub = if last.main == revision.main { last.sub + 1 } else { 0 };
+            self.originals.subs.extend((stored != revision.sub).then_some((revision, stored)));
         }
         if message.key.is_empty() {
             // etcd marks a raised revision in this way.
+            self.originals.bumps.extend((!is_tombstone).then_some(revision));
             self.records.push(KeyValue::tombstone(b"", revision, Revision::default()));
             return Ok(());
         }
@@ -261,9 +288,9 @@ impl History {
         }
     }
 
-    fn finish(mut self, leases: &[LeaseRecord]) -> Content {
+    fn finish(mut self, leases: &[LeaseRecord]) -> (Content, Originals) {
         self.complete_compact_revision();
-        let History { compact_revision, mut records, newest } = self;
+        let History { compact_revision, mut records, newest, mut originals } = self;
         let leases: BTreeSet<LeaseId> = leases.iter().map(|lease| lease.id).collect();
         // Keys can outlive their lease in etcd if a crash interrupts its end. They stay for good, here too.
         for record in &mut records {
@@ -271,10 +298,12 @@ impl History {
             let is_ended = fields.lease != 0 && !leases.contains(&fields.lease);
             let newest = newest.get(record.key()).filter(|_| is_ended);
             if newest.is_some_and(|newest| newest.0.revision() == record.revision()) {
+                originals.leases.push((record.revision(), fields.lease));
                 *record = KeyValue::new(KeyValueFields { lease: 0, ..fields }, record.key(), record.value());
             }
         }
         let last = records.last().map_or(1, |record| record.revision().main);
-        Content { revision: last.max(compact_revision), compact_revision, records, ..Content::default() }
+        let revision = last.max(compact_revision);
+        (Content { revision, compact_revision, records, ..Content::default() }, originals)
     }
 }

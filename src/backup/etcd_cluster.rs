@@ -62,6 +62,10 @@ impl EtcdCluster {
                 cluster.note(entry.index <= commit);
             }
         }
+        // The database of etcd 3.4 may be ahead of its index, and know that a member has started since it was added.
+        for started in database.members.iter().filter(|member| !member.client_urls.is_empty()) {
+            cluster.members.publish(started);
+        }
         Ok(cluster)
     }
 

@@ -5,7 +5,7 @@ use etched_proto::etcdserverpb::AlarmMember;
 use prost::Message;
 
 use super::content::{File, number};
-use super::{buckets, members};
+use super::{auth, buckets, members};
 use crate::bbolt::{FileError, Source};
 use crate::types::{Alarm, AlarmCause, AlarmKind, ClusterVersion, Member};
 
@@ -18,6 +18,10 @@ pub(crate) struct EtcdDatabase {
     pub members: Vec<Member>,
     pub removed: Vec<u64>,
     pub alarms: Vec<Alarm>,
+    /// The versions of the storage format and of the cluster, as far as it has them.
+    pub versions: Vec<ClusterVersion>,
+    /// The roles that have a permission which grants nothing in etcd and is not imported.
+    pub inert_roles: Vec<String>,
 }
 
 impl EtcdDatabase {
@@ -30,9 +34,20 @@ impl EtcdDatabase {
             match std::str::from_utf8(key).unwrap_or_default() {
                 buckets::APPLIED_INDEX => database.applied = number(value)?,
                 buckets::TERM => database.term = number(value)?,
-                buckets::STORAGE_VERSION => check_version(value)?,
+                buckets::STORAGE_VERSION => database.versions.extend(storage_version(value)?),
                 _ => {}
             }
+            Ok(())
+        })?;
+        file.for_each(buckets::CLUSTER, |key, value| {
+            let version =
+                (key == buckets::CLUSTER_VERSION.as_bytes()).then(|| String::from_utf8_lossy(value));
+            database.versions.extend(version.and_then(|version| ClusterVersion::parse(&version)));
+            Ok(())
+        })?;
+        file.for_each(buckets::ROLES, |name, value| {
+            let name = || String::from_utf8_lossy(name).into_owned();
+            database.inert_roles.extend(auth::has_inert_permission(value).then(name));
             Ok(())
         })?;
         file.for_each(buckets::MEMBERS, |key, value| {
@@ -68,6 +83,17 @@ impl EtcdDatabase {
         number(&hash.finish().as_ref()[..8])
     }
 
+    /// The number of the last commit to the file.
+    pub fn transaction<S: Source + ?Sized>(source: &S) -> Result<u64, FileError> {
+        Ok(File::open(source)?.transaction())
+    }
+
+    /// Reads the pages that a running etcd is going to reuse. Returns the number of their commit.
+    pub fn read_changing_pages<S: Source + ?Sized>(source: &S) -> Result<u64, FileError> {
+        let file = File::open(source)?;
+        file.read_changing_pages().map(|()| file.transaction())
+    }
+
     /// The number of stored revisions, and their bytes. The file has free pages besides them.
     pub fn measure<S: Source + ?Sized>(source: &S) -> Result<(u64, u64), FileError> {
         let (mut records, mut bytes) = (0, 0);
@@ -79,12 +105,12 @@ impl EtcdDatabase {
     }
 }
 
-fn check_version(stored: &[u8]) -> Result<(), FileError> {
+fn storage_version(stored: &[u8]) -> Result<Option<ClusterVersion>, FileError> {
     let ClusterVersion { major, minor } = ClusterVersion::PRESENT;
     match ClusterVersion::parse(&String::from_utf8_lossy(stored)) {
         Some(found) if (found.major, found.minor) > (major, minor) => Err(FileError::Damaged(format!(
             "it uses the storage format of etcd {found}; downgrade etcd to {major}.{minor} first"
         ))),
-        _ => Ok(()),
+        found => Ok(found),
     }
 }

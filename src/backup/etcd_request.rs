@@ -25,6 +25,8 @@ pub(crate) struct V2Request {
     pub method: String,
     #[prost(bytes = "vec", tag = "3")]
     pub path: Vec<u8>,
+    #[prost(bytes = "vec", tag = "4")]
+    pub value: Vec<u8>,
 }
 
 #[derive(Clone, Debug, Default)]

@@ -155,6 +155,25 @@ impl<'s, S: Source + ?Sized> Reader<'s, S> {
         self.walk(&bucket.0, &mut |_, key, value| visit(key, value))
     }
 
+    /// The number of the commit that has written the file.
+    pub(crate) fn transaction(&self) -> u64 {
+        self.meta.transaction
+    }
+
+    /// Reads the pages on the way to the last record, which are those that appending replaces.
+    pub(crate) fn read_last_leaf(&self, bucket: &Bucket) -> Result<(), FileError> {
+        let Tree::Root(mut number) = bucket.0 else { return Ok(()) };
+        for _ in 0..MAX_HEIGHT {
+            let (head, page) = self.page(number)?;
+            let Some(last) = usize::from(head.count).checked_sub(1).filter(|_| head.kind == BRANCH) else {
+                return Ok(());
+            };
+            number =
+                u64_at(&page, HEAD_BYTES + ELEMENT_BYTES * last + 8).ok_or_else(|| outside(head, last))?;
+        }
+        Err(damaged(format!("page {number} is part of a page cycle")))
+    }
+
     fn walk(&self, tree: &Tree, visit: &mut Visit<'_>) -> Result<(), FileError> {
         let mut walk = Walk { pages_left: self.meta.pages, last_key: None };
         match tree {

@@ -1,19 +1,31 @@
 //! Files in the format of etcd's storage, which are only read.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
+use std::sync::Arc;
 
-use crate::bbolt::Source;
+use crate::backup::EtcdDatabase;
+use crate::bbolt::{FileError, Source};
 use crate::runtime::{BlockFile, FileKind, FileSystem};
 
 /// Progress is logged after this many bytes.
 const PROGRESS_BYTES: u64 = 128 << 20;
 
+/// Bytes of a file by their offset and length.
+type Pieces = BTreeMap<(u64, usize), Vec<u8>>;
+
+/// Copies of the pages that a running etcd is going to reuse. With them, its database reads as it was when they were
+/// copied, until etcd compacts or defragments it.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Frozen(Arc<Pieces>);
+
 /// A file that is open for reading.
 pub(crate) struct InputFile<F> {
     file: F,
     length: u64,
+    frozen: Frozen,
 }
 
 impl<F: BlockFile> InputFile<F> {
@@ -25,9 +37,22 @@ impl<F: BlockFile> InputFile<F> {
             }
             let file = host.open_file(path)?;
             let length = file.len()?;
-            Ok(InputFile { file, length })
+            Ok(InputFile { file, length, frozen: Frozen::default() })
         };
         open().map_err(|error: io::Error| format!("cannot read {}: {error}", path.display()))
+    }
+
+    /// Copies the pages that change. `None` if etcd has committed meanwhile.
+    pub(super) fn freeze(&self) -> Result<Option<Frozen>, FileError> {
+        let copying = Copying { file: self, pieces: RefCell::default() };
+        let transaction = EtcdDatabase::read_changing_pages(&copying)?;
+        let is_whole = EtcdDatabase::transaction(self)? == transaction;
+        Ok(is_whole.then(|| Frozen(Arc::new(copying.pieces.into_inner()))))
+    }
+
+    /// The file as it was when `frozen` was copied from it.
+    pub(super) fn as_of(self, frozen: &Frozen) -> Self {
+        InputFile { frozen: frozen.clone(), ..self }
     }
 
     /// The file for one pass over it, which is logged.
@@ -43,7 +68,28 @@ impl<F: BlockFile> Source for InputFile<F> {
     }
 
     fn read(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
-        self.file.read_exact_at(offset, buffer)
+        let Some(piece) = self.frozen.0.get(&(offset, buffer.len())) else {
+            return self.file.read_exact_at(offset, buffer);
+        };
+        buffer.copy_from_slice(piece);
+        Ok(())
+    }
+}
+
+struct Copying<'a, S> {
+    file: &'a S,
+    pieces: RefCell<Pieces>,
+}
+
+impl<S: Source> Source for Copying<'_, S> {
+    fn file_bytes(&self) -> u64 {
+        self.file.file_bytes()
+    }
+
+    fn read(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
+        self.file.read(offset, buffer)?;
+        self.pieces.borrow_mut().insert((offset, buffer.len()), buffer.to_vec());
+        Ok(())
     }
 }
 

@@ -1,19 +1,28 @@
-//! Reads the directory of a stopped member of etcd 3.4 to 3.7, and changes nothing in it.
+//! Reads the directory of a member of etcd 3.4 to 3.7, and changes nothing in it.
 //!
 //! etcd writes its database every 100 ms. The entries after that are in its log alone, and may have been acknowledged
 //! even if they are behind the commit index that the log records. So all of them are replayed.
 
 mod input_file;
+mod release;
 mod replay;
 mod request;
+#[cfg(test)]
+mod tests;
+mod trial;
 mod v2;
 
 pub(crate) use input_file::InputFile;
+pub(crate) use trial::Trial;
 
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
-use crate::backup::{Content, EtcdCluster, EtcdDatabase, EtcdEntry, EtcdLog, RaftSnapshot};
+use input_file::Frozen;
+use release::Release;
+use replay::Replay;
+
+use crate::backup::{Content, EtcdCluster, EtcdDatabase, EtcdEntry, EtcdLog, Originals, RaftSnapshot};
 use crate::bbolt::FileError;
 use crate::codec::takeover::LogEnd;
 use crate::members::id::etcd_cluster_mark;
@@ -26,6 +35,8 @@ use crate::types::Member;
 pub(crate) const DATABASE: &str = "db";
 /// Keys that a message names.
 const NAMED_KEYS: usize = 10;
+/// Attempts to copy pages between two commits of a running etcd.
+const FREEZE_ATTEMPTS: usize = 100;
 
 /// Why a directory cannot be read, in one line with the path.
 #[derive(Debug)]
@@ -58,6 +69,7 @@ pub(crate) struct EtcdMember {
     v2_keys: Vec<String>,
     pub database_path: PathBuf,
     database: EtcdDatabase,
+    frozen: Frozen,
     /// The entries that the database lacks.
     tail: Vec<EtcdEntry>,
 }
@@ -90,23 +102,53 @@ pub(crate) fn with_database<H: FileSystem, T>(
     path: &Path,
     read: impl FnOnce(&InputFile<H::File>) -> Result<T, FileError>,
 ) -> Result<T, String> {
-    read(&InputFile::open(host, path)?).map_err(|error| format!("cannot import {}: {error}", path.display()))
+    with_frozen(host, path, &Frozen::default(), read)
+}
+
+fn with_frozen<H: FileSystem, T>(
+    host: &H,
+    path: &Path,
+    frozen: &Frozen,
+    read: impl FnOnce(&InputFile<H::File>) -> Result<T, FileError>,
+) -> Result<T, String> {
+    let file = InputFile::open(host, path)?.as_of(frozen);
+    read(&file).map_err(|error| format!("cannot import {}: {error}", path.display()))
 }
 
 impl EtcdMember {
     /// Reads the folders `member/snap` and `member/wal`. Blocks.
     pub fn read(host: &impl FileSystem, snap: &Path, wal: &Path) -> Result<EtcdMember, ImportError> {
-        let read_database = |path: &Path| with_database(host, path, EtcdDatabase::read);
+        EtcdMember::read_as_of(host, snap, wal, Frozen::default())
+    }
+
+    /// The same while etcd runs. A compaction or a defragmentation can make this or a later import fail. Blocks.
+    pub fn read_running(host: &impl FileSystem, snap: &Path, wal: &Path) -> Result<EtcdMember, String> {
+        let path = snap.join(DATABASE);
+        let freeze = || with_database(host, &path, InputFile::freeze);
+        let frozen = (1..FREEZE_ATTEMPTS).find_map(|_| freeze().ok().flatten());
+        let frozen = frozen.map_or_else(freeze, |frozen| Ok(Some(frozen)))?;
+        let frozen =
+            frozen.ok_or_else(|| format!("{} changes faster than it can be read", path.display()))?;
+        Ok(EtcdMember::read_as_of(host, snap, wal, frozen)?)
+    }
+
+    fn read_as_of(
+        host: &impl FileSystem,
+        snap: &Path,
+        wal: &Path,
+        mut frozen: Frozen,
+    ) -> Result<EtcdMember, ImportError> {
         let mut database_path = snap.join(DATABASE);
-        let mut database = read_database(&database_path).map_err(ImportError::Database)?;
+        let mut database =
+            with_frozen(host, &database_path, &frozen, EtcdDatabase::read).map_err(ImportError::Database)?;
         let mut log = EtcdLog::new(database.applied);
         read_log(host, wal, &mut log).map_err(ImportError::Log)?;
         let (owner, state, mut snapshot) = (log.owner, log.state, log.snapshot().cloned());
         let (index, term) = snapshot.as_ref().map_or((0, 0), |it| (it.index, it.term));
         if index > database.applied {
             sometimes!("etcd has stopped while it installed a snapshot");
-            database_path = snap.join(format!("{index:016x}.snap.db"));
-            database = read_database(&database_path).map_err(|error| {
+            (database_path, frozen) = (snap.join(format!("{index:016x}.snap.db")), Frozen::default());
+            database = with_database(host, &database_path, EtcdDatabase::read).map_err(|error| {
                 ImportError::Log(format!(
                     "etcd's database is older than its snapshot at entry {index}: {error}"
                 ))
@@ -117,15 +159,7 @@ impl EtcdMember {
         let term = if database.applied > state.commit { term.max(database.term) } else { term };
         let mut entries = log.into_entries();
         entries.retain(|entry| entry.index <= database.applied || entry.term >= term);
-        let tail: Vec<EtcdEntry> = entries.iter().filter(|it| it.index > database.applied).cloned().collect();
-        if let Some((index, _)) =
-            (database.applied..).skip(1).zip(&tail).find(|(index, it)| *index != it.index)
-        {
-            return Err(ImportError::Log(format!(
-                "etcd's log in {} is missing entry {index}",
-                wal.display()
-            )));
-        }
+        let tail = entries_after(database.applied, &entries, wal)?;
         let index_at_end = tail.last().map_or(database.applied, |last| last.index);
         let end =
             LogEnd { term: entries.last().map_or(term, |last| last.term.max(term)), index: index_at_end };
@@ -144,6 +178,7 @@ impl EtcdMember {
             v2_keys,
             database_path,
             database,
+            frozen,
             tail,
         })
     }
@@ -172,6 +207,7 @@ impl EtcdMember {
             v2_keys,
             database_path,
             database,
+            frozen: Frozen::default(),
             tail,
         })
     }
@@ -184,13 +220,36 @@ impl EtcdMember {
     /// Names what is not imported.
     pub fn left_behind(&self) -> Option<String> {
         let (count, first) = (self.v2_keys.len(), &self.v2_keys[..self.v2_keys.len().min(NAMED_KEYS)]);
-        (count > 0).then(|| {
+        let keys = (count > 0).then(|| {
             format!("{count} v2 API keys remain in etcd's files and are not imported, including {first:?}")
-        })
+        });
+        let roles = &self.database.inert_roles[..self.database.inert_roles.len().min(NAMED_KEYS)];
+        let permissions = (!roles.is_empty()).then(|| {
+            format!("permissions with an empty key grant nothing in etcd and are not imported, as in the roles {roles:?}")
+        });
+        keys.into_iter().chain(permissions).reduce(|keys, permissions| format!("{keys}; {permissions}"))
     }
 
     /// The state after the whole log, with etcd's cluster id, members and alarms. Blocks.
     pub fn state(&self, host: &impl FileSystem, config: &NodeConfig) -> Result<State, String> {
+        let (state, _) = self.replayed(self.stored(host)?.0, config, self.meta())?;
+        match trial::check_quota(&state.view(), config) {
+            // A single member has no rehearsal. In a cluster, a store that serves reads is better than an outage.
+            Err(fault) if self.cluster.members.iter().count() == 1 => return Err(fault),
+            Err(warning) | Ok(Some(warning)) => tracing::warn!("{warning}"),
+            Ok(None) => {}
+        }
+        Ok(state)
+    }
+
+    /// The same state, for a rehearsal. Blocks.
+    pub fn trial(&self, host: &impl FileSystem, config: &NodeConfig) -> Result<Trial, String> {
+        let (stored, originals) = self.stored(host)?;
+        let (state, committed_revision) = self.replayed(stored, config, self.meta())?;
+        Ok(Trial { view: state.view(), originals, committed_revision })
+    }
+
+    fn meta(&self) -> StateMeta {
         // As in etcd, a member counts as started once it has published its client URLs.
         let listed = |member: &Member| match member.client_urls.is_empty() {
             true => Member { name: String::new(), ..member.clone() },
@@ -201,39 +260,61 @@ impl EtcdMember {
         let earlier = self.cluster.members.etcd_cluster_id().map(etcd_cluster_mark).unwrap_or_default();
         let removed = self.cluster.members.removed().filter(|id| !earlier.contains(id));
         let removed_members = removed.chain(etcd_cluster_mark(self.cluster_id)).collect();
-        self.replayed(
-            self.stored(host)?,
-            config,
-            StateMeta { members, removed_members, ..State::new().meta() },
-        )
+        StateMeta { members, removed_members, ..State::new().meta() }
     }
 
     /// The data for a new cluster. Blocks.
     pub fn content(&self, host: &impl FileSystem, config: &NodeConfig) -> Result<Content, String> {
-        let stored = self.stored(host)?;
+        let (stored, _) = self.stored(host)?;
         if !self.tail.iter().any(replay::is_command) {
             return Ok(stored);
         }
-        Ok(Content::of(&self.replayed(stored, config, State::new().meta())?.view()).with_users_numbered())
+        let (state, _) = self.replayed(stored, config, State::new().meta())?;
+        Ok(Content::of(&state.view()).with_users_numbered())
     }
 
-    fn stored(&self, host: &impl FileSystem) -> Result<Content, String> {
-        with_database(host, &self.database_path, |file| Content::read(&file.with_progress()))
+    fn stored(&self, host: &impl FileSystem) -> Result<(Content, Originals), String> {
+        let read = |file: &InputFile<_>| Content::read_with_originals(&file.with_progress());
+        with_frozen(host, &self.database_path, &self.frozen, read)
     }
 
-    fn replayed(&self, stored: Content, config: &NodeConfig, meta: StateMeta) -> Result<State, String> {
+    /// The state after the log, and its revision at the commit index.
+    fn replayed(
+        &self,
+        stored: Content,
+        config: &NodeConfig,
+        meta: StateMeta,
+    ) -> Result<(State, i64), String> {
         let state = stored.into_state_with(StateMeta { alarms: self.database.alarms.clone(), ..meta });
-        let mut state =
+        let state =
             state.map_err(|error| format!("cannot import {}: {error}", self.database_path.display()))?;
         tracing::info!(entries = self.tail.len(), "replaying etcd's log");
-        for entry in &self.tail {
+        let (release, mut committed_revision) = (Release::of(&self.database, &self.tail), state.revision());
+        // The database of etcd 3.4 records that it has an entry only once a key changes.
+        let write = if self.database.term == 0 { ", write or delete any key," } else { "" };
+        let mut replay = Replay::new(state, config, release, self.member_id);
+        for (at, entry) in self.tail.iter().enumerate() {
             mutant!(EtcdTailDropped if entry.index > self.commit => break);
-            replay::apply(&mut state, entry, config).map_err(|reason| {
+            replay.apply(entry, &self.tail[at + 1..]).map_err(|reason| {
                 let index = entry.index;
-                format!("entry {index} of etcd's log cannot be replayed: {reason}; restart etcd and stop it with SIGTERM")
+                format!("entry {index} of etcd's log cannot be replayed: {reason}; restart etcd{write} and stop it with SIGTERM")
             })?;
+            if entry.index <= self.commit {
+                committed_revision = replay.state.revision();
+            }
         }
-        Ok(state)
+        Ok((replay.state, committed_revision))
+    }
+}
+
+/// Errors: the log in `wal` has a gap after `applied`.
+fn entries_after(applied: u64, entries: &[EtcdEntry], wal: &Path) -> Result<Vec<EtcdEntry>, ImportError> {
+    let tail: Vec<EtcdEntry> = entries.iter().filter(|it| it.index > applied).cloned().collect();
+    match (applied..).skip(1).zip(&tail).find(|(index, it)| *index != it.index) {
+        Some((index, _)) => {
+            Err(ImportError::Log(format!("etcd's log in {} is missing entry {index}", wal.display())))
+        }
+        None => Ok(tail),
     }
 }
 

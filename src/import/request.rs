@@ -4,11 +4,15 @@ use aws_lc_rs::digest::{SHA256, digest};
 use etched_proto::etcdserverpb as pb;
 use prost::Message;
 
+use super::release::Release;
 use crate::backup::EtcdRequest;
 use crate::node::{NodeConfig, Password, hash_password};
 use crate::server::convert;
 use crate::types::limits::min_lease_ttl_s;
 use crate::types::{Alarm, AlarmCause, AlarmChange, AlarmKind, AuthCommand, Command, Error, KeyRange};
+
+/// bcrypt takes no more.
+const MAX_PASSWORD_BYTES: usize = 72;
 
 /// Why a request is no command.
 pub(super) enum Skipped {
@@ -22,14 +26,26 @@ pub(super) fn has_no_effect(kind: u32) -> bool {
     matches!(kind, 0 | 2 | 3 | 11 | 1012 | 1013 | 1102 | 1106 | 1107 | 1202 | 1300..=1302 | 9900)
 }
 
+pub(super) fn concerns_lease_or_alarm(kind: u32) -> bool {
+    matches!(kind, 8..=10)
+}
+
 fn body<M: Message + Default>(request: &EtcdRequest) -> Result<M, Skipped> {
     M::decode(request.body.clone()).map_err(|error| Skipped::Unreadable(error.to_string()))
 }
 
+/// etcd either checks the form of a request before it logs it, or accepts what Etched has no place for.
+fn invalid(error: Error) -> Skipped {
+    Skipped::Unreadable(error.to_string())
+}
+
 /// The command for the entry at `index`.
-pub(super) fn command(request: &EtcdRequest, index: u64, config: &NodeConfig) -> Result<Command, Skipped> {
-    // etcd checks the form of these before it logs them.
-    let invalid = |error: Error| Skipped::Unreadable(error.to_string());
+pub(super) fn command(
+    request: &EtcdRequest,
+    index: u64,
+    config: &NodeConfig,
+    release: Release,
+) -> Result<Command, Skipped> {
     Ok(match request.kind {
         kind if has_no_effect(kind) => return Err(Skipped::NoEffect),
         4 => Command::Put(convert::put(body(request)?).map_err(invalid)?),
@@ -43,7 +59,7 @@ pub(super) fn command(request: &EtcdRequest, index: u64, config: &NodeConfig) ->
         }
         9 => Command::LeaseRevoke { id: body::<pb::LeaseRevokeRequest>(request)?.id },
         10 => Command::Alarm(alarm(body(request)?)?),
-        _ => Command::Auth(auth(request, index, config)?),
+        _ => Command::Auth(auth(request, index, config, release)?),
     })
 }
 
@@ -57,17 +73,31 @@ fn alarm(request: pb::AlarmRequest) -> Result<AlarmChange, Skipped> {
     }
 }
 
-fn auth(request: &EtcdRequest, index: u64, config: &NodeConfig) -> Result<AuthCommand, Skipped> {
-    // etcd 3.4 logs passwords as they are. All members of a migration must get the same hash.
-    let hash = |plain: String, hashed: &str| match convert::changed_password(plain, hashed) {
-        Ok(Password::Hash(hash)) => Ok(hash),
-        Ok(Password::Plain(plain)) => {
-            let seed = digest(&SHA256, &[request.header.id.to_be_bytes(), index.to_be_bytes()].concat());
-            let salt = *seed.as_ref().first_chunk().expect("a hash is longer than a salt");
-            let plain = &plain[..plain.floor_char_boundary(72)];
-            hash_password(plain, config.bcrypt_cost, salt).map_err(|_| Skipped::NoEffect)
-        }
-        Err(_) => Err(Skipped::NoEffect),
+/// The hash of a password that etcd 3.4 has logged as it is. All members of a migration must get the same one.
+fn hash_of(plain: &str, request: &EtcdRequest, index: u64, config: &NodeConfig) -> Result<Vec<u8>, Skipped> {
+    if plain.len() > MAX_PASSWORD_BYTES {
+        let reason =
+            format!("only some etcd releases accept a password of more than {MAX_PASSWORD_BYTES} bytes");
+        return Err(Skipped::Unreadable(reason));
+    }
+    let seed = digest(&SHA256, &[request.header.id.to_be_bytes(), index.to_be_bytes()].concat());
+    let salt = *seed.as_ref().first_chunk().expect("a hash is longer than a salt");
+    hash_password(plain, config.bcrypt_cost, salt).map_err(invalid)
+}
+
+fn auth(
+    request: &EtcdRequest,
+    index: u64,
+    config: &NodeConfig,
+    release: Release,
+) -> Result<AuthCommand, Skipped> {
+    let hash = |plain: String, hashed: &str| match release {
+        // It hashes an empty password, too.
+        Release::V3_4 => hash_of(&plain, request, index, config),
+        Release::AtLeast(_) => match convert::changed_password(plain, hashed).map_err(invalid)? {
+            Password::Hash(hash) => Ok(hash),
+            Password::Plain(plain) => hash_of(&plain, request, index, config),
+        },
     };
     Ok(match request.kind {
         1000 => AuthCommand::Enable,
@@ -96,7 +126,10 @@ fn auth(request: &EtcdRequest, index: u64, config: &NodeConfig) -> Result<AuthCo
         1201 => AuthCommand::RoleDelete { name: body::<pb::AuthRoleDeleteRequest>(request)?.role },
         1203 => {
             let pb::AuthRoleGrantPermissionRequest { name, perm } = body(request)?;
-            let permission = convert::permission(perm.as_ref()).map_err(|_| Skipped::NoEffect)?;
+            let permission = convert::permission(perm.as_ref()).map_err(|error| match error {
+                Error::PermissionNotGiven => Skipped::NoEffect,
+                _ => Skipped::Unreadable(format!("it grants the role {name:?} a permission of unknown type")),
+            })?;
             AuthCommand::RoleGrantPermission { role: name, permission }
         }
         1204 => {

@@ -12,7 +12,7 @@ use crate::disaster::etcd_log::{numbers, revision_key};
 pub const APPLIED: u64 = 10;
 pub const AUTH_REVISION: u64 = 20;
 
-/// The key `orphan` has outlived its lease, and the role `app` has several permissions for one range.
+/// The key `orphan` has outlived its lease, and the role `app` has several permissions for one range and an inert one.
 const FACTS: &str = "+revision 10; +compacted 6; +auth true; \
     +3 old=x created 2 version 2 lease 0; +4 orphan=x created 4 version 1 lease 0; \
     +7 a=x created 7 version 1 lease 98; +7 \\x00\\xff= created 7 version 1 lease 0; +8 a deleted; \
@@ -66,7 +66,7 @@ impl Database {
             let user = User { name: name.into(), password: password.into(), roles, options };
             it.put("authUsers", name, user.encode_to_vec());
         }
-        let granted = [(1, "w", ""), (0, "k", "l"), (0, "r", ""), (1, "k", "l"), (0, "r", "")];
+        let granted = [(1, "w", ""), (0, "k", "l"), (0, "r", ""), (1, "k", "l"), (0, "r", ""), (2, "", "\0")];
         for (name, granted) in [("root", &[][..]), ("idle", &[]), ("app", &granted)] {
             let key_permission = granted.iter().map(|(kind, key, end)| permission(*kind, key, end)).collect();
             it.put("authRoles", name, Role { name: name.into(), key_permission }.encode_to_vec());

@@ -7,9 +7,8 @@ use etched_proto::mvccpb::KeyValue;
 use crate::check::restored::Image;
 use crate::check::{Checked, violation};
 
-/// The password that etcd 3.4 has logged as it is. bcrypt uses its first 72 bytes.
-pub const PLAIN_PASSWORD: &str =
-    "seventy-two bytes of this password count, and the remainder of it is simply ignored";
+/// The password that etcd 3.4 has logged as it is. It has the 72 bytes that bcrypt takes at most.
+pub const PLAIN_PASSWORD: &str = "all seventy-two bytes of this password count, and etcd might reject more";
 
 #[derive(Clone, Default)]
 pub struct Facts(BTreeSet<String>);

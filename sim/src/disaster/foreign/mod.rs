@@ -18,6 +18,7 @@ impl Operator {
         self.refuse_damaged_pages().await?;
         self.refuse_damaged_records().await?;
         self.replay_all_requests().await?;
+        self.replay_nested_put_without_space().await?;
         self.refuse_unreadable_logs().await?;
         self.migrate_members().await?;
         self.report_v2_keys().await

@@ -105,6 +105,18 @@ impl Operator {
         self.check_facts(&self.succeed(&command, &files).await?, &directory.database.facts).await
     }
 
+    /// etcd 3.4 has no term in its database, and sees no put in a nested transaction.
+    pub(super) async fn replay_nested_put_without_space(&self) -> Checked {
+        let full = Directory::single().request("", 10, numbers(&[(1, 1), (2, 1), (3, 1)]));
+        let mut directory = full.request("root", 6, txn(4, txn(2, put("new", 0, false))));
+        let command = self.migrate_command("");
+        self.refuse_because("accept this transaction during an alarm", &command, &directory.files()).await?;
+        directory.database.put("cluster", "clusterVersion", "3.4.0");
+        directory.database.buckets.entry("meta".to_owned()).or_default().remove(&b"term"[..]);
+        directory.database.facts.change("-revision 10; +revision 11; +11 new=v created 11 version 1 lease 0");
+        self.check_facts(&self.succeed(&command, &directory.files()).await?, &directory.database.facts).await
+    }
+
     pub(super) async fn refuse_unreadable_logs(&self) -> Checked {
         let (single, command) = (Directory::single, self.migrate_command(""));
         let stored = |bucket, key: &[u8], value: &str| {
@@ -126,6 +138,8 @@ impl Operator {
             (depends, single().request("app", 6, txn(2, put("w", -5, false)))),
             ("entry 11 of etcd's log cannot be replayed", single().request("root", 4, vec![0xff])),
             ("entry 11 of etcd's log cannot be replayed", single().request("root", 4, put("", 0, false))),
+            ("more than 72 bytes", single().request("root", 1100, texts(&["new", &"x".repeat(73)]))),
+            ("more than 4096 bytes", single().request("root", 1200, texts(&[&"x".repeat(4097)]))),
             ("it is not a request", single().entry(0, vec![0x22, 9, 0])),
             ("unknown membership change", single().entry(1, numbers(&[(2, 4)]))),
             ("unknown membership change", single().entry(2, numbers(&[(2, 1)]))),

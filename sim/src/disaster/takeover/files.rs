@@ -78,7 +78,7 @@ fn entry(Entry { term, payload }: &Entry, index: usize) -> Vec<u8> {
 
 type Records = BTreeMap<Vec<u8>, Vec<u8>>;
 
-fn stored(
+pub fn stored(
     Record { revision: (main, sub), key, value, created, version, lease }: Record,
 ) -> (Vec<u8>, Vec<u8>) {
     let mod_revision = if version == 0 { 0 } else { main };
@@ -114,6 +114,7 @@ fn database(first: &Store, log: &[Entry]) -> Vec<u8> {
         if let Payload::Remove(node) = entry.payload { Some((hex(node), Vec::new())) } else { None }
     };
     let term = log.last().map_or(0, |last| last.term);
+    let version = ("storageVersion".into(), "3.6.0".into());
     let buckets: [(&str, Records); 9] = [
         ("alarm", store.has_alarm.then(|| (numbers(&[(1, 5), (2, 1)]), Vec::new())).into_iter().collect()),
         ("auth", [("authEnabled".into(), vec![1]), number("authRevision", store.auth_revision)].into()),
@@ -123,7 +124,7 @@ fn database(first: &Store, log: &[Entry]) -> Vec<u8> {
         ("lease", store.leases.iter().map(lease).collect()),
         ("members", members_after(log).into_iter().map(member).collect()),
         ("members_removed", log.iter().filter_map(removed).collect()),
-        ("meta", [number("consistent_index", log.len() as u64), number("term", term)].into()),
+        ("meta", [number("consistent_index", log.len() as u64), number("term", term), version].into()),
     ];
     let write = |writer: &mut Writer| {
         for (name, records) in &buckets {
