@@ -87,12 +87,18 @@ pub struct Response {
 
 /// Fetches `path` from the server at `url`. Has no time limit. HTTP/1.0 keeps the server from sending chunks.
 pub async fn get(net: &impl Net, url: &str, path: &str) -> io::Result<Response> {
+    get_with(net, url, path, "").await
+}
+
+/// The same with a `body`, which etcd's peer API takes in a GET.
+pub async fn get_with(net: &impl Net, url: &str, path: &str, body: &str) -> io::Result<Response> {
     let host = Some(Url::of_address(url)).filter(|url| !url.is_unix).map_or("localhost", |url| url.place);
     if host.contains(|it: char| it.is_control()) {
         return Err(io::ErrorKind::InvalidInput.into());
     }
     let mut stream = net.dial(url).await?;
-    stream.write_all(format!("GET {path} HTTP/1.0\r\nHost: {host}\r\n\r\n").as_bytes()).await?;
+    let length = if body.is_empty() { String::new() } else { format!("Content-Length: {}\r\n", body.len()) };
+    stream.write_all(format!("GET {path} HTTP/1.0\r\nHost: {host}\r\n{length}\r\n{body}").as_bytes()).await?;
     stream.flush().await?;
     let (mut stream, mut received) = (stream.take(MAX_RESPONSE_BYTES), Vec::new());
     loop {

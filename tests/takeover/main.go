@@ -173,6 +173,7 @@ func (r *round) rehearse() string {
 	w := startWorkload(r.cluster, first)
 	report := run(*etched, append([]string{"util", "preflight"}, r.flags(r.members[0])...)...)
 	require(strings.Count(report, "and is healthy") == len(r.members), "%s", report)
+	require(strings.Contains(report, "matches etcd's HashKV"), "%s", report)
 	time.Sleep(time.Second)
 	r.takeOver()
 	root = r.connect("root", r.members...)

@@ -6,7 +6,10 @@ use std::time::Duration;
 use super::host::UtilHost;
 use crate::config::options::Options;
 use crate::embed::Config;
+use crate::embed::takeover::peer_tls;
 use crate::embed::takeover::peers::{Answer, ask};
+use crate::embed::takeover::readiness::as_client;
+use crate::embed::takeover::rehearsal::{Passed, describe_pause, rehearse};
 use crate::embed::takeover::resources::{MB, Needs};
 use crate::embed::takeover::route::targets;
 use crate::import::EtcdMember;
@@ -18,9 +21,7 @@ use crate::types::{ClusterVersion, Member, Url};
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 /// etcd may change its files while they are read.
 const READ_ATTEMPTS: usize = 5;
-/// The write pause without data, and the rate at which data adds to it (docs/operate/move-from-etcd.md).
-const PAUSE_SECONDS: f64 = 2.0;
-const PAUSE_BYTES_PER_SECOND: f64 = 36e6;
+const REHEARSAL_ATTEMPTS: usize = 3;
 const DIFFERENCES: &str =
     "leases restart with their full TTL, and clients with simple tokens must log in again";
 
@@ -63,14 +64,17 @@ async fn check<H: UtilHost>(host: &H, arguments: &[&str], report: &mut Report) -
     config.check().map_err(|error| error.to_string())?;
     let member = options.data_dir.join("member");
     let log = options.wal_dir.clone().unwrap_or_else(|| member.join("wal"));
-    let etcd = read_running(host, &member.join("snap"), &log)?;
+    let read = || read_running(host, &member.join("snap"), &log);
+    let etcd = read()?;
     etcd.left_behind().iter().for_each(|note| report.add("differs", note));
     report.add("differs", DIFFERENCES);
     let secure =
         |settings| SecureNet::<H::Runtime>::new(host.net(), settings).map_err(|error| error.to_string());
     let (peers, clients) =
         (secure(options.node.peer_tls.clone())?, secure(client_tls(options, client_files))?);
-    let cluster = Cluster { members: etcd.cluster.members.iter().cloned().collect(), etcd, peers, clients };
+    let mut cluster =
+        Cluster { members: etcd.cluster.members.iter().cloned().collect(), etcd, peers, clients };
+    cluster.update_members().await;
     cluster.check_voters(report);
     for member in &cluster.members {
         match cluster.check_member(member).await {
@@ -78,26 +82,36 @@ async fn check<H: UtilHost>(host: &H, arguments: &[&str], report: &mut Report) -
             Err(fault) => report.refuse(&format!("{} {fault}", name(member))),
         }
     }
+    if let Err(fault) =
+        peer_tls::check_own::<H::Runtime>(host.net(), &options.node, &cluster.own().peer_urls).await
+    {
+        report.refuse(&fault);
+    }
     cluster.check_forwarding(options, report).await;
     let (needs, bytes, heap_bytes) = cluster.measure(options).await?;
-    let available = H::Runtime::memory().map(|memory| memory.available_bytes + heap_bytes);
-    let checks = [needs.check_memory(available), needs.check_disks(host, &member, &log).await];
+    let available = H::Runtime::memory().map(|memory| memory.available_bytes);
+    let after_etcd = available.map(|available| available + heap_bytes);
+    let checks = [needs.check_memory(after_etcd), needs.check_disks(host, &member, &log).await];
     checks.iter().filter_map(|check| check.as_ref().err()).for_each(|fault| report.refuse(fault));
     let (memory, disk) = (needs.memory_bytes.div_ceil(MB), needs.disk_bytes().div_ceil(MB));
     report.add(
         "needs",
         &format!("{memory} MB of memory and {disk} MB of disk, for {} MB of data", bytes.div_ceil(MB)),
     );
-    let pause = PAUSE_SECONDS + bytes as f64 / PAUSE_BYTES_PER_SECOND;
-    report.add(
-        "pause",
-        &format!("writes pause for about {pause:.0} s, plus the time that a member needs to restart"),
-    );
+    if needs.check_memory(available).is_err() {
+        report.add("warning", "the import is not rehearsed, because its memory is not free while etcd runs");
+        report.add("pause", &describe_pause(bytes, Duration::ZERO));
+        return Ok(());
+    }
+    let Passed { summary, warnings, import_time, size_bytes } = cluster.rehearse(host, options, read).await?;
+    report.add("ok", &summary);
+    warnings.iter().for_each(|warning| report.add("warning", warning));
+    report.add("pause", &describe_pause(size_bytes, import_time));
     Ok(())
 }
 
 fn read_running(host: &impl UtilHost, snap: &Path, log: &Path) -> Result<EtcdMember, String> {
-    let read = || EtcdMember::read(host, snap, log).map_err(String::from);
+    let read = || EtcdMember::read_running(host, snap, log);
     let etcd = (1..READ_ATTEMPTS).fold(read(), |etcd, _| etcd.or_else(|_| read()));
     etcd.map_err(|error| {
         format!("{error}; run this on etcd's machine, with all of etcd's flags and environment variables")
@@ -122,16 +136,10 @@ fn split_arguments(arguments: &[&str]) -> (Vec<String>, [Option<FileFlag>; 3]) {
     (flags, files)
 }
 
-/// By default the member's own certificate, which is often valid for clients, too.
 fn client_tls(options: &Options, [ca, certificate, key]: [Option<FileFlag>; 3]) -> TlsSettings {
-    let own = &options.client_tls;
+    let own = as_client(&options.client_tls);
     let given = certificate.zip(key).map(|(certificate, key)| CertificateFiles { certificate, key });
-    TlsSettings {
-        certificate: given.or_else(|| own.client_certificate.clone()).or_else(|| own.certificate.clone()),
-        trusted_ca: ca.or_else(|| own.trusted_ca.clone()),
-        accepts_any_server: own.accepts_any_server,
-        ..TlsSettings::default()
-    }
+    TlsSettings { certificate: given.or(own.certificate), trusted_ca: ca.or(own.trusted_ca), ..own }
 }
 
 fn name(member: &Member) -> String {
@@ -165,6 +173,45 @@ struct Cluster<R: Runtime> {
 }
 
 impl<R: Runtime> Cluster<R> {
+    fn own(&self) -> Member {
+        self.members.iter().find(|member| member.id == self.etcd.member_id).cloned().unwrap_or_default()
+    }
+
+    /// Takes names and client URLs from the running member, whose database may not have them yet.
+    async fn update_members(&mut self) {
+        for url in self.own().peer_urls {
+            let Answer::Etcd(listed) = ask::<R>(&self.peers, &url, self.etcd.cluster_id, true).await else {
+                continue;
+            };
+            for Member { id, name, client_urls, .. } in listed {
+                if let Some(member) = self.members.iter_mut().find(|member| member.id == id) {
+                    (member.name, member.client_urls) = (name, client_urls);
+                }
+            }
+            return;
+        }
+    }
+
+    /// Rehearses the import of what `read` returns.
+    async fn rehearse<H: UtilHost<Runtime = R>>(
+        &self,
+        host: &H,
+        options: &Options,
+        read: impl Fn() -> Result<EtcdMember, String>,
+    ) -> Result<Passed, String> {
+        let urls: Vec<String> = self.members.iter().flat_map(|member| member.peer_urls.clone()).collect();
+        let mut fault = String::new();
+        for _ in 0..REHEARSAL_ATTEMPTS {
+            match rehearse(host, &read()?, &options.node, &self.peers, &urls).await {
+                Ok(passed) => return Ok(passed),
+                // What a compaction does to the read differs from one attempt to the next.
+                Err(failure) if failure.reason() == fault => return Err(fault),
+                Err(failure) => fault = failure.reason().to_owned(),
+            }
+        }
+        Err(format!("{fault}; if etcd was compacting or defragmenting, run the check again"))
+    }
+
     fn check_voters(&self, report: &mut Report) {
         match self.members.iter().filter(|member| !member.is_learner).count() {
             1 => report.add("ok", "the only voter needs no flag"),
@@ -247,8 +294,8 @@ impl<R: Runtime> Cluster<R> {
 
     /// What the data needs, its bytes, and the memory that etcd frees when it stops.
     async fn measure(&self, options: &Options) -> Result<(Needs, u64, u64), String> {
-        let own = self.etcd.cluster.members.get(self.etcd.member_id).map_or(&[][..], |own| &own.client_urls);
-        let page = fetch(&self.clients, own, "/metrics").await?;
+        let page = fetch(&self.clients, &self.own().client_urls, "/metrics").await;
+        let page = page.map_err(|fault| format!("this member's metrics cannot be read: {fault}"))?;
         let metric = |name: &str| {
             let value =
                 page.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.parse::<f64>().ok());

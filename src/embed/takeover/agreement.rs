@@ -7,9 +7,10 @@ use rand_chacha::rand_core::Rng;
 
 use super::forwarding;
 use super::peers::Peers;
+use super::readiness::Keeper;
 use super::route::Route;
 use super::rules::{self, Step};
-use super::status_pages::{Shown, pages_of, serve_peers};
+use super::status_pages::{Readiness, Shown, pages_of, serve_peers};
 use crate::codec::takeover::{Decision, Stage, Status};
 use crate::config::takeover::{FLAG, TakeoverMode};
 use crate::embed::directories::EtcdFiles;
@@ -43,6 +44,7 @@ struct Agreement<'a, H: FileSystem> {
     reported: Option<(Instant, Shown)>,
     /// What the others see. It follows `own` once that is durable.
     shown: watch::Sender<Shown>,
+    readiness: watch::Receiver<Readiness>,
 }
 
 /// Returns this member's status after the decision, which is durable, and the state if it was this member's.
@@ -62,7 +64,8 @@ pub(super) async fn run<H: FileSystem>(
     recovered.map_err(|error| files.failed(error))?;
     let net = peer_net::<H::Runtime>(config, files.host().net()).map_err(|error| error.to_string())?;
     let listeners = listen_for_peers(config, &net).await.map_err(|error| error.to_string())?;
-    let (shown, watched) = watch::channel(Shown { status: own.clone(), route: Route::Hold });
+    let (shown, watched) = watch::channel(Shown::new(own.clone()));
+    let (keeper, readiness) = Keeper::new(files.host(), &etcd, start.options, watched.clone());
     let pages = pages_of(watched.clone());
     let _ = start.pages.send(Some(pages.clone()));
     let serve =
@@ -81,10 +84,12 @@ pub(super) async fn run<H: FileSystem>(
         proposal_at: None,
         reported: None,
         shown,
+        readiness,
     };
     let forwarding =
         forwarding::serve(start.listeners, files.host().net(), watched, pages.clone(), start.max_connections);
-    let Either::First(decided) = select(agreement.decide(start.on_forwarding), forwarding).await;
+    let serving = select(forwarding, keeper.run(start.mode));
+    let Either::First(decided) = select(agreement.decide(start.on_forwarding), serving).await;
     // The member binds these ports again.
     for mut server in servers {
         server.abort();
@@ -105,7 +110,8 @@ impl<H: FileSystem> Agreement<'_, H> {
         }
         loop {
             self.peers.follow(&mut self.own.peer_urls);
-            if let Route::Forward(_) = self.show()? {
+            self.show()?;
+            if self.shown.borrow().is_forwarding() {
                 on_forwarding();
             }
             let (step, now) = (
@@ -144,7 +150,7 @@ impl<H: FileSystem> Agreement<'_, H> {
     }
 
     /// Publishes the status, and logs changes. Errors: etcd runs, and the operator has not asked for its takeover.
-    fn show(&mut self) -> Result<Route, String> {
+    fn show(&mut self) -> Result<(), String> {
         let route = match self.own.stage {
             Stage::NonVoting | Stage::Aborting => self.peers.route(&self.config.advertise_client_urls),
             _ => Route::Close,
@@ -152,7 +158,8 @@ impl<H: FileSystem> Agreement<'_, H> {
         if self.mode == TakeoverMode::Unasked && matches!(route, Route::Forward(_)) {
             return Err(format!("the other members run etcd; add --{FLAG} to move the cluster to Etched"));
         }
-        let (shown, now) = (Shown { status: self.own.clone(), route: route.clone() }, H::Runtime::now());
+        let (readiness, now) = (self.readiness.borrow().clone(), H::Runtime::now());
+        let shown = Shown { status: self.own.clone(), route, readiness };
         let is_reported =
             |(at, last): &(Instant, Shown)| last.summary() == shown.summary() && now < *at + REPORT_INTERVAL;
         if !self.reported.as_ref().is_some_and(is_reported) {
@@ -160,7 +167,7 @@ impl<H: FileSystem> Agreement<'_, H> {
             self.reported = Some((now, shown.clone()));
         }
         self.shown.send_if_modified(|old| std::mem::replace(old, shown.clone()) != shown);
-        Ok(route)
+        Ok(())
     }
 
     fn durably(&self, change: impl FnOnce(&EtcdFiles<H>) -> std::io::Result<()>) -> Result<(), String> {

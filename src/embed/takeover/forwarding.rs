@@ -47,7 +47,7 @@ async fn serve_port<R: Runtime>(
 ) {
     let (mut connections, mut turn) = (Connections::new(maximum), 0);
     loop {
-        let route = shown.borrow_and_update().route.clone();
+        let route = shown.borrow_and_update().route_of_clients();
         let Route::Forward(mut urls) = route else {
             if route == Route::Close {
                 connections = Connections::new(maximum);

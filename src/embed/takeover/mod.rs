@@ -4,11 +4,15 @@
 //! - `agreement`: takes these steps until a log is chosen.
 //! - `peers`, `status_pages`: how members learn each other's status. Nothing is sent to a member; each asks.
 //! - `route`, `forwarding`: pass clients on to etcd meanwhile.
+//! - `rehearsal`, `peer_tls`: what is checked while etcd has its quorum. `readiness` runs it in a member.
 //! - `resources`: the memory and disk space that the data needs.
 
 mod agreement;
 mod forwarding;
+pub(crate) mod peer_tls;
 pub(crate) mod peers;
+pub(crate) mod readiness;
+pub(crate) mod rehearsal;
 pub(crate) mod resources;
 pub(crate) mod route;
 mod rules;

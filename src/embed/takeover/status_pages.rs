@@ -19,20 +19,51 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 const ACCEPT_PAUSE: Duration = Duration::from_millis(10);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Readiness {
+    /// The rehearsal has not ended.
+    Unchecked,
+    /// It has failed, for this reason.
+    Failed(String),
+    Ready(EtcdHealth),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum EtcdHealth {
+    /// etcd is healthy but for these.
+    Alarms(&'static [&'static str]),
+    Failing,
+}
+
+impl Default for EtcdHealth {
+    fn default() -> Self {
+        EtcdHealth::Alarms(&[])
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Shown {
     pub status: Status,
     pub route: Route,
+    pub readiness: Readiness,
 }
 
 impl Shown {
+    pub fn new(status: Status) -> Shown {
+        Shown { status, route: Route::Hold, readiness: Readiness::Unchecked }
+    }
+
     pub fn summary(&self) -> &'static str {
         match (&self.status.stage, &self.route) {
             (Stage::Aborting, _) => {
                 "this member does not vote, and the takeover is aborted here; etcd can be started again"
             }
-            (Stage::NonVoting, Route::Forward(_)) => {
-                "this member does not vote, and forwards client requests to etcd"
-            }
+            (Stage::NonVoting, Route::Forward(_)) => match self.readiness {
+                Readiness::Unchecked => "this member does not vote, and rehearses the takeover",
+                Readiness::Failed(_) => {
+                    "this member does not vote, and its rehearsal of the takeover has failed"
+                }
+                Readiness::Ready(_) => "this member does not vote, and forwards client requests to etcd",
+            },
             (Stage::NonVoting, _) => {
                 "this member does not vote, and waits for a majority that runs either etcd or Etched"
             }
@@ -46,8 +77,16 @@ impl Shown {
         }
     }
 
-    fn is_forwarding(&self) -> bool {
-        matches!(self.route, Route::Forward(_))
+    pub fn is_forwarding(&self) -> bool {
+        matches!((&self.route, &self.readiness), (Route::Forward(_), Readiness::Ready(_)))
+    }
+
+    /// Nothing is passed on before the rehearsal has passed: etcd would answer the probes that a rollout waits for.
+    pub fn route_of_clients(&self) -> Route {
+        match &self.route {
+            Route::Forward(_) if !self.is_forwarding() => Route::Forward(Vec::new()),
+            route => route.clone(),
+        }
     }
 
     /// A member that forwards counts as ready, so that a rolling update proceeds.
@@ -58,13 +97,32 @@ impl Shown {
             "/metrics" => text(true, self.metrics()),
             "/livez" => text(true, "ok\n".to_owned()),
             "/readyz" if self.is_forwarding() => text(true, format!("[+]{}\nok\n", self.summary())),
-            "/readyz" => text(false, format!("[-]{}\n", self.summary())),
+            "/readyz" => match &self.readiness {
+                Readiness::Failed(reason) => {
+                    text(false, format!("[-]{}: {}\n", self.summary(), reason.replace(char::is_control, " ")))
+                }
+                _ => text(false, format!("[-]{}\n", self.summary())),
+            },
             "/health" => {
-                let is_ok = self.is_forwarding() || query.split('&').any(|it| it == "serializable=true");
-                text(is_ok, format!("{{\"health\":\"{is_ok}\",\"reason\":\"{}\"}}\n", self.summary()))
+                let (is_ok, reason) = self.health(query);
+                text(is_ok, format!("{{\"health\":\"{is_ok}\",\"reason\":\"{reason}\"}}\n"))
             }
             _ => return None,
         })
+    }
+
+    /// As in etcd, an alarm counts unless it is excluded, and nothing else counts with `serializable=true`.
+    fn health(&self, query: &str) -> (bool, String) {
+        let has = |parameter: &str| query.split('&').any(|it| it == parameter);
+        let (is_local, summary) = (has("serializable=true"), self.summary().to_owned());
+        match self.readiness {
+            Readiness::Ready(EtcdHealth::Alarms(alarms)) if self.is_forwarding() => {
+                let alarm = alarms.iter().find(|alarm| !has(&format!("exclude={alarm}")));
+                alarm.map_or((true, summary), |alarm| (false, format!("ALARM {alarm}")))
+            }
+            _ if self.is_forwarding() => (is_local, format!("{summary}, which is not healthy")),
+            _ => (is_local, summary),
+        }
     }
 
     fn metrics(&self) -> String {

@@ -11,8 +11,9 @@ use futures_util::future::join;
 use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use super::etcd::Etcd;
+use super::etcd::{Entry, Etcd, store_after};
 use super::files::{self, CLUSTER_ID, LAST_LOG_FILE, member_json};
+use super::hash::{HASH_PATH, hash_page};
 use super::store::Store;
 use crate::cluster::{CLIENT_PORT, Cluster, PEER_PORT};
 use crate::run_context::lock;
@@ -26,6 +27,8 @@ const METRICS: &str = "etcd_mvcc_db_total_size_in_use_in_bytes 3e+06\netcd_debug
 
 /// The pages that differ between the members, by machine and path.
 type Pages = Arc<Mutex<BTreeMap<(NodeId, String), String>>>;
+/// The store before the log, and the committed entries, which every running member gets sooner or later.
+type Committed = Arc<Mutex<(Store, Vec<Entry>)>>;
 
 pub struct Machines {
     pub world: World,
@@ -35,6 +38,7 @@ pub struct Machines {
     /// The store before the log.
     pub first: Store,
     pages: Pages,
+    committed: Committed,
     /// Machines that have a directory.
     pub written: BTreeSet<NodeId>,
 }
@@ -44,7 +48,8 @@ impl Machines {
         let (world, cluster, random) = (world.clone(), cluster.clone(), world.stream("takeover", 0));
         let (etcd, first, pages, written) =
             (Etcd::new(founders), Store::new(), Arc::default(), BTreeSet::new());
-        Machines { world, cluster, random, etcd, first, pages, written }
+        let committed = Arc::new(Mutex::new((Store::new(), Vec::new())));
+        Machines { world, cluster, random, etcd, first, pages, committed, written }
     }
 
     pub fn runs_etcd(&self, node: NodeId) -> bool {
@@ -77,6 +82,7 @@ impl Machines {
         for _ in 0..steps {
             self.etcd.step(&mut self.random, &self.cluster.members, changes_in);
         }
+        *lock(&self.committed) = (self.first.clone(), self.etcd.acknowledged.clone());
         for (node, replica) in &self.etcd.replicas {
             let members =
                 replica.members().into_iter().map(|(node, is_learner)| member_json(node, is_learner));
@@ -92,8 +98,8 @@ impl Machines {
         }
         self.etcd.replicas.entry(node).or_default().is_running = true;
         self.run_etcd(0, 1);
-        let (net, pages) = (self.world.net_of(node), self.pages.clone());
-        let serve = move |port| serve(net.clone(), node, port, pages.clone());
+        let (net, pages, committed) = (self.world.net_of(node), self.pages.clone(), self.committed.clone());
+        let serve = move |port| serve(net.clone(), node, port, pages.clone(), committed.clone());
         self.world.start(node, async move {
             join(serve(PEER_PORT), serve(CLIENT_PORT)).await;
         });
@@ -140,16 +146,19 @@ impl Machines {
     }
 }
 
+fn is_complete(request: &[u8]) -> bool {
+    let has_body = request.starts_with(format!("GET {HASH_PATH} ").as_bytes());
+    request.ends_with(if has_body { b"}\n" } else { b"\n" })
+}
+
 /// etcd's pages, and an echo in place of its API.
-async fn serve(net: impl Net, node: NodeId, port: u16, pages: Pages) {
+async fn serve(net: impl Net, node: NodeId, port: u16, pages: Pages, committed: Committed) {
     let mut listener = net.listen(&node.address(port)).await.expect("the port is free");
     while let Ok(mut stream) = listener.accept().await {
-        let pages = pages.clone();
+        let (pages, committed) = (pages.clone(), committed.clone());
         SimRuntime::spawn_detached("etcd", async move {
             let mut request = Vec::with_capacity(1024);
-            while !request.ends_with(b"\n") && stream.read_buf(&mut request).await.is_ok_and(|read| read > 0)
-            {
-            }
+            while !is_complete(&request) && stream.read_buf(&mut request).await.is_ok_and(|read| read > 0) {}
             let request = String::from_utf8_lossy(&request);
             let page =
                 |body: &str| format!("HTTP/1.0 200 OK\r\nX-Etcd-Cluster-Id: {CLUSTER_ID:x}\r\n\r\n{body}");
@@ -160,6 +169,11 @@ async fn serve(net: impl Net, node: NodeId, port: u16, pages: Pages) {
                 Some("/version") => page(r#"{"etcdserver":"3.6.0"}"#),
                 Some("/health") => page(r#"{"health":"true"}"#),
                 Some("/metrics") => page(METRICS),
+                Some(HASH_PATH) => {
+                    let committed = lock(&committed);
+                    let body = request.split_once("\r\n\r\n").unwrap_or_default().1;
+                    page(&hash_page(&store_after(&committed.0, &committed.1), body))
+                }
                 Some(_) => "HTTP/1.0 404 Not Found\r\n\r\n".to_owned(),
                 None => format!("{ECHO}{request}"),
             };

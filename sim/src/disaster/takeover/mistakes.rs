@@ -8,7 +8,8 @@ use tracing::Dispatch;
 use tracing::subscriber::NoSubscriber;
 
 use super::files::member_id;
-use super::machines::Machines;
+use super::hash::HASH_PATH;
+use super::machines::{ECHO, Machines};
 use super::{ABORT_FLAG, FLAG, TAKEOVER};
 use crate::check::{Checked, violation};
 use crate::cluster::flags::initial_cluster;
@@ -28,6 +29,7 @@ impl Operator {
         self.refuse_to_take_over(founders, &directory).await?;
         machines.start_etcd(node).await;
         self.check_preflight(&machines, founders, &directory).await?;
+        self.fail_rehearsals(&mut machines, founders, &directory).await?;
         self.watch_waiting_member(&mut machines, founders, &directory).await?;
         self.abort(node, &directory).await?;
         self.fill_disk(node).await
@@ -131,6 +133,64 @@ impl Operator {
         self.world.set_memory(console, None);
         self.world.disk(console).report_free(None);
         self.preflight(&Files::new(), &["refused: cannot read", "run this on etcd's machine"]).await
+    }
+
+    /// What a rehearsal finds stops the preflight check and the first member. A member that has passed shows alarms.
+    async fn fail_rehearsals(
+        &self,
+        machines: &mut Machines,
+        [node, other, third]: [NodeId; 3],
+        directory: &Files,
+    ) -> Checked {
+        self.preflight(directory, &["ok: the import matches etcd's HashKV"]).await?;
+        machines.set_page(
+            third,
+            HASH_PATH,
+            Some(r#"{"header":{"revision":9999},"hash":1,"compact_revision":-1}"#),
+        );
+        self.preflight(directory, &["refused: the import differs from etcd's data"]).await?;
+        self.expect_unready(machines, node, "the import differs from etcd's data").await?;
+        machines.set_page(third, HASH_PATH, None);
+        self.cluster.set_flag(node, "quota-backend-bytes", "100");
+        self.expect_unready(machines, node, "set --quota-backend-bytes to").await?;
+        self.cluster.unset_flag(node, "quota-backend-bytes");
+        let set_health =
+            |machines: &Machines, path, page| [other, third].map(|it| machines.set_page(it, path, page));
+        set_health(machines, "/health", Some(r#"{"health":"false"}"#));
+        set_health(machines, "/health?exclude=NOSPACE", Some(r#"{"health":"true"}"#));
+        machines.start_etched(node).await;
+        self.eventually(|| self.cluster.is_ready(node)).await;
+        for (path, part) in [
+            ("/health", r#""health":"false","reason":"ALARM NOSPACE""#),
+            ("/health?serializable=true", "ALARM NOSPACE"),
+            ("/health?exclude=NOSPACE", r#""health":"true""#),
+            ("/readyz", " 200 "),
+        ] {
+            let page = self.monitor(node, path).await;
+            if !page.contains(part) {
+                violation!(TAKEOVER, "{path} of {node} must have {part:?} during etcd's alarm: {page}");
+            }
+        }
+        set_health(machines, "/health", None);
+        machines.start_etcd(node).await;
+        Ok(())
+    }
+
+    async fn expect_unready(&self, machines: &mut Machines, node: NodeId, reason: &str) -> Checked {
+        machines.start_etched(node).await;
+        let mut page = String::new();
+        for _ in 0..40 {
+            self.world.sleep(Duration::from_millis(250)).await;
+            page = self.monitor(node, "/readyz").await;
+            if page.contains(reason) {
+                break;
+            }
+        }
+        let is_forwarding = self.cluster.is_ready(node) || self.ask(node, "once\n").await.contains(ECHO);
+        if is_forwarding || !page.contains(reason) || !page.contains(" 503 ") {
+            violation!(TAKEOVER, "{node} must not serve, because of {reason:?}: {page}");
+        }
+        Ok(())
     }
 
     /// A replaced member is ready while etcd has a majority, and only then.

@@ -3,6 +3,7 @@
 
 mod etcd;
 mod files;
+mod hash;
 mod machines;
 mod mistakes;
 mod rollout;
