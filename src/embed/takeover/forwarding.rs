@@ -10,7 +10,7 @@ use futures_util::future::join_all;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional};
 
 use super::route::Route;
-use super::status_pages::{Shown, is_monitoring};
+use super::status_pages::{Readiness, Shown, is_monitoring};
 use crate::pages::{self, Pages};
 use crate::runtime::channel::watch;
 use crate::runtime::connections::{Connections, Usage};
@@ -47,7 +47,7 @@ async fn serve_port<R: Runtime>(
 ) {
     let (mut connections, mut turn) = (Connections::new(maximum), 0);
     loop {
-        let route = shown.borrow_and_update().route_of_clients();
+        let route = shown.borrow_and_update().route.clone();
         let Route::Forward(mut urls) = route else {
             if route == Route::Close {
                 connections = Connections::new(maximum);
@@ -62,7 +62,7 @@ async fn serve_port<R: Runtime>(
                 let (is_encrypted, is_plain, usage) =
                     (listener.is_encrypted(), listener.is_plain(), Usage::default());
                 let client = Client { net: net.clone(), urls, is_encrypted, is_plain, usage: usage.clone() };
-                let forwarded = client.forward::<R>(stream, pages.clone());
+                let forwarded = client.forward::<R>(stream, pages.clone(), shown.clone());
                 // Either side may end the connection in any way.
                 connections.add(R::spawn("forwarded connection", async { drop(forwarded.await) }), usage, ());
             }
@@ -85,7 +85,12 @@ struct Client<N> {
 }
 
 impl<N: Net> Client<N> {
-    async fn forward<R: Runtime>(self, mut stream: N::Stream, pages: Pages) -> io::Result<()> {
+    async fn forward<R: Runtime>(
+        self,
+        mut stream: N::Stream,
+        pages: Pages,
+        mut shown: watch::Receiver<Shown>,
+    ) -> io::Result<()> {
         let mut greeting = Vec::with_capacity(4096);
         timeout::<R, _>(GREETING_TIMEOUT, stream.read_buf(&mut greeting))
             .await
@@ -99,6 +104,11 @@ impl<N: Net> Client<N> {
         if is_monitoring(&greeting) {
             let served = pages::serve(stream, greeting, 0, |path, query| pages(path, query));
             return timeout::<R, _>(GREETING_TIMEOUT, served).await.unwrap_or(Ok(()));
+        }
+        // Nothing is passed on before the rehearsal has passed: etcd would answer the probes that a rollout waits for.
+        let _ = shown.wait_for(|shown| shown.readiness != Readiness::Unchecked).await;
+        if !matches!(shown.borrow().readiness, Readiness::Ready(_)) {
+            return Ok(());
         }
         for url in self.urls.iter().map(|url| Url::of_address(url)).filter(|url| url.has_tls() == has_tls) {
             if let Some(Ok(mut etcd)) = timeout::<R, _>(DIAL_TIMEOUT, self.net.dial(&url.socket())).await {

@@ -81,14 +81,6 @@ impl Shown {
         matches!((&self.route, &self.readiness), (Route::Forward(_), Readiness::Ready(_)))
     }
 
-    /// Nothing is passed on before the rehearsal has passed: etcd would answer the probes that a rollout waits for.
-    pub fn route_of_clients(&self) -> Route {
-        match &self.route {
-            Route::Forward(_) if !self.is_forwarding() => Route::Forward(Vec::new()),
-            route => route.clone(),
-        }
-    }
-
     /// A member that forwards counts as ready, so that a rolling update proceeds.
     fn page(&self, path: &str, query: &str) -> Option<Page> {
         let text = |is_ok, body| Page { is_ok, content_type: "text/plain; charset=utf-8", body };
