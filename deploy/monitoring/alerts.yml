@@ -19,13 +19,13 @@ groups:
           summary: "{{ $labels.instance }}: the continuous backup lacks the writes of the last {{ $value }} s."
           description: The log of the leader says why the backup cannot be reached.
       - alert: EtchedBackupUnverified
-        expr: etched_backup_verified_age_seconds > 600
+        expr: etched_backup_verified_age_seconds > 3600
         for: 1m
         labels:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }}: the last verified restore point is {{ $value }} s old."
-          description: The log of the leader says what is missing from the backup, or why it cannot be read.
+          description: The log of the leader says why. Raise the threshold if a base and its log exceed 2 GiB.
       - alert: EtchedSideJobPanics
         expr: increase(etched_side_job_failures_total{kind="panic"}[10m]) > 0
         labels:

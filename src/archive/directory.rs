@@ -6,14 +6,16 @@ use std::io;
 use futures_util::future::BoxFuture;
 
 use super::ObjectStore;
+use super::objects::MAX_OBJECT_BYTES;
 use crate::runtime::{Disk, File, OpenMode};
 
 /// A directory that several members may use at the same time.
 pub struct Directory<D: Disk> {
     disk: D,
-    /// The file that becomes the next object. Each member has its own, so that they do not disturb each other, and a
-    /// crash leaves one file at most.
-    unfinished: String,
+    /// The member's name in hexadecimal digits.
+    member: String,
+    /// Tells apart the processes of members with the same name and cluster id.
+    process: u64,
     /// Locked while an object is written. Holds the last folder that was created.
     writing: tokio::sync::Mutex<String>,
 }
@@ -29,13 +31,35 @@ impl<D: Disk> Directory<D> {
     pub fn new(disk: D, name: &str) -> Self {
         let name: String = name.bytes().map(|byte| format!("{byte:02x}")).collect();
         // Names of files have at most 255 bytes.
-        let name = &name[..name.len().min(200)];
-        Directory { disk, unfinished: format!("unfinished-{name}"), writing: tokio::sync::Mutex::default() }
+        let member = name[..name.len().min(200)].to_owned();
+        Directory { disk, member, process: 0, writing: tokio::sync::Mutex::default() }
+    }
+
+    /// `process` is random.
+    pub(crate) fn for_process(self, process: u64) -> Self {
+        Directory { process, ..self }
+    }
+
+    /// The file that becomes the object `name`. No other writer uses it, so nobody can rename a file of another one. With
+    /// `tidies`, removes the files that crashes of this member have left; at worst an upload of a namesake is repeated.
+    async fn unfinished(&self, name: &str, tidies: bool) -> String {
+        let cluster = name.bytes().take(16).take_while(u8::is_ascii_hexdigit).map(char::from);
+        let common = format!("unfinished-{}-{}-", self.member, String::from_iter(cluster));
+        let own = format!("{common}{:016x}", self.process);
+        let names = if tidies { self.disk.list("").await.unwrap_or_default() } else { Vec::new() };
+        for name in names {
+            if name.starts_with(&common) && name != own {
+                // The next section tries again.
+                let _ = self.disk.remove(&name).await;
+            }
+        }
+        own
     }
 
     async fn put_now(&self, name: &str, content: Vec<u8>) -> io::Result<()> {
         let folder = name.rsplit_once('/').map_or("", |(folder, _)| folder);
         let mut created = self.writing.lock().await;
+        let unfinished = self.unfinished(name, *created != folder).await;
         if !folder.is_empty() && *created != folder {
             self.disk.create_dir(folder).await?;
             let parents = folder.match_indices('/').map(|(end, _)| &folder[..end]);
@@ -44,10 +68,10 @@ impl<D: Disk> Directory<D> {
             }
             folder.clone_into(&mut created);
         }
-        let file = self.disk.open(&self.unfinished, OpenMode::Create).await?;
+        let file = self.disk.open(&unfinished, OpenMode::Create).await?;
         file.set_len(0).await?;
         file.write_sync(0, content).await?;
-        let renamed = self.disk.rename(&self.unfinished, name).await;
+        let renamed = self.disk.rename(&unfinished, name).await;
         if renamed.is_err() {
             // Another member may have removed the empty folder.
             created.clear();
@@ -69,8 +93,10 @@ impl<D: Disk> ObjectStore for Directory<D> {
     fn get<'a>(&'a self, name: &'a str) -> BoxFuture<'a, io::Result<Vec<u8>>> {
         Box::pin(async move {
             let file = self.disk.open(name, OpenMode::Read).await?;
-            let length = file.len().await?;
-            file.read_at(0, usize::try_from(length).unwrap_or(usize::MAX)).await
+            let length = usize::try_from(file.len().await?).ok().filter(|length| *length <= MAX_OBJECT_BYTES);
+            let too_long =
+                || io::Error::new(io::ErrorKind::InvalidData, format!("backup object {name} is too long"));
+            file.read_at(0, length.ok_or_else(too_long)?).await
         })
     }
 

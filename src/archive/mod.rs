@@ -8,26 +8,39 @@
 //! - [`ObjectStore`]: where objects are stored. [`Directory`] is one on any disk; `s3/` has another one.
 //! - [`Archive`]: reads and writes objects, encrypted if there is a key.
 //! - [`restore`]: the state at a revision or a time.
+//! - `lineage`, `verify`: whether a backup is a member's own, and whether it restores. `audit` replays all of it.
 
+mod audit;
+mod base;
+mod chain;
 mod directory;
 mod key;
+mod lineage;
 mod names;
 mod object_store;
 mod objects;
+mod pace;
 mod replay;
 mod restore;
 #[cfg(test)]
 mod tests;
+mod timeline;
 mod verify;
 
+pub(crate) use audit::{Audit, audit};
 pub use directory::Directory;
 pub use key::BackupKey;
+pub(crate) use lineage::{Lineage, have_other_directories};
 pub use names::{History, Object, Section};
 pub use object_store::ObjectStore;
+pub(crate) use objects::MAX_OBJECT_BYTES;
 pub use objects::{Archive, End};
+pub(crate) use pace::{Failure, Pace, Step};
 pub use replay::Target;
+pub(crate) use restore::restore_with_doubts;
 pub use restore::{Restored, Span, restore, status};
-pub(crate) use verify::{Loss, Saved, verify};
+pub(crate) use timeline::{SKEW_MS, is_written_after};
+pub(crate) use verify::{Loss, Saved, check, verify};
 
 use std::sync::Arc;
 

@@ -106,7 +106,8 @@ impl Object {
             let (first, last) = name.strip_prefix("log-")?.split_once('-')?;
             Object::Log { first: first.parse().ok()?, last: last.parse().ok()? }
         };
-        (object.to_string() == name).then_some(object)
+        let is_valid = !matches!(object, Object::Log { first, last } if first > last || last == u64::MAX);
+        (is_valid && object.to_string() == name).then_some(object)
     }
 }
 

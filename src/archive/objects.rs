@@ -9,12 +9,16 @@ use rand_chacha::rand_core::Rng;
 use super::key::{self, BackupKey};
 use super::names::{History, Object, Section};
 use super::object_store::ObjectStore;
+use crate::codec::frame;
 use crate::codec::log::piece::{self, LogPiece};
 use crate::runtime::{Runtime, lock};
 use crate::types::LogPosition;
 
 /// Clusters with the same id that one place tells apart.
 const MAX_BEGINNINGS: u64 = 1 << 20;
+
+/// Longer than any object of a backup.
+pub(crate) const MAX_OBJECT_BYTES: usize = frame::MAX_PAYLOAD_BYTES + frame::HEAD_BYTES;
 
 /// A backup. Its objects have checksums, and are encrypted if there is a key.
 pub struct Archive {
@@ -75,6 +79,20 @@ impl Archive {
         Ok(names.iter().filter_map(|name| Section::parse(name)).collect())
     }
 
+    /// The sections of several histories, in order.
+    pub(crate) async fn sections_of(&self, histories: &[History]) -> io::Result<Vec<(History, Section)>> {
+        let mut all = Vec::new();
+        for history in histories {
+            all.extend(self.sections(*history).await?.into_iter().map(|section| (*history, section)));
+        }
+        Ok(all)
+    }
+
+    /// Whether `folder` lists nothing, in a store whose folders exist only through their objects.
+    pub(super) async fn is_empty_in_bucket(&self, folder: &str) -> io::Result<bool> {
+        Ok(!self.store.may_be_unmounted() && self.store.list(folder).await?.is_empty())
+    }
+
     /// The objects of a section: first its base, then its log.
     pub async fn objects(&self, history: History, section: Section) -> io::Result<Vec<Object>> {
         let names = self.store.list(&format!("{history}/{section}")).await?;
@@ -130,11 +148,19 @@ impl Archive {
         object: Object,
     ) -> io::Result<LogPiece> {
         let content = self.read(history, section, object).await?;
-        piece::decode(&content).map_err(|error| {
-            let name = path(history, section, object);
-            let message = format!("backup object {name} is corrupt: {error}");
+        let corrupt = |error: &dyn std::fmt::Display| {
+            let message = format!("backup object {} is corrupt: {error}", path(history, section, object));
             io::Error::new(io::ErrorKind::InvalidData, message)
-        })
+        };
+        let piece = piece::decode(&content).map_err(|error| corrupt(&error))?;
+        let named = match object {
+            Object::Log { first, last } => (first.checked_sub(1), last),
+            Object::Base { .. } => (Some(section.index), section.index),
+        };
+        if (Some(piece.previous.index), piece.last().index) != named {
+            return Err(corrupt(&"it has other log entries than its name says"));
+        }
+        Ok(piece)
     }
 
     /// Removes an object.
@@ -157,11 +183,23 @@ impl Archive {
     /// A cluster that begins anew with the same flags has the same id. It is saved under the next id, so that it neither
     /// hides nor removes the backup of the lost one. The last of these ids counts here.
     pub async fn end(&self, cluster_id: u64) -> io::Result<Option<End>> {
-        let histories = self.histories().await?;
-        let is_own = |history: &History| history.cluster_id.wrapping_sub(cluster_id) < MAX_BEGINNINGS;
-        let Some(history) = histories.into_iter().rfind(is_own) else {
-            return Ok(None);
-        };
+        match self.beginnings(cluster_id).await?.first() {
+            Some(history) => self.end_of(*history).await.map(Some),
+            None => Ok(None),
+        }
+    }
+
+    /// The newest history under each of these ids, from the last id to the first.
+    pub(crate) async fn beginnings(&self, cluster_id: u64) -> io::Result<Vec<History>> {
+        let mut histories = self.histories().await?;
+        histories.retain(|history| history.cluster_id.wrapping_sub(cluster_id) < MAX_BEGINNINGS);
+        histories.reverse();
+        histories.dedup_by_key(|history| history.cluster_id);
+        Ok(histories)
+    }
+
+    /// The end of a history.
+    pub(crate) async fn end_of(&self, history: History) -> io::Result<End> {
         for section in self.sections(history).await?.into_iter().rev() {
             let objects = self.objects(history, section).await?;
             // The head of the base comes before all logs.
@@ -179,10 +217,10 @@ impl Archive {
                 Err(error) => return Err(error),
             };
             let pieces = objects.iter().filter(|object| matches!(object, Object::Log { .. })).count();
-            return Ok(Some(End { history, section, position, has_base: has_base(&objects), pieces }));
+            return Ok(End { history, section, position, has_base: has_base(&objects), pieces });
         }
         // An empty folder has the number of a history that was removed, or never began.
         let section = Section { index: 0, revision: 0, time_ms: 0 };
-        Ok(Some(End { history, section, position: None, has_base: false, pieces: 0 }))
+        Ok(End { history, section, position: None, has_base: false, pieces: 0 })
     }
 }

@@ -1,23 +1,17 @@
 //! Restores the state at a revision or a time.
 
-use std::fmt::Display;
-
-use futures_util::{StreamExt, stream};
-
+use super::base::{read_base, read_meta};
+use super::chain::find_log;
+use super::lineage::have_other_directories;
 use super::names::{History, Object, Section};
 use super::objects::{Archive, has_base, is_unusable};
-use super::replay::{Replay, Target};
-use crate::codec::frame;
+use super::pace::{Failure, Unpaced};
+use super::replay::{Goal, Replay, Target};
+use super::timeline::{locate, time};
 use crate::codec::log::piece::Mark;
-use crate::codec::snapshot::Receiver;
 use crate::runtime::WallTime;
-use crate::state::{State, View};
-use crate::types::LogPosition;
+use crate::state::View;
 
-/// Objects that are read at the same time.
-const READS: usize = 16;
-/// Sections before a base that may have newer log: a new leader does not know a section that the old one has just begun.
-const OVERLAP: usize = 2;
 /// Older bases that are tried if a base is damaged or wrong. The log leads from each to the same state.
 const SPARE_BASES: usize = 2;
 
@@ -45,67 +39,94 @@ pub struct Span {
     pub end: (WallTime, i64),
 }
 
-pub(super) fn time(time_ms: i64) -> WallTime {
-    WallTime(i128::from(time_ms) * 1_000_000)
-}
-
-fn failed(error: impl Display) -> String {
-    format!("the backup cannot be read: {error}")
-}
-
-/// A piece of the log and its place.
-#[derive(Clone, Copy)]
-pub(super) struct Piece {
-    pub section: Section,
-    pub first: u64,
-    pub last: u64,
+fn failed(error: std::io::Error) -> String {
+    Failure::from(error).into()
 }
 
 /// The state of `target`. With the backups of several clusters in one place, `cluster_id` chooses one.
 ///
 /// Errors: one line. Nothing is restored if a part that is needed is missing or damaged.
 pub async fn restore(archive: &Archive, cluster_id: Option<u64>, target: Target) -> Result<Restored, String> {
+    let (restored, doubts) = restore_with_doubts(archive, cluster_id, target).await?;
+    doubts.iter().for_each(|doubt| tracing::warn!("{doubt}"));
+    Ok(restored)
+}
+
+/// Like [`restore`]. Also returns what the operator should check, one sentence each.
+pub(crate) async fn restore_with_doubts(
+    archive: &Archive,
+    cluster_id: Option<u64>,
+    target: Target,
+) -> Result<(Restored, Vec<String>), String> {
     let histories = choose_cluster(archive, cluster_id).await?;
-    let (history, sections, base) = find_base(archive, &histories, target).await?;
-    let mut replayed = replay_from(archive, history, &sections, base, target).await;
+    let all = archive.sections_of(&histories).await.map_err(failed)?;
+    let (goal, moment) = match target {
+        Target::Newest => (Goal::End, None),
+        Target::Revision(revision) => (Goal::Revision(revision), None),
+        Target::Time(time_ms) => {
+            let (point, is_overruled) =
+                locate(archive, &all, time_ms).await?.ok_or_else(|| no_base(&all, target))?;
+            (Goal::Moment(point.index), Some((point, is_overruled)))
+        }
+    };
+    let is_before = |history: History, section: Section| match (goal, moment) {
+        (Goal::Revision(revision), _) => section.revision <= revision,
+        (_, Some((point, _))) => history == point.history && section.index <= point.index,
+        _ => true,
+    };
+    let base = find_base(archive, &all, is_before).await?.ok_or_else(|| no_base(&all, target))?;
+    let history = all[base].0;
+    let (replay, hole) = replay_with_spares(archive, &all, base, goal).await?;
+    let (state, mark) = replay.result();
+    let since_ms = moment.map_or(mark.time_ms, |(point, _)| point.time_ms);
+    let next = histories.iter().copied().find(|other| other.number > history.number);
+    if !replay.is_reached() {
+        if let Some(hole) = hole.filter(|_| target != Target::Revision(state.revision())) {
+            return Err(replay.missing(hole - 1).into());
+        }
+        if let Some((point, _)) = moment.filter(|(point, _)| point.index >= replay.next()) {
+            return Err(replay.missing(point.index).into());
+        }
+        end_of_log((state.revision(), since_ms), target, next, &all)?;
+        check_end_is_listed(archive, &histories, &all, target).await?;
+    }
+    let mut doubts = Vec::from_iter(check_origin(archive, &all, base).await.map_err(failed)?);
+    if moment.is_some_and(|(_, is_overruled)| is_overruled) {
+        doubts.push(
+            "A member's clock was wrong for a while, and its times were ignored; check the revision."
+                .to_owned(),
+        );
+    }
+    let lacks_newest = target == Target::Newest && next.is_some();
+    Ok((
+        Restored { view: state.view(), cluster_id: history.cluster_id, time: time(since_ms), lacks_newest },
+        doubts,
+    ))
+}
+
+/// A base with its log applied, and the first entry after a hole in the log.
+type Replayed = (Replay, Option<u64>);
+
+/// Replays from the base of `all[base]`, or from an older one if that is damaged.
+async fn replay_with_spares(
+    archive: &Archive,
+    all: &[(History, Section)],
+    base: usize,
+    goal: Goal,
+) -> Result<Replayed, Failure> {
+    let (history, section) = all[base];
+    let base = all[..base].iter().filter(|(other, _)| *other == history).count();
+    let sections: Vec<Section> = all.iter().filter(|(other, _)| *other == history).map(|it| it.1).collect();
+    let mut replayed = replay_from(archive, history, &sections, base, goal).await;
     for older in (0..base).rev().take(SPARE_BASES) {
         if replayed.is_err()
-            && let Ok(other) = replay_from(archive, history, &sections, older, target).await
-            && other.replay.next() > sections[base].index
+            && let Ok(other) = replay_from(archive, history, &sections, older, goal).await
+            && other.0.next() > section.index
         {
             replayed = Ok(other);
         }
     }
-    let Replayed { mut replay, is_reached, hole } = replayed?;
-    let next = histories.iter().find(|other| other.number > history.number);
-    if !is_reached {
-        let has_revision = target == Target::Revision(replay.state.revision());
-        if let Some(hole) = hole.filter(|_| !has_revision) {
-            return Err(format!(
-                "log entries {} to {} are missing from the backup; it can be restored up to revision {} ({})",
-                replay.next(),
-                hole - 1,
-                replay.state.revision(),
-                time(replay.mark.time_ms)
-            ));
-        }
-        end_of_log(archive, &mut replay, target, next.copied()).await?;
-    }
-    Ok(Restored {
-        view: replay.state.view(),
-        cluster_id: history.cluster_id,
-        time: time(replay.mark.time_ms),
-        lacks_newest: target == Target::Newest && next.is_some(),
-    })
-}
-
-/// A base with the log behind it.
-struct Replayed {
-    replay: Replay,
-    /// Whether the log goes beyond the target.
-    is_reached: bool,
-    /// The first entry after a hole in the log.
-    hole: Option<u64>,
+    replayed
 }
 
 /// Applies the log to the base of `sections[base]`.
@@ -114,54 +135,81 @@ async fn replay_from(
     history: History,
     sections: &[Section],
     base: usize,
-    target: Target,
-) -> Result<Replayed, String> {
-    let mut replay = read_base(archive, history, sections[base], target).await?;
+    goal: Goal,
+) -> Result<Replayed, Failure> {
+    let replay = read_base(archive, history, sections[base], goal, &Unpaced).await?;
     let (chain, hole) = find_log(archive, history, sections, base, replay.next()).await?;
-    let mut pieces = stream::iter(chain)
-        .map(|Piece { section, first, last }| {
-            archive.read_piece(history, section, Object::Log { first, last })
-        })
-        .buffered(READS);
-    let mut is_reached = false;
-    while !is_reached && let Some(piece) = pieces.next().await {
-        is_reached = replay.apply_piece(piece.map_err(failed)?)?;
-    }
-    replay.confirmed.clone()?;
-    Ok(Replayed { replay, is_reached, hole })
+    let replay = replay.apply_log(archive, history, chain, &Unpaced).await?;
+    replay.confirm()?;
+    Ok((replay, hole))
 }
 
-/// The log has ended before the target was exceeded. That is an error if the target lies in a gap.
-async fn end_of_log(
-    archive: &Archive,
-    replay: &mut Replay,
+/// The log has ended at this revision and time, before the target was exceeded. That is an error if the target lies in a
+/// gap.
+fn end_of_log(
+    (last, end_ms): (i64, i64),
     target: Target,
     next: Option<History>,
+    all: &[(History, Section)],
 ) -> Result<(), String> {
-    let end = time(replay.mark.time_ms);
-    let (is_missing, wanted) = match target {
-        Target::Newest => return Ok(()),
-        Target::Time(time_ms) => {
-            replay.return_to_mark();
-            (next.is_some() && time_ms > replay.mark.time_ms, time(time_ms).to_string())
+    let wanted = match target {
+        Target::Time(time_ms) if next.is_some() && time_ms > end_ms => time(time_ms).to_string(),
+        Target::Revision(revision) if last < revision => format!("revision {revision}"),
+        _ => return Ok(()),
+    };
+    let ends = format!("{wanted} is not in the backup: the log ends at revision {last} ({})", time(end_ms));
+    Err(match all.iter().find(|(history, _)| Some(*history) == next) {
+        Some((_, begin)) => {
+            format!("{ends} and resumes at revision {} ({})", begin.revision, time(begin.time_ms))
         }
-        Target::Revision(revision) => (replay.state.revision() < revision, format!("revision {revision}")),
-    };
-    if !is_missing {
-        return Ok(());
-    }
-    let ends = format!(
-        "{wanted} is not in the backup: the log ends at revision {} ({end})",
-        replay.state.revision()
-    );
-    let begin = match next {
-        Some(next) => archive.sections(next).await.map_err(failed)?.first().copied(),
-        None => None,
-    };
-    Err(match begin {
-        Some(begin) => format!("{ends} and resumes at revision {} ({})", begin.revision, time(begin.time_ms)),
         None => ends,
     })
+}
+
+/// Only listings say where a backup ends. They must agree with each other: a share that was unmounted meanwhile looks
+/// empty, and a bucket has no empty folders.
+async fn check_end_is_listed(
+    archive: &Archive,
+    histories: &[History],
+    all: &[(History, Section)],
+    target: Target,
+) -> Result<(), String> {
+    let (Some(newest), Some((history, section))) = (histories.last(), all.last()) else { return Ok(()) };
+    if matches!(target, Target::Revision(_)) {
+        return Ok(());
+    }
+    let mut is_listed = archive.sections(*history).await.map_err(failed)?.contains(section);
+    for folder in [newest.to_string(), format!("{history}/{section}")] {
+        is_listed = is_listed && !archive.is_empty_in_bucket(&folder).await.map_err(failed)?;
+    }
+    if is_listed {
+        return Ok(());
+    }
+    Err("the listings of the backup contradict each other, so its end is not known; try again, or choose a revision \
+         with --at"
+        .to_owned())
+}
+
+/// A base is complete in itself, so it would restore in the backup of any cluster. Returns a warning if its members are
+/// not those of the base before.
+async fn check_origin(
+    archive: &Archive,
+    all: &[(History, Section)],
+    base: usize,
+) -> std::io::Result<Option<String>> {
+    let [.., (history_before, before), (history, section)] = all[..=base] else { return Ok(None) };
+    let Some(older) = read_meta(archive, history_before, before).await? else { return Ok(None) };
+    let Some(newer) = read_meta(archive, history, section).await? else { return Ok(None) };
+    let is_known =
+        |id: u64| newer.members.iter().any(|it| it.id == id) || newer.removed_members.contains(&id);
+    let is_foreign = have_other_directories(&older.members, &newer.members)
+        || !older.members.is_empty() && !older.members.iter().any(|member| is_known(member.id));
+    Ok(is_foreign.then(|| {
+        format!(
+            "The base snapshot in {history}/{section} is from another cluster than the one before it; check that \
+             this is the data that you want."
+        )
+    }))
 }
 
 /// The histories of the only cluster, or of the chosen one.
@@ -180,138 +228,40 @@ async fn choose_cluster(archive: &Archive, cluster_id: Option<u64>) -> Result<Ve
         ));
     }
     if histories.is_empty() {
-        let place = cluster_id.map_or(String::new(), |cluster| format!(" of cluster {cluster:x}"));
-        return Err(format!("there is no backup{place} here"));
+        return Err(no_backup(cluster_id));
     }
     Ok(histories)
 }
 
-/// The newest whole base that is not after the target: its history, the sections there, and the base's among them.
+pub(super) fn no_backup(cluster_id: Option<u64>) -> String {
+    let place = cluster_id.map_or(String::new(), |cluster| format!(" of cluster {cluster:x}"));
+    format!("there is no backup{place} here")
+}
+
+/// The place in `all` of the newest whole base that is not after the target.
 async fn find_base(
     archive: &Archive,
-    histories: &[History],
-    target: Target,
-) -> Result<(History, Vec<Section>, usize), String> {
-    let mut oldest = None;
-    for history in histories.iter().rev() {
-        let sections = archive.sections(*history).await.map_err(failed)?;
-        for (at, section) in sections.iter().enumerate().rev() {
-            let is_before = match target {
-                Target::Newest => true,
-                Target::Revision(revision) => section.revision <= revision,
-                Target::Time(time_ms) => section.time_ms <= time_ms,
-            };
-            oldest = Some(*section);
-            if is_before && has_base(&archive.objects(*history, *section).await.map_err(failed)?) {
-                return Ok((*history, sections, at));
-            }
+    all: &[(History, Section)],
+    is_before: impl Fn(History, Section) -> bool,
+) -> Result<Option<usize>, String> {
+    for at in (0..all.len()).rev() {
+        let (history, section) = all[at];
+        if is_before(history, section) && archive.has_base(history, section).await.map_err(failed)? {
+            return Ok(Some(at));
         }
     }
-    Err(match oldest {
-        Some(Section { revision, time_ms, .. }) if target != Target::Newest => {
-            format!("the backup begins later, at revision {revision} ({})", time(time_ms))
+    Ok(None)
+}
+
+fn no_base(all: &[(History, Section)], target: Target) -> String {
+    match (all.first(), target) {
+        (Some((_, first)), Target::Time(time_ms)) if first.time_ms <= time_ms => {
+            format!("the backup has no complete base snapshot for {}", time(time_ms))
+        }
+        (Some((_, first)), Target::Time(_) | Target::Revision(_)) => {
+            format!("the backup begins later, at revision {} ({})", first.revision, time(first.time_ms))
         }
         _ => "the backup has no complete base snapshot yet".to_owned(),
-    })
-}
-
-async fn read_base(
-    archive: &Archive,
-    history: History,
-    section: Section,
-    target: Target,
-) -> Result<Replay, String> {
-    let objects = archive.objects(history, section).await.map_err(failed)?;
-    let mut parts = objects.into_iter().filter(|object| matches!(object, Object::Base { .. }));
-    let first = parts.next().ok_or("a base snapshot has disappeared")?;
-    let head = archive.read_piece(history, section, first).await.map_err(failed)?;
-    let mark = head.marks.first().copied().ok_or("a base snapshot has no mark")?;
-    let mut parts = stream::iter(parts).map(|part| archive.read(history, section, part)).buffered(READS);
-    let (mut receiver, mut snapshot) = (Receiver::default(), None);
-    let damaged = |error: &dyn Display| {
-        format!("the base snapshot at revision {} is corrupt: {error}", section.revision)
-    };
-    while let Some(part) = parts.next().await {
-        let part = part.map_err(failed)?;
-        let mut rest = &part[..];
-        while !rest.is_empty() {
-            let (_, _, after) = frame::decode(rest).map_err(|error| damaged(&error))?;
-            let (chunk, after) = rest.split_at(rest.len() - after.len());
-            snapshot = receiver.chunk(chunk).map_err(|error| damaged(&error))?;
-            rest = after;
-        }
-    }
-    let snapshot = snapshot.ok_or_else(|| damaged(&"it is truncated"))?;
-    let position: LogPosition = snapshot.meta.applied;
-    let state = State::restore(snapshot.meta.state, snapshot.leases, snapshot.records.into_iter())
-        .map_err(|error| damaged(&error))?;
-    let found = Mark { index: position.index, revision: state.revision(), digest: state.digest(), ..mark };
-    if found != mark || position != head.previous || snapshot.digest != mark.digest {
-        return Err(damaged(&"it does not match the member's state"));
-    }
-    Ok(Replay::new(target, state, position, mark))
-}
-
-/// The pieces of the log from entry `from` on, in order, and the first entry after a hole.
-///
-/// They are in the section of the base and later ones. If two leaders have written at the same time, some may be in an
-/// earlier one.
-pub(super) async fn find_log(
-    archive: &Archive,
-    history: History,
-    sections: &[Section],
-    base: usize,
-    from: u64,
-) -> Result<(Vec<Piece>, Option<u64>), String> {
-    let mut pieces = Vec::new();
-    let first = base.saturating_sub(OVERLAP);
-    for section in &sections[first..] {
-        add_pieces(archive, history, *section, &mut pieces).await?;
-    }
-    let mut earlier = sections[..first].iter().rev();
-    loop {
-        let (chain, hole) = link(&mut pieces, from);
-        match earlier.next().filter(|_| hole.is_some()) {
-            Some(section) => add_pieces(archive, history, *section, &mut pieces).await?,
-            None => return Ok((chain, hole)),
-        }
-    }
-}
-
-async fn add_pieces(
-    archive: &Archive,
-    history: History,
-    section: Section,
-    pieces: &mut Vec<Piece>,
-) -> Result<(), String> {
-    let objects = archive.objects(history, section).await.map_err(failed)?;
-    pieces.extend(objects.into_iter().filter_map(|object| match object {
-        Object::Log { first, last } => Some(Piece { section, first, last }),
-        Object::Base { .. } => None,
-    }));
-    Ok(())
-}
-
-/// As few pieces as cover the entries from `from` on, and the first entry after a hole.
-fn link(pieces: &mut [Piece], from: u64) -> (Vec<Piece>, Option<u64>) {
-    pieces.sort_by_key(|piece| (piece.first, piece.last));
-    let mut rest = pieces.iter().copied().filter(|piece| piece.last >= from).peekable();
-    let mut next = from;
-    let mut chain: Vec<Piece> = Vec::new();
-    loop {
-        let mut longest: Option<Piece> = None;
-        while let Some(piece) = rest.next_if(|piece| piece.first <= next) {
-            if longest.is_none_or(|longest| longest.last < piece.last) {
-                longest = Some(piece);
-            }
-        }
-        match longest.filter(|longest| longest.last >= next) {
-            Some(longest) => {
-                chain.push(longest);
-                next = longest.last + 1;
-            }
-            None => return (chain, rest.next().map(|piece| piece.first)),
-        }
     }
 }
 
@@ -328,10 +278,13 @@ pub async fn status(archive: &Archive) -> Result<Vec<Span>, String> {
             }
             match last_mark(archive, history, section, &objects).await {
                 Err(error) if is_unusable(&error) => unusable = Some(failed(error)),
-                read => end = end.max(read.map_err(failed)?.map(|mark| (time(mark.time_ms), mark.revision))),
+                read => {
+                    end = end.max(read.map_err(failed)?.map(|mark| (mark.index, mark.time_ms, mark.revision)))
+                }
             }
         }
         let cluster_id = history.cluster_id;
+        let end = end.map(|(_, time_ms, revision)| (time(time_ms), revision));
         spans.extend(begin.zip(end).map(|(begin, end)| Span { cluster_id, begin, end }));
     }
     unusable.filter(|_| spans.is_empty()).map_or(Ok(spans), Err)

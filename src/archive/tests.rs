@@ -26,6 +26,7 @@ struct Source {
     unsaved: Vec<(LogEntry, Mark)>,
     /// The state after each entry.
     marks: Vec<Mark>,
+    clock_error_ms: i64,
 }
 
 impl Source {
@@ -39,6 +40,7 @@ impl Source {
             last: LogPosition { term: 1, leader: 1, index: 0 },
             unsaved: Vec::new(),
             marks: Vec::new(),
+            clock_error_ms: 0,
         };
         source.marks.push(source.mark());
         source.base().await;
@@ -47,7 +49,7 @@ impl Source {
 
     fn mark(&self) -> Mark {
         let (index, revision, digest) = (self.last.index, self.state.revision(), self.state.digest());
-        Mark { index, time_ms: 1000 * i64::try_from(index).unwrap(), revision, digest }
+        Mark { index, time_ms: 1000 * i64::try_from(index).unwrap() + self.clock_error_ms, revision, digest }
     }
 
     fn apply(&mut self, command: Command) {
@@ -102,6 +104,10 @@ impl Source {
 
     async fn error(&self, target: Target) -> String {
         self.restored(target).await.expect_err("an error")
+    }
+
+    async fn problems(&self) -> String {
+        audit(&self.archive, None).await.expect("readable").into_iter().flat_map(|it| it.problems).collect()
     }
 
     /// Restores each revision and each second, and compares with the state that was there.
@@ -310,10 +316,156 @@ fn a_backup_that_a_later_history_hides_does_not_verify() {
         let saved = Saved { history: source.history, section: source.section, last: 0 };
         source.history = History { cluster_id: CLUSTER + 1, number: 2 };
         source.base().await;
-        assert_eq!(verify(&source.archive, saved, 0).await, Ok(None));
+        assert_eq!(check(&source.archive, saved, 0).await.expect("readable"), Ok(0));
         source.history = History { cluster_id: CLUSTER, number: 2 };
         source.base().await;
-        assert_eq!(verify(&source.archive, saved, 0).await, Ok(Some(Loss::Hidden { by: source.history })));
+        let checked = check(&source.archive, saved, 0).await.expect("readable");
+        assert_eq!(checked, Err(Loss::Hidden { by: source.history }));
     })
     .unwrap();
+}
+
+const HOUR_MS: i64 = 3_600_000;
+
+/// 200 writes, one each second, with a base after each `section` of them. The clock is off by `error(index)`.
+async fn with_clock(section: u64, error: impl Fn(u64) -> i64) -> Source {
+    let mut source = Source::new(None).await;
+    for number in 1..=200 {
+        source.clock_error_ms = error(number);
+        source.put(number);
+        source.save(1).await;
+        if number % section == 0 {
+            source.base().await;
+        }
+    }
+    source
+}
+
+#[test]
+fn a_clock_that_was_wrong_never_gives_the_state_of_another_time() {
+    run(async {
+        for (error_ms, section) in [(HOUR_MS, 300), (HOUR_MS, 25), (HOUR_MS, 1), (-90_000, 25), (-90_000, 1)]
+        {
+            let source =
+                with_clock(section, |index| if (99..102).contains(&index) { error_ms } else { 0 }).await;
+            for second in [20, 96, 98, 99, 101, 102, 110, 200] {
+                let restored = source.restored(Target::Time(1000 * second + 500)).await;
+                let case = format!("second {second}, {error_ms} ms, sections of {section}");
+                match restored {
+                    Ok(digest) => assert_eq!(digest, source.marks[second as usize].digest, "{case}"),
+                    Err(error) => {
+                        assert!(error.contains("clock was wrong"), "{case}: {error}");
+                        assert!((98..102).contains(&second) || section == 1, "{case}: {error}");
+                    }
+                }
+            }
+        }
+        let source = with_clock(300, |index| if index == 100 { HOUR_MS } else { 0 }).await;
+        let (_, doubts) =
+            restore_with_doubts(&source.archive, None, Target::Time(150_000)).await.expect("restored");
+        assert!(doubts.concat().contains("clock was wrong"));
+    })
+    .expect("no crash");
+}
+
+#[test]
+fn a_time_that_the_clock_showed_twice_is_refused() {
+    run(async {
+        let source = with_clock(50, |index| if index > 100 { -30_000 } else { 0 }).await;
+        assert!(source.error(Target::Time(85_000)).await.contains("between the revisions 72 and 130"));
+        assert_eq!(source.restored(Target::Time(60_000)).await, Ok(source.marks[60].digest));
+        assert_eq!(source.restored(Target::Time(120_000)).await, Ok(source.marks[150].digest));
+    })
+    .expect("no crash");
+}
+
+#[test]
+fn a_section_with_later_writes_is_found_although_it_ends_with_an_early_clock() {
+    run(async {
+        let source = with_clock(300, |index| if index > 197 { -190_000 } else { 0 }).await;
+        let place = (source.history, source.section);
+        assert!(is_written_after(&source.archive, place, 200, 50_000).await.expect("readable"));
+        assert!(!is_written_after(&source.archive, place, 40, 50_000).await.expect("readable"));
+    })
+    .expect("no crash");
+}
+
+#[test]
+fn an_object_under_another_name_is_refused() {
+    run(async {
+        let mut source = Source::new(None).await;
+        (1..=8).for_each(|number| source.put(number));
+        source.save(4).await;
+        let first =
+            source.archive.read(source.history, source.section, Object::Log { first: 1, last: 4 }).await;
+        source.write(Object::Log { first: 1, last: u64::MAX }, Vec::new()).await;
+        assert_eq!(source.restored(Target::Newest).await, Ok(source.state.digest()));
+        source.write(Object::Log { first: 1, last: 9 }, first.expect("there")).await;
+        assert!(source.error(Target::Newest).await.contains("than its name says"));
+    })
+    .expect("no crash");
+}
+
+/// A backup with three writes, to which a cluster with three others has appended.
+async fn mixed() -> Source {
+    let (mut first, mut second) = (Source::new(None).await, Source::new(None).await);
+    (1..=3).for_each(|number| first.put(number));
+    first.save(3).await;
+    (11..=13).for_each(|number| second.put(number));
+    second.unsaved.clear();
+    second.archive = first.archive;
+    (4..=6).for_each(|number| second.put(number));
+    second.save(3).await;
+    second
+}
+
+#[test]
+fn the_log_of_another_history_neither_restores_nor_verifies() {
+    run(async {
+        let mut source = mixed().await;
+        assert!(source.restored(Target::Revision(4)).await.is_ok());
+        assert!(source.error(Target::Revision(5)).await.contains("does not match"));
+        let saved = Saved { history: source.history, section: source.section, last: 6 };
+        assert_eq!(check(&source.archive, saved, 0).await.expect("readable"), Ok(6));
+        let verified = verify(&source.archive, source.history, source.mark(), &pace::Unpaced).await;
+        assert!(matches!(verified, Ok(Some((Loss::Base, _)))), "{verified:?}");
+        assert!(source.problems().await.contains("does not match"));
+        source.base().await;
+        assert_eq!(verify(&source.archive, source.history, source.mark(), &pace::Unpaced).await, Ok(None));
+        assert!(source.problems().await.contains("does not lead to the base snapshot at revision 7"));
+    })
+    .expect("no crash");
+}
+
+#[test]
+fn an_audit_misses_no_object() {
+    run(async {
+        let mut source = Source::new(None).await;
+        for number in 1..=8 {
+            source.put(number);
+            source.save(1).await;
+            if number % 3 == 0 {
+                source.base().await;
+            }
+        }
+        let (archive, history) = (&source.archive, source.history);
+        let good = Audit { history, revisions: (1, 9), problems: Vec::new() };
+        assert_eq!(audit(archive, None).await, Ok(vec![good]));
+        for section in archive.sections(history).await.expect("listed") {
+            for object in archive.objects(history, section).await.expect("listed") {
+                let content = archive.read(history, section, object).await.expect("there");
+                archive
+                    .write::<Memory>(history, section, object, content[1..].to_vec())
+                    .await
+                    .expect("written");
+                assert!(source.problems().await.contains("corrupt"), "{section}/{object}");
+                archive.delete(history, section, object).await.expect("removed");
+                if matches!(object, Object::Log { last: ..8, .. }) {
+                    assert!(source.problems().await.contains("are missing"), "{section}/{object}");
+                }
+                archive.write::<Memory>(history, section, object, content).await.expect("written");
+            }
+        }
+    })
+    .expect("no crash");
 }

@@ -75,6 +75,14 @@ fn rows_chunk(records: &mut impl Iterator<Item = KeyValue>, rows: &mut u64) -> B
     Bytes::from(frame::finish(buffer))
 }
 
+/// The meta in the first chunk of `stream`.
+pub(crate) fn first_meta(stream: &[u8]) -> Result<Meta, CodecError> {
+    let (_, _, rest) = frame::decode(stream)?;
+    let mut receiver = Receiver::default();
+    receiver.chunk(&stream[..stream.len() - rest.len()])?;
+    receiver.meta.ok_or_else(|| malformed("the meta chunk is missing"))
+}
+
 /// A received snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Snapshot {

@@ -5,12 +5,15 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use rand_chacha::rand_core::Rng;
+
 use super::urls::BACKUP_URL;
 use super::values::{FlagValues, Problems};
 use crate::archive::{BackupKey, BackupSettings, BaseLimits, Directory, ObjectStore};
 use crate::node::has_seen_backup;
 use crate::os::{OsHost, OsRuntime, path_of_url};
 use crate::runtime::{DiskOf, Machine, Runtime};
+pub(crate) use crate::s3::without_secrets;
 use crate::s3::{self, Service};
 
 /// Where a backup is.
@@ -50,13 +53,17 @@ impl BackupUrl {
                 let disk = machine.directory(path).map_err(|error| {
                     format!("cannot use the backup directory {}: {error}", path.display())
                 })?;
-                Ok(Arc::new(Directory::new(disk, name)))
+                Ok(directory::<M>(disk, name))
             }
             BackupUrl::Bucket { service, bucket, prefix } => {
                 Ok(Arc::new(s3::open(machine, *service, bucket, prefix)?))
             }
         }
     }
+}
+
+fn directory<M: Machine>(disk: DiskOf<M>, name: &str) -> Arc<dyn ObjectStore> {
+    Arc::new(Directory::new(disk, name).for_process(M::Runtime::rng("backup directory").next_u64()))
 }
 
 /// Reads a key file.
@@ -100,7 +107,7 @@ impl BackupOptions {
                 bases: BaseLimits::default(),
             }),
             Err(forms) => {
-                problems.add(format!("--backup-url must be {forms}, not {url:?}"));
+                problems.add(format!("--backup-url must be {forms}, not {:?}", without_secrets(url)));
                 None
             }
         }
@@ -119,8 +126,7 @@ impl BackupOptions {
         disk: &DiskOf<M>,
     ) -> Result<BackupSettings, String> {
         if let BackupUrl::Directory(path) = &self.url
-            && let Ok(existing) =
-                machine.directory_as_it_is(path).map(|it| Arc::new(Directory::new(it, name)))
+            && let Ok(existing) = machine.directory_as_it_is(path).map(|it| directory::<M>(it, name))
             && has_seen_backup(disk, &*existing).await
         {
             return self.settings::<M::Runtime>(existing);

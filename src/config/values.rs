@@ -65,6 +65,7 @@ impl FlagValues {
     pub(super) fn set(&mut self, flag: &'static Flag, value: String, place: &str) {
         let name = flag.name;
         let place = if place.is_empty() { String::new() } else { format!(" ({place})") };
+        let shown = || if name == "backup-url" { crate::s3::without_secrets(&value) } else { value.clone() };
         let is_other_url = name == "backup-url" && !place.is_empty() && !urls::is_meant_as_backup(&value);
         match if is_other_url { Err(urls::BACKUP_URL.to_owned()) } else { flag.accept(value.clone()) } {
             Ok(value) => match self.given.get_mut(name) {
@@ -72,10 +73,10 @@ impl FlagValues {
                 _ => drop(self.given.insert(name, value)),
             },
             Err(expected) if flags::is_own(name) && !place.is_empty() => {
-                self.foreign.push((name, format!("--{name} must be {expected}, not {value:?}{place}")));
+                self.foreign.push((name, format!("--{name} must be {expected}, not {:?}{place}", shown())));
             }
             Err(expected) => {
-                self.problems.add(format!("--{name} must be {expected}, not {value:?}{place}"));
+                self.problems.add(format!("--{name} must be {expected}, not {:?}{place}", shown()));
                 self.problems.replaced.insert(name);
             }
         }

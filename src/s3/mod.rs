@@ -1,30 +1,47 @@
 //! Backups in a bucket of S3, Google Cloud Storage or Azure Blob Storage, through the crate `object_store`.
 //!
-//! - `services`: the variables of each service.
+//! - `services`: the client of each service. `variables` checks its settings.
+//! - `checked_http`, `listing`: which answers count as a success.
 //! - `system_http`: requests in production, with proxies and retries, on a thread of their own.
 //! - `runtime_http`: requests on the network of any runtime, such as the simulator's.
 
+mod checked_http;
+mod listing;
+mod literal_prefix;
 mod runtime_http;
 mod services;
 mod system_http;
+mod variables;
+mod xml;
 
 use std::fmt;
 use std::io;
 use std::marker::PhantomData;
+use std::pin::pin;
 use std::sync::Arc;
+use std::task::Poll;
 
 use futures_util::future::BoxFuture;
 use object_store::ObjectStoreExt;
+use object_store::list::{PaginatedListOptions, PaginatedListStore};
 use object_store::path::Path;
 use tokio::runtime::Handle;
 
 use crate::archive::ObjectStore;
-use crate::runtime::{AbortOnDrop, Runtime};
+use crate::runtime::{AbortOnDrop, Runtime, catch};
 use crate::tls::{FileFlag, TlsError};
+use checked_http::{RawPage, WantsPage};
+use listing::Listing;
 
 pub(crate) use services::{Service, open};
+pub(crate) use variables::without_secrets;
 
-type Client = Arc<dyn object_store::ObjectStore>;
+/// The library's client of a bucket.
+trait Library: object_store::ObjectStore + PaginatedListStore {}
+
+impl<T: object_store::ObjectStore + PaginatedListStore> Library for T {}
+
+type Client = Arc<dyn Library>;
 
 /// Where a bucket is.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -59,9 +76,11 @@ impl fmt::Debug for Credentials {
 /// A folder in a bucket.
 pub struct Bucket<R: Runtime> {
     client: Client,
-    /// The URL of the bucket.
-    url: String,
-    prefix: Path,
+    service: Service,
+    bucket: String,
+    /// The folder of the backup, and the library's name for it.
+    prefix: String,
+    path: Path,
     /// Where requests run, unless in the caller's task.
     thread: Option<Handle>,
     runtime: PhantomData<fn() -> R>,
@@ -69,7 +88,7 @@ pub struct Bucket<R: Runtime> {
 
 impl<R: Runtime> fmt::Debug for Bucket<R> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.url, self.prefix)
+        write!(f, "{}{}/{}", self.service.scheme(), self.bucket, self.prefix)
     }
 }
 
@@ -85,33 +104,58 @@ impl<R: Runtime> Bucket<R> {
         services::open_place(net, place, credentials, authorities).map_err(TlsError)
     }
 
-    fn with_client(
-        client: Client,
-        url: String,
-        prefix: &str,
-        thread: Option<Handle>,
-    ) -> Result<Self, String> {
-        let prefix =
-            Path::parse(prefix).map_err(|error| format!("the prefix in {url} is not usable: {error}"))?;
-        Ok(Bucket { client, url, prefix, thread, runtime: PhantomData })
+    /// Runs a request. A missing object is an error of kind `NotFound`.
+    async fn call<T: Send + 'static>(
+        &self,
+        request: impl Future<Output = object_store::Result<T>> + Send + 'static,
+    ) -> io::Result<T> {
+        let Some(thread) = &self.thread else { return without_panic(request).await };
+        let task = thread.spawn(without_panic(request));
+        let abort = task.abort_handle();
+        let _abort = AbortOnDrop::new(move || abort.abort());
+        task.await.map_err(io::Error::other)?
     }
 
-    /// Runs a request about `name`. A missing object is an error of kind `NotFound`.
-    fn call<T: Send + 'static, F: Future<Output = object_store::Result<T>> + Send + 'static>(
-        &self,
-        name: &str,
-        request: impl FnOnce(Client, Path) -> F,
-    ) -> BoxFuture<'_, io::Result<T>> {
-        let request =
-            request(self.client.clone(), self.prefix.parts().chain(Path::from(name).parts()).collect());
-        Box::pin(async move {
-            let Some(thread) = &self.thread else { return request.await.map_err(failure) };
-            let task = thread.spawn(request);
-            let abort = task.abort_handle();
-            let _abort = AbortOnDrop::new(move || abort.abort());
-            task.await.map_err(io::Error::other)?.map_err(failure)
-        })
+    fn object(&self, name: &str) -> (Client, Path) {
+        (self.client.clone(), self.path.parts().chain(Path::from(name).parts()).collect())
     }
+
+    async fn list_pages(&self, folder: &str) -> io::Result<Vec<String>> {
+        let parts =
+            [&self.prefix[..], folder].map(|it| if it.is_empty() { String::new() } else { format!("{it}/") });
+        let (prefix, mut listing, mut page_token) = (parts.concat(), Listing::default(), None);
+        loop {
+            let mut options =
+                PaginatedListOptions { delimiter: Some("/".into()), page_token, ..Default::default() };
+            options.extensions.insert(WantsPage);
+            let (client, wanted) = (self.client.clone(), Some(prefix.clone()).filter(|it| !it.is_empty()));
+            let listed =
+                self.call(async move { client.list_paginated(wanted.as_deref(), options).await }).await;
+            // A missing folder has an empty listing, so no failure may pass for a missing object.
+            let mut extensions = listed.map_err(io::Error::other)?.result.extensions;
+            let page = extensions.remove::<RawPage>().map(|page| page.0).unwrap_or_default();
+            page_token = listing.add(self.service, &prefix, &page).map_err(|reason| {
+                io::Error::other(format!(
+                    "the service's listing of {self:?}/{folder} is not usable: {reason}"
+                ))
+            })?;
+            if page_token.is_none() {
+                return Ok(listing.names.into_iter().collect());
+            }
+        }
+    }
+}
+
+/// The library panics at a credential that does not fit into a header, also at one that a service has just issued.
+async fn without_panic<T>(request: impl Future<Output = object_store::Result<T>>) -> io::Result<T> {
+    const REASON: &str =
+        "the request cannot be built; check the credentials and endpoints for stray characters";
+    let mut request = pin!(request);
+    std::future::poll_fn(|cx| match catch(|| request.as_mut().poll(cx)) {
+        Ok(polled) => polled.map_err(failure),
+        Err(_) => Poll::Ready(Err(io::Error::other(REASON))),
+    })
+    .await
 }
 
 fn failure(error: object_store::Error) -> io::Error {
@@ -125,36 +169,32 @@ fn failure(error: object_store::Error) -> io::Error {
         text = format!("{text}: {cause}");
     }
     let kind = if is_missing { io::ErrorKind::NotFound } else { io::ErrorKind::Other };
-    io::Error::new(kind, text.replace(['\r', '\n'], " "))
+    io::Error::new(kind, variables::message(&text))
 }
 
 impl<R: Runtime> ObjectStore for Bucket<R> {
     fn put<'a>(&'a self, name: &'a str, content: Vec<u8>) -> BoxFuture<'a, io::Result<()>> {
-        self.call(name, async |client, path| client.put(&path, content.into()).await.map(drop))
+        let (client, path) = self.object(name);
+        Box::pin(self.call(async move { client.put(&path, content.into()).await.map(drop) }))
     }
 
     fn get<'a>(&'a self, name: &'a str) -> BoxFuture<'a, io::Result<Vec<u8>>> {
-        self.call(name, async |client, path| Ok(client.get(&path).await?.bytes().await?.into()))
+        let (client, path) = self.object(name);
+        Box::pin(self.call(async move { Ok(client.get(&path).await?.bytes().await?.into()) }))
     }
 
     fn list<'a>(&'a self, folder: &'a str) -> BoxFuture<'a, io::Result<Vec<String>>> {
-        self.call(folder, async |client, folder| {
-            let listed = client.list_with_delimiter(Some(&folder)).await?;
-            let paths =
-                listed.objects.into_iter().map(|object| object.location).chain(listed.common_prefixes);
-            // Some tools store an empty object for the folder itself.
-            let inside = paths.filter(|path| *path != folder);
-            let mut names: Vec<String> =
-                inside.filter_map(|path| path.filename().map(str::to_owned)).collect();
-            names.sort();
-            mutant!(BucketListsOnePage => names.truncate(2));
+        Box::pin(async move {
+            let names = self.list_pages(folder).await?;
+            mutant!(BucketListsOnePage => return Ok(names.into_iter().take(2).collect()));
             Ok(names)
         })
     }
 
     fn delete<'a>(&'a self, name: &'a str) -> BoxFuture<'a, io::Result<()>> {
+        let (client, path) = self.object(name);
         Box::pin(async move {
-            match self.call(name, async |client, path| client.delete(&path).await).await {
+            match self.call(async move { client.delete(&path).await }).await {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
                 _ => Ok(()),
             }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use http::Uri;
 use http::header::HOST;
-use http_body_util::BodyExt;
+use http_body_util::{BodyExt, Limited};
 use hyper::client::conn::http1::{SendRequest, handshake};
 use object_store::ClientOptions;
 use object_store::client::{
@@ -16,6 +16,7 @@ use object_store::client::{
     HttpService,
 };
 
+use crate::archive::MAX_OBJECT_BYTES;
 use crate::runtime::{Net, Runtime, lock, timeout};
 use crate::server::http::hyper_adapter::HyperIo;
 use crate::tls::SecureNet;
@@ -74,7 +75,7 @@ impl<R: Runtime> RuntimeHttp<R> {
     async fn send_on(&self, mut connection: Connection, request: HttpRequest) -> io::Result<HttpResponse> {
         connection.ready().await.map_err(io::Error::other)?;
         let (parts, body) = connection.send_request(request).await.map_err(io::Error::other)?.into_parts();
-        let body = body.collect().await.map_err(io::Error::other)?.to_bytes();
+        let body = Limited::new(body, MAX_OBJECT_BYTES).collect().await.map_err(io::Error::other)?.to_bytes();
         if !connection.is_closed() {
             lock(&self.idle).push(connection);
         }

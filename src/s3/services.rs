@@ -1,18 +1,24 @@
 //! The services that have buckets. Their addresses and credentials are in the variables that their own tools read.
 
+use std::marker::PhantomData;
 use std::sync::Arc;
 use std::time::Duration;
 
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey, Checksum};
-use object_store::azure::MicrosoftAzureBuilder;
-use object_store::gcp::GoogleCloudStorageBuilder;
+use object_store::path::Path;
 use object_store::{BackoffConfig, RetryConfig};
+use tokio::runtime::Handle;
 
+use super::checked_http::Checked;
+use super::literal_prefix::{LiteralPrefix, STAND_IN};
 use super::runtime_http::RuntimeHttp;
 use super::system_http::SystemHttp;
-use super::{Bucket, Client, Credentials, Place};
+use super::variables::{self, is_url, message, without_secrets, without_user};
+use super::{Bucket, Client, Credentials, Library, Place};
 use crate::runtime::{Machine, Runtime};
 use crate::tls::{FileFlag, SecureNet, TlsSettings};
+
+const RETRIES: usize = 10;
 
 /// Variables of S3 that the library reads as they are.
 const S3_VARIABLES: [&str; 16] = [
@@ -62,32 +68,59 @@ pub(crate) fn open<M: Machine>(
     bucket: &str,
     prefix: &str,
 ) -> Result<Bucket<M::Runtime>, String> {
-    let url = format!("{}{bucket}", service.scheme());
-    let failed = |error: &dyn std::fmt::Display| format!("cannot use the bucket {url}: {error}");
+    let failed = |error: &dyn std::fmt::Display| unusable(service, bucket, error);
     let variable = |name: &str| machine.variable(name).filter(|value| !value.is_empty());
     let bundle = variable("AWS_CA_BUNDLE").filter(|_| service == Service::S3);
     let net = secure_net(machine.net(), bundle.map(|path| FileFlag { flag: "AWS_CA_BUNDLE", path }))?;
-    let Some(thread) = machine.library_thread("backup").map_err(|error| failed(&error))? else {
-        if service != Service::S3 {
-            return Err(failed(&"this machine reaches only S3"));
+    let thread = machine.library_thread("backup").map_err(|error| failed(&error))?;
+    let (path, thread) = match (Path::parse(prefix), thread) {
+        (Ok(path), Some(thread)) => (path, thread),
+        (_, thread) if service == Service::S3 => {
+            return on_runtime(s3(bucket, variable)?, net, thread, bucket, prefix);
         }
-        return on_runtime(s3(bucket, variable)?, net, url, prefix);
+        (Err(error), _) => return Err(failed(&format!("its prefix is not usable: {error}"))),
+        (Ok(_), None) => return Err(failed(&"this machine reaches only S3")),
     };
-    let backoff = BackoffConfig { max_backoff: Duration::from_secs(3), ..BackoffConfig::default() };
-    let retry = RetryConfig { backoff, max_retries: 10, retry_timeout: Duration::from_secs(120) };
-    let http = SystemHttp::new(&net).map_err(|error| failed(&error))?;
+    let retry = retry(RETRIES);
+    let http = Checked(SystemHttp::new(&net).map_err(|error| failed(&error))?);
     let client = match service {
-        Service::S3 => s3(bucket, variable)?.with_retry(retry).with_http_connector(http).build().map(shared),
+        Service::S3 => {
+            check_token_file::<M::Runtime>(variable)?;
+            s3(bucket, variable)?.with_retry(retry).with_http_connector(http).build().map(shared)
+        }
         Service::Google => {
-            let builder = GoogleCloudStorageBuilder::from_env().with_bucket_name(bucket);
+            let builder = variables::google(variable)?.with_bucket_name(bucket);
             builder.with_retry(retry).with_http_connector(http).build().map(shared)
         }
         Service::Azure => {
-            let builder = MicrosoftAzureBuilder::from_env().with_container_name(bucket);
+            let builder = variables::azure(variable)?.with_container_name(bucket);
             builder.with_retry(retry).with_http_connector(http).build().map(shared)
         }
     };
-    Bucket::with_client(client.map_err(|error| failed(&error))?, url, prefix, Some(thread))
+    let (client, bucket, prefix) =
+        (client.map_err(|error| failed(&error))?, bucket.to_owned(), path.to_string());
+    Ok(Bucket { client, service, bucket, prefix, path, thread: Some(thread), runtime: PhantomData })
+}
+
+fn retry(max_retries: usize) -> RetryConfig {
+    let backoff = BackoffConfig { max_backoff: Duration::from_secs(3), ..BackoffConfig::default() };
+    RetryConfig { backoff, max_retries, retry_timeout: Duration::from_secs(120) }
+}
+
+fn unusable(service: Service, bucket: &str, error: &dyn std::fmt::Display) -> String {
+    format!("cannot use the bucket {}{bucket}: {}", service.scheme(), message(&error.to_string()))
+}
+
+/// The library puts this file into a header as it is. A file that is missing may still appear.
+fn check_token_file<R: Runtime>(variable: impl Fn(&str) -> Option<String>) -> Result<(), String> {
+    const NAME: &str = "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE";
+    let path = variable(NAME).filter(|_| variable("AWS_ACCESS_KEY_ID").is_none());
+    match path.and_then(|path| R::read_file(&path).ok()) {
+        Some(token) if token.iter().any(u8::is_ascii_control) => {
+            Err(format!("the file in {NAME} contains a line break or another control character; remove it"))
+        }
+        _ => Ok(()),
+    }
 }
 
 /// See [`Bucket::new`].
@@ -105,7 +138,7 @@ pub(super) fn open_place<R: Runtime>(
         "AWS_ENDPOINT_URL" => Some(place.endpoint.clone()),
         _ => None,
     });
-    on_runtime(builder?, secure_net(net, authorities)?, format!("s3://{}", place.bucket), &place.prefix)
+    on_runtime(builder?, secure_net(net, authorities)?, None, &place.bucket, &place.prefix)
 }
 
 fn secure_net<R: Runtime>(net: R::Net, trusted_ca: Option<FileFlag>) -> Result<SecureNet<R>, String> {
@@ -113,21 +146,46 @@ fn secure_net<R: Runtime>(net: R::Net, trusted_ca: Option<FileFlag>) -> Result<S
         .map_err(|error| error.to_string())
 }
 
-fn shared(client: impl object_store::ObjectStore) -> Client {
+fn shared(client: impl Library) -> Client {
     Arc::new(client)
 }
 
-/// Without retries, for which the library would wait on tokio's clock.
+/// A bucket of S3 on the runtime's network. Retries need a `thread`, because the library waits on tokio's clock.
 fn on_runtime<R: Runtime>(
     builder: AmazonS3Builder,
     net: SecureNet<R>,
-    url: String,
+    thread: Option<Handle>,
+    bucket: &str,
     prefix: &str,
 ) -> Result<Bucket<R>, String> {
-    let builder = builder.with_retry(RetryConfig { max_retries: 0, ..RetryConfig::default() });
-    let client = builder.with_http_connector(RuntimeHttp::new(net)).build();
-    let client = client.map_err(|error| format!("cannot use the bucket {url}: {error}"))?;
-    Bucket::with_client(shared(client), url, prefix, None)
+    let builder = builder.with_retry(retry(if thread.is_some() { RETRIES } else { 0 }));
+    let (service, http) = (Service::S3, Checked(RuntimeHttp::new(net)));
+    let (builder, prefix, path) = match Path::parse(prefix) {
+        Ok(path) => (builder.with_http_connector(http), path.to_string(), path),
+        Err(_) => {
+            let secret_key =
+                builder.get_config_value(&AmazonS3ConfigKey::SecretAccessKey).ok_or_else(|| {
+                    let reason =
+                        format!("the prefix {prefix:?} needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
+                    unusable(service, bucket, &reason)
+                })?;
+            let builder = builder.with_http_connector(LiteralPrefix::new(http, prefix, &secret_key));
+            (builder, prefix.to_owned(), Path::parse(STAND_IN).expect("a plain name"))
+        }
+    };
+    let client = shared(builder.build().map_err(|error| unusable(service, bucket, &error))?);
+    Ok(Bucket { client, service, bucket: bucket.to_owned(), prefix, path, thread, runtime: PhantomData })
+}
+
+/// Whether the library finds credentials before it turns to the instance's metadata service.
+fn has_credentials(variable: impl Fn(&str) -> Option<String>) -> bool {
+    let sources: [&[&str]; 4] = [
+        &["AWS_ACCESS_KEY_ID"],
+        &["AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_ROLE_ARN"],
+        &["AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"],
+        &["AWS_CONTAINER_CREDENTIALS_FULL_URI", "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"],
+    ];
+    sources.iter().any(|names| names.iter().all(|name| variable(name).is_some()))
 }
 
 fn s3(bucket: &str, variable: impl Fn(&str) -> Option<String>) -> Result<AmazonS3Builder, String> {
@@ -136,31 +194,33 @@ fn s3(bucket: &str, variable: impl Fn(&str) -> Option<String>) -> Result<AmazonS
     for name in S3_VARIABLES {
         let key: AmazonS3ConfigKey = name.to_ascii_lowercase().parse().map_err(|error| format!("{error}"))?;
         if let Some(value) = variable(name) {
-            if value.contains(char::is_control) {
-                return Err(format!(
-                    "the variable {name} contains a line break or another control character; remove it"
-                ));
-            }
-            builder = builder.with_config(key, value);
+            let check = match name {
+                "AWS_CONTAINER_CREDENTIALS_FULL_URI" | "AWS_ENDPOINT_URL_STS" => variables::url,
+                "AWS_DEFAULT_REGION" | "AWS_REGION" => variables::word,
+                _ => variables::line,
+            };
+            builder = builder.with_config(key, check(name, &value)?);
         }
     }
-    let is = |name: &str, value: &str| variable(name).is_some_and(|given| given.eq_ignore_ascii_case(value));
+    let is = |name: &str, value: &str| {
+        variable(name).is_some_and(|given| given.trim().eq_ignore_ascii_case(value))
+    };
     if !is("AWS_REQUEST_CHECKSUM_CALCULATION", "when_required") && !mutant!(BucketChecksumOmitted) {
         builder = builder.with_checksum_algorithm(Checksum::SHA256);
     }
     if let Some(endpoint) = variable("AWS_EC2_METADATA_SERVICE_ENDPOINT") {
+        let endpoint = variables::url("AWS_EC2_METADATA_SERVICE_ENDPOINT", &endpoint)?;
         builder = builder.with_metadata_endpoint(endpoint.trim_end_matches('/'));
     }
-    let sources = ["ACCESS_KEY_ID", "WEB_IDENTITY_TOKEN_FILE", "CONTAINER_CREDENTIALS_FULL_URI"];
-    let mut sources = sources.into_iter().chain(["CONTAINER_CREDENTIALS_RELATIVE_URI"]);
-    if is("AWS_EC2_METADATA_DISABLED", "true")
-        && sources.all(|name| variable(&format!("AWS_{name}")).is_none())
-    {
-        return Err("a backup in S3 needs credentials, such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
+    if is("AWS_EC2_METADATA_DISABLED", "true") && !has_credentials(&variable) {
+        return Err("a backup in S3 needs credentials, because AWS_EC2_METADATA_DISABLED is set: \
+            AWS_ACCESS_KEY_ID with AWS_SECRET_ACCESS_KEY, AWS_WEB_IDENTITY_TOKEN_FILE with AWS_ROLE_ARN, or \
+            AWS_CONTAINER_CREDENTIALS_FULL_URI with AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"
             .to_owned());
     }
     let region = variable("AWS_REGION").or_else(|| variable("AWS_DEFAULT_REGION"));
     let endpoint = variable("AWS_ENDPOINT_URL_S3").or_else(|| variable("AWS_ENDPOINT_URL"));
+    let endpoint = endpoint.as_deref().map(without_user);
     let endpoint =
         endpoint.unwrap_or_else(|| format!("s3.{}.amazonaws.com", region.as_deref().unwrap_or("us-east-1")));
     let (scheme, host) = endpoint.trim_end_matches('/').split_once("://").unwrap_or(("https", &endpoint));
@@ -168,9 +228,9 @@ fn s3(bucket: &str, variable: impl Fn(&str) -> Option<String>) -> Result<AmazonS
         true => format!("{scheme}://{bucket}.{host}"),
         false => format!("{scheme}://{host}"),
     };
-    // The library panics at a URL that one of these refuses.
     let url = format!("{endpoint}/{bucket}");
-    if url.parse::<http::Uri>().is_err() || url.parse::<reqwest::Url>().is_err() {
+    if !is_url(&url) {
+        let url = without_secrets(&url);
         return Err(format!(
             "{url:?} is not a valid URL; correct the bucket name, AWS_ENDPOINT_URL or AWS_REGION"
         ));

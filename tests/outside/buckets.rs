@@ -109,3 +109,138 @@ fn an_unmounted_share_is_not_recreated() {
         std::fs::read_to_string(folder.path("log")).is_ok_and(|log| log.contains("mount its share"))
     });
 }
+
+/// Variables of all services that lead to `cloud` and nowhere else.
+fn on_loopback(cloud: &Cloud) -> Vec<(&'static str, &str)> {
+    let (url, host) = (&cloud.url[..], cloud.url.trim_start_matches("http://"));
+    vec![
+        ("AWS_EC2_METADATA_SERVICE_ENDPOINT", url),
+        ("AWS_ENDPOINT_URL", url),
+        ("AWS_ENDPOINT_URL_STS", url),
+        ("AZURE_AUTHORITY_HOST", url),
+        ("AZURE_STORAGE_ACCOUNT_KEY", "c2VjcmV0"),
+        ("AZURE_STORAGE_ACCOUNT_NAME", "account"),
+        ("AZURE_STORAGE_ENDPOINT", url),
+        ("GCE_METADATA_HOST", host),
+        ("GCE_METADATA_IP", host),
+        ("GOOGLE_BASE_URL", url),
+        ("GOOGLE_BEARER_TOKEN", "token"),
+        ("IDENTITY_ENDPOINT", url),
+    ]
+}
+
+/// The error of `etched util backup status`, where `variables` replace those of [`on_loopback`].
+fn status_error(folder: &TempDir, cloud: &Cloud, url: &str, variables: &[(&str, &str)]) -> String {
+    let exit = program::run(
+        &["util", "backup", "status", url],
+        &[&on_loopback(cloud), variables].concat(),
+        &folder.0,
+    );
+    assert_eq!(exit.code, Some(1), "{exit:?}");
+    exit.stderr
+}
+
+#[test]
+fn prefixes_in_s3_are_plain_text() {
+    for (prefix, encoded) in [("x//y", "x//y"), ("x/../y", "x/../y"), ("./x\ty", "./x%09y")] {
+        let cloud = Cloud::start();
+        let variables = [&on_loopback(&cloud)[..], &KEYS].concat();
+        save_and_restore(&TempDir::new("literal"), &cloud, &format!("s3://b/{prefix}"), &variables);
+        assert!(cloud.has_seen(&[&format!("PUT /b/{encoded}/"), "/base-000000 "]), "{prefix}");
+    }
+}
+
+#[test]
+fn a_listing_that_does_not_end_properly_restores_nothing() {
+    for url in ["s3://b/x", "gs://b/x", "az://b/x"] {
+        let (cloud, folder) = (Cloud::start(), TempDir::new("listing"));
+        let variables = [&on_loopback(&cloud)[..], &KEYS].concat();
+        cloud.state().objects.insert("x/../of//another\u{1}program".to_owned(), Vec::new());
+        save_and_restore(&folder, &cloud, url, &variables);
+        let run =
+            |command: &[&str]| program::run(&[&["util", "backup"], command].concat(), &variables, &folder.0);
+        assert!(run(&["verify", url]).stdout.contains("to 2 restore"));
+        let empty = "<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>";
+        for page in ["<Error><Code>InternalError</Code></Error>", &empty.replace("false", "true"), empty] {
+            cloud.state().section_page = Some(page.to_owned());
+            for exit in [run(&["restore", url, "--data-dir=short"]), run(&["verify", url])] {
+                assert_eq!(exit.code, Some(1), "{url} {page}: {exit:?}");
+                assert!(page == empty || exit.stderr.contains("listing"), "{exit:?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn bad_variables_are_refused_before_any_request() {
+    let (cloud, folder) = (Cloud::start(), TempDir::new("variables"));
+    let (spaced, token) = (format!("{}/a b", cloud.url), folder.path("token"));
+    std::fs::write(&token, "token\n").expect("a file");
+    for (url, name, value) in [
+        ("az://b", "AZURE_STORAGE_ACCOUNT_NAME", "account\n"),
+        ("az://b", "AZURE_STORAGE_TOKEN", "token\n"),
+        ("az://b", "AZURE_TENANT_ID", "a b"),
+        ("az://b", "AZURE_STORAGE_ENDPOINT", "localhost:1"),
+        ("az://b", "AZURE_AUTHORITY_HOST", &spaced),
+        ("az://b", "IDENTITY_HEADER", "secret\r\n"),
+        ("gs://b", "GOOGLE_BEARER_TOKEN", "token\n"),
+        ("gs://b", "GOOGLE_BASE_URL", &spaced),
+        ("gs://b", "GCE_METADATA_HOST", "127.0.0.1:1\n"),
+        ("s3://b", "AWS_REGION", "a b"),
+        ("s3://b", "AWS_ENDPOINT_URL_STS", &spaced),
+        ("s3://b", "AWS_EC2_METADATA_SERVICE_ENDPOINT", &spaced),
+        ("s3://b", "AWS_CONTAINER_CREDENTIALS_FULL_URI", &spaced),
+        ("s3://b", "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE", &token),
+    ] {
+        let error = status_error(&folder, &cloud, url, &[(name, value)]);
+        assert!(error.contains(name) && error.lines().count() == 1, "{name}: {error}");
+    }
+    assert_eq!(cloud.state().requests, [""; 0]);
+}
+
+#[test]
+fn a_disabled_metadata_service_is_never_asked() {
+    let (cloud, folder) = (Cloud::start(), TempDir::new("no-metadata"));
+    for half in [
+        ("AWS_WEB_IDENTITY_TOKEN_FILE", "token"),
+        ("AWS_ROLE_ARN", "role"),
+        ("AWS_CONTAINER_CREDENTIALS_FULL_URI", &cloud.url),
+    ] {
+        let error = status_error(&folder, &cloud, "s3://b", &[("AWS_EC2_METADATA_DISABLED", "true"), half]);
+        assert!(error.contains("needs credentials"), "{error}");
+    }
+    assert_eq!(cloud.state().requests, [""; 0]);
+}
+
+#[test]
+fn no_error_shows_the_password_of_an_endpoint() {
+    let (cloud, folder) = (Cloud::start(), TempDir::new("password"));
+    cloud.state().forbids = true;
+    for (url, name) in [
+        ("s3://b", "AWS_ENDPOINT_URL"),
+        ("s3://b", "AWS_EC2_METADATA_SERVICE_ENDPOINT"),
+        ("gs://b", "GOOGLE_BASE_URL"),
+        ("az://b", "AZURE_STORAGE_ENDPOINT"),
+    ] {
+        let keys = if name == "AWS_ENDPOINT_URL" { &KEYS[..] } else { &[] };
+        for user in ["me:hunter2", "me:hunter2 x", "me:hunter2/x"] {
+            let endpoint = cloud.url.replace("://", &format!("://{user}@"));
+            let error = status_error(&folder, &cloud, url, &[keys, &[(name, &endpoint)]].concat());
+            assert!(error.contains("127.0.0.1") && !error.contains("hunter2"), "{error}");
+        }
+    }
+    let exit = program::run(&["--backup-url=s3://me:hunter2@b"], &on_loopback(&cloud), &folder.0);
+    assert!(exit.stderr.contains("--backup-url must be") && !exit.stderr.contains("hunter2"), "{exit:?}");
+}
+
+#[test]
+fn an_issued_credential_with_a_line_break_is_a_failure_of_the_backup_only() {
+    let (cloud, folder) = (Cloud::start(), TempDir::new("issued"));
+    let member = Member::start_with(&on_loopback(&cloud), &folder.path("data"), &["--backup-url=s3://b"]);
+    cloud.state().token = "t\\n";
+    eventually(|| {
+        put(&member);
+        !http(member.client_address, "GET /metrics", "").contains("\netched_backup_failures_total 0\n")
+    });
+    put(&member);
+}

@@ -9,11 +9,17 @@ const DATE: &str = "Thu, 01 Jan 2026 00:00:00 GMT";
 
 #[derive(Default)]
 pub struct State {
-    objects: BTreeMap<String, Vec<u8>>,
+    pub objects: BTreeMap<String, Vec<u8>>,
     /// The head of each request.
     pub requests: Vec<String>,
     /// Reads of objects that are still to be refused with 503.
     pub refusals: u32,
+    /// Whether each request is refused with 403.
+    pub forbids: bool,
+    /// Replaces the listing of each section.
+    pub section_page: Option<String>,
+    /// The end of the tokens that are issued, in JSON.
+    pub token: &'static str,
     /// Keys that were issued. Each has expired at once.
     keys: u32,
 }
@@ -53,7 +59,7 @@ fn serve(stream: TcpStream, state: &Mutex<State>) -> io::Result<()> {
     let [method, target, ..] = head.split(' ').collect::<Vec<_>>()[..] else { return Ok(()) };
     let url = reqwest::Url::parse("http://x").and_then(|base| base.join(target)).expect("a URL");
     let mut state = state.lock().expect("no panic");
-    let (status, body) = state.respond(method, &url, body);
+    let (status, body) = state.respond(method, target, &url, body);
     state.requests.push(head);
     let headers = format!("content-length: {}\r\netag: \"1\"\r\nlast-modified: {DATE}", body.len());
     let head = format!("HTTP/1.1 {status} -\r\nconnection: close\r\n{headers}\r\n\r\n");
@@ -61,17 +67,24 @@ fn serve(stream: TcpStream, state: &Mutex<State>) -> io::Result<()> {
 }
 
 impl State {
-    fn respond(&mut self, method: &str, url: &reqwest::Url, body: Vec<u8>) -> (u16, Vec<u8>) {
-        let path = url.path().replace("%2F", "/").replace("%2D", "-").replace("%2E", ".");
+    fn respond(&mut self, method: &str, target: &str, url: &reqwest::Url, body: Vec<u8>) -> (u16, Vec<u8>) {
+        // `url` has lost the segments `.` and `..`.
+        let path = target.split('?').next().filter(|_| target.starts_with('/')).unwrap_or(url.path());
+        let path = path.replace("%2F", "/").replace("%2D", "-").replace("%2E", ".").replace("%09", "\t");
         let name = path.rsplit_once("/b/").map_or(&path[1..], |(_, name)| name).to_owned();
         let query: BTreeMap<_, _> = url.query_pairs().collect();
         match (method, path.as_str()) {
+            _ if self.forbids => (403, Vec::new()),
             (_, "/latest/api/token") => (200, b"token".into()),
             (_, "/latest/meta-data/iam/security-credentials/") => (200, b"role".into()),
             (_, "/latest/meta-data/iam/security-credentials/role" | "/pod") => {
                 self.keys += 1;
-                let rest = r#""SecretAccessKey":"s","Token":"t","Expiration":"2020-01-01T00:00:00Z""#;
-                (200, format!(r#"{{"AccessKeyId":"key{}",{rest}}}"#, self.keys).into())
+                let rest = r#""SecretAccessKey":"s","Expiration":"2020-01-01T00:00:00Z""#;
+                (
+                    200,
+                    format!(r#"{{"AccessKeyId":"key{}","Token":"t{}",{rest}}}"#, self.keys, self.token)
+                        .into(),
+                )
             }
             ("PUT", _) => {
                 self.objects.insert(name, body);
@@ -90,6 +103,10 @@ impl State {
     }
 
     fn list(&self, prefix: &str, is_azure: bool) -> String {
+        let is_section = prefix.contains("-000001/0");
+        if let Some(page) = self.section_page.clone().filter(|_| is_section) {
+            return page;
+        }
         let inside = self.objects.keys().filter_map(|name| name.strip_prefix(prefix));
         let names: BTreeSet<&str> = inside.filter_map(|rest| rest.split_inclusive('/').next()).collect();
         let row = |name: &str| match (is_azure, name.ends_with('/')) {
@@ -106,8 +123,8 @@ impl State {
         };
         let rows: String = names.into_iter().map(row).collect();
         match is_azure {
-            true => format!("<EnumerationResults><Blobs>{rows}</Blobs></EnumerationResults>"),
-            false => format!("<ListBucketResult>{rows}</ListBucketResult>"),
+            true => format!("<EnumerationResults><Blobs>{rows}</Blobs><NextMarker /></EnumerationResults>"),
+            false => format!("<ListBucketResult>{rows}<IsTruncated>false</IsTruncated></ListBucketResult>"),
         }
     }
 }

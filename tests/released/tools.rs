@@ -46,6 +46,8 @@ fn snapshots_and_backups_are_restored() {
         let encrypted = Folder::unpack(commit, "encrypted-backup");
         let key = format!("--backup-key-file={}", encrypted.path("key"));
         assert_eq!(restored_by(&["backup", "restore", &url(&encrypted), &key]), encrypted.read("data.txt"));
+        let verify = ["util", "backup", "verify", &url(&encrypted), &key];
+        crate::fixture::succeed(std::process::Command::new(env!("CARGO_BIN_EXE_etched")).args(verify));
     }
 }
 

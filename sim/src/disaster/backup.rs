@@ -1,4 +1,4 @@
-//! "Continuous backup": `etched util backup status` and `restore`. The names of the objects say what must be restorable,
+//! "Continuous backup": `etched util backup status`, `verify` and `restore`. The names of the objects say what must be restorable,
 //! and the model what the result must be.
 
 use std::collections::BTreeSet;
@@ -120,6 +120,7 @@ impl Operator {
         let any = self.random.between(first.revision.min(revision) as u64, revision as u64) as i64;
         let mut restores = vec![Some(all.clone()), self.restore_revision(source, any).await?];
         if backup.plan.is_examined {
+            self.verify_backup(source).await?;
             let last = self.revision_at(source.catalog.reach(first)).unwrap_or(1);
             for target in [first.revision - 1, base.revision - 1, base.revision, last, last + 1] {
                 restores.push(self.restore_revision(source, target.max(1)).await?);
@@ -268,6 +269,30 @@ impl Operator {
             Some(line) => violation!(RUNBOOK, "the backup cannot restore {line}, but {output}"),
             None => Ok(()),
         }
+    }
+
+    /// A backup verifies if the log leads from each base to the next, and not after any damage to a base.
+    async fn verify_backup(&mut self, source: &Source<'_>) -> Checked {
+        let (catalog, none) = (&source.catalog, Files::new());
+        let command = format!("backup verify {} --cluster-id={:x}", source.place(), source.copy.cluster_id);
+        let is_joined =
+            |pair: &[Base]| pair[0].history < pair[1].history || catalog.reach(pair[0]) >= pair[1].index;
+        if catalog.bases.windows(2).all(is_joined)
+            && !catalog.bases.iter().any(|base| catalog.has_hole(*base))
+            && catalog.last_history == source.newest.history
+        {
+            let revision = self.revision_at(catalog.reach(source.newest)).unwrap_or(1);
+            self.succeed(&command, &none).await?.expect(&format!(" to {revision} restore"))?;
+        }
+        let (parts, mut objects) =
+            (source.section(self.pick(&catalog.bases)) + "base-", source.copy.objects.clone());
+        let names: Vec<String> = objects.keys().filter(|name| name.starts_with(&parts)).cloned().collect();
+        let name = self.pick(&names);
+        objects.get_mut(&name).into_iter().for_each(|part| self.damage(part));
+        source.backup.stage(&objects);
+        self.refuse_because("does not restore", &command, &none).await?;
+        source.backup.stage(&source.copy.objects);
+        Ok(())
     }
 
     /// A backup has a status even if its last upload has stopped after a short piece.

@@ -31,8 +31,8 @@ impl Operator {
         in_bucket.expect(&format!("cluster {:x}: ", copy.cluster_id))?;
         for (reason, url) in [
             ("NoSuchBucket", "s3://backups"),
-            ("is not usable", "s3://copy/a//b"),
-            ("is not usable", "s3://copy/a/../b"),
+            ("no complete backup", "s3://copy/other//b"),
+            ("is not usable", "gs://copy/a/../b"),
             ("the URL must be", "s3:///a"),
         ] {
             self.refuse_because(reason, &status(url), &none).await?;

@@ -1,12 +1,12 @@
-//! `etched util backup status` and `etched util backup restore`: what a continuous backup holds, and a data directory
-//! from it.
+//! `etched util backup status`, `verify` and `restore`: what a continuous backup holds, whether that restores, and a
+//! data directory from it.
 
 use super::flags::{Given, Takes};
 use super::host::UtilHost;
 use super::new_directory;
-use crate::archive::{Archive, Span, Target, restore, status};
+use crate::archive::{Archive, Audit, Span, Target, audit, restore_with_doubts, status};
 use crate::backup::{Content, DEFAULT_BUMP};
-use crate::config::backup::{BackupUrl, read_key};
+use crate::config::backup::{BackupUrl, read_key, without_secrets};
 use crate::runtime::WallTime;
 
 const KEY_FILE: &str = "backup-key-file";
@@ -16,7 +16,8 @@ const AT: &str = "at";
 /// Opens the backup that the arguments name.
 fn open<H: UtilHost>(host: &H, given: &Given, usage: &str) -> Result<Archive, String> {
     let [url] = &given.paths[..] else { return Err(format!("specify one URL: {usage}")) };
-    let url = BackupUrl::parse(url).map_err(|forms| format!("the URL must be {forms}, not {url:?}"))?;
+    let url = BackupUrl::parse(url)
+        .map_err(|forms| format!("the URL must be {forms}, not {:?}", without_secrets(url)))?;
     if let BackupUrl::Directory(path) = &url
         && !host.is_dir(path)
     {
@@ -41,24 +42,45 @@ pub(super) async fn run_status(host: &impl UtilHost, arguments: &[&str]) -> Resu
 }
 
 /// The text to print. Errors: one line for each problem.
+pub(super) async fn run_verify(host: &impl UtilHost, arguments: &[&str]) -> Result<String, String> {
+    let given = Given::read(arguments, &[KEY_FILE, CLUSTER_ID].map(|name| (name, Takes::Value)))?;
+    let audits = audit(&open(host, &given, "etched util backup verify URL")?, cluster_id(&given)?).await?;
+    let is_good = audits.iter().all(|audit| audit.problems.is_empty());
+    let mut lines = Vec::new();
+    for Audit { history, revisions: (first, last), problems } in audits {
+        let cluster = format!("cluster {:x}", history.cluster_id);
+        if problems.is_empty() {
+            lines.push(format!("{cluster}: revisions {first} to {last} restore"));
+        }
+        lines.extend(problems.iter().map(|problem| format!("{cluster} does not restore: {problem}")));
+    }
+    if is_good { Ok(lines.join("\n") + "\n") } else { Err(lines.join("\n")) }
+}
+
+fn cluster_id(given: &Given) -> Result<Option<u64>, String> {
+    let cluster_id = given.text(CLUSTER_ID).map(|id| {
+        u64::from_str_radix(id, 16).map_err(|_| format!("--{CLUSTER_ID} must be hexadecimal, not {id:?}"))
+    });
+    cluster_id.transpose()
+}
+
+/// The text to print. Errors: one line for each problem.
 pub(super) async fn run_restore(host: &impl UtilHost, arguments: &[&str]) -> Result<String, String> {
     let own = [KEY_FILE, CLUSTER_ID, AT].map(|name| (name, Takes::Value));
     let given = Given::read(arguments, &new_directory::flags(&own))?;
     let target = given.text(AT).map_or(Ok(Target::Newest), target)?;
-    let cluster_id = given.text(CLUSTER_ID).map(|id| {
-        u64::from_str_radix(id, 16).map_err(|_| format!("--{CLUSTER_ID} must be hexadecimal, not {id:?}"))
-    });
-    let cluster_id = cluster_id.transpose()?;
+    let cluster_id = cluster_id(&given)?;
     let bump = new_directory::bump(&given, DEFAULT_BUMP)?;
     let options = new_directory::options(host, &given)?;
     let usage = "etched util backup restore URL --at=REVISION|TIME --data-dir=DIR";
-    let restored = restore(&open(host, &given, usage)?, cluster_id, target).await?;
+    let (restored, doubts) = restore_with_doubts(&open(host, &given, usage)?, cluster_id, target).await?;
     let mut text = format!(
         "Restored revision {} of cluster {:x}, its state since {}.\n",
         restored.view.revision(),
         restored.cluster_id,
         restored.time
     );
+    text.extend(doubts.iter().map(|doubt| format!("{doubt}\n")));
     if restored.lacks_newest {
         text += "The backup has a newer part, which cannot be restored because its first base snapshot is \
                  not complete.\n";

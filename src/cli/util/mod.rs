@@ -35,7 +35,8 @@ use crate::os::OsHost;
 pub use host::UtilHost;
 
 const USAGE: &str = "usage: etched util snapshot status FILE, etched util snapshot restore FILE --data-dir=DIR, \
-    etched util backup status URL, etched util backup restore URL --at=REVISION|TIME --data-dir=DIR, \
+    etched util backup status URL, etched util backup verify URL, \
+    etched util backup restore URL --at=REVISION|TIME --data-dir=DIR, \
     etched util migrate ETCD_DATA_DIR --data-dir=DIR, etched util preflight ETCD_FLAGS..., \
     etched util export DIR... --output=FILE, etched util recover DIR..., etched util log dump DIR, or \
     etched util checkpoint dump DIR";
@@ -100,6 +101,7 @@ pub async fn run_util<H: UtilHost, W: Write>(host: &H, arguments: &[&str], out: 
         ["snapshot", "status", rest @ ..] => lines.print(status::run(host, rest)),
         ["snapshot", "restore", rest @ ..] => lines.print(restore::run(host, rest).await),
         ["backup", "status", rest @ ..] => lines.print(backup::run_status(host, rest).await),
+        ["backup", "verify", rest @ ..] => lines.print(backup::run_verify(host, rest).await),
         ["backup", "restore", rest @ ..] | ["restore", rest @ ..] => {
             lines.print(backup::run_restore(host, rest).await)
         }

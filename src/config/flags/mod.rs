@@ -121,6 +121,7 @@ pub fn help() -> String {
          etched util snapshot status FILE    print the summary of a snapshot\n  \
          etched util snapshot restore FILE   make a data directory from a snapshot\n  \
          etched util backup status URL       print what a continuous backup can restore\n  \
+         etched util backup verify URL       replay a continuous backup to check that it restores\n  \
          etched util backup restore URL      make a data directory from a continuous backup\n  \
          etched util preflight ETCD_FLAGS    check a running etcd before a takeover\n  \
          etched util migrate ETCD_DATA_DIR   make a data directory from that of a stopped etcd\n  \

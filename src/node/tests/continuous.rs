@@ -7,12 +7,13 @@ use futures_util::future::BoxFuture;
 
 use super::*;
 use crate::archive::{
-    Archive, BackupKey, BackupSettings, BaseLimits, Directory, History, ObjectStore, Restored, Target,
-    restore as restore_backup, status,
+    Archive, BackupKey, BackupSettings, BaseLimits, Directory, End, History, Object, ObjectStore, Restored,
+    Section, Target, restore as restore_backup, status,
 };
 use crate::backup::Content;
+use crate::codec::log::piece;
 use crate::runtime::lock;
-use crate::types::Digest;
+use crate::types::{Digest, Payload};
 
 const INTERVAL_MS: u64 = 50;
 
@@ -257,4 +258,139 @@ fn expired_bases_are_deleted_before_any_log() {
     let first_log = names.iter().position(|name| name.contains("/log-")).expect("a log was deleted");
     let last_base = names.iter().rposition(|name| name.contains("/base-")).expect("a base was deleted");
     assert!(last_base < first_log, "{names:#?}");
+}
+
+impl Cluster {
+    /// Runs the only member on the directory `name` for these writes, until some backup restores its state. Returns the id
+    /// of that backup, and the state's digest.
+    fn run_on(&self, name: &str, numbers: std::ops::Range<u32>) -> (u64, Digest) {
+        let _ = std::fs::rename(self.root.join(name), self.root.join("n0"));
+        let saved = block_on(async {
+            let node = self.start(0).await;
+            write(&node, numbers).await;
+            // Less than the time to a verification, which would repair the backup.
+            TestRuntime::sleep(Duration::from_millis(10 * INTERVAL_MS)).await;
+            let (ids, digest) = (node.cluster_id()..node.cluster_id() + 3, node.view().digest());
+            node.stop().await;
+            for id in ids {
+                if self.newest(id).await == Ok(digest) {
+                    return (id, digest);
+                }
+            }
+            panic!("no backup has the state of {name}");
+        });
+        std::fs::rename(self.root.join("n0"), self.root.join(name)).expect("moved");
+        saved
+    }
+
+    async fn newest(&self, id: u64) -> Result<Digest, String> {
+        restore_backup(&self.archive(), Some(id), Target::Newest).await.map(|it| it.view.digest())
+    }
+}
+
+/// The volume was not mounted once. Both runs have entries with the same terms and indexes.
+#[test]
+fn a_member_returns_to_its_own_backup_after_a_start_on_an_empty_directory() {
+    for (name, is_log_purged) in [("continuous-empty", false), ("continuous-empty-purged", true)] {
+        let mut cluster = Cluster::new(name, 1);
+        cluster.back_up(None);
+        if is_log_purged {
+            (cluster.configs[0].snapshot_count, cluster.configs[0].catchup_entries) = (5, 1);
+        }
+        let (id, _) = cluster.run_on("own", 0..30);
+        let (other, stray) = cluster.run_on("empty", 0..1);
+        assert_eq!((other, cluster.run_on("own", 30..35).0), (id + 1, id));
+        assert_eq!(block_on(cluster.newest(other)), Ok(stray));
+    }
+}
+
+/// Both runs have the same members, directories and terms.
+#[test]
+fn a_copy_of_the_disk_does_not_continue_the_backup_of_the_original() {
+    fn copy(from: &std::path::Path, to: &std::path::Path) {
+        std::fs::create_dir(to).expect("created");
+        for entry in std::fs::read_dir(from).expect("a folder").flatten() {
+            match entry.path().is_dir() {
+                true => copy(&entry.path(), &to.join(entry.file_name())),
+                false => drop(std::fs::copy(entry.path(), to.join(entry.file_name())).expect("copied")),
+            }
+        }
+    }
+    let mut cluster = Cluster::new("continuous-copy", 1);
+    cluster.back_up(None);
+    let (id, _) = cluster.run_on("own", 0..5);
+    copy(&cluster.root.join("own"), &cluster.root.join("copy"));
+    cluster.run_on("own", 5..30);
+    let (other, stray) = cluster.run_on("copy", 100..103);
+    assert_eq!((other, cluster.run_on("own", 30..35).0), (id + 1, id));
+    assert_eq!(block_on(cluster.newest(other)), Ok(stray));
+}
+
+/// Each object is there, and has valid checksums.
+#[test]
+fn only_a_backup_that_restores_counts_as_verified() {
+    block_on(async {
+        let mut cluster = Cluster::new("continuous-replay", 1);
+        cluster.back_up(None);
+        cluster.configs[0].backup.as_mut().expect("a backup").bases = BaseLimits::default();
+        let (node, archive) = (cluster.start(0).await, cluster.archive());
+        TestRuntime::sleep(Duration::from_millis(4 * INTERVAL_MS)).await;
+        let (revision, digest) = write(&node, 0..10).await[9];
+        cluster.restored(revision).await;
+        let End { history, section, .. } =
+            archive.end(node.cluster_id()).await.expect("read").expect("there");
+        let last = archive.objects(history, section).await.expect("listed").pop().expect("a piece");
+        let mut piece = archive.read_piece(history, section, last).await.expect("read");
+        piece.entries.iter_mut().for_each(|entry| entry.payload = Payload::Blank);
+        archive.write::<TestRuntime>(history, section, last, piece::encode(&piece)).await.expect("written");
+        assert!(cluster.newest(node.cluster_id()).await.is_err());
+        let metric = |name: &str| {
+            let page = node.metrics_page().text();
+            page.lines().find_map(|line| line.strip_prefix(name)?.parse::<f64>().ok()).expect("a metric")
+        };
+        assert_eq!(cluster.restored(revision).await.view.digest(), digest, "repaired");
+        assert!(metric("etched_backup_failures_total ") > 0.0);
+        assert!(metric("etched_backup_verified_age_seconds ") > 1.4, "not replayed since the repair");
+        TestRuntime::sleep(Duration::from_secs(10)).await;
+        assert!(metric("etched_backup_verified_age_seconds ") < 2.0);
+        node.stop().await;
+    });
+}
+
+/// As a clone of the cluster's machines does that runs with the same flags.
+#[test]
+fn a_member_leaves_a_backup_that_another_cluster_continues() {
+    block_on(async {
+        let mut cluster = Cluster::new("continuous-shared", 1);
+        cluster.back_up(None);
+        let (node, archive) = (cluster.start(0).await, cluster.archive());
+        let (revision, _) = write(&node, 0..10).await[9];
+        cluster.restored(revision).await;
+        let End { history, section, .. } =
+            archive.end(node.cluster_id()).await.expect("read").expect("there");
+        let (ahead, head) = (Section { index: 1000, ..section }, Object::Base { part: 0, is_last: false });
+        archive.write::<TestRuntime>(history, ahead, head, Vec::new()).await.expect("written");
+        TestRuntime::sleep(Duration::from_secs(3)).await;
+        assert_eq!(cluster.newest(node.cluster_id() + 1).await, Ok(node.view().digest()));
+        node.stop().await;
+    });
+}
+
+#[test]
+fn members_with_the_same_name_do_not_share_a_temporary_file() {
+    let root = Cluster::new("continuous-namesakes", 1);
+    let disk = TestDisk::at(&root.root);
+    // A folder in the way of the object leaves the temporary file, as a crash does.
+    let fail = |process, cluster: &str| {
+        let (name, directory) =
+            (format!("{cluster}-1/object"), Directory::new(disk.clone(), "n").for_process(process));
+        std::fs::create_dir_all(root.root.join(&name)).expect("created");
+        block_on(directory.put(&name, vec![1])).expect_err("a folder");
+        let names = block_on(directory.list("")).expect("listed");
+        Vec::from_iter(names.into_iter().filter(|name| name.starts_with("unfinished")))
+    };
+    let first = fail(1, "a");
+    assert_eq!(fail(1, "b").len(), 2, "one for each cluster");
+    let later = fail(2, "a");
+    assert!(later.len() == 2 && !later.contains(&first[0]), "{first:?} is replaced: {later:?}");
 }

@@ -1,5 +1,6 @@
 //! What members do without an operator when their backup loses objects or their disk is full.
 
+use etched::runtime::MachineMemory;
 use etched_proto::etcdserverpb::request_op::Request as Op;
 use etched_proto::etcdserverpb::{PutRequest, RangeRequest};
 use etched_testkit::Request;
@@ -11,7 +12,8 @@ use crate::world::DiskFaults;
 
 const VERIFIED_AGE: &str = "etched_backup_verified_age_seconds";
 
-/// A lifecycle rule removes all bases, or all of the log. The leader saves what a restore needs again.
+/// A lifecycle rule removes all bases, or all of the log. The leader saves what a restore needs again. It replays
+/// the backup only while it has memory to spare.
 pub async fn backup(it: &mut Examiner) -> Checked {
     let Some(backup) = it.cluster.backup().cloned() else { return Ok(()) };
     let leader = it.use_follower()?;
@@ -23,10 +25,14 @@ pub async fn backup(it: &mut Examiner) -> Checked {
     }
     let saved = backup.catalog().end();
     it.expect("whether there is a backup", saved.is_some(), true)?;
+    it.run.world.set_memory(leader, Some(MachineMemory { total_bytes: 1 << 30, available_bytes: 1 << 28 }));
     backup.remove_objects(if it.random.coin() { "/base" } else { "/log" });
     pause(period_ms + 3000).await;
     it.expect_in("the last entry that can be restored", backup.catalog().end(), saved..)?;
-    pause(period_ms).await;
+    let age = it.scrape().await?.sum(VERIFIED_AGE);
+    it.expect_in("the verified age without spare memory", age, (period_ms + 2000) as f64 / 1000.0..)?;
+    it.run.world.set_memory(leader, None);
+    pause(period_ms + 1000).await;
     let age = it.scrape().await?.sum(VERIFIED_AGE);
     it.expect_in(VERIFIED_AGE, age, 0.0..(period_ms + 3000) as f64 / 1000.0)
 }

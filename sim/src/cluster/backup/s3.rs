@@ -1,5 +1,5 @@
 //! An S3 service on the simulated network. It verifies signatures, lists in short pages, closes connections, and during an
-//! outage fails before or after it has carried out a request.
+//! outage fails before or after it has carried out a request, also with the status of a success.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::pending;
@@ -64,7 +64,10 @@ impl Service {
         if account.region != "us-east-1" {
             set_either(["AWS_REGION", "AWS_DEFAULT_REGION"], account.region, "sim-south-1");
         }
-        let folder = random.pick(&["", "etcd/", "r&d/<ü>+'a'=\"~&lt;\"/"]).copied().unwrap_or_default();
+        let folder = random
+            .pick(&["", "etcd/", "r&d/<ü>+'a'=\"~&lt;\"/", "a//ü +/", "../a/./"])
+            .copied()
+            .unwrap_or_default();
         let state = State {
             buckets: BTreeMap::from([(bucket.to_owned(), Files::new())]),
             error_ppm: 0,
@@ -184,9 +187,12 @@ impl State {
         if !self.random.chance_ppm(self.error_ppm) {
             return self.carry_out(request);
         }
-        match self.random.below(3) {
+        let is_listing = request.query.contains_key("list-type");
+        match self.random.below(5) {
             0 => error(503, "SlowDown"),
             1 => error(404, "NoSuchBucket"),
+            2 if is_listing || request.method != "GET" => error(200, "InternalError"),
+            3 if is_listing => (200, NO_NEXT_PAGE.into()),
             _ => {
                 self.carry_out(request);
                 error(500, "InternalError")
@@ -215,6 +221,7 @@ impl State {
     }
 }
 
+const NO_NEXT_PAGE: &str = "<ListBucketResult><IsTruncated>true</IsTruncated></ListBucketResult>";
 const MODIFIED: &str = "<LastModified>2026-01-01T00:00:00Z</LastModified>";
 
 /// One page of ListObjectsV2, with at most `limit` names.

@@ -2,9 +2,18 @@
 
 use std::io;
 
+use super::clock::Reading;
 use super::uploader::Uploader;
-use crate::archive::{History, Object, Section};
-use crate::runtime::Runtime;
+use crate::archive::{History, Object, SKEW_MS, Section, is_written_after};
+use crate::runtime::{Runtime, lock};
+
+/// Whether the last of these sections began by `time_ms`. Earlier sections that began later contradict that, unless they
+/// are so few that it is their times that are wrong.
+fn began_by(sections: &[(History, Section)], time_ms: i64) -> bool {
+    let agreeing = sections.iter().rev().take_while(|(_, section)| section.time_ms <= time_ms).count();
+    let is_later = |(_, section): &&(History, Section)| section.time_ms.saturating_sub(time_ms) > SKEW_MS;
+    agreeing > 0 && agreeing > 2 * sections.iter().filter(is_later).count()
+}
 
 impl<R: Runtime> Uploader<'_, R> {
     /// Removes what is not needed to restore a state within the retention. Tries again after the next base.
@@ -16,15 +25,12 @@ impl<R: Runtime> Uploader<'_, R> {
     }
 
     async fn remove(&mut self) -> io::Result<()> {
-        let retention_ms = i64::try_from(self.settings.retention_ms).unwrap_or(i64::MAX);
-        mutant!(RetentionIgnored => let retention_ms = 0);
+        let Some(expired_ms) = lock(self.clock).expired_ms(Reading::take::<R>()) else { return Ok(()) };
+        mutant!(RetentionIgnored => let expired_ms = i64::MAX);
         mutant!(OldBasesStay => return Ok(()));
-        let now_ms = i64::try_from(R::wall_time().0 / 1_000_000).unwrap_or(i64::MAX);
         let mut histories = self.archive.histories().await?;
         histories.retain(|history| history.cluster_id == self.cluster_id);
-        let Some((needed, base)) =
-            self.oldest_needed(&histories, now_ms.saturating_sub(retention_ms)).await?
-        else {
+        let Some((needed, base)) = self.oldest_needed(&histories, expired_ms).await? else {
             return Ok(());
         };
         for history in histories.into_iter().filter(|history| *history <= needed) {
@@ -58,11 +64,16 @@ impl<R: Runtime> Uploader<'_, R> {
         histories: &[History],
         time_ms: i64,
     ) -> io::Result<Option<(History, Section)>> {
-        for history in histories.iter().rev() {
-            for section in self.archive.sections(*history).await?.into_iter().rev() {
-                if section.time_ms <= time_ms && self.archive.has_base(*history, section).await? {
-                    return Ok(Some((*history, section)));
-                }
+        let all = self.archive.sections_of(histories).await?;
+        // Nothing is older than the first one.
+        for at in (1..all.len()).rev() {
+            let ((history, section), before) = (all[at], all[at - 1]);
+            let last = if before.0 == history { section.index } else { u64::MAX };
+            if began_by(&all[..=at], time_ms)
+                && self.archive.has_base(history, section).await?
+                && !is_written_after(self.archive, before, last, time_ms).await?
+            {
+                return Ok(Some((history, section)));
             }
         }
         Ok(None)
@@ -82,5 +93,22 @@ impl<R: Runtime> Uploader<'_, R> {
             self.upload_log_if_due().await;
         }
         Ok(kept.is_empty())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_wrong_time_neither_expires_sections_nor_keeps_them_for_ever() {
+        let is_expired = |seconds: &[i64]| {
+            let section = |second: &i64| Section { index: 0, revision: 0, time_ms: 1000 * second };
+            let history = History { cluster_id: 1, number: 1 };
+            began_by(&Vec::from_iter(seconds.iter().map(|second| (history, section(second)))), 100_000)
+        };
+        assert!(is_expired(&[80, 100]) && !is_expired(&[80, 101]));
+        assert!(!is_expired(&[80, 150, 0]) && !is_expired(&[80, 150, 0, 1]));
+        assert!(is_expired(&[9999, 80, 90, 100]));
     }
 }

@@ -1,17 +1,20 @@
 //! The leader's uploads: the log, and bases between them.
 
 use std::io;
+use std::sync::Mutex;
 use std::time::Duration;
 
 use super::backlog::Backlog;
+use super::clock::{Clock, Reading};
 use super::mount;
+use super::own_backup::{self, Found};
 use crate::archive::{Archive, BackupSettings, End, History, Loss, Object, Saved, Section};
-use crate::codec::log::piece::{self, LogPiece};
+use crate::codec::log::piece::{self, LogPiece, Mark};
 use crate::codec::meta::Meta;
 use crate::codec::snapshot;
 use crate::node::Node;
 use crate::raft::{AppliedState, Consensus};
-use crate::runtime::{Instant, Runtime, yield_to_io};
+use crate::runtime::{Instant, Runtime, lock, yield_to_io};
 use crate::types::LogPosition;
 
 /// Size of a piece of the log, and of a part of a base.
@@ -29,6 +32,9 @@ pub(super) struct Uploader<'a, R: Runtime> {
     pub(super) backlog: &'a Backlog,
     pub(super) archive: &'a Archive,
     pub(super) settings: &'a BackupSettings,
+    pub(super) clock: &'a Mutex<Clock>,
+    /// The cluster's own id.
+    own_id: u64,
     /// The id under which the cluster is saved; see [`Archive::end`].
     pub(super) cluster_id: u64,
     /// Where the log continues. `None` if another history has to begin.
@@ -45,20 +51,37 @@ struct Place {
     section: Section,
     /// Position of the last entry.
     last: LogPosition,
+    /// The last mark that this member has saved there.
+    own: Option<Mark>,
+    /// When this member began or continued the section.
+    since: Instant,
     has_base: bool,
     /// Uploads and bytes of the log since the section began.
     pieces: usize,
     bytes: u64,
 }
 
+impl Place {
+    fn new<R: Runtime>(history: History, section: Section, last: LogPosition) -> Place {
+        Place { history, section, last, own: None, since: R::now(), has_base: false, pieces: 0, bytes: 0 }
+    }
+}
+
 impl<'a, R: Runtime> Uploader<'a, R> {
-    pub fn new(node: &'a Node<R>, archive: &'a Archive, settings: &'a BackupSettings) -> Self {
+    pub fn new(
+        node: &'a Node<R>,
+        archive: &'a Archive,
+        settings: &'a BackupSettings,
+        clock: &'a Mutex<Clock>,
+    ) -> Self {
         Uploader {
             consensus: &node.inner.consensus,
             disk: &node.inner.disk,
             backlog: &node.inner.backlog,
             archive,
             settings,
+            clock,
+            own_id: node.inner.cluster_id,
             cluster_id: node.inner.cluster_id,
             place: None,
             next_number: 1,
@@ -73,28 +96,35 @@ impl<'a, R: Runtime> Uploader<'a, R> {
             if self.is_base_due() && self.save_base().await {
                 self.remove_old().await;
             }
-            self.backlog.verification.set_saved(self.saved());
+            self.backlog.verification.set_saved(self.saved(), self.backlog.complete_until::<R>());
             self.backlog.sampled.notified().await;
-            self.give_up_lost();
+            self.give_up_lost().await;
             mutant!(BackupLags => R::sleep(Duration::from_millis(4 * self.settings.interval_ms)).await);
             self.upload_log(None).await;
         }
     }
 
     /// What can be restored, as far as this member knows.
-    fn saved(&self) -> Option<Saved> {
-        let Place { history, section, last, .. } = self.place.as_ref().filter(|place| place.has_base)?;
-        Some(Saved { history: *history, section: *section, last: last.index })
+    fn saved(&self) -> Option<(Saved, Option<Mark>)> {
+        let Place { history, section, last, own, .. } = self.place.as_ref().filter(|place| place.has_base)?;
+        Some((Saved { history: *history, section: *section, last: last.index }, *own))
     }
 
     /// Makes a new base due if the current one or its log was found lost, or hidden.
-    fn give_up_lost(&mut self) {
+    async fn give_up_lost(&mut self) {
         mutant!(BackupNotRepaired => return);
         let Some((lost, loss)) = self.backlog.verification.take_lost() else { return };
         let Some(place) = self.place.as_mut().filter(|place| place.section == lost.section) else { return };
         match loss {
             Loss::Base => place.has_base = false,
             Loss::Log => self.place = None,
+            Loss::Shared => {
+                self.backlog.failures.increment();
+                tracing::error!(
+                    "another cluster with the same ID writes to the backup; give each its own --backup-url"
+                );
+                return self.resume().await;
+            }
             Loss::Hidden { by } => {
                 (place.has_base, self.next_number) = (false, by.number.saturating_add(1));
                 tracing::warn!(%by, "a deposed leader has written to the backup; saving the full state again");
@@ -123,46 +153,37 @@ impl<'a, R: Runtime> Uploader<'a, R> {
         R::sleep(RETRY_PAUSE).await;
     }
 
-    /// The end of the backup, and an index up to which the log is committed since.
-    async fn find_end(&self) -> (Option<End>, u64) {
-        loop {
-            let end = async {
-                mount::check(self.disk, &*self.settings.store).await?;
-                self.archive.end(self.cluster_id).await
-            };
-            match end.await {
-                // A leader that was deposed meanwhile would take its successor's backup for another cluster's.
-                Ok(end) => match self.consensus.read_index_here().await {
-                    Ok(committed) => return (end, committed.unwrap_or(0)),
-                    Err(_) => R::sleep(RETRY_PAUSE).await,
-                },
-                Err(error) => self.failed(&error).await,
-            }
-        }
-    }
-
     /// Finds the place where the backup ends, if this member's log continues there.
     async fn resume(&mut self) {
-        let (end, committed) = self.find_end().await;
-        let Some(End { history, section, position, has_base, pieces }) = end else { return };
-        self.cluster_id = history.cluster_id;
-        let is_ahead = position.map_or(section.index, |last| last.index) > committed;
-        if is_ahead || position.is_some_and(|last| self.consensus.has_other_entry(last)) {
-            self.cluster_id = history.cluster_id.wrapping_add(1);
-            let (kept, own) = (format!("{:x}", history.cluster_id), format!("{:x}", self.cluster_id));
-            return tracing::warn!(
-                kept,
-                own,
-                "the backup has writes that this cluster lacks, so it is kept, and this cluster is saved under a different ID"
+        self.place = None;
+        self.backlog.verification.set_saved(None, R::now());
+        let found = loop {
+            let found = async {
+                mount::check(self.disk, &*self.settings.store).await?;
+                own_backup::find(self.consensus, self.archive, self.own_id).await
+            };
+            match found.await {
+                Ok(found) => break found,
+                Err(error) => self.failed(&error).await,
+            }
+        };
+        (self.cluster_id, self.next_number) = match found {
+            Found::Own(End { history, .. }) => (history.cluster_id, history.number.saturating_add(1)),
+            Found::Free(cluster_id) => (cluster_id, 1),
+        };
+        if self.cluster_id != self.own_id {
+            tracing::warn!(
+                own = format!("{:x}", self.cluster_id),
+                "this cluster is saved under a different ID"
             );
         }
-        self.next_number = history.number + 1;
+        let Found::Own(End { history, section, position, has_base, pieces }) = found else { return };
         match position.filter(|last| self.consensus.has_position(*last)) {
             Some(last) => {
                 mutant!(BackupSkipsEntries => let last = self.consensus.applied_state().map_or(last, |it| it.position));
                 sometimes!("a new leader continues the backup");
                 self.backlog.saved(last.index);
-                self.place = Some(Place { history, section, last, has_base, pieces, bytes: 0 });
+                self.place = Some(Place { has_base, pieces, ..Place::new::<R>(history, section, last) });
             }
             None => tracing::warn!("the log does not continue the backup, so there is a gap between them"),
         }
@@ -171,8 +192,10 @@ impl<'a, R: Runtime> Uploader<'a, R> {
     fn is_base_due(&self) -> bool {
         let Some(place) = &self.place else { return true };
         let limits = &self.settings.bases;
-        let age_ms = R::wall_time().0 / 1_000_000 - i128::from(place.section.time_ms);
-        let is_old = place.pieces > 0 && age_ms > i128::from(limits.age_ms);
+        // The section's own time may be wrong, too.
+        let age_ms = lock(self.clock).earliest_ms(Reading::take::<R>()).saturating_sub(place.section.time_ms);
+        let age = Duration::from_millis(age_ms.max(0).cast_unsigned()).max(R::now() - place.since);
+        let is_old = place.pieces > 0 && age > Duration::from_millis(limits.age_ms);
         // The size of the state matters only if the log is long.
         let is_long = || {
             let state = self.consensus.applied_state().map_or(0, |applied| applied.view.size_bytes());
@@ -206,6 +229,7 @@ impl<'a, R: Runtime> Uploader<'a, R> {
             let mut piece = LogPiece { previous, marks: Vec::new(), entries };
             let last = piece.last();
             piece.marks = self.backlog.marks(previous.index, last.index);
+            let own = piece.marks.last().copied();
             // Besides other work: a piece of a busy log has thousands of entries.
             let encoded = R::spawn_blocking("encode log", move || piece::encode(&piece)).await;
             let content = encoded.expect("the log is encoded");
@@ -215,6 +239,7 @@ impl<'a, R: Runtime> Uploader<'a, R> {
             self.consensus.keep_log(Some(self.backlog.first_needed()));
             if let Some(place) = &mut self.place {
                 (place.last, place.pieces, place.bytes) = (last, place.pieces + 1, place.bytes + bytes);
+                place.own = own.or(place.own);
             }
         }
     }
@@ -245,7 +270,7 @@ impl<'a, R: Runtime> Uploader<'a, R> {
         let head = LogPiece { previous: position, marks: vec![mark], entries: Vec::new() };
         let history = self.begin_section(section, piece::encode(&head)).await;
         self.backlog.saved(position.index);
-        self.place = Some(Place { history, section, last: position, has_base: false, pieces: 0, bytes: 0 });
+        self.place = Some(Place { own: Some(mark), ..Place::new::<R>(history, section, position) });
         sometimes!("a base of the backup has its head and nothing else");
         let meta = Meta { applied: position, membership, state: view.meta(), rows: 0 };
         let chunks = snapshot::chunks(&meta, view.digest(), view.lease_records(), view.records());

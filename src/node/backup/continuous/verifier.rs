@@ -3,14 +3,19 @@
 use std::sync::Mutex;
 use std::time::Duration;
 
-use crate::archive::{Archive, BackupSettings, Loss, Saved, verify};
+use super::throttle::Throttle;
+use crate::archive::{Archive, BackupSettings, Failure, History, Loss, Saved, check, verify};
+use crate::codec::log::piece::Mark;
 use crate::metrics::Page;
 use crate::node::Node;
-use crate::runtime::{Instant, Runtime, lock};
+use crate::runtime::{Either, Instant, Runtime, lock, select};
 
-/// Uploads between two verifications, and the longest time between them.
+/// Uploads between two checks, and the longest time between them.
 const INTERVALS: u64 = 30;
 const MAX_PERIOD: Duration = Duration::from_secs(30);
+
+/// Time between two warnings about memory.
+const WARNING_PERIOD: Duration = Duration::from_secs(600);
 
 /// What the uploader and the verifier tell each other.
 #[derive(Default)]
@@ -20,8 +25,9 @@ pub(super) struct Verification(Mutex<State>);
 struct State {
     /// When the last verified restore point was noted, or else when this member began to lead. `None` unless it leads.
     verified: Option<Instant>,
-    /// `None` without a complete base.
-    saved: Option<Saved>,
+    /// What is saved, the member's last mark in it, and the time up to which it has all writes. `None` without a
+    /// complete base.
+    saved: Option<(Saved, Option<Mark>, Instant)>,
     lost: Option<(Saved, Loss)>,
 }
 
@@ -31,8 +37,8 @@ impl Verification {
         *lock(&self.0) = State { verified: leads_since, ..State::default() };
     }
 
-    pub fn set_saved(&self, saved: Option<Saved>) {
-        lock(&self.0).saved = saved;
+    pub fn set_saved(&self, saved: Option<(Saved, Option<Mark>)>, complete: Instant) {
+        lock(&self.0).saved = saved.map(|(saved, own)| (saved, own, complete));
     }
 
     pub fn take_lost(&self) -> Option<(Saved, Loss)> {
@@ -40,36 +46,103 @@ impl Verification {
     }
 
     pub fn metrics<R: Runtime>(&self, page: &mut Page) {
-        let help = "Age of the last verified restore point. 0 on members that do not lead.";
+        let help =
+            "Age of the last restore point that was replayed and matched. 0 on members that do not lead.";
         let age = lock(&self.0).verified.map_or(Duration::ZERO, |verified| R::now() - verified);
         page.gauge("etched_backup_verified_age_seconds", help).value(age.as_secs_f64());
     }
 }
 
-/// Time between two verifications.
+/// Time between two checks.
 pub(super) fn period(settings: &BackupSettings) -> Duration {
     MAX_PERIOD.min(Duration::from_millis(settings.interval_ms.saturating_mul(INTERVALS)))
 }
 
 /// Runs while this member leads.
 pub(super) async fn run<R: Runtime>(node: &Node<R>, archive: &Archive, settings: &BackupSettings) {
-    let backlog = &node.inner.backlog;
-    let state = &backlog.verification.0;
+    let mut verifier =
+        Verifier { node, archive, period: period(settings), next_replay: R::now(), next_warning: R::now() };
     for round in 0.. {
-        R::sleep(period(settings)).await;
-        let (Some(saved), complete) = (lock(state).saved, backlog.complete_until::<R>()) else { continue };
-        match verify(archive, saved, round).await {
-            Ok(None) => lock(state).verified = Some(complete),
-            // A newer leader may have removed what is old to it.
-            Ok(Some(loss)) if node.inner.consensus.read_index_here().await.is_ok() => {
-                lock(state).lost = Some((saved, loss));
-                backlog.sampled.notify_one();
+        R::sleep(verifier.period).await;
+        if let Err(error) = verifier.round(round).await {
+            node.inner.backlog.failures.increment();
+            tracing::warn!(%error, "the backup cannot be verified; will retry");
+        }
+    }
+}
+
+struct Verifier<'a, R: Runtime> {
+    node: &'a Node<R>,
+    archive: &'a Archive,
+    period: Duration,
+    next_replay: Instant,
+    next_warning: Instant,
+}
+
+impl<R: Runtime> Verifier<'_, R> {
+    /// Checks the backup, and replays it if it is time.
+    async fn round(&mut self, round: usize) -> Result<(), Failure> {
+        let (backlog, consensus) = (&self.node.inner.backlog, &self.node.inner.consensus);
+        let state = &backlog.verification.0;
+        let Some((saved, own, complete)) = lock(state).saved else { return Ok(()) };
+        let loss = match check(self.archive, saved, round).await? {
+            Err(loss) => loss,
+            // Usually the uploader has only gone on.
+            Ok(last) if last > saved.last && self.is_uncommitted(last).await => Loss::Shared,
+            Ok(_) => {
+                let Some(own) = own.filter(|_| R::now() >= self.next_replay) else { return Ok(()) };
+                match self.replay(saved.history, own).await {
+                    Ok(None) => {
+                        lock(state).verified = Some(complete);
+                        return Ok(());
+                    }
+                    Ok(Some((loss, reason))) => {
+                        tracing::warn!(reason, "the backup does not restore");
+                        loss
+                    }
+                    Err(Failure::NoMemory) => {
+                        self.warn_of_memory();
+                        return Ok(());
+                    }
+                    Err(failure) => return Err(failure),
+                }
             }
-            Ok(Some(_)) => {}
-            Err(error) => {
-                backlog.failures.increment();
-                tracing::warn!(error, "the backup cannot be verified; will retry");
-            }
+        };
+        // A newer leader may have removed what is old to it.
+        if consensus.read_index_here().await.is_ok() {
+            lock(state).lost = Some((saved, loss));
+            backlog.sampled.notify_one();
+        }
+        Ok(())
+    }
+
+    fn warn_of_memory(&mut self) {
+        if R::now() >= self.next_warning {
+            self.next_warning = R::now() + WARNING_PERIOD;
+            tracing::warn!(
+                "the backup is not verified, because there is no memory for a second copy of the data; add memory, \
+                 or verify it on another machine (docs/operate/backup.md, \"Verify a backup\")"
+            );
+        }
+    }
+
+    /// Whether this member leads, and its cluster has not committed the entry at `index`.
+    async fn is_uncommitted(&self, index: u64) -> bool {
+        self.node.inner.consensus.read_index_here().await.is_ok_and(|committed| committed < Some(index))
+    }
+
+    async fn replay(&mut self, history: History, own: Mark) -> Result<Option<(Loss, String)>, Failure> {
+        let state_bytes = self.node.inner.consensus.applied_state().map_or(0, |it| it.view.size_bytes());
+        if !Throttle::<R>::has_room(state_bytes).await {
+            return Err(Failure::NoMemory);
+        }
+        let (throttle, began) = (Throttle::<R>::default(), R::now());
+        let replayed =
+            select(Throttle::<R>::memory_runs_short(), verify(self.archive, history, own, &throttle)).await;
+        self.next_replay = began + throttle.rest();
+        match replayed {
+            Either::First(()) => Err(Failure::NoMemory),
+            Either::Second(replayed) => replayed,
         }
     }
 }

@@ -1,0 +1,79 @@
+//! How a replay takes processor time and memory, and why it fails.
+
+use std::fmt;
+use std::io;
+
+use super::objects::is_unusable;
+
+/// Why a backup was not replayed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Failure {
+    /// Nothing is known about the backup.
+    Unreachable(String),
+    /// An object is missing or corrupt.
+    Damaged(String),
+    /// The objects are intact, but they do not give the state that their writer had.
+    Mismatch(String),
+    /// The [`Pace`] has refused a step.
+    NoMemory,
+}
+
+impl From<io::Error> for Failure {
+    fn from(error: io::Error) -> Self {
+        let text = format!("the backup cannot be read: {error}");
+        if is_unusable(&error) { Failure::Damaged(text) } else { Failure::Unreachable(text) }
+    }
+}
+
+impl fmt::Display for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Failure::Unreachable(text) | Failure::Damaged(text) | Failure::Mismatch(text) => {
+                f.write_str(text)
+            }
+            Failure::NoMemory => f.write_str("there is not enough memory"),
+        }
+    }
+}
+
+impl From<Failure> for String {
+    fn from(failure: Failure) -> Self {
+        failure.to_string()
+    }
+}
+
+/// The cost of a step.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Step {
+    /// Bytes that were downloaded for it.
+    pub read_bytes: u64,
+    /// Memory that it may take besides what these bytes become.
+    pub extra_bytes: u64,
+}
+
+/// Runs the steps of a replay.
+pub(crate) trait Pace: Sync {
+    /// Objects that are read at the same time.
+    const READS: usize;
+
+    fn run<T: Send + 'static>(
+        &self,
+        step: Step,
+        work: impl FnOnce() -> Result<T, Failure> + Send + 'static,
+    ) -> impl Future<Output = Result<T, Failure>> + Send;
+}
+
+/// The pace of a command, which has its process to itself.
+pub(super) struct Unpaced;
+
+impl Pace for Unpaced {
+    const READS: usize = 16;
+
+    fn run<T: Send + 'static>(
+        &self,
+        _: Step,
+        work: impl FnOnce() -> Result<T, Failure> + Send + 'static,
+    ) -> impl Future<Output = Result<T, Failure>> + Send {
+        std::future::ready(work())
+    }
+}
