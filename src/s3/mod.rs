@@ -17,9 +17,7 @@ mod xml;
 use std::fmt;
 use std::io;
 use std::marker::PhantomData;
-use std::pin::pin;
 use std::sync::Arc;
-use std::task::Poll;
 
 use futures_util::future::BoxFuture;
 use object_store::ObjectStoreExt;
@@ -28,7 +26,7 @@ use object_store::path::Path;
 use tokio::runtime::Handle;
 
 use crate::archive::ObjectStore;
-use crate::runtime::{AbortOnDrop, Runtime, catch};
+use crate::runtime::{AbortOnDrop, Runtime, SideJob};
 use crate::tls::{FileFlag, TlsError};
 use checked_http::{RawPage, WantsPage};
 use listing::Listing;
@@ -150,12 +148,7 @@ impl<R: Runtime> Bucket<R> {
 async fn without_panic<T>(request: impl Future<Output = object_store::Result<T>>) -> io::Result<T> {
     const REASON: &str =
         "the request cannot be built; check the credentials and endpoints for stray characters";
-    let mut request = pin!(request);
-    std::future::poll_fn(|cx| match catch(|| request.as_mut().poll(cx)) {
-        Ok(polled) => polled.map_err(failure),
-        Err(_) => Poll::Ready(Err(io::Error::other(REASON))),
-    })
-    .await
+    SideJob::Backup.attempt(request).await.map_err(|_| io::Error::other(REASON))?.map_err(failure)
 }
 
 fn failure(error: object_store::Error) -> io::Error {

@@ -236,7 +236,7 @@ fn no_error_shows_the_password_of_an_endpoint() {
 #[test]
 fn an_issued_credential_with_a_line_break_is_a_failure_of_the_backup_only() {
     let (cloud, folder) = (Cloud::start(), TempDir::new("issued"));
-    let member = Member::start_with(&on_loopback(&cloud), &folder.path("data"), &["--backup-url=s3://b"]);
+    let member = Member::start_with(&on_loopback(&cloud), &folder.path("data"), &["--backup-url=s3://b/x"]);
     cloud.state().token = "t\\n";
     eventually(|| {
         put(&member);

@@ -65,7 +65,7 @@ impl Service {
             set_either(["AWS_REGION", "AWS_DEFAULT_REGION"], account.region, "sim-south-1");
         }
         let folder = random
-            .pick(&["", "etcd/", "r&d/<ü>+'a'=\"~&lt;\"/", "a//ü +/", "../a/./"])
+            .pick(&["", "etcd/", "r&d/<ü>+'a'=\"~&lt;\"/", "a//ü-+/", "../a/./"])
             .copied()
             .unwrap_or_default();
         let state = State {

@@ -5,7 +5,7 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use crate::archive::{Failure, Pace, Step};
-use crate::runtime::{MachineMemory, Runtime, catch, lock};
+use crate::runtime::{MachineMemory, Runtime, SideJob, lock};
 
 const MIB: u64 = 1024 * 1024;
 /// A replay pauses this many times as long as it works.
@@ -77,9 +77,9 @@ impl<R: Runtime> Pace for Throttle<R> {
         }
         let began = R::now();
         let work = move || match fits(R::memory(), step.extra_bytes.saturating_add(BUFFER_BYTES)) {
-            true => {
-                catch(work).unwrap_or_else(|_| Err(Failure::Damaged("its replay has panicked".to_owned())))
-            }
+            true => SideJob::Backup
+                .call(work)
+                .unwrap_or_else(|_| Err(Failure::Damaged("its replay has panicked".to_owned()))),
             false => Err(Failure::NoMemory),
         };
         let done = R::spawn_blocking("replay backup", work).await;
