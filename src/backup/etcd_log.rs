@@ -9,6 +9,7 @@ use bytes::Bytes;
 use prost::Message;
 
 use super::etcd_request::EtcdRequest;
+use super::etcd_sample::Sample;
 use super::etcd_snapshot::RaftSnapshot;
 use crate::bbolt::FileError;
 
@@ -81,6 +82,7 @@ pub struct EtcdLog {
     /// with the number of snapshots in front of them.
     entries: BTreeMap<u64, (usize, EtcdEntry)>,
     checksum: u32,
+    sample: Sample,
     /// Each with whether it came from the leader, and so replaces the log.
     snapshots: Vec<(RaftSnapshot, bool)>,
     pub(crate) owner: Owner,
@@ -130,10 +132,19 @@ impl EtcdLog {
             SNAPSHOT => {
                 let snapshot = RaftSnapshot::decode(data).ok()?;
                 let is_received = snapshot.index > self.state.commit;
+                if is_received {
+                    // Later entries may be those of a deposed leader.
+                    self.sample.truncate(self.state.commit);
+                }
                 self.snapshots.push((snapshot, is_received));
             }
             ENTRY => {
                 let entry = EtcdEntry::decode(data).ok()?;
+                self.sample.note(
+                    entry.index,
+                    entry.term,
+                    if entry.is_request() { &entry.data[..] } else { &[] },
+                );
                 // A new leader replaces the entries from here on.
                 while self.entries.last_key_value().is_some_and(|(last, _)| *last >= entry.index) {
                     self.entries.pop_last();
@@ -166,6 +177,11 @@ impl EtcdLog {
             .iter()
             .map(|(snapshot, _)| snapshot)
             .rfind(|snapshot| snapshot.index <= self.state.commit)
+    }
+
+    /// Checksums of some committed requests, by index.
+    pub(crate) fn sample(&self) -> BTreeMap<u64, u32> {
+        self.sample.up_to(self.state.commit)
     }
 
     /// The entries that were kept, in order.

@@ -14,6 +14,7 @@ mod etcd_database;
 mod etcd_hash;
 mod etcd_log;
 mod etcd_request;
+mod etcd_sample;
 mod etcd_snapshot;
 mod export;
 mod hash;

@@ -24,7 +24,7 @@ use replay::Replay;
 
 use crate::backup::{Content, EtcdCluster, EtcdDatabase, EtcdEntry, EtcdLog, Originals, RaftSnapshot};
 use crate::bbolt::FileError;
-use crate::codec::takeover::LogEnd;
+use crate::codec::takeover::{LogEnd, Sample};
 use crate::members::id::etcd_cluster_mark;
 use crate::node::NodeConfig;
 use crate::runtime::FileSystem;
@@ -64,6 +64,7 @@ pub(crate) struct EtcdMember {
     /// It knows that the entries up to here are committed.
     pub commit: u64,
     pub end: LogEnd,
+    pub sample: Sample,
     pub cluster: EtcdCluster,
     /// The keys of the v2 API, for which Etched has no place.
     v2_keys: Vec<String>,
@@ -157,6 +158,7 @@ impl EtcdMember {
         let v2_store = snapshot.as_mut().map(|it| complete(host, snap, it)).transpose()?.unwrap_or_default();
         // A follower may apply entries before it has logged them.
         let term = if database.applied > state.commit { term.max(database.term) } else { term };
+        let sample = Sample(log.sample());
         let mut entries = log.into_entries();
         entries.retain(|entry| entry.index <= database.applied || entry.term >= term);
         let tail = entries_after(database.applied, &entries, wal)?;
@@ -174,6 +176,7 @@ impl EtcdMember {
             term,
             commit,
             end,
+            sample,
             cluster,
             v2_keys,
             database_path,
@@ -203,6 +206,7 @@ impl EtcdMember {
             term: end.term,
             commit,
             end,
+            sample: Sample::default(),
             cluster,
             v2_keys,
             database_path,

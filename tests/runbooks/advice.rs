@@ -30,6 +30,7 @@ const ADVICE: &[(&str, usize, &[&str])] = &[
         ],
     ),
     ("embed/listeners.rs", 1, &["the_limit_of_open_files_is_raised_as_advised"]),
+    ("embed/takeover/advice.rs", 1, &["the_survivors_of_a_lost_proposer_are_migrated"]),
     (
         "node/advice/damage.rs",
         3,

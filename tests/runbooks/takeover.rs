@@ -8,7 +8,7 @@ use etched_testkit::free_port;
 use serde_json::{Value, json};
 
 use crate::from_etcd::{restored_site, unpack};
-use crate::site::{Site, eventually};
+use crate::site::{Site, command_in, eventually};
 
 fn killed(version: &str) -> Site {
     let site = Site::new(&format!("killed etcd {}", free_port()), 1);
@@ -191,4 +191,105 @@ fn a_member_forwards_no_more_than_etcd_would_accept() {
     site.start(0, &["--take-over-etcd", "--abort-takeover"]);
     assert!(exchange(&site.peer_url(0), "GET /takeover HTTP/1.0\r\n\r\n").contains("aborting"));
     assert_eq!(site.sh("ls -A d0/member; test ! -e d0/.touch"), "snap\nwal\n");
+}
+
+fn await_log(site: &Site, member: usize, part: &str) -> String {
+    eventually(|| {
+        let log = site.log(member);
+        log.lines().find(|line| line.contains(part)).map(str::to_owned).ok_or(log)
+    })
+}
+
+/// Member 0 endorses a mock of member 2, which is then lost. Returns the status that the mock has shown.
+fn lose_proposer(site: &mut Site, is_importing: bool) -> Value {
+    site.start(2, &[]);
+    await_log(site, 2, "does not vote");
+    let page = exchange(&site.peer_url(2), "GET /takeover HTTP/1.0\r\n\r\n");
+    site.kill(2);
+    let mut status: Value = serde_json::from_str(page.rsplit('\n').next().expect("a body")).expect("JSON");
+    (status["stage"], status["is_provisional"]) =
+        (json!({ "proposing": { "attempt": 9 } }), is_importing.into());
+    let _proposer = serve(site.peer_ports[2], format!("HTTP/1.0 200 OK\r\n\r\n{status}"));
+    site.start(0, &[]);
+    await_log(site, 0, "whose log it endorses");
+    status
+}
+
+#[test]
+fn the_others_finish_if_the_proposer_is_lost_during_its_import() {
+    let (_ports, mut site) = restored_site("3.4");
+    lose_proposer(&mut site, true);
+    site.start(1, &[]);
+    site.put(1, "changed");
+    site.start(2, &[]);
+    site.assert_one_cluster("changed");
+    (0..3).for_each(|member| site.kill(member));
+    let outdated = site.try_sh("etched util migrate d0 d1 --data-dir=NEW");
+    assert!(outdated.is_err_and(|error| error.contains("has the data of a completed takeover")));
+    site.start(0, &["--abort-takeover"]);
+    await_log(&site, 0, "the takeover is complete");
+}
+
+#[test]
+fn the_survivors_of_a_lost_proposer_are_migrated() {
+    for has_decided in [false, true] {
+        let (_ports, mut site) = restored_site("3.4");
+        let mut status = lose_proposer(&mut site, false);
+        if has_decided {
+            status["stage"] = json!({ "done": {
+                "proposer": status["member_id"], "attempt": 9, "log": status["log"], "term": 2,
+                "restored": status["restored"], "members": [[status["member_id"], [site.peer_url(2)]]],
+            } });
+            let _proposer = serve(site.peer_ports[2], format!("HTTP/1.0 200 OK\r\n\r\n{status}"));
+            await_log(&site, 0, "took over from etcd");
+        }
+        let advice = await_log(&site, 0, "lost for good");
+        site.kill(0);
+        let migrate = |own: usize, other: usize| {
+            let command = command_in(&advice, "", "etched").replace("NEW", &format!("new{own}"));
+            site.try_sh(
+                &command.replace("OWN_DIR", &format!("d{own}")).replace("OTHER_DIRS", &format!("d{other}")),
+            )
+        };
+        assert!(migrate(0, 0).is_err_and(|error| error.contains("from 1 of 3 voters")));
+        for (own, other) in [(0, 1), (1, 0)] {
+            let text = migrate(own, other).expect("a quorum");
+            assert!(
+                text.contains("every acknowledged write") && text.contains(&format!("member m{own}")),
+                "{text}"
+            );
+        }
+        (0..2).for_each(|member| site.start(member, &[&format!("--data-dir=new{member}")]));
+        assert_eq!([site.get(0, "key"), site.get(1, "key")], ["saved"; 2]);
+    }
+}
+
+#[test]
+fn an_abort_ends_although_the_proposer_is_back_on_etcd() {
+    let (_ports, mut site) = restored_site("3.4");
+    let proposer = lose_proposer(&mut site, false)["member_id"].take();
+    site.kill(0);
+    site.start(0, &["--abort-takeover"]);
+    await_log(&site, 0, "whose log it endorses");
+    let members = json!([{ "id": proposer, "peerURLs": [site.peer_url(2)] }]);
+    let response = format!("HTTP/1.0 200 OK\r\nX-Etcd-Cluster-Id: {:x}\r\n\r\n{members}", cluster_id(&site));
+    let _etcd = serve(site.peer_ports[2], response);
+    await_log(&site, 0, "etcd can be started again");
+    assert_eq!(site.sh("ls -A d0/member; test ! -e d0/.touch"), "snap\nwal\n");
+}
+
+#[test]
+fn a_second_restore_does_not_join_the_cluster_of_the_first() {
+    let (_ports, mut site) = restored_site("3.7");
+    (0..3).for_each(|member| site.start(member, &[]));
+    site.put(0, "changed");
+    site.assert_one_cluster("changed");
+    [0, 2].into_iter().for_each(|member| site.kill(member));
+    site.sh("rm -r d0 d2");
+    unpack(&site, "3.7", "d0 d2");
+    for member in [0, 2] {
+        site.start(member, &["--initial-cluster-state=existing"]);
+        await_log(&site, member, "does not vote");
+    }
+    assert_eq!([site.get(0, "key"), site.get(2, "key")], ["saved"; 2]);
 }

@@ -8,6 +8,7 @@
 
 mod backup;
 mod checkpoint;
+mod etcd_sources;
 mod export;
 mod flags;
 mod host;
@@ -37,7 +38,7 @@ pub use host::UtilHost;
 const USAGE: &str = "usage: etched util snapshot status FILE, etched util snapshot restore FILE --data-dir=DIR, \
     etched util backup status URL, etched util backup verify URL, \
     etched util backup restore URL --at=REVISION|TIME --data-dir=DIR, \
-    etched util migrate ETCD_DATA_DIR --data-dir=DIR, etched util preflight ETCD_FLAGS..., \
+    etched util migrate ETCD_DATA_DIR... --data-dir=DIR, etched util preflight ETCD_FLAGS..., \
     etched util export DIR... --output=FILE, etched util recover DIR..., etched util log dump DIR, or \
     etched util checkpoint dump DIR";
 

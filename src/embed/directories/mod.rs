@@ -11,7 +11,7 @@ mod takeover;
 
 pub use claim::Claim;
 pub use layout::MEMBER;
-pub use takeover::{EtcdFiles, RECORD};
+pub use takeover::{EtcdFiles, KEPT};
 
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};

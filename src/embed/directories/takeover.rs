@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use super::etcd;
 use super::files::Files;
 use super::layout::{IDENTITY, Layout, MEMBER, NAMES};
-use crate::codec::takeover::{Stage, Status};
+use crate::codec::takeover::{RECORD, Stage, Status};
 use crate::import::{self, DATABASE};
 use crate::runtime::FileSystem;
 use crate::{checkpoint, wal};
@@ -15,10 +15,8 @@ use crate::{checkpoint, wal};
 /// etcd 3.4 to 3.7 create a file of this name to see whether they can write to the data directory and to `member/`. A
 /// folder in its place makes them exit, and takes one atomic step.
 const BAR: &str = ".touch";
-/// The file in `member/` with an endorsement or the decision.
-pub const RECORD: &str = "takeover";
 /// The folder in `member/` that keeps etcd's files, as a data directory.
-const KEPT: &str = "etcd";
+pub const KEPT: &str = "etcd";
 
 /// The bar in `member/` is the first to be set and the last to be lifted.
 pub(super) fn is_barred(files: &Files<impl FileSystem>, member: &Path) -> bool {

@@ -1,16 +1,17 @@
 //! Takes the steps that the rules name, until a log is chosen.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::Rng;
 
-use super::forwarding;
 use super::peers::Peers;
 use super::readiness::Keeper;
 use super::route::Route;
-use super::rules::{self, Step};
+use super::rules::{self, Heard, Step};
 use super::status_pages::{Readiness, Shown, pages_of, serve_peers};
+use super::{advice, forwarding};
 use crate::codec::takeover::{Decision, Stage, Status};
 use crate::config::takeover::{FLAG, TakeoverMode};
 use crate::embed::directories::EtcdFiles;
@@ -20,8 +21,10 @@ use crate::node::{Imported, NodeConfig, listen_for_peers, peer_net, takeover};
 use crate::runtime::channel::watch;
 use crate::runtime::{Either, FileSystem, Instant, Runtime, select};
 
-/// Time for a majority to endorse a proposal.
+/// Time for a majority to endorse a proposal, both before and after the import.
 const PROPOSAL_TIME: Duration = Duration::from_secs(3);
+/// Time without an answer after which a proposer may be lost.
+const SILENCE: Duration = Duration::from_secs(3);
 /// Time that is left to a member with a better claim, and the longest pause after a withdrawn proposal.
 const HESITATION: Duration = Duration::from_secs(1);
 /// Time for the endorsers to hear of the end of an attempt.
@@ -39,6 +42,12 @@ struct Agreement<'a, H: FileSystem> {
     own: Status,
     /// When `own` has entered its stage.
     since: Instant,
+    /// The last time at which the attempt that `own` endorses was known to go on.
+    attempt_seen_at: Instant,
+    /// What this member's attempt has written, and proposes to decide.
+    imported: Option<(Decision, Imported<H::Runtime>)>,
+    /// Whether the cluster of each attempt lists this member as started. Only a fresh restore asks.
+    has_joined: BTreeMap<u64, bool>,
     /// The time of the next proposal, once one is possible.
     proposal_at: Option<Instant>,
     reported: Option<(Instant, Shown)>,
@@ -81,6 +90,9 @@ pub(super) async fn run<H: FileSystem>(
         random: H::Runtime::rng("takeover"),
         own,
         since,
+        attempt_seen_at: since,
+        imported: None,
+        has_joined: BTreeMap::new(),
         proposal_at: None,
         reported: None,
         shown,
@@ -106,7 +118,8 @@ impl<H: FileSystem> Agreement<'_, H> {
     ) -> Result<Option<Imported<H::Runtime>>, String> {
         if self.config.force_new_cluster {
             let attempt = self.propose()?;
-            return self.import(attempt).await.map(Some);
+            self.import(attempt).await?;
+            return self.conclude().await.map(Some);
         }
         loop {
             self.peers.follow(&mut self.own.peer_urls);
@@ -114,10 +127,8 @@ impl<H: FileSystem> Agreement<'_, H> {
             if self.shown.borrow().is_forwarding() {
                 on_forwarding();
             }
-            let (step, now) = (
-                rules::next(&self.own, &self.peers.statuses(&self.own, self.since), self.mode),
-                H::Runtime::now(),
-            );
+            let heard = self.hear().await;
+            let (step, now) = (rules::next(&self.own, &heard, self.mode), H::Runtime::now());
             if !matches!(step, Step::Propose { .. }) {
                 self.proposal_at.take_if(|at| *at < now);
             }
@@ -125,19 +136,48 @@ impl<H: FileSystem> Agreement<'_, H> {
                 (Step::Wait, Stage::Proposing { .. }) if now > self.since + PROPOSAL_TIME => {
                     self.withdraw()?
                 }
+                (Step::Wait, _) if self.own.is_provisional && self.silent_proposer().is_some() => {
+                    sometimes!("a member gives up on a silent proposer");
+                    self.withdraw()?
+                }
                 (Step::Propose { is_first }, _) if self.is_due(is_first) => {
                     let attempt = self.propose()?;
-                    self.enter(Stage::Proposing { attempt });
+                    self.enter(Stage::Proposing { attempt }, true);
                 }
                 (Step::Wait | Step::Propose { .. }, _) => self.peers.changed().await,
-                (Step::Endorse(stage), _) => self.endorse(stage)?,
+                (Step::Endorse { stage, is_provisional }, _) => self.endorse(stage, is_provisional)?,
                 (Step::Withdraw, _) => self.withdraw()?,
-                (Step::Import, Stage::Proposing { attempt }) => return self.import(attempt).await.map(Some),
+                (Step::Import, Stage::Proposing { attempt }) => self.import(attempt).await?,
                 (Step::Import, stage) => unreachable!("a member imports in stage {stage:?}"),
+                (Step::Decide, _) => return self.conclude().await.map(Some),
                 (Step::Join(decision), _) => return self.join(decision).await.map(|()| None),
                 (Step::Refuse(reason), _) => return Err(reason),
             }
         }
+    }
+
+    async fn hear(&mut self) -> Heard {
+        let (peers, on_etcd) = (self.peers.statuses(&self.own, self.since), self.peers.on_etcd(self.since));
+        if let Stage::Endorsing { attempt, .. } = self.own.stage
+            && peers.iter().any(|peer| peer.status.stage == Stage::Proposing { attempt })
+        {
+            self.attempt_seen_at = H::Runtime::now();
+        }
+        for Decision { attempt, .. } in peers.iter().filter_map(|peer| peer.status.stage.decision()) {
+            if self.own.restored.is_some() && !self.has_joined.contains_key(attempt) {
+                let members = self.peers.current_members(*attempt).await.unwrap_or_default();
+                let has_joined = members.iter().any(|it| it.id == self.own.member_id && it.is_started());
+                self.has_joined.insert(*attempt, has_joined);
+            }
+        }
+        let joined_before = self.has_joined.iter().filter(|(_, has)| **has).map(|(it, _)| *it).collect();
+        Heard { peers, on_etcd, joined_before }
+    }
+
+    /// The member that this one endorses, if it may be lost.
+    fn silent_proposer(&self) -> Option<u64> {
+        let Stage::Endorsing { proposer, .. } = self.own.stage else { return None };
+        (H::Runtime::now() > self.attempt_seen_at.max(self.since) + SILENCE).then_some(proposer)
     }
 
     fn is_due(&mut self, is_first: bool) -> bool {
@@ -145,8 +185,8 @@ impl<H: FileSystem> Agreement<'_, H> {
         now >= *self.proposal_at.get_or_insert(if is_first { now } else { now + HESITATION })
     }
 
-    fn enter(&mut self, stage: Stage) {
-        (self.own.stage, self.since) = (stage, H::Runtime::now());
+    fn enter(&mut self, stage: Stage, is_provisional: bool) {
+        (self.own.stage, self.own.is_provisional, self.since) = (stage, is_provisional, H::Runtime::now());
     }
 
     /// Publishes the status, and logs changes. Errors: etcd runs, and the operator has not asked for its takeover.
@@ -164,10 +204,25 @@ impl<H: FileSystem> Agreement<'_, H> {
             |(at, last): &(Instant, Shown)| last.summary() == shown.summary() && now < *at + REPORT_INTERVAL;
         if !self.reported.as_ref().is_some_and(is_reported) {
             tracing::warn!(members = self.peers.describe(&self.own), "{}", shown.summary());
+            self.advise();
             self.reported = Some((now, shown.clone()));
         }
         self.shown.send_if_modified(|old| std::mem::replace(old, shown.clone()) != shown);
         Ok(())
+    }
+
+    /// Logs what the operator can do about a wait that may never end.
+    fn advise(&self) {
+        if let Some(proposer) = self.silent_proposer().filter(|_| !self.own.is_provisional) {
+            tracing::warn!("{}", advice::silent_proposer(proposer));
+        }
+        // A decision that concerns this member ends its wait at once.
+        let peers = self.peers.statuses(&self.own, self.since);
+        if self.reported.as_ref().is_some_and(|(at, _)| H::Runtime::now() >= *at + REPORT_INTERVAL)
+            && let Some(peer) = peers.iter().find(|peer| peer.status.stage.decision().is_some())
+        {
+            tracing::warn!("{}", advice::foreign_decision(peer.status.member_id));
+        }
     }
 
     fn durably(&self, change: impl FnOnce(&EtcdFiles<H>) -> std::io::Result<()>) -> Result<(), String> {
@@ -180,11 +235,11 @@ impl<H: FileSystem> Agreement<'_, H> {
         Ok(self.random.next_u64())
     }
 
-    fn endorse(&mut self, stage: Stage) -> Result<(), String> {
-        let record = Status { stage: stage.clone(), ..self.own.clone() };
+    fn endorse(&mut self, stage: Stage, is_provisional: bool) -> Result<(), String> {
+        let record = Status { stage: stage.clone(), is_provisional, ..self.own.clone() };
         self.durably(|files| files.bar().and_then(|()| files.write_record(&record)))?;
         sometimes!("a member endorses the log of another one");
-        self.enter(stage);
+        self.enter(stage, is_provisional);
         Ok(())
     }
 
@@ -194,40 +249,51 @@ impl<H: FileSystem> Agreement<'_, H> {
             let share = self.random.next_u32() % 100;
             self.proposal_at = Some(H::Runtime::now() + HESITATION * share / 100);
         }
+        self.imported = None;
         self.durably(EtcdFiles::lift_bar)?;
-        self.enter(rules::free_stage(self.mode));
+        self.enter(rules::free_stage(self.mode), false);
         Ok(())
     }
 
-    /// Writes the chosen state, and then the decision. Until then a failure leaves the cluster to etcd.
-    async fn import(&mut self, attempt: u64) -> Result<Imported<H::Runtime>, String> {
-        let (Status { member_id: proposer, log, restored, .. }, term) =
+    /// Writes this member's state. The endorsers are not bound yet, so they can go on if this machine is lost meanwhile.
+    async fn import(&mut self, attempt: u64) -> Result<(), String> {
+        let (Status { member_id: proposer, log, sample, restored, .. }, term) =
             (self.own.clone(), self.etcd.term + 1);
         let members = self.etcd.cluster.members.iter().map(|it| (it.id, it.peer_urls.clone())).collect();
-        let decision = Decision { proposer, attempt, log, term, restored, members };
-        let endorsing = Stage::Endorsing { proposer, attempt };
-        let saved = self.save_state(&decision).await;
-        if let Err(error) = &saved {
-            self.withdraw()?;
-            self.show()?;
-            self.peers
-                .wait_for(&self.own, NOTICE_TIME, |all| all.iter().all(|it| it.stage != endorsing))
-                .await;
-            return Err(format!("{error}; the takeover is aborted, and etcd can be started again"));
+        let decision = Decision { proposer, attempt, log, sample, term, restored, members };
+        match self.save_state(&decision).await {
+            Ok(imported) => {
+                self.imported = Some((decision, imported));
+                self.enter(Stage::Proposing { attempt }, false);
+                Ok(())
+            }
+            Err(error) => {
+                self.withdraw()?;
+                self.show()?;
+                let endorsing = Stage::Endorsing { proposer, attempt };
+                self.peers
+                    .wait_for(&self.own, NOTICE_TIME, |all| all.iter().all(|it| it.stage != endorsing))
+                    .await;
+                Err(format!("{error}; the takeover is aborted, and etcd can be started again"))
+            }
         }
-        let endorsers = self
-            .peers
-            .statuses(&self.own, self.since)
-            .iter()
-            .filter(|it| it.status.stage == endorsing)
-            .count();
+    }
+
+    /// Writes the decision. Until then a failure leaves the cluster to etcd.
+    async fn conclude(&mut self) -> Result<Imported<H::Runtime>, String> {
+        let (decision, imported) = self.imported.take().expect("the import precedes the decision");
+        let Decision { proposer, attempt, .. } = decision;
+        let peers = self.peers.statuses(&self.own, self.since);
+        let endorsers =
+            peers.iter().filter(|it| it.status.stage == Stage::Endorsing { proposer, attempt }).count();
         self.record(decision)?;
         self.show()?;
         // They say so once they are open, and the first election needs them.
-        let are_open =
-            |all: &[Status]| all.iter().filter(|it| matches!(it.stage, Stage::Done(_))).count() >= endorsers;
-        self.peers.wait_for(&self.own, NOTICE_TIME, are_open).await;
-        saved
+        let is_open = |it: &&Status| it.stage.decision().is_some_and(|it| it.attempt == attempt);
+        self.peers
+            .wait_for(&self.own, NOTICE_TIME, |all| all.iter().filter(is_open).count() >= endorsers)
+            .await;
+        Ok(imported)
     }
 
     async fn save_state(&self, decision: &Decision) -> Result<Imported<H::Runtime>, String> {
@@ -257,16 +323,9 @@ impl<H: FileSystem> Agreement<'_, H> {
 
     /// Discards this member's own log.
     async fn join(&mut self, mut decision: Decision) -> Result<(), String> {
-        if self.etcd.commit > decision.log.index && !mutant!(OlderLogEndorsed | EtcdNotBarred) {
-            return Err(format!(
-                "etcd has committed entry {} here, but the other members have taken over a log that ends at \
-                 {}, so they have different data; to continue with theirs, remove this member from the \
-                 cluster and add it again",
-                self.etcd.commit, decision.log.index
-            ));
-        }
+        self.imported = None;
         // The leader may be a member that was added since.
-        if let Some(members) = self.peers.current_members().await {
+        if let Some(members) = self.peers.current_members(decision.attempt).await {
             decision.members = members.into_iter().map(|member| (member.id, member.peer_urls)).collect();
         }
         self.durably(|files| files.bar().and_then(|()| files.remove_checkpoint()))?;
@@ -274,7 +333,7 @@ impl<H: FileSystem> Agreement<'_, H> {
     }
 
     fn record(&mut self, decision: Decision) -> Result<(), String> {
-        self.enter(Stage::Done(decision));
+        self.enter(Stage::Done(decision), false);
         self.durably(|files| files.write_record(&self.own))
     }
 }

@@ -2,11 +2,13 @@
 //!
 //! - `rules`: what a member does next, from its own status and those of the others.
 //! - `agreement`: takes these steps until a log is chosen.
+//! - `advice`: what the operator can do if none is.
 //! - `peers`, `status_pages`: how members learn each other's status. Nothing is sent to a member; each asks.
 //! - `route`, `forwarding`: pass clients on to etcd meanwhile.
 //! - `rehearsal`, `peer_tls`: what is checked while etcd has its quorum. `readiness` runs it in a member.
 //! - `resources`: the memory and disk space that the data needs.
 
+mod advice;
 mod agreement;
 mod forwarding;
 pub(crate) mod peer_tls;
@@ -20,10 +22,10 @@ mod status_pages;
 
 use std::collections::BTreeSet;
 
-use super::directories::{Claim, EtcdFiles, RECORD};
+use super::directories::{Claim, EtcdFiles};
 use super::host::{DataDirectory, Takeover};
 use crate::backup::EtcdDatabase;
-use crate::codec::takeover::{Decision, Stage, Status};
+use crate::codec::takeover::{Decision, RECORD, Stage, Status};
 use crate::config::options::Options;
 use crate::config::takeover::{ABORT_FLAG, FLAG, TakeoverMode};
 use crate::import::{EtcdMember, ImportError, with_database};
@@ -38,8 +40,14 @@ impl<H: FileSystem> Claim<H> {
         &mut self,
         start: Takeover<'_, H::Runtime>,
     ) -> Result<Option<Imported<H::Runtime>>, String> {
-        let (Some(files), options) = (self.etcd(), start.options) else { return Ok(None) };
-        let record = files.record().map_err(|error| files.failed(error))?;
+        let (files, options) = (self.etcd(), start.options);
+        let read = |files: &EtcdFiles<H>| files.record().map_err(|error| files.failed(error));
+        let record = files.as_ref().map(read).transpose()?.flatten();
+        let is_too_late = files.is_none() || record.as_ref().is_some_and(|it| it.stage.decision().is_some());
+        if start.mode == TakeoverMode::Abort && is_too_late {
+            tracing::warn!("{}", advice::late_abort());
+        }
+        let Some(files) = files else { return Ok(None) };
         let (status, imported) = match record {
             Some(done @ Status { stage: Stage::Done(_), .. }) => {
                 sometimes!("a start completes a takeover");
@@ -108,8 +116,18 @@ async fn examine<H: FileSystem>(
     let mut peer_urls: BTreeSet<String> = etcd.cluster.peer_urls.clone();
     peer_urls.extend(start.intended.iter().flat_map(|member| member.peer_urls.clone()));
     let stage = rules::free_stage(start.mode);
-    let own =
-        Status { cluster_id: etcd.cluster_id, member_id, stage, log: etcd.end, restored, voters, peer_urls };
+    let own = Status {
+        cluster_id: etcd.cluster_id,
+        member_id,
+        stage,
+        is_provisional: false,
+        log: etcd.end,
+        commit: etcd.commit,
+        sample: etcd.sample.clone(),
+        restored,
+        voters,
+        peer_urls,
+    };
     match record.filter(|_| !mutant!(EndorsementForgotten)) {
         None => Ok((etcd, own)),
         Some(record) if record.log == own.log => Ok((etcd, record)),
@@ -161,6 +179,9 @@ pub(super) async fn announce<R: Runtime>(node: &Node<R>, disk: &R::Disk) {
     if let Some(page) = read.await
         && let Ok(Status { stage: Stage::Done(decision), .. }) = serde_json::from_str(&page)
     {
+        if node.view().members().iter().next().is_none() {
+            tracing::info!("{}", advice::awaited_data(decision.proposer));
+        }
         node.serve_takeover(decision.attempt, page);
     }
 }

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::route::{Route, targets};
-use super::rules::Peer;
+use super::rules::{Peer, is_stranger};
 use crate::backup::parse_list;
-use crate::codec::takeover::{Stage, Status};
+use crate::codec::takeover::Status;
 use crate::pages;
 use crate::runtime::channel::watch;
 use crate::runtime::{Instant, Net, Runtime, Task, timeout};
@@ -102,6 +102,17 @@ impl<R: Runtime> Peers<R> {
         self.answers.borrow().values().filter_map(peer).collect()
     }
 
+    /// The members at whose own URL etcd has answered a question that was asked after `since`.
+    pub fn on_etcd(&self, since: Instant) -> BTreeSet<u64> {
+        let owner = |(url, (asked, answer)): (&String, &(Instant, Answer))| match answer {
+            Answer::Etcd(members) if *asked > since => {
+                members.iter().find(|member| member.peer_urls.contains(url)).map(|member| member.id)
+            }
+            _ => None,
+        };
+        self.answers.borrow().iter().filter_map(owner).collect()
+    }
+
     /// Waits at most `limit` until their statuses are as wanted.
     pub async fn wait_for(&self, own: &Status, limit: Duration, are_wanted: impl Fn(&[Status]) -> bool) {
         let began = R::now();
@@ -130,10 +141,9 @@ impl<R: Runtime> Peers<R> {
         Route::Forward(running.into_iter().flat_map(|it| targets(it, members, own_client_urls)).collect())
     }
 
-    /// The member list of a member that has completed the takeover.
-    pub async fn current_members(&self) -> Option<Vec<Member>> {
-        let is_done =
-            |answer: &Answer| matches!(answer, Answer::Etched(Status { stage: Stage::Done(_), .. }));
+    /// The member list of the cluster that `attempt` has founded.
+    pub async fn current_members(&self, attempt: u64) -> Option<Vec<Member>> {
+        let is_done = |answer: &Answer| matches!(answer, Answer::Etched(it) if it.stage.decision().is_some_and(|it| it.attempt == attempt));
         let urls: Vec<String> = self
             .answers
             .borrow()
@@ -160,7 +170,8 @@ impl<R: Runtime> Peers<R> {
             {
                 format!("{url}: restored from another snapshot")
             }
-            Answer::Etched(_) => format!("{url}: Etched"),
+            Answer::Etched(other) if is_stranger(own, other) => format!("{url}: Etched, with different data"),
+            Answer::Etched(other) => format!("{url}: Etched, {}", other.stage.name()),
             Answer::Silent(reason) => format!("{url}: {reason}"),
         };
         self.answers.borrow().iter().map(describe).collect::<Vec<_>>().join("; ")

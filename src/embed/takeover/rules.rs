@@ -13,6 +13,16 @@ pub struct Peer {
     pub is_fresh: bool,
 }
 
+/// What a member knows of the others.
+#[derive(Clone, Debug, Default)]
+pub struct Heard {
+    pub peers: Vec<Peer>,
+    /// The members that have answered as etcd since this one has entered its stage.
+    pub on_etcd: BTreeSet<u64>,
+    /// The attempts whose cluster lists this member as started, although it has a fresh restore.
+    pub joined_before: BTreeSet<u64>,
+}
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
     Wait,
@@ -21,11 +31,16 @@ pub enum Step {
         is_first: bool,
     },
     /// Bar etcd and enter this stage, durably.
-    Endorse(Stage),
-    /// The attempt is over: lift the bar.
+    Endorse {
+        stage: Stage,
+        is_provisional: bool,
+    },
+    /// Leave the attempt, and lift the bar.
     Withdraw,
-    /// This member's log is chosen.
+    /// A quorum is willing to take this member's log.
     Import,
+    /// A quorum is bound to the imported log, so it is chosen.
+    Decide,
     Join(Decision),
     Refuse(String),
 }
@@ -40,12 +55,15 @@ fn claim(status: &Status) -> (LogEnd, u64) {
     (status.log, status.member_id)
 }
 
+fn is_majority(ids: &BTreeSet<u64>, voters: &BTreeSet<u64>) -> bool {
+    2 * (voters & ids).len() > voters.len()
+}
+
 /// Whether `own` and `others` are a majority of each membership that etcd may be using.
 fn is_quorum<'a>(own: &Status, others: impl Iterator<Item = &'a Status>) -> bool {
     let ids: BTreeSet<u64> = others.map(|other| other.member_id).chain([own.member_id]).collect();
-    let is_majority = |voters: &BTreeSet<u64>| 2 * (voters & &ids).len() > voters.len();
-    mutant!(PendingVotersIgnored => return own.voters.first().is_some_and(is_majority));
-    own.voters.iter().all(is_majority)
+    mutant!(PendingVotersIgnored => return own.voters.first().is_some_and(|it| is_majority(&ids, it)));
+    own.voters.iter().all(|voters| is_majority(&ids, voters))
 }
 
 /// Raft's election rule.
@@ -66,43 +84,58 @@ fn check_origin(own: &Status, restored: Option<u64>, mode: TakeoverMode) -> Resu
     }
 }
 
-pub fn next(own: &Status, peers: &[Peer], mode: TakeoverMode) -> Step {
-    let decided = peers.iter().find_map(|peer| match &peer.status.stage {
-        Stage::Done(decision) => Some(decision),
-        _ => None,
-    });
-    if let Some(decision) = decided {
-        return join(own, decision, mode);
+/// Whether the logs of both members show that they belong to different histories.
+pub fn is_stranger(own: &Status, other: &Status) -> bool {
+    own.sample.agrees_with(&other.sample) == Some(false)
+}
+
+pub fn next(own: &Status, heard: &Heard, mode: TakeoverMode) -> Step {
+    let mut decisions = heard.peers.iter().filter_map(|peer| peer.status.stage.decision());
+    if let Some(step) = decisions.find_map(|decision| join(own, decision, heard, mode)) {
+        return step;
     }
+    let peers = heard.peers.iter().filter(|peer| !is_stranger(own, &peer.status));
     let fitting =
-        peers.iter().map(|peer| &peer.status).filter(|it| check_origin(own, it.restored, mode).is_ok());
+        peers.clone().map(|peer| &peer.status).filter(|it| check_origin(own, it.restored, mode).is_ok());
     let proposers = fitting.clone().filter(|other| matches!(other.stage, Stage::Proposing { .. }));
     match own.stage {
         Stage::NonVoting => {
             let is_needed = |proposer: &Status| proposer.voters.iter().any(|it| it.contains(&own.member_id));
             match proposers.filter(|it| is_needed(it) && may_endorse(own, it)).max_by_key(|it| claim(it)) {
-                Some(&Status { member_id: proposer, stage: Stage::Proposing { attempt }, .. }) => {
-                    Step::Endorse(Stage::Endorsing { proposer, attempt })
+                Some(&Status { member_id, stage: Stage::Proposing { attempt }, is_provisional, .. }) => {
+                    Step::Endorse { stage: Stage::Endorsing { proposer: member_id, attempt }, is_provisional }
                 }
                 _ => propose(own, fitting.filter(|other| other.stage == Stage::NonVoting).collect()),
             }
         }
         Stage::Proposing { attempt } => {
             let endorsing = Stage::Endorsing { proposer: own.member_id, attempt };
-            if is_quorum(own, fitting.filter(|other| other.stage == endorsing)) {
-                Step::Import
+            let counts =
+                |other: &&Status| other.stage == endorsing && (own.is_provisional || !other.is_provisional);
+            if is_quorum(own, fitting.filter(counts)) {
+                if own.is_provisional { Step::Import } else { Step::Decide }
             } else if proposers.map(claim).max() > Some(claim(own)) {
                 Step::Withdraw
             } else {
                 Step::Wait
             }
         }
+        Stage::Endorsing { .. } if own.is_provisional && mode == TakeoverMode::Abort => Step::Withdraw,
         Stage::Endorsing { proposer, attempt } => {
-            let answers = || peers.iter().filter(|peer| peer.is_fresh && peer.status.member_id == proposer);
-            mutant!(SilentProposerReleases if !peers.iter().any(|peer| peer.status.member_id == proposer) =>
+            let answers = peers.filter(|peer| peer.status.member_id == proposer);
+            mutant!(SilentProposerReleases if !own.is_provisional && answers.clone().next().is_none() =>
                 return Step::Withdraw);
-            let is_over = answers().any(|peer| peer.status.stage != Stage::Proposing { attempt });
-            if is_over { Step::Withdraw } else { Step::Wait }
+            let mut answers = answers.filter(|peer| peer.is_fresh).map(|peer| &peer.status);
+            // etcd starts only once the proposer has lifted its bar, which it never does after a decision.
+            if heard.on_etcd.contains(&proposer)
+                || answers.clone().any(|it| it.stage != Stage::Proposing { attempt })
+            {
+                Step::Withdraw
+            } else if own.is_provisional && answers.any(|it| !it.is_provisional) {
+                Step::Endorse { stage: own.stage.clone(), is_provisional: false }
+            } else {
+                Step::Wait
+            }
         }
         Stage::Aborting | Stage::Done(_) => Step::Wait,
     }
@@ -117,68 +150,198 @@ fn propose(own: &Status, free: Vec<&Status>) -> Step {
     Step::Propose { is_first: !free.iter().any(|other| is_voter(other) && claim(other) > claim(own)) }
 }
 
-fn join(own: &Status, decision: &Decision, mode: TakeoverMode) -> Step {
-    if mode == TakeoverMode::Abort {
-        return Step::Refuse(format!(
-            "the takeover is complete, and etcd cannot serve again; start this member with --{FLAG} instead of \
-             --{ABORT_FLAG}"
+/// Whether `decision` is certainly about the history of `own`. Errors: why it is not.
+fn is_own(own: &Status, decision: &Decision, heard: &Heard, mode: TakeoverMode) -> Result<bool, String> {
+    let Decision { proposer, attempt, .. } = *decision;
+    if own.stage == (Stage::Endorsing { proposer, attempt }) {
+        return Ok(true);
+    }
+    check_origin(own, decision.restored, mode)?;
+    mutant!(EarlierDecisionAdopted => return Ok(true));
+    let agrees = own.sample.agrees_with(&decision.sample);
+    let lacks_commits = own.commit > decision.log.index && !mutant!(OlderLogEndorsed | EtcdNotBarred);
+    // A proposer has its decision before anybody else.
+    if agrees == Some(false) || lacks_commits || proposer == own.member_id {
+        return Err(format!(
+            "have taken over different data, as happens when etcd is restored or created again; to continue with \
+             this member's data, stop them and give them etcd directories of its cluster; to continue with theirs, \
+             remove member {:x} from their cluster and add it again with an empty directory",
+            own.member_id
         ));
     }
-    match check_origin(own, decision.restored, mode) {
-        Ok(()) => Step::Join(decision.clone()),
-        Err(fault) => Step::Refuse(format!("the other members {fault}")),
+    let is_same_restore = own.restored.is_some() && own.restored == decision.restored;
+    Ok(agrees == Some(true) || is_same_restore && !heard.joined_before.contains(&attempt))
+}
+
+/// `None` if `decision` does not concern this member. It may be left from an earlier cluster with the same ids, and in
+/// doubt this member must not be the one that gives that cluster a quorum.
+fn join(own: &Status, decision: &Decision, heard: &Heard, mode: TakeoverMode) -> Option<Step> {
+    let statuses = heard.peers.iter().map(|peer| &peer.status);
+    let adopters = statuses.filter(|it| it.stage.decision().is_some_and(|it| it.attempt == decision.attempt));
+    let ids = adopters.clone().map(|it| it.member_id).collect();
+    let has_quorum = adopters.filter_map(|it| it.voters.last()).any(|voters| is_majority(&ids, voters));
+    match (is_own(own, decision, heard, mode), mode) {
+        (Ok(false) | Err(_), _) if !has_quorum => None,
+        (Err(_), TakeoverMode::Abort) => None,
+        (Err(fault), _) => Some(Step::Refuse(format!("the other members {fault}"))),
+        (Ok(_), TakeoverMode::Abort) => Some(Step::Refuse(format!(
+            "the takeover is complete, and etcd cannot serve again; start this member with --{FLAG} instead of \
+             --{ABORT_FLAG}"
+        ))),
+        (Ok(_), _) => Some(Step::Join(decision.clone())),
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::codec::takeover::Sample;
 
     const ASKED: TakeoverMode = TakeoverMode::Asked;
+    const ABORT: TakeoverMode = TakeoverMode::Abort;
+    const THREE: &[&[u64]] = &[&[1, 2, 3]];
+    const PROPOSING: Stage = Stage::Proposing { attempt: 9 };
+    const ENDORSING: Stage = Stage::Endorsing { proposer: 2, attempt: 9 };
 
     fn status(member_id: u64, (term, index): (u64, u64), voters: &[&[u64]], stage: Stage) -> Status {
-        let (log, voters) =
-            (LogEnd { term, index }, voters.iter().map(|it| it.iter().copied().collect()).collect());
-        Status { cluster_id: 7, member_id, stage, log, restored: None, voters, peer_urls: BTreeSet::new() }
+        Status {
+            cluster_id: 7,
+            member_id,
+            stage,
+            is_provisional: false,
+            log: LogEnd { term, index },
+            commit: 0,
+            sample: Sample::default(),
+            restored: None,
+            voters: voters.iter().map(|it| it.iter().copied().collect()).collect(),
+            peer_urls: BTreeSet::new(),
+        }
     }
 
-    fn peers<const N: usize>(all: [&Status; N]) -> [Peer; N] {
-        all.map(|status| Peer { status: status.clone(), is_fresh: true })
+    fn provisional(status: &Status) -> Status {
+        Status { is_provisional: true, ..status.clone() }
+    }
+
+    fn peers<const N: usize>(all: [&Status; N]) -> Heard {
+        let peers = all.map(|status| Peer { status: status.clone(), is_fresh: true }).into();
+        Heard { peers, ..Heard::default() }
+    }
+
+    /// The decision of member 2 for a log whose entry 8 has the checksum 1, and the members 2 and 3 that have it.
+    fn decided(restored: Option<u64>) -> (Step, [Status; 2]) {
+        let (log, sample) = (LogEnd { term: 2, index: 50 }, Sample([(4, 1), (8, 1)].into()));
+        let decision =
+            Decision { proposer: 2, attempt: 9, log, sample, term: 3, restored, members: Vec::new() };
+        (
+            Step::Join(decision.clone()),
+            [2, 3].map(|id| status(id, (2, 50), THREE, Stage::Done(decision.clone()))),
+        )
+    }
+
+    fn free<const N: usize>(member_id: u64, sample: [(u64, u32); N]) -> Status {
+        Status { sample: Sample(sample.into()), ..status(member_id, (2, 9), THREE, Stage::NonVoting) }
     }
 
     #[test]
     fn the_higher_term_beats_the_longer_log() {
-        let long = status(1, (2, 90), &[&[1, 2, 3]], Stage::NonVoting);
-        let mut new = status(2, (3, 50), &[&[1, 2, 3]], Stage::NonVoting);
-        assert_eq!(next(&new, &[], ASKED), Step::Wait);
+        let long = status(1, (2, 90), THREE, Stage::NonVoting);
+        let mut new = status(2, (3, 50), THREE, Stage::NonVoting);
+        assert_eq!(next(&new, &peers([]), ASKED), Step::Wait);
         assert_eq!(next(&long, &peers([&new]), ASKED), Step::Wait);
         assert_eq!(next(&new, &peers([&long]), ASKED), Step::Propose { is_first: true });
-        new.stage = Stage::Proposing { attempt: 9 };
-        let endorsing = Stage::Endorsing { proposer: 2, attempt: 9 };
-        assert_eq!(next(&long, &peers([&new]), ASKED), Step::Endorse(endorsing.clone()));
+        (new.stage, new.is_provisional) = (PROPOSING, true);
+        assert_eq!(
+            next(&long, &peers([&new]), ASKED),
+            Step::Endorse { stage: ENDORSING, is_provisional: true }
+        );
         assert_eq!(next(&new, &peers([&long]), ASKED), Step::Wait);
-        assert_eq!(next(&new, &peers([&Status { stage: endorsing, ..long }]), ASKED), Step::Import);
+        assert_eq!(
+            next(&new, &peers([&provisional(&Status { stage: ENDORSING, ..long })]), ASKED),
+            Step::Import
+        );
     }
 
     #[test]
     fn each_membership_needs_its_majority() {
-        let endorser = |id| status(id, (2, 1), &[&[1, 2, 3]], Stage::Endorsing { proposer: 1, attempt: 9 });
+        let endorser = |id| status(id, (2, 1), THREE, ENDORSING);
         for voters in [[&[1, 2, 3][..], &[1, 2, 3, 4]], [&[1, 2, 3, 4], &[1, 2, 3]]] {
-            let own = status(1, (2, 9), &voters, Stage::Proposing { attempt: 9 });
-            // 5 is a learner, and 2 answers at two URLs.
-            assert_eq!(next(&own, &peers([&endorser(2), &endorser(2), &endorser(5)]), ASKED), Step::Wait);
-            assert_eq!(next(&own, &peers([&endorser(2), &endorser(3)]), ASKED), Step::Import);
+            let own = status(2, (2, 9), &voters, PROPOSING);
+            // 5 is a learner, and 1 answers at two URLs.
+            assert_eq!(next(&own, &peers([&endorser(1), &endorser(1), &endorser(5)]), ASKED), Step::Wait);
+            assert_eq!(next(&own, &peers([&endorser(1), &endorser(3)]), ASKED), Step::Decide);
         }
     }
 
     #[test]
     fn only_a_later_answer_of_the_proposer_ends_an_endorsement() {
-        let own = status(1, (2, 1), &[&[1, 2, 3]], Stage::Endorsing { proposer: 2, attempt: 9 });
-        let other = |id, stage| status(id, (2, 5), &[&[1, 2, 3]], stage);
-        let old = Peer { status: other(2, Stage::NonVoting), is_fresh: false };
-        assert_eq!(next(&own, &[old], ASKED), Step::Wait);
+        let own = status(1, (2, 1), THREE, ENDORSING);
+        let other = |id, stage| status(id, (2, 5), THREE, stage);
+        let mut old = peers([&other(2, Stage::NonVoting)]);
+        old.peers[0].is_fresh = false;
+        assert_eq!(next(&own, &old, ASKED), Step::Wait);
         assert_eq!(next(&own, &peers([&other(3, Stage::Proposing { attempt: 4 })]), ASKED), Step::Wait);
-        assert_eq!(next(&own, &peers([&other(2, Stage::Proposing { attempt: 9 })]), ASKED), Step::Wait);
+        assert_eq!(next(&own, &peers([&other(2, PROPOSING)]), ASKED), Step::Wait);
         assert_eq!(next(&own, &peers([&other(2, Stage::Proposing { attempt: 10 })]), ASKED), Step::Withdraw);
+        let on_etcd = |id| Heard { on_etcd: [id].into(), ..Heard::default() };
+        assert_eq!([3, 2].map(|id| next(&own, &on_etcd(id), ABORT)), [Step::Wait, Step::Withdraw]);
+    }
+
+    #[test]
+    fn an_endorsement_binds_only_after_the_import() {
+        let (bound, imported) = (status(1, (2, 1), THREE, ENDORSING), status(2, (2, 5), THREE, PROPOSING));
+        let (willing, importing) = (provisional(&bound), provisional(&imported));
+        let bind = Step::Endorse { stage: ENDORSING, is_provisional: false };
+        assert_eq!(next(&willing, &peers([&importing]), ASKED), Step::Wait);
+        assert_eq!(next(&willing, &peers([&imported]), ASKED), bind);
+        assert_eq!(next(&willing, &peers([&imported]), ABORT), Step::Withdraw);
+        assert_eq!(next(&bound, &peers([&imported]), ABORT), Step::Wait);
+        assert_eq!(next(&imported, &peers([&willing]), ASKED), Step::Wait);
+        assert_eq!(next(&imported, &peers([&bound]), ASKED), Step::Decide);
+    }
+
+    /// Such a proposer decides without asking again.
+    #[test]
+    fn an_endorsement_of_release_83d205d_binds_at_once() {
+        let page = r#"{"cluster_id":7,"member_id":2,"stage":{"proposing":{"attempt":9}},"log":{"term":2,"index":9},
+            "restored":null,"voters":[[1,2,3]],"peer_urls":[]}"#;
+        let proposer: Status = serde_json::from_str(page).expect("a status");
+        let bind = Step::Endorse { stage: ENDORSING, is_provisional: false };
+        assert_eq!(next(&free(1, [(8, 1)]), &peers([&proposer]), ASKED), bind);
+    }
+
+    #[test]
+    fn a_decision_of_another_history_is_never_adopted() {
+        let (join, [one, other]) = decided(None);
+        assert_eq!(next(&free(1, [(8, 1)]), &peers([&one]), ASKED), join);
+        let ahead = Status { commit: 51, ..free(1, [(8, 1)]) };
+        for own in [free(1, [(4, 1), (8, 2)]), ahead] {
+            assert_eq!(next(&own, &peers([&one]), ASKED), Step::Wait);
+            assert!(matches!(next(&own, &peers([&one, &other]), ASKED), Step::Refuse(_)));
+            let aborting = Status { stage: Stage::Aborting, ..own };
+            assert_eq!(next(&aborting, &peers([&one, &other]), ABORT), Step::Wait);
+        }
+        assert_eq!(next(&free(2, [(8, 1)]), &peers([&other]), ASKED), Step::Wait);
+        let step = next(&free(3, [(8, 2)]), &peers([&one, &free(1, [(8, 2)])]), ASKED);
+        assert_eq!(step, Step::Propose { is_first: true });
+    }
+
+    #[test]
+    fn in_doubt_a_member_completes_no_quorum() {
+        let ((join, [one, other]), own) = (decided(None), free(1, [(6, 1)]));
+        assert_eq!(next(&own, &peers([&one, &one]), ASKED), Step::Wait);
+        assert_eq!(next(&own, &peers([&one, &other]), ASKED), join);
+        assert_eq!(next(&Status { stage: ENDORSING, ..own }, &peers([&one]), ASKED), join);
+        let ((join, [one, _]), own) = (decided(Some(5)), Status { restored: Some(5), ..free(1, []) });
+        assert_eq!(next(&own, &peers([&one]), ASKED), join);
+        assert_eq!(next(&own, &Heard { joined_before: [9].into(), ..peers([&one]) }, ASKED), Step::Wait);
+    }
+
+    #[test]
+    fn members_of_different_histories_form_no_quorum() {
+        let (own, stranger) = (free(1, [(8, 1)]), free(2, [(8, 2)]));
+        assert_eq!(next(&stranger, &peers([&own]), ASKED), Step::Wait);
+        assert_eq!(next(&own, &peers([&Status { stage: PROPOSING, ..stranger.clone() }]), ASKED), Step::Wait);
+        // The proposer's other directory may have the decision.
+        assert_eq!(next(&Status { stage: ENDORSING, ..own }, &peers([&stranger]), ASKED), Step::Wait);
     }
 }

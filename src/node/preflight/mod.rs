@@ -8,6 +8,7 @@ use super::advice::{self, shell_word};
 use super::members::identity;
 use super::{InitialMember, NodeConfig, OpenError, migration, open};
 use crate::codec::peer::EndReason;
+use crate::codec::takeover::RECORD;
 use crate::jwt::Jwt;
 use crate::runtime::{Disk, Runtime};
 use crate::tls::SecureNet;
@@ -145,7 +146,10 @@ impl<R: Runtime> Preflight<'_, R> {
         let own = stored.own().map(|own| Member { name: config.name.clone(), ..own.clone() });
         let is_leftover = config.joins_existing_cluster && stored.held() <= 1 && stored.applied.is_none();
         let not_meant = stored.own().filter(|own| own.is_started() && !self.describes(own));
+        let is_taken_over = self.disk.list("").await.is_ok_and(|names| names.iter().any(|it| it == RECORD));
         match (peers::ask::<R>(net, config, stored).await, not_meant) {
+            // The proposer may not answer yet, and the other cluster may be left from an earlier takeover.
+            (Answer::OtherCluster, _) if is_taken_over => Ok(Verdict::Open),
             (Answer::End(EndReason::Removed) | Answer::OtherCluster, _) if is_leftover => {
                 Ok(Verdict::Discard)
             }

@@ -41,6 +41,14 @@ def check_migrate(lab: Lab, page: Page) -> None:
     assert lab.a.client.get("key") == VALUE
 
 
+def check_lost_member(lab: Lab, page: Page) -> None:
+    (migrate,) = page.under("If a member is lost during the switch", 1)
+    shutil.copy(REPOSITORY / "tests/runbooks/etcd-3.7.tar.gz", lab.a.home)
+    lab.a.run("tar xf etcd-3.7.tar.gz d0 d1; mv d0 /var/lib/etcd; mv d1 /var/lib/etcd-b")
+    report = lab.a.run(migrate).out
+    assert "has every acknowledged write" in report and f"for member {NAME}" in report, report
+
+
 def check_commands_for_etcd(lab: Lab, page: Page) -> None:
     """Etched answers in etcd's place."""
     compact, status = page.under("Take over a cluster", 4)[0], page.under("Migrate to a new cluster", 4)[0]
