@@ -95,6 +95,7 @@ impl Remains {
                 operator.misconfigure_bucket(self).await?;
             }
             Runbook::TakeOverEtcd => {
+                operator.suffer_takeover_setbacks().await?;
                 operator.make_takeover_mistakes().await?;
                 operator.read_foreign_files().await?;
             }

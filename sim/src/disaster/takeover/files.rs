@@ -33,7 +33,7 @@ fn permission() -> authpb::Permission {
     authpb::Permission { perm_type: 2, key: APP_KEYS.0.into(), range_end: APP_KEYS.1.into() }
 }
 
-fn request(Request { is_root, auth_revision, change }: &Request) -> Vec<u8> {
+fn request(Request { is_root, auth_revision, change }: &Request, id: u64) -> Vec<u8> {
     let role = "app".to_owned();
     let body = match change.clone() {
         Change::Put { key, value, lease, in_txn } => {
@@ -54,17 +54,17 @@ fn request(Request { is_root, auth_revision, change }: &Request) -> Vec<u8> {
             (1204, pb::AuthRoleRevokePermissionRequest { role, key, range_end }.encode_to_vec())
         }
     };
-    let header = message(&[(1, 77), (3, *auth_revision)], (2, if *is_root { "root" } else { "app" }.into()));
+    let header = message(&[(1, id), (3, *auth_revision)], (2, if *is_root { "root" } else { "app" }.into()));
     [message(&[], body), message(&[], (100, header))].concat()
 }
 
-fn entry(Entry { term, payload }: &Entry, index: usize) -> Vec<u8> {
+fn entry(Entry { term, payload }: &Entry, index: usize, history: u64) -> Vec<u8> {
     let change = |kind, node, json: Value| {
         (1, message(&[(2, kind), (3, member_id(node))], (4, json.to_string().into())))
     };
     let (kind, data) = match payload {
         Payload::Blank => (0, Vec::new()),
-        Payload::Request(logged) => (0, request(logged)),
+        Payload::Request(logged) => (0, request(logged, 77 + history)),
         Payload::Add { node, is_learner } => {
             change(if *is_learner { 3 } else { 0 }, *node, member_json(*node, *is_learner))
         }
@@ -152,6 +152,7 @@ pub fn directory(
     node: NodeId,
     replica: &Replica,
     first: &Store,
+    history: u64,
     random: &mut RandomStream,
 ) -> (Files, Vec<u8>) {
     let Replica { term, log: entries, commit, .. } = replica;
@@ -171,7 +172,7 @@ pub fn directory(
     let (mut next, mut in_database) = (0, applied);
     for index in 1..=entries.len().min(1) * (entries.len() + 2) {
         let payload = Payload::Request(Store::new().draw(random));
-        log.record(ENTRY, entry(&Entry { term: term + 1, payload }, index));
+        log.record(ENTRY, entry(&Entry { term: term + 1, payload }, index, history));
     }
     if applied > 0 && random.below(3) == 0 {
         log.record(SNAPSHOT, snapshot(&entries[..applied]));
@@ -186,12 +187,12 @@ pub fn directory(
     files
         .insert("member/wal/0000000000000000-0000000000000000.wal".to_owned(), std::mem::take(&mut log.file));
     begin(&mut log);
-    (next..entries.len()).for_each(|at| log.record(ENTRY, entry(&entries[at], at + 1)));
+    (next..entries.len()).for_each(|at| log.record(ENTRY, entry(&entries[at], at + 1, history)));
     log.record(STATE, state(*commit));
     if next == 0 && applied > 0 && random.coin() {
         log.record(SNAPSHOT, snapshot(&entries[..random.between(1, applied as u64) as usize]));
     }
     files.insert(LAST_LOG_FILE.to_owned(), std::mem::take(&mut log.file));
-    log.record(ENTRY, entry(&Entry { term: *term, payload: Payload::Blank }, entries.len() + 1));
+    log.record(ENTRY, entry(&Entry { term: *term, payload: Payload::Blank }, entries.len() + 1, history));
     (files, log.file)
 }

@@ -37,6 +37,8 @@ pub struct Machines {
     pub etcd: Etcd,
     /// The store before the log.
     pub first: Store,
+    /// Is part of the id of each request, as the start time of a member is in etcd.
+    pub history: u64,
     pages: Pages,
     committed: Committed,
     /// Machines that have a directory.
@@ -49,7 +51,7 @@ impl Machines {
         let (etcd, first, pages, written) =
             (Etcd::new(founders), Store::new(), Arc::default(), BTreeSet::new());
         let committed = Arc::new(Mutex::new((Store::new(), Vec::new())));
-        Machines { world, cluster, random, etcd, first, pages, committed, written }
+        Machines { world, cluster, random, etcd, first, history: 0, pages, committed, written }
     }
 
     pub fn runs_etcd(&self, node: NodeId) -> bool {
@@ -119,7 +121,8 @@ impl Machines {
         let replica = self.etcd.replicas.get_mut(&node).expect("a member");
         let was_leader = replica.matched.take().is_some();
         replica.is_running = false;
-        let (mut files, mut next) = files::directory(node, replica, &self.first, &mut self.random);
+        let (mut files, mut next) =
+            files::directory(node, replica, &self.first, self.history, &mut self.random);
         let is_unsynced = was_leader && self.random.coin();
         if !is_unsynced {
             next.truncate(self.random.below(next.len() as u64 / 2) as usize);

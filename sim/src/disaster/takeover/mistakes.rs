@@ -36,10 +36,21 @@ impl Operator {
     }
 
     /// A new cluster of etcd that has some keys.
-    async fn start_etcd_anew(&self, founders: &[NodeId]) -> Machines {
+    pub(super) async fn start_etcd_anew(&self, founders: &[NodeId]) -> Machines {
+        self.restore_etcd(founders, founders, 0).await
+    }
+
+    /// The same on the machines `running` alone. Each `history` has other requests under the same ids.
+    pub(super) async fn restore_etcd(
+        &self,
+        founders: &[NodeId],
+        running: &[NodeId],
+        history: u64,
+    ) -> Machines {
         self.reset_machines();
         let mut machines = Machines::new(&self.world, &self.cluster, founders);
-        for node in founders {
+        (machines.history, machines.random) = (history, self.world.stream("takeover", history));
+        for node in running {
             self.cluster.set_flag(*node, "initial-cluster", &initial_cluster(&self.world, founders));
             self.cluster.set_flag(*node, FLAG, "true");
             self.cluster.unset_flag(*node, ABORT_FLAG);
@@ -49,7 +60,7 @@ impl Operator {
             }
             machines.start_etcd(*node).await;
         }
-        while machines.etcd.replicas.values().any(|replica| replica.commit <= founders.len()) {
+        while running.iter().any(|node| machines.etcd.replicas[node].commit <= founders.len()) {
             machines.run_etcd(20, u64::MAX);
         }
         machines

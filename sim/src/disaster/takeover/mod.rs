@@ -7,6 +7,7 @@ mod hash;
 mod machines;
 mod mistakes;
 mod rollout;
+mod setbacks;
 mod store;
 
 use std::time::Duration;

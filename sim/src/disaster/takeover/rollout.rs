@@ -15,11 +15,11 @@ use crate::world::rng::Latency;
 use crate::world::{Cause, DiskFaults, NodeId};
 
 /// One log is chosen, and etcd commits nothing beyond it.
-const ONE_SYSTEM: &str = "cluster:one-system";
+pub(super) const ONE_SYSTEM: &str = "cluster:one-system";
 
 impl Machines {
     /// The log that was chosen, if a disk has the decision.
-    fn chosen(&self) -> Option<&[Entry]> {
+    pub(super) fn chosen(&self) -> Option<&[Entry]> {
         let decision = self
             .written
             .iter()
@@ -179,7 +179,7 @@ impl Operator {
     }
 
     /// Replaces all members that are left.
-    async fn finish(&mut self, machines: &mut Machines) -> Result<Vec<Entry>, Violation> {
+    pub(super) async fn finish(&mut self, machines: &mut Machines) -> Result<Vec<Entry>, Violation> {
         self.heal();
         for node in machines.etcd.replicas.keys().copied().collect::<Vec<_>>() {
             self.cluster.unset_flag(node, ABORT_FLAG);
