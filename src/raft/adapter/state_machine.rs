@@ -116,10 +116,8 @@ fn apply<R: Runtime>(
     shared: &Replica<R>,
 ) -> (LogPosition, Option<AppliedEntry>) {
     let position = type_config::position(&entry.log_id);
-    assert!(
-        replica.applied.is_none_or(|last| last.index < position.index),
-        "entries are applied once, in order"
-    );
+    let next = replica.applied.map_or(0, |last| last.index + 1);
+    assert_eq!(position.index, next, "entries are applied once, in order and without gaps");
     let command = match entry.payload {
         EntryPayload::Blank => None,
         EntryPayload::Normal(proposal) => Some(proposal),
@@ -269,6 +267,11 @@ impl<R: Runtime> RaftStateMachine<TypeConfig<R>> for StateMachine<R> {
         let Some(position) = meta.last_log_id.as_ref().map(type_config::position) else {
             return Err(io::Error::new(io::ErrorKind::InvalidData, "a snapshot without a log position"));
         };
+        let applied = self.replica.lock().applied;
+        assert!(
+            applied.is_none_or(|applied| applied.index < position.index && applied.term <= position.term),
+            "a snapshot moves the state forward, but {position:?} does not follow {applied:?}"
+        );
         let (view, digest) = (state.view(), state.digest());
         let membership = type_config::encode_stored(&meta.last_membership);
         self.replica.is_installing.store(true, Ordering::Relaxed);

@@ -1,9 +1,12 @@
 //! openraft's conformance suites for its runtime, log and state machine traits.
 
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::{Stream, StreamExt, stream};
 use openraft::StorageError;
+use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::testing::log::{StoreBuilder, Suite};
 use openraft_rt::AsyncRuntime;
 
@@ -13,10 +16,14 @@ use crate::os::OsRuntime;
 use crate::raft::adapter::log_store::LogStore;
 use crate::raft::adapter::replica::{CheckpointLimits, Replica};
 use crate::raft::adapter::runtime::RaftRuntime;
+use crate::raft::adapter::snapshot::{Snapshot, SnapshotBuilder, SnapshotData};
 use crate::raft::adapter::state_machine::StateMachine;
-use crate::raft::adapter::type_config::TypeConfig;
+use crate::raft::adapter::type_config::{
+    Entry, EntryPayload, LogId, SnapshotMeta, StoredMembership, TypeConfig, log_id,
+};
 use crate::raft::open::recover;
 use crate::raft::peer::Roster;
+use crate::state::State;
 use crate::tests::TestRuntime;
 use crate::types::LogPosition;
 use crate::wal::{Wal, WalOptions};
@@ -38,14 +45,86 @@ fn runtime() {
     let _ = driver.join();
 }
 
+/// The suite leaves gaps between the entries that it applies, which the state machine refuses. This fills them with blanks.
+struct WithoutGaps(StateMachine<TestRuntime>);
+
+impl RaftStateMachine<TypeConfig<TestRuntime>> for WithoutGaps {
+    type SnapshotData = Box<SnapshotData>;
+    type SnapshotBuilder = SnapshotBuilder<TestRuntime>;
+
+    async fn applied_state(&mut self) -> io::Result<(Option<LogId>, StoredMembership)> {
+        self.0.applied_state().await
+    }
+
+    async fn apply<S>(&mut self, mut entries: S) -> io::Result<()>
+    where
+        S: Stream<Item = io::Result<EntryResponder<TypeConfig<TestRuntime>>>> + Unpin + Send,
+    {
+        let mut next = self.0.applied_state().await?.0.map_or(0, |last| last.index + 1);
+        let mut filled = Vec::new();
+        while let Some((entry, responder)) = entries.next().await.transpose()? {
+            filled.extend((next..entry.log_id.index).map(|index| Ok((blank(entry.log_id, index), None))));
+            next = entry.log_id.index + 1;
+            filled.push(Ok((entry, responder)));
+        }
+        self.0.apply(stream::iter(filled)).await
+    }
+
+    async fn get_snapshot_builder(&mut self) -> Self::SnapshotBuilder {
+        self.0.get_snapshot_builder().await
+    }
+
+    async fn install_snapshot(&mut self, meta: &SnapshotMeta, data: Box<SnapshotData>) -> io::Result<()> {
+        self.0.install_snapshot(meta, data).await
+    }
+
+    async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {
+        self.0.get_current_snapshot().await
+    }
+}
+
+/// A blank entry at `index`, in the term of `like`.
+fn blank(like: LogId, index: u64) -> Entry {
+    Entry { log_id: LogId::new(like.leader_id, index), payload: EntryPayload::Blank }
+}
+
+/// A state machine that has applied the entries 0 and 1.
+async fn after_two_entries(builder: &Builder) -> (StateMachine<TestRuntime>, LogId) {
+    let ((), _, mut machine) = builder.build().await.expect("a store");
+    let last = log_id(LogPosition { term: 1, leader: 0, index: 1 });
+    machine.apply(stream::iter([Ok((blank(last, 1), None))])).await.expect("two entries");
+    (machine.0, last)
+}
+
+#[test]
+#[should_panic(expected = "without gaps")]
+fn a_gap_between_applied_entries_stops_the_member() {
+    block_on(async {
+        let builder = Builder(Directory::new("gap"));
+        let (mut machine, last) = after_two_entries(&builder).await;
+        let _ = machine.apply(stream::iter([Ok((blank(last, 3), None))])).await;
+    });
+}
+
+#[test]
+#[should_panic(expected = "moves the state forward")]
+fn a_snapshot_that_does_not_move_forward_stops_the_member() {
+    block_on(async {
+        let builder = Builder(Directory::new("backward"));
+        let (mut machine, last) = after_two_entries(&builder).await;
+        let meta = SnapshotMeta { last_log_id: Some(last), last_membership: StoredMembership::default() };
+        let data = SnapshotData { view: State::new().view(), received: Some(State::new()) };
+        let _ = machine.install_snapshot(&meta, Box::new(data)).await;
+    });
+}
+
 /// Creates stores in a directory.
 struct Builder(Directory);
 
-impl StoreBuilder<TypeConfig<TestRuntime>, LogStore<TestRuntime>, StateMachine<TestRuntime>> for Builder {
+impl StoreBuilder<TypeConfig<TestRuntime>, LogStore<TestRuntime>, WithoutGaps> for Builder {
     async fn build(
         &self,
-    ) -> Result<((), LogStore<TestRuntime>, StateMachine<TestRuntime>), StorageError<TypeConfig<TestRuntime>>>
-    {
+    ) -> Result<((), LogStore<TestRuntime>, WithoutGaps), StorageError<TypeConfig<TestRuntime>>> {
         let disk = self.0.disk();
         let roster = Arc::new(Roster::open(disk.clone(), 1, || 0).await.expect("no contacts"));
         let options = WalOptions { segment_bytes: 64 * 1024, ..WalOptions::default() };
@@ -60,11 +139,11 @@ impl StoreBuilder<TypeConfig<TestRuntime>, LogStore<TestRuntime>, StateMachine<T
         let store = LogStore::new(wal, 1, replica.durable.subscribe(), roster.clone());
         let machine =
             StateMachine::new(replica, roster, crate::types::limits::MAX_LEVEL, Duration::from_secs(1));
-        Ok(((), store, machine))
+        Ok(((), store, WithoutGaps(machine)))
     }
 }
 
-type Checks = Suite<TypeConfig<TestRuntime>, LogStore<TestRuntime>, StateMachine<TestRuntime>, Builder, ()>;
+type Checks = Suite<TypeConfig<TestRuntime>, LogStore<TestRuntime>, WithoutGaps, Builder, ()>;
 
 /// One test for each of openraft's checks. Left out are checks whose log begins in the middle: the
 /// write-ahead log begins at 0 or after a purge.
