@@ -85,6 +85,11 @@ impl<R: Runtime> Node<R> {
         self.inner.consensus.is_stalled()
     }
 
+    /// Whether Raft makes no progress although the disk works.
+    pub(crate) fn is_stuck(&self) -> bool {
+        self.inner.consensus.is_stuck()
+    }
+
     /// Checks that the caller may defragment, and does nothing else. Errors as those of [`Node::permit_admin`].
     pub fn defragment(&self, context: RequestContext) -> Result<(), Error> {
         self.permit_admin(context)

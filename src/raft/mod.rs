@@ -11,6 +11,7 @@ mod adapter;
 mod applied_index;
 mod background;
 mod committed_log;
+mod core_watchdog;
 mod defragment;
 mod failover;
 mod forward;
@@ -78,6 +79,9 @@ struct RaftMember<R: Runtime> {
     failover: failover::Failover,
     /// The beginning of the last operation of the log that was found hanging.
     stalled_since: Mutex<Option<Instant>>,
+    core_status: watch::Sender<core_watchdog::CoreStatus>,
+    /// Locked while a received snapshot is verified and installed.
+    installation: tokio::sync::Mutex<()>,
     /// Locked while a change of the membership is appended.
     member_change: tokio::sync::Mutex<()>,
     change_rules: ChangeRules,

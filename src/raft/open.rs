@@ -9,10 +9,10 @@ use openraft::Raft;
 use super::adapter::log_store::LogStore;
 use super::adapter::network::Network;
 use super::adapter::replica::{ApplySink, CheckpointLimits, Replica, ReplicaState};
-use super::adapter::snapshot_transfers::SnapshotTransfers;
 use super::adapter::state_machine::StateMachine;
 use super::adapter::type_config::{self, SnapshotMeta, StoredMembership};
 use super::background::RemovalPace;
+use super::core_watchdog::CoreStatus;
 use super::failover::Failover;
 use super::forward::ProposalQueue;
 use super::leadership::Leadership;
@@ -141,8 +141,7 @@ impl<R: Runtime> Consensus<R> {
         let state = recover(loaded)?;
         let roster = open_roster(&config, disk, &wal, &state).await.map_err(failed)?;
         let replica = Replica::new(state, sink, checkpoint, config.checkpoint_limits());
-        let peers = Peers::new(local, net, roster.clone());
-        let transfers = Arc::new(SnapshotTransfers::default());
+        let (peers, transfers) = (Peers::new(local, net, roster.clone()), Arc::default());
         let log = LogStore::new(wal.clone(), config.member_id, replica.durable.subscribe(), roster.clone());
         let election_pause = log.election_pause.clone();
         let raft = Raft::build(
@@ -152,8 +151,7 @@ impl<R: Runtime> Consensus<R> {
             log,
             StateMachine::new(replica.clone(), roster, config.newest_level, config.slow_apply),
         );
-        let raft =
-            raft.await.map_err(|error| ConsensusError::Unusable(format!("Raft cannot start: {error}")))?;
+        let raft = raft.await.map_err(cannot_start)?;
         replica.set_started();
         raft.run();
         let leadership = Leadership::new(config.member_id, election_timeout, &raft);
@@ -171,6 +169,8 @@ impl<R: Runtime> Consensus<R> {
             tickets: Tickets::new(R::rng("tickets")),
             failover: Failover::new(Duration::from_millis(config.heartbeat_ms)),
             stalled_since: Mutex::default(),
+            core_status: watch::channel(CoreStatus::Responsive).0,
+            installation: tokio::sync::Mutex::new(()),
             member_change: tokio::sync::Mutex::new(()),
             change_rules: config.change_rules,
             replacements: Mutex::default(),
@@ -225,6 +225,7 @@ impl<R: Runtime> RaftMember<R> {
             R::spawn("scrub", self.replica.clone().scrub()),
             R::spawn("members", self.peers.clone().watch_members(self.clone())),
             R::spawn("disk", self.clone().watch_disk()),
+            R::spawn("core watchdog", self.clone().watch_core()),
         ];
         // In tests the previous version leaves elections to openraft's timers, as the releases do.
         if self.local.protocol() >= ALL_MESSAGES {
@@ -238,6 +239,10 @@ impl<R: Runtime> RaftMember<R> {
         }
         tasks
     }
+}
+
+fn cannot_start(error: impl fmt::Display) -> ConsensusError {
+    ConsensusError::Unusable(format!("Raft cannot start: {error}"))
 }
 
 fn failed(error: io::Error) -> ConsensusError {

@@ -116,7 +116,7 @@ fn no_candidate() -> Reply {
 }
 
 impl<R: Runtime> RaftMember<R> {
-    async fn append(
+    pub(super) async fn append(
         &self,
         vote: Vote,
         previous: Option<LogPosition>,
@@ -128,6 +128,12 @@ impl<R: Runtime> RaftMember<R> {
         }
         self.failover.heard(vote.term, R::now());
         let Some(vote) = type_config::raft_vote(vote) else { return no_candidate() };
+        if !entries.is_empty() && self.is_core_blocked() {
+            // The leader sends them again after each timeout, and every copy would stay in the core's queue.
+            drop(entries);
+            self.core_unblocked().await;
+            return Reply::Failed("the member was waiting for its disk".to_owned());
+        }
         let last = entries.last().map(|entry| entry.position);
         let entries = match entries.into_iter().map(type_config::raft_entry).collect::<Result<Vec<_>, _>>() {
             Ok(entries) => entries,

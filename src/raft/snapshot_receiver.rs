@@ -1,6 +1,7 @@
 //! Receives snapshots from the leader, verifies them and installs them.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 
@@ -10,9 +11,13 @@ use super::adapter::type_config::{self, SnapshotMeta, StoredMembership};
 use super::peer::SnapshotHandler;
 use crate::codec::peer::{Reply, Request};
 use crate::codec::snapshot::{self, Receiver};
-use crate::runtime::Runtime;
+use crate::runtime::{Runtime, timeout};
 use crate::state::State;
 use crate::types::{LogPosition, Vote};
+
+/// Maximum time for which the beginning of a snapshot waits for the previous one or for the disk. The leader then begins
+/// again, and its connection may have ended long before.
+const BEGIN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The receiving end of one snapshot connection.
 pub(super) struct SnapshotReceiver<R: Runtime> {
@@ -33,13 +38,15 @@ struct Transfer {
 impl<R: Runtime> SnapshotHandler for SnapshotReceiver<R> {
     fn handle(&mut self, request: Request) -> BoxFuture<'_, Reply> {
         Box::pin(async move {
-            let received = match request {
-                Request::SnapshotBegin { vote, last, membership } => self.begin(vote, last, &membership),
-                Request::SnapshotPiece(piece) => self.receive(&piece),
-                Request::SnapshotEnd => return self.install().await.unwrap_or_else(Reply::Failed),
+            let reply = match request {
+                Request::SnapshotBegin { vote, last, membership } => {
+                    self.begin(vote, last, &membership).await
+                }
+                Request::SnapshotPiece(piece) => self.receive(&piece).map(|()| Reply::PieceTaken),
+                Request::SnapshotEnd => self.install().await,
                 _ => Err("this link only accepts snapshots".to_string()),
             };
-            received.map_or_else(Reply::Failed, |()| Reply::PieceTaken)
+            reply.unwrap_or_else(Reply::Failed)
         })
     }
 }
@@ -49,15 +56,36 @@ impl<R: Runtime> SnapshotReceiver<R> {
         SnapshotReceiver { member, transfer: None }
     }
 
-    fn begin(&mut self, vote: Vote, last: Option<LogPosition>, membership: &[u8]) -> Result<(), String> {
+    /// Takes no snapshot before the previous one is installed, since each holds a whole state in memory.
+    async fn begin(
+        &mut self,
+        vote: Vote,
+        last: Option<LogPosition>,
+        membership: &[u8],
+    ) -> Result<Reply, String> {
         if !self.member.is_possible(vote.term) {
             return Err("the term is too high".to_owned());
         }
         let membership = type_config::decode_stored(membership).map_err(|error| error.to_string())?;
         sometimes!("a snapshot begins again before its end", self.transfer.is_some());
+        self.transfer = None;
+        let is_held = timeout::<R, _>(BEGIN_TIMEOUT, async {
+            drop(self.member.installation.lock().await);
+            self.commit_if_held(vote, last).await
+        });
+        if is_held.await.ok_or("the member is waiting for its disk")? {
+            return Ok(Reply::Installed(vote));
+        }
         let (receiver, snapshot) = (Receiver::default(), None);
         self.transfer = Some(Transfer { vote, last, membership, receiver, snapshot });
-        Ok(())
+        Ok(Reply::PieceTaken)
+    }
+
+    /// Whether this member follows the leader with `vote` and durably holds the entries up to `last`, which it then commits.
+    /// openraft would confirm such a snapshot before those entries are durable, or install it beneath entries that it is
+    /// about to apply. Returns only after openraft has finished installing any earlier snapshot.
+    async fn commit_if_held(&self, vote: Vote, last: Option<LogPosition>) -> bool {
+        self.member.append(vote, last, Vec::new(), last).await == Reply::Appended
     }
 
     fn receive(&mut self, piece: &[u8]) -> Result<(), String> {
@@ -77,6 +105,8 @@ impl<R: Runtime> SnapshotReceiver<R> {
             let (found, announced) = (snapshot.meta.applied, transfer.last);
             return Err(format!("the snapshot is at {found:?}, but was announced at {announced:?}"));
         }
+        // With two snapshots in its queue, openraft may apply entries that the second one has purged.
+        let _installation = self.member.installation.lock().await;
         let meta = snapshot.meta.state;
         let restored = R::spawn_blocking("restore snapshot", move || {
             State::restore(meta, leases, records.into_iter()).map_err(|error| error.to_string())
@@ -86,6 +116,9 @@ impl<R: Runtime> SnapshotReceiver<R> {
             return Err(format!("the snapshot has digest {:032x}, not {digest:032x}", state.digest()));
         }
         let vote = type_config::raft_vote(transfer.vote).ok_or("a vote without a candidate")?;
+        if self.commit_if_held(transfer.vote, transfer.last).await {
+            return Ok(Reply::Installed(transfer.vote));
+        }
         let meta = SnapshotMeta {
             last_log_id: transfer.last.map(type_config::log_id),
             last_membership: transfer.membership,
@@ -93,9 +126,9 @@ impl<R: Runtime> SnapshotReceiver<R> {
         let data = Box::new(SnapshotData { view: state.view(), received: Some(state) });
         let installed = self.member.raft.install_full_snapshot(vote, Snapshot { meta, snapshot: data }).await;
         self.member.leadership.note_contact(arrived.max(self.member.failover.last_heard()));
-        match installed {
-            Ok(response) => Ok(Reply::Installed(type_config::vote(&response.vote))),
-            Err(error) => Err(error.to_string()),
-        }
+        let response = installed.map_err(|error| error.to_string())?;
+        // openraft skips the snapshot if late appends have just brought its entries, and does not wait for their sync.
+        self.member.wal.flush().await.map_err(|error| error.to_string())?;
+        Ok(Reply::Installed(type_config::vote(&response.vote)))
     }
 }

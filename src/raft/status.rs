@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 use openraft::async_runtime::watch::WatchReceiver;
 
 use super::Consensus;
+use super::core_watchdog::CoreStatus;
 use super::leadership::role;
 use crate::runtime::{Role, Runtime};
 #[cfg(any(test, mutants))]
@@ -65,6 +66,11 @@ impl<R: Runtime> Consensus<R> {
     /// Whether the log waits for a disk that hangs, so that this member acknowledges nothing.
     pub(crate) fn is_stalled(&self) -> bool {
         self.member.is_stalled()
+    }
+
+    /// Whether Raft makes no progress although the disk works, so that only a restart helps.
+    pub(crate) fn is_stuck(&self) -> bool {
+        *self.member.core_status.borrow() == CoreStatus::Stuck
     }
 
     /// Whether compaction left records to remove.

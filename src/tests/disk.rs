@@ -1,5 +1,6 @@
 //! Real files whose operations take no virtual time.
 
+use std::cell::Cell;
 use std::future::Future;
 use std::io;
 use std::path::Path;
@@ -7,9 +8,16 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Wake, Waker};
 use std::thread::{self, Thread};
+use std::time::Duration;
 
+use super::TestRuntime;
 use crate::os::{OsBlockFile, OsDisk, OsFile};
-use crate::runtime::{Disk, File, OpenMode, yield_now};
+use crate::runtime::{Disk, File, OpenMode, Runtime, yield_now};
+
+thread_local! {
+    /// The time that a write of a log takes.
+    pub static SYNC_TIME: Cell<Duration> = const { Cell::new(Duration::ZERO) };
+}
 
 /// A directory without syncs.
 #[derive(Clone)]
@@ -91,6 +99,9 @@ impl File for TestFile {
         at_once(self.0.read_at(offset, length)).await
     }
     async fn write_sync(&self, offset: u64, data: Vec<u8>) -> io::Result<()> {
+        if !SYNC_TIME.get().is_zero() {
+            TestRuntime::sleep(SYNC_TIME.get()).await;
+        }
         at_once(self.0.write_sync(offset, data)).await
     }
     async fn set_len(&self, length: u64) -> io::Result<()> {

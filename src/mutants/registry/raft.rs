@@ -98,6 +98,9 @@ mutants! {
     ConnectionOutlivesPeer => "connection-outlives-peer", "power-cut-between-parts", ["cluster:liveness"];
     /// A write goes on waiting after its connection has ended. Etched had this bug.
     WriteOutlivesConnection => "write-outlives-connection", "exit-between-parts", ["cluster:liveness"];
+    /// Ticks fill the queue of a core that waits for its disk, and the core then waits for space in that queue. Etched had
+    /// this bug, with a queue 256 times as long.
+    TicksBlockCore => "ticks-block-core", "vote-on-a-hung-disk", ["cluster:liveness"];
     /// A stopping leader hands over to a member that is down.
     LostMemberSucceeds => "lost-member-succeeds", "startup", ["cluster:graceful-stop"];
 }

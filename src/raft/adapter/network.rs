@@ -184,14 +184,9 @@ impl<R: Runtime> PeerClient<R> {
         Ok(VoteResponse::new(vote, last.map(type_config::log_id), granted))
     }
 
-    async fn send_snapshot(
-        &self,
-        vote: RaftVote,
-        snapshot: Snapshot,
-        timeout: Duration,
-    ) -> Result<RaftVote, RpcError<R>> {
+    async fn send_snapshot(&self, vote: RaftVote, snapshot: Snapshot) -> Result<RaftVote, RpcError<R>> {
         let link = self.peers.link(self.target, Purpose::Snapshot).map_err(link_error)?;
-        let reply = snapshot_sender::send::<R>(&link, &vote, snapshot, timeout).await.map_err(link_error)?;
+        let reply = snapshot_sender::send::<R>(&link, &vote, snapshot).await.map_err(link_error)?;
         let Reply::Installed(vote) = reply else { return Err(unexpected(&reply)) };
         type_config::raft_vote(vote).ok_or_else(|| unexpected(&reply))
     }
@@ -296,11 +291,11 @@ impl<R: Runtime> RaftNetworkV2<TypeConfig<R>> for PeerClient<R> {
         vote: RaftVote,
         snapshot: Snapshot,
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> Result<SnapshotResponse<TypeConfig<R>>, StreamingError<TypeConfig<R>>> {
         let _log_is_kept = self.transfers.begin(snapshot.meta.last_log_id.as_ref().map_or(0, |at| at.index));
         let transfer = self.peers.roster.traffic.of(self.target).sent_snapshots.begin::<R>();
-        match select(cancel, self.send_snapshot(vote, snapshot, option.hard_ttl())).await {
+        match select(cancel, self.send_snapshot(vote, snapshot)).await {
             Either::First(closed) => {
                 sometimes!("the leader gives up the transfer of a snapshot");
                 Err(StreamingError::Closed(closed))

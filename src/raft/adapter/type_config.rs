@@ -131,6 +131,11 @@ impl<R: Runtime> RaftTypeConfig for TypeConfig<R> {
 /// openraft's longest election timeout, in percent of Etched's. It is also the length of a leader's lease.
 pub(crate) const LEASE_PERCENT: u32 = 65;
 
+/// Capacity of the queue of notifications to openraft's core, which no sender must ever wait for: the core sends to it
+/// too, and so does the state machine, for which the core waits. Each notification but a tick is the outcome of something
+/// that the core has begun, and `raft/core_watchdog` stops the ticks, so the queue stays short.
+const NOTIFICATIONS: u64 = tokio::sync::Semaphore::MAX_PERMITS as u64;
+
 /// openraft's settings for heartbeats every `heartbeat_ms` and an election timeout T of `election_ms`.
 ///
 /// openraft's leader lease lasts `election_timeout_max`, and a follower campaigns after the lease plus its
@@ -149,7 +154,7 @@ pub fn raft_config(heartbeat_ms: u64, election_ms: u64) -> openraft::Config {
         max_in_snapshot_log_to_keep: u64::MAX / 4,
         purge_batch_size: 1,
         replication_lag_threshold: u64::MAX / 4,
-        install_snapshot_timeout: 60_000,
+        notification_channel_size: Some(if mutant!(TicksBlockCore) { 256 } else { NOTIFICATIONS }),
         enable_pre_vote: Some(true),
         // A restarted leader must win an election again: its commit index is not durable.
         enable_leader_restore: Some(false),

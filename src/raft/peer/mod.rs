@@ -23,7 +23,7 @@ mod traffic;
 
 pub(super) use accept::{RequestHandler, SnapshotHandler, serve};
 pub(super) use link::{Connected, Link};
-pub(super) use replies::{LinkError, reply_within};
+pub(super) use replies::{LinkError, reply_of, reply_within};
 pub(super) use roster::{Refused, Roster};
 
 use std::collections::BTreeMap;

@@ -47,13 +47,20 @@ pub(in crate::raft) async fn reply_within<R: Runtime>(
     receiver: oneshot::Receiver<Result<Answer, LinkError>>,
     limit: Duration,
 ) -> Result<Reply, LinkError> {
-    match timeout::<R, _>(limit, receiver).await {
-        Some(Ok(result)) => match result? {
+    let late = || Err(LinkError::Broken(format!("no reply within {} ms", limit.as_millis())));
+    timeout::<R, _>(limit, reply_of(receiver)).await.unwrap_or_else(late)
+}
+
+/// Waits for the reply to a submitted request for as long as the peer replies to pings.
+pub(in crate::raft) async fn reply_of(
+    receiver: oneshot::Receiver<Result<Answer, LinkError>>,
+) -> Result<Reply, LinkError> {
+    match receiver.await {
+        Ok(result) => match result? {
             Answer::Reply(reply) => Ok(reply),
             Answer::Read(_) => Err(LinkError::Broken("the reply is that of a read".to_owned())),
         },
-        Some(Err(_)) => Err(LinkError::Broken("the link was closed".to_string())),
-        None => Err(LinkError::Broken(format!("no reply within {} ms", limit.as_millis()))),
+        Err(_) => Err(LinkError::Broken("the link was closed".to_string())),
     }
 }
 

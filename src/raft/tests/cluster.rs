@@ -55,12 +55,14 @@ pub(super) struct Cluster {
     members: Vec<Member>,
     directories: Vec<Directory>,
     cluster_ids: Vec<u64>,
+    pub(super) heartbeat_ms: u64,
+    pub(super) election_ms: u64,
 }
 
 pub(super) struct Running {
     pub(super) consensus: Consensus<TestRuntime>,
     pub(super) recorder: Arc<Recorder>,
-    wal: Wal<TestRuntime>,
+    pub(super) wal: Wal<TestRuntime>,
 }
 
 impl Cluster {
@@ -74,6 +76,8 @@ impl Cluster {
             members: (1..=size).map(member).collect(),
             directories: (1..=size).map(|id| Directory::new(&format!("{name}-{id}"))).collect(),
             cluster_ids: vec![7; size as usize],
+            heartbeat_ms: 30,
+            election_ms: 300,
         }
     }
 
@@ -97,8 +101,8 @@ impl Cluster {
             slow_apply: Duration::from_secs(1),
             start: Start::Bootstrap(self.members.clone()),
             change_rules: ChangeRules { strict: true, max_learners: 1, replaces_lost: false },
-            heartbeat_ms: 30,
-            election_ms: 300,
+            heartbeat_ms: self.heartbeat_ms,
+            election_ms: self.election_ms,
             snapshot_count: 50,
             catchup_entries: 5,
             removal: RemovalPace { batch: 1000, pause: Duration::from_millis(10) },
@@ -142,7 +146,7 @@ pub(super) async fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
 }
 
 /// Waits for a leader.
-async fn leader(running: &[Running]) -> u64 {
+pub(super) async fn leader(running: &[Running]) -> u64 {
     let mut found = None;
     wait_until("a leader", || {
         found = running[0].consensus.status().leader;

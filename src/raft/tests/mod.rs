@@ -1,8 +1,10 @@
 //! Tests of whole members on real sockets and files, and openraft's conformance suites.
 
+mod blocked_core;
 mod cluster;
 mod conformance;
 mod failover;
+mod snapshots;
 mod transcript;
 
 use std::path::PathBuf;

@@ -113,6 +113,7 @@ fn checks_have_names() {
         member.kv().await.put(put("a", "1")).await.expect("a put");
         let cases = [
             ("/livez", "ok\n"),
+            ("/livez?verbose", "[+]serializable_read ok\n[+]raft_progress ok\nok\n"),
             ("/livez/serializable_read?verbose", "[+]serializable_read ok\nok\n"),
             (
                 "/readyz?verbose",

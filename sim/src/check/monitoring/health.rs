@@ -24,7 +24,7 @@ pub fn check_http(truth: &Truth, target: &str, status: u16, body: &str) -> Check
         health_reasons(truth, &query).into_iter().map(response).collect()
     } else {
         let mut names = match path {
-            "/livez" => vec!["serializable_read"],
+            "/livez" => vec!["serializable_read", "raft_progress"],
             "/readyz" => READY_CHECKS.to_vec(),
             _ => path.rsplit('/').take(1).collect(),
         };

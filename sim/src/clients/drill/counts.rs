@@ -143,7 +143,7 @@ pub async fn probes(it: &mut Examiner) -> Checked {
     let growth = [
         ("etcd_server_health_success", 1),
         ("etcd_server_health_failures", 0),
-        ("etcd_server_healthchecks_total", 5),
+        ("etcd_server_healthchecks_total", 7),
         (r#"etcd_server_healthchecks_total{name="serializable_read",status="success",type="livez"}"#, 1),
         (r#"etcd_server_client_requests_total{client_api_version="a\"\\",type="unary"}"#, 2),
         (r#"etcd_server_client_requests_total{client_api_version="y"#, 1),

@@ -20,6 +20,8 @@ enum Check {
     NonLearner,
     /// Passes unless the log waits for a disk that hangs. etcd has no such check.
     LogSync,
+    /// Passes unless Raft is stuck although the disk works. etcd has no such check.
+    RaftProgress,
 }
 
 /// The checks of one path, in the order of the response.
@@ -30,7 +32,7 @@ pub struct Checks {
 }
 
 const GROUPS: [Checks; 2] = [
-    Checks { kind: "livez", checks: &[Check::SerializableRead] },
+    Checks { kind: "livez", checks: &[Check::SerializableRead, Check::RaftProgress] },
     Checks {
         kind: "readyz",
         checks: &[
@@ -51,6 +53,7 @@ impl Check {
             Check::LinearizableRead => "linearizable_read",
             Check::NonLearner => "non_learner",
             Check::LogSync => "log_sync",
+            Check::RaftProgress => "raft_progress",
         }
     }
 
@@ -70,6 +73,10 @@ impl Check {
             Check::NonLearner => Ok(()),
             Check::LogSync if node.is_stalled() => Err(STALLED),
             Check::LogSync => Ok(()),
+            Check::RaftProgress if node.is_stuck() => {
+                Err("Raft is making no progress although the disk works")
+            }
+            Check::RaftProgress => Ok(()),
         }
     }
 }
@@ -126,7 +133,7 @@ mod tests {
         let all =
             vec!["data_corruption", "serializable_read", "linearizable_read", "non_learner", "log_sync"];
         assert_eq!(names("/readyz"), Some(all));
-        assert_eq!(names("/livez"), Some(vec!["serializable_read"]));
+        assert_eq!(names("/livez"), Some(vec!["serializable_read", "raft_progress"]));
         assert_eq!(names("/readyz/non_learner"), Some(vec!["non_learner"]));
         for path in ["/", "/livez/", "/livez/non_learner", "/readyz/non_learner/x", "/health"] {
             assert_eq!(find(path), None, "{path}");

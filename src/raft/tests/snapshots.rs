@@ -1,0 +1,105 @@
+//! Snapshots that take long to install, and snapshots that their receiver does not need.
+
+use std::pin::pin;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use super::block_on;
+use super::cluster::{Cluster, Running, leader, proposal, soon, wait_until};
+use crate::codec::peer::{Purpose, Reply, Request};
+use crate::raft::adapter::type_config::{StoredMembership, encode_stored};
+use crate::raft::peer::RequestHandler;
+use crate::runtime::{Runtime, timeout};
+use crate::tests::{SYNC_TIME, TestRuntime};
+use crate::types::{LogEntry, LogPosition, Payload, Vote};
+
+/// The leader, a member that has just started behind the leader's log, and the third one.
+async fn with_a_member_behind(name: &str) -> (Cluster, [Running; 3]) {
+    let mut cluster = Cluster::new(name, 3);
+    (cluster.heartbeat_ms, cluster.election_ms) = (200, 2000);
+    let mut running = cluster.start_all().await;
+    running[0].consensus.propose(proposal(1), soon()).await.expect("a proposal");
+    let id = usize::try_from(leader(&running).await).expect("small");
+    running.rotate_left(id - 1);
+    running[1].consensus.stop().await;
+    for sequence in 2..100 {
+        running[0].consensus.propose(proposal(sequence), soon()).await.expect("a proposal");
+    }
+    wait_until("the purge", || running[0].wal.purged().is_some_and(|purged| purged.index > 10)).await;
+    running[1] = cluster.start(id % 3).await;
+    (cluster, running.try_into().ok().expect("three members"))
+}
+
+/// Lets the installation of a snapshot take 150 s, during which the leader logs entries and calls `meanwhile`. Asserts
+/// that the member continues with the log afterwards.
+async fn installs_one_snapshot(leader: &Running, behind: &Running, meanwhile: impl AsyncFn(u64)) {
+    let replica = &behind.consensus.member.replica;
+    let slow_disk = replica.checkpoint.lock().await;
+    wait_until("the snapshot", || replica.is_installing.load(Ordering::Relaxed)).await;
+    let first = leader.consensus.status().applied_index;
+    for second in 0..150 {
+        leader.consensus.propose(proposal(100 + second), soon()).await.expect("a proposal");
+        meanwhile(second).await;
+        TestRuntime::sleep(Duration::from_secs(1)).await;
+        assert!(!behind.consensus.is_stuck());
+    }
+    drop(slow_disk);
+    wait_until("catching up", || behind.recorder.digest() == leader.recorder.digest()).await;
+    assert_eq!(replica.milestones.borrow().snapshot.map(|last| last.index), first, "the last snapshot");
+}
+
+#[test]
+fn a_snapshot_may_take_minutes_to_install() {
+    block_on(async {
+        let (_cluster, [leader, behind, _third]) = with_a_member_behind("slow-install").await;
+        installs_one_snapshot(&leader, &behind, async |_| {}).await;
+    });
+}
+
+#[test]
+fn a_snapshot_is_not_sent_again_if_its_connection_breaks_during_the_installation() {
+    block_on(async {
+        let (_cluster, [leader, behind, _third]) = with_a_member_behind("broken-install").await;
+        let (from, to) = (&leader.consensus.member, behind.consensus.member.local.member_id);
+        let break_connection = async |second| {
+            if second == 5 || second == 50 {
+                // The receiver gives the connection up, because no frame begins like this.
+                let link = from.peers.link(to, Purpose::Snapshot).expect("a link");
+                let reply =
+                    link.call::<TestRuntime>(Request::Part(vec![0xff; 64].into()), Duration::from_secs(1));
+                assert_eq!(reply.await, Ok(Reply::PieceTaken));
+            }
+        };
+        installs_one_snapshot(&leader, &behind, break_connection).await;
+    });
+}
+
+#[test]
+fn a_snapshot_of_entries_in_the_log_commits_them_and_is_confirmed_once_they_are_durable() {
+    block_on(async {
+        let cluster = Cluster::new("held", 2);
+        let running = cluster.start(0).await;
+        let member = &running.consensus.member;
+        let vote = Vote { term: 9, voted_for: Some(2), committed: true };
+        assert_eq!(member.append(vote, running.wal.last(), Vec::new(), None).await, Reply::Appended);
+
+        SYNC_TIME.set(Duration::from_secs(2));
+        let position = LogPosition { term: 9, leader: 0, index: 1 };
+        let entries = vec![LogEntry { position, payload: Payload::Blank }];
+        let append = member.append(vote, running.wal.last(), entries, None);
+        assert_eq!(timeout::<TestRuntime, _>(Duration::from_millis(10), append).await, None);
+        let begin = |index| Request::SnapshotBegin {
+            vote,
+            last: Some(LogPosition { index, ..position }),
+            membership: encode_stored(&StoredMembership::default()),
+        };
+        let mut receiver = member.clone().snapshot();
+        {
+            let mut reply = pin!(receiver.handle(begin(1)));
+            assert_eq!(timeout::<TestRuntime, _>(Duration::from_secs(1), &mut reply).await, None);
+            assert_eq!(reply.await, Reply::Installed(vote));
+        }
+        assert_eq!(running.consensus.status().applied_index, Some(1));
+        assert_eq!(receiver.handle(begin(2)).await, Reply::PieceTaken);
+    });
+}
