@@ -236,6 +236,11 @@ impl<R: Runtime> Cluster<R> {
         }
         match answer {
             Answer::Silent(fault) => return Err(format!("does not respond at its peer URLs: {fault}")),
+            Answer::Etched(status) if status.stage.decision().is_some() => {
+                return Err("has completed a takeover; if etcd still has a quorum, that member's directory is left from \
+                    an earlier cluster, so replace the member; otherwise start Etched here to finish the takeover"
+                    .to_owned());
+            }
             Answer::Etched(status) => return Ok(format!("runs Etched, in stage {}", status.stage.name())),
             Answer::Etcd(_) => {}
         }

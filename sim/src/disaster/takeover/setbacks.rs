@@ -189,6 +189,12 @@ impl Operator {
         let mut machines = self.restore_etcd(founders, restored, 1).await;
         machines.run_etcd(self.random.below(100), u64::MAX);
         self.world.boot(left);
+        self.eventually(|| self.cluster.node(left).is_some()).await;
+        // It reads its decision from the disk once it is open.
+        self.world.sleep(Duration::from_secs(1)).await;
+        let directory = in_folder("etcd", &self.world.disk(restored[0]).synced_files());
+        let command = format!("preflight --data-dir={}", self.console.path("etcd"));
+        self.refuse_because("left from an earlier cluster", &command, &directory).await?;
         let state = self.pick(&["new", "existing"]);
         for node in restored {
             self.cluster.set_flag(*node, CLUSTER_STATE, state);
