@@ -95,11 +95,13 @@ impl<R: Runtime> Keeper<'_, R> {
             let (now, view, applied) = (R::now(), self.state.view(), consensus.status().applied_index);
             let next = schedule.next(view.leases(), applied, now);
             let is_due = next.is_some_and(|next| next.due <= now);
+            let has_unsettled = view.leases().has_pending();
+            // Without leases the wait has no end, and a view keeps compacted records in memory.
+            drop(view);
             if keep_alives.is_empty() && !is_due {
-                self.wait(next.map(|next| next.check), view.leases().has_pending()).await;
+                self.wait(next.map(|next| next.check), has_unsettled).await;
                 continue;
             }
-            drop(view);
             schedule.last = Some(now);
             let renewed: Vec<LeaseId> = keep_alives.iter().map(|queued| queued.request).collect();
             mutant!(NewLeaderRenewsAll =>
