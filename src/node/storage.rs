@@ -38,6 +38,8 @@ impl<R: Runtime> Storage<R> {
         };
         let (wal, recovered) =
             Wal::<R>::open(disk.clone(), options).await.map_err(|error| damage.log(&error))?;
+        // Recovery has held a whole segment.
+        R::release_memory();
         let opened = match imported {
             Some(Imported(checkpoint, loaded)) => Ok((checkpoint, Some(loaded))),
             None => Checkpoint::<R>::open(disk.clone()).await,

@@ -1,6 +1,7 @@
 //! The production runtime: tokio's tasks, timers and sockets; the operating system's clocks, files and
 //! random numbers. Only this module creates threads.
 
+mod allocator;
 mod authorities;
 mod connection_threads;
 mod disk;
@@ -148,6 +149,10 @@ impl Runtime for OsRuntime {
 
     fn memory() -> Option<MachineMemory> {
         platform::memory()
+    }
+
+    fn release_memory() {
+        allocator::release_memory();
     }
 
     fn observing() -> bool {

@@ -184,6 +184,9 @@ pub trait Runtime:
         None
     }
 
+    /// Returns memory that the process has freed to the operating system, so that [`Runtime::memory`] shows it.
+    fn release_memory() {}
+
     /// Whether observations are used. If not, hot paths do not build them.
     fn observing() -> bool;
 

@@ -39,6 +39,9 @@ pub(super) async fn open<R: Runtime>(
     let mut newest_image = SegmentImage::default();
     for generation in &current {
         let name = segment_name(*generation);
+        // A small machine has memory for one segment only.
+        drop(newest_image);
+        R::release_memory();
         let (file, image) = load::<R>(&disk, &name).await?;
         replay.segment(&name, *generation, &image, |_, _| {})?;
         newest_image = image;

@@ -11,18 +11,18 @@ use crate::runtime::MachineMemory;
 const VERSION_1: Groups = Groups {
     folder: "/sys/fs/cgroup/memory",
     files: ["memory.limit_in_bytes", "memory.usage_in_bytes"],
-    caches: ["total_active_file", "total_inactive_file"],
+    caches: &["total_active_file", "total_inactive_file"],
 };
 const VERSION_2: Groups = Groups {
     folder: "/sys/fs/cgroup",
     files: ["memory.max", "memory.current"],
-    caches: ["active_file", "inactive_file"],
+    caches: &["active_file", "inactive_file", "slab_reclaimable"],
 };
 
 struct Groups {
     folder: &'static str,
     files: [&'static str; 2],
-    caches: [&'static str; 2],
+    caches: &'static [&'static str],
 }
 
 /// The memory of this process now. `None` if the operating system has no `/proc`.
@@ -57,7 +57,8 @@ impl Groups {
         let text = |name: &str| fs::read_to_string(folder.join(name)).ok();
         let [total_bytes, used] = self.files.map(|name| text(name)?.trim().parse::<u64>().ok());
         let stat = text("memory.stat")?;
-        Some(of_group(total_bytes?, used?, &self.caches.map(|name| number(&stat, name).unwrap_or(0))))
+        let caches: Vec<u64> = self.caches.iter().filter_map(|name| number(&stat, name)).collect();
+        Some(of_group(total_bytes?, used?, &caches))
     }
 }
 
