@@ -87,13 +87,13 @@ pub struct Changes {
 
 impl Changes {
     /// Adds the leases' content in `view`.
-    fn resolve(&self, view: &View) -> FinalChanges {
-        let (mut removed, mut leases) = (self.removed.clone(), self.leases.clone());
+    fn resolve(&mut self, view: &View) -> FinalChanges<'_> {
+        let Changes { removed, leases } = self;
         removed.sort_unstable();
         leases.sort_unstable();
         leases.dedup();
         let now = |id: LeaseId| (id, view.leases().get(id).map(|lease| lease.record(id)));
-        FinalChanges { removed, leases: leases.into_iter().map(now).collect() }
+        FinalChanges { removed, leases: leases.iter().copied().map(now).collect() }
     }
 
     fn extend(&mut self, others: Changes) {

@@ -17,9 +17,9 @@ const TRANSACTION_BYTES: usize = 4 * 1024 * 1024;
 
 /// Changes that must be in the transaction that updates the meta row.
 #[derive(Debug, Default)]
-pub(super) struct FinalChanges {
+pub(super) struct FinalChanges<'a> {
     /// Records to delete.
-    pub removed: Vec<Revision>,
+    pub removed: &'a [Revision],
     /// Changed leases; `None` deletes the lease.
     pub leases: Vec<(LeaseId, Option<LeaseRecord>)>,
 }
@@ -32,7 +32,7 @@ pub(super) struct FinalChanges {
 pub(super) fn save<R: Runtime>(
     database: &Database,
     records: impl Iterator<Item = KeyValue>,
-    last: &FinalChanges,
+    last: &FinalChanges<'_>,
     meta: Meta,
     commit_seconds: &Histogram,
     sync_bytes: usize,
@@ -104,10 +104,10 @@ fn write_rows(
     Ok(bytes)
 }
 
-impl FinalChanges {
+impl FinalChanges<'_> {
     fn write(&self, transaction: &redb::WriteTransaction, meta: Meta) -> Result<(), CheckpointError> {
         let mut rows = transaction.open_table(ROWS).map_err(CheckpointError::database)?;
-        for revision in &self.removed {
+        for revision in self.removed {
             rows.remove(&row_key(*revision)).map_err(CheckpointError::database)?;
         }
         let mut leases = transaction.open_table(LEASES).map_err(CheckpointError::database)?;

@@ -17,6 +17,7 @@ pub mod join;
 pub mod lease;
 pub mod log;
 pub mod membership;
+pub(crate) mod memory;
 pub mod meta;
 pub mod peer;
 mod retry;

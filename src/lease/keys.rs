@@ -39,6 +39,14 @@ impl Keys {
         }
     }
 
+    pub fn len(&self) -> usize {
+        match self {
+            Keys::None => 0,
+            Keys::One(_) => 1,
+            Keys::Many(many) => many.len(),
+        }
+    }
+
     /// The records in key order.
     pub fn iter(&self) -> impl Iterator<Item = &KeyValue> {
         let (one, many) = match self {

@@ -47,6 +47,25 @@ impl Lease {
     }
 }
 
+/// The keys of all leases.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Attached {
+    pub keys: u64,
+    pub key_bytes: u64,
+}
+
+impl Attached {
+    fn add(&mut self, record: &KeyValue) {
+        self.keys += 1;
+        self.key_bytes += record.key().len() as u64;
+    }
+
+    fn remove(&mut self, record: &KeyValue) {
+        self.keys -= 1;
+        self.key_bytes -= record.key().len() as u64;
+    }
+}
+
 /// All leases. A clone copies a few pointers.
 #[derive(Clone, Debug, Default)]
 pub struct Leases {
@@ -60,6 +79,8 @@ pub struct Leases {
     queue: OrdSet<(u64, LeaseId)>,
     /// Leases granted since the last tick. Invariant: each lease is either here or in `queue`.
     pending: OrdSet<LeaseId>,
+    /// Invariant: counts the keys in `by_id`.
+    attached: Attached,
 }
 
 impl Leases {
@@ -81,6 +102,11 @@ impl Leases {
     /// Number of leases.
     pub fn len(&self) -> usize {
         self.by_id.len()
+    }
+
+    /// The keys of all leases.
+    pub(crate) fn attached(&self) -> Attached {
+        self.attached
     }
 
     /// Whether any lease is pending.
@@ -147,6 +173,7 @@ impl Leases {
             Some(_) => drop(self.queue.remove(&(lease.queued_at, id))),
             None => drop(self.pending.remove(&id)),
         }
+        lease.keys().for_each(|record| self.attached.remove(record));
         Ok(lease)
     }
 
@@ -157,8 +184,13 @@ impl Leases {
         if id == 0 {
             return true;
         }
-        let lease = self.by_id.get_mut(&id);
-        lease.map(|lease| lease.keys.insert(record.clone())).is_some()
+        let Some(lease) = self.by_id.get_mut(&id) else { return false };
+        let before = lease.keys.len();
+        lease.keys.insert(record.clone());
+        if lease.keys.len() > before {
+            self.attached.add(record);
+        }
+        true
     }
 
     /// Detaches the record's key from the record's lease (etcd:P8, etcd:L13).
@@ -167,7 +199,11 @@ impl Leases {
         if id != 0
             && let Some(lease) = self.by_id.get_mut(&id)
         {
+            let before = lease.keys.len();
             lease.keys.remove(record.key());
+            if lease.keys.len() < before {
+                self.attached.remove(record);
+            }
         }
     }
 }

@@ -2,6 +2,9 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+
 use super::auth::Logins;
 use super::backup::Backlog;
 use super::integrity::Integrity;
@@ -11,7 +14,7 @@ use super::published::Published;
 use super::space::Space;
 use crate::raft::{AppliedEntry, ApplySink};
 use crate::runtime::{Observation, Runtime};
-use crate::state::{Applied, View};
+use crate::state::{Applied, State, View};
 use crate::types::{Command, Digest};
 
 /// The node's implementation of [`ApplySink`].
@@ -27,6 +30,15 @@ pub(super) struct NodeApplySink<R: Runtime> {
 }
 
 impl<R: Runtime> ApplySink for NodeApplySink<R> {
+    fn take_memory(&self, state: &State, envelope: &Bytes, is_removing: bool) -> bool {
+        self.space.memory.take(state, envelope, is_removing)
+    }
+
+    fn read_memory(&self) -> BoxFuture<'_, ()> {
+        self.space.memory.lacking.notify_one();
+        Box::pin(self.space.read_memory::<R>())
+    }
+
     fn executed(&self, command: &Command, applied: &Applied) {
         self.metrics.applied.count(command, applied);
     }
@@ -36,16 +48,16 @@ impl<R: Runtime> ApplySink for NodeApplySink<R> {
     }
 
     fn applied(&self, mut batch: Vec<AppliedEntry>, view: View) {
-        let events: Vec<_> =
-            batch.iter_mut().flat_map(|entry| std::mem::take(&mut entry.applied.events)).collect();
+        let mut events = Vec::with_capacity(batch.iter().map(|entry| entry.applied.events.len()).sum());
+        batch.iter_mut().for_each(|entry| events.extend(std::mem::take(&mut entry.applied.events)));
         if let Some((backlog, last)) = self.backlog.as_ref().zip(batch.last()) {
             backlog.applied::<R>(last.position.index, &view);
         }
         self.lessor.published(&view);
         batch.iter().for_each(|entry| self.logins.applied(entry));
         self.space.published(&view);
-        let revision = view.revision();
-        let touched = self.published.hub().publish(view, &events);
+        let (revision, take_memory) = (view.revision(), |bytes| self.space.memory.take_for_events(bytes));
+        let touched = self.published.hub().publish_within(view, &events, &take_memory);
         R::observe(Observation::Published { revision });
         self.published.notify(&touched);
         let mut pending = self.published.pending();

@@ -57,7 +57,7 @@ impl<R: Runtime> Node<R> {
             lessor: Arc::new(Lessor::new(R::rng("lease ids"))),
             logins: Arc::new(Logins::new(&config, jwt, storage.recovered.last)),
             metrics: Metrics::new(config.extensive_metrics),
-            space: Arc::new(Space::new(identity.member_id, config.quota_bytes, &published.view())),
+            space: Arc::new(Space::new::<R>(identity.member_id, config.quota_bytes, &published.view())),
             integrity: Arc::<Integrity>::default(),
             backlog: config.backup.as_ref().map(|_| Arc::default()),
             published,

@@ -7,6 +7,7 @@ use futures_util::future::BoxFuture;
 
 use super::{Inner, Node};
 use crate::backup::json_of;
+use crate::codec::memory;
 use crate::codec::peer::{Reply, Request};
 use crate::raft::NodeRequestHandler;
 use crate::runtime::Runtime;
@@ -39,7 +40,12 @@ impl<R: Runtime> NodeRequestHandler for PeerRequests<R> {
 
     fn read(&self, question: Bytes) -> BoxFuture<'static, Option<Bytes>> {
         let node = self.0.upgrade().map(|inner| Node { inner, user_name: None });
-        Box::pin(async move { node?.read_for_peer(&question).await })
+        Box::pin(async move {
+            match memory::decode_question(&question) {
+                Some(index) => node?.space_guard().report_memory(index).await,
+                None => node?.read_for_peer(&question).await,
+            }
+        })
     }
 
     fn page(&self, path: &str) -> Option<String> {

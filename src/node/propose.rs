@@ -92,6 +92,10 @@ impl<R: Runtime> Node<R> {
         if needed_bytes > 0 && !self.inner.space.has_space(needed_bytes) && context.client.is_none() {
             self.space_guard().admit(needed_bytes, context).await?;
         }
+        let _memory = match self.inner.space.memory.promise(&command) {
+            Some(promise) => promise,
+            None => self.space_guard().admit_to_memory(&command, context).await?,
+        };
         let deadline = self.deadline(context);
         let name = name(&command);
         let (pending, bytes, mut outcome) = self.register(command, context)?;

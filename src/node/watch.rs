@@ -139,7 +139,7 @@ impl<R: Runtime> WatchSession<R> {
                 None => return !hub.is_idle(self.id),
             }
         };
-        let found = step.run();
+        let found = step.run_within(&|bytes| self.node.inner.space.memory.take_for_events(bytes));
         visible.hub().finish_catch_up(found);
         true
     }

@@ -90,6 +90,11 @@ impl AppliedIndex {
         state.waiters.clear();
     }
 
+    /// Whether [`AppliedIndex::close`] was called.
+    pub(crate) fn is_closed(&self) -> bool {
+        self.lock().is_closed
+    }
+
     /// Waits for `index`; `None` if it is applied already.
     pub fn wait(&self, index: u64) -> Option<Waiter<'_>> {
         let mut state = self.lock();

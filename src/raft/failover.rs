@@ -138,7 +138,7 @@ impl<R: Runtime> RaftMember<R> {
     async fn campaign(&self, leader: Leader, is_suspect: impl Fn() -> bool) {
         let (own, began) = (self.local.member_id, R::now());
         let may_campaign = || {
-            let can_lead = !self.wal.is_full() && !self.is_stalled();
+            let can_lead = !self.wal.is_full() && !self.is_stalled() && !self.replica.lacks_memory();
             can_lead && is_suspect() && *lock(&self.failover.deferred) < Some(began)
         };
         let pre_votes = timeout::<R, _>(self.campaign_time(), self.wins_pre_votes(leader, &may_campaign));

@@ -148,6 +148,15 @@ impl<R: Runtime> Consensus<R> {
         }
     }
 
+    /// Any member's result of [`Message::Read`]. `None` if it has none within `limit`.
+    pub(crate) async fn ask(&self, member: u64, question: Bytes, limit: Duration) -> Option<Bytes> {
+        let link = self.member.peers.link(member, Purpose::Control).ok()?;
+        match timeout::<R, _>(limit, link.submit(Message::Read(question))).await? {
+            Ok(Ok(Answer::Read(result))) => Some(result),
+            _ => None,
+        }
+    }
+
     /// Sends one message to another member. `None` if it does not reply.
     pub async fn send_to(&self, member: u64, message: Request) -> Option<Reply> {
         let link = self.member.peers.link(member, Purpose::Control).ok()?;

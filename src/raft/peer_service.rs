@@ -2,6 +2,7 @@
 //! the leader. The node serves the requests that are no part of the consensus.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
@@ -111,6 +112,9 @@ impl<R: Runtime> RequestHandler for RaftMember<R> {
 /// the highest term would end all elections.
 const MAX_TERM_STEP: u64 = 1 << 32;
 
+/// Delay of the refusal of a member without memory, because the leader sends the entries again at once.
+const NO_MEMORY_PAUSE: Duration = Duration::from_millis(500);
+
 fn no_candidate() -> Reply {
     Reply::Failed("a vote without a candidate".to_string())
 }
@@ -127,6 +131,11 @@ impl<R: Runtime> RaftMember<R> {
             return Reply::Failed("the term is too high".to_owned());
         }
         self.failover.heard(vote.term, R::now());
+        if !entries.is_empty() && self.replica.refuses_entries() {
+            drop(entries);
+            R::sleep(NO_MEMORY_PAUSE).await;
+            return Reply::Failed("the member is out of memory".to_owned());
+        }
         let Some(vote) = type_config::raft_vote(vote) else { return no_candidate() };
         if !entries.is_empty() && self.is_core_blocked() {
             // The leader sends them again after each timeout, and every copy would stay in the core's queue.

@@ -66,6 +66,9 @@ impl<R: Runtime> SnapshotReceiver<R> {
         if !self.member.is_possible(vote.term) {
             return Err("the term is too high".to_owned());
         }
+        if self.member.replica.refuses_entries() {
+            return Err("the member is out of memory".to_owned());
+        }
         let membership = type_config::decode_stored(membership).map_err(|error| error.to_string())?;
         sometimes!("a snapshot begins again before its end", self.transfer.is_some());
         self.transfer = None;

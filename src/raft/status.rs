@@ -58,9 +58,16 @@ impl<R: Runtime> Consensus<R> {
         self.member.wal.is_full()
     }
 
-    /// Whether this member cannot follow the leader until its disk has space, for the log or for a snapshot.
+    /// Whether this member cannot follow the leader until it has memory, or disk space for the log or a snapshot.
     pub(crate) fn waits_for_space(&self) -> bool {
-        self.is_log_full() || self.member.replica.snapshot_lacks_space.load(Ordering::Relaxed)
+        self.is_log_full()
+            || self.lacks_memory()
+            || self.member.replica.snapshot_lacks_space.load(Ordering::Relaxed)
+    }
+
+    /// Whether a committed entry waits for memory, so that this member accepts no further ones.
+    pub(crate) fn lacks_memory(&self) -> bool {
+        self.member.replica.lacks_memory()
     }
 
     /// Whether the log waits for a disk that hangs, so that this member acknowledges nothing.

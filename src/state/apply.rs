@@ -42,7 +42,10 @@ impl State {
         };
         let response = self.execute(&envelope.command, &mut write, &mut events);
         let ranges = write.take_deferred();
-        events.extend(self.commit(write));
+        // Either a tick has added the events or `write` has them. Those of a large delete are not copied.
+        let committed = self.commit(write);
+        assert!(events.is_empty() || committed.is_empty(), "a command commits by itself or not at all");
+        let events = if events.is_empty() { committed } else { events };
         if let (Some((client, sequence)), Ok(response)) = (envelope.client, &response) {
             self.store_outcome((user, client), sequence, response);
         }
@@ -170,6 +173,7 @@ impl State {
         write: &mut Write,
     ) -> DeleteRangeResponse {
         let records: Vec<KeyValue> = self.store.live(&request.range).cloned().collect();
+        write.changes.reserve(records.len());
         for record in &records {
             self.store.delete(write, record.key());
         }

@@ -14,12 +14,15 @@ impl State {
     /// Whether the caller may execute the command. Commands that only members propose need no permission,
     /// and neither does a lease grant, which accesses no keys.
     pub(super) fn permit(&self, envelope: &Envelope) -> Result<(), Error> {
+        self.permit_command(envelope.caller, &envelope.command)
+    }
+
+    pub(super) fn permit_command(&self, caller: Option<Caller>, command: &Command) -> Result<(), Error> {
         if !self.auth.is_enabled() {
             return Ok(());
         }
-        let caller = envelope.caller;
-        mutant!(WriteNotPermittedAtApply => if super::mutants::is_write(&envelope.command) { return Ok(()) });
-        match &envelope.command {
+        mutant!(WriteNotPermittedAtApply => if super::mutants::is_write(command) { return Ok(()) });
+        match command {
             Command::Put(put) => self.permit_put(caller, put),
             Command::DeleteRange(delete) => self.permit_delete(caller, delete),
             Command::Txn(txn) => self.permit_txn(caller, txn),
@@ -114,7 +117,7 @@ impl View {
         }
     }
 
-    fn caller(&self, login: Option<Login>) -> Result<Option<Caller>, Error> {
+    pub(super) fn caller(&self, login: Option<Login>) -> Result<Option<Caller>, Error> {
         let auth_revision = self.0.auth.revision();
         Ok(self.user_of(login)?.map(|user| Caller { user, auth_revision }))
     }

@@ -63,11 +63,15 @@ impl State {
         }
     }
 
+    /// Whether a tick goes on after it has expired so many leases and keys.
+    pub(super) fn expires_more(leases: usize, keys: usize) -> bool {
+        leases < MAX_TICK_EXPIRIES && keys < MAX_TICK_EXPIRED_KEYS
+    }
+
     /// Expires due leases within the limits of one tick.
     pub(super) fn expire(&mut self, events: &mut Vec<Event>) -> Vec<LeaseId> {
         let mut expired = Vec::new();
-        while expired.len() < MAX_TICK_EXPIRIES
-            && events.len() < MAX_TICK_EXPIRED_KEYS
+        while State::expires_more(expired.len(), events.len())
             && let Some(id) = self.leases.first_due()
         {
             let mut write = Write::default();

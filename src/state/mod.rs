@@ -17,6 +17,7 @@ mod deferred;
 mod digest;
 mod downgrade;
 pub(crate) mod format_1;
+mod growth;
 mod lease_commands;
 #[cfg(mutants)]
 #[path = "../mutants/state.rs"]
@@ -32,6 +33,7 @@ mod tests;
 pub use crate::members::Members;
 pub use crate::mvcc::{CompactionStep, HashKv, is_cut};
 pub use alarms::Alarms;
+pub(crate) use growth::Growth;
 #[cfg(mutants)]
 pub use mutants::{Tamper, state_behind};
 pub use range_walk::RangeWalk;

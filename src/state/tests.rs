@@ -10,6 +10,7 @@ mod alarms;
 mod auth;
 mod compaction;
 mod downgrade;
+mod growth;
 mod kv;
 mod leases;
 mod random;

@@ -37,13 +37,18 @@ impl State {
 
     /// Evaluates all compares before any operation runs (etcd:T7, etcd:T10).
     fn evaluate(&self, request: &TxnRequest, branches: &mut Vec<bool>) {
-        let succeeded = request.compare.iter().all(|compare| self.holds(compare));
+        let succeeded = self.succeeds(request);
         branches.push(succeeded);
         for op in branch(request, succeeded) {
             if let RequestOp::Txn(nested) = op {
                 self.evaluate(nested, branches);
             }
         }
+    }
+
+    /// Whether the transaction's own compares hold.
+    pub(super) fn succeeds(&self, request: &TxnRequest) -> bool {
+        request.compare.iter().all(|compare| self.holds(compare))
     }
 
     /// Checks the operations before any of them runs (etcd:T12). Returns whether one can still fail: a

@@ -22,7 +22,7 @@ use crate::cli::Options;
 use crate::embed::{Host, PlainDirectory};
 use crate::os::OsRuntime;
 use crate::runtime::{
-    AbortOnDrop, Instant, Machine, Observation, ProcessUsage, Runtime, Task, WallTime, timeout,
+    AbortOnDrop, Instant, Machine, MachineMemory, Observation, ProcessUsage, Runtime, Task, WallTime, timeout,
 };
 
 /// [`Runtime::now`] at the start of a test.
@@ -36,6 +36,8 @@ thread_local! {
     static READINGS: Cell<Duration> = const { Cell::new(Duration::ZERO) };
     /// The time that any blocking work takes.
     pub static BLOCKING_TIME: Cell<Duration> = const { Cell::new(Duration::from_millis(5)) };
+    /// The memory of all members.
+    pub static MEMORY: Cell<Option<MachineMemory>> = const { Cell::new(None) };
     static GENERATORS: Cell<u64> = const { Cell::new(0) };
 }
 
@@ -104,6 +106,10 @@ impl Runtime for TestRuntime {
 
     fn process_usage() -> Option<ProcessUsage> {
         OsRuntime::process_usage()
+    }
+
+    fn memory() -> Option<MachineMemory> {
+        MEMORY.get()
     }
 
     fn observing() -> bool {

@@ -77,6 +77,16 @@ impl KeySet {
         self.0.insert(begin, end);
     }
 
+    /// The keys as ranges that do not overlap.
+    pub(crate) fn ranges(&self) -> impl Iterator<Item = KeyRange> {
+        self.0.iter().map(|(begin, end)| match end {
+            // As the end of a range, a zero byte means the end of the key space.
+            End::Before(end) if end.as_ref() == [0] => KeyRange::single(begin.clone()),
+            End::Before(end) => KeyRange::new(begin.clone(), end.clone()),
+            End::Open => KeyRange::new(begin.clone(), &[0][..]),
+        })
+    }
+
     /// Whether the set contains `key`.
     pub fn contains_key(&self, key: &[u8]) -> bool {
         self.end_after(key).is_some()

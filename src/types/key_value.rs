@@ -232,6 +232,12 @@ impl KeyValue {
         KeyValue(ThinArc::from_header_and_slice(header, &slice))
     }
 
+    /// Whether nothing else keeps the record in memory.
+    #[cfg(test)]
+    pub(crate) fn is_unshared(&self) -> bool {
+        ThinArc::strong_count(&self.0) == 1
+    }
+
     fn mod_revision(&self) -> i64 {
         match &self.0.header.header {
             Header::Small { mod_revision, .. } => *mod_revision,

@@ -190,6 +190,15 @@ impl TxnRequest {
         })
     }
 
+    /// Whether the transaction or a nested one has a put.
+    pub(crate) fn has_puts(&self) -> bool {
+        self.ops().any(|op| match op {
+            RequestOp::Put(_) => true,
+            RequestOp::Txn(nested) => nested.has_puts(),
+            RequestOp::Range(_) | RequestOp::DeleteRange(_) => false,
+        })
+    }
+
     /// Whether the transaction is a read: both branches contain only ranges (etcd:T8).
     pub fn is_read_only(&self) -> bool {
         self.ops().all(|op| matches!(op, RequestOp::Range(_)))

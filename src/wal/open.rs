@@ -54,8 +54,7 @@ pub(super) async fn open<R: Runtime>(
         Some(tail) => Some(rewrite_tail::<R>(&files, &mut replay, tail, &newest_image).await?),
         None => None,
     };
-    let recovered = replay.state;
-    let incarnation = recovered.incarnation + 1;
+    let (recovered, incarnation) = (replay.state, replay.state.incarnation + 1);
     mutant!(IncarnationReused if recovered.incarnation > 0 => let incarnation = recovered.incarnation);
     let log = Log {
         queue: VecDeque::new(),

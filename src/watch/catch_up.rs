@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::History;
 use super::hub::{Hub, SessionId};
+use super::large_revision::{LARGE_BYTES, TakeMemory, memory_for_one};
 use super::output::WatchOutput;
 use super::shared_event::{SharedEvent, WatchEvents};
 use super::watcher::WatcherSpec;
@@ -40,6 +41,16 @@ struct LaggingWatcher {
     next: i64,
     /// The events that the step has found for the watcher.
     events: Vec<Arc<SharedEvent>>,
+    /// A revision whose events for the watcher do not fit into memory.
+    too_large: Option<i64>,
+}
+
+impl LaggingWatcher {
+    fn is_interested(&self, kv: &KeyValue) -> bool {
+        self.too_large.is_none()
+            && kv.fields().mod_revision >= self.next
+            && self.spec.range.contains(kv.key())
+    }
 }
 
 /// The result of a step.
@@ -53,7 +64,12 @@ pub struct CaughtUp {
 
 impl<H: History> CatchUp<H> {
     /// Reads whole revisions from history, up to the limits of a step.
-    pub fn run(mut self) -> CaughtUp {
+    pub fn run(self) -> CaughtUp {
+        self.run_within(&|_| true)
+    }
+
+    /// The same, but a watcher of a large revision is cancelled unless `take_memory` has the bytes for its events.
+    pub(crate) fn run_within(mut self, take_memory: TakeMemory<'_>) -> CaughtUp {
         let (mut bytes, mut revisions, mut is_counted) = (0, 0, false);
         let mut next = self.history.revision() + 1;
         let mut last = self.from - 1;
@@ -70,6 +86,11 @@ impl<H: History> CatchUp<H> {
                 (last, is_counted) = (main, false);
             }
             let event_bytes = offer(&mut self.watchers, &self.history, &kv);
+            if bytes < STEP_BYTES && bytes + event_bytes >= STEP_BYTES {
+                // The step ends with this revision, so this happens once.
+                let fit = |watcher| fit(watcher, &self.history, main, take_memory);
+                self.watchers.iter_mut().for_each(fit);
+            }
             bytes += event_bytes;
             if event_bytes > 0 && !std::mem::replace(&mut is_counted, true) {
                 revisions += 1;
@@ -79,13 +100,26 @@ impl<H: History> CatchUp<H> {
     }
 }
 
+/// Takes memory for a watcher's events of revision `main`, or gives the watcher up.
+fn fit<H: History>(watcher: &mut LaggingWatcher, history: &H, main: i64, take_memory: TakeMemory<'_>) {
+    let records = history.changes(main).take_while(|kv| kv.fields().mod_revision == main);
+    let events =
+        records.filter(|kv| watcher.is_interested(kv) && watcher.spec.wants(kv)).map(|kv| history.event(&kv));
+    let (count, bytes) = events.fold((0, 0), |(count, bytes), event| {
+        (count + 1, bytes + memory_for_one(&event, watcher.spec.prev_kv))
+    });
+    if count > 1 && bytes >= LARGE_BYTES && !take_memory(bytes) {
+        (watcher.too_large, watcher.events) = (Some(main), Vec::new());
+    }
+}
+
 /// Adds the event of `kv` to each watcher that wants it. Returns the size of the added events.
 fn offer<H: History>(watchers: &mut [LaggingWatcher], history: &H, kv: &KeyValue) -> usize {
     let mut shared: Option<Arc<SharedEvent>> = None;
     let mut bytes = 0;
     for watcher in watchers {
         let spec = &watcher.spec;
-        if kv.fields().mod_revision < watcher.next || !spec.range.contains(kv.key()) {
+        if !watcher.is_interested(kv) {
             continue;
         }
         if !spec.wants(kv) && !mutant!(CatchUpIgnoresFilters) {
@@ -142,7 +176,14 @@ impl<H: History> Hub<H> {
             let is_taken = near.contains(&watcher.next) && taken.len() < STEP_WATCHERS;
             if is_taken {
                 let (watch_id, spec, next) = (watcher.watch_id, watcher.spec.clone(), watcher.next);
-                taken.push(LaggingWatcher { number: *number, watch_id, spec, next, events: Vec::new() });
+                taken.push(LaggingWatcher {
+                    number: *number,
+                    watch_id,
+                    spec,
+                    next,
+                    events: Vec::new(),
+                    too_large: None,
+                });
             }
             !is_taken
         });
@@ -153,7 +194,7 @@ impl<H: History> Hub<H> {
     pub fn finish_catch_up(&mut self, step: CaughtUp) {
         let revision = self.history.revision();
         let Some(session) = self.sessions[step.session.0].as_mut() else { return };
-        let before = session.queued_bytes();
+        let (before, mut cancelled) = (session.queued_bytes(), Vec::new());
         for mut lagging in step.watchers {
             // The watcher may have been cancelled since, and its number reused.
             if session.watchers.get(&lagging.watch_id) != Some(&lagging.number) {
@@ -165,6 +206,14 @@ impl<H: History> Hub<H> {
                 sometimes!("the hub sheds a queue during a step of a catch-up");
                 // The hub has shed the queue since, so the watcher must read earlier events first.
                 session.lagging.push_back(lagging.number);
+                continue;
+            }
+            if let Some(main) = lagging.too_large {
+                // Clients know this response: they read the keys again, and watch from there.
+                let (watch_id, compact_revision) = (lagging.watch_id, main + 1);
+                session.watchers.remove(&watch_id);
+                session.push(WatchOutput::Canceled { watch_id, revision, compact_revision });
+                cancelled.push(lagging.number);
                 continue;
             }
             watcher.next = watcher.next.max(step.next);
@@ -183,5 +232,6 @@ impl<H: History> Hub<H> {
             session.push_events(watcher.events(revision, events));
         }
         self.queued_bytes += session.queued_bytes() - before;
+        cancelled.into_iter().for_each(|number| self.remove_watcher(number));
     }
 }

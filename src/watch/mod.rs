@@ -14,6 +14,7 @@ pub use deprecated::*;
 
 mod catch_up;
 mod hub;
+mod large_revision;
 #[cfg(mutants)]
 #[path = "../mutants/watch.rs"]
 mod mutants;

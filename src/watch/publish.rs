@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use super::History;
 use super::hub::{Hub, SessionId};
+use super::large_revision::TakeMemory;
 use super::shared_event::{SharedEvent, WatchEvents};
+use super::watcher::WatcherSpec;
 use crate::types::Event;
 
 /// Size of all queues together from which on the hub sheds those of slow streams.
@@ -15,13 +17,28 @@ impl<H: History> Hub<H> {
     /// Publishes new revisions. `events` are all changes since the last published revision, in revision
     /// order. Returns the streams to wake.
     pub fn publish(&mut self, history: H, events: &[Event]) -> Vec<SessionId> {
+        self.publish_within(history, events, &|_| true)
+    }
+
+    /// The same, but the watchers of a large revision lag unless `take_memory` has the bytes for its events.
+    pub(crate) fn publish_within(
+        &mut self,
+        history: H,
+        events: &[Event],
+        take_memory: TakeMemory<'_>,
+    ) -> Vec<SessionId> {
         let mut touched = Vec::new();
         let mut matches = Vec::new();
         let mut published = self.history.revision();
         for revision in events.chunk_by(|a, b| a.kv.fields().mod_revision == b.kv.fields().mod_revision) {
             let before = std::mem::replace(&mut published, revision[0].kv.fields().mod_revision);
             assert!(before < published, "revisions are published once, in order");
-            self.publish_revision(revision, &mut matches, &mut touched);
+            match self.watchers_without_memory(revision, take_memory) {
+                Some(watchers) => {
+                    watchers.into_iter().for_each(|it| self.queue(it, published, None, &mut touched))
+                }
+                None => self.publish_revision(revision, &mut matches, &mut touched),
+            }
         }
         assert!(published <= history.revision(), "the history has all published revisions");
         let is_compacted = history.compact_revision() > self.history.compact_revision();
@@ -83,18 +100,17 @@ impl<H: History> Hub<H> {
         let main = revision[0].kv.fields().mod_revision;
         matches.clear();
         for (index, event) in revision.iter().enumerate() {
-            self.index.visit(event.kv.key(), |number| {
-                let watcher = self.watchers[number].as_ref().expect("an indexed watcher exists");
-                if !watcher.lagging && watcher.next <= main && watcher.spec.wants(&event.kv) {
-                    matches.push((number, index));
-                }
-            });
+            self.visit_synced(event, main, |number, _| matches.push((number, index)));
         }
         if matches.is_empty() {
             return;
         }
-        let shared: Vec<Arc<SharedEvent>> =
-            revision.iter().map(|event| Arc::new(SharedEvent::new(event.clone()))).collect();
+        let mut shared: Vec<Arc<SharedEvent>> = Vec::new();
+        // Only events with a watcher are shared. From here on the index of a match is one in `shared`.
+        for of_event in matches.chunk_by_mut(|(_, a), (_, b)| a == b) {
+            shared.push(Arc::new(SharedEvent::new(revision[of_event[0].1].clone())));
+            of_event.iter_mut().for_each(|(_, index)| *index = shared.len() - 1);
+        }
         if revision.len() > 1 {
             matches.sort_unstable();
         }
@@ -106,15 +122,25 @@ impl<H: History> Hub<H> {
                 }
             };
             mutant!(EventPublishedTwice => let events = super::mutants::duplicate(events, main));
-            self.queue(of_watcher[0].0, main, events, touched);
+            self.queue(of_watcher[0].0, main, Some(events), touched);
         }
     }
 
-    /// Queues the events of revision `main` for a synced watcher, or makes it lag if the queue is full.
-    fn queue(&mut self, number: usize, main: i64, events: WatchEvents, touched: &mut Vec<SessionId>) {
+    /// Calls `visit` with each synced watcher that wants `event` of revision `main`, and its number.
+    pub(super) fn visit_synced(&self, event: &Event, main: i64, mut visit: impl FnMut(usize, &WatcherSpec)) {
+        self.index.visit(event.kv.key(), |number| {
+            let watcher = self.watchers[number].as_ref().expect("an indexed watcher exists");
+            if !watcher.lagging && watcher.next <= main && watcher.spec.wants(&event.kv) {
+                visit(number, &watcher.spec);
+            }
+        });
+    }
+
+    /// Queues the events of revision `main` for a synced watcher. Makes it lag without them, or if the queue is full.
+    fn queue(&mut self, number: usize, main: i64, events: Option<WatchEvents>, touched: &mut Vec<SessionId>) {
         let watcher = self.watchers[number].as_mut().expect("an indexed watcher exists");
         let session = self.sessions[watcher.session].as_mut().expect("a watcher's stream is open");
-        if session.has_capacity() && !buggify!("full watch stream") {
+        if let Some(events) = events.filter(|_| session.has_capacity() && !buggify!("full watch stream")) {
             watcher.next = main + 1;
             watcher.active = true;
             let before = session.queued_bytes();

@@ -5,6 +5,7 @@ use futures_util::future::BoxFuture;
 use super::Space;
 use crate::node::api::RequestContext;
 use crate::node::handles::{Proposer, Reader};
+use crate::raft::Consensus;
 use crate::runtime::{Runtime, timeout};
 use crate::types::{Alarm, AlarmCause, AlarmChange, AlarmKind, Command, Error};
 
@@ -12,6 +13,7 @@ use crate::types::{Alarm, AlarmCause, AlarmChange, AlarmKind, Command, Error};
 #[derive(Clone, Copy)]
 pub(in crate::node) struct SpaceGuard<'a, R: Runtime> {
     pub(super) space: &'a Space,
+    pub(super) consensus: &'a Consensus<R>,
     pub(super) state: Reader<'a, R>,
     pub(super) log: Proposer<'a, R>,
 }
@@ -43,23 +45,24 @@ impl<'a, R: Runtime> SpaceGuard<'a, R> {
             if !space.is_released(used) {
                 // Without a quorum the alarm has to wait, but the write is refused nevertheless.
                 let left = self.state.deadline(context) - R::now();
-                let _ = timeout::<R, _>(left, self.raise_alarm(AlarmCause::Quota)).await;
+                let _ = timeout::<R, _>(left, self.raise_alarm(Shortage::Quota)).await;
             }
             Err(Error::NoSpace)
         })
     }
 
-    /// Raises the alarm NOSPACE for this member. One alarm is enough to stop writes, except that full disks are counted.
-    pub(super) async fn raise_alarm(&self, cause: AlarmCause) {
+    /// Raises the alarm NOSPACE for this member. One alarm for the quota is enough to stop writes.
+    pub(super) async fn raise_alarm(&self, shortage: Shortage) {
+        let cause = shortage.cause();
         let _one_at_a_time = self.space.raising.lock().await;
-        if cause != AlarmCause::Disk && self.state.view().is_out_of_space() {
+        if shortage == Shortage::Quota && self.state.view().is_out_of_space() {
             return;
         }
         let alarm = Alarm { kind: AlarmKind::NO_SPACE, member: self.space.member_id, cause };
         let change = Command::Alarm(AlarmChange::Raise(alarm));
         let (used, quota) = (self.state.view().size_bytes(), self.space.quota);
         match self.log.propose(change, RequestContext::default()).await {
-            Ok(_) => tracing::warn!(used, quota, "{}", explanation(cause)),
+            Ok(_) => tracing::warn!(used, quota, "{}", shortage.explanation()),
             Err(error) => tracing::warn!(%error, "cannot raise the NOSPACE alarm"),
         }
     }
@@ -79,18 +82,38 @@ impl<'a, R: Runtime> SpaceGuard<'a, R> {
     }
 }
 
-/// What has happened, and what to do.
-fn explanation(cause: AlarmCause) -> &'static str {
-    match cause {
-        AlarmCause::Operator | AlarmCause::Quota => {
-            "the storage quota is exhausted, so writes are rejected; delete keys, compact, or raise --quota-backend-bytes"
+/// What a member has run out of.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Shortage {
+    Quota,
+    Memory,
+    Disk,
+}
+
+impl Shortage {
+    /// The cause in the alarm. By the rules of the state, which all releases share, only alarms with the cause `Disk`
+    /// leave writes to a quorum of other members. So low memory has that cause too.
+    pub fn cause(self) -> AlarmCause {
+        match self {
+            Shortage::Quota => AlarmCause::Quota,
+            Shortage::Memory | Shortage::Disk => AlarmCause::Disk,
         }
-        AlarmCause::Memory => {
-            "memory is running low, so writes are rejected; delete keys, compact, or add memory to this machine"
-        }
-        AlarmCause::Disk => {
-            "the disk is nearly full; free some space. Writes are rejected once too few members have free \
-             space"
+    }
+
+    /// What has happened, and what to do.
+    fn explanation(self) -> &'static str {
+        match self {
+            Shortage::Quota => {
+                "the storage quota is exhausted, so writes are rejected; delete keys, compact, or raise --quota-backend-bytes"
+            }
+            Shortage::Memory => {
+                "memory is running low; add memory to this machine, or delete keys and compact. Writes are rejected \
+                 once too few members have free memory"
+            }
+            Shortage::Disk => {
+                "the disk is nearly full; free some space. Writes are rejected once too few members have free \
+                 space"
+            }
         }
     }
 }

@@ -1,12 +1,12 @@
 //! The space keeper of a member: raises the alarm NOSPACE while the member has no space, and ends it afterwards.
 
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::time::Duration;
 
-use super::guard::SpaceGuard;
-use super::machine::{DiskSpace, Machine};
+use super::disk::DiskWatch;
+use super::guard::{Shortage, SpaceGuard};
 use crate::node::NodeConfig;
-use crate::raft::Consensus;
 use crate::runtime::sync::atomic::Ordering;
 use crate::runtime::{Disk, Instant, Runtime, select, timeout};
 use crate::types::{AlarmCause, AlarmKind};
@@ -27,8 +27,6 @@ const QUOTA_PERCENT: u64 = 80;
 /// The space keeper of one member.
 pub(super) struct Keeper<'a, R: Runtime> {
     pub guard: SpaceGuard<'a, R>,
-    /// Tells whether the member leads, and whom it reaches.
-    pub consensus: &'a Consensus<R>,
     pub disk: &'a R::Disk,
     pub config: &'a NodeConfig,
 }
@@ -36,14 +34,14 @@ pub(super) struct Keeper<'a, R: Runtime> {
 impl<R: Runtime> Keeper<'_, R> {
     /// Runs until its future is dropped.
     pub async fn run(&self) {
-        let mut machine = Machine::default();
+        let mut disk = DiskWatch::default();
         let mut silent = BTreeMap::new();
         self.warn_of_quota().await;
         loop {
-            let shortage = self.look(&mut machine).await;
+            let shortage = self.look(&mut disk).await;
             self.guard.space.is_machine_short.store(shortage.is_some(), Ordering::Relaxed);
             self.keep_alarm(shortage).await;
-            if self.consensus.status().leader == Some(self.guard.space.member_id) {
+            if self.guard.consensus.status().leader == Some(self.guard.space.member_id) {
                 self.clear_alarms_of_silent_members(&mut silent).await;
                 self.yield_leadership().await;
             } else {
@@ -69,19 +67,21 @@ impl<R: Runtime> Keeper<'_, R> {
     }
 
     /// The shortage of the machine. What cannot be read is not short.
-    async fn look(&self, machine: &mut Machine) -> Option<AlarmCause> {
-        let memory = R::spawn_blocking("memory", R::memory).await.ok().flatten();
+    async fn look(&self, disk: &mut DiskWatch) -> Option<Shortage> {
+        let memory = &self.guard.space.memory;
+        memory.read::<R>().await;
         // The log may be on another disk.
         let (data, log) = (self.disk.free_bytes("").await, self.disk.free_bytes(wal::DIRECTORY).await);
         mutant!(LogDiskIgnored => let log = log.map(|_| u64::MAX));
         let free_bytes = data.ok().into_iter().chain(log.ok()).min();
         let reserve_bytes = self.config.segment_bytes * RESERVED_SEGMENTS;
-        let disk = free_bytes.map(|free_bytes| DiskSpace { free_bytes, reserve_bytes });
-        machine.shortage(memory, self.guard.state.view().size_bytes(), disk)
+        let is_disk_low = disk.is_low(free_bytes, reserve_bytes);
+        let is_memory_low = memory.is_low() || self.guard.consensus.lacks_memory();
+        is_memory_low.then_some(Shortage::Memory).or(is_disk_low.then_some(Shortage::Disk))
     }
 
     /// Raises this member's alarm, changes its cause, or ends it.
-    async fn keep_alarm(&self, shortage: Option<AlarmCause>) {
+    async fn keep_alarm(&self, shortage: Option<Shortage>) {
         let (view, space) = (self.guard.state.view(), self.guard.space);
         let active =
             view.alarms().get(AlarmKind::NO_SPACE, self.guard.space.member_id).map(|alarm| alarm.cause);
@@ -92,16 +92,12 @@ impl<R: Runtime> Keeper<'_, R> {
             _ => has_exceeded && !space.is_released(view.size_bytes()),
         };
         mutant!(AlarmNeverEnds if active == Some(AlarmCause::Quota) => return);
-        let needed = match shortage {
-            Some(AlarmCause::Memory) => shortage,
-            _ if is_over_quota => Some(AlarmCause::Quota),
-            _ => shortage,
-        };
+        let needed = if is_over_quota { Some(Shortage::Quota) } else { shortage };
         drop(view);
         match (active, needed) {
             (Some(AlarmCause::Operator), _) => {}
             (Some(_), None) => self.guard.clear_alarm(self.guard.space.member_id).await,
-            (_, Some(needed)) if active != Some(needed) => self.guard.raise_alarm(needed).await,
+            (_, Some(needed)) if active != Some(needed.cause()) => self.guard.raise_alarm(needed).await,
             _ => {}
         }
     }
@@ -119,9 +115,9 @@ impl<R: Runtime> Keeper<'_, R> {
             });
             of_others.map(|alarm| alarm.member).collect()
         };
-        silent.retain(|member, _| raised.contains(member) && !self.consensus.is_connected(*member));
+        silent.retain(|member, _| raised.contains(member) && !self.guard.consensus.is_connected(*member));
         for member in raised {
-            if self.consensus.is_connected(member) {
+            if self.guard.consensus.is_connected(member) {
                 continue;
             }
             if now - *silent.entry(member).or_insert(now) >= LOST {
@@ -131,11 +127,22 @@ impl<R: Runtime> Keeper<'_, R> {
         }
     }
 
+    /// Gives leadership away while an entry waits for memory. [`Keeper::run`] then waits for its alarm to be applied.
+    pub async fn yield_without_memory(&self) -> Infallible {
+        loop {
+            self.guard.space.memory.lacking.notified().await;
+            if self.guard.consensus.lacks_memory() {
+                let _ = timeout::<R, _>(TRANSFER_TIMEOUT, self.guard.consensus.transfer_leadership()).await;
+                R::sleep(INTERVAL).await;
+            }
+        }
+    }
+
     /// Gives leadership away while this member's log has no space: it would hold what it cannot write in memory.
     async fn yield_leadership(&self) {
-        if self.consensus.is_log_full() {
+        if self.guard.consensus.is_log_full() {
             sometimes!("a leader's disk is full");
-            let _ = timeout::<R, _>(TRANSFER_TIMEOUT, self.consensus.transfer_leadership()).await;
+            let _ = timeout::<R, _>(TRANSFER_TIMEOUT, self.guard.consensus.transfer_leadership()).await;
         }
     }
 }

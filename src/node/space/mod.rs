@@ -5,12 +5,14 @@
 //! the log from writes that would be refused anyway.
 
 mod alarms;
+mod disk;
 mod guard;
 mod keeper;
-mod machine;
+mod memory;
 
 use guard::SpaceGuard;
 use keeper::Keeper;
+use memory::Memory;
 
 use super::Node;
 use crate::runtime::channel::Notify;
@@ -36,7 +38,8 @@ pub(super) struct Space {
     has_exceeded: AtomicBool,
     /// Whether the machine runs short of memory or disk.
     is_machine_short: AtomicBool,
-    /// Wakes the keeper when the store grows beyond the quota.
+    pub memory: Memory,
+    /// Wakes the keeper when the store grows beyond the quota, or memory becomes low.
     exceeded: Notify,
     /// Locked while this member raises its alarm, so that refused writes raise it once.
     raising: tokio::sync::Mutex<()>,
@@ -44,7 +47,7 @@ pub(super) struct Space {
 
 impl Space {
     /// `quota_bytes` is as in the configuration. `view` is the recovered state.
-    pub fn new(member_id: u64, quota_bytes: i64, view: &View) -> Self {
+    pub fn new<R: Runtime>(member_id: u64, quota_bytes: i64, view: &View) -> Self {
         mutant!(QuotaIgnored => let quota_bytes = -1);
         Space {
             member_id,
@@ -53,6 +56,7 @@ impl Space {
             is_refusing: AtomicBool::new(view.is_out_of_space()),
             has_exceeded: AtomicBool::new(false),
             is_machine_short: AtomicBool::new(false),
+            memory: Memory::new(view, R::memory()),
             exceeded: Notify::new(),
             raising: tokio::sync::Mutex::new(()),
         }
@@ -64,6 +68,18 @@ impl Space {
         let before = self.used.swap(used, Ordering::Relaxed);
         self.is_refusing.store(view.is_out_of_space(), Ordering::Relaxed);
         if used > self.quota && used > before && !self.has_exceeded.swap(true, Ordering::Relaxed) {
+            self.exceeded.notify_one();
+        }
+        if self.memory.published(view) {
+            self.exceeded.notify_one();
+        }
+    }
+
+    /// Reads the machine's memory between two looks of the keeper.
+    pub async fn read_memory<R: Runtime>(&self) {
+        let was_low = self.memory.is_low();
+        self.memory.read::<R>().await;
+        if self.memory.is_low() && !was_low {
             self.exceeded.notify_one();
         }
     }
@@ -93,18 +109,16 @@ impl Space {
 
 impl<R: Runtime> Node<R> {
     pub(super) fn space_guard(&self) -> SpaceGuard<'_, R> {
-        SpaceGuard { space: &self.inner.space, state: self.reader(), log: self.proposer() }
+        let (space, consensus) = (&*self.inner.space, &self.inner.consensus);
+        SpaceGuard { space, consensus, state: self.reader(), log: self.proposer() }
     }
 }
 
 /// Runs the space keeper until the node stops.
 pub(super) async fn run<R: Runtime>(node: Node<R>) {
     let inner = &node.inner;
-    let keeper = Keeper {
-        guard: node.space_guard(),
-        consensus: &inner.consensus,
-        disk: &inner.disk,
-        config: &inner.config,
-    };
-    select(node.stopping(), keeper.run()).await;
+    let keeper = Keeper { guard: node.space_guard(), disk: &inner.disk, config: &inner.config };
+    inner.space.memory.set_started();
+    let of_memory = select(keeper.yield_without_memory(), keeper.guard.follow_reports());
+    select(node.stopping(), select(keeper.run(), of_memory)).await;
 }

@@ -7,6 +7,7 @@ mod downgrade;
 mod integrity;
 mod leases;
 mod members;
+mod memory;
 mod new_cluster;
 mod side_jobs;
 

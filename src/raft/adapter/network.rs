@@ -100,7 +100,7 @@ fn unexpected<R: Runtime>(reply: &Reply) -> RpcError<R> {
     RPCError::Network(NetworkError::new(&AnyError::error(reason)))
 }
 
-fn entry_bytes(entry: &Entry) -> usize {
+pub(super) fn entry_bytes(entry: &Entry) -> usize {
     match &entry.payload {
         EntryPayload::Normal(proposal) => proposal.0.len(),
         EntryPayload::Blank | EntryPayload::Membership(..) => 0,

@@ -1,9 +1,12 @@
 //! This member's copy of the replicated state, shared by the state machine, checkpoints, snapshots
 //! and removal.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
 
 use super::apply_times::ApplyTimes;
 use super::type_config::{self, SnapshotMeta, StoredMembership};
@@ -28,6 +31,15 @@ pub struct AppliedEntry {
 
 /// Receives applied batches, in log order and from one task at a time. Implemented by the node.
 pub trait ApplySink: Send + Sync + 'static {
+    /// Takes memory for the encoded envelope that `state` applies next. False if it must wait: for memory, or until
+    /// compacted records are removed, if `is_removing`.
+    fn take_memory(&self, _state: &State, _envelope: &Bytes, _is_removing: bool) -> bool {
+        true
+    }
+    /// Finds out how much memory is left, because an envelope waits.
+    fn read_memory(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async {})
+    }
     /// A command was executed. Its batch follows. For metrics.
     fn executed(&self, _command: &Command, _applied: &Applied) {}
     /// The state's digest after the log entry at `index`, where all members note theirs.
@@ -135,6 +147,8 @@ pub struct Replica<R: Runtime> {
     pub is_installing: AtomicBool,
     /// Whether that waits for space on the disk.
     pub snapshot_lacks_space: AtomicBool,
+    /// Readings of the memory that have found too little for the next committed entry.
+    pub(super) failed_readings: AtomicU32,
     /// Seconds that storing such a snapshot takes.
     pub install_seconds: Histogram,
     /// Batches of log entries that took too long to apply.
@@ -175,6 +189,7 @@ impl<R: Runtime> Replica<R> {
             apply_times: ApplyTimes::default(),
             is_installing: AtomicBool::new(false),
             snapshot_lacks_space: AtomicBool::new(false),
+            failed_readings: AtomicU32::new(0),
             install_seconds: Histogram::doubling(0.1, 10),
             slow_batches: Counter::default(),
             applied,

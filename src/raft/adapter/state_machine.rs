@@ -1,15 +1,18 @@
 //! openraft's state machine: applies committed entries to the replica, batch by batch in log order.
 
-use std::io;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
+use std::{io, vec};
 
 use bytes::Bytes;
-use futures_util::{Stream, StreamExt};
-use openraft::OptionalSend;
+use futures_util::{Stream, StreamExt, TryStreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine};
+use openraft::{OptionalSend, RaftLogReader};
 
+use super::log_store::LogStore;
+use super::network::entry_bytes;
 use super::replica::{AppliedEntry, Milestones, Replica, ReplicaState};
 use super::snapshot::{Snapshot, SnapshotBuilder, SnapshotData};
 use super::type_config::{
@@ -22,9 +25,12 @@ use crate::raft::peer::Roster;
 use crate::runtime::{Observation, Runtime, SlowLog, catch, yield_now};
 use crate::state::{Applied, State, View};
 use crate::types::{AlarmKind, Command, Envelope, Error, LogPosition, RequestId, Response};
+use crate::wal::Wal;
 
 /// Entries applied before a view is published.
 const BATCH: usize = 1024;
+/// Size of the entries after which a batch ends early. They stay in memory until they are applied.
+const BATCH_BYTES: usize = 1024 * 1024;
 
 /// Time between attempts to store a received snapshot while the disk is full.
 const FULL_DISK_PAUSE: Duration = Duration::from_secs(1);
@@ -53,8 +59,32 @@ impl<R: Runtime> StateMachine<R> {
         StateMachine { replica, roster, newest_level, slow_batches }
     }
 
-    /// Applies a batch, publishes its view, and responds to openraft.
-    fn apply_batch(&self, batch: Vec<EntryResponder<TypeConfig<R>>>) {
+    /// Applies the committed entries of the log before openraft starts, which would read 64 at a time, of any size.
+    /// openraft continues where this ends, and reports what is wrong with the log.
+    pub async fn replayed(mut self, mut log: LogStore<R>, wal: &Wal<R>) -> Self {
+        let next = self.replica.lock().applied.map_or(0, |at| at.index + 1);
+        if let Some(committed) = wal.committed().filter(|at| wal.position(at.index) == Some(*at))
+            && next <= committed.index
+            && wal.purged().is_none_or(|purged| purged.index < next)
+        {
+            let entries = log.entries_stream(next..=committed.index).await;
+            let _ = self.apply(pin!(entries.map_ok(|entry| (entry, None)))).await;
+        }
+        self
+    }
+
+    /// Applies entries as memory allows. Errors: the member has stopped.
+    async fn apply_all(&self, entries: Vec<EntryResponder<TypeConfig<R>>>) -> io::Result<()> {
+        let mut entries = entries.into_iter();
+        while let Some((first, _)) = entries.as_mut_slice().first_mut() {
+            self.replica.wait_for_memory(first).await?;
+            self.apply_batch(&mut entries);
+        }
+        Ok(())
+    }
+
+    /// Applies the first entry and those after it that have memory, publishes their view, and responds to openraft.
+    fn apply_batch(&self, batch: &mut vec::IntoIter<EntryResponder<TypeConfig<R>>>) {
         let begin = R::now();
         let _publishing = self.replica.publishing();
         let mut applied_entries = Vec::with_capacity(batch.len());
@@ -63,7 +93,7 @@ impl<R: Runtime> StateMachine<R> {
         let (view, last) = {
             let mut replica = self.replica.lock();
             let compact_revision = replica.state.compact_revision();
-            for (entry, responder) in batch {
+            while let Some((entry, responder)) = batch.next() {
                 responders.extend(responder);
                 let hash = if R::observing() { hash_of(&entry) } else { 0 };
                 let (position, applied) = apply(&mut replica, entry, &self.replica);
@@ -72,6 +102,11 @@ impl<R: Runtime> StateMachine<R> {
                     observed.push((position, hash, request_id, replica.state.revision()));
                 }
                 applied_entries.extend(applied);
+                replica.is_removing |= replica.state.compact_revision() != compact_revision;
+                if batch.as_slice().first().is_some_and(|(next, _)| !self.replica.take_memory(&replica, next))
+                {
+                    break;
+                }
             }
             let level = replica.state.level();
             if level > self.newest_level {
@@ -80,7 +115,6 @@ impl<R: Runtime> StateMachine<R> {
                     self.newest_level
                 ));
             }
-            replica.is_removing |= replica.state.compact_revision() != compact_revision;
             self.roster.applied(replica.state.members(), replica.applied.map(|at| at.index));
             let touched = replica.state.take_touched_leases();
             replica.changes.leases.extend(touched);
@@ -241,19 +275,19 @@ impl<R: Runtime> RaftStateMachine<TypeConfig<R>> for StateMachine<R> {
     where
         S: Stream<Item = Result<EntryResponder<TypeConfig<R>>, io::Error>> + Unpin + OptionalSend,
     {
-        let mut batch = Vec::new();
+        let (mut batch, mut bytes) = (Vec::new(), 0);
         while let Some(entry) = entries.next().await {
-            batch.push(entry?);
-            if batch.len() == BATCH {
-                self.apply_batch(std::mem::take(&mut batch));
+            let entry = entry?;
+            bytes += entry_bytes(&entry.0);
+            batch.push(entry);
+            if batch.len() == BATCH || bytes >= BATCH_BYTES {
+                bytes = 0;
+                self.apply_all(std::mem::take(&mut batch)).await?;
                 // Other tasks must run while a member applies a long log.
                 yield_now().await;
             }
         }
-        if !batch.is_empty() {
-            self.apply_batch(batch);
-        }
-        Ok(())
+        self.apply_all(batch).await
     }
 
     async fn get_snapshot_builder(&mut self) -> SnapshotBuilder<R> {

@@ -17,6 +17,16 @@ pub fn status(error: Error) -> Status {
     Status::new(Code::from_i32(error.code() as i32), error.text())
 }
 
+/// The status of an error of a write without puts. etcd never refuses one for space, so no client matches on the text.
+pub fn delete_status(error: Error) -> Status {
+    let advice = "a member has too little memory to delete these keys at once; compact, then delete them in \
+                  steps of about 1,000 keys and compact after each step";
+    match error {
+        Error::NoSpace => Status::resource_exhausted(format!("{error}: {advice}")),
+        _ => status(error),
+    }
+}
+
 /// The status of an error in the Lock and Election services. In etcd these services use a client of their
 /// own, so errors of the store arrive with the code Unknown (etcd:E6).
 pub fn embedded_client_status(error: Error) -> Status {

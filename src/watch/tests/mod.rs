@@ -380,3 +380,27 @@ fn queues_of_slow_streams_are_shed() {
     }
     assert_eq!(world.hub.queued_bytes, 0);
 }
+
+#[test]
+fn a_revision_that_does_not_fit_into_memory_cancels_only_its_watchers() {
+    let keys: Vec<String> = (0..5000).map(|n| format!("-k{n:04}")).collect();
+    let keys: Vec<&str> = keys.iter().map(String::as_str).collect();
+    for (bytes, is_cancelled) in [(3 << 20, false), (1 << 20, true)] {
+        let (mut world, take_memory) = (World::new(), |needed| needed <= bytes);
+        let id = world.hub.open();
+        world.hub.create(id, spec("k", "l", 0));
+        world.hub.create(id, spec("k0007", "", 0));
+        let deleted: Vec<Event> =
+            world.log(&keys).into_iter().map(|kv| Event { kv, prev_kv: None }).collect();
+        assert_eq!(world.hub.watchers_without_memory(&deleted, &take_memory).is_some(), is_cancelled);
+        world.hub.publish_within(world.log.clone(), &deleted, &take_memory);
+        if let Some(step) = world.hub.plan_catch_up(id) {
+            world.hub.finish_catch_up(step.run_within(&take_memory));
+        }
+        world.check_invariants();
+        let outputs = world.drain(id);
+        let cancelled = WatchOutput::Canceled { watch_id: 0, revision: 2, compact_revision: 3 };
+        assert_eq!(outputs.contains(&cancelled), is_cancelled);
+        assert_eq!(events(&outputs).len(), if is_cancelled { 1 } else { 5001 });
+    }
+}

@@ -61,3 +61,13 @@ def check_nospace_alarm(lab: Lab, page: Page) -> None:
     eventually("the alarm clears", lambda: not lab.a.run(list_alarms).out)
     assert put_large(lab.a.client, 9) == 0
     cluster.assert_serves([lab.a])
+
+
+def check_delete_in_steps(lab: Lab, page: Page) -> None:
+    (delete_in_steps,) = page.under("Low memory", 1)
+    cluster.start([lab.a])
+    for key in ["small/", *(f"small/{number}" for number in range(7)), "spared"]:
+        revision = lab.a.client.put(key, "value")
+    lab.a.run(delete_in_steps, PREFIX="small/", **{"2000": "3"})
+    assert lab.a.run("etcdctl get --prefix s --keys-only").out.split() == ["spared"]
+    assert lab.a.client.is_compacted(revision)

@@ -221,9 +221,10 @@ pub async fn runbook(it: &mut Examiner) -> Checked {
     expect_refusals(it, "").await
 }
 
+/// Low memory stops writes once the other members are no quorum.
 pub async fn memory(it: &mut Examiner) -> Checked {
     let (node, own, total) = (it.member(), it.id_of(it.member()), 8 * size(it) as u64);
-    let (low, enough) = (total / 10, total / 10 * 3 / 2);
+    let (low, enough) = (total / 5, total / 5 * 3 / 2);
     it.set_healthy(node, false);
     let steps = [
         (total + 8, 0, false),
@@ -239,7 +240,17 @@ pub async fn memory(it: &mut Examiner) -> Checked {
         let when = format!("with {memory:?} and a store of {} bytes", total / 8);
         expect_full(it, &when, is_short.then_some(own).as_slice()).await?;
         if available_bytes == low - 1 {
+            let other = it.run.members.iter().copied().find(|other| *other != node).unwrap_or(node);
+            it.call("a put", Request::Put(put("x", 1)), "").await?;
+            it.set_healthy(other, false);
+            it.run
+                .world
+                .set_memory(other, Some(MachineMemory { total_bytes: total / 2, available_bytes: 0 }));
+            pause(LOOK_MS).await;
             expect_refusals(it, NO_SPACE).await?;
+            it.run.world.set_memory(other, None);
+            pause(LOOK_MS).await;
+            it.set_healthy(other, true);
             // The member raises it again.
             disarm(it, 0).await?;
         }

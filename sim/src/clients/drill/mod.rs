@@ -116,7 +116,7 @@ fn api_exercises() -> Vec<Exercise> {
 }
 
 fn startup_exercises() -> Vec<Exercise> {
-    use startup::{discovery, embedded, joins, learners, logs, restarts, settings, starts};
+    use startup::{discovery, embedded, joins, learners, logs, memory, restarts, settings, starts};
     exercises! {
         "cluster:configuration": settings::command_lines, settings::recorded_files;
         "cluster:configuration": starts::identities, starts::names;
@@ -130,7 +130,7 @@ fn startup_exercises() -> Vec<Exercise> {
         "watch:reliable": restarts::short_snapshot;
         "cluster:runbook": restarts::forced_cluster, learners::lost_data;
         "cluster:mistake-refused": learners::stale_welcome;
-        "cluster:alarms": learners::full_disks;
+        "cluster:alarms": learners::full_disks, memory::small_member;
         "cluster:log": logs::messages, logs::rotation, logs::stalled_output, logs::failing_output;
     }
 }

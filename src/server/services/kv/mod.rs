@@ -18,7 +18,7 @@ use crate::server::convert::{self, response_header};
 use crate::server::grpc::chunked_body::{chunked_response, sized_response};
 use crate::server::grpc::metadata::{anonymous_context, authenticate, client_sequence, token};
 use crate::server::grpc::response::unary_response;
-use crate::server::grpc::status::{status, unknown_method};
+use crate::server::grpc::status::{delete_status, status, unknown_method};
 use crate::server::grpc::unary_body::UnaryBody;
 use crate::server::http::request_body::RequestBody;
 use crate::types::{Error, RequestOp};
@@ -107,8 +107,8 @@ pub fn call<R: Runtime>(
             Method::DeleteRange => {
                 let request = convert::delete_range(body.read(&node).await?).map_err(status)?;
                 check_retryable(call.context, request.prev_kv)?;
-                let (response, header) = node.delete_range(request, call.context).await.map_err(status)?;
-                chunked_response(&node, call.context, response_encoder::delete_range(&header, response))
+                let (done, header) = node.delete_range(request, call.context).await.map_err(delete_status)?;
+                chunked_response(&node, call.context, response_encoder::delete_range(&header, done))
             }
             Method::Txn => {
                 let max_ops = node.config().max_txn_ops;
@@ -117,6 +117,7 @@ pub fn call<R: Runtime>(
                     call.context,
                     request.success.iter().chain(&request.failure).any(returns_records),
                 )?;
+                let status = if request.has_puts() { status } else { delete_status };
                 let (response, header) = node.txn(request, call.context).await.map_err(status)?;
                 chunked_response(&node, call.context, response_encoder::txn(&header, response))
             }

@@ -15,7 +15,7 @@ use crate::server::convert::response_header;
 use crate::server::grpc::chunked_body::sized_response;
 use crate::server::grpc::metadata::context;
 use crate::server::grpc::response::unary_response;
-use crate::server::grpc::status::{status, unknown_method};
+use crate::server::grpc::status::{delete_status, status, unknown_method};
 use crate::server::grpc::unary_body::UnaryBody;
 use crate::server::http::request_body::RequestBody;
 
@@ -73,7 +73,7 @@ async fn revoke<R: Runtime>(
     request: pb::LeaseRevokeRequest,
     context: RequestContext,
 ) -> Result<Response<Body>, Status> {
-    let header = node.lease_revoke(request.id, context).await.map_err(status)?;
+    let header = node.lease_revoke(request.id, context).await.map_err(delete_status)?;
     Ok(unary_response(&pb::LeaseRevokeResponse { header: Some(response_header(&header)) }))
 }
 

@@ -352,3 +352,12 @@ fn reads_of_a_view() {
     assert_eq!(view.permit_range(login(root), &range("\0", "\0")), Ok(()));
     assert_eq!(view.permit_range(None, &key("b")), Err(Error::UserEmpty));
 }
+
+#[test]
+fn a_delete_without_permission_takes_no_memory() {
+    let (mut state, root, ann) = enabled();
+    by(&mut state, Some(root), Command::Put(put("x", "v"))).expect("a put");
+    let command = Command::DeleteRange(delete_range("w", "z"));
+    let takes_memory = |login| state.view().growth(&command, login, None).deletes > 0;
+    assert_eq!([login(root), login(ann), None].map(takes_memory), [true, false, false]);
+}

@@ -6,6 +6,7 @@ pub mod embedded;
 pub mod joins;
 pub mod learners;
 pub mod logs;
+pub mod memory;
 pub mod program;
 pub mod restarts;
 pub mod settings;

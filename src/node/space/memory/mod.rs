@@ -1,0 +1,162 @@
+//! Keeps writes within the member's memory.
+//!
+//! Before a write is proposed, [`admission`] makes sure that it fits: puts wait, and deletes are refused. A committed
+//! entry that does not fit nevertheless waits before it is applied, and the member falls behind as with a full disk.
+//! Neither changes what an entry does.
+
+mod admission;
+mod ledger;
+mod reports;
+
+use std::sync::{Mutex, MutexGuard};
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use ledger::{Ledger, Store};
+use reports::Reports;
+
+use crate::codec::envelope;
+use crate::runtime::channel::Notify;
+use crate::runtime::sync::atomic::{AtomicBool, Ordering};
+use crate::runtime::{Instant, MachineMemory, Runtime, lock};
+use crate::state::{Growth, State, View};
+use crate::types::Command;
+
+/// Minimum time between two requests to the allocator to return memory.
+const RELEASE_INTERVAL: Duration = Duration::from_millis(200);
+
+/// The memory of one member.
+pub(in crate::node) struct Memory {
+    /// No other lock is taken while this one is held.
+    ledger: Mutex<Ledger>,
+    /// Locked during a reading. Has the time at which the allocator last returned memory.
+    reading: tokio::sync::Mutex<Option<Instant>>,
+    /// Locked by the first of the puts that wait.
+    turn: tokio::sync::Mutex<()>,
+    reports: Reports,
+    /// Whether the member still replays its log.
+    is_starting: AtomicBool,
+    /// Notified while an entry waits for memory.
+    pub lacking: Notify,
+}
+
+/// Memory that is kept for a write until this is dropped.
+pub(in crate::node) struct Promise<'a> {
+    memory: &'a Memory,
+    growth: Growth,
+}
+
+impl Drop for Promise<'_> {
+    fn drop(&mut self) {
+        if self.growth.bytes() > 0 {
+            self.memory.ledger().release(self.growth);
+        }
+    }
+}
+
+impl Memory {
+    /// `view` is the recovered state.
+    pub fn new(view: &View, reading: Option<MachineMemory>) -> Self {
+        let memory = Memory {
+            ledger: Mutex::default(),
+            reading: tokio::sync::Mutex::new(None),
+            turn: tokio::sync::Mutex::new(()),
+            reports: Reports::default(),
+            is_starting: AtomicBool::new(true),
+            lacking: Notify::new(),
+        };
+        memory.published(view);
+        memory.ledger().read(reading, 0);
+        memory
+    }
+
+    fn ledger(&self) -> MutexGuard<'_, Ledger> {
+        lock(&self.ledger)
+    }
+
+    /// Notes that the log is replayed.
+    pub fn set_started(&self) {
+        self.is_starting.store(false, Ordering::Relaxed);
+    }
+
+    /// Whether the last reading has found memory low.
+    pub fn is_low(&self) -> bool {
+        self.ledger().is_low()
+    }
+
+    /// Notes a published state. Returns whether a reading is due, because memory seems to have become low.
+    pub fn published(&self, view: &View) -> bool {
+        let store = Store {
+            bytes: view.size_bytes(),
+            expiry_bytes: view.expiry_bytes(),
+            compact_revision: view.compact_revision(),
+            is_out_of_space: view.is_out_of_space(),
+        };
+        let mut ledger = self.ledger();
+        ledger.published(store);
+        ledger.seems_low()
+    }
+
+    /// Reads the machine's memory.
+    pub async fn read<R: Runtime>(&self) {
+        let mut released = self.reading.lock().await;
+        let is_due = released.is_none_or(|at| R::now() - at >= RELEASE_INTERVAL);
+        let is_tight = self.ledger().is_tight();
+        if is_due && is_tight {
+            R::release_memory();
+            *released = Some(R::now());
+        }
+        let taken = self.ledger().taken();
+        let memory = R::spawn_blocking("memory", R::memory).await.ok().flatten();
+        self.ledger().read(memory, taken);
+    }
+
+    /// Promises memory to a command that needs no closer look.
+    pub fn promise(&self, command: &Command) -> Option<Promise<'_>> {
+        let growth = match Growth::at_most(command) {
+            Some(growth) => growth,
+            None if self.ledger().is_known() => return None,
+            None => Growth::default(),
+        };
+        self.promise_at_once(growth)
+    }
+
+    fn promise_at_once(&self, growth: Growth) -> Option<Promise<'_>> {
+        let fits = growth.bytes() == 0 || self.ledger().promise_at_once(growth);
+        fits.then(|| Promise { memory: self, growth })
+    }
+
+    /// Takes memory for the entry that `state` applies next. False if the entry must wait, for memory or for the removal
+    /// of compacted records.
+    pub fn take(&self, state: &State, encoded: &Bytes, is_removing: bool) -> bool {
+        if !self.ledger().is_known() {
+            return true;
+        }
+        // Applying it reports the error.
+        let Ok(envelope) = envelope::decode(encoded) else { return true };
+        let at_most = Growth::at_most(&envelope.command);
+        if is_removing && at_most != Some(Growth::default()) && self.removes_first() {
+            return false;
+        }
+        let is_taken = at_most.is_some_and(|growth| {
+            (growth.deletes == 0 || !state.is_out_of_space()) && self.ledger().take_if_ample(growth)
+        });
+        is_taken || {
+            let growth = state.growth(&envelope);
+            self.ledger().take(growth)
+        }
+    }
+
+    /// Whether new records should reuse the memory of compacted ones. A replay is faster than their paced removal, so it
+    /// would need more memory than the writes did at first.
+    fn removes_first(&self) -> bool {
+        let ledger = self.ledger();
+        ledger.is_low() || self.is_starting.load(Ordering::Relaxed) && ledger.is_half_used()
+    }
+
+    /// Takes memory for the watch events of a large revision, if they fit.
+    pub fn take_for_events(&self, bytes: u64) -> bool {
+        self.ledger().take_for_events(bytes)
+    }
+}

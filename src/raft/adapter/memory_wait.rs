@@ -1,0 +1,73 @@
+//! Holds back a committed entry for which this member has no memory. The member then falls behind, as with a full disk.
+
+use std::io;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use super::replica::{Replica, ReplicaState};
+use super::type_config::{Entry, EntryPayload};
+use crate::runtime::{Runtime, yield_now};
+
+/// Time between two readings of the memory.
+const PAUSE: Duration = Duration::from_millis(100);
+/// Readings after which the member counts as lacking memory. Until then responses and buffers may be freed.
+const PATIENCE: u32 = 5;
+/// Readings between two lines in the log.
+const READINGS_PER_REPORT: u32 = 300;
+/// Compacted records that are examined before other tasks run.
+const REMOVAL_STEP: usize = 4096;
+
+impl<R: Runtime> Replica<R> {
+    /// Whether an entry has been waiting for a while.
+    pub fn lacks_memory(&self) -> bool {
+        self.failed_readings.load(Ordering::Relaxed) >= PATIENCE
+    }
+
+    /// Whether an entry waits at all. Further ones would use up what is left.
+    pub fn refuses_entries(&self) -> bool {
+        self.failed_readings.load(Ordering::Relaxed) > 0
+    }
+
+    /// Takes memory for the entry that is applied next. False if the entry must wait.
+    pub(super) fn take_memory(&self, replica: &ReplicaState, entry: &Entry) -> bool {
+        match &entry.payload {
+            EntryPayload::Normal(proposal) => {
+                self.sink.take_memory(&replica.state, &proposal.0, replica.is_removing)
+            }
+            EntryPayload::Blank | EntryPayload::Membership(..) => true,
+        }
+    }
+
+    /// Waits until [`Replica::take_memory`] succeeds. Errors: the member has stopped.
+    pub(super) async fn wait_for_memory(&self, entry: &Entry) -> io::Result<()> {
+        let mut readings = 0_u32;
+        while !self.take_memory(&self.lock(), entry) {
+            if self.applied.is_closed() {
+                return Err(io::Error::other("the member has stopped while it waited for memory"));
+            }
+            if self.lock().is_removing {
+                while self.remove_compacted(REMOVAL_STEP) {
+                    yield_now().await;
+                }
+                continue;
+            }
+            self.failed_readings.store(readings, Ordering::Relaxed);
+            if readings % READINGS_PER_REPORT == PATIENCE {
+                tracing::error!(
+                    index = entry.log_id.index,
+                    "there is not enough memory to apply the next log entry, so this member has stopped following \
+                     the cluster; give it more memory"
+                );
+            }
+            if readings > 0 {
+                R::sleep(PAUSE).await;
+            }
+            self.sink.read_memory().await;
+            readings += 1;
+        }
+        if self.failed_readings.swap(0, Ordering::Relaxed) >= PATIENCE {
+            tracing::info!("memory is available again, so this member follows the cluster");
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,204 @@
+//! The memory that a command takes when it is applied, estimated beforehand. Only reads the state.
+//!
+//! A small command can take much: a delete adds a tombstone for each key, and frees nothing until a compaction.
+
+use super::{State, View};
+use crate::types::{
+    Caller, Command, Envelope, KeyRange, KeySet, KeyValue, LeaseTick, Login, PutRequest, RequestOp,
+    TxnRequest,
+};
+
+/// A record besides its key and value: its header, its places in the history and the index, the copies of the index
+/// that older views cause, and its event.
+const RECORD_BYTES: u64 = 288;
+
+/// An upper estimate of what a command takes, in bytes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Growth {
+    /// For new values and leases.
+    pub puts: u64,
+    /// For tombstones.
+    pub deletes: u64,
+    /// The part of `deletes` that [`View::expiry_bytes`] includes.
+    pub leased: u64,
+}
+
+/// Memory of `count` records with `data_bytes` in all. Allocators round sizes up by a quarter at most.
+fn records_bytes(count: u64, data_bytes: u64) -> u64 {
+    count * RECORD_BYTES + data_bytes + data_bytes / 4
+}
+
+impl Growth {
+    /// The most that `command` can take in any state. `None` if only the state tells.
+    pub fn at_most(command: &Command) -> Option<Growth> {
+        let mut growth = Growth::default();
+        match command {
+            Command::Put(put) => growth.add_put(put)?,
+            Command::DeleteRange(delete) => growth.add_delete(&delete.range)?,
+            Command::Txn(txn) => growth.add_txn(txn)?,
+            Command::LeaseGrant { .. } => growth.puts = RECORD_BYTES,
+            Command::LeaseRevoke { .. } | Command::LeaseTick(_) => return None,
+            _ => {}
+        }
+        Some(growth)
+    }
+
+    /// Puts and deletes together.
+    pub fn bytes(self) -> u64 {
+        self.puts + self.deletes
+    }
+
+    fn add_put(&mut self, put: &PutRequest) -> Option<()> {
+        self.puts += records_bytes(1, (put.key.len() + put.value.len()) as u64);
+        (!put.ignore_value).then_some(())
+    }
+
+    fn add_delete(&mut self, range: &KeyRange) -> Option<()> {
+        self.deletes += records_bytes(1, range.key.len() as u64);
+        range.is_single().then_some(())
+    }
+
+    fn add_txn(&mut self, txn: &TxnRequest) -> Option<()> {
+        txn.ops().try_for_each(|op| match op {
+            RequestOp::Put(put) => self.add_put(put),
+            RequestOp::DeleteRange(delete) => self.add_delete(&delete.range),
+            RequestOp::Txn(nested) => self.add_txn(nested),
+            RequestOp::Range(_) => Some(()),
+        })
+    }
+
+    fn add_tombstone(&mut self, record: &KeyValue) {
+        let bytes = records_bytes(1, record.key().len() as u64);
+        self.deletes += bytes;
+        self.leased += if record.fields().lease == 0 { 0 } else { bytes };
+    }
+}
+
+/// Which branches of a transaction count.
+#[derive(Clone, Copy)]
+enum Branches {
+    /// Those that run in this state.
+    Chosen,
+    /// All, because the state may change first.
+    Both,
+}
+
+/// Adds up the operations of one command.
+struct Estimate<'a> {
+    state: &'a State,
+    branches: Branches,
+    growth: Growth,
+    /// A key is deleted once, however many ranges contain it.
+    deleted: KeySet,
+}
+
+impl Estimate<'_> {
+    fn put(&mut self, put: &PutRequest) {
+        let kept = put.ignore_value.then(|| self.state.store.get(&put.key)).flatten();
+        let value = kept.map_or(put.value.len(), |record| record.value().len());
+        self.growth.puts += records_bytes(1, (put.key.len() + value) as u64);
+    }
+
+    fn txn(&mut self, txn: &TxnRequest) {
+        let (success, failure) = match self.branches {
+            Branches::Both => (&txn.success[..], &txn.failure[..]),
+            Branches::Chosen if self.state.succeeds(txn) => (&txn.success[..], &[][..]),
+            Branches::Chosen => (&[][..], &txn.failure[..]),
+        };
+        for op in success.iter().chain(failure) {
+            match op {
+                RequestOp::Put(put) => self.put(put),
+                RequestOp::DeleteRange(delete) => self.deleted.insert(&delete.range),
+                RequestOp::Txn(nested) => self.txn(nested),
+                RequestOp::Range(_) => {}
+            }
+        }
+    }
+
+    fn tick(&mut self, tick: &LeaseTick) {
+        let leases = &self.state.leases;
+        let may_expire = leases.next_check().is_some_and(|at| at <= tick.clock_ms.max(leases.clock()));
+        if !may_expire || leases.attached().keys == 0 {
+            return;
+        }
+        let (before, mut leases) = (leases.clock(), leases.clone());
+        if leases.advance(tick.term, tick.clock_ms).is_err() {
+            return;
+        }
+        let (mut expired, mut keys) = (0, 0);
+        while State::expires_more(expired, keys)
+            && let Some(id) = leases.first_due()
+            && let Ok(lease) = leases.revoke(id)
+        {
+            if lease.deadline() <= Some(before) || !tick.renewed.contains(&id) {
+                expired += 1;
+                keys += lease.keys().inspect(|record| self.growth.add_tombstone(record)).count();
+            }
+        }
+    }
+
+    fn of(mut self, command: &Command) -> Growth {
+        match command {
+            Command::Put(put) => self.put(put),
+            Command::DeleteRange(delete) => self.deleted.insert(&delete.range),
+            Command::Txn(txn) => self.txn(txn),
+            Command::LeaseRevoke { id } => {
+                let keys = self.state.leases.get(*id).into_iter().flat_map(|lease| lease.keys());
+                keys.for_each(|record| self.growth.add_tombstone(record));
+            }
+            Command::LeaseTick(tick) => self.tick(tick),
+            other => return Growth::at_most(other).unwrap_or_default(),
+        }
+        for range in self.deleted.ranges() {
+            self.state.store.live(&range).for_each(|record| self.growth.add_tombstone(record));
+        }
+        self.growth
+    }
+}
+
+impl State {
+    /// What `envelope` takes if it is applied next. Examines all keys that it deletes.
+    pub(crate) fn growth(&self, envelope: &Envelope) -> Growth {
+        let Envelope { caller, client, command, .. } = envelope;
+        match self.refuse_by_alarm(command) {
+            Ok(()) => self.estimate(*caller, *client, command, Branches::Chosen),
+            Err(_) => Growth::default(),
+        }
+    }
+
+    fn estimate(
+        &self,
+        caller: Option<Caller>,
+        client: Option<(u64, u64)>,
+        command: &Command,
+        branches: Branches,
+    ) -> Growth {
+        let user = caller.map_or(0, |caller| caller.user);
+        let is_repeated =
+            client.is_some_and(|(id, number)| self.clients.sequence((user, id)) >= Some(number));
+        if is_repeated || self.permit_command(caller, command).is_err() {
+            return Growth::default();
+        }
+        Estimate { state: self, branches, growth: Growth::default(), deleted: KeySet::default() }.of(command)
+    }
+}
+
+impl View {
+    /// What a command takes if it is proposed now. Nothing if it is not permitted, so that the estimate tells a user
+    /// nothing about the keys of others.
+    pub(crate) fn growth(
+        &self,
+        command: &Command,
+        login: Option<Login>,
+        client: Option<(u64, u64)>,
+    ) -> Growth {
+        let estimate = |caller| self.0.estimate(caller, client, command, Branches::Both);
+        self.caller(login).map_or(Growth::default(), estimate)
+    }
+
+    /// What the expiry of all leases takes.
+    pub(crate) fn expiry_bytes(&self) -> u64 {
+        let attached = self.leases().attached();
+        records_bytes(attached.keys, attached.key_bytes)
+    }
+}
