@@ -41,7 +41,6 @@ pub(super) async fn open<R: Runtime>(
         let name = segment_name(*generation);
         // A small machine has memory for one segment only.
         drop(newest_image);
-        R::release_memory();
         let (file, image) = load::<R>(&disk, &name).await?;
         replay.segment(&name, *generation, &image, |_, _| {})?;
         newest_image = image;
@@ -104,6 +103,8 @@ pub(super) async fn load<R: Runtime>(
     let failed = |error| WalError::io(name, error);
     let file = disk.open(name, OpenMode::Write).await.map_err(failed)?;
     let length = file.len().await.map_err(failed)?;
+    // The allocator does not reuse the memory of the last segment at once.
+    R::release_memory();
     let bytes = file.read_at(0, usize::try_from(length).unwrap_or(usize::MAX)).await.map_err(failed)?;
     Ok((file, SegmentImage::new(bytes)))
 }
