@@ -40,7 +40,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }}: the memory for {{ $labels.budget }}s is almost used up."
-          description: Clients read large ranges faster than they take the responses, or send requests slowly.
+          description: Clients do not read their responses, send requests slowly, or keep very many streams and watchers open.
       - alert: EtchedDataDiffers
         expr: etched_data_differs == 1
         labels:

@@ -22,6 +22,10 @@ impl Store {
         if limit > 0 {
             kvs.truncate(limit);
         }
+        if kvs.capacity() > 2 * kvs.len() + 8 {
+            // A sort has read the whole range, and the response is charged for its records alone.
+            kvs.shrink_to_fit();
+        }
         Ok(RangeResponse {
             kvs,
             more,

@@ -79,9 +79,9 @@ pub struct NodeConfig {
     pub compaction_batch_limit: usize,
     /// Pause between two steps of a compaction.
     pub compaction_sleep_ms: u64,
-    /// Maximum memory for read responses, over all requests.
+    /// Maximum memory for read responses, over all requests. A small machine gives less.
     pub read_budget_bytes: usize,
-    /// Maximum memory for requests that have arrived in part, over all connections. One connection may take half.
+    /// Maximum memory for requests, over all connections. One connection may take half, and a small machine gives less.
     pub request_budget_bytes: usize,
     /// Maximum time for a request to arrive, and for a client to take no data of a large response.
     pub transfer_timeout_ms: u64,

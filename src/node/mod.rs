@@ -69,6 +69,7 @@ use auth::Logins;
 use integrity::Integrity;
 use published::Published;
 use sharing::budget::Budget;
+use sharing::budgets::Budgets;
 use sharing::slots::WorkSlots;
 use space::Space;
 
@@ -113,10 +114,7 @@ struct Inner<R: Runtime> {
     space: Arc<Space>,
     integrity: Arc<Integrity>,
     slow_requests: SlowLog,
-    /// Memory of responses to reads.
-    read_budget: Budget,
-    /// Memory of requests that have arrived in part.
-    request_budget: Budget,
+    budgets: Budgets,
     /// Number of client connections so far.
     connections: AtomicU64,
     shown: read::at_leader::ShownRevision,
@@ -182,9 +180,13 @@ impl<R: Runtime> Node<R> {
         &self.inner.metrics
     }
 
-    /// The memory of requests that have arrived in part.
+    /// The memory of requests.
     pub fn request_budget(&self) -> &Budget {
-        &self.inner.request_budget
+        self.inner.budgets.requests()
+    }
+
+    pub(crate) fn budgets(&self) -> &Budgets {
+        &self.inner.budgets
     }
 
     /// The header of a response at `revision` (etcd:M4, etcd:M5).

@@ -12,7 +12,7 @@ use super::metrics::Metrics;
 use super::open_error::OpenError;
 use super::pending::PendingProposals;
 use super::published::Published;
-use super::sharing::budget::{Budget, Limits};
+use super::sharing::budgets::{Budgets, Sizes};
 use super::sharing::slots::WorkSlots;
 use super::space::{self, Space};
 use super::storage::{Imported, Storage};
@@ -26,7 +26,7 @@ use crate::runtime::sync::atomic::AtomicU64;
 use crate::runtime::{Listener, Observation, Runtime, SideJob, SlowLog};
 use crate::state::State;
 use crate::tls::{SecureListener, SecureNet};
-use crate::types::Error;
+use crate::types::limits::GRPC_OVERHEAD_BYTES;
 
 /// Slow reads that may wait for each slot.
 const READS_PER_SLOT: usize = 1024;
@@ -65,7 +65,6 @@ impl<R: Runtime> Node<R> {
         let storage = storage.for_consensus(&disk);
         let opened = Consensus::open(consensus_config, net.clone(), listeners, storage, sink.clone());
         let consensus = opened.await.map_err(OpenError::from)?;
-        let (read_budget, request_budget) = budgets::<R>(&config);
         let node = Node {
             user_name: None,
             inner: Arc::new(Inner {
@@ -83,8 +82,7 @@ impl<R: Runtime> Node<R> {
                 space: sink.space.clone(),
                 integrity: sink.integrity.clone(),
                 slow_requests: slow_requests(&config),
-                read_budget,
-                request_budget,
+                budgets: budgets::<R>(&config),
                 connections: AtomicU64::new(0),
                 shown: Default::default(),
                 slow_reads: WorkSlots::new(config.slow_reads_at_a_time, READS_PER_SLOT),
@@ -118,6 +116,7 @@ fn slow_requests(config: &NodeConfig) -> SlowLog {
 /// Starts the tasks that end when the node stops.
 fn start_tasks<R: Runtime>(node: &Node<R>) {
     node.note_etcd_cluster_id();
+    node.inner.budgets.start::<R>(Duration::from_millis(node.config().transfer_timeout_ms));
     members::background::start(node);
     node.inner.logins.follow_keys();
     node.start_side_job(SideJob::Compaction, auto_compaction::run);
@@ -130,17 +129,13 @@ fn start_tasks<R: Runtime>(node: &Node<R>) {
     lease::start(node);
 }
 
-/// The memory for responses to reads and for requests that have arrived in part.
-fn budgets<R: Runtime>(config: &NodeConfig) -> (Budget, Budget) {
-    let bytes = config.read_budget_bytes;
-    let reads = Budget::new(Limits { bytes, connection_bytes: bytes, error: Error::ReadBudgetExhausted });
-    let bytes = config.request_budget_bytes;
-    let requests = Budget::new(Limits { bytes, connection_bytes: bytes / 2, error: Error::TooManyRequests });
-    for budget in [&reads, &requests] {
-        let ending = budget.clone().end_idle::<R>(Duration::from_millis(config.transfer_timeout_ms));
-        R::spawn("idle transfers", ending).detach();
-    }
-    (reads, requests)
+fn budgets<R: Runtime>(config: &NodeConfig) -> Budgets {
+    Budgets::new(Sizes {
+        max_read_bytes: config.read_budget_bytes,
+        max_request_bytes: config.request_budget_bytes,
+        message_bytes: config.max_request_bytes + GRPC_OVERHEAD_BYTES,
+        memory: R::memory(),
+    })
 }
 
 /// Makes the checkpoint's state readable before consensus applies the rest of the log.

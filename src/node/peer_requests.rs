@@ -1,19 +1,39 @@
 //! Requests of other members that consensus hands to the node.
 
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 
+use super::sharing::budget::Urgency;
 use super::{Inner, Node};
 use crate::backup::json_of;
 use crate::codec::memory;
 use crate::codec::peer::{Reply, Request};
-use crate::raft::NodeRequestHandler;
+use crate::raft::{NodeRequestHandler, PeerLimits};
 use crate::runtime::Runtime;
+
+/// The largest frame of another member, as a multiple of the budget for all of them.
+const FRAME_BUDGETS: usize = 4;
+/// What a connection may always hold, so that votes and heartbeats never wait for memory.
+const PROGRESS_BYTES: usize = 1024 * 1024;
 
 pub(super) fn install<R: Runtime>(node: &Node<R>) {
     node.inner.consensus.install_node_handler(PeerRequests(Arc::downgrade(&node.inner)));
+    let budgets = node.inner.budgets.clone();
+    node.inner.consensus.limit_peers(PeerLimits {
+        // Frames cannot be refused without an outage, except those that would end a small member anyway.
+        max_frame_bytes: FRAME_BUDGETS * budgets.peers().bytes().max(node.config().max_request_bytes),
+        transfer_timeout: Duration::from_millis(node.config().transfer_timeout_ms),
+        meter: Box::new(move |member| {
+            let (mut charge, budget) = (budgets.admit_peer(member), budgets.peers().clone());
+            Box::new(move |bytes| {
+                charge.resize(bytes, Urgency::Forced).expect("other members are never evicted");
+                bytes < PROGRESS_BYTES || !budget.is_exceeded()
+            })
+        }),
+    });
 }
 
 /// The reference is weak, because the node's consensus owns this handler.

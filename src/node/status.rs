@@ -25,8 +25,7 @@ impl<R: Runtime> Node<R> {
     pub fn gauges(&self) -> Gauges {
         let mut gauges = Gauges::default();
         self.inner.published.gauges(&mut gauges);
-        self.inner.read_budget.gauges("node.read_budget_bytes", &mut gauges);
-        self.inner.request_budget.gauges("node.request_budget_bytes", &mut gauges);
+        self.inner.budgets.gauges(&mut gauges);
         self.inner.lessor.gauges(&mut gauges);
         gauges.add("node.queued_lock_clients", Arc::strong_count(&self.inner.queued_clients) - 1);
         self.inner.logins.gauges(&mut gauges);

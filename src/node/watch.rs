@@ -26,13 +26,15 @@ pub struct WatchSession<R: Runtime> {
     notifier: Arc<Notify>,
     /// `None` until the first watcher requests progress notifications.
     progress: Option<Progress<R>>,
+    /// Other tasks run before the next step of a catch-up.
+    must_yield: bool,
 }
 
 impl<R: Runtime> Node<R> {
     /// Opens a watch stream for the user of `token`, or of `context` without a token.
     pub fn watch_session(&self, context: RequestContext, token: Option<String>) -> WatchSession<R> {
         let (id, notifier) = self.inner.published.open_session();
-        WatchSession { node: self.clone(), context, token, id, notifier, progress: None }
+        WatchSession { node: self.clone(), context, token, id, notifier, progress: None, must_yield: false }
     }
 }
 
@@ -78,6 +80,12 @@ impl<R: Runtime> WatchSession<R> {
         self.notifier.notify_one();
     }
 
+    /// Refuses a watcher for which there is no memory.
+    pub(crate) fn refuse(&self) {
+        self.node.inner.published.hub().refuse(self.id, refusal_reason(Error::TooManyRequests));
+        self.notifier.notify_one();
+    }
+
     /// Cancels a watcher. Unknown ids are ignored (etcd:W13).
     pub fn cancel(&self, watch_id: i64) {
         self.node.inner.published.hub().cancel(self.id, watch_id);
@@ -106,10 +114,14 @@ impl<R: Runtime> WatchSession<R> {
                 self.count_events(&outputs);
                 return Some(outputs);
             }
-            if !self.catch_up() {
-                self.wait().await;
-            } else {
+            // The events of a step are taken without a pause, so that the caller charges them before other streams
+            // read theirs.
+            if std::mem::take(&mut self.must_yield) {
                 yield_now().await;
+            } else if self.catch_up() {
+                self.must_yield = true;
+            } else {
+                self.wait().await;
             }
         }
     }
@@ -171,6 +183,7 @@ fn refusal_reason(error: Error) -> &'static str {
         Error::AuthOldRevision => {
             "rpc error: code = InvalidArgument desc = etcdserver: revision of auth store is old"
         }
+        Error::TooManyRequests => "rpc error: code = Unknown desc = etcdserver: too many requests",
         Error::UserEmpty => "rpc error: code = InvalidArgument desc = etcdserver: user name is empty",
         _ => "rpc error: code = PermissionDenied desc = etcdserver: permission denied",
     }

@@ -47,6 +47,7 @@ pub use leadership::Leadership;
 pub use membership::ChangeRules;
 pub use membership::first_entry::Start;
 pub use open::{ConsensusConfig, ConsensusError, ConsensusStorage};
+pub(crate) use peer::PeerLimits;
 pub use peer_service::NodeRequestHandler;
 pub use status::ConsensusStatus;
 
@@ -89,6 +90,7 @@ struct RaftMember<R: Runtime> {
     replacements: Mutex<membership::Replacements>,
     /// Serves requests that are no part of the consensus. Set by the node.
     node_handler: OnceLock<Box<dyn NodeRequestHandler>>,
+    peer_limits: peer::SharedLimits,
     /// Whether [`Consensus::stop`] was called.
     stopped: watch::Sender<bool>,
     wal: Wal<R>,

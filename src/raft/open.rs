@@ -176,6 +176,7 @@ impl<R: Runtime> Consensus<R> {
             change_rules: config.change_rules,
             replacements: Mutex::default(),
             node_handler: OnceLock::new(),
+            peer_limits: Default::default(),
             stopped: watch::channel(false).0,
             wal,
             backup_needs: Default::default(),

@@ -10,7 +10,7 @@ use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, TransferLeader
 
 use super::adapter::type_config::{self, TypeConfig};
 use super::leader_call::LeaderRequest;
-use super::peer::{RequestHandler, SnapshotHandler};
+use super::peer::{PeerLimits, RequestHandler, SharedLimits, SnapshotHandler};
 use super::snapshot_receiver::SnapshotReceiver;
 use super::{Consensus, RaftMember};
 use crate::codec::peer::{Message, Reply, Request, Ticket};
@@ -38,6 +38,11 @@ impl<R: Runtime> Consensus<R> {
     /// Installs the node's handler. Requests for it fail until then; the first call counts.
     pub fn install_node_handler(&self, handler: impl NodeRequestHandler) {
         let _ = self.member.node_handler.set(Box::new(handler));
+    }
+
+    /// Limits what other members can make this one hold. The first call counts.
+    pub(crate) fn limit_peers(&self, limits: PeerLimits) {
+        let _ = self.member.peer_limits.set(limits);
     }
 }
 
@@ -97,6 +102,10 @@ impl<R: Runtime> RequestHandler for RaftMember<R> {
         let replica = self.replica.lock();
         let is_behind = replica.applied.map_or(0, |at| at.index + 1) < held;
         (!is_behind || mutant!(StaleLevelRequired)).then(|| replica.state.level())
+    }
+
+    fn limits(&self) -> SharedLimits {
+        self.peer_limits.clone()
     }
 
     fn page(&self, path: &str) -> Option<String> {

@@ -13,6 +13,7 @@ use super::router::Router;
 use super::services::monitoring::Monitoring;
 use super::spans::Spans;
 use crate::node::Node;
+use crate::node::sharing::budgets::Budgets;
 use crate::pages::Pages;
 use crate::runtime::channel::{oneshot, watch};
 use crate::runtime::connections::{Connections, Usage};
@@ -37,7 +38,8 @@ pub(crate) async fn serve_traced<R: Runtime, L: Listener>(
     spans: Option<Spans>,
 ) {
     let handler = PlainHttp::new(Router::new(&node, spans), &node, &options);
-    serve_with::<R, _, _>(handler, || node.number_connection(), node.stopping(), listener, options).await;
+    let number = || node.number_connection();
+    serve_with::<R, _, _>(handler, node.budgets(), number, node.stopping(), listener, options).await;
 }
 
 /// Serves metrics and health checks alone on `listener` until the node stops. `node` is empty while it opens.
@@ -64,11 +66,12 @@ pub(crate) async fn serve_monitoring_with<R: Runtime, L: Listener>(
             node.stopping().await;
         }
     };
-    serve_with::<R, _, _>(handler, number, stopping, listener, options).await;
+    serve_with::<R, _, _>(handler, &Budgets::smallest(), number, stopping, listener, options).await;
 }
 
 async fn serve_with<R: Runtime, L: Listener, H: Handler>(
     handler: H,
+    budgets: &Budgets,
     number_connection: impl Fn() -> u64,
     stopping: impl Future<Output = ()>,
     mut listener: L,
@@ -81,15 +84,20 @@ async fn serve_with<R: Runtime, L: Listener, H: Handler>(
     let _batcher = R::spawn("write batcher", async move { match batcher.run().await {} });
     // Each connection holds the sender that ends it gracefully when it is dropped. They have no common channel,
     // because HTTP/1.1 connections poll the receiver at every wake.
-    let mut connections = Connections::<oneshot::Sender<()>>::new(options.max_connections);
+    let mut connections =
+        Connections::<oneshot::Sender<()>>::new(options.max_connections.min(budgets.max_connections()));
     let refusals = Arc::new(ConnectionErrors::default());
     let mut stopping = pin!(stopping);
     loop {
         match select(stopping.as_mut(), connections.accept(listener.accept())).await {
             Either::First(()) => break,
             Either::Second(Ok(stream)) if connections.make_space::<R>() => {
+                let Ok(memory) = budgets.admit(number_connection()) else {
+                    connections.report::<R>(&"the memory for connections is used up");
+                    continue;
+                };
                 let (stop, stopped) = oneshot::channel();
-                let client = Client { connection: number_connection(), usage: Usage::default() };
+                let client = Client { memory, usage: Usage::default() };
                 let (usage, writes) = (client.usage.clone(), writes.clone());
                 let (handler, options) = (handler.clone(), options.clone());
                 let (address, refusals) = (stream.peer_address(), refusals.clone());

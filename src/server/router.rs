@@ -4,6 +4,7 @@ use std::convert::Infallible;
 use std::future::Future;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use etched_proto::etcdserverpb::auth_server::AuthServer;
 use etched_proto::etcdserverpb::cluster_server::ClusterServer;
 use etched_proto::etcdserverpb::maintenance_server::MaintenanceServer;
@@ -41,6 +42,7 @@ use super::spans::Spans;
 use crate::metrics;
 use crate::node::Node;
 use crate::node::api::RequestContext;
+use crate::node::sharing::account::Charge;
 use crate::runtime::Runtime;
 use crate::types::Error;
 
@@ -93,6 +95,22 @@ impl<R: Runtime> Router<R> {
         }
     }
 
+    /// The message of a request for generated code, with the charge for what is made of it. That is charged to the connection, because
+    /// a lock or an election may keep it for any time.
+    async fn read_for_generated(
+        &self,
+        path: &str,
+        body: RequestBody,
+        context: &RequestContext,
+    ) -> Result<(Bytes, Charge), Status> {
+        let memory = body.memory().clone();
+        let message = UnaryBody::new(body, context).read_framed(&self.0.node).await?;
+        // tonic's buffer, the decoded message and its copies. In a list of URLs, two bytes become a string.
+        let factor = if service(path) == "etcdserverpb.Cluster" { 24 } else { 4 };
+        let charge = memory.reserve(factor * message.len()).map_err(status)?;
+        Ok((Bytes::copy_from_slice(&message), charge))
+    }
+
     /// Handles a request of a service that runs behind tonic's generated code. That code would allocate the
     /// memory that the client announces, so it gets the message once it has arrived.
     async fn call_generated(&self, request: Request<RequestBody>) -> Response<Body> {
@@ -100,8 +118,8 @@ impl<R: Runtime> Router<R> {
         let services = &self.0;
         let (mut parts, body) = request.into_parts();
         let context = RequestContext { connection: body.connection(), ..RequestContext::default() };
-        let message = match UnaryBody::new(body, &context).read_framed(&services.node).await {
-            Ok(message) => message,
+        let (message, charge) = match self.read_for_generated(&path, body, &context).await {
+            Ok(read) => read,
             Err(refused) => return refused.into_http(),
         };
         parts.extensions.insert(context.origin());
@@ -117,7 +135,8 @@ impl<R: Runtime> Router<R> {
         };
         let is_unary = metrics::Method::find(&path).is_some_and(|method| !method.is_stream());
         if !is_unary || response.headers().contains_key("grpc-status") {
-            return with_grpc_go_error(response, &path);
+            let keep_charge = move |frame| (frame, &charge).0;
+            return with_grpc_go_error(response.map(|body| Body::new(body.map_frame(keep_charge))), &path);
         }
         // A large response counts towards the read budget, like those of the other services.
         let message = response.into_body().collect().await.map(|body| body.to_bytes());

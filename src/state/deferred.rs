@@ -2,7 +2,7 @@
 
 use super::Applied;
 use crate::mvcc::DeferredRange;
-use crate::types::{KeyValue, RangeResponse, Response, ResponseOp, TxnResponse, limits};
+use crate::types::{Error, KeyValue, RangeResponse, Response, ResponseOp, TxnResponse, limits};
 
 /// Least length of an encoded record besides its key and value.
 const RECORD_BYTES: usize = 8;
@@ -15,39 +15,59 @@ impl Applied {
 
     /// Reads the ranges into the response.
     pub fn read_ranges(&mut self) {
+        self.read_ranges_within(usize::MAX).expect("no response has that many records");
+    }
+
+    /// The same. Errors: ReadBudgetExhausted if the response has more than `max_records`.
+    pub(crate) fn read_ranges_within(&mut self, max_records: usize) -> Result<(), Error> {
         let ranges = std::mem::take(&mut self.ranges);
-        if let Ok(Response::Txn(response)) = &mut self.response {
-            read_into(response, ranges);
+        match &mut self.response {
+            Ok(Response::Txn(response)) => read_into(response, ranges, max_records),
+            _ => Ok(()),
         }
     }
 }
 
+/// What a response may still take.
+struct Room {
+    bytes: usize,
+    records: usize,
+}
+
 /// Reads the ranges of a transaction into its response. Stops when no message can hold the response any more.
-pub(super) fn read_into(response: &mut TxnResponse, ranges: Vec<DeferredRange>) {
-    let mut left_bytes = limits::MAX_RESPONSE_BYTES;
-    fill(response, &mut ranges.into_iter(), &mut left_bytes);
+/// Errors: ReadBudgetExhausted as soon as it has more than `max_records`.
+pub(super) fn read_into(
+    response: &mut TxnResponse,
+    ranges: Vec<DeferredRange>,
+    max_records: usize,
+) -> Result<(), Error> {
+    let mut left = Room { bytes: limits::MAX_RESPONSE_BYTES, records: max_records };
+    fill(response, &mut ranges.into_iter(), &mut left)
 }
 
 fn fill(
     response: &mut TxnResponse,
     ranges: &mut impl Iterator<Item = DeferredRange>,
-    left_bytes: &mut usize,
-) {
+    left: &mut Room,
+) -> Result<(), Error> {
     for op in &mut response.responses {
         match op {
             ResponseOp::Range(_, response) => {
-                let Some(range) = ranges.next() else { return };
+                let Some(range) = ranges.next() else { break };
                 *response = range.read();
-                let Some(left) = left_bytes.checked_sub(least_bytes(response)) else {
+                left.records =
+                    left.records.checked_sub(response.kvs.len()).ok_or(Error::ReadBudgetExhausted)?;
+                let Some(bytes) = left.bytes.checked_sub(least_bytes(response)) else {
                     ranges.for_each(drop);
-                    return;
+                    break;
                 };
-                *left_bytes = left;
+                left.bytes = bytes;
             }
-            ResponseOp::Txn(_, nested) => fill(nested, ranges, left_bytes),
+            ResponseOp::Txn(_, nested) => fill(nested, ranges, left)?,
             ResponseOp::Put(..) | ResponseOp::DeleteRange(..) => {}
         }
     }
+    Ok(())
 }
 
 /// A lower bound of the encoded length.

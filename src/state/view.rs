@@ -80,10 +80,15 @@ impl View {
 
     /// Runs a read-only transaction (etcd:T8). Any other must go through the log.
     pub fn txn(&self, request: &TxnRequest) -> Result<TxnResponse, Error> {
+        self.txn_within(request, usize::MAX)
+    }
+
+    /// The same. Errors: also ReadBudgetExhausted if the response has more than `max_records`.
+    pub(crate) fn txn_within(&self, request: &TxnRequest, max_records: usize) -> Result<TxnResponse, Error> {
         debug_assert!(request.is_read_only());
         let mut write = Write::deferring();
         let mut response = State::clone(&self.0).txn(request, &mut write)?;
-        read_into(&mut response, write.take_deferred());
+        read_into(&mut response, write.take_deferred(), max_records)?;
         Ok(response)
     }
 

@@ -55,7 +55,7 @@ pub enum WatchOutput {
 
 impl WatchOutput {
     /// Approximate size of the encoded message.
-    pub(super) fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         match self {
             WatchOutput::Events { events, prev_kv, .. } => {
                 events.as_slice().iter().map(|event| event.queued_bytes(*prev_kv)).sum()

@@ -3,6 +3,8 @@
 
 mod buckets;
 mod collector;
+#[cfg(target_os = "linux")]
+mod limits;
 mod mock_cloud;
 #[path = "../program/mod.rs"]
 #[allow(dead_code, reason = "tests of bad input use more")]

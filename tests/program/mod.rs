@@ -91,6 +91,13 @@ impl Member {
         Member::start_by(&["sh", "-c", &script, BINARY], &[], data_dir, &[])
     }
 
+    /// Like [`Member::start`], with a limit on resident memory.
+    #[allow(dead_code, reason = "few tests limit memory")]
+    pub fn start_with_memory(bytes: usize, data_dir: &str) -> Member {
+        let script = format!("ulimit -m {} && exec \"$0\" \"$@\"", bytes / 1024);
+        Member::start_by(&["sh", "-c", &script, BINARY], &[], data_dir, &[])
+    }
+
     #[allow(dead_code, reason = "few tests look at the process")]
     pub fn process_id(&self) -> u32 {
         self.child.id()

@@ -149,10 +149,11 @@ fn add_own(page: &mut Page, view: &View, gauges: &Gauges) {
         "Time by which leases expire. It stands without a leader.",
     )
     .value(view.leases().clock() as f64 / 1000.0);
-    for (kind, name) in [("read", "node.read_budget_bytes"), ("request", "node.request_budget_bytes")] {
-        let Some(gauge) = gauges.iter().find(|gauge| gauge.name == name) else { continue };
+    for gauge in gauges.iter() {
+        let kind = gauge.name.strip_prefix("node.").and_then(|name| name.strip_suffix("_budget_bytes"));
+        let Some(kind) = kind else { continue };
         let add = |family: &mut Family, value: usize| family.labelled(&[("budget", kind)], value);
-        let help = "Memory in use for responses to reads, and for partially received requests.";
+        let help = "Memory held for clients and other members.";
         add(page.gauge("etched_budget_used_bytes", help), gauge.value);
         add(page.gauge("etched_budget_limit_bytes", "Limit of that memory."), gauge.limit);
     }

@@ -9,12 +9,15 @@ use bytes::Bytes;
 use crate::codec::read;
 use crate::node::Node;
 use crate::node::api::{Header, RequestContext};
+use crate::node::sharing::account::guarded;
 use crate::runtime::Runtime;
 use crate::runtime::sync::atomic::{AtomicI64, Ordering};
 use crate::types::{Error, RangeRequest, RangeResponse, RequestOp, ResponseOp, TxnRequest, TxnResponse};
 
 /// Maximum bytes of keys and values in a response that the leader sends. It is encoded in one piece.
 const MAX_RESPONSE_BYTES: usize = 32 * 1024 * 1024;
+/// Memory of a record besides its key and value while a response is encoded.
+const RECORD_BYTES: usize = 64;
 /// Time between two looks at whether the member has caught up.
 const POLL: Duration = Duration::from_millis(50);
 
@@ -90,14 +93,29 @@ impl<R: Runtime> Node<R> {
     /// Serves the read of another member. `None` leaves it to that member.
     pub(in crate::node) async fn read_for_peer(&self, question: &Bytes) -> Option<Bytes> {
         let (login, request) = read::decode(question).ok()?;
+        let context = RequestContext { login, ..Default::default() };
         // Also a serializable one: a new leader may not have applied what an earlier one has shown.
-        let result = self.read_txn_here(request, false, RequestContext { login, ..Default::default() }).await;
-        let is_served = match &result {
-            Ok((txn, _)) => txn.responses.iter().map(data_bytes).sum::<usize>() <= MAX_RESPONSE_BYTES,
-            Err(error) => *error != Error::Stopped,
+        let (txn, header) = match self.read_txn_here(request, false, context).await {
+            Ok(result) => result,
+            Err(Error::Stopped) => return None,
+            Err(error) => return Some(read::encode_result(&Err(error))),
         };
-        is_served.then(|| read::encode_result(&result.map(|(txn, header)| (txn, header.revision))))
+        let bytes = txn.responses.iter().map(data_bytes).sum::<usize>();
+        if bytes > MAX_RESPONSE_BYTES {
+            return None;
+        }
+        // The result is copied once more, into its frame.
+        let held_bytes = 2 * (bytes + txn.responses.iter().map(records).sum::<usize>() * RECORD_BYTES);
+        Some(match self.inner.budgets.reads().keep(context.origin(), held_bytes) {
+            Ok(permit) => guarded(read::encode_result(&Ok((txn, header.revision))), permit),
+            Err(error) => read::encode_result(&Err(error)),
+        })
     }
+}
+
+fn records(response: &ResponseOp) -> usize {
+    let ResponseOp::Range(_, range) = response else { return 0 };
+    range.kvs.len()
 }
 
 fn data_bytes(response: &ResponseOp) -> usize {

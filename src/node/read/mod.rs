@@ -13,7 +13,7 @@ use crate::raft::CallError;
 use crate::runtime::{Instant, Runtime, timeout};
 use crate::state::{Applied, View};
 use crate::types::limits::request_timeout_ms;
-use crate::types::{Error, RangeRequest, RangeResponse, RequestOp, TxnRequest, TxnResponse};
+use crate::types::{Error, KeyValue, RangeRequest, RangeResponse, RequestOp, TxnRequest, TxnResponse};
 
 /// Time between checks whether all compacted records are removed.
 const REMOVAL_POLL: Duration = Duration::from_millis(10);
@@ -68,8 +68,8 @@ impl<R: Runtime> Node<R> {
         let response = if view.count_keys(&request, MAX_DIRECT_KEYS) < MAX_DIRECT_KEYS {
             view.txn(&request)?
         } else {
-            let view = view.clone();
-            self.read_slowly(context, move || view.txn(&request)).await??
+            let (view, max_records) = (view.clone(), self.max_records());
+            self.read_slowly(context, move || view.txn_within(&request, max_records)).await??
         };
         if response.responses.len() > 1 {
             // The first range was counted with the view.
@@ -80,8 +80,8 @@ impl<R: Runtime> Node<R> {
         Ok((response, self.header(view.revision())))
     }
 
-    /// Reads the ranges of a transaction that this member has applied. Errors: Timeout, Stopped. The transaction
-    /// has taken effect nevertheless.
+    /// Reads the ranges of a transaction that this member has applied. Errors: Timeout, Stopped,
+    /// ReadBudgetExhausted. The transaction has taken effect nevertheless.
     pub(in crate::node) async fn read_ranges(
         &self,
         mut applied: Applied,
@@ -91,21 +91,25 @@ impl<R: Runtime> Node<R> {
             applied.read_ranges();
             return Ok(applied);
         }
-        let reading = self.read_slowly(context, move || {
-            applied.read_ranges();
-            applied
-        });
+        let max_records = self.max_records();
+        let reading =
+            self.read_slowly(context, move || applied.read_ranges_within(max_records).map(|()| applied));
         reading.await.map_err(|error| match error {
             // This error would mean that nothing has changed.
             Error::TooManyRequests => Error::Timeout,
             other => other,
-        })
+        })?
     }
 
-    /// Runs `work`, which examines many keys, when it is the turn of its user and connection.
+    /// The most records that a response can refer to within the read budget.
+    fn max_records(&self) -> usize {
+        self.inner.budgets.reads().bytes() / size_of::<KeyValue>()
+    }
+
+    /// Runs `work`, which examines many keys or bytes, when it is the turn of its user and connection.
     ///
     /// The future has a box, so that other reads do not pay for its size. Errors: TooManyRequests, Stopped.
-    pub(in crate::node) fn read_slowly<T: Send + 'static>(
+    pub(crate) fn read_slowly<T: Send + 'static>(
         &self,
         context: RequestContext,
         work: impl FnOnce() -> T + Send + 'static,

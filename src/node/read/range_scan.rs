@@ -27,6 +27,8 @@ pub struct MeasuredRange {
     pub more: bool,
     /// Sum of the records' sizes as given by `measure`.
     pub bytes: usize,
+    /// The largest of these sizes.
+    pub(crate) largest: usize,
 }
 
 enum Source {
@@ -126,9 +128,11 @@ impl<R: Runtime> Node<R> {
             let request = request.clone();
             self.read_slowly(context, move || view.range(&request)).await??
         };
-        let mut bytes = 0;
+        let (mut bytes, mut largest) = (0, 0);
         for step in response.kvs.chunks(STEP_KEYS) {
-            bytes += step.iter().map(&measure).sum::<usize>();
+            for size in step.iter().map(&measure) {
+                (bytes, largest) = (bytes + size, largest.max(size));
+            }
             if step.len() == STEP_KEYS {
                 yield_to_io::<R>().await;
             }
@@ -139,12 +143,13 @@ impl<R: Runtime> Node<R> {
             count: response.count,
             more: response.more,
             bytes,
+            largest,
         })
     }
 
     /// Reserves `bytes` of the member's memory for read responses. Errors: ReadBudgetExhausted.
     pub fn take_read_budget(&self, origin: Origin, bytes: usize) -> Result<(Permit, Revoked), Error> {
-        self.inner.read_budget.take(origin, bytes)
+        self.inner.budgets.reads().take(origin, bytes)
     }
 }
 
@@ -157,13 +162,14 @@ async fn measured<R: Runtime>(
     let second_pass = view.walk(request)?;
     let mut walk = second_pass.clone();
     let limit = usize::try_from(request.limit).ok().filter(|limit| *limit > 0).unwrap_or(usize::MAX);
-    let (mut kept, mut found, mut bytes) = (Vec::new(), 0, 0);
+    let (mut kept, mut found, mut bytes, mut largest) = (Vec::new(), 0, 0, 0);
     loop {
         let step_keys = if buggify!("short range step") { 1 } else { STEP_KEYS };
         walk.step(step_keys, |record| {
             found += 1;
             if found <= limit {
-                bytes += measure(record);
+                let size = measure(record);
+                (bytes, largest) = (bytes + size, largest.max(size));
             }
             if found <= limit.min(MAX_KEPT) {
                 kept.push(record.clone());
@@ -178,7 +184,14 @@ async fn measured<R: Runtime>(
     let left = found.min(limit);
     let source =
         if left <= MAX_KEPT { Source::Kept(kept.into_iter()) } else { Source::Walk(Box::new(second_pass)) };
-    Ok(MeasuredRange { source, left, count: walk.count(), more: is_cut(request.limit, found), bytes })
+    Ok(MeasuredRange {
+        source,
+        left,
+        count: walk.count(),
+        more: is_cut(request.limit, found),
+        bytes,
+        largest,
+    })
 }
 
 /// A range read in a single pass. Count and `more` are final when the scan is done.

@@ -10,8 +10,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::Origin;
+use super::account::Tenant;
 use crate::runtime::channel::{Notify, oneshot};
 use crate::runtime::sync::Mutex;
+use crate::runtime::sync::atomic::Ordering;
 use crate::runtime::{Runtime, lock};
 use crate::types::{Error, Gauges};
 
@@ -45,6 +47,8 @@ pub struct Limits {
 struct Permits {
     /// Invariant: the sum of the bytes of all permits.
     taken: usize,
+    /// A limit below that of the budget, while the machine is short of memory.
+    ceiling: Option<usize>,
     /// Number of permits that are not dropped yet, also revoked ones.
     held: usize,
     last_number: u64,
@@ -66,7 +70,29 @@ struct Entry {
     bytes: usize,
     /// Round of the last progress.
     active: u32,
-    revoke: oneshot::Sender<Error>,
+    holder: Holder,
+}
+
+/// Who holds a permit, which decides how it ends early.
+#[derive(Debug)]
+pub(super) enum Holder {
+    /// A request or response on its way. It fails if it stalls or must give way.
+    Transfer(oneshot::Sender<Error>),
+    /// A connection. It may be idle for any time, and is closed if it must give way.
+    Connection(Arc<Tenant>),
+    /// Work that has its own deadline and cannot be undone.
+    Work,
+}
+
+/// What may be done to get memory that is not free.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Urgency {
+    /// Nothing: the caller can wait.
+    Patient,
+    /// Clients with more than their share give way.
+    Fair,
+    /// The limit is exceeded.
+    Forced,
 }
 
 /// Completes with a reason when a permit is revoked, and with an error when it is dropped.
@@ -93,20 +119,54 @@ impl Budget {
 
     /// Takes `bytes`. Whoever holds the permit must end when it is revoked. Errors: the one of the limits.
     pub fn take(&self, origin: Origin, bytes: usize) -> Result<(Permit, Revoked), Error> {
+        let (revoke, revoked) = oneshot::channel();
+        Ok((self.take_for(Holder::Transfer(revoke), origin, bytes, Urgency::Fair)?, revoked))
+    }
+
+    /// Takes `bytes` for good: see [`Permit::keep`]. Errors: the one of the limits.
+    pub(crate) fn keep(&self, origin: Origin, bytes: usize) -> Result<Permit, Error> {
+        self.take_for(Holder::Work, origin, bytes, Urgency::Fair)
+    }
+
+    pub(super) fn take_for(
+        &self,
+        holder: Holder,
+        origin: Origin,
+        bytes: usize,
+        urgency: Urgency,
+    ) -> Result<Permit, Error> {
         let mut permits = lock(&self.0.permits);
-        permits.make_space(&self.0.limits, origin, bytes)?;
+        permits.make_space(&self.0.limits, origin, bytes, urgency)?;
         if permits.taken == 0 {
             self.0.started.notify_one();
         }
         permits.held += 1;
         permits.last_number += 1;
         let (number, active) = (permits.last_number, permits.round);
-        let (revoke, revoked) = oneshot::channel();
         permits.taken += bytes;
         let share = permits.shares.entry(origin).or_default();
         share.bytes += bytes;
-        share.permits.insert(number, Entry { bytes, active, revoke });
-        Ok((Permit { budget: self.clone(), origin, number }, revoked))
+        share.permits.insert(number, Entry { bytes, active, holder });
+        Ok(Permit { budget: self.clone(), origin, number })
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        self.0.limits.bytes
+    }
+
+    pub(super) fn connection_bytes(&self) -> usize {
+        self.0.limits.connection_bytes
+    }
+
+    pub(crate) fn is_exceeded(&self) -> bool {
+        let permits = lock(&self.0.permits);
+        permits.taken > permits.limit(&self.0.limits)
+    }
+
+    /// Until the next call, lets the permits grow by `more_bytes` at most, or to `min_bytes`.
+    pub(super) fn restrict(&self, more_bytes: usize, min_bytes: usize) {
+        let mut permits = lock(&self.0.permits);
+        permits.ceiling = Some(permits.taken.saturating_add(more_bytes).max(min_bytes));
     }
 
     /// Revokes permits that made no progress for `time`, or up to a quarter longer.
@@ -124,17 +184,27 @@ impl Budget {
 impl Permit {
     /// Changes the size of the permit. Errors: the one of the limits, also if the permit was revoked.
     pub fn resize(&self, bytes: usize) -> Result<(), Error> {
+        self.resize_with(bytes, Urgency::Fair)
+    }
+
+    pub(super) fn resize_with(&self, bytes: usize, urgency: Urgency) -> Result<(), Error> {
         let limits = &self.budget.0.limits;
         let mut permits = lock(&self.budget.0.permits);
         let before = permits.entry(self).map(|entry| entry.bytes).ok_or(limits.error)?;
         if bytes > before {
-            permits.make_space(limits, self.origin, bytes - before)?;
+            permits.make_space(limits, self.origin, bytes - before, urgency)?;
         }
         permits.taken = permits.taken + bytes - before;
         let share = permits.shares.get_mut(&self.origin).ok_or(limits.error)?;
         share.bytes = share.bytes + bytes - before;
         share.permits.get_mut(&self.number).ok_or(limits.error)?.bytes = bytes;
         Ok(())
+    }
+
+    /// From now on, the permit is neither revoked nor timed. Errors: the one of the limits if it was revoked.
+    pub(crate) fn keep(&self) -> Result<(), Error> {
+        let mut permits = lock(&self.budget.0.permits);
+        permits.entry(self).map(|entry| entry.holder = Holder::Work).ok_or(self.budget.0.limits.error)
     }
 
     /// Notes that the client makes progress.
@@ -175,20 +245,39 @@ impl Permits {
     }
 
     fn revoke(&mut self, origin: Origin, number: u64, reason: Error) {
-        if let Some(entry) = self.remove(origin, number) {
+        match self.remove(origin, number).map(|entry| entry.holder) {
             // Fails if the holder of the permit is ending.
-            let _ = entry.revoke.send(reason);
+            Some(Holder::Transfer(revoke)) => drop(revoke.send(reason)),
+            Some(Holder::Connection(tenant)) => tenant.eviction.begin(),
+            Some(Holder::Work) | None => {}
         }
     }
 
+    fn limit(&self, limits: &Limits) -> usize {
+        self.ceiling.map_or(limits.bytes, |ceiling| ceiling.min(limits.bytes))
+    }
+
     /// Revokes permits of clients that hold more than `origin`, until `bytes` are free.
-    fn make_space(&mut self, limits: &Limits, origin: Origin, bytes: usize) -> Result<(), Error> {
+    fn make_space(
+        &mut self,
+        limits: &Limits,
+        origin: Origin,
+        bytes: usize,
+        urgency: Urgency,
+    ) -> Result<(), Error> {
+        if urgency == Urgency::Forced {
+            return Ok(());
+        }
         let held = self.shares.get(&origin).map_or(0, |share| share.bytes);
         if held > 0 && held.saturating_add(bytes) > limits.connection_bytes {
             return Err(limits.error);
         }
-        while self.taken > 0 && self.taken.saturating_add(bytes) > limits.bytes {
-            let (from, number) = self.dispensable(origin, bytes).ok_or(limits.error)?;
+        while self.taken > 0 && self.taken.saturating_add(bytes) > self.limit(limits) {
+            if urgency == Urgency::Patient {
+                return Err(limits.error);
+            }
+            let found = self.dispensable(origin, bytes).or_else(|| self.idle_connection(origin));
+            let (from, number) = found.ok_or(limits.error)?;
             self.revoke(from, number, limits.error);
         }
         Ok(())
@@ -205,25 +294,63 @@ impl Permits {
         let of_connection = self.shares.get(&origin).map_or(0, |share| share.bytes) + bytes;
         let (user, most) = users.into_iter().max_by_key(|(_, bytes)| *bytes)?;
         let holders = self.shares.iter().filter(|(holder, _)| holder.user == user && **holder != origin);
+        let holders = holders.filter(|(_, share)| share.revocable().next().is_some());
         let (from, share) = holders.max_by_key(|(_, share)| share.bytes)?;
-        let (number, entry) = share.permits.iter().min_by_key(|(_, entry)| entry.active)?;
+        let (number, entry) = share.revocable().min_by_key(|(_, entry)| entry.active)?;
         let (held, needed) = if user == origin.user { (share.bytes, of_connection) } else { (most, of_user) };
-        let is_idle = entry.active < self.round;
-        (held >= 2 * needed || held >= needed && is_idle).then_some((*from, *number))
+        (held >= 2 * needed || held >= needed && entry.is_idle(self.round)).then_some((*from, *number))
+    }
+
+    /// The largest connection without progress. It has no timeout, so it must not keep out even a larger one.
+    fn idle_connection(&self, origin: Origin) -> Option<(Origin, u64)> {
+        let entries = self.entries().filter(|(from, _, entry)| {
+            *from != origin && matches!(entry.holder, Holder::Connection(_)) && entry.is_idle(self.round)
+        });
+        entries.max_by_key(|(.., entry)| entry.bytes).map(|(from, number, _)| (from, number))
+    }
+
+    fn entries(&self) -> impl Iterator<Item = (Origin, u64, &Entry)> {
+        let shares = self.shares.iter();
+        shares
+            .flat_map(|(origin, share)| share.permits.iter().map(|(number, entry)| (*origin, *number, entry)))
     }
 
     fn end_round(&mut self) {
         self.round += 1;
         let round = self.round;
+        for entry in self.shares.values_mut().flat_map(|share| share.permits.values_mut()) {
+            if let Holder::Connection(tenant) = &entry.holder
+                && tenant.has_progressed.swap(false, Ordering::Relaxed)
+            {
+                entry.active = round - 1;
+            }
+        }
         let idle: Vec<(Origin, u64)> = self
-            .shares
-            .iter()
-            .flat_map(|(origin, share)| share.permits.iter().map(|(number, entry)| (*origin, *number, entry)))
+            .entries()
+            .filter(|(.., entry)| matches!(entry.holder, Holder::Transfer(_)))
             .filter(|(.., entry)| round - entry.active > IDLE_ROUNDS)
             .map(|(origin, number, _)| (origin, number))
             .collect();
         for (origin, number) in idle {
             self.revoke(origin, number, Error::Timeout);
+        }
+    }
+}
+
+impl Share {
+    fn revocable(&self) -> impl Iterator<Item = (&u64, &Entry)> {
+        self.permits.iter().filter(|(_, entry)| !matches!(entry.holder, Holder::Work))
+    }
+}
+
+impl Entry {
+    fn is_idle(&self, round: u32) -> bool {
+        match &self.holder {
+            // Closing it costs more than failing one transfer, so it gets a whole round.
+            Holder::Connection(tenant) => {
+                self.active + 1 < round && !tenant.has_progressed.load(Ordering::Relaxed)
+            }
+            _ => self.active < round,
         }
     }
 }
@@ -283,6 +410,37 @@ mod tests {
             lock(&budget.0.permits).end_round();
         }
         assert_eq!((ended.try_recv(), going_on.try_recv().is_err()), (Ok(Error::Timeout), true));
+    }
+
+    #[test]
+    fn a_kept_permit_stays() {
+        let budget = budget();
+        let (permit, _revoked) = budget.take(of(0, 1), 90).expect("within the limit");
+        permit.keep().expect("not revoked");
+        (0..=IDLE_ROUNDS).for_each(|_| lock(&budget.0.permits).end_round());
+        assert!(budget.take(of(0, 2), 20).is_err());
+    }
+
+    #[test]
+    fn an_idle_connection_gives_way_only_if_memory_is_needed() {
+        use futures_util::FutureExt;
+
+        use crate::node::sharing::account::{Account, Eviction};
+
+        let budget =
+            Budget::new(Limits { bytes: 1 << 20, connection_bytes: 1 << 20, error: Error::TooManyRequests });
+        let eviction = Arc::<Eviction>::default();
+        let is_evicted = || std::future::poll_fn(|cx| eviction.poll(cx)).now_or_never().is_some();
+        let mut charge = Account::new(&budget, of(0, 1), 0, eviction.clone()).charge();
+        charge.require(100_000);
+        for round in 1..10 {
+            charge.require(100_000 - round);
+            lock(&budget.0.permits).end_round();
+            assert!(budget.take(of(0, 2), 1_000_000).is_err(), "it makes progress");
+        }
+        (0..10).for_each(|_| lock(&budget.0.permits).end_round());
+        assert!(!is_evicted());
+        assert!(budget.take(of(0, 2), 1_000_000).is_ok() && is_evicted());
     }
 
     #[test]

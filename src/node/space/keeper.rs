@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::disk::DiskWatch;
 use super::guard::{Shortage, SpaceGuard};
 use crate::node::NodeConfig;
+use crate::node::sharing::budgets::Budgets;
 use crate::runtime::sync::atomic::Ordering;
 use crate::runtime::{Disk, Instant, Runtime, select, timeout};
 use crate::types::{AlarmCause, AlarmKind};
@@ -29,6 +30,7 @@ pub(super) struct Keeper<'a, R: Runtime> {
     pub guard: SpaceGuard<'a, R>,
     pub disk: &'a R::Disk,
     pub config: &'a NodeConfig,
+    pub budgets: &'a Budgets,
 }
 
 impl<R: Runtime> Keeper<'_, R> {
@@ -70,6 +72,7 @@ impl<R: Runtime> Keeper<'_, R> {
     async fn look(&self, disk: &mut DiskWatch) -> Option<Shortage> {
         let memory = &self.guard.space.memory;
         memory.read::<R>().await;
+        self.budgets.fit(R::spawn_blocking("memory", R::memory).await.ok().flatten());
         // The log may be on another disk.
         let (data, log) = (self.disk.free_bytes("").await, self.disk.free_bytes(wal::DIRECTORY).await);
         mutant!(LogDiskIgnored => let log = log.map(|_| u64::MAX));

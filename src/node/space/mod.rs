@@ -117,7 +117,12 @@ impl<R: Runtime> Node<R> {
 /// Runs the space keeper until the node stops.
 pub(super) async fn run<R: Runtime>(node: Node<R>) {
     let inner = &node.inner;
-    let keeper = Keeper { guard: node.space_guard(), disk: &inner.disk, config: &inner.config };
+    let keeper = Keeper {
+        guard: node.space_guard(),
+        disk: &inner.disk,
+        config: &inner.config,
+        budgets: &inner.budgets,
+    };
     inner.space.memory.set_started();
     let of_memory = select(keeper.yield_without_memory(), keeper.guard.follow_reports());
     select(node.stopping(), select(keeper.run(), of_memory)).await;

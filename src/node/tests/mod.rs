@@ -1,6 +1,7 @@
 //! Clusters in virtual time.
 
 mod backup;
+mod budgets;
 mod certificates;
 mod continuous;
 mod downgrade;

@@ -14,9 +14,10 @@ use futures_util::stream::{FuturesOrdered, FuturesUnordered};
 use tokio::io::{AsyncWriteExt, ReadHalf, WriteHalf};
 
 use super::frames::{self, FrameReader};
+use super::holdings::{Holdings, SharedLimits};
 use super::traffic::{SnapshotTransfer, Traffic};
 use super::{HANDSHAKE_TIMEOUT, LocalMember, Refused, Roster};
-use crate::codec::frame::{HEAD_BYTES, Kind, MAX_PAYLOAD_BYTES};
+use crate::codec::frame::{HEAD_BYTES, Kind};
 use crate::codec::join;
 use crate::codec::peer::{self, Answer, Hello, Message, Purpose, Reply, Request, Welcome};
 use crate::pages::{self, Page};
@@ -28,6 +29,8 @@ use crate::types::limits;
 
 /// Maximum requests of one connection that are served concurrently.
 const MAX_IN_FLIGHT: usize = 256;
+/// Size from which replies are sent without those that are ready too.
+const REPLIES_BYTES: usize = 256 * 1024;
 /// Maximum payload of a hello.
 const HELLO_BYTES: usize = 1024;
 /// Maximum connections of a listener, enough for 16 other members. Beyond it, connections without a handshake
@@ -51,6 +54,7 @@ pub(in crate::raft) trait RequestHandler: Send + Sync + 'static {
     fn join(self: Arc<Self>, question: join::Question) -> BoxFuture<'static, Result<join::Cluster, String>>;
     /// The JSON at an HTTP path.
     fn page(&self, path: &str) -> Option<String>;
+    fn limits(&self) -> SharedLimits;
 }
 
 /// Receives snapshots on one connection.
@@ -156,6 +160,7 @@ async fn serve_requests<R: Runtime>(
     let mut connection = Connection {
         reader,
         parts,
+        holdings: Holdings::new(from, handler.limits()),
         writer,
         replaced,
         from,
@@ -195,6 +200,7 @@ struct Connection<A, B, R: Runtime> {
     reader: FrameReader<A>,
     /// Requests that arrive in parts, see [`Request::Part`].
     parts: BytesMut,
+    holdings: Holdings,
     writer: B,
     /// The member at the other end.
     from: u64,
@@ -204,14 +210,22 @@ struct Connection<A, B, R: Runtime> {
     replaced: oneshot::Receiver<()>,
 }
 
+/// A request that has been served.
+struct Served {
+    number: u64,
+    answer: Answer,
+    /// The size of the request.
+    bytes: usize,
+}
+
 /// Requests that are being served. The collection decides the order of their replies.
-trait InFlight: futures_util::Stream<Item = (u64, Answer)> + Unpin {
-    fn add(&mut self, future: BoxFuture<'static, (u64, Answer)>);
+trait InFlight: futures_util::Stream<Item = Served> + Unpin {
+    fn add(&mut self, future: BoxFuture<'static, Served>);
     fn request_count(&self) -> usize;
 }
 
-impl InFlight for FuturesOrdered<BoxFuture<'static, (u64, Answer)>> {
-    fn add(&mut self, future: BoxFuture<'static, (u64, Answer)>) {
+impl InFlight for FuturesOrdered<BoxFuture<'static, Served>> {
+    fn add(&mut self, future: BoxFuture<'static, Served>) {
         self.push_back(future);
     }
     fn request_count(&self) -> usize {
@@ -219,8 +233,8 @@ impl InFlight for FuturesOrdered<BoxFuture<'static, (u64, Answer)>> {
     }
 }
 
-impl InFlight for FuturesUnordered<BoxFuture<'static, (u64, Answer)>> {
-    fn add(&mut self, future: BoxFuture<'static, (u64, Answer)>) {
+impl InFlight for FuturesUnordered<BoxFuture<'static, Served>> {
+    fn add(&mut self, future: BoxFuture<'static, Served>) {
         self.push(future);
     }
     fn request_count(&self) -> usize {
@@ -258,37 +272,45 @@ where
         }
     }
 
-    /// Serves up to [`MAX_IN_FLIGHT`] requests at a time.
+    /// Serves up to [`MAX_IN_FLIGHT`] requests at a time, and fewer if they take too much memory.
     async fn serve_concurrently<Q: InFlight>(
         &mut self,
         mut in_flight: Q,
         handler: &Arc<dyn RequestHandler>,
     ) -> io::Result<()> {
         loop {
+            let has_room = self.holdings.charge(self.reader.unread().len() + self.parts.len());
             let step = if in_flight.request_count() == 0 {
                 Either::Second(self.next_frame().await)
-            } else if in_flight.request_count() >= MAX_IN_FLIGHT {
+            } else if in_flight.request_count() >= MAX_IN_FLIGHT || !has_room {
                 Either::First(completed(&mut in_flight).await)
             } else {
                 select(completed(&mut in_flight), self.next_frame()).await
             };
             match step {
-                Either::First(replies) => self.send(&replies).await?,
+                Either::First(replies) => {
+                    self.holdings.serving_bytes -= replies.request_bytes;
+                    self.send(&replies.frames).await?;
+                }
                 Either::Second(frame) => {
-                    let (number, request) = request(frame?)?;
+                    let frame = frame?;
+                    let (bytes, (number, request)) = (frame.1.len(), request(frame)?);
                     if self.reply_at_once(number, &request).await? {
                         continue;
                     }
+                    self.holdings.serving_bytes += bytes;
                     if let Message::Read(question) = request {
                         let read = handler.read(question);
                         let unserved = || Answer::Reply(Reply::Failed("the read was not served".to_owned()));
                         in_flight.add(Box::pin(async move {
-                            (number, read.await.map_or_else(unserved, Answer::Read))
+                            Served { number, answer: read.await.map_or_else(unserved, Answer::Read), bytes }
                         }));
                         continue;
                     }
                     let served = handler.clone().handle(request);
-                    in_flight.add(Box::pin(at_once(async move { (number, Answer::Reply(served.await)) })));
+                    in_flight.add(Box::pin(at_once(async move {
+                        Served { number, answer: Answer::Reply(served.await), bytes }
+                    })));
                 }
             }
         }
@@ -369,18 +391,25 @@ where
     /// The next frame. Errors: also if another connection has replaced this one, or the member was removed.
     async fn next_frame(&mut self) -> io::Result<(Kind, Bytes)> {
         let ended = |reason| Err(io::Error::new(io::ErrorKind::ConnectionAborted, reason));
-        let frame = match frames::take(&mut self.parts, MAX_PAYLOAD_BYTES)? {
-            Some(frame) => Ok(frame),
-            None => match select(self.reader.next(), &mut self.replaced).await {
-                Either::First(frame) => {
-                    let received = frame.as_ref().map_or(0, |(_, payload)| HEAD_BYTES + payload.len());
-                    self.traffic.received_bytes.add_size(received);
-                    frame
-                }
+        let limit = self.holdings.max_frame_bytes();
+        let mut frame = frames::take(&mut self.parts, limit)?;
+        while frame.is_none() {
+            frame = self.reader.take(limit)?;
+            if let Some((_, payload)) = &frame {
+                self.traffic.received_bytes.add_size(HEAD_BYTES + payload.len());
+                break;
+            }
+            let partial_bytes = self.reader.unread().len() + self.parts.len();
+            self.holdings.charge(partial_bytes);
+            let stall = self.holdings.transfer_timeout().filter(|_| partial_bytes > 0);
+            match select(within::<R, _>(stall, self.reader.fill()), &mut self.replaced).await {
+                Either::First(read) => read?,
                 Either::Second(_) => return ended("replaced"),
-            },
-        };
-        if self.roster.is_removed(self.from) { ended("the member was removed") } else { frame }
+            }
+        }
+        frame
+            .filter(|_| !self.roster.is_removed(self.from))
+            .map_or_else(|| ended("the member was removed"), Ok)
     }
 
     async fn reply(&mut self, number: u64, reply: &Reply) -> io::Result<()> {
@@ -388,21 +417,53 @@ where
     }
 
     async fn send(&mut self, replies: &[u8]) -> io::Result<()> {
-        self.writer.write_all(replies).await?;
+        let stall = self.holdings.transfer_timeout();
+        for piece in replies.chunks(REPLIES_BYTES) {
+            within::<R, _>(stall, self.writer.write_all(piece)).await?;
+        }
         self.traffic.sent_bytes.add_size(replies.len());
-        self.writer.flush().await
+        within::<R, _>(stall, self.writer.flush()).await
     }
 }
 
-/// The encoded replies of all requests that have been served, at least one.
-async fn completed(in_flight: &mut impl InFlight) -> Vec<u8> {
-    let mut replies = Vec::new();
+/// Fails a read or write that takes longer than `limit`.
+async fn within<R: Runtime, F: Future<Output = io::Result<()>>>(
+    limit: Option<Duration>,
+    io: F,
+) -> io::Result<()> {
+    let Some(limit) = limit else { return io.await };
+    timeout::<R, _>(limit, io).await.unwrap_or_else(|| Err(io::ErrorKind::TimedOut.into()))
+}
+
+/// Replies that are sent together.
+#[derive(Default)]
+struct Replies {
+    frames: Vec<u8>,
+    /// The size of their requests.
+    request_bytes: usize,
+    /// Results of reads, whose charge covers their frames.
+    reads: Vec<Bytes>,
+}
+
+/// The replies of requests that have been served, at least one.
+async fn completed(in_flight: &mut impl InFlight) -> Replies {
+    let mut replies = Replies::default();
     poll_fn(|cx| {
-        while let Poll::Ready(Some((number, reply))) = in_flight.poll_next_unpin(cx) {
-            let frame = peer::encode_answer(number, &reply);
-            if replies.is_empty() { replies = frame } else { replies.extend_from_slice(&frame) }
+        while replies.frames.len() < REPLIES_BYTES
+            && let Poll::Ready(Some(Served { number, answer, bytes })) = in_flight.poll_next_unpin(cx)
+        {
+            let (frames, frame) = (&mut replies.frames, peer::encode_answer(number, &answer));
+            if frames.is_empty() {
+                *frames = frame
+            } else {
+                frames.extend_from_slice(&frame)
+            }
+            replies.request_bytes += bytes;
+            if let Answer::Read(result) = answer {
+                replies.reads.push(result);
+            }
         }
-        if replies.is_empty() { Poll::Pending } else { Poll::Ready(()) }
+        if replies.frames.is_empty() { Poll::Pending } else { Poll::Ready(()) }
     })
     .await;
     replies
@@ -425,7 +486,7 @@ mod tests {
                     let sender = sender.clone();
                     let request = async move {
                         sender.send(number).await.expect("space in the channel");
-                        (number, std::future::pending().await)
+                        Served { number, answer: std::future::pending().await, bytes: 0 }
                     };
                     in_flight.add(Box::pin(at_once(request)));
                     assert!(in_flight.poll_next_unpin(cx).is_pending());
@@ -444,7 +505,7 @@ mod tests {
     }
 
     /// Polls the requests some more times, each time as a task with a new budget.
-    async fn poll_again(in_flight: &mut FuturesOrdered<BoxFuture<'static, (u64, Answer)>>) {
+    async fn poll_again(in_flight: &mut FuturesOrdered<BoxFuture<'static, Served>>) {
         for _ in 0..REPOLLS {
             let _ = futures_util::future::poll_immediate(in_flight.next()).await;
             crate::runtime::yield_now().await;

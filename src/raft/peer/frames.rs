@@ -13,6 +13,8 @@ const READ_BYTES: usize = 64 * 1024;
 /// Payloads up to this size are copied out of the buffer. The log keeps recent entries in memory, and an
 /// entry that shares the buffer keeps all of it: 64 KiB for one small put.
 const COPIED_BYTES: usize = 16 * 1024;
+/// After a larger frame the buffer is given up, or an idle link would keep its memory.
+const KEPT_BYTES: usize = 4 * 1024 * 1024;
 
 /// Reads frames. The bytes of a partly read frame stay in the buffer, so `next` is cancel-safe.
 pub(super) struct FrameReader<S> {
@@ -47,12 +49,23 @@ impl<S: AsyncRead + Unpin> FrameReader<S> {
             if let Some(frame) = take(&mut self.buffer, limit)? {
                 return Ok(frame);
             }
-            if self.buffer.capacity() - self.buffer.len() < READ_BYTES / 2 {
-                self.buffer.reserve(READ_BYTES);
-            }
-            if self.stream.read_buf(&mut self.buffer).await? == 0 {
-                return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "the peer closed the link"));
-            }
+            self.fill().await?;
+        }
+    }
+
+    /// The next frame if it has been read. Refuses a payload of more than `limit` bytes.
+    pub fn take(&mut self, limit: usize) -> io::Result<Option<(Kind, Bytes)>> {
+        take(&mut self.buffer, limit)
+    }
+
+    /// Reads once. Errors as [`FrameReader::next`].
+    pub async fn fill(&mut self) -> io::Result<()> {
+        if self.buffer.capacity() - self.buffer.len() < READ_BYTES / 2 {
+            self.buffer.reserve(READ_BYTES);
+        }
+        match self.stream.read_buf(&mut self.buffer).await? {
+            0 => Err(io::Error::new(io::ErrorKind::UnexpectedEof, "the peer closed the link")),
+            _ => Ok(()),
         }
     }
 }
@@ -78,6 +91,9 @@ pub(super) fn take(buffer: &mut BytesMut, limit: usize) -> io::Result<Option<(Ki
     } else {
         buffer.split_to(head.length).freeze()
     };
+    if buffer.is_empty() && head.length > KEPT_BYTES {
+        *buffer = BytesMut::new();
+    }
     head.check(&payload).map_err(bad)?;
     Ok(Some((head.kind, payload)))
 }

@@ -12,6 +12,7 @@ mod callbacks;
 mod contacts;
 mod dial;
 mod frames;
+mod holdings;
 mod incarnations;
 mod link;
 mod pace;
@@ -22,6 +23,8 @@ mod roster;
 mod traffic;
 
 pub(super) use accept::{RequestHandler, SnapshotHandler, serve};
+pub(crate) use holdings::PeerLimits;
+pub(super) use holdings::SharedLimits;
 pub(super) use link::{Connected, Link};
 pub(super) use replies::{LinkError, reply_of, reply_within};
 pub(super) use roster::{Refused, Roster};

@@ -8,6 +8,7 @@ mod response;
 pub(super) mod response_encoder;
 #[cfg(test)]
 mod tests;
+pub(super) mod txn_size;
 mod watch;
 
 pub(crate) use auth::{changed_password, permission};

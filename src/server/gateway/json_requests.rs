@@ -4,7 +4,7 @@ use std::future::poll_fn;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use http_body::{Body, Frame};
 use prost::Message;
 use prost_reflect::{DeserializeOptions, DynamicMessage, MessageDescriptor};
@@ -12,11 +12,10 @@ use tonic::{Code, Status};
 
 use super::object_end::ObjectEnd;
 use crate::node::Node;
-use crate::node::sharing::Origin;
-use crate::node::sharing::budget::Budget;
 use crate::runtime::Runtime;
 use crate::server::grpc::framing::{PREFIX_BYTES, message_prefix, request_canceled};
-use crate::server::grpc::partial_request::PartialRequest;
+use crate::server::grpc::message_reader::split_off_start;
+use crate::server::grpc::request_buffer::RequestBuffer;
 use crate::server::grpc::status::max_message_bytes;
 use crate::server::http::request_body::{BodyError, RequestBody};
 
@@ -35,31 +34,28 @@ pub fn max_json_bytes<R: Runtime>(node: &Node<R>) -> usize {
 pub struct JsonRequests {
     body: RequestBody,
     message: MessageDescriptor,
-    /// Received and not converted yet.
-    buffer: BytesMut,
+    /// Received and not looked at yet.
+    unread: Bytes,
+    /// The start of an object.
+    buffer: RequestBuffer,
     object_end: ObjectEnd,
     max_bytes: usize,
     max_cost: usize,
     /// Memory that the request holds besides the buffer. `None` in a stream after its first message: the client may
     /// pause between messages.
     held_bytes: Option<usize>,
-    budget: Budget,
-    origin: Origin,
-    charge: PartialRequest,
 }
 
 impl JsonRequests {
     pub fn new<R: Runtime>(node: &Node<R>, body: RequestBody, message: MessageDescriptor) -> Self {
         JsonRequests {
             message,
-            buffer: BytesMut::new(),
+            unread: Bytes::new(),
+            buffer: RequestBuffer::new(body.memory(), body.memory().origin()),
             object_end: ObjectEnd::default(),
             max_bytes: max_json_bytes(node),
             max_cost: node.config().max_txn_ops.max(1).saturating_mul(COST_PER_OPERATION),
             held_bytes: Some(0),
-            budget: node.request_budget().clone(),
-            origin: Origin { user: 0, connection: body.connection() },
-            charge: PartialRequest::default(),
             body,
         }
     }
@@ -80,7 +76,7 @@ impl JsonRequests {
         self.held_bytes = Some(first.len());
         poll_fn(|cx| {
             loop {
-                self.buffer = BytesMut::new();
+                self.unread = Bytes::new();
                 match self.poll_receive(cx) {
                     Poll::Ready(Ok(true)) => {}
                     other => return other.map_ok(drop),
@@ -92,61 +88,48 @@ impl JsonRequests {
 
     fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Result<Option<Bytes>, Status>> {
         loop {
-            let end = self.object_end.find(&self.buffer);
+            let end = self.object_end.find(&self.unread);
+            let piece = split_off_start(&mut self.unread, end.unwrap_or(usize::MAX));
+            if self.buffer.bytes().len() + piece.len() > self.max_bytes {
+                let text = format!("the JSON request is larger than {} bytes", self.max_bytes);
+                return Poll::Ready(Err(Status::resource_exhausted(text)));
+            }
             if self.object_end.cost > self.max_cost {
                 let text = "the JSON request has too many values; split it, or raise --max-txn-ops";
                 return Poll::Ready(Err(Status::resource_exhausted(text)));
             }
-            if let Some(end) = end {
-                let json = self.buffer.split_to(end);
-                if self.buffer.len() < end {
-                    // The rest would keep the memory of the message.
-                    self.buffer = BytesMut::from(&self.buffer[..]);
-                }
+            self.buffer.extend(&piece, self.max_bytes)?;
+            // An incomplete object is converted too, which says what is missing.
+            if end.is_some() || !ready!(self.poll_receive(cx))? {
                 self.object_end = ObjectEnd::default();
-                self.charge.complete();
-                return Poll::Ready(self.convert(&json).map(Some));
-            }
-            match self.poll_receive(cx) {
-                Poll::Pending => return Poll::Pending,
-                Poll::Ready(Err(refused)) => return Poll::Ready(Err(refused)),
-                Poll::Ready(Ok(true)) => {}
-                Poll::Ready(Ok(false)) if self.buffer.iter().all(u8::is_ascii_whitespace) => {
-                    return Poll::Ready(Ok(None));
-                }
-                // Says what is missing.
-                Poll::Ready(Ok(false)) => return Poll::Ready(self.convert(&self.buffer).map(Some)),
+                let json = self.buffer.finish()?;
+                return Poll::Ready(
+                    (!json.trim_ascii_start().is_empty()).then(|| self.convert(&json)).transpose(),
+                );
             }
         }
     }
 
-    /// Appends the next data to the buffer. False at the end of the body.
+    /// Receives `unread`. False at the end of the body.
     fn poll_receive(&mut self, cx: &mut Context<'_>) -> Poll<Result<bool, Status>> {
         match Pin::new(&mut self.body).poll_frame(cx) {
-            Poll::Pending if self.held_bytes.is_none() && self.buffer.trim_ascii_start().is_empty() => {
-                (self.buffer, self.object_end) = Default::default();
+            Poll::Pending
+                if self.held_bytes.is_none() && self.buffer.bytes().trim_ascii_start().is_empty() =>
+            {
+                self.buffer.clear();
                 Poll::Pending
             }
-            Poll::Pending => {
-                let held_bytes = self.held_bytes.unwrap_or(0) + self.buffer.len();
-                self.charge.poll_refused(&self.budget, self.origin, held_bytes, cx).map(Err)
-            }
+            Poll::Pending => self.buffer.poll_refused(self.held_bytes.unwrap_or(0), cx).map(Err),
             Poll::Ready(None) => Poll::Ready(Ok(false)),
             Poll::Ready(Some(Err(_))) => Poll::Ready(Err(request_canceled())),
             Poll::Ready(Some(Ok(frame))) => {
-                let data = frame.into_data().unwrap_or_default();
-                let length = self.buffer.len() + data.len();
-                if length > self.max_bytes {
-                    let text = format!("the JSON request is larger than {} bytes", self.max_bytes);
-                    return Poll::Ready(Err(Status::resource_exhausted(text)));
-                }
-                self.buffer.extend_from_slice(&data);
+                self.unread = frame.into_data().unwrap_or_default();
                 Poll::Ready(Ok(true))
             }
         }
     }
 
-    fn convert(&self, json: &[u8]) -> Result<Bytes, Status> {
+    fn convert(&mut self, json: &[u8]) -> Result<Bytes, Status> {
         let (mut json, message) = (serde_json::Deserializer::from_slice(json), self.message.clone());
         let options = DeserializeOptions::new().deny_unknown_fields(false);
         let message =
@@ -157,11 +140,12 @@ impl JsonRequests {
                 ))
             })?;
         let length = message.encoded_len();
-        let mut bytes = BytesMut::with_capacity(PREFIX_BYTES + length);
-        // A length beyond four bytes is refused like any other that is too large.
-        bytes.extend_from_slice(&message_prefix(length));
-        message.encode_raw(&mut bytes);
-        Ok(bytes.freeze())
+        self.buffer.fill(PREFIX_BYTES + length, |bytes| {
+            // A length beyond four bytes is refused like any other that is too large.
+            bytes.extend_from_slice(&message_prefix(length));
+            message.encode_raw(bytes);
+        })?;
+        self.buffer.finish()
     }
 }
 

@@ -15,23 +15,27 @@ use tonic::{Code, Status};
 
 use super::error_response::{error_response, stream_error};
 use super::json_writer::{JsonWriter, TextForm};
+use crate::node::sharing::account::{Charge, guarded};
 use crate::server::grpc::framing::{MAX_SENT_BYTES, PREFIX_BYTES, message_length};
+use crate::server::http::door::{FRAME_OVERHEAD_BYTES, Prepaid, SMALL_BYTES};
 use crate::server::http::revocation::Revocation;
 
 /// Converts a response whose messages have the type `message`. Waits for the first message or the refusal, which
-/// decides about the HTTP status.
+/// decides about the HTTP status. `charge` grows with the conversion.
 pub async fn json_response(
     response: Response<Body>,
     message: MessageDescriptor,
     is_stream: bool,
+    charge: Charge,
 ) -> Response<Body> {
     let (mut parts, body) = response.into_parts();
     if let Some(refused) = Status::from_header_map(&parts.headers).filter(|status| status.code() != Code::Ok)
     {
         return error_response(&refused, is_stream);
     }
+    let (received, json, sources) = Default::default();
     let mut messages =
-        JsonMessages { body, received: BytesMut::new(), json: Vec::new(), message, writer: None, is_stream };
+        JsonMessages { body, received, json, sources, charge, message, writer: None, is_stream };
     let first = match poll_fn(|cx| messages.poll_next(cx)).await {
         Ok(first) => first.unwrap_or_default(),
         Err(refused) => return error_response(&refused, is_stream),
@@ -48,6 +52,7 @@ pub async fn json_response(
     if let Some(revocation) = parts.extensions.remove::<Revocation>() {
         response.extensions_mut().insert(revocation);
     }
+    response.extensions_mut().insert(Prepaid);
     let headers = response.headers_mut();
     headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
     headers.insert("grpc-metadata-content-type", HeaderValue::from_static("application/grpc"));
@@ -61,35 +66,27 @@ struct JsonMessages {
     received: BytesMut,
     /// Converted and not returned yet: the start of a message of a stream.
     json: Vec<u8>,
+    /// The data that `json` is made of. Its charge counts until the JSON is sent.
+    sources: Vec<Bytes>,
+    /// For `received` and `json`.
+    charge: Charge,
     message: MessageDescriptor,
     /// The message that has begun.
     writer: Option<JsonWriter>,
     is_stream: bool,
 }
 
-/// JSON that keeps the data that it is made of, whose memory counts until it is sent.
-struct Chunk {
-    json: Vec<u8>,
-    _source: Bytes,
-}
-
-impl AsRef<[u8]> for Chunk {
-    fn as_ref(&self) -> &[u8] {
-        &self.json
-    }
-}
-
 impl JsonMessages {
     /// The next piece of JSON, `None` at the end. Errors: the status of a call that failed.
     fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Result<Option<Bytes>, Status>> {
-        let mut source = Bytes::new();
         loop {
             self.convert();
+            let json_bytes = self.json.capacity() + FRAME_OVERHEAD_BYTES;
+            self.charge.require(json_bytes + self.received.len());
             if !self.json.is_empty() && (!self.is_stream || self.writer.is_none()) {
-                let chunk = Chunk { json: std::mem::take(&mut self.json), _source: source };
-                return Poll::Ready(Ok(Some(Bytes::from_owner(chunk))));
+                let charges = (std::mem::take(&mut self.sources), self.charge.split(json_bytes));
+                return Poll::Ready(Ok(Some(guarded(std::mem::take(&mut self.json), charges))));
             }
-            drop(source);
             let frame = match ready!(Pin::new(&mut self.body).poll_frame(cx)) {
                 Some(frame) => frame?,
                 None => return Poll::Ready(Ok(None)),
@@ -97,7 +94,7 @@ impl JsonMessages {
             match frame.into_data() {
                 Ok(data) => {
                     self.received.extend_from_slice(&data);
-                    source = data;
+                    self.sources.push(data);
                 }
                 Err(frame) => {
                     let trailers = frame.into_trailers().unwrap_or_default();
@@ -135,6 +132,10 @@ impl JsonMessages {
         }
         let converted = self.received.len() - rest.len();
         self.received.advance(converted);
+        if self.received.is_empty() && converted > SMALL_BYTES {
+            // An idle stream would keep the memory of its largest message.
+            self.received = BytesMut::new();
+        }
     }
 }
 

@@ -9,17 +9,17 @@ mod json_writer;
 mod object_end;
 mod routes;
 mod websocket;
+mod websocket_frames;
 
 use std::future::Future;
 
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response, Version, header};
-use http_body_util::BodyExt;
 use prost_reflect::MethodDescriptor;
 use tonic::Status;
 use tonic::body::Body;
 
 use self::error_response::error_response;
-use self::json_requests::{ConvertedBody, JsonRequests};
+use self::json_requests::{ConvertedBody, JsonRequests, max_json_bytes};
 use self::json_response::json_response;
 pub(super) use self::routes::route;
 pub(super) use self::websocket::is_asked_for as asks_for_websocket;
@@ -48,7 +48,7 @@ where
     if websocket::is_asked_for(&request) {
         let (owned, takes_stream) = (node.clone(), method.is_client_streaming());
         let serve = async move |request| serve_method(&owned, &method, request, call).await;
-        return websocket::accept(node.clone(), request, takes_stream, serve);
+        return websocket::accept(max_json_bytes(node), request, takes_stream, serve);
     }
     if request.method() != Method::POST {
         return error_response(&Status::unimplemented("Method Not Allowed"), false);
@@ -63,8 +63,9 @@ async fn serve_method<R: Runtime, F: Future<Output = Response<Body>>>(
     call: impl FnOnce(Request<RequestBody>) -> F,
 ) -> Response<Body> {
     let is_stream = method.is_client_streaming() || method.is_server_streaming();
+    let charge = request.body().memory().require(0);
     match grpc_request(node, method, request).await {
-        Ok(request) => json_response(call(request).await, method.output(), is_stream).await,
+        Ok(request) => json_response(call(request).await, method.output(), is_stream, charge).await,
         Err(refused) => error_response(&refused, is_stream),
     }
 }
@@ -82,7 +83,7 @@ async fn grpc_request<R: Runtime>(
         let given = String::from_utf8_lossy(timeout.as_bytes());
         return Err(Status::invalid_argument(format!("invalid grpc-timeout: {given}")));
     }
-    let connection = body.connection();
+    let memory = body.memory().clone();
     let mut messages = JsonRequests::new(node, body, method.input());
     let first = messages.first().await?;
     let rest = if method.is_client_streaming() {
@@ -91,7 +92,7 @@ async fn grpc_request<R: Runtime>(
         messages.skip_rest(&first).await?;
         None
     };
-    let body = RequestBody::Converted(ConvertedBody { first: Some(first), rest }.boxed(), connection);
+    let body = RequestBody::converted(ConvertedBody { first: Some(first), rest }, memory);
     let mut request = Request::new(body);
     let path = format!("/{}/{}", method.parent_service().full_name(), method.name());
     *request.uri_mut() = path.parse().map_err(|_| Status::internal("a method without a path"))?;

@@ -3,8 +3,6 @@
 /// The state between two pieces.
 #[derive(Default)]
 pub struct ObjectEnd {
-    /// Number of bytes that were read.
-    read: usize,
     /// Number of open objects and lists.
     depth: usize,
     /// The sum of the depths of all commas, objects and lists. The time of the conversion grows with it.
@@ -14,11 +12,10 @@ pub struct ObjectEnd {
 }
 
 impl ObjectEnd {
-    /// The length of the object at the start of `bytes`, which begin with those of the call before. Anything but an
-    /// object ends at once, because its reader refuses it.
+    /// The end of the object in `bytes`, which follow those of the call before. Anything but an object ends at once,
+    /// because its reader refuses it.
     pub fn find(&mut self, bytes: &[u8]) -> Option<usize> {
-        while let Some(byte) = bytes.get(self.read) {
-            self.read += 1;
+        for (byte, read) in bytes.iter().zip(1..) {
             match byte {
                 _ if std::mem::take(&mut self.is_escaped) => {}
                 b'\\' if self.is_in_text => self.is_escaped = true,
@@ -27,7 +24,7 @@ impl ObjectEnd {
                 b',' if self.depth > 0 => self.cost += self.depth,
                 b'{' | b'[' => (self.cost, self.depth) = (self.cost + self.depth, self.depth + 1),
                 b'}' | b']' if self.depth > 1 => self.depth -= 1,
-                b'}' | b']' if self.depth == 1 => return Some(self.read),
+                b'}' | b']' if self.depth == 1 => return Some(read),
                 _ if self.depth == 0 && !byte.is_ascii_whitespace() => return Some(bytes.len()),
                 _ => {}
             }
@@ -52,7 +49,7 @@ mod tests {
         ] {
             assert_eq!(ObjectEnd::default().find(text.as_bytes()), Some(object.len()), "{text}");
             let mut end = ObjectEnd::default();
-            let found = (0..=text.len()).find_map(|length| end.find(&text.as_bytes()[..length]));
+            let found = text.bytes().position(|byte| end.find(&[byte]).is_some()).map(|last| last + 1);
             assert_eq!(found, Some(if object.starts_with(['n', ']']) { 1 } else { object.len() }), "{text}");
         }
         for incomplete in ["", "  ", "{", r#"{"a":"}"#, r#"{"a":{}"#] {

@@ -1,38 +1,29 @@
 //! Calls of the gateway over a WebSocket, which browsers need for streams. Each message is one JSON object.
 
-use std::future::{Future, pending, poll_fn};
-use std::pin::Pin;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::task::{Context, Poll};
+use std::future::{Future, pending};
+use std::io;
 
 use bytes::Bytes;
 use futures_util::future::OptionFuture;
-use futures_util::stream::{SplitSink, SplitStream};
-use futures_util::{SinkExt, StreamExt, stream};
+use futures_util::{StreamExt, stream};
 use http::{HeaderValue, Method, Request, Response, StatusCode, Version, header};
-use http_body::Frame;
+use http_body::{Body as _, Frame};
 use http_body_util::{BodyExt, StreamBody};
-use tokio::io::{AsyncRead, Join, ReadBuf, ReadHalf, WriteHalf};
-use tokio_tungstenite::WebSocketStream;
-use tokio_tungstenite::tungstenite::Message;
+use tokio::io::{AsyncWriteExt, ReadHalf, WriteHalf};
 use tokio_tungstenite::tungstenite::handshake::server::create_response_with_body;
-use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
+use tokio_tungstenite::tungstenite::protocol::frame::coding::{Control, Data, OpCode};
 use tonic::body::Body;
 
-use super::json_requests::max_json_bytes;
-use crate::node::Node;
-use crate::node::sharing::Origin;
+use super::websocket_frames::{Reader, Received, write};
 use crate::runtime::channel::mpsc;
-use crate::runtime::{Runtime, select};
-use crate::server::grpc::partial_request::PartialRequest;
+use crate::runtime::select;
+use crate::server::http::door::head_bytes;
 use crate::server::http::request_body::RequestBody;
 use crate::server::http::revocation::Revocation;
 use crate::server::http::upgrade::{Upgrade, Upgraded};
 
-const READ_BYTES: usize = 4096;
-
-type Socket = WebSocketStream<Join<Counted, WriteHalf<Box<dyn Upgraded>>>>;
+/// Nothing is queued: responses and pongs wait for the socket, and so for each other.
+type Writer = tokio::sync::Mutex<WriteHalf<Box<dyn Upgraded>>>;
 
 /// Whether the client asks for a WebSocket.
 pub fn is_asked_for(request: &Request<RequestBody>) -> bool {
@@ -43,8 +34,8 @@ pub fn is_asked_for(request: &Request<RequestBody>) -> bool {
 
 /// The response to the handshake. `serve` answers the request that the messages make up; unless `takes_stream`, that is
 /// the first message.
-pub fn accept<R: Runtime, F: Future<Output = Response<Body>> + Send>(
-    node: Node<R>,
+pub fn accept<F: Future<Output = Response<Body>> + Send>(
+    max_message_bytes: usize,
     request: Request<RequestBody>,
     takes_stream: bool,
     serve: impl FnOnce(Request<RequestBody>) -> F + Send + 'static,
@@ -58,7 +49,9 @@ pub fn accept<R: Runtime, F: Future<Output = Response<Body>> + Send>(
         }
     };
     let (mut parts, body) = request.into_parts();
-    let connection = body.connection();
+    let memory = body.memory().clone();
+    // The head outlasts the response to the handshake, and so its charge.
+    let head = memory.require(head_bytes(&parts.headers));
     // Scripts cannot set headers, so they offer the protocols `Bearer` and their token.
     let protocols = parts.headers.get(header::SEC_WEBSOCKET_PROTOCOL).map(HeaderValue::as_bytes);
     let token = protocols.and_then(|it| it.strip_prefix(b"Bearer,")).map(<[u8]>::trim_ascii);
@@ -69,54 +62,43 @@ pub fn accept<R: Runtime, F: Future<Output = Response<Body>> + Send>(
     }
     parts.method = Method::POST;
     let session = async move |stream: Box<dyn Upgraded>| {
-        let ((reader, writer), unfinished) = (tokio::io::split(stream), Arc::default());
-        let stream = tokio::io::join(Counted(reader, Arc::clone(&unfinished)), writer);
-        let limit = Some(max_json_bytes(&node));
-        let config = WebSocketConfig::default().read_buffer_size(READ_BYTES).max_message_size(limit);
-        let socket = Socket::from_raw_socket(stream, Role::Server, Some(config.max_frame_size(limit)));
-        let (sink, source) = socket.await.split();
-        let (sender, mut messages) = mpsc::channel(1);
-        let frames = stream::poll_fn(move |cx| messages.poll_recv(cx)).map(|json| Ok(Frame::data(json)));
-        let frames = frames.take(if takes_stream { usize::MAX } else { 1 });
-        let body = RequestBody::Converted(BodyExt::boxed(StreamBody::new(frames)), connection);
-        let responding = async { respond(serve(Request::from_parts(parts, body)).await, sink).await };
-        select(receive(&node, Origin { user: 0, connection }, source, &unfinished, sender), responding).await;
+        let (reader, writer) = tokio::io::split(stream);
+        let (reader, writer, _head) = (Reader::new(reader, max_message_bytes), Writer::new(writer), head);
+        let (sender, mut pieces) = mpsc::channel(1);
+        let frames = stream::poll_fn(move |cx| pieces.poll_recv(cx)).map(|json| Ok(Frame::data(json)));
+        let request = Request::from_parts(parts, RequestBody::converted(StreamBody::new(frames), memory));
+        let responding = async { respond(serve(request).await, &writer).await };
+        select(receive(reader, &writer, sender, takes_stream), responding).await;
     };
     response.extensions_mut().insert(Upgrade::new(Box::new(|stream| Box::pin(session(stream)))));
     response
 }
 
-/// Passes the client's messages on until it is gone. `unfinished` bytes have arrived since the last one.
-async fn receive<R: Runtime>(
-    node: &Node<R>,
-    origin: Origin,
-    mut source: SplitStream<Socket>,
-    unfinished: &AtomicUsize,
-    messages: mpsc::Sender<Bytes>,
-) {
+/// Passes the client's messages on as the body of a request, until the client is gone.
+async fn receive(
+    mut reader: Reader<ReadHalf<Box<dyn Upgraded>>>,
+    writer: &Writer,
+    body: mpsc::Sender<Bytes>,
+    takes_stream: bool,
+) -> io::Result<()> {
+    // A call that takes no more messages still has to notice the end of the connection.
+    let mut body = Some(body);
     loop {
-        let mut charge = PartialRequest::default();
-        let next = poll_fn(|cx| match (source.poll_next_unpin(cx), unfinished.load(Ordering::Relaxed)) {
-            (Poll::Pending, held @ 1..) => {
-                charge.poll_refused(node.request_budget(), origin, held, cx).map(|_| None)
+        match (reader.next().await?, &body) {
+            (Received::Data(piece), Some(body)) => drop(body.send(piece).await),
+            (Received::EndOfMessage, _) if !takes_stream => body = None,
+            (Received::Data(_) | Received::EndOfMessage, _) => {}
+            (Received::Ping(payload), _) => {
+                write(&mut *writer.lock().await, OpCode::Control(Control::Pong), true, &payload).await?;
             }
-            (next, _) => next,
-        });
-        let Some(Ok(message)) = next.await else { return };
-        if message.is_text() || message.is_binary() {
-            unfinished.store(0, Ordering::Relaxed);
-            // A call that takes no more messages still has to notice the end of the connection.
-            let _ = messages.send(message.into_data()).await;
-        } else {
-            // A ping may come between two parts of a message. Its frame has a head of six bytes.
-            let without = |held: usize| Some(held.saturating_sub(message.len() + 6));
-            let _ = unfinished.fetch_update(Ordering::Relaxed, Ordering::Relaxed, without);
+            (Received::Close(code), _) => return close(writer, &code).await,
         }
     }
 }
 
-/// Sends each line of the response as a message, then closes the socket.
-async fn respond(mut response: Response<Body>, mut sink: SplitSink<Socket, Message>) {
+/// Sends each line of the response as a message, then closes the socket. A large message of a unary call goes in
+/// fragments, as it is converted.
+async fn respond(mut response: Response<Body>, writer: &Writer) {
     let revoked = response.extensions_mut().remove::<Revocation>().and_then(|revocation| revocation.take());
     let revoked = async {
         // An error means that all data is sent.
@@ -125,33 +107,26 @@ async fn respond(mut response: Response<Body>, mut sink: SplitSink<Socket, Messa
         }
     };
     let sending = async {
-        let (mut line, mut is_open) = (Vec::new(), true);
-        while is_open {
-            match response.body_mut().frame().await {
-                Some(frame) => line.extend_from_slice(frame.ok()?.data_ref()?),
-                None => is_open = false,
-            }
-            if line.pop_if(|last| *last == b'\n').is_some() || !is_open && !line.is_empty() {
-                sink.send(Message::text(String::from_utf8(std::mem::take(&mut line)).ok()?)).await.ok()?;
-            }
+        let (body, mut kind) = (response.body_mut(), Data::Text);
+        while let Some(frame) = body.frame().await {
+            let data = frame.ok()?.into_data().ok()?;
+            let line = data.strip_suffix(b"\n");
+            let is_final = line.is_some() || body.is_end_stream();
+            write(&mut *writer.lock().await, OpCode::Data(kind), is_final, line.unwrap_or(&data))
+                .await
+                .ok()?;
+            kind = if is_final { Data::Text } else { Data::Continue };
         }
-        sink.close().await.ok()
+        if kind == Data::Continue {
+            write(&mut *writer.lock().await, OpCode::Data(kind), true, &[]).await.ok()?;
+        }
+        close(writer, &[]).await.ok()
     };
     select(revoked, sending).await;
 }
 
-/// Counts the bytes that are read.
-struct Counted(ReadHalf<Box<dyn Upgraded>>, Arc<AtomicUsize>);
-
-impl AsyncRead for Counted {
-    fn poll_read(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        buffer: &mut ReadBuf<'_>,
-    ) -> Poll<std::io::Result<()>> {
-        let before = buffer.filled().len();
-        let read = Pin::new(&mut self.0).poll_read(cx, buffer);
-        self.1.fetch_add(buffer.filled().len() - before, Ordering::Relaxed);
-        read
-    }
+async fn close(writer: &Writer, code: &[u8]) -> io::Result<()> {
+    let mut writer = writer.lock().await;
+    write(&mut *writer, OpCode::Control(Control::Close), true, code).await?;
+    writer.shutdown().await
 }

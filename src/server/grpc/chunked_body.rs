@@ -21,18 +21,18 @@ use tonic::Status;
 use tonic::body::Body;
 
 use super::framing::{MAX_SENT_BYTES, message_prefix, response_too_large};
-use super::response::{encoded_response, grpc_response, ok_trailers, unary_response};
+use super::response::{encoded_response, grpc_response, ok_trailers, trailers, unary_response};
 use super::status::status;
 use crate::node::Node;
 use crate::node::api::RequestContext;
+use crate::node::sharing::account::guarded;
 use crate::node::sharing::budget::{Permit, Revoked};
 use crate::runtime::Runtime;
 use crate::server::convert::response_encoder::{Encoded, KVS, Segment, put_record};
 use crate::server::http::SEND_BUFFER_BYTES;
+use crate::server::http::door::{Prepaid, SMALL_BYTES};
 use crate::server::http::revocation::Revocation;
 
-/// Responses up to this size are encoded at once and need no part of the read budget.
-pub const SMALL_BYTES: usize = 4096;
 /// Target size of a chunk. A record is never split, so a large one makes a larger chunk.
 const CHUNK_BYTES: usize = 32 * 1024;
 /// Bytes that a response holds in chunks: the stream's unsent bytes, the chunk that waits for capacity, and
@@ -76,9 +76,15 @@ pub fn chunked_response<R: Runtime>(
     if message.length > MAX_SENT_BYTES {
         return Err(response_too_large(message.length));
     }
-    let held_bytes = message.held_bytes() + message.length.min(MAX_CHUNKED_BYTES);
+    let held_bytes =
+        message.held_bytes() + message.length.min(MAX_CHUNKED_BYTES + long_chunk_bytes(&message));
     let (permit, revoked) = node.take_read_budget(context.origin(), held_bytes).map_err(status)?;
-    Ok(revocable(ChunkedBody::<R, _>::new(permit, Some(message), NoMoreMessages), revoked))
+    Ok(revocable(ChunkedBody::<R, _>::new(permit, held_bytes, Some(message), NoMoreMessages), revoked))
+}
+
+/// What large records add to [`MAX_CHUNKED_BYTES`]: one in the stream, and one that waits for capacity.
+fn long_chunk_bytes(message: &Encoded) -> usize {
+    2 * message.largest_record().saturating_sub(CHUNK_BYTES / 2)
 }
 
 /// A response with a message that may be large. Errors as [`chunked_response`].
@@ -107,11 +113,6 @@ pub fn bytes_response<R: Runtime>(
     }
 }
 
-/// `bytes` as data that holds `permit` until the socket has accepted it.
-pub fn charged(bytes: Vec<u8>, permit: Permit) -> Bytes {
-    Bytes::from_owner(Chunk { bytes, _permit: Some(Arc::new(permit)) })
-}
-
 /// A response with all messages of `source`, which itself holds `held_bytes`. Errors: ResourceExhausted if
 /// the read budget is exhausted.
 pub fn streaming_response<R: Runtime>(
@@ -122,13 +123,14 @@ pub fn streaming_response<R: Runtime>(
 ) -> Result<Response<Body>, Status> {
     let held_bytes = held_bytes + MAX_CHUNKED_BYTES;
     let (permit, revoked) = node.take_read_budget(context.origin(), held_bytes).map_err(status)?;
-    Ok(revocable(ChunkedBody::<R, _>::new(permit, None, source), revoked))
+    Ok(revocable(ChunkedBody::<R, _>::new(permit, held_bytes, None, source), revoked))
 }
 
 /// A response whose stream is reset when its permit is revoked.
 fn revocable<R: Runtime, M: MessageSource>(body: ChunkedBody<R, M>, revoked: Revoked) -> Response<Body> {
     let mut response = grpc_response(body);
     response.extensions_mut().insert(Revocation::new(revoked));
+    response.extensions_mut().insert(Prepaid);
     response
 }
 
@@ -136,6 +138,8 @@ struct ChunkedBody<R, M> {
     runtime: PhantomData<fn() -> R>,
     /// `None` after the last chunk.
     permit: Option<Arc<Permit>>,
+    /// The size of the permit, without the messages of `source`.
+    held_bytes: usize,
     /// The unsent rest of the current message.
     segments: Peekable<vec::IntoIter<Segment>>,
     source: M,
@@ -144,23 +148,12 @@ struct ChunkedBody<R, M> {
     is_ended: bool,
 }
 
-/// A chunk that holds its response's permit until the socket has accepted it.
-struct Chunk {
-    bytes: Vec<u8>,
-    _permit: Option<Arc<Permit>>,
-}
-
-impl AsRef<[u8]> for Chunk {
-    fn as_ref(&self) -> &[u8] {
-        &self.bytes
-    }
-}
-
 impl<R: Runtime, M: MessageSource> ChunkedBody<R, M> {
-    fn new(permit: Permit, first: Option<Encoded>, source: M) -> Self {
+    fn new(permit: Permit, held_bytes: usize, first: Option<Encoded>, source: M) -> Self {
         ChunkedBody {
             runtime: PhantomData,
             permit: Some(Arc::new(permit)),
+            held_bytes,
             segments: first.map_or_else(Vec::new, prefixed_segments).into_iter().peekable(),
             source,
             must_yield: false,
@@ -235,12 +228,18 @@ impl<R: Runtime, M: MessageSource> http_body::Body for ChunkedBody<R, M> {
                 self.permit.iter().for_each(|permit| permit.touch());
                 self.must_yield = self.segments.peek().is_some();
                 mutant!(ReadBudgetLost => std::mem::forget(self.permit.clone()));
-                let chunk = Chunk { bytes, _permit: self.permit.clone() };
-                return Poll::Ready(Some(Ok(Frame::data(Bytes::from_owner(chunk)))));
+                return Poll::Ready(Some(Ok(Frame::data(guarded(bytes, self.permit.clone())))));
             }
             match self.source.step() {
                 SourceStep::Working => {}
                 SourceStep::Message(message) => {
+                    let bytes = self.held_bytes
+                        + message.held_bytes().saturating_sub(CHUNK_BYTES)
+                        + long_chunk_bytes(&message);
+                    if let Some(Err(error)) = self.permit.as_ref().map(|permit| permit.resize(bytes)) {
+                        (self.is_ended, self.permit) = (true, None);
+                        return Poll::Ready(Some(Ok(trailers(&status(error)))));
+                    }
                     self.segments = prefixed_segments(message).into_iter().peekable();
                 }
                 SourceStep::End => {

@@ -2,25 +2,32 @@
 
 use std::io::Read;
 use std::pin::Pin;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use flate2::read::MultiGzDecoder;
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
 use http::{HeaderName, Request};
 use http_body::{Body, Frame};
-use http_body_util::BodyExt;
 use tonic::Status;
 
-use super::framing::{PREFIX_BYTES, message_length, message_prefix, truncated_message};
-use super::partial_request::PartialRequest;
-use super::status::max_message_bytes;
+use super::framing::{PREFIX_BYTES, message_prefix};
+use super::message_reader::MessageReader;
+use super::request_buffer::RequestBuffer;
+use super::status::{max_message_bytes, status};
 use crate::node::Node;
-use crate::node::sharing::Origin;
-use crate::node::sharing::budget::Budget;
-use crate::runtime::Runtime;
+use crate::node::api::RequestContext;
+use crate::node::sharing::budgets::ClientMemory;
+use crate::runtime::sync::Mutex;
+use crate::runtime::{Runtime, lock};
 use crate::server::http::request_body::{BodyError, RequestBody};
 
 static ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
+
+/// Largest message that is decompressed in its own task. A few bytes can ask for megabytes of work, which would hold up
+/// heartbeats, so larger ones take turns with expensive reads.
+const DIRECT_BYTES: usize = 16 * 1024;
 
 /// `request` with plain messages.
 pub fn decompressed<R: Runtime>(node: &Node<R>, request: Request<RequestBody>) -> Request<RequestBody> {
@@ -29,54 +36,54 @@ pub fn decompressed<R: Runtime>(node: &Node<R>, request: Request<RequestBody>) -
     }
     let (mut parts, body) = request.into_parts();
     parts.headers.remove(&ENCODING);
-    let (connection, budget) = (body.connection(), node.request_budget().clone());
-    let (received, charge) = Default::default();
-    let body = Decompressed { body, received, max_bytes: max_message_bytes(node), budget, charge };
-    Request::from_parts(parts, RequestBody::Converted(body.boxed(), connection))
+    let memory = body.memory().clone();
+    let messages = MessageReader::new(body, memory.origin(), max_message_bytes(node)).accepting_compressed();
+    let body = Decompressed { node: node.clone(), memory: memory.clone(), messages, slow: None };
+    Request::from_parts(parts, RequestBody::converted(body, memory))
 }
 
-/// Its errors are statuses, unless they are those of `body`.
-struct Decompressed {
-    body: RequestBody,
-    received: BytesMut,
-    /// Largest message, before and after it is decompressed.
-    max_bytes: usize,
-    budget: Budget,
-    charge: PartialRequest,
+/// Its errors are statuses.
+struct Decompressed<R: Runtime> {
+    node: Node<R>,
+    memory: ClientMemory,
+    messages: MessageReader,
+    /// The decompression of a large message. The lock only makes it `Sync`.
+    slow: Option<Mutex<BoxFuture<'static, Result<Bytes, Status>>>>,
 }
 
-impl Decompressed {
-    /// Removes the next message, if it is complete. Returns it with its prefix.
-    fn take_message(&mut self) -> Result<Option<Bytes>, Status> {
-        let Some(mut prefix) = self.received.first_chunk::<PREFIX_BYTES>().copied() else { return Ok(None) };
-        let is_compressed = prefix[0] == 1;
-        prefix[0] -= u8::from(is_compressed);
-        let end = message_length(&prefix, self.max_bytes)?.map(|length| PREFIX_BYTES + length);
-        let Some(end) = end.filter(|end| *end <= self.received.len()) else { return Ok(None) };
-        let message = self.received.split_to(end).freeze();
-        if self.received.is_empty() {
-            // It would keep the memory of the message.
-            self.received = BytesMut::new();
+/// The plain form of a compressed message, with its prefix. `None` if it is larger than `max_bytes`.
+fn inflate(message: &[u8], max_bytes: usize, memory: &ClientMemory) -> Result<Option<Bytes>, Status> {
+    let (mut plain, end) = (RequestBuffer::new(memory, memory.origin()), PREFIX_BYTES + max_bytes);
+    plain.extend(&[0; PREFIX_BYTES], end)?;
+    let (mut decoder, mut piece) = (MultiGzDecoder::new(&message[PREFIX_BYTES..]), [0; 16 * 1024]);
+    let failed = |error| Status::internal(format!("grpc: failed to decompress the message: {error}"));
+    while let length @ 1.. = decoder.read(&mut piece).map_err(failed)? {
+        let total = plain.bytes().len() + length;
+        if total > end || mutant!(LargestGzipMessageRefused if total == end) {
+            return Ok(None);
         }
-        self.charge.complete();
-        if !is_compressed {
-            return Ok(Some(message));
-        }
-        let (mut plain, max_bytes) = (vec![0; PREFIX_BYTES], self.max_bytes);
-        let read =
-            MultiGzDecoder::new(&message[PREFIX_BYTES..]).take(max_bytes as u64 + 1).read_to_end(&mut plain);
-        let length = read
-            .map_err(|error| Status::internal(format!("grpc: failed to decompress the message: {error}")))?;
-        if length > max_bytes || mutant!(LargestGzipMessageRefused if length == max_bytes) {
-            let text = format!("grpc: received message after decompression larger than max {max_bytes}");
-            return Err(Status::resource_exhausted(text));
-        }
-        plain[..PREFIX_BYTES].copy_from_slice(&message_prefix(length));
-        Ok(Some(plain.into()))
+        plain.extend(&piece[..length], end)?;
     }
+    let prefix = message_prefix(plain.bytes().len() - PREFIX_BYTES);
+    plain.bytes_mut()[..PREFIX_BYTES].copy_from_slice(&prefix);
+    plain.finish().map(Some)
 }
 
-impl Body for Decompressed {
+async fn inflate_slowly<R: Runtime>(
+    node: Node<R>,
+    memory: ClientMemory,
+    message: Bytes,
+) -> Result<Bytes, Status> {
+    let context = RequestContext { connection: memory.origin().connection, ..RequestContext::default() };
+    let max_bytes = max_message_bytes(&node);
+    let plain = node.read_slowly(context, move || inflate(&message, max_bytes, &memory)).await;
+    plain.map_err(status)??.ok_or_else(|| {
+        let text = format!("grpc: received message after decompression larger than max {max_bytes}");
+        Status::resource_exhausted(text)
+    })
+}
+
+impl<R: Runtime> Body for Decompressed<R> {
     type Data = Bytes;
     type Error = BodyError;
 
@@ -86,22 +93,22 @@ impl Body for Decompressed {
     ) -> Poll<Option<Result<Frame<Bytes>, BodyError>>> {
         let this = self.get_mut();
         loop {
-            if let Some(message) = this.take_message()? {
-                return Poll::Ready(Some(Ok(Frame::data(message))));
+            if let Some(slow) = &this.slow {
+                let plain = ready!(lock(slow).poll_unpin(cx));
+                this.slow = None;
+                return Poll::Ready(Some(Ok(Frame::data(plain?))));
             }
-            match (Pin::new(&mut this.body).poll_frame(cx), this.received.len()) {
-                (Poll::Ready(Some(frame)), _) => {
-                    this.received.extend_from_slice(&frame?.into_data().unwrap_or_default())
-                }
-                (Poll::Ready(None), 0) => return Poll::Ready(None),
-                (Poll::Ready(None), _) => return Poll::Ready(Some(Err(truncated_message().into()))),
-                (Poll::Pending, 0) => return Poll::Pending,
-                (Poll::Pending, held) => {
-                    let origin = Origin { user: 0, connection: this.body.connection() };
-                    let refused = this.charge.poll_refused(&this.budget, origin, held, cx);
-                    return refused.map(|status| Some(Err(status.into())));
-                }
+            let Some(message) = ready!(this.messages.poll_next(cx))? else { return Poll::Ready(None) };
+            let plain = match (message[0], message.len()) {
+                (0, _) => Some(message.clone()),
+                (_, ..=DIRECT_BYTES) => inflate(&message, DIRECT_BYTES, &this.memory)?,
+                _ => None,
+            };
+            if let Some(plain) = plain {
+                return Poll::Ready(Some(Ok(Frame::data(plain))));
             }
+            this.slow =
+                Some(Mutex::new(inflate_slowly(this.node.clone(), this.memory.clone(), message).boxed()));
         }
     }
 }

@@ -96,8 +96,7 @@ pub fn anonymous_context<R: Runtime>(
     }
     let trace = get(metadata, &TRACE).and_then(|number| number.to_str().ok()?.parse().ok());
     // A gateway sends requests of many clients with its own certificate (etcd:A16).
-    let is_gateway = get(metadata, &GATEWAY).is_some();
-    let login = if is_gateway { None } else { node.certificate_login() };
+    let login = if is_from_gateway(metadata) { None } else { node.certificate_login() };
     Ok(RequestContext { deadline, trace, login, ..RequestContext::default() })
 }
 
@@ -114,6 +113,11 @@ pub fn client_sequence(metadata: &MetadataMap) -> Result<Option<(u64, u64)>, Err
         (Some(client), Some(sequence)) => Ok(Some((client, sequence))),
         _ => Err(Error::RetryNumbers),
     }
+}
+
+/// Whether a JSON gateway has made the request.
+pub fn is_from_gateway(metadata: &MetadataMap) -> bool {
+    get(metadata, &GATEWAY).is_some()
 }
 
 /// Whether the client requires a leader (etcd:M1).

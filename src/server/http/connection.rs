@@ -1,6 +1,5 @@
 //! One client connection: its first bytes tell HTTP/2 from HTTP/1.1.
 
-use std::convert::Infallible;
 use std::error::Error;
 use std::future::poll_fn;
 use std::io;
@@ -17,10 +16,11 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use tokio::io::AsyncReadExt;
 
+use super::door::{self, MAX_HEAD_BYTES};
 use super::h2_connection::{self, SEND_BUFFER_BYTES};
 use super::handler::{Client, Handler};
 use super::hyper_adapter::{HyperIo, Timer};
-use super::request_body::RequestBody;
+use super::request_body::Source;
 use super::revocation::{Revocation, Revoked};
 use super::rewind::Rewind;
 use super::upgrade::Upgrade;
@@ -53,6 +53,26 @@ pub fn is_refusal(error: &ConnectionError) -> bool {
 /// Serves `stream` until the client disconnects. When `stop` completes or its sender is dropped, the
 /// connection ends gracefully: it accepts no new requests and finishes the open ones.
 pub async fn serve<R: Runtime, S: Stream, H: Handler>(
+    stream: S,
+    client: Client,
+    writes: Arc<WriteBatcher<S>>,
+    handler: H,
+    options: Arc<ServerOptions>,
+    stop: oneshot::Receiver<()>,
+) -> Result<(), ConnectionError> {
+    let memory = client.memory.clone();
+    match select(memory.evicted(), serve_any::<R, _, _>(stream, client, writes, handler, options, stop)).await
+    {
+        Either::First(()) => {
+            let reason = "it holds more than its share of memory; the client must read its responses, or open fewer \
+                          streams and watches";
+            Err(io::Error::new(io::ErrorKind::InvalidData, reason).into())
+        }
+        Either::Second(ended) => ended,
+    }
+}
+
+async fn serve_any<R: Runtime, S: Stream, H: Handler>(
     mut stream: S,
     client: Client,
     writes: Arc<WriteBatcher<S>>,
@@ -110,18 +130,20 @@ async fn serve_http1<R: Runtime, S: Stream, H: Handler>(
     let (sending, upgrading) = (revoked.clone(), upgrade.clone());
     let service = service_fn(move |request: Request<Incoming>| {
         client.usage.begin();
-        let (connection, sending, upgrading) = (client.connection, sending.clone(), upgrading.clone());
-        let request = request.map(|body| RequestBody::Http1(body, connection));
-        handler.clone().handle(request).map(move |mut response| {
+        let (sending, upgrading) = (sending.clone(), upgrading.clone());
+        let response = door::enter(handler.clone(), &client.memory, request.map(Source::Http1));
+        async move {
+            let mut response = response.map_err(|error| error.text())?.await;
             let revocation = response.extensions_mut().remove::<Revocation>();
             *lock(&sending) = revocation.and_then(|revocation| revocation.take());
             *lock(&upgrading) = response.extensions_mut().remove::<Upgrade>();
-            Ok::<_, Infallible>(response)
-        })
+            Ok::<_, &str>(response)
+        }
     });
     let mut connection = http1::Builder::new()
         .timer(Timer::<R>::new())
         .header_read_timeout(options.preface_timeout())
+        .max_header_size(MAX_HEAD_BYTES)
         .max_buf_size(SEND_BUFFER_BYTES)
         // Without a copy, so that the memory of a response counts until it is sent.
         .writev(true)

@@ -8,16 +8,20 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::stream::{FuturesUnordered, StreamExt};
+use h2::Reason;
 use h2::server::{Builder, Connection};
+use http::Request;
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::authority::AnyAuthority;
+use super::door::{self, MAX_HEAD_BYTES};
 use super::h2_response::ResponseTask;
 use super::handler::{Client, Handler};
+use super::inbox::{Collecting, inbox};
 use super::keepalive::{Keepalive, LastReceived};
 use super::ping_enforcer::PingEnforcer;
 use super::ping_policy::PingPolicy;
-use super::request_body::RequestBody;
+use super::request_body::Source;
 use crate::runtime::channel::oneshot;
 use crate::runtime::{Either, Runtime, select, timeout};
 use crate::server::ServerOptions;
@@ -31,14 +35,12 @@ const CONNECTION_WINDOW_BYTES: u32 = 1024 * 1024;
 const SMALL_FRAME_COST_BYTES: usize = 256;
 /// The smallest message on client streams: a gRPC prefix and one small field.
 const SMALL_MESSAGE_BYTES: usize = 7;
-/// Memory for small unread DATA frames, about 37 MiB. Regular clients fill the connection's window before this
-/// budget. A client that splits messages into tiny frames uses up the budget, and h2 ends the connection.
+/// h2's own limit on small unread DATA frames, so high that regular clients fill the connection's window first. Frames
+/// stay in h2 only until the task of their request runs, see [`inbox`].
 const DATA_FRAME_BUDGET_BYTES: usize =
     CONNECTION_WINDOW_BYTES as usize / SMALL_MESSAGE_BYTES * SMALL_FRAME_COST_BYTES;
 /// Unsent response data that one stream may buffer.
 pub const SEND_BUFFER_BYTES: usize = 256 * 1024;
-/// Largest size of all headers of a request, as defined in RFC 9113, section 6.5.2.
-const MAX_HEADER_LIST_BYTES: u32 = 16 * 1024;
 /// Streams that a client may reset before they are accepted. Above this the connection ends, which stops a "rapid
 /// reset" attack. Clients that cancel many requests at once stay below.
 const MAX_PENDING_RESETS: usize = 1024;
@@ -59,7 +61,8 @@ where
 {
     let policy = PingPolicy::new(Duration::from_millis(options.keep_alive_min_time_ms));
     let last_received = LastReceived::new();
-    let stream = AnyAuthority::new(PingEnforcer::<R, _>::new(stream, policy, last_received.clone()));
+    let streams = client.memory.require(0);
+    let stream = AnyAuthority::new(PingEnforcer::<R, _>::new(stream, policy, last_received.clone(), streams));
     let handshake = timeout::<R, _>(options.preface_timeout(), builder(options).handshake(stream));
     let mut connection = match select(handshake, &mut stop).await {
         Either::First(Some(connection)) => connection?,
@@ -86,7 +89,7 @@ fn builder(options: &ServerOptions) -> Builder {
         .max_concurrent_streams(options.max_concurrent_streams)
         .initial_window_size(STREAM_WINDOW_BYTES)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
-        .max_header_list_size(MAX_HEADER_LIST_BYTES)
+        .max_header_list_size(MAX_HEAD_BYTES as u32)
         .data_frame_budget(DATA_FRAME_BUDGET_BYTES)
         .max_send_buffer_size(SEND_BUFFER_BYTES)
         .max_pending_accept_reset_streams(MAX_PENDING_RESETS);
@@ -123,11 +126,19 @@ where
         loop {
             while let Poll::Ready(accepted) = this.connection.poll_accept(cx) {
                 let Some(accepted) = accepted else { return Poll::Ready(Ok(())) };
-                let (request, respond) = accepted?;
+                let (request, mut respond) = accepted?;
                 this.client.usage.begin();
-                let request = request.map(|body| RequestBody::Http2(body, this.client.connection));
-                let response = this.handler.clone().handle(request);
-                R::spawn_detached("http", ResponseTask::new(response, respond));
+                let (head, body) = request.into_parts();
+                let (body, collector) = inbox(body, this.client.memory.clone());
+                let request = Request::from_parts(head, Source::Http2(body));
+                match door::enter(this.handler.clone(), &this.client.memory, request) {
+                    Ok(response) => {
+                        let response = ResponseTask::new(response, respond);
+                        R::spawn_detached("http", Collecting { response, collector });
+                    }
+                    // Tells the client that it may send the request again.
+                    Err(_) => respond.send_reset(Reason::REFUSED_STREAM),
+                }
             }
             // Keepalive is checked only after reading, because received frames may have waited unread for longer
             // than its timeout.

@@ -9,12 +9,12 @@ use http::{Request, Response};
 use http_body::Body;
 
 use super::request_body::RequestBody;
+use crate::node::sharing::budgets::ClientMemory;
 use crate::runtime::connections::Usage;
 
 /// The client of one connection.
 pub struct Client {
-    /// The number of the connection.
-    pub connection: u64,
+    pub memory: ClientMemory,
     /// Begins with the first request.
     pub usage: Usage,
 }

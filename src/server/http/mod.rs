@@ -3,12 +3,14 @@
 
 pub(super) mod authority;
 pub(super) mod connection;
+pub(super) mod door;
 mod frame_parser;
 mod h2_connection;
 mod h2_response;
 pub(super) mod handler;
 pub(crate) mod hyper_adapter;
 pub(super) mod idle_hint;
+mod inbox;
 mod keepalive;
 mod ping_enforcer;
 mod ping_policy;

@@ -2,7 +2,8 @@
 //!
 //! h2 does not report inbound pings, and the GOAWAY that it sends on request has no debug data. So this
 //! stream sits between h2 and the socket, follows the frame headers in both directions, and writes the GOAWAY
-//! itself between two frames. It also keeps a flood of frames from holding up other connections.
+//! itself between two frames. It also keeps a flood of frames from holding up other connections, and charges
+//! streams from before h2 sees them until their last frame is written.
 
 use std::io;
 use std::pin::Pin;
@@ -11,9 +12,11 @@ use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
+use super::door::REQUEST_BYTES;
 use super::frame_parser::{FrameHeader, FrameKind, FrameParser};
 use super::keepalive::LastReceived;
 use super::ping_policy::PingPolicy;
+use crate::node::sharing::account::Charge;
 use crate::runtime::Runtime;
 
 /// Frames after which other tasks have their turn. h2 would go on for as long as frames arrive, and small ones without a
@@ -33,6 +36,7 @@ pub struct PingEnforcer<R: Runtime, S> {
     inbound: FrameParser,
     outbound: FrameParser,
     policy: PingPolicy,
+    streams: Charge,
     /// Frames received since other tasks had their turn.
     turn_frames: usize,
     state: State<R>,
@@ -50,14 +54,15 @@ enum State<R: Runtime> {
 }
 
 impl<R: Runtime, S> PingEnforcer<R, S> {
-    /// Enforces `policy` on `stream`, and keeps `last_received` up to date.
-    pub fn new(stream: S, policy: PingPolicy, last_received: LastReceived) -> Self {
+    /// Enforces `policy` on `stream`, and keeps `last_received` and `streams` up to date.
+    pub fn new(stream: S, policy: PingPolicy, last_received: LastReceived, streams: Charge) -> Self {
         PingEnforcer {
             stream,
             last_received,
             inbound: FrameParser::with_preface(),
             outbound: FrameParser::default(),
             policy,
+            streams,
             turn_frames: 0,
             state: State::Open,
         }
@@ -74,6 +79,7 @@ impl<R: Runtime, S> PingEnforcer<R, S> {
                 policy.on_received(frame);
             }
         });
+        self.charge_streams();
         self.turn_frames += frames;
         if frames > 0 {
             self.last_received.set(R::now());
@@ -90,6 +96,11 @@ impl<R: Runtime, S> PingEnforcer<R, S> {
     fn on_sent(&mut self, bytes: &[u8]) {
         let policy = &mut self.policy;
         self.outbound.parse(bytes, |frame| policy.on_sent(frame));
+        self.charge_streams();
+    }
+
+    fn charge_streams(&mut self) {
+        self.streams.require(self.policy.open_streams() * REQUEST_BYTES);
     }
 }
 
@@ -215,6 +226,10 @@ mod tests {
     use crate::tests::TestRuntime;
     use crate::tests::block_on;
 
+    fn streams() -> Charge {
+        crate::node::sharing::budgets::Budgets::smallest().admit(1).expect("an empty budget").require(0)
+    }
+
     #[test]
     fn go_away_is_one_frame() {
         assert_eq!(GO_AWAY.len(), 9 + 0x16);
@@ -226,7 +241,8 @@ mod tests {
         block_on(async {
             let (near, mut far) = tokio::io::duplex(1 << 20);
             let policy = PingPolicy::new(Duration::from_secs(5));
-            let mut stream = PingEnforcer::<TestRuntime, _>::new(near, policy, LastReceived::new());
+            let mut stream =
+                PingEnforcer::<TestRuntime, _>::new(near, policy, LastReceived::new(), streams());
             far.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n").await.expect("the preface");
             far.write_all(&b"\0\0\0\x04\0\0\0\0\0".repeat(10_000)).await.expect("settings");
             let read_in_turn = poll_fn(|cx| {
@@ -251,7 +267,8 @@ mod tests {
         block_on(async {
             let (near, mut far) = tokio::io::duplex(4096);
             let policy = PingPolicy::new(Duration::from_secs(5));
-            let mut stream = PingEnforcer::<TestRuntime, _>::new(near, policy, LastReceived::new());
+            let mut stream =
+                PingEnforcer::<TestRuntime, _>::new(near, policy, LastReceived::new(), streams());
             let data = b"\x00\x00\x04\x00\x00\x00\x00\x00\x01word";
             stream.write_all(&data[..10]).await.expect("half a frame");
             far.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n").await.expect("the preface");

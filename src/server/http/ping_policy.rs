@@ -38,6 +38,11 @@ impl PingPolicy {
         }
     }
 
+    /// The streams that the client has opened, and whose end has not been sent or received.
+    pub fn open_streams(&self) -> usize {
+        self.open_streams.len()
+    }
+
     /// Records a ping. Returns false if it ends the connection.
     pub fn allow_ping(&mut self, now: Instant) -> bool {
         let since_last = self.last_ping.replace(now).map(|last| now - last);

@@ -1,34 +1,53 @@
-//! The body of a request over HTTP/1.1 or HTTP/2.
+//! The body of a request over any transport, and through it the memory of its connection.
 
 use std::error::Error;
 use std::pin::Pin;
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll};
 
 use bytes::Bytes;
-use h2::RecvStream;
 use http_body::{Body, Frame};
+use http_body_util::BodyExt;
 use http_body_util::combinators::BoxBody;
 use hyper::body::Incoming;
 
+use super::inbox::Inbox;
+use crate::node::sharing::budgets::ClientMemory;
+
 pub type BodyError = Box<dyn Error + Send + Sync>;
 
-/// The body, with the number of its connection. Returns an error if the client cancels the request or disconnects.
-/// HTTP/2 trailers are ignored.
-pub enum RequestBody {
-    Http1(Incoming, u64),
-    Http2(RecvStream, u64),
-    /// Made from the body of another request.
-    Converted(BoxBody<Bytes, BodyError>, u64),
+/// Returns an error if the client cancels the request or disconnects. HTTP/2 trailers are ignored. Data that is
+/// larger than a read buffer stays charged until it is freed.
+pub struct RequestBody {
+    source: Source,
+    memory: ClientMemory,
+}
+
+pub(super) enum Source {
+    Http1(Incoming),
+    Http2(Inbox),
+    Converted(BoxBody<Bytes, BodyError>),
 }
 
 impl RequestBody {
+    pub(super) fn new(source: Source, memory: ClientMemory) -> Self {
+        RequestBody { source, memory }
+    }
+
+    /// A body that is made from another one of the same connection.
+    pub fn converted(
+        body: impl Body<Data = Bytes, Error = BodyError> + Send + Sync + 'static,
+        memory: ClientMemory,
+    ) -> Self {
+        RequestBody { source: Source::Converted(body.boxed()), memory }
+    }
+
+    pub fn memory(&self) -> &ClientMemory {
+        &self.memory
+    }
+
     /// The number of the connection.
     pub fn connection(&self) -> u64 {
-        match self {
-            RequestBody::Http1(_, connection)
-            | RequestBody::Http2(_, connection)
-            | RequestBody::Converted(_, connection) => *connection,
-        }
+        self.memory.origin().connection
     }
 }
 
@@ -40,19 +59,11 @@ impl Body for RequestBody {
         self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Self::Error>>> {
-        let stream = match self.get_mut() {
-            RequestBody::Http1(body, _) => return Pin::new(body).poll_frame(cx).map_err(Into::into),
-            RequestBody::Converted(body, _) => return Pin::new(body).poll_frame(cx),
-            RequestBody::Http2(stream, _) => stream,
-        };
-        Poll::Ready(match ready!(stream.poll_data(cx)) {
-            Some(Ok(data)) => {
-                // The client may send more at once, because readers charge what they hold.
-                let _ = stream.flow_control().release_capacity(data.len());
-                Some(Ok(Frame::data(data)))
-            }
-            Some(Err(error)) => Some(Err(error.into())),
-            None => None,
-        })
+        let this = self.get_mut();
+        match &mut this.source {
+            Source::Http1(body) => Pin::new(body).poll_frame(cx).map_err(Into::into),
+            Source::Http2(inbox) => inbox.poll_data(&this.memory, cx).map_ok(Frame::data).map_err(Into::into),
+            Source::Converted(body) => Pin::new(body).poll_frame(cx),
+        }
     }
 }

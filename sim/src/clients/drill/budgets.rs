@@ -15,7 +15,7 @@ use crate::check::monitoring::Page;
 use crate::clients::transport::plain::{self, Reply, get, whole};
 use crate::cluster::CLIENT_PORT;
 
-const READS: &str = "etched_budget_used_bytes{budget=\"read\"}";
+pub const READS: &str = "etched_budget_used_bytes{budget=\"read\"}";
 const REQUESTS: &str = "etched_budget_used_bytes{budget=\"request\"}";
 
 /// The first `bytes` of a message of 60 KB.

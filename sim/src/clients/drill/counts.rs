@@ -154,7 +154,7 @@ pub async fn probes(it: &mut Examiner) -> Checked {
     let values = [
         (r#"etcd_server_healthcheck{name="linearizable_read",type="readyz"}"#, 1),
         (r#"etcd_cluster_version{cluster_version="3.7"}"#, 1),
-        ("etched_budget_limit_bytes", 2 * 256 * 1024 * 1024),
+        ("etched_budget_limit_bytes", (3 * 256 + 128 + 1024) * 1024 * 1024),
         // The numbers of `SimRuntime::process_usage`.
         ("process_cpu_seconds_total", 1),
         ("process_start_time_seconds", 2),

@@ -103,6 +103,20 @@ pub async fn frames(it: &mut Examiner) -> Checked {
     it.expect_time("the ms of silence before a hello", now_ms() - began_ms, HANDSHAKE_MS)
 }
 
+/// The transfer timeout applies within a frame, but not between two.
+pub async fn stalls(it: &mut Examiner) -> Checked {
+    let limit_ms = it.shape.bounds.unwrap_or_default().transfer_timeout_ms;
+    let learner = add_learner(it, PEER_PORT + 3).await?;
+    let mut idle = PeerLink::open(it, learner, Purpose::Control).await?;
+    let mut stalled = PeerLink::open(it, learner, Purpose::Forward).await?;
+    let (ping, began_ms) = (peer::encode_request(1, &Request::Ping), now_ms());
+    stalled.wire.send(&ping[..ping.len() - 1]).await;
+    stalled.wire.closes_within(2 * limit_ms).await;
+    it.expect_time("the ms for a frame to arrive", now_ms() - began_ms, limit_ms)?;
+    it.expect("the reply on an idle link", idle.call(it, Request::Ping).await?, Reply::Pong)?;
+    remove(it, learner).await
+}
+
 /// A follower refuses invalid requests and those for the leader, and keeps its term.
 pub async fn requests(it: &mut Examiner) -> Checked {
     it.use_follower()?;

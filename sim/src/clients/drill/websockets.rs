@@ -7,6 +7,7 @@ use http::Version;
 use serde_json::{Value, json};
 use tokio::io::AsyncReadExt;
 
+use super::budgets::{READS, fill};
 use super::examiner::*;
 use super::frames::Wire;
 use super::sizes::message_limit;
@@ -93,7 +94,11 @@ impl WebSocket {
     }
 
     pub async fn message(&mut self, it: &Examiner) -> Examined<Value> {
-        let (first, text) = it.wait("a message", self.next()).await?;
+        let (mut first, mut text) = it.wait("a message", self.next()).await?;
+        while first & FINAL == 0 {
+            let (next, fragment) = it.wait("a fragment", self.next()).await?;
+            (first, text) = (first | next, [text, fragment].concat());
+        }
         it.expect(
             "the kind and the last byte of a message",
             (first, text.last()),
@@ -219,4 +224,20 @@ pub async fn stalls(it: &mut Examiner) -> Checked {
         limit_ms..=limit_ms * 5 / 4 + SLACK_MS,
     )?;
     it.expect("an idle socket is closed", idle.wire.closes_within(0).await, false)
+}
+
+/// A large response is sent as it is read, and counts against the read budget until the transfer timeout ends it.
+pub async fn unread(it: &mut Examiner) -> Checked {
+    let limit_ms = it.shape.bounds.unwrap_or_default().transfer_timeout_ms;
+    fill(it).await?;
+    let all = r#"{"key":"YQ==","range_end":"Yg=="}"#;
+    let response = WebSocket::call(it, "kv/range", "", all).await?.message(it).await?;
+    it.expect("the records of a large response", response["kvs"].as_array().map(Vec::len), Some(24))?;
+    let mut socket = WebSocket::call(it, "kv/range", "", all).await?;
+    pause(SLACK_MS).await;
+    let charge = it.expect_growth(&Page::default(), &[]).await?.sum(READS) as usize;
+    it.expect_in("the memory of an unread response", charge, 288 * 1024..=448 * 1024)?;
+    pause(limit_ms * 5 / 4).await;
+    it.expect_growth(&Page::default(), &[(READS, 0)]).await?;
+    it.expect("an unread response is lost", socket.message(it).await.is_err(), true)
 }

@@ -1,5 +1,5 @@
 //! The memory that this process can use, from `/proc` and `/sys`: that of the machine, or less if a control group
-//! limits it.
+//! or `ulimit -m` limits it.
 
 use std::fs;
 use std::path::Path;
@@ -33,10 +33,17 @@ pub fn memory() -> Option<MachineMemory> {
         // The limits of all groups above count as well. In a container the path may not exist, but the root does.
         Path::new(path).ancestors().filter_map(move |path| groups.read(path)).collect::<Vec<_>>()
     });
-    Some(limits.fold(machine, |least, limit| MachineMemory {
+    Some(limits.chain(of_process()).fold(machine, |least, limit| MachineMemory {
         total_bytes: least.total_bytes.min(limit.total_bytes),
         available_bytes: least.available_bytes.min(limit.available_bytes),
     }))
+}
+
+/// The limit of `ulimit -m`. Linux does not enforce it, so it sets a limit where there are no control groups.
+fn of_process() -> Option<MachineMemory> {
+    let limit = rlimit::Resource::RSS.get_soft().ok().filter(|limit| *limit != rlimit::INFINITY)?;
+    let used_kib = number(&fs::read_to_string("/proc/self/status").ok()?, "RssAnon:")?;
+    Some(of_group(limit, used_kib * 1024, &[]))
 }
 
 /// The kind of groups and the path in a line of `/proc/self/cgroup`, if that group can limit memory.

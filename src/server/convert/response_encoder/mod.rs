@@ -62,6 +62,18 @@ impl Encoded {
         self.segments.iter().map(held).sum()
     }
 
+    /// The size of the largest record, approximately.
+    pub fn largest_record(&self) -> usize {
+        let largest = |segment: &Segment| match segment {
+            Segment::Bytes(_) => 0,
+            Segment::Records(_, shown, records) => {
+                records.as_slice().iter().map(|record| record_len(record, *shown)).max().unwrap_or(0)
+            }
+            Segment::Range(_, range) => range.largest,
+        };
+        self.segments.iter().map(largest).max().unwrap_or(0)
+    }
+
     /// Bytes at the end, to which small fields are added.
     fn tail(&mut self) -> &mut Vec<u8> {
         if !matches!(self.segments.last(), Some(Segment::Bytes(_))) {

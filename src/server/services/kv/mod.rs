@@ -4,24 +4,29 @@ mod range;
 
 use std::future::{Future, ready};
 
+use bytes::Bytes;
 use futures_util::future::Either;
 use http::{Request, Response};
+use prost::Message;
 use tonic::Status;
 use tonic::body::Body;
 use tonic::metadata::MetadataMap;
 
 use crate::node::Node;
 use crate::node::api::RequestContext;
+use crate::node::sharing::account::Charge;
+use crate::node::sharing::budgets::ClientMemory;
 use crate::runtime::Runtime;
 use crate::server::convert::response_encoder;
-use crate::server::convert::{self, response_header};
+use crate::server::convert::{self, response_header, txn_size};
 use crate::server::grpc::chunked_body::{chunked_response, sized_response};
+use crate::server::grpc::framing::malformed_message;
 use crate::server::grpc::metadata::{anonymous_context, authenticate, client_sequence, token};
 use crate::server::grpc::response::unary_response;
 use crate::server::grpc::status::{delete_status, status, unknown_method};
 use crate::server::grpc::unary_body::UnaryBody;
 use crate::server::http::request_body::RequestBody;
-use crate::types::{Error, RequestOp};
+use crate::types::{Error, RequestOp, TxnRequest};
 
 #[derive(Clone, Copy)]
 enum Method {
@@ -83,6 +88,7 @@ pub fn call<R: Runtime>(
         if let Some(token) = call.token.take() {
             call.context = Box::pin(authenticate(&node, call.context, &token)).await?;
         }
+        let memory = call.body.memory().clone();
         let body = UnaryBody::new(call.body, &call.context);
         match call.method {
             Method::Range => {
@@ -111,8 +117,7 @@ pub fn call<R: Runtime>(
                 chunked_response(&node, call.context, response_encoder::delete_range(&header, done))
             }
             Method::Txn => {
-                let max_ops = node.config().max_txn_ops;
-                let request = convert::txn(body.read(&node).await?, max_ops).map_err(status)?;
+                let (request, _charge) = decode_txn(&node, &memory, body.read_encoded(&node).await?)?;
                 check_retryable(
                     call.context,
                     request.success.iter().chain(&request.failure).any(returns_records),
@@ -130,6 +135,19 @@ pub fn call<R: Runtime>(
             }
         }
     })
+}
+
+/// A transaction, with the charge for its decoded form.
+fn decode_txn<R: Runtime>(
+    node: &Node<R>,
+    memory: &ClientMemory,
+    message: Bytes,
+) -> Result<(TxnRequest, Charge), Status> {
+    let max_ops = node.config().max_txn_ops;
+    let charge = txn_size::decoded_bytes(&message, max_ops).and_then(|bytes| memory.reserve(bytes));
+    let charge = charge.map_err(status)?;
+    let request = Message::decode(message).map_err(malformed_message)?;
+    Ok((convert::txn(request, max_ops).map_err(status)?, charge))
 }
 
 /// Refuses a numbered write whose response has records: the response that is kept for a retry has none.

@@ -10,11 +10,12 @@ use crate::runtime::Runtime;
 use crate::server::convert::response_encoder::{self, RecordFields, record_len};
 use crate::server::convert::{range_response, response_header};
 use crate::server::grpc::chunked_body::{
-    MessageSource, SMALL_BYTES, SourceStep, chunked_response, sized_response, streaming_response,
+    MessageSource, SourceStep, chunked_response, sized_response, streaming_response,
 };
 use crate::server::grpc::framing::message_prefix;
 use crate::server::grpc::response::encoded_response;
 use crate::server::grpc::status::status;
+use crate::server::http::door::SMALL_BYTES;
 use crate::types::{KeyValue, RangeRequest, SortOrder, SortTarget};
 
 /// Keys in the first chunk of a stream, few so that it arrives early (etcd:RS2).

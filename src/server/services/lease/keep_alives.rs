@@ -18,6 +18,7 @@ use tonic::body::Body;
 use tonic::metadata::MetadataMap;
 
 use crate::node::api::Header;
+use crate::node::sharing::account::Charge;
 use crate::node::{KeepAliveResponse, KeepAliveSession, Node};
 use crate::runtime::Runtime;
 use crate::server::convert::response_encoder::{number_len, put_header, put_number};
@@ -27,6 +28,7 @@ use crate::server::grpc::metadata::{anonymous_context, requires_leader, token};
 use crate::server::grpc::response::{FRAME_BYTES, grpc_response, trailers};
 use crate::server::grpc::status::status;
 use crate::server::grpc::stream_deadline::StreamDeadline;
+use crate::server::http::door::REQUEST_BYTES;
 use crate::server::http::idle_hint::IdleHint;
 use crate::server::http::request_body::RequestBody;
 use crate::types::Error;
@@ -34,6 +36,9 @@ use crate::types::limits::MAX_STREAM_KEEP_ALIVES;
 
 /// The method's path.
 pub const PATH: &str = "/etcdserverpb.Lease/LeaseKeepAlive";
+
+/// Unanswered keep-alives that take about as much memory as a request.
+const KEEP_ALIVES_PER_CHARGE: usize = 64;
 
 /// Serves one stream.
 pub fn call<R: Runtime>(
@@ -47,6 +52,7 @@ pub fn call<R: Runtime>(
     let mut response = grpc_response(KeepAliveBody {
         session: node.keep_alive_session(context, token(metadata).map(Arc::from)),
         writer: ResponseWriter::default(),
+        charge: body.memory().require(0),
         requests: MessageStream::new(PATH, body, node),
         stream_deadline: StreamDeadline::new(node, context.deadline, requires_leader(metadata)),
         node: node.clone(),
@@ -67,6 +73,8 @@ struct KeepAliveBody<R: Runtime> {
     node: Node<R>,
     /// Invariant: it has at most `MAX_STREAM_KEEP_ALIVES` requests. Further ones are not read from the client.
     session: KeepAliveSession<R>,
+    /// For the requests of `session`.
+    charge: Charge,
     writer: ResponseWriter,
     requests: MessageStream<pb::LeaseKeepAliveRequest>,
     stream_deadline: StreamDeadline<R>,
@@ -99,6 +107,7 @@ impl<R: Runtime> http_body::Body for KeepAliveBody<R> {
         // Requests are read first, so that no input is left behind when a response is returned.
         let wakes_on_request = this.read(cx);
         let responses = this.take_responses(cx);
+        this.charge.require(this.session.len() / KEEP_ALIVES_PER_CHARGE * REQUEST_BYTES);
         if this.stop.poll_next_unpin(cx) == Poll::Ready(Some(())) && !mutant!(KeepAlivesDelayStop) {
             this.last.get_or_insert_with(|| status(Error::Stopped));
         }

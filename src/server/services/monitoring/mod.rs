@@ -12,10 +12,11 @@ use http_body_util::Full;
 
 use crate::node::Node;
 use crate::node::sharing::Origin;
+use crate::node::sharing::account::guarded;
 use crate::pages::{Page, Pages};
 use crate::runtime::channel::watch;
 use crate::runtime::{Runtime, SideJob};
-use crate::server::grpc::chunked_body::charged;
+use crate::server::http::door::Prepaid;
 use crate::server::http::handler::Handler;
 use crate::server::http::request_body::RequestBody;
 use crate::server::http::revocation::Revocation;
@@ -109,8 +110,9 @@ async fn metrics<R: Runtime>(node: &Node<R>, origin: Origin) -> Result<Response<
         }
     };
     let (permit, revoked) = node.take_read_budget(origin, text.capacity())?;
-    let mut response = respond(StatusCode::OK, METRICS, charged(text.into_bytes(), permit));
+    let mut response = respond(StatusCode::OK, METRICS, guarded(text, permit));
     response.extensions_mut().insert(Revocation::new(revoked));
+    response.extensions_mut().insert(Prepaid);
     Ok(response)
 }
 

@@ -4,12 +4,14 @@
 //! output before. So a client that sends without reading causes no queue here, and a slow client lags in the
 //! hub.
 
+mod memory;
 mod response_writer;
 
 use std::convert::Infallible;
 use std::future::poll_fn;
 use std::pin::Pin;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use bytes::Bytes;
 use etched_proto::etcdserverpb as pb;
@@ -23,16 +25,19 @@ use tonic::body::Body;
 use tonic::metadata::MetadataMap;
 
 use crate::node::api::{Header, WatchOutput};
+use crate::node::sharing::account::{Charge, guarded};
 use crate::node::{Node, WatchSession};
 use crate::runtime::{Either, Runtime, select};
 use crate::server::convert;
 use crate::server::grpc::message_stream::MessageStream;
-use crate::server::grpc::metadata::{anonymous_context, requires_leader, token};
+use crate::server::grpc::metadata::{anonymous_context, is_from_gateway, requires_leader, token};
 use crate::server::grpc::response::{FRAME_BYTES, grpc_response, trailers};
 use crate::server::grpc::status::{max_message_bytes, status, unknown_method};
 use crate::server::grpc::stream_deadline::StreamDeadline;
+use crate::server::http::door::Prepaid;
 use crate::server::http::request_body::RequestBody;
 use crate::types::Error;
+use memory::StreamMemory;
 use response_writer::ResponseWriter;
 
 /// Serves one request of the service.
@@ -45,7 +50,9 @@ pub fn call<R: Runtime>(node: &Node<R>, request: Request<RequestBody>) -> Result
     let metadata = MetadataMap::from_headers(parts.headers);
     let context = anonymous_context(node, &metadata)?;
     let deadline = context.deadline;
+    let unsent = body.memory().watch_charge();
     let stream = WatchStream {
+        memory: StreamMemory::new(body.memory(), is_from_gateway(&metadata)),
         session: node.watch_session(context, token(&metadata)),
         node: node.clone(),
         requests: MessageStream::new(path, body, node),
@@ -58,21 +65,26 @@ pub fn call<R: Runtime>(node: &Node<R>, request: Request<RequestBody>) -> Result
         let batch = stream.next().await?;
         Some((batch, stream))
     });
-    Ok(grpc_response(WatchBody {
+    let mut response = grpc_response(WatchBody {
+        unsent,
         batches: Box::pin(batches),
         writer: ResponseWriter::new(if buggify!("small fragments") { 100 } else { max_message_bytes(node) }),
         end: None,
         is_ended: false,
-    }))
+    });
+    response.extensions_mut().insert(Prepaid);
+    Ok(response)
 }
 
-/// Outputs of a stream with the header of their responses, or the error that ends the stream.
-type Batch = Result<(Vec<WatchOutput>, Header), Status>;
+/// Outputs of a stream with the header and the charge of their responses, or the error that ends the stream.
+type Batch = Result<(Vec<WatchOutput>, Header, Charge), Status>;
 
 /// The responses of one stream as HTTP/2 frames. Responses that are ready together share a frame.
 struct WatchBody {
     batches: Pin<Box<dyn Stream<Item = Batch> + Send>>,
     writer: ResponseWriter,
+    /// For the bytes in `writer`.
+    unsent: Charge,
     /// The status that ends the stream, once all responses before it are sent.
     end: Option<Status>,
     is_ended: bool,
@@ -89,14 +101,20 @@ impl http_body::Body for WatchBody {
         let mut is_pending = false;
         while self.end.is_none() && !self.is_ended && !is_pending && self.writer.len() < FRAME_BYTES {
             match self.batches.as_mut().poll_next(cx) {
-                Poll::Ready(Some(Ok((outputs, header)))) => self.writer.write(&outputs, header),
+                Poll::Ready(Some(Ok((outputs, header, charge)))) => {
+                    self.unsent.merge(charge);
+                    self.writer.write(&outputs, header);
+                }
                 Poll::Ready(Some(Err(status))) => self.end = Some(status),
                 Poll::Ready(None) => self.end = Some(Status::ok("")),
                 Poll::Pending => is_pending = true,
             }
         }
         if let Some(frame) = self.writer.pop() {
-            return Poll::Ready(Some(Ok(Frame::data(frame))));
+            // Each frame takes its part of the charge, and the last one the rest.
+            let bytes = self.unsent.bytes() / (frame.len() + self.writer.len()).div_ceil(frame.len());
+            let charge = self.unsent.split(bytes);
+            return Poll::Ready(Some(Ok(Frame::data(guarded(frame, charge)))));
         }
         let Some(end) = self.end.take() else {
             return if self.is_ended { Poll::Ready(None) } else { Poll::Pending };
@@ -114,6 +132,7 @@ impl http_body::Body for WatchBody {
 struct WatchStream<R: Runtime> {
     node: Node<R>,
     session: WatchSession<R>,
+    memory: StreamMemory,
     requests: MessageStream<pb::WatchRequest>,
     /// Whether outputs come before requests in the next step. They take turns, so that neither direction
     /// starves the other.
@@ -142,9 +161,10 @@ impl<R: Runtime> WatchStream<R> {
                     self.serve(request).await;
                     continue;
                 }
-                Step::Outputs(Some(outputs)) => {
-                    return Some(Ok((outputs, self.node.header(0))));
-                }
+                Step::Outputs(Some(outputs)) => match self.charge(&outputs).await {
+                    Ok(charge) => return Some(Ok((outputs, self.node.header(0), charge))),
+                    Err(error) => status(error),
+                },
                 Step::Request(Ok(None)) if mutant!(HalfCloseEndsWatches) => Status::ok(""),
                 Step::Request(Ok(None)) => {
                     sometimes!("a client closes its side of a watch stream");
@@ -160,6 +180,18 @@ impl<R: Runtime> WatchStream<R> {
             return Some(Err(end));
         }
         None
+    }
+
+    /// Waits for the memory of the responses. Errors: those that end the stream meanwhile.
+    async fn charge(&mut self, outputs: &[WatchOutput]) -> Result<Charge, Error> {
+        self.memory.note(outputs);
+        let timeout = Duration::from_millis(self.node.config().transfer_timeout_ms);
+        let end = select(self.stream_deadline.expired(&self.node), self.node.stops_serving());
+        match select(self.memory.reserve::<R>(outputs, timeout), end).await {
+            Either::First(charge) => Ok(charge),
+            Either::Second(Either::First(error)) => Err(error),
+            Either::Second(Either::Second(())) => Err(Error::Stopped),
+        }
     }
 
     async fn step(&mut self) -> Step {
@@ -190,9 +222,10 @@ impl<R: Runtime> WatchStream<R> {
 
     async fn serve(&mut self, request: pb::WatchRequest) {
         match request.request_union {
-            Some(RequestUnion::CreateRequest(create)) => {
-                self.session.create(convert::watch_create(create)).await;
-            }
+            Some(RequestUnion::CreateRequest(create)) => match self.memory.admit(&create) {
+                true => self.session.create(convert::watch_create(create)).await,
+                false => self.session.refuse(),
+            },
             Some(RequestUnion::CancelRequest(cancel)) => self.session.cancel(cancel.watch_id),
             Some(RequestUnion::ProgressRequest(_)) => self.session.progress(),
             // etcd:W24.

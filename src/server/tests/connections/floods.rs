@@ -123,25 +123,26 @@ fn progress_requests_of_a_client_that_does_not_read_are_held_back() {
     });
 }
 
-/// An unread frame of one byte takes far more memory than that.
+/// An unread frame of one byte would take far more memory than that.
 #[test]
-fn a_flood_of_tiny_frames_ends_its_connection() {
+fn unread_tiny_frames_are_joined_and_charged() {
     block_on(async {
         let member = Member::start("flood-tiny", 1).await;
-        let (mut reader, mut writer) = tokio::io::split(connect_with_settings(&member).await);
+        let charged = || member.node.gauges().get("node.connection_budget_bytes").expect("a gauge");
+        let mut stream = connect_with_settings(&member).await;
         let mut flood = open_stream(1, "/etcdserverpb.Watch/Watch");
         flood.extend(create_request());
         // The responses fill the client's window of 65,535 bytes. The server then stops reading the stream.
         flood.extend(progress_request().repeat(20_000));
-        flood.extend(frame(DATA, 1, &[0]).repeat(300_000));
-        let writing = async {
-            // Fails when the server closes the connection.
-            let _ = writer.write_all(&flood).await;
-        };
-        let ((), last) = futures_util::join!(writing, last_frame(&mut reader));
-        assert_eq!(last.kind, GOAWAY);
-        assert_eq!(last.payload, b"\0\0\0\x01\0\0\0\x0btoo_many_data_frames");
-        member.kv().await.put(put("a", "1")).await.expect("a put of another client");
+        flood.extend([0, 0, 0, 0, 2, 26, 0].map(|byte| frame(DATA, 1, &[byte])).concat().repeat(40_000));
+        stream.write_all(&flood).await.expect("sent");
+        TestRuntime::sleep(Duration::from_millis(20)).await;
+        assert!((280_000..2 << 20).contains(&charged()), "{}", charged());
+        // No byte is lost or out of order: the request behind them is understood.
+        stream.write_all(&[OPEN_WINDOWS, &message(&[18, 0])].concat()).await.expect("sent");
+        let mut responses = Responses::new(stream);
+        while !responses.next::<pb::WatchResponse>().await.canceled {}
+        drop(responses);
         member.stop().await;
     });
 }

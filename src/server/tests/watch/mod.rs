@@ -4,6 +4,7 @@ mod create;
 mod deliver;
 mod end;
 mod fragments;
+mod memory;
 mod progress;
 
 use etched_proto::etcdserverpb::watch_client::WatchClient;

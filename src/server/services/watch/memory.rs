@@ -1,0 +1,100 @@
+//! The memory of one watch stream: its watchers, and the responses that its client has not read.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use etched_proto::etcdserverpb as pb;
+
+use crate::node::api::{SharedEvent, WatchOutput};
+use crate::node::sharing::account::Charge;
+use crate::node::sharing::budget::Urgency;
+use crate::node::sharing::budgets::ClientMemory;
+use crate::runtime::Runtime;
+use crate::server::http::door::FRAME_OVERHEAD_BYTES;
+
+/// Approximate memory of a watcher in the hub and its index, besides its keys.
+const WATCHER_BYTES: usize = 512;
+/// Approximate memory of an event that is not encoded yet. Its records belong to the store.
+const EVENT_BYTES: usize = 128;
+/// Approximate size of a response besides its events.
+const RESPONSE_BYTES: usize = 64;
+/// The gateway holds a response twice more, as a message and as JSON.
+const JSON_FACTOR: usize = 3;
+/// Pauses between two attempts to get memory.
+const FIRST_PAUSE: Duration = Duration::from_millis(2);
+const LONGEST_PAUSE: Duration = Duration::from_millis(500);
+/// The part of the transfer timeout for which a stream waits before others must give way. A burst of large events
+/// fills the budget, but clients that read soon free it.
+const PATIENCE_PART: u32 = 12;
+
+pub struct StreamMemory {
+    client: ClientMemory,
+    /// For all of `requested` and `watchers`.
+    charge: Charge,
+    /// The sizes of the watchers whose create requests have no response yet, in order.
+    requested: VecDeque<usize>,
+    /// The sizes of the others, by watch id.
+    watchers: BTreeMap<i64, usize>,
+    is_json: bool,
+}
+
+impl StreamMemory {
+    pub fn new(client: &ClientMemory, is_json: bool) -> Self {
+        let (requested, watchers) = Default::default();
+        StreamMemory { client: client.clone(), charge: client.require(0), requested, watchers, is_json }
+    }
+
+    /// Charges a watcher. If that fails, it must be refused. Either way the stream must get one response for it.
+    pub fn admit(&mut self, request: &pb::WatchCreateRequest) -> bool {
+        let charge = self.client.reserve(WATCHER_BYTES + 2 * (request.key.len() + request.range_end.len()));
+        self.requested.push_back(charge.as_ref().map_or(0, Charge::bytes));
+        charge.map(|charge| self.charge.merge(charge)).is_ok()
+    }
+
+    /// Releases the watchers that `outputs` end.
+    pub fn note(&mut self, outputs: &[WatchOutput]) {
+        for output in outputs {
+            let mut requested = || self.requested.pop_front().expect("each create request has one response");
+            let ended = match output {
+                WatchOutput::Created { watch_id, .. } => self.watchers.insert(*watch_id, requested()),
+                WatchOutput::Refused { .. } => Some(requested()),
+                WatchOutput::Canceled { watch_id, .. } => self.watchers.remove(watch_id),
+                WatchOutput::Events { .. } | WatchOutput::Progress { .. } => None,
+            };
+            drop(ended.map(|bytes| self.charge.split(bytes)));
+        }
+    }
+
+    /// Waits for the memory to encode `outputs`; the stream's watchers lag meanwhile. After `timeout` the connection is
+    /// closed, so that its client resumes elsewhere.
+    pub async fn reserve<R: Runtime>(&self, outputs: &[WatchOutput], timeout: Duration) -> Charge {
+        let encoded: usize = outputs.iter().map(|output| RESPONSE_BYTES + output.bytes()).sum();
+        let bytes = (FRAME_OVERHEAD_BYTES + encoded) * if self.is_json { JSON_FACTOR } else { 1 };
+        // A revision is never split, so one of any size must get through.
+        let (bytes, mut charge) = (bytes.min(self.client.max_watch_bytes()), self.client.watch_charge());
+        if charge.resize(bytes, Urgency::Patient).is_ok() {
+            return charge;
+        }
+        let _waiting = self.client.require(outputs.iter().map(unencoded_bytes).sum());
+        let (began, mut pause) = (R::now(), FIRST_PAUSE);
+        loop {
+            R::sleep(pause).await;
+            pause = LONGEST_PAUSE.min(2 * pause);
+            let waited = R::now() - began;
+            let urgency = if waited < timeout / PATIENCE_PART { Urgency::Patient } else { Urgency::Fair };
+            if charge.resize(bytes, urgency).is_ok() {
+                return charge;
+            }
+            if waited >= timeout {
+                self.client.evict();
+            }
+        }
+    }
+}
+
+fn unencoded_bytes(output: &WatchOutput) -> usize {
+    let WatchOutput::Events { events, .. } = output else { return 0 };
+    let share = |event: &Arc<SharedEvent>| size_of_val(event) + EVENT_BYTES / Arc::strong_count(event);
+    events.as_slice().iter().map(share).sum()
+}
