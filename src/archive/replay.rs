@@ -127,7 +127,7 @@ impl Replay {
                 Err(Failure::Damaged(_)) if self.is_reached() => break,
                 read => read?,
             };
-            let read_bytes = piece.entries.iter().map(|entry| payload_bytes(entry)).sum();
+            let read_bytes = piece.entries.iter().map(payload_bytes).sum();
             let step =
                 Step { read_bytes, extra_bytes: self.state.view().key_count() as u64 * DELETION_BYTES };
             self = pace.run(step, move || self.apply_piece(&piece).map(|()| self)).await?;

@@ -51,7 +51,7 @@ impl<F: BlockFile> InputFile<F> {
     }
 
     /// The file as it was when `frozen` was copied from it.
-    pub(super) fn as_of(self, frozen: &Frozen) -> Self {
+    pub(super) fn frozen_at(self, frozen: &Frozen) -> Self {
         InputFile { frozen: frozen.clone(), ..self }
     }
 

@@ -112,7 +112,7 @@ fn with_frozen<H: FileSystem, T>(
     frozen: &Frozen,
     read: impl FnOnce(&InputFile<H::File>) -> Result<T, FileError>,
 ) -> Result<T, String> {
-    let file = InputFile::open(host, path)?.as_of(frozen);
+    let file = InputFile::open(host, path)?.frozen_at(frozen);
     read(&file).map_err(|error| format!("cannot import {}: {error}", path.display()))
 }
 

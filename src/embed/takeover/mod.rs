@@ -179,7 +179,7 @@ pub(super) async fn announce<R: Runtime>(node: &Node<R>, disk: &R::Disk) {
     if let Some(page) = read.await
         && let Ok(Status { stage: Stage::Done(decision), .. }) = serde_json::from_str(&page)
     {
-        if node.view().members().iter().next().is_none() {
+        if node.view().members().is_empty() {
             tracing::info!("{}", advice::awaited_data(decision.proposer));
         }
         node.serve_takeover(decision.attempt, page);

@@ -25,7 +25,7 @@ const MAX_URLS: usize = 64;
 pub enum Answer {
     /// etcd, with its members.
     Etcd(Vec<Member>),
-    Etched(Status),
+    Etched(Box<Status>),
     /// No member of this cluster answers, for this reason.
     Silent(String),
 }
@@ -37,7 +37,7 @@ pub async fn ask<R: Runtime>(net: &impl Net, url: &str, cluster_id: u64, was_etc
             let response = pages::get(net, url, path).await.map_err(|error| error.to_string())?;
             let status = serde_json::from_slice::<Status>(&response.body).ok();
             if let Some(status) = status.filter(|status| status.cluster_id == cluster_id) {
-                return Ok(Answer::Etched(status));
+                return Ok(Answer::Etched(Box::new(status)));
             }
             if let Some(members) =
                 parse_list(&response.body).filter(|_| response.cluster_id == Some(cluster_id))
@@ -95,7 +95,7 @@ impl<R: Runtime> Peers<R> {
     pub fn statuses(&self, own: &Status, since: Instant) -> Vec<Peer> {
         let peer = |(asked, answer): &(Instant, Answer)| match answer {
             Answer::Etched(status) if status.member_id != own.member_id => {
-                Some(Peer { status: status.clone(), is_fresh: *asked > since })
+                Some(Peer { status: Status::clone(status), is_fresh: *asked > since })
             }
             _ => None,
         };

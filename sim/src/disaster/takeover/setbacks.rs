@@ -104,9 +104,9 @@ impl Operator {
     }
 
     async fn migrate_survivors(&mut self, machines: &Machines, nodes: &[NodeId]) -> Checked {
-        let holder = nodes.iter().find(|node| {
-            self.cluster.node(**node).is_some_and(|it| it.inspect().members().iter().count() > 0)
-        });
+        let holder = nodes
+            .iter()
+            .find(|node| self.cluster.node(**node).is_some_and(|it| !it.inspect().members().is_empty()));
         if let Some(holder) = holder {
             self.check_doubts(machines, *holder, nodes).await?;
         }
