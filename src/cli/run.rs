@@ -10,7 +10,9 @@ use super::supervise::supervise;
 use super::util::UtilHost;
 use super::{logging, util};
 use crate::embed::{Config, Error, Exit, Host, Member};
-use crate::os::{OsHost, defer_huge_pages, flush_outputs, print_error, set_trace_file, stop_signals};
+use crate::os::{
+    OsHost, defer_huge_pages, fit_allocator, flush_outputs, print_error, set_trace_file, stop_signals,
+};
 use crate::runtime::ProgramHost;
 
 /// Runs the program. Exit codes: 0 after a graceful stop, 1 if the member could not start or failed,
@@ -41,6 +43,7 @@ pub fn main() -> ExitCode {
 }
 
 fn start(config: Config, arguments: &[String]) -> Result<(), String> {
+    fit_allocator();
     defer_huge_pages();
     logging::start(&config.options.log)?;
     logging::abort_on_panic();

@@ -135,6 +135,11 @@ impl Receiver {
         }
     }
 
+    /// The records and leases that have arrived.
+    pub(crate) fn items(&self) -> u64 {
+        (self.records.len() + self.leases.len()) as u64
+    }
+
     fn rows(&mut self, mut payload: &[u8]) -> Result<(), CodecError> {
         while !payload.is_empty() {
             let (length, rest) =

@@ -34,6 +34,10 @@ impl<R: Runtime> ApplySink for NodeApplySink<R> {
         self.space.memory.take(state, envelope, is_removing)
     }
 
+    fn fits_snapshot(&self, held_bytes: u64, more_bytes: u64) -> bool {
+        self.space.memory.fits_snapshot(held_bytes, more_bytes)
+    }
+
     fn read_memory(&self) -> BoxFuture<'_, ()> {
         self.space.memory.lacking.notify_one();
         Box::pin(self.space.read_memory::<R>())

@@ -21,16 +21,18 @@ const PROGRESS_BYTES: usize = 1024 * 1024;
 
 pub(super) fn install<R: Runtime>(node: &Node<R>) {
     node.inner.consensus.install_node_handler(PeerRequests(Arc::downgrade(&node.inner)));
-    let budgets = node.inner.budgets.clone();
+    let (budgets, space) = (node.inner.budgets.clone(), node.inner.space.clone());
     node.inner.consensus.limit_peers(PeerLimits {
         // Frames cannot be refused without an outage, except those that would end a small member anyway.
         max_frame_bytes: FRAME_BUDGETS * budgets.peers().bytes().max(node.config().max_request_bytes),
         transfer_timeout: Duration::from_millis(node.config().transfer_timeout_ms),
         meter: Box::new(move |member| {
             let (mut charge, budget) = (budgets.admit_peer(member), budgets.peers().clone());
+            let space = space.clone();
             Box::new(move |bytes| {
                 charge.resize(bytes, Urgency::Forced).expect("other members are never evicted");
-                bytes < PROGRESS_BYTES || !budget.is_exceeded()
+                // The log copies the entries that it writes, so even the smallest budget could use up the reserve.
+                bytes < PROGRESS_BYTES || !(budget.is_exceeded() || space.memory.is_tight())
             })
         }),
     });

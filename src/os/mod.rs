@@ -19,6 +19,7 @@ mod sockets;
 mod tests;
 pub mod trace;
 
+pub(crate) use allocator::fit_allocator;
 pub use connection_threads::ConnectionThreads;
 pub use disk::{OsBlockFile, OsDisk, OsFile};
 pub use dns::DnsResolver;

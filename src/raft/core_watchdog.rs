@@ -22,7 +22,7 @@ pub(super) enum CoreStatus {
     Responsive,
     /// It has not responded for a while.
     Blocked,
-    /// The same, although it waits neither for the disk nor for entries that are being applied.
+    /// The same, although it waits neither for the disk, nor for memory, nor for entries that are being applied.
     Stuck,
 }
 
@@ -55,7 +55,8 @@ impl<R: Runtime> RaftMember<R> {
                 self.raft.runtime_config().tick(false);
             }
             let before = std::mem::replace(&mut applied, self.replica.applied.get());
-            idle_looks = if applied != before || self.waits_for_disk() { 0 } else { idle_looks + 1 };
+            let has_reason = applied != before || self.waits_for_disk() || self.replica.refuses_entries();
+            idle_looks = if has_reason { 0 } else { idle_looks + 1 };
             if idle_looks == STUCK_LOOKS {
                 tracing::error!("Raft is making no progress although the disk works; restart this member");
             }

@@ -20,6 +20,8 @@ impl<R: Runtime> Consensus<R> {
             .value(index(status.committed_index));
         page.gauge("etcd_server_proposals_applied_total", "The last applied log index.")
             .value(index(status.applied_index));
+        page.gauge("etched_waits_for_memory", "1 if this member has no memory to follow the leader.")
+            .value(self.lacks_memory());
         member.peers.metrics(page);
         member.replica.metrics(page);
         member.wal.metrics(page);

@@ -28,6 +28,7 @@ mod peer;
 mod peer_service;
 mod propose;
 mod read_index;
+mod snapshot_memory;
 mod snapshot_receiver;
 mod stall;
 mod status;
@@ -83,6 +84,8 @@ struct RaftMember<R: Runtime> {
     core_status: watch::Sender<core_watchdog::CoreStatus>,
     /// Locked while a received snapshot is verified and installed.
     installation: tokio::sync::Mutex<()>,
+    /// When a snapshot last did not fit into memory.
+    snapshot_given_up: Mutex<Option<Instant>>,
     /// Locked while a change of the membership is appended.
     member_change: tokio::sync::Mutex<()>,
     change_rules: ChangeRules,

@@ -172,6 +172,7 @@ impl<R: Runtime> Consensus<R> {
             stalled_since: Mutex::default(),
             core_status: watch::channel(CoreStatus::Responsive).0,
             installation: tokio::sync::Mutex::new(()),
+            snapshot_given_up: Mutex::default(),
             member_change: tokio::sync::Mutex::new(()),
             change_rules: config.change_rules,
             replacements: Mutex::default(),
@@ -181,12 +182,21 @@ impl<R: Runtime> Consensus<R> {
             wal,
             backup_needs: Default::default(),
         });
-        let tasks = Mutex::new(member.spawn_tasks(listeners, &config));
+        Ok(Consensus::start(member, listeners, &config, is_new).await)
+    }
+
+    async fn start(
+        member: Arc<RaftMember<R>>,
+        listeners: Vec<SecureListener<R>>,
+        config: &ConsensusConfig,
+        is_new: bool,
+    ) -> Self {
+        let tasks = Mutex::new(member.spawn_tasks(listeners, config));
         if is_new {
             // An error means that openraft has already ended.
             let _ = member.raft.trigger().elect(false).await;
         }
-        Ok(Consensus { member, tasks, idle_log_entries: config.idle_log_entries() })
+        Consensus { member, tasks, idle_log_entries: config.idle_log_entries() }
     }
 
     /// Stops the member. The log is synced on return. Later calls do nothing.

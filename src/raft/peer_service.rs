@@ -2,12 +2,12 @@
 //! the leader. The node serves the requests that are no part of the consensus.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, VoteRequest};
 
+use super::adapter::memory_wait::no_memory;
 use super::adapter::type_config::{self, TypeConfig};
 use super::leader_call::LeaderRequest;
 use super::peer::{PeerLimits, RequestHandler, SharedLimits, SnapshotHandler};
@@ -121,9 +121,6 @@ impl<R: Runtime> RequestHandler for RaftMember<R> {
 /// the highest term would end all elections.
 const MAX_TERM_STEP: u64 = 1 << 32;
 
-/// Delay of the refusal of a member without memory, because the leader sends the entries again at once.
-const NO_MEMORY_PAUSE: Duration = Duration::from_millis(500);
-
 fn no_candidate() -> Reply {
     Reply::Failed("a vote without a candidate".to_string())
 }
@@ -142,8 +139,7 @@ impl<R: Runtime> RaftMember<R> {
         self.failover.heard(vote.term, R::now());
         if !entries.is_empty() && self.replica.refuses_entries() {
             drop(entries);
-            R::sleep(NO_MEMORY_PAUSE).await;
-            return Reply::Failed("the member is out of memory".to_owned());
+            return no_memory::<R>().await;
         }
         let Some(vote) = type_config::raft_vote(vote) else { return no_candidate() };
         if !entries.is_empty() && self.is_core_blocked() {

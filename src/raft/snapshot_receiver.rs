@@ -6,9 +6,11 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 
 use super::RaftMember;
+use super::adapter::memory_wait::no_memory;
 use super::adapter::snapshot::{Snapshot, SnapshotData};
 use super::adapter::type_config::{self, SnapshotMeta, StoredMembership};
 use super::peer::SnapshotHandler;
+use super::snapshot_memory::SnapshotMemory;
 use crate::codec::peer::{Reply, Request};
 use crate::codec::snapshot::{self, Receiver};
 use crate::runtime::{Runtime, timeout};
@@ -31,6 +33,7 @@ struct Transfer {
     last: Option<LogPosition>,
     membership: StoredMembership,
     receiver: Receiver,
+    memory: SnapshotMemory,
     /// The decoded snapshot, after its last piece.
     snapshot: Option<snapshot::Snapshot>,
 }
@@ -42,7 +45,7 @@ impl<R: Runtime> SnapshotHandler for SnapshotReceiver<R> {
                 Request::SnapshotBegin { vote, last, membership } => {
                     self.begin(vote, last, &membership).await
                 }
-                Request::SnapshotPiece(piece) => self.receive(&piece).map(|()| Reply::PieceTaken),
+                Request::SnapshotPiece(piece) => self.receive(&piece).await,
                 Request::SnapshotEnd => self.install().await,
                 _ => Err("this link only accepts snapshots".to_string()),
             };
@@ -66,8 +69,8 @@ impl<R: Runtime> SnapshotReceiver<R> {
         if !self.member.is_possible(vote.term) {
             return Err("the term is too high".to_owned());
         }
-        if self.member.replica.refuses_entries() {
-            return Err("the member is out of memory".to_owned());
+        if self.member.replica.refuses_entries() || self.member.lacks_memory_for_snapshot() {
+            return Ok(no_memory::<R>().await);
         }
         let membership = type_config::decode_stored(membership).map_err(|error| error.to_string())?;
         sometimes!("a snapshot begins again before its end", self.transfer.is_some());
@@ -79,8 +82,8 @@ impl<R: Runtime> SnapshotReceiver<R> {
         if is_held.await.ok_or("the member is waiting for its disk")? {
             return Ok(Reply::Installed(vote));
         }
-        let (receiver, snapshot) = (Receiver::default(), None);
-        self.transfer = Some(Transfer { vote, last, membership, receiver, snapshot });
+        let (receiver, memory, snapshot) = Default::default();
+        self.transfer = Some(Transfer { vote, last, membership, receiver, memory, snapshot });
         Ok(Reply::PieceTaken)
     }
 
@@ -91,11 +94,16 @@ impl<R: Runtime> SnapshotReceiver<R> {
         self.member.append(vote, last, Vec::new(), last).await == Reply::Appended
     }
 
-    fn receive(&mut self, piece: &[u8]) -> Result<(), String> {
+    async fn receive(&mut self, piece: &[u8]) -> Result<Reply, String> {
         let transfer = self.transfer.as_mut().ok_or("a piece of a snapshot that did not begin")?;
+        if !transfer.memory.take(&self.member, piece.len(), transfer.receiver.items()).await {
+            self.transfer = None;
+            R::release_memory();
+            return Ok(no_memory::<R>().await);
+        }
         let snapshot = transfer.receiver.chunk(piece).map_err(|error| error.to_string())?;
         transfer.snapshot = snapshot.or(transfer.snapshot.take());
-        Ok(())
+        Ok(Reply::PieceTaken)
     }
 
     /// Verifies the received snapshot and gives it to openraft.

@@ -65,9 +65,9 @@ impl<R: Runtime> Consensus<R> {
             || self.member.replica.snapshot_lacks_space.load(Ordering::Relaxed)
     }
 
-    /// Whether a committed entry waits for memory, so that this member accepts no further ones.
+    /// Whether a committed entry or a snapshot waits for memory, so that this member accepts no further entries.
     pub(crate) fn lacks_memory(&self) -> bool {
-        self.member.replica.lacks_memory()
+        self.member.replica.lacks_memory() || self.member.lacks_memory_for_snapshot()
     }
 
     /// Whether the log waits for a disk that hangs, so that this member acknowledges nothing.

@@ -72,7 +72,7 @@ impl<R: Runtime> Keeper<'_, R> {
     async fn look(&self, disk: &mut DiskWatch) -> Option<Shortage> {
         let memory = &self.guard.space.memory;
         memory.read::<R>().await;
-        self.budgets.fit(R::spawn_blocking("memory", R::memory).await.ok().flatten());
+        self.budgets.fit(memory.last_reading());
         // The log may be on another disk.
         let (data, log) = (self.disk.free_bytes("").await, self.disk.free_bytes(wal::DIRECTORY).await);
         mutant!(LogDiskIgnored => let log = log.map(|_| u64::MAX));

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::replica::{Replica, ReplicaState};
 use super::type_config::{Entry, EntryPayload};
+use crate::codec::peer::Reply;
 use crate::runtime::{Runtime, yield_now};
 
 /// Time between two readings of the memory.
@@ -16,6 +17,12 @@ const PATIENCE: u32 = 5;
 const READINGS_PER_REPORT: u32 = 300;
 /// Compacted records that are examined before other tasks run.
 const REMOVAL_STEP: usize = 4096;
+
+/// The refusal of a member without memory. It is delayed, because the leader tries again at once.
+pub(in crate::raft) async fn no_memory<R: Runtime>() -> Reply {
+    R::sleep(Duration::from_millis(500)).await;
+    Reply::Failed("the member is out of memory".to_owned())
+}
 
 impl<R: Runtime> Replica<R> {
     /// Whether an entry has been waiting for a while.
@@ -40,6 +47,11 @@ impl<R: Runtime> Replica<R> {
 
     /// Waits until [`Replica::take_memory`] succeeds. Errors: the member has stopped.
     pub(super) async fn wait_for_memory(&self, entry: &Entry) -> io::Result<()> {
+        if self.take_memory(&self.lock(), entry) {
+            return Ok(());
+        }
+        // Usually the last reading is only outdated.
+        self.sink.read_memory().await;
         let mut readings = 0_u32;
         while !self.take_memory(&self.lock(), entry) {
             if self.applied.is_closed() {

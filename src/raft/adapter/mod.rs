@@ -5,7 +5,7 @@ mod channels;
 pub(super) mod election_pause;
 pub(super) mod inflight_appends;
 pub(super) mod log_store;
-mod memory_wait;
+pub(super) mod memory_wait;
 pub(super) mod network;
 pub(super) mod pipeline;
 pub(super) mod replica;

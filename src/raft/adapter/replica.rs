@@ -31,12 +31,16 @@ pub struct AppliedEntry {
 
 /// Receives applied batches, in log order and from one task at a time. Implemented by the node.
 pub trait ApplySink: Send + Sync + 'static {
-    /// Takes memory for the encoded envelope that `state` applies next. False if it must wait: for memory, or until
-    /// compacted records are removed, if `is_removing`.
+    /// Takes memory for the encoded envelope that `state` applies next. False if it must wait: for memory, for a
+    /// reading, or until compacted records are removed, if `is_removing`.
     fn take_memory(&self, _state: &State, _envelope: &Bytes, _is_removing: bool) -> bool {
         true
     }
-    /// Finds out how much memory is left, because an envelope waits.
+    /// Whether a snapshot, of which `held_bytes` are in memory, can take `more_bytes` by the last reading.
+    fn fits_snapshot(&self, _held_bytes: u64, _more_bytes: u64) -> bool {
+        true
+    }
+    /// Finds out how much memory is left, because an envelope or a snapshot waits.
     fn read_memory(&self) -> BoxFuture<'_, ()> {
         Box::pin(async {})
     }

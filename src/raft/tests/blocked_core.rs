@@ -107,3 +107,25 @@ fn a_core_that_waits_for_an_idle_state_machine_is_stuck_until_that_resumes() {
         consensus.propose(proposal(3), soon()).await.expect("a proposal");
     });
 }
+
+#[test]
+fn a_core_that_waits_for_memory_is_not_stuck() {
+    block_on(async {
+        let cluster = Cluster::new("no-memory", 1);
+        let running = cluster.start(0).await;
+        let (consensus, raft) = (&running.consensus, &running.consensus.member.raft);
+        consensus.propose(proposal(1), soon()).await.expect("a proposal");
+        *running.recorder.lacks_memory.lock().unwrap() = true;
+        let propose =
+            |n| timeout::<TestRuntime, _>(Duration::from_secs(2), consensus.propose(proposal(n), soon()));
+        assert_eq!(propose(2).await, None);
+        for _ in 0..1024 {
+            raft.external_state_machine_request(|_| Box::pin(async {})).await.expect("a state machine");
+        }
+        assert_eq!(propose(3).await, None);
+        TestRuntime::sleep(Duration::from_secs(30)).await;
+        assert!(consensus.member.is_core_blocked() && !consensus.is_stuck(), "a restart would not help");
+        *running.recorder.lacks_memory.lock().unwrap() = false;
+        consensus.propose(proposal(4), soon()).await.expect("a proposal");
+    });
+}

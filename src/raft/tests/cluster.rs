@@ -27,6 +27,7 @@ pub(super) struct Recorder {
     view: Mutex<Option<View>>,
     /// Whether an older view followed a newer one.
     went_back: Mutex<bool>,
+    pub(super) lacks_memory: Mutex<bool>,
 }
 
 impl Recorder {
@@ -42,6 +43,9 @@ impl Recorder {
 }
 
 impl ApplySink for Recorder {
+    fn take_memory(&self, _: &crate::state::State, _: &bytes::Bytes, _: bool) -> bool {
+        !*self.lacks_memory.lock().unwrap()
+    }
     fn applied(&self, batch: Vec<AppliedEntry>, view: View) {
         self.applied.lock().unwrap().extend(batch.iter().map(|entry| entry.request_id.sequence));
         self.show(view);

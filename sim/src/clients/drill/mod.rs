@@ -131,7 +131,7 @@ fn startup_exercises() -> Vec<Exercise> {
         "watch:reliable": restarts::short_snapshot;
         "cluster:runbook": restarts::forced_cluster, learners::lost_data;
         "cluster:mistake-refused": learners::stale_welcome;
-        "cluster:alarms": learners::full_disks, memory::small_member;
+        "cluster:alarms": learners::full_disks, memory::small_member, memory::large_snapshot;
         "cluster:log": logs::messages, logs::rotation, logs::stalled_output, logs::failing_output;
     }
 }

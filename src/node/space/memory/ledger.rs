@@ -10,8 +10,8 @@ use crate::runtime::MachineMemory;
 use crate::state::Growth;
 
 const RESERVE_PART: u64 = 10;
-/// The buffers of replication, the log and the checkpoint do not shrink with the machine...
-const MIN_RESERVE_BYTES: u64 = 32 << 20;
+/// The buffers of clients, replication, the log and the checkpoint do not shrink with the machine...
+const MIN_RESERVE_BYTES: u64 = 64 << 20;
 /// ... but the smallest machines need most of their memory for data.
 const MAX_RESERVE_PART: u64 = 5;
 /// This much reserve is enough on any machine.
@@ -24,6 +24,12 @@ const COPIES_IN_FLIGHT: u64 = 3;
 const ALLOWANCE_BYTES: u64 = 1 << 20;
 /// Writes in flight up to this size do not depend on the memory of other members.
 const UNASKED_BYTES: u64 = 4 << 20;
+
+/// An entry passes through many buffers, and the allocator holds on to them when they are freed. So a reading is
+/// outdated once entries have taken this part of what it found to spare...
+const OUTDATED_PART: u64 = 8;
+/// ... but readings are too slow for every small entry.
+const MIN_OUTDATED_BYTES: u64 = 512 << 10;
 
 /// The eighths of the reserve that must be left.
 #[derive(Clone, Copy)]
@@ -139,6 +145,18 @@ impl Ledger {
         self.reading.is_some()
     }
 
+    pub fn last_reading(&self) -> Option<MachineMemory> {
+        self.reading.map(|(memory, _)| memory)
+    }
+
+    /// Whether so much was taken since the last reading that the estimate is no longer safe.
+    pub fn is_outdated(&self) -> bool {
+        self.reading.is_some_and(|(memory, taken)| {
+            let spare = memory.available_bytes.saturating_sub(whole_reserve(memory));
+            self.taken - taken + self.applying > MIN_OUTDATED_BYTES.max(spare / OUTDATED_PART)
+        })
+    }
+
     pub fn is_low(&self) -> bool {
         self.is_low
     }
@@ -213,6 +231,11 @@ impl Ledger {
             || !self.is_major(bytes)
     }
 
+    /// Whether a snapshot, of which `held` bytes are in memory, can take `more`.
+    pub fn fits_snapshot(&self, held: u64, more: u64) -> bool {
+        self.room().is_none_or(|room| more <= room.above(Line::ApplyPut)) || !self.is_major(held + more)
+    }
+
     /// Takes memory for the events of a large revision, if they fit.
     pub fn take_for_events(&mut self, bytes: u64) -> bool {
         let left = |room: Room| room.above(Line::ApplyPut).saturating_sub(self.store.expiry_bytes);
@@ -263,7 +286,9 @@ impl Ledger {
         let Some(room) = self.room() else { return true };
         let (needed, in_flight) = (bytes * COPIES_IN_FLIGHT, self.promised.puts + bytes);
         let is_alone = self.promised.puts == 0;
-        let fits_here = needed <= self.left_for_puts(room)
+        // Each voter may be proposing as much, and all of it passes through here.
+        let of_others = in_flight * COPIES_IN_FLIGHT * self.reports.len() as u64;
+        let fits_here = needed + of_others <= self.left_for_puts(room)
             || self.lends_reserve() && self.may_apply_puts(room, bytes)
             || self.overdraft.puts + in_flight <= ALLOWANCE_BYTES;
         fits_here && (is_alone || in_flight * COPIES_IN_FLIGHT <= UNASKED_BYTES || self.fits_quorum(needed))

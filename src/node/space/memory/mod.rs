@@ -23,8 +23,8 @@ use crate::runtime::{Instant, MachineMemory, Runtime, lock};
 use crate::state::{Growth, State, View};
 use crate::types::Command;
 
-/// Minimum time between two requests to the allocator to return memory.
-const RELEASE_INTERVAL: Duration = Duration::from_millis(200);
+/// Minimum time between two requests to the allocator to return memory, unless entries arrive fast.
+const RELEASE_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The memory of one member.
 pub(in crate::node) struct Memory {
@@ -85,6 +85,15 @@ impl Memory {
         self.ledger().is_low()
     }
 
+    /// Whether memory is low, or about to be.
+    pub fn is_tight(&self) -> bool {
+        self.ledger().is_tight()
+    }
+
+    pub fn last_reading(&self) -> Option<MachineMemory> {
+        self.ledger().last_reading()
+    }
+
     /// Notes a published state. Returns whether a reading is due, because memory seems to have become low.
     pub fn published(&self, view: &View) -> bool {
         let store = Store {
@@ -101,9 +110,9 @@ impl Memory {
     /// Reads the machine's memory.
     pub async fn read<R: Runtime>(&self) {
         let mut released = self.reading.lock().await;
-        let is_due = released.is_none_or(|at| R::now() - at >= RELEASE_INTERVAL);
-        let is_tight = self.ledger().is_tight();
-        if is_due && is_tight {
+        let is_due =
+            released.is_none_or(|at| R::now() - at >= RELEASE_INTERVAL) || self.ledger().is_outdated();
+        if is_due && self.is_tight() {
             R::release_memory();
             *released = Some(R::now());
         }
@@ -127,11 +136,14 @@ impl Memory {
         fits.then(|| Promise { memory: self, growth })
     }
 
-    /// Takes memory for the entry that `state` applies next. False if the entry must wait, for memory or for the removal
-    /// of compacted records.
+    /// Takes memory for the entry that `state` applies next. False if the entry must wait: for memory, for a reading,
+    /// or for the removal of compacted records.
     pub fn take(&self, state: &State, encoded: &Bytes, is_removing: bool) -> bool {
         if !self.ledger().is_known() {
             return true;
+        }
+        if self.ledger().is_outdated() {
+            return false;
         }
         // Applying it reports the error.
         let Ok(envelope) = envelope::decode(encoded) else { return true };
@@ -153,6 +165,11 @@ impl Memory {
     fn removes_first(&self) -> bool {
         let ledger = self.ledger();
         ledger.is_low() || self.is_starting.load(Ordering::Relaxed) && ledger.is_half_used()
+    }
+
+    /// Whether a snapshot, of which `held` bytes are in memory, can take `more`.
+    pub fn fits_snapshot(&self, held: u64, more: u64) -> bool {
+        self.ledger().fits_snapshot(held, more)
     }
 
     /// Takes memory for the watch events of a large revision, if they fit.

@@ -56,3 +56,25 @@ pub async fn small_member(it: &mut Examiner) -> Checked {
     expect_words(it, "the error of a large delete", &delete(it, large, "l").await?, "too little memory")?;
     it.expect("the error of a smaller one", delete(it, large, "k06").await?.as_str(), "")
 }
+
+/// A snapshot that does not fit is given up, and sent again later.
+pub async fn large_snapshot(it: &mut Examiner) -> Checked {
+    let (mut voter, mut learner) = (Program::new(it, "voter"), Program::new(it, "learner"));
+    voter
+        .set("snapshot-count", "5")
+        .set("snapshot-catchup-entries", "1")
+        .set("strict-reconfig-check", "false");
+    voter.start().expect_ready(it).await?;
+    fill(it, &voter).await?;
+    pause(LOOK_MS).await;
+    voter.add(it, &learner, true).await?;
+    set_available(it, &learner, 1);
+    let members = format!("{},{}", voter.entry(), learner.entry());
+    learner.set("initial-cluster", &members).set("initial-cluster-state", "existing").start();
+    let has_given_up = || !learner.logged("not enough memory for the leader's snapshot").is_null();
+    learner.until(has_given_up).await;
+    it.expect("whether the learner gives the snapshot up", has_given_up(), true)?;
+    set_available(it, &learner, 100);
+    pause(10_000).await;
+    learner.expect_ready(it).await
+}

@@ -51,7 +51,7 @@ fn memory_is_low_before_it_is_used_up() {
 #[test]
 fn the_reserve_has_bounds() {
     let reserve = |mib| whole_reserve(MachineMemory { total_bytes: mib * MIB, available_bytes: 0 }) / MIB;
-    assert_eq!([100, 256, 1000, 64_000].map(reserve), [20, 32, 100, 512]);
+    assert_eq!([100, 512, 1000, 64_000].map(reserve), [20, 64, 100, 512]);
 }
 
 #[test]
@@ -145,4 +145,24 @@ fn puts_slow_down_for_a_quorum_but_not_for_a_minority() {
     assert!(it.promise_at_once(puts(10)) && it.fits_puts(10 * MIB));
     it.report_of(2, report(89, 0), 0);
     assert!(!it.fits_puts(10 * MIB) && it.fits_puts(9 * MIB));
+}
+
+#[test]
+fn readings_are_outdated_sooner_as_memory_runs_out() {
+    for (available_mib, allowed_mib) in [(900, 100), (180, 10), (90, 0)] {
+        let mut it = ledger(store(50), available_mib);
+        assert!(it.take(puts(allowed_mib)) && !it.is_outdated());
+        assert!(it.take(puts(1)) && it.is_outdated());
+        it.published(store(50));
+        read(&mut it, available_mib);
+        assert!(!it.is_outdated());
+    }
+}
+
+#[test]
+fn voters_share_the_memory_for_puts_in_flight() {
+    let mut it = ledger(store(700), 165);
+    assert!(it.promise_at_once(puts(5)) && it.fits_puts(25 * MIB));
+    [2, 3].into_iter().for_each(|member| it.report_of(member, report(700, 0), 0));
+    assert!(it.fits_puts(5 * MIB) && !it.fits_puts(6 * MIB));
 }
