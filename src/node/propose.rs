@@ -9,6 +9,7 @@ use futures_util::future;
 use super::Node;
 use super::api::{Header, RequestContext};
 use super::pending::SMALL_PROPOSAL_BYTES;
+use super::sharing::abandoned::TrackedWrite;
 use crate::codec::envelope;
 use crate::raft::{CallError, ProposalError};
 use crate::runtime::channel::oneshot;
@@ -185,15 +186,18 @@ impl<R: Runtime> Node<R> {
     ) -> Result<Registered<'_, R>, Error> {
         mutant!(RequestMistranslated => let command = super::mutants::mistranslate(command));
         let (request_id, outcome) = self.inner.published.pending().register()?;
-        let mut pending = PendingRequest { node: self, request_id, is_proposal: false };
+        let mut pending = PendingRequest { node: self, request_id, is_proposal: false, write: None };
         R::observe(Observation::Proposed { request_id, trace: context.trace });
         let caller = self.caller(&command, context)?;
-        let bytes = envelope::encode(&Envelope { request_id, caller, client: context.client, command });
+        // The state copies keys and values, but may keep a slice of another command for good.
+        let is_freed = matches!(command, Command::Put(_) | Command::DeleteRange(_) | Command::Txn(_));
+        let mut bytes = envelope::encode(&Envelope { request_id, caller, client: context.client, command });
         if bytes.len() > self.inner.config.max_request_bytes && !mutant!(LargeWriteAccepted) {
             return Err(Error::RequestTooLarge);
         }
         if bytes.len() > SMALL_PROPOSAL_BYTES {
             self.inner.published.pending().charge(request_id, bytes.len())?;
+            pending.write = is_freed.then(|| self.inner.budgets.abandoned().track(&mut bytes)).transpose()?;
         }
         pending.is_proposal = true;
         Ok((pending, bytes, outcome))
@@ -215,7 +219,7 @@ impl<R: Runtime> Node<R> {
     /// which the outcome is unknown; Stopped.
     pub(super) async fn propose_as_leader(&self, command: Command) -> Result<Applied, Error> {
         let (request_id, mut outcome) = self.inner.published.pending().register_own();
-        let _pending = PendingRequest { node: self, request_id, is_proposal: false };
+        let _pending = PendingRequest { node: self, request_id, is_proposal: false, write: None };
         R::observe(Observation::Proposed { request_id, trace: None });
         let bytes = envelope::encode(&Envelope { request_id, caller: None, client: None, command });
         let proposed = async {
@@ -246,6 +250,7 @@ pub(super) struct PendingRequest<'a, R: Runtime> {
     request_id: RequestId,
     /// Whether a client's command goes to the log.
     is_proposal: bool,
+    write: Option<TrackedWrite>,
 }
 
 impl<R: Runtime> PendingRequest<'_, R> {
@@ -277,6 +282,7 @@ impl<R: Runtime> Drop for PendingRequest<'_, R> {
         let is_failed = self.node.inner.published.pending().forget(self.request_id);
         if is_failed && self.is_proposal {
             self.node.inner.metrics.failed_proposals.increment();
+            self.write.take().into_iter().for_each(TrackedWrite::abandon);
         }
     }
 }

@@ -93,9 +93,9 @@ impl Member {
 
     /// Like [`Member::start`], with a limit on resident memory.
     #[allow(dead_code, reason = "few tests limit memory")]
-    pub fn start_with_memory(bytes: usize, data_dir: &str) -> Member {
+    pub fn start_with_memory(bytes: usize, data_dir: &str, more: &[&str]) -> Member {
         let script = format!("ulimit -m {} && exec \"$0\" \"$@\"", bytes / 1024);
-        Member::start_by(&["sh", "-c", &script, BINARY], &[], data_dir, &[])
+        Member::start_by(&["sh", "-c", &script, BINARY], &[], data_dir, more)
     }
 
     #[allow(dead_code, reason = "few tests look at the process")]

@@ -4,13 +4,12 @@
 //! part on demand: when it has to give way to other clients, it is closed.
 
 use std::sync::Arc;
-use std::task::{Context, Poll};
 
 use bytes::Bytes;
-use futures_util::task::AtomicWaker;
 
 use super::Origin;
 use super::budget::{Budget, Holder, Permit, Urgency};
+use super::eviction::{Eviction, Tenant};
 use crate::runtime::lock;
 use crate::runtime::sync::Mutex;
 use crate::runtime::sync::atomic::{AtomicBool, Ordering};
@@ -18,34 +17,6 @@ use crate::types::Error;
 
 /// Smallest step in which an account takes memory from its budget.
 const STEP_BYTES: usize = 16 * 1024;
-
-/// Tells a connection to close.
-#[derive(Debug, Default)]
-pub(crate) struct Eviction {
-    is_due: AtomicBool,
-    connection: AtomicWaker,
-}
-
-impl Eviction {
-    pub fn begin(&self) {
-        self.is_due.store(true, Ordering::Release);
-        self.connection.wake();
-    }
-
-    /// Completes once the connection must close. Only one task may wait.
-    pub fn poll(&self, cx: &mut Context<'_>) -> Poll<()> {
-        self.connection.register(cx.waker());
-        if self.is_due.load(Ordering::Acquire) { Poll::Ready(()) } else { Poll::Pending }
-    }
-}
-
-/// The part of an account that its budget sees.
-#[derive(Debug)]
-pub(super) struct Tenant {
-    pub eviction: Arc<Eviction>,
-    /// Whether memory was released since the budget last looked.
-    pub has_progressed: AtomicBool,
-}
 
 /// The charges of one connection in one budget. Clones share it.
 #[derive(Clone, Debug)]

@@ -3,14 +3,18 @@
 //! A client may take all memory that nobody else needs. When a budget is used up, the client that holds most
 //! gives way: it loses permits to clients that hold half as much or less. Users share first, then the connections
 //! of each user.
+//!
+//! By that rule alone, a flood of new requests would push out each one that is nearly complete, and none would finish.
+//! So the oldest transfers are protected, and may grow at the cost of the newest.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::Origin;
-use super::account::Tenant;
+use super::eviction::Tenant;
 use crate::runtime::channel::{Notify, oneshot};
 use crate::runtime::sync::Mutex;
 use crate::runtime::sync::atomic::Ordering;
@@ -187,6 +191,12 @@ impl Permit {
         self.resize_with(bytes, Urgency::Fair)
     }
 
+    /// Like [`Permit::resize`], but newer transfers give way first.
+    pub(crate) fn grow(&self, bytes: usize) -> Result<(), Error> {
+        lock(&self.budget.0.permits).revoke_newer(self, bytes);
+        self.resize(bytes)
+    }
+
     pub(super) fn resize_with(&self, bytes: usize, urgency: Urgency) -> Result<(), Error> {
         let limits = &self.budget.0.limits;
         let mut permits = lock(&self.budget.0.permits);
@@ -276,16 +286,50 @@ impl Permits {
             if urgency == Urgency::Patient {
                 return Err(limits.error);
             }
-            let found = self.dispensable(origin, bytes).or_else(|| self.idle_connection(origin));
+            let found = self.dispensable(limits, origin, bytes).or_else(|| self.idle_connection(origin));
             let (from, number) = found.ok_or(limits.error)?;
             self.revoke(from, number, limits.error);
         }
         Ok(())
     }
 
+    /// Revokes the newest transfers until `permit` can have `bytes`: those of its connection, or of its user if it is
+    /// protected.
+    fn revoke_newer(&mut self, permit: &Permit, bytes: usize) {
+        let (limits, origin) = (&permit.budget.0.limits, permit.origin);
+        let Some(more @ 1..) = self.entry(permit).map(|entry| bytes.saturating_sub(entry.bytes)) else {
+            return;
+        };
+        loop {
+            let is_own_limit = self.shares[&origin].bytes + more > limits.connection_bytes;
+            if !is_own_limit
+                && (self.taken + more <= self.limit(limits) || permit.number > self.last_protected(limits))
+            {
+                return;
+            }
+            let newer = self.entries().filter(|(from, number, entry)| {
+                let competes = if is_own_limit { *from == origin } else { from.user == origin.user };
+                competes && *number > permit.number && matches!(entry.holder, Holder::Transfer(_))
+            });
+            let Some((from, number, _)) = newer.max_by_key(|(_, number, _)| *number) else { return };
+            self.revoke(from, number, limits.error);
+        }
+    }
+
+    /// The number of the newest protected transfer. They make progress, and fill half the budget at most.
+    fn last_protected(&self, limits: &Limits) -> u64 {
+        let moving = self.entries().filter(|(.., entry)| entry.is_moving(self.round));
+        let by_age: BTreeMap<u64, usize> = moving.map(|(_, number, entry)| (number, entry.bytes)).collect();
+        let fitting = by_age.into_iter().scan(self.limit(limits) / 2, |left, (number, bytes)| {
+            *left = left.checked_sub(bytes)?;
+            Some(number)
+        });
+        fitting.last().unwrap_or(0)
+    }
+
     /// The permit that gives way to `bytes` more for `origin`: one of a client that holds twice as much, or as much
     /// without making progress.
-    fn dispensable(&self, origin: Origin, bytes: usize) -> Option<(Origin, u64)> {
+    fn dispensable(&self, limits: &Limits, origin: Origin, bytes: usize) -> Option<(Origin, u64)> {
         let mut users = BTreeMap::new();
         for (holder, share) in &self.shares {
             *users.entry(holder.user).or_insert(0) += share.bytes;
@@ -294,9 +338,17 @@ impl Permits {
         let of_connection = self.shares.get(&origin).map_or(0, |share| share.bytes) + bytes;
         let (user, most) = users.into_iter().max_by_key(|(_, bytes)| *bytes)?;
         let holders = self.shares.iter().filter(|(holder, _)| holder.user == user && **holder != origin);
-        let holders = holders.filter(|(_, share)| share.revocable().next().is_some());
+        let last_protected = if user == origin.user { self.last_protected(limits) } else { 0 };
+        // A connection keeps only one protected transfer, or the first to come could take half the budget for good.
+        let holders = holders.filter(|(_, share)| {
+            let mut permits = share.revocable().enumerate();
+            permits.any(|(at, (number, entry))| {
+                at > 0 || *number > last_protected || !entry.is_moving(self.round)
+            })
+        });
         let (from, share) = holders.max_by_key(|(_, share)| share.bytes)?;
-        let (number, entry) = share.revocable().min_by_key(|(_, entry)| entry.active)?;
+        let (number, entry) =
+            share.revocable().min_by_key(|(number, entry)| (entry.active, Reverse(**number)))?;
         let (held, needed) = if user == origin.user { (share.bytes, of_connection) } else { (most, of_user) };
         (held >= 2 * needed || held >= needed && entry.is_idle(self.round)).then_some((*from, *number))
     }
@@ -344,6 +396,10 @@ impl Share {
 }
 
 impl Entry {
+    fn is_moving(&self, round: u32) -> bool {
+        matches!(self.holder, Holder::Transfer(_)) && !self.is_idle(round)
+    }
+
     fn is_idle(&self, round: u32) -> bool {
         match &self.holder {
             // Closing it costs more than failing one transfer, so it gets a whole round.
@@ -356,98 +412,4 @@ impl Entry {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::types::UserId;
-
-    fn budget() -> Budget {
-        Budget::new(Limits { bytes: 100, connection_bytes: 100, error: Error::TooManyRequests })
-    }
-
-    fn of(user: UserId, connection: u64) -> Origin {
-        Origin { user, connection }
-    }
-
-    #[test]
-    fn released_bytes_are_available_again() {
-        let budget = budget();
-        let first = budget.take(of(0, 1), 60).expect("within the limit");
-        assert_eq!(budget.take(of(0, 1), 41).expect_err("full"), Error::TooManyRequests);
-        let second = budget.take(of(0, 1), 40).expect("within the limit");
-        drop((first, second));
-        drop(budget.take(of(0, 1), 1000).expect("the only request"));
-        assert!(lock(&budget.0.permits).taken == 0 && lock(&budget.0.permits).shares.is_empty());
-    }
-
-    #[test]
-    fn the_client_that_holds_most_gives_way() {
-        let budget = budget();
-        let mut greedy: Vec<_> =
-            (0..10).map(|_| budget.take(of(0, 1), 10).expect("within the limit")).collect();
-        let modest: Vec<_> = (0..3).map(|_| budget.take(of(0, 2), 10).expect("its share")).collect();
-        assert!(budget.take(of(0, 2), 10).is_err(), "70 are not twice 40");
-        let lost = greedy.iter_mut().filter_map(|(_, revoked)| revoked.try_recv().ok()).count();
-        assert_eq!(lost, 3);
-        // Another user has its share, whatever the number of its connections.
-        let other: Vec<_> = (3..6).map(|connection| budget.take(of(7, connection), 10)).collect();
-        assert!(other.iter().all(Result::is_ok));
-        assert!(budget.take(of(7, 9), 10).is_err());
-        // Between equals, a client that makes no progress gives way.
-        lock(&budget.0.permits).end_round();
-        assert!(budget.take(of(7, 9), 10).is_ok());
-        drop((modest, greedy));
-        assert_eq!(lock(&budget.0.permits).taken, 30);
-    }
-
-    #[test]
-    fn permits_end_without_progress() {
-        let budget = budget();
-        let (active, mut going_on) = budget.take(of(0, 1), 10).expect("within the limit");
-        let (_idle, mut ended) = budget.take(of(0, 1), 10).expect("within the limit");
-        for _ in 0..=IDLE_ROUNDS {
-            assert!(ended.try_recv().is_err());
-            active.touch();
-            lock(&budget.0.permits).end_round();
-        }
-        assert_eq!((ended.try_recv(), going_on.try_recv().is_err()), (Ok(Error::Timeout), true));
-    }
-
-    #[test]
-    fn a_kept_permit_stays() {
-        let budget = budget();
-        let (permit, _revoked) = budget.take(of(0, 1), 90).expect("within the limit");
-        permit.keep().expect("not revoked");
-        (0..=IDLE_ROUNDS).for_each(|_| lock(&budget.0.permits).end_round());
-        assert!(budget.take(of(0, 2), 20).is_err());
-    }
-
-    #[test]
-    fn an_idle_connection_gives_way_only_if_memory_is_needed() {
-        use futures_util::FutureExt;
-
-        use crate::node::sharing::account::{Account, Eviction};
-
-        let budget =
-            Budget::new(Limits { bytes: 1 << 20, connection_bytes: 1 << 20, error: Error::TooManyRequests });
-        let eviction = Arc::<Eviction>::default();
-        let is_evicted = || std::future::poll_fn(|cx| eviction.poll(cx)).now_or_never().is_some();
-        let mut charge = Account::new(&budget, of(0, 1), 0, eviction.clone()).charge();
-        charge.require(100_000);
-        for round in 1..10 {
-            charge.require(100_000 - round);
-            lock(&budget.0.permits).end_round();
-            assert!(budget.take(of(0, 2), 1_000_000).is_err(), "it makes progress");
-        }
-        (0..10).for_each(|_| lock(&budget.0.permits).end_round());
-        assert!(!is_evicted());
-        assert!(budget.take(of(0, 2), 1_000_000).is_ok() && is_evicted());
-    }
-
-    #[test]
-    fn a_permit_can_grow() {
-        let budget = Budget::new(Limits { bytes: 100, connection_bytes: 50, error: Error::TooManyRequests });
-        let (permit, _revoked) = budget.take(of(0, 1), 10).expect("within the limit");
-        assert_eq!((permit.resize(50), permit.resize(51)), (Ok(()), Err(Error::TooManyRequests)));
-        assert_eq!((permit.resize(5), lock(&budget.0.permits).taken), (Ok(()), 5));
-    }
-}
+mod tests;

@@ -4,9 +4,13 @@ use std::future::poll_fn;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join_all;
+
 use super::Origin;
-use super::account::{Account, Charge, Eviction};
+use super::abandoned::AbandonedWrites;
+use super::account::{Account, Charge};
 use super::budget::{Budget, Limits, Urgency};
+use super::eviction::Eviction;
 use crate::runtime::{MachineMemory, Runtime};
 use crate::types::{Error, Gauges};
 
@@ -19,8 +23,12 @@ const PEERS_BYTES: usize = 256 * MIB;
 const MIN_CONNECTIONS_BYTES: usize = 32 * MIB;
 /// The other budgets on the smallest machine.
 const MIN_BYTES: usize = 8 * MIB;
+/// Free memory that no budget grows into. The allocator needs more than is charged while buffers come and go.
+const SLACK_BYTES: u64 = 32 << 20;
 /// The buffers of an open connection in h2, hyper and rustls.
 const CONNECTION_BYTES: usize = 48 * 1024;
+/// What all connections together may read before it is charged, as a part of their budget.
+const READ_AHEAD_PART: usize = 16;
 /// Unsent watch responses of a connection that need no budget, so that other clients cannot hold up small events.
 const FREE_WATCH_BYTES: usize = 32 * 1024;
 /// The read buffer of another member's connection.
@@ -52,6 +60,9 @@ struct Shared {
     connections: Budget,
     /// Messages of other members.
     peers: Budget,
+    abandoned: AbandonedWrites,
+    /// Each client connection holds a clone.
+    open: Arc<()>,
     min_request_bytes: usize,
 }
 
@@ -75,6 +86,9 @@ impl Budgets {
             watches: budget(watches, watches / 2, Error::ReadBudgetExhausted),
             connections: budget(connections, per_connection, Error::TooManyRequests),
             peers: budget(peers, peers, Error::TooManyRequests),
+            // More than the log's cache holds, which frees no entry until later ones arrive.
+            abandoned: AbandonedWrites::new(requests.max(min_request_bytes).max(MIN_BYTES)),
+            open: Arc::default(),
             min_request_bytes,
         }))
     }
@@ -90,18 +104,21 @@ impl Budgets {
         })
     }
 
-    /// Starts the tasks that end stalled transfers and tell idle connections from busy ones.
+    /// Starts the task that ends stalled transfers and tells idle connections from busy ones.
     pub fn start<R: Runtime>(&self, transfer_timeout: Duration) {
-        for budget in [&self.0.reads, &self.0.requests, &self.0.watches, &self.0.connections] {
-            R::spawn("idle transfers", budget.clone().end_idle::<R>(transfer_timeout)).detach();
-        }
+        let budgets = [&self.0.reads, &self.0.requests, &self.0.watches, &self.0.connections];
+        let ending = budgets.map(|budget| budget.clone().end_idle::<R>(transfer_timeout));
+        R::spawn("idle transfers", join_all(ending)).detach();
     }
 
     /// Keeps the budgets from growing into memory that the store has taken.
     pub fn fit(&self, memory: Option<MachineMemory>) {
-        let available = memory.and_then(|memory| usize::try_from(memory.available_bytes).ok());
-        let Shared { requests, reads, watches, connections, peers, min_request_bytes } = &*self.0;
-        let minimums = [*min_request_bytes, MIN_BYTES, MIN_BYTES, MIN_CONNECTIONS_BYTES, MIN_BYTES];
+        let spare =
+            |it: MachineMemory| it.available_bytes.saturating_sub(SLACK_BYTES.min(it.total_bytes / 8));
+        let available = memory.and_then(|memory| usize::try_from(spare(memory)).ok());
+        let Shared { requests, reads, watches, connections, peers, min_request_bytes, .. } = &*self.0;
+        // These come out of the reserve, so they only let one large request through at a time.
+        let minimums = [*min_request_bytes / 2, MIN_BYTES, MIN_BYTES, MIN_BYTES / 2, MIN_BYTES];
         for (budget, min) in [requests, reads, watches, connections, peers].into_iter().zip(minimums) {
             budget.restrict(available.map_or(usize::MAX, |available| available / 8), min);
         }
@@ -123,6 +140,10 @@ impl Budgets {
         &self.0.reads
     }
 
+    pub fn abandoned(&self) -> &AbandonedWrites {
+        &self.0.abandoned
+    }
+
     pub fn peers(&self) -> &Budget {
         &self.0.peers
     }
@@ -140,8 +161,16 @@ impl Budgets {
         let mut buffers = held.charge();
         // Leaves room for a stream within the same step of the account.
         buffers.resize(CONNECTION_BYTES - 8 * 1024, Urgency::Fair)?;
-        let budgets = self.clone();
-        Ok(ClientMemory(Arc::new(Client { budgets, origin, eviction, held, watches, _buffers: buffers })))
+        let (budgets, open) = (self.clone(), self.0.open.clone());
+        Ok(ClientMemory(Arc::new(Client {
+            budgets,
+            origin,
+            eviction,
+            held,
+            watches,
+            open,
+            _buffers: buffers,
+        })))
     }
 
     /// An empty charge for a connection of another member. Such a connection is never evicted.
@@ -162,6 +191,7 @@ struct Client {
     eviction: Arc<Eviction>,
     held: Account,
     watches: Account,
+    open: Arc<()>,
     _buffers: Charge,
 }
 
@@ -173,6 +203,11 @@ impl ClientMemory {
 
     pub fn request_budget(&self) -> &Budget {
         self.0.budgets.requests()
+    }
+
+    /// What the connection may read before its requests charge it.
+    pub fn read_ahead_bytes(&self) -> usize {
+        (self.0.budgets.0.connections.bytes() / READ_AHEAD_PART).div_ceil(Arc::strong_count(&self.0.open))
     }
 
     /// Memory for new work, such as a request or a watcher. Errors: TooManyRequests.
@@ -250,7 +285,7 @@ mod tests {
     fn budgets_do_not_grow_into_the_memory_of_the_store() {
         let budgets = on_machine(8192 * MIB);
         let client = budgets.admit(1).expect("an empty budget");
-        budgets.fit(Some(MachineMemory { total_bytes: 8192 << 20, available_bytes: 400 << 20 }));
+        budgets.fit(Some(MachineMemory { total_bytes: 8192 << 20, available_bytes: 432 << 20 }));
         assert!(client.reserve(49 * MIB).is_ok() && client.reserve(51 * MIB).is_err());
         budgets.fit(None);
         assert!(client.reserve(200 * MIB).is_ok());

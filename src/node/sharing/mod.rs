@@ -1,9 +1,11 @@
 //! Resources that clients share: memory and processors. Users share first, then the connections of each user, so
 //! that no client can keep others from working.
 
+pub(crate) mod abandoned;
 pub(crate) mod account;
 pub mod budget;
 pub(crate) mod budgets;
+mod eviction;
 pub mod slots;
 
 use crate::types::UserId;

@@ -1,7 +1,9 @@
-//! Reads that no client connection of this member pays for, or whose size no request shows.
+//! Work that no client connection of this member pays for, or whose size no request shows.
 
 use super::*;
 use crate::codec::read;
+use crate::runtime::timeout;
+use crate::tests::SYNC_TIME;
 use crate::types::{Error, RequestOp, TxnRequest};
 
 fn ranges(count: usize) -> TxnRequest {
@@ -43,6 +45,26 @@ fn a_transaction_reads_no_more_records_than_the_budget_holds() {
             };
             assert_eq!((error(50).await, error(51).await), (None, Some(Error::ReadBudgetExhausted)));
         }
+        node.stop().await;
+    });
+}
+
+#[test]
+fn abandoned_writes_count_until_the_disk_has_taken_them() {
+    block_on(async {
+        let mut cluster = Cluster::new("abandoned", 1);
+        cluster.configs[0].request_budget_bytes = 16 << 20;
+        let (node, value) = (cluster.start(0).await, "v".repeat(500_000));
+        let write = async || node.put(put("k", &value), RequestContext::default()).await.err();
+        assert_eq!(write().await, None);
+        SYNC_TIME.set(Duration::from_millis(500));
+        for number in 0..40 {
+            let outcome = timeout::<TestRuntime, _>(Duration::from_millis(2), write()).await;
+            assert_eq!(outcome, (number >= 34).then_some(Some(Error::TooManyRequests)), "write {number}");
+        }
+        SYNC_TIME.set(Duration::ZERO);
+        TestRuntime::sleep(Duration::from_secs(3)).await;
+        assert_eq!(write().await, None);
         node.stop().await;
     });
 }

@@ -75,7 +75,7 @@ impl RequestBuffer {
                 return Ok(&mut none.insert(Box::new(charge)).1);
             }
         };
-        permit.resize(bytes).map_err(|error| status(revoked.try_recv().unwrap_or(error)))?;
+        permit.grow(bytes).map_err(|error| status(revoked.try_recv().unwrap_or(error)))?;
         Ok(revoked)
     }
 

@@ -11,6 +11,7 @@ use http::{HeaderMap, Request, Response};
 use http_body::{Body, Frame, SizeHint};
 
 use super::handler::Handler;
+pub use super::inbox::SMALL_BYTES;
 use super::request_body::{RequestBody, Source};
 use crate::node::sharing::account::{Charge, guarded};
 use crate::node::sharing::budgets::ClientMemory;
@@ -20,9 +21,7 @@ use crate::types::Error;
 pub const MAX_HEAD_BYTES: usize = 16 * 1024;
 /// Approximate memory of a request with a small head, message and response: its task and its stream.
 pub const REQUEST_BYTES: usize = 8 * 1024;
-/// A message up to this size is a part of [`REQUEST_BYTES`].
-pub const SMALL_BYTES: usize = 4096;
-/// The same for a head, in memory.
+/// A head up to this size in memory is a part of [`REQUEST_BYTES`].
 const SMALL_HEAD_BYTES: usize = 4096;
 /// Approximate memory of a header besides its name and value.
 const HEADER_BYTES: usize = 128;

@@ -22,6 +22,7 @@ use super::keepalive::{Keepalive, LastReceived};
 use super::ping_enforcer::PingEnforcer;
 use super::ping_policy::PingPolicy;
 use super::request_body::Source;
+use super::turn::Turn;
 use crate::runtime::channel::oneshot;
 use crate::runtime::{Either, Runtime, select, timeout};
 use crate::server::ServerOptions;
@@ -62,7 +63,8 @@ where
     let policy = PingPolicy::new(Duration::from_millis(options.keep_alive_min_time_ms));
     let last_received = LastReceived::new();
     let streams = client.memory.require(0);
-    let stream = AnyAuthority::new(PingEnforcer::<R, _>::new(stream, policy, last_received.clone(), streams));
+    let stream = PingEnforcer::<R, _>::new(stream, policy, last_received.clone(), streams);
+    let (turn, stream) = (stream.turn(), AnyAuthority::new(stream));
     let handshake = timeout::<R, _>(options.preface_timeout(), builder(options).handshake(stream));
     let mut connection = match select(handshake, &mut stop).await {
         Either::First(Some(connection)) => connection?,
@@ -80,7 +82,7 @@ where
             Shutdown::Immediate
         }));
     }
-    ServerConnection::<R, _, _> { connection, client, handler, shutdowns }.await
+    ServerConnection::<R, _, _> { connection, client, handler, turn, shutdowns }.await
 }
 
 fn builder(options: &ServerOptions) -> Builder {
@@ -109,6 +111,7 @@ struct ServerConnection<R: Runtime, S, H> {
     connection: Connection<AnyAuthority<PingEnforcer<R, S>>, Bytes>,
     client: Client,
     handler: H,
+    turn: Turn,
     /// `FuturesUnordered` polls only the futures that were woken, not all whenever the connection is.
     shutdowns: FuturesUnordered<BoxFuture<'static, Shutdown>>,
 }
@@ -123,6 +126,7 @@ where
 
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         let this = self.get_mut();
+        this.turn.begin(this.client.memory.read_ahead_bytes());
         loop {
             while let Poll::Ready(accepted) = this.connection.poll_accept(cx) {
                 let Some(accepted) = accepted else { return Poll::Ready(Ok(())) };

@@ -12,11 +12,13 @@ use bytes::Bytes;
 use h2::RecvStream;
 use pin_project_lite::pin_project;
 
-use super::door::SMALL_BYTES;
 use crate::node::sharing::account::{Charge, guarded};
 use crate::node::sharing::budgets::ClientMemory;
 use crate::runtime::lock;
 use crate::runtime::sync::Mutex;
+
+/// A message up to this size is a part of the fixed charge of its request.
+pub const SMALL_BYTES: usize = 4096;
 
 /// The handler's end.
 pub struct Inbox(Arc<Mutex<Shared>>);

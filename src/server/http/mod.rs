@@ -17,6 +17,7 @@ mod ping_policy;
 pub(super) mod request_body;
 pub(super) mod revocation;
 mod rewind;
+mod turn;
 pub(super) mod upgrade;
 pub(super) mod write_batcher;
 

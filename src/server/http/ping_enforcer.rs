@@ -16,6 +16,7 @@ use super::door::REQUEST_BYTES;
 use super::frame_parser::{FrameHeader, FrameKind, FrameParser};
 use super::keepalive::LastReceived;
 use super::ping_policy::PingPolicy;
+use super::turn::Turn;
 use crate::node::sharing::account::Charge;
 use crate::runtime::Runtime;
 
@@ -39,6 +40,7 @@ pub struct PingEnforcer<R: Runtime, S> {
     streams: Charge,
     /// Frames received since other tasks had their turn.
     turn_frames: usize,
+    turn: Turn,
     state: State<R>,
 }
 
@@ -64,8 +66,14 @@ impl<R: Runtime, S> PingEnforcer<R, S> {
             policy,
             streams,
             turn_frames: 0,
+            turn: Turn::unlimited(),
             state: State::Open,
         }
+    }
+
+    /// Reading pauses when this turn is over, until the next one begins.
+    pub fn turn(&self) -> Turn {
+        self.turn.clone()
     }
 
     fn on_received(&mut self, bytes: &[u8]) {
@@ -81,6 +89,7 @@ impl<R: Runtime, S> PingEnforcer<R, S> {
         });
         self.charge_streams();
         self.turn_frames += frames;
+        self.turn.count(bytes.len());
         if frames > 0 {
             self.last_received.set(R::now());
         }
@@ -156,7 +165,7 @@ impl<R: Runtime, S: AsyncRead + AsyncWrite + Unpin> AsyncRead for PingEnforcer<R
     ) -> Poll<io::Result<()>> {
         let this = &mut *self;
         ready!(this.poll_open(cx))?;
-        if this.turn_frames >= FRAMES_A_TURN {
+        if this.turn_frames >= FRAMES_A_TURN || this.turn.is_over() {
             this.turn_frames = 0;
             cx.waker().wake_by_ref();
             return Poll::Pending;

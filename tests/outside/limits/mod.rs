@@ -2,9 +2,11 @@
 //! than the member's memory limit if nothing stopped it. Timeouts are tested in the simulator.
 
 mod peers;
+mod small_member;
 mod transport;
 
 use std::io::Write;
+use std::process::Command;
 use std::time::Duration;
 
 use base64::Engine;
@@ -43,6 +45,7 @@ limits!(
     message_size,
     unfinished_requests,
     large_requests,
+    simultaneous_requests,
     waiting_requests,
     decoded_transactions,
     unread_ranges,
@@ -53,7 +56,7 @@ limits!(
 
 fn holds(name: &str, exceed: Exceed) {
     let dir = TempDir::new(name);
-    let member = Member::start_with_memory(MEMORY_BYTES, &dir.path("d"));
+    let member = Member::start_with_memory(MEMORY_BYTES, &dir.path("d"), &[]);
     for transport in TRANSPORTS {
         let client = Client { member: &member, transport };
         let calls = exceed(&client);
@@ -197,6 +200,26 @@ fn large_requests(client: &Client) -> Vec<Call> {
     }
     let served = calls.iter_mut().map(Call::response).filter(|response| response.contains(client.ok()));
     assert!(served.count() > 0, "{:?}", client.transport);
+    calls
+}
+
+/// Their data waits in the sockets of a busy member, so that all of it can be read at once.
+fn simultaneous_requests(client: &Client) -> Vec<Call> {
+    let signal = |name: &str| {
+        let sent = Command::new("kill").args([name, &client.member.process_id().to_string()]).status();
+        assert!(sent.expect("kill runs").success());
+    };
+    let body = client.range_request(&vec![1; MB], b"");
+    let (start, rest) = body[..body.len().min(500_000) - 1].split_at(body.len() / 15);
+    let mut calls: Vec<Call> = (0..3 * CALLS).map(|_| client.open(RANGE)).collect();
+    // Exceeds the first flow-control window, so the client learns of the larger one.
+    calls.iter_mut().for_each(|call| _ = call.send(start, false));
+    signal("-STOP");
+    for call in &mut calls {
+        call.socket.set_nonblocking(true).expect("a socket");
+        call.send(rest, false);
+    }
+    signal("-CONT");
     calls
 }
 

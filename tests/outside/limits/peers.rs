@@ -40,7 +40,7 @@ fn connect(member: &Member, added: &Value) -> TcpStream {
 #[test]
 fn frames_are_charged_and_limited_whole_and_in_parts() {
     let dir = TempDir::new("peer-frames");
-    let member = Member::start_with_memory(MEMORY_BYTES, &dir.path("d"));
+    let member = Member::start_with_memory(MEMORY_BYTES, &dir.path("d"), &[]);
     put(&member);
     let learner = r#"{"peerURLs":["http://127.0.0.1:1"],"isLearner":true}"#;
     let added = http(member.client_address, "POST /v3/cluster/member/add", learner);
