@@ -1,4 +1,4 @@
-//! etcd's protobuf messages and gRPC services, generated from `proto/` (docs/reference/api.md). Independent of
+//! etcd's protobuf messages and gRPC services, generated from `proto/` (sim/data/api.md). Independent of
 //! the product, so that the simulator's model and clients can share them.
 //!
 //! Field names follow prost's conversion: `ID` becomes `id`, `peerURLs` becomes `peer_ur_ls`.

@@ -1,4 +1,4 @@
-//! The state machine against the contract in docs/reference/api.md.
+//! The state machine against the contract in sim/data/api.md.
 
 use super::{Applied, State};
 use crate::types::{

@@ -1,4 +1,4 @@
-//! Users, roles and permissions, in etcd's terms (docs/reference/api.md).
+//! Users, roles and permissions, in etcd's terms (sim/data/api.md).
 
 use super::KeyRange;
 

@@ -1,4 +1,4 @@
-//! Errors that clients can see (docs/reference/api.md). Clients match on texts and codes, so both equal
+//! Errors that clients can see (sim/data/api.md). Clients match on texts and codes, so both equal
 //! etcd's exactly.
 
 use std::fmt;

@@ -1,4 +1,4 @@
-//! Requests to the store. The API layer has checked their form (docs/reference/api.md).
+//! Requests to the store. The API layer has checked their form (sim/data/api.md).
 
 use bytes::Bytes;
 

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use crate::complain;
-use crate::source::{Source, all_rust, files, root};
+use crate::source::{all_rust, documents, files, root};
 
 /// The anchors that GitHub derives from a page's headings.
 fn anchors(page: &str) -> Vec<String> {
@@ -29,12 +29,8 @@ fn exists(page: &Path, link: &str) -> bool {
 
 #[test]
 fn every_link_has_a_target() {
-    let read = |path: &str| Source {
-        path: path.to_owned(),
-        text: std::fs::read_to_string(root().join(path)).expect("readable"),
-    };
     let mut faults = Vec::new();
-    for page in files("docs", &["md"]).into_iter().chain(["README.md", "CONTRIBUTING.md"].map(read)) {
+    for page in documents() {
         let links = prose(&page.text).flat_map(|text| text.split("](").skip(1));
         for link in links.filter_map(|rest| rest.split(')').next()).filter(|link| !link.contains("://")) {
             if !exists(&root().join(&page.path), link) {
@@ -49,8 +45,8 @@ fn every_link_has_a_target() {
 fn every_cited_page_exists() {
     let mut faults = Vec::new();
     for source in all_rust() {
-        for (at, _) in source.text.match_indices("docs/") {
-            let is_end = |c: char| !c.is_ascii_alphanumeric() && !"/-.".contains(c);
+        for (at, _) in source.text.match_indices("docs/").chain(source.text.match_indices("sim/data/")) {
+            let is_end = |c: char| !c.is_ascii_alphanumeric() && !"/-._".contains(c);
             let path = source.text[at..].split(is_end).next().unwrap_or_default().trim_end_matches('.');
             if !root().join(path).exists() {
                 faults.push(format!("{}: {path} does not exist", source.path));

@@ -4,17 +4,19 @@
 use std::collections::BTreeSet;
 
 use crate::complain;
-use crate::source::{all_rust, files, root, rust};
+use crate::source::{all_rust, documents, root, rust};
 
-const INVARIANTS: &str = "docs/simulate/invariants.md";
-const API: &str = "docs/reference";
+const INVARIANTS: &str = "sim/data/invariants.md";
+const API: &str = "sim/data/api.md";
+/// Its pages on limits and metrics continue the rules of the API.
+const REFERENCE: &str = "docs/reference";
 
 /// Areas of invariants: the part of a name before the colon.
 const AREAS: [&str; 8] = ["raft", "kv", "watch", "lease", "lock", "election", "auth", "cluster"];
 
 /// Names in the first column of the tables of a page, or of a folder's pages: rows that begin with "| `area:name` |".
 fn defined(document: &str) -> BTreeSet<String> {
-    let pages = files("docs", &["md"]).into_iter().filter(|page| page.path.starts_with(document));
+    let pages = documents().into_iter().filter(|page| page.path.starts_with(document));
     let text: String = pages.map(|page| page.text).collect();
     let name = |line: &str| Some(line.strip_prefix("| `")?.split_once("` |")?.0.to_owned());
     text.lines().filter_map(name).filter(|name| name.contains(':')).collect()
@@ -61,9 +63,9 @@ fn reported(text: &str) -> impl Iterator<Item = &str> {
 
 #[test]
 fn every_reference_is_defined() {
-    let known = &defined(INVARIANTS) | &defined(API);
+    let known: BTreeSet<String> = [INVARIANTS, API, REFERENCE].into_iter().flat_map(defined).collect();
     let mut faults = Vec::new();
-    for source in all_rust().into_iter().chain(files("docs", &["md"])) {
+    for source in all_rust().into_iter().chain(documents()) {
         // The examples below are not defined.
         if source.path == "tests/tidy/references.rs" {
             continue;

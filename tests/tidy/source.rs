@@ -45,6 +45,20 @@ fn collect(folder: &Path, extensions: &[&str], into: &mut Vec<PathBuf>) {
     }
 }
 
+/// The pages of the manual.
+pub fn manual() -> Vec<Source> {
+    let read = |path: &str| Source {
+        path: path.to_owned(),
+        text: std::fs::read_to_string(root().join(path)).expect("readable"),
+    };
+    files("docs", &["md"]).into_iter().chain(["README.md", "CONTRIBUTING.md"].map(read)).collect()
+}
+
+/// The manual, and the tables of rules that the simulator reads.
+pub fn documents() -> Vec<Source> {
+    manual().into_iter().chain(files("sim/data", &["md"])).collect()
+}
+
 /// The Rust files below `folder`.
 pub fn rust(folder: &str) -> Vec<Source> {
     files(folder, &["rs"])

@@ -1,4 +1,4 @@
-//! Online checkers of the invariants in docs/simulate/invariants.md. They are pure: the runner reports every event
+//! Online checkers of the invariants in sim/data/invariants.md. They are pure: the runner reports every event
 //! of clients, members and disks to [`Checks`].
 
 #[path = "../deprecated/check.rs"]

@@ -5,7 +5,7 @@ use std::fmt;
 /// A broken invariant.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
-    /// The invariant's name in docs/simulate/invariants.md, such as `raft:log-matching`.
+    /// The invariant's name in sim/data/invariants.md, such as `raft:log-matching`.
     pub checker: &'static str,
     /// The observed and the expected state, with node, index, revision or operation.
     pub message: String,

@@ -43,7 +43,7 @@ pub struct Verdict {
     pub scenario: String,
     pub seed: u64,
     pub code: i32,
-    /// The violated invariant (docs/simulate/invariants.md), or empty.
+    /// The violated invariant (sim/data/invariants.md), or empty.
     pub checker: String,
     pub message: String,
     /// The trace hash.

@@ -1,6 +1,6 @@
-//! The description of an invariant in docs/simulate/invariants.md.
+//! The description of an invariant in sim/data/invariants.md.
 
-const INVARIANTS: &str = include_str!("../../repository/invariants.md");
+const INVARIANTS: &str = include_str!("../../data/invariants.md");
 
 /// Describes the invariant `name`: its rule, the section of the document, and the file of the check.
 pub fn describe(name: &str) -> Option<String> {
@@ -12,9 +12,7 @@ pub fn describe(name: &str) -> Option<String> {
             && first.trim_matches('`') == name
         {
             let file = file.trim_matches('`');
-            return Some(format!(
-                "{rule}\n  (docs/simulate/invariants.md, \"{section}\"; checked in {file})"
-            ));
+            return Some(format!("{rule}\n  (sim/data/invariants.md, \"{section}\"; checked in {file})"));
         }
     }
     None

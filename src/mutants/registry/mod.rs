@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 /// Declares the mutants of one module: description, name at the hook, id, the scenario that finds the mutant,
-/// and the invariants (docs/simulate/invariants.md) that it breaks. Without invariants, any check but
+/// and the invariants (sim/data/invariants.md) that it breaks. Without invariants, any check but
 /// `cluster:no-panic` may find it.
 macro_rules! mutants {
     ($($(#[doc = $about:literal])+ $name:ident => $id:literal, $scenario:literal,
@@ -134,7 +134,7 @@ impl Mutant {
         self.0.scenario
     }
 
-    /// The invariants (docs/simulate/invariants.md) that the mutant breaks. A run finds the mutant if its verdict
+    /// The invariants (sim/data/invariants.md) that the mutant breaks. A run finds the mutant if its verdict
     /// names one of them.
     pub fn invariants(self) -> &'static [&'static str] {
         self.0.invariants

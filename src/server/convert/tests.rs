@@ -1,4 +1,4 @@
-//! The rules of docs/reference/api.md about the form of requests.
+//! The rules of sim/data/api.md about the form of requests.
 
 use etched_proto::etcdserverpb as pb;
 use etched_proto::etcdserverpb::compare::TargetUnion;

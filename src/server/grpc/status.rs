@@ -1,4 +1,4 @@
-//! Errors as gRPC statuses with etcd's codes and texts (docs/reference/api.md). An error that tonic itself
+//! Errors as gRPC statuses with etcd's codes and texts (sim/data/api.md). An error that tonic itself
 //! returns gets the text of grpc-go.
 
 use http::Response;

@@ -1,4 +1,4 @@
-//! Invariants of elections (`election:` in docs/simulate/invariants.md), checked online; one file for each.
+//! Invariants of elections (`election:` in sim/data/invariants.md), checked online; one file for each.
 //!
 //! An election is a queue of keys like a lock, so `lock:mutual-exclusion` and `lock:fencing` hold for
 //! leaders too. The model's history shows the leaders and their values (docs/reference/coordination.md).

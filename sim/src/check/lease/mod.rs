@@ -1,4 +1,4 @@
-//! Invariants of leases (`lease:` in docs/simulate/invariants.md), checked online; one file for each.
+//! Invariants of leases (`lease:` in sim/data/invariants.md), checked online; one file for each.
 //!
 //! The committed log shows when leases are granted, renewed and ended. The time in between comes from the
 //! members' own clocks, which the simulator controls, and never from the replicated lease clock

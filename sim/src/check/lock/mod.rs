@@ -1,4 +1,4 @@
-//! Invariants of locks (`lock:` in docs/simulate/invariants.md), checked online; one file for each.
+//! Invariants of locks (`lock:` in sim/data/invariants.md), checked online; one file for each.
 //!
 //! The model's history shows the queue of a lock: the keys below its name by create revision, of which
 //! the oldest is the owner's (docs/reference/coordination.md). A client whose lease has expired may still believe

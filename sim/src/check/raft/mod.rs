@@ -1,4 +1,4 @@
-//! Consensus and storage invariants (`raft:` in docs/simulate/invariants.md), checked at every observation.
+//! Consensus and storage invariants (`raft:` in sim/data/invariants.md), checked at every observation.
 //!
 //! "Durable" is what [`DiskLog`] reads from the synced disk image. "Committed" is the highest position
 //! that any member has reported as committed: a lower bound, so no check fires too early.

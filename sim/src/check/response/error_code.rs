@@ -1,4 +1,4 @@
-//! `cluster:error-code`: an error has the text of an error in docs/reference/api.md that Etched offers, and the
+//! `cluster:error-code`: an error has the text of an error in sim/data/api.md that Etched offers, and the
 //! gRPC code that belongs to it (etcd:CC4).
 
 use std::collections::BTreeMap;
@@ -8,7 +8,7 @@ use tonic::Code;
 
 use crate::check::violation::{Checked, violation};
 
-const CONTRACT: &str = include_str!("../../../repository/api.md");
+const CONTRACT: &str = include_str!("../../../data/api.md");
 const PREFIX: &str = "etcdserver: ";
 /// An error without a counterpart in etcd (docs/reference/limits.md).
 const READ_BUDGET: &str = "etcdserver: too many bytes in flight for reads, try again later";

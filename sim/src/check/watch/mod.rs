@@ -1,4 +1,4 @@
-//! Invariants of watches (`watch:` in docs/simulate/invariants.md), checked online against the model's history; one
+//! Invariants of watches (`watch:` in sim/data/invariants.md), checked online against the model's history; one
 //! file for each.
 //!
 //! Each watch has a cursor: every matching event below it was delivered. The model is ahead of every
