@@ -10,6 +10,7 @@ mutants! {
     /// A start loads a checkpoint whose last sync failed, without copying it first.
     FailedSyncTrusted => "failed-sync-trusted", "disk-faults", ["raft:crash-recovery"];
     /// A checkpoint leaves out all but the first change of the first revision after the previous one.
+    /// Known to break `watch:atomic`.
     LargeTxnSavedInPart => "large-txn-saved-in-part", "everything", [];
     /// A checkpoint with a damaged header is taken for a failing disk.
     DamagedHeaderIsIoError => "damaged-header-is-io-error", "rotten-checkpoint-header", [
@@ -17,9 +18,10 @@ mutants! {
     ];
     /// A start does not verify the pages of redb's own bookkeeping, and its panics on them are not caught.
     FreePagesTrusted => "free-pages-trusted", "damaged-free-pages", ["cluster:no-panic"];
-    /// A checkpoint keeps leases that have ended.
+    /// A checkpoint keeps leases that have ended. Known to break `raft:crash-recovery`.
     EndedLeaseSaved => "ended-lease-saved", "everything", [];
     /// The new name of a complete checkpoint is not synced before the log is purged.
+    /// Known to break `raft:recovery-keeps-acknowledged`.
     ReplacedCheckpointNotDurable => "replaced-checkpoint-not-durable", "power-cut", [];
     /// A save that finds an unreadable sector ends the member, which cannot start again. Etched had this bug.
     UnreadableCheckpointEndsSave => "unreadable-checkpoint-ends-save", "replicas", ["cluster:damage-found"];

@@ -12,10 +12,11 @@ mutants! {
         "raft:snapshot-equivalence", "raft:recovery-keeps-acknowledged",
     ];
     /// A lease expires at its old deadline if its last renewal moved the deadline by less than two seconds.
+    /// Known to break `lease:no-early-expiry`.
     LateRenewalIgnored => "late-renewal-ignored", "leases", [];
     /// The list of leases is sorted by id instead of by expiry.
     LeasesListedById => "leases-listed-by-id", "leases", ["lease:list-order"];
     /// A deleted key stays attached to a lease without other keys. The end of the lease deletes the key
-    /// again, even if it belongs to nobody by then.
+    /// again, even if it belongs to nobody by then. Known to break `lease:atomic`.
     DeletedKeyStaysOnLease => "deleted-key-stays-on-lease", "everything", [];
 }

@@ -6,8 +6,10 @@ mutants! {
     /// A member that publishes new URLs keeps the old ones in the member list.
     RepublishIgnored => "republish-ignored", "everything", ["cluster:liveness"];
     /// Members count the votes and acknowledgements of a member that returns with an emptied data directory.
+    /// Known to break `raft:leader-completeness`.
     EmptiedDirectoryAccepted => "emptied-directory-accepted", "wiped-member", [];
     /// Members count the votes and acknowledgements of a member that returns with an old copy of its directory.
+    /// Known to break `watch:progress`.
     OldDirectoryAccepted => "old-directory-accepted", "old-copy", [];
     /// The leader does not record what members have acknowledged.
     AcknowledgedNotRecorded => "acknowledged-not-recorded", "old-copy", ["cluster:liveness"];

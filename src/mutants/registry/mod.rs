@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 /// Declares the mutants of one module: description, name at the hook, id, the scenario that finds the mutant,
 /// and the invariants (sim/data/invariants.md) that it breaks. Without invariants, any check but
-/// `cluster:no-panic` may find it.
+/// `cluster:no-panic` may find it, and the description may name one that it is known to break.
 macro_rules! mutants {
     ($($(#[doc = $about:literal])+ $name:ident => $id:literal, $scenario:literal,
        [$($invariant:literal),* $(,)?];)*) => {

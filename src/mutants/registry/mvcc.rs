@@ -21,26 +21,29 @@ mutants! {
         "kv:correct-response", "raft:state-machine-safety", "raft:snapshot-equivalence",
         "raft:recovery-keeps-acknowledged", "watch:prev-kv", "watch:reliable",
     ];
-    /// A read at the compact revision itself is refused.
+    /// A read at the compact revision itself is refused. Known to break `kv:correct-response`.
     CompactRevisionUnreadable => "compact-revision-unreadable", "everything", [];
-    /// The count of a limited read ends with the last returned key.
+    /// The count of a limited read ends with the last returned key. Known to break `kv:correct-response`.
     CountStopsAtLimit => "count-stops-at-limit", "everything", [];
     /// A count at an older revision includes keys that were created long after it.
     CountHasLaterKeys => "count-has-later-keys", "everything", [];
-    /// A read with a sort order ends at the limit before it sorts.
+    /// A read with a sort order ends at the limit before it sorts. Known to break `kv:correct-response`.
     SortedReadStopsAtLimit => "sorted-read-stops-at-limit", "everything", [];
     /// The filter for the greatest modification revision excludes that revision.
+    /// Known to break `kv:correct-response`.
     MaxRevisionExclusive => "max-revision-exclusive", "everything", [];
     /// A compaction does not examine the records at the previous compact revision again, so tombstones
     /// there are never removed (etcd #19179).
     TombstonesKeptForever => "tombstones-kept-forever", "everything", [
         "cluster:convergence", "cluster:liveness", "kv:equal-hashes",
     ];
-    /// The first event after the compact revision has no previous record.
+    /// The first event after the compact revision has no previous record. Known to break `watch:prev-kv`.
     PrevKvLostAfterCompaction => "prev-kv-lost-after-compaction", "everything", [];
     /// The last record of a chunk is lost when compaction has left few records in the chunk.
+    /// Known to break `kv:backup`.
     HistoryChunkLosesRecord => "history-chunk-loses-record", "everything", [];
     /// Records with equal sort values are in descending key order if the sort order is descending.
+    /// Known to break `kv:correct-response`.
     EqualValuesReversed => "equal-values-reversed", "everything", [];
     /// The hash of a member includes compacted records that the member has not removed yet.
     HashHasCompactedRecords => "hash-has-compacted-records", "everything", ["kv:equal-hashes"];

@@ -58,6 +58,7 @@ mutants! {
     /// Tokens that were not used for long stay valid.
     ExpiredTokenCounts => "expired-token-counts", "users", ["auth:permissions-enforced"];
     /// The permission for a read is checked before its quorum round.
+    /// Hard to find: a hundred seeds may all pass with it.
     PermissionFromOldView => "permission-from-old-view", "users", ["auth:permissions-enforced"];
     /// A member repeats a proposal whose outcome is unknown (etcd #14890).
     ProposalSentAgain => "proposal-sent-again", "retries", ["kv:at-most-once"];
@@ -66,19 +67,23 @@ mutants! {
     /// The key of a client that stops waiting for a lock stays in the queue until its lease ends.
     QueueKeyLeftBehind => "queue-key-left-behind", "silence", ["lock:queue-left"];
     /// The lease that the server granted for a cancelled lock request is not revoked.
+    /// Known to break `cluster:liveness`.
     SessionLeaseLeftBehind => "session-lease-left-behind", "leases", [];
     /// The use of a token does not extend its life.
     TokenExpiresInUse => "token-expires-in-use", "users", ["auth:permissions-enforced"];
     /// A grant does not wake the lease keeper, so the first lease after a pause never starts.
+    /// Known to break `lease:steady-clock`.
     GrantWakesNobody => "grant-wakes-nobody", "idle", [];
     /// A member whose first attempt to publish its URLs fails stays unknown in the member list.
     PublishTriedOnce => "publish-tried-once", "bootstrap", ["cluster:liveness", "watch:progress"];
     /// A read-only transaction needs no read index if one of its ranges is serializable.
+    /// Known to break `kv:no-stale-read`.
     MixedTxnReadsStale => "mixed-txn-reads-stale", "everything", [];
     /// The header of a read-only transaction has the revision at its end, which may be newer than the
-    /// records.
+    /// records. Hard to reach: a hundred seeds may not trigger it.
     TxnHeaderNewerThanRead => "txn-header-newer-than-read", "everything", [];
     /// Forwarded keep-alives that share a message get the TTLs in reverse order.
+    /// Known to break `lease:stays-alive`.
     KeepAliveTtlsReversed => "keep-alive-ttls-reversed", "leases", [];
     /// A member that stops does not end its idle watch streams.
     StopWakesNoWatch => "stop-wakes-no-watch", "everything", ["cluster:graceful-stop"];
@@ -89,6 +94,7 @@ mutants! {
     /// A stopping member leaves the keys of its waiting clients in the queues of locks.
     StopLeavesQueueKeys => "stop-leaves-queue-keys", "graceful-stops", ["cluster:graceful-stop"];
     /// A client gets a lock although its own key was deleted while it waited (etcd #11456).
+    /// Known to break `lock:mutual-exclusion`.
     LockGrantedAfterExpiry => "lock-granted-after-expiry", "leases", [];
     /// The size limit of requests does not apply to writes.
     LargeWriteAccepted => "large-write-accepted", "everything", ["kv:request-limit"];

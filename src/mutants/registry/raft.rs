@@ -34,17 +34,20 @@ mutants! {
     /// Neither pings nor the other member's restart end the requests on a connection that it has lost.
     HalfOpenLink => "half-open-link", "everything", ["cluster:liveness", "watch:progress"];
     /// A proposal whose entry was replaced by that of another leader counts as refused and is proposed
-    /// again.
+    /// again. Hard to find: a hundred seeds may all pass with it.
     DiscardedEntryRetried => "discarded-entry-retried", "everything", [];
     /// A read that arrives during a quorum round gets the outcome of that round.
+    /// Known to break `raft:linearizable-read`.
     ReadJoinsRunningRound => "read-joins-running-round", "everything", [];
     /// A read continues when the entry before its read index is applied.
     ReadWakesOneEntryEarly => "read-wakes-one-entry-early", "everything", [
         "raft:linearizable-read", "kv:no-stale-read",
     ];
     /// A follower whose request for a read index gets no reply reads its own state at once.
+    /// Known to break `raft:linearizable-read`.
     FailedReadIndexCountsAsEmptyLog => "failed-read-index-counts-as-empty-log", "everything", [];
     /// A proposal is made again if the leader stops before it knows the outcome (etcd #14890).
+    /// Known to break `kv:at-most-once`.
     LostProposalRetried => "lost-proposal-retried", "everything", [];
     /// A read of the log that takes several steps leaves out an entry between them.
     LogReadSkipsEntry => "log-read-skips-entry", "everything", [

@@ -5,29 +5,32 @@ mutants! {
     KeepAlivesDelayStop => "keep-alives-delay-stop", "graceful-stops", ["cluster:graceful-stop"];
     /// The refusal of a watch has watch id 0, so the client closes the wrong watch (etcd #14562).
     RefusalNamesWatchZero => "refusal-names-watch-zero", "calm", ["watch:cancel"];
-    /// The delete of a range returns no previous records.
+    /// The delete of a range returns no previous records. Known to break `kv:correct-response`.
     RangeDeleteWithoutPrevKv => "range-delete-without-prev-kv", "everything", [];
     /// The filter for the greatest create revision of a read is ignored.
+    /// Known to break `kv:correct-response`.
     MaxCreateRevisionIgnored => "max-create-revision-ignored", "everything", [];
     /// The error for a compacted revision has the code InvalidArgument instead of OutOfRange.
     CompactedIsInvalidArgument => "compacted-is-invalid-argument", "everything", [
         "cluster:error-code", "kv:correct-response",
     ];
-    /// The remaining TTL of a missing lease is 0 instead of -1.
+    /// The remaining TTL of a missing lease is 0 instead of -1. Known to break `lease:stays-ended`.
     MissingLeaseHasNoTtl => "missing-lease-has-no-ttl", "everything", [];
     /// All responses of a stream of keep-alives have the header of the first one.
+    /// Known to break `kv:monotonic-session`.
     KeepAliveHeaderStale => "keep-alive-header-stale", "leases", [];
-    /// A watch stream ends when the client closes its side.
+    /// A watch stream ends when the client closes its side. Known to break `watch:no-silence`.
     HalfCloseEndsWatches => "half-close-ends-watches", "watchers", [];
-    /// The last fragment of a watch response announces another one.
+    /// The last fragment of a watch response announces another one. Known to break `watch:fragments`.
     LastFragmentMarked => "last-fragment-marked", "everything", [];
-    /// A transaction may put a key twice if the compares fail.
+    /// A transaction may put a key twice if the compares fail. Known to break `kv:correct-revision`.
     DuplicateKeysInFailureBranch => "duplicate-keys-in-failure-branch", "everything", [];
     /// The response to a lock request has the revision of the transaction instead of the fencing token.
+    /// Known to break `lock:fencing`.
     LockTokenFromHeader => "lock-token-from-header", "leases", [];
     /// A transaction may have one operation more than the limit.
     TxnLimitOffByOne => "txn-limit-off-by-one", "everything", ["kv:correct-response", "kv:correct-revision"];
-    /// A value of more than 32 KiB is cut to that length.
+    /// A value of more than 32 KiB is cut to that length. Known to break `kv:request-limit`.
     LongValueCut => "long-value-cut", "everything", [];
     /// RangeStream leaves out the tenth record, which completes the first chunk.
     StreamSkipsTenthRecord => "stream-skips-tenth-record", "everything", ["kv:correct-response"];

@@ -26,15 +26,16 @@ mutants! {
     WriteNotPermittedAtApply => "write-not-permitted-at-apply", "users", ["auth:permissions-enforced"];
     /// A write that a client repeats is applied again.
     RetryAppliedAgain => "retry-applied-again", "retries", ["kv:exactly-once"];
-    /// A key that moves to another lease also stays attached to the old one.
+    /// A key that moves to another lease also stays attached to the old one. Known to break `lease:atomic`.
     KeyStaysOnOldLease => "key-stays-on-old-lease", "everything", [];
     /// A range in a transaction does not see the puts before it in the same transaction.
+    /// Known to break `kv:correct-response`.
     TxnReadMissesOwnWrites => "txn-read-misses-own-writes", "everything", [];
-    /// A put that keeps the lease of its key removes the key from the lease.
+    /// A put that keeps the lease of its key removes the key from the lease. Known to break `watch:reliable`.
     IgnoreLeaseDetaches => "ignore-lease-detaches", "everything", [];
-    /// The response to a repeated delete reports 0 deleted keys.
+    /// The response to a repeated delete reports 0 deleted keys. Known to break `kv:correct-response`.
     RetriedDeleteReportsNothing => "retried-delete-reports-nothing", "retries", [];
-    /// A compare over a range of keys looks at the first key only.
+    /// A compare over a range of keys looks at the first key only. Known to break `kv:correct-revision`.
     RangeCompareChecksOneKey => "range-compare-checks-one-key", "everything", [];
     /// A user keeps a deleted role, and has its permissions again once a role of that name is added.
     DeletedRoleStaysOnUsers => "deleted-role-stays-on-users", "users", ["auth:permissions-enforced"];

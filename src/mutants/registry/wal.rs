@@ -12,6 +12,7 @@ mutants! {
         "raft:recovery-keeps-acknowledged", "kv:durable-write",
     ];
     /// A member whose disk was full writes nothing any more, although there is space again.
+    /// Known to break `cluster:liveness`.
     FullDiskForever => "full-disk-forever", "full-disks", [];
     /// Linearizable reads at a member with a full disk wait for its log. Etched had this bug.
     ReadsWaitForFullDisk => "reads-wait-for-full-disk", "repairs", ["cluster:availability"];
@@ -23,12 +24,15 @@ mutants! {
         "raft:election-safety", "raft:recovery-keeps-acknowledged",
     ];
     /// A purge also releases the segment that ends with the first entry to keep.
+    /// Known to break `raft:crash-recovery`.
     PurgeReleasesOneTooMany => "purge-releases-one-too-many", "power-cut", [];
     /// A new segment does not begin with the vote, which is lost with the older segments.
+    /// Known to break `raft:recovery-keeps-acknowledged`.
     SegmentForgetsVote => "segment-forgets-vote", "power-cut", [];
     /// A start leaves the stamps of a torn batch on the disk, so a later torn batch looks damaged.
     TornSectorsStay => "torn-sectors-stay", "torn-writes", ["raft:crash-recovery"];
     /// A restarted member has the incarnation of its last start, so its request ids repeat.
+    /// Known to break `raft:monotonic-state`.
     IncarnationReused => "incarnation-reused", "everything", [];
     /// Segments of the log stay although all their entries are purged.
     PurgedSegmentsStay => "purged-segments-stay", "everything", ["cluster:bounded-log"];

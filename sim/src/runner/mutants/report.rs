@@ -95,12 +95,12 @@ impl MutantTable {
         let mut text = format!(
             "# Mutants\n\n\
              A mutant is a bug planted by a model to test the simulator. Only the simulator's build contains \
-             mutants. The tables show which [check](invariants.md) finds each one, and after how many seeds. \
+             mutants. The tables show which check finds each one, and after how many seeds. \
              A *missed* mutant took effect without failing its check, which indicates a gap in the checks. \
              A mutant that was *not triggered* was never reached or had no effect, which indicates a gap in \
              the workloads.\n\n\
              To regenerate this page:\n\n```\ncargo sim mutants --seeds {first}..{last} --report \
-             docs/simulate/mutants.md\n```\n\n{}\n",
+             FILE\n```\n\n{}\n",
             self.summary()
         );
         let mut module = "";
