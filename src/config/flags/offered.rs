@@ -36,7 +36,7 @@ pub const SECTIONS: &[(&str, &[Flag])] = &[
         flag("election-timeout", INTERVAL, "1000",
             "election timeout in milliseconds; at least 5 heartbeat intervals"),
         flag("snapshot-count", Number(0, MAX_U64), "10000",
-            "applied log entries between two checkpoints; 0 means 10000"),
+            "applied log entries that trigger a checkpoint, as do 64 MiB of entries or 30s; 0 means 10000"),
         flag("snapshot-catchup-entries", Number(0, MAX_U64), "5000",
             "log entries to keep behind a checkpoint for slow followers; 0 means 5000"),
         flag("max-wals", Number(0, MAX_U64), "5",
