@@ -4,7 +4,7 @@
 compile_error!("the etched binary must not contain mutants");
 
 /// The system's allocator took a fifth of the CPU time of a put: it is slow for allocations of a few
-/// kilobytes, which the task of each request needs (docs/internals/architecture.md).
+/// kilobytes, which the task of each request needs. jemalloc is as fast as mimalloc, but uses more memory.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

@@ -1,4 +1,6 @@
 //! Compares the CPU time of two programs in one run.
+//!
+//! Run it in both orders, because a program compared with itself differs by up to 5%.
 
 use std::time::Duration;
 

@@ -2,6 +2,9 @@
 //!
 //! Each object has a key of its own, derived from the backup's key and random bytes in the object. So the number of
 //! objects has no bound. The name is authenticated, so that no object can take another one's place.
+//!
+//! An encrypted object is a frame of kind 20 with 32 random bytes, followed by the AES-256-GCM ciphertext. The key is
+//! derived with HKDF-SHA256, using those bytes as salt and `etched backup` as info. The nonce is zero.
 
 use std::fmt;
 use std::io;

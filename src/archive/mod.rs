@@ -3,7 +3,7 @@
 //!
 //! Objects are written once and never changed. The leader writes them. All writers hold the same committed log, so two
 //! leaders at the same time write nothing that contradicts the other. Only a new history needs a confirmed leader.
-//! `names` has the order of the objects, docs/internals/format.md their content.
+//! `names` lists the objects and their content.
 //!
 //! - [`ObjectStore`]: where objects are stored. [`Directory`] is one on any disk; `s3/` has another one.
 //! - [`Archive`]: reads and writes objects, encrypted if there is a key.

@@ -28,7 +28,7 @@ impl Sample {
     }
 }
 
-/// Release 83d205d ignores the fields that have a default, and does not write them.
+/// Release 0.1.2 ignores the fields that have a default, and does not write them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Status {
     /// etcd's ids.

@@ -2,7 +2,18 @@
 //! checks permissions and alarms only when it applies them.
 //!
 //! Where the releases that may have written the log give an entry different results, the replay fails.
-//! docs/internals/takeover.md lists these differences.
+//!
+//! | Entry | Behaviour in etcd | Replay |
+//! |---|---|---|
+//! | A put in a nested transaction under NOSPACE | accepted by 3.4, and before 3.5.33, 3.6.14 and 3.7.1 | applied for 3.4, otherwise fails |
+//! | A transaction without permission for a nested operation, or for the lease or `prev_kv` of a put | accepted before 3.4.44, 3.5.30 and 3.6.11 | fails before 3.7 |
+//! | A transaction with a range that fails | before 3.7, rejected only by the member that responds | fails before 3.7, unless this member responded |
+//! | A request without permission during an alarm | accepted by 3.4 and 3.5 until they restart | fails before 3.6 |
+//! | A write after NOSPACE and CORRUPT were both active | 3.4 and 3.5 enforce only the last change until they restart | fails before 3.6 |
+//! | A lease revocation by root with an outdated auth revision | rejected before 3.4.27 and 3.5.10 | fails before 3.6 |
+//! | A permission for an empty key or range | stored before 3.4.25 and 3.5.8, which raises the auth revision | skipped; fails if that revision decides a later write |
+//! | A write before the end of an alarm or the grant of its lease | 3.4 stores these without its index, so the database may be ahead | fails for 3.4 if the database has the later change |
+//! | A request beyond Etched's limits, or a plain password of more than 72 bytes | may be accepted | fails |
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,6 @@
 //! The granted leases and the replicated clock that expires them.
+//!
+//! Deadlines are exact. Rounding them into slots would save little, and would hide bugs from the TTL checks.
 
 use std::num::NonZeroU64;
 

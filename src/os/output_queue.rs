@@ -1,4 +1,6 @@
 //! The outputs of the program. Each has a thread that writes its queue, so no other thread waits for the output.
+//!
+//! `O_NONBLOCK` would not do: it has no effect on files, and it changes a pipe for every process that shares it.
 
 use std::ffi::{OsStr, OsString};
 use std::io::{self, Write};

@@ -1,5 +1,7 @@
 //! Notices that openraft's core does not respond. It waits while the disk saves a vote, which takes as long as the disk is
 //! full or hung, and nothing may pile up in front of it meanwhile.
+//!
+//! Tested by `tests/blocked_core` and the script `vote-on-a-hung-disk`.
 
 use std::pin::pin;
 use std::sync::Arc;

@@ -2,6 +2,9 @@
 //!
 //! Format 1 did not store the user of a numbered write, so its clients belong to [`ANY_USER`]. Members migrate with
 //! different checkpoints. They only agree afterwards if the writes in their logs are stored under that user, too.
+//!
+//! Release 0.1.1 lacks these rules. A member therefore saves a checkpoint after each entry that needs them, and purges
+//! the start of its log so that new members receive a snapshot. Only then does it report a downgrade's storage version.
 
 use super::State;
 pub(crate) use super::digest::format_1::convert_sum;

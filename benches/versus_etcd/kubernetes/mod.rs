@@ -1,4 +1,9 @@
 //! The load of a Kubernetes cluster: the highest rate that a server sustains, and its resources in a long run.
+//!
+//! The mix is 40% node heartbeats, 30% updates of 1–20 kB pods and 10% event creations with leases, all by
+//! compare-and-swap, plus 20% pod reads. One request in 1,000 lists the next page of 500 pods. Each resource has a prefix
+//! watch with `prev_kv`, and the store is compacted every 10 s. The search starts at 250 requests per second, doubles the
+//! rate, then bisects twice.
 
 mod apiserver;
 pub mod maintenance;

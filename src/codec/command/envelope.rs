@@ -2,6 +2,9 @@
 //!
 //! One byte of format version, then the wire form of [`Envelope`]. Version 2 adds the caller in front. Byte
 //! strings of a decoded command are slices of the input, so decoding copies no keys or values.
+//!
+//! The caller has a version of its own so that a build without authentication rejects the entry instead of ignoring
+//! permissions.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};

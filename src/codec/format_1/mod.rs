@@ -1,6 +1,19 @@
 //! What format 1 encodes differently from format 2 (docs/internals/format.md). `node/migration` uses it to convert a directory.
 //!
 //! Each member converts its own log, so the conversion of an entry depends only on the entry and the first members.
+//!
+//! | Part | In format 1 | After migration |
+//! |---|---|---|
+//! | identity | member id, cluster id, hash of the token | the same ids, a new directory id, the initial members |
+//! | log | no sector stamps, header checksum or file length | the same segments, batches and records in version 2 |
+//! | first entry | the voters' ids | also the command that lists the initial members |
+//! | member list | members that have published themselves | all voters; `--initial-cluster` supplies missing URLs |
+//! | idempotency keys | stored by client | stored under a reserved user (`state/format_1`) |
+//! | digest | hashes fewer member and client fields | verified, then those hashes are replaced in the sum |
+//! | hello | no directory ids | rejected |
+//! | trace | text | renamed to `FILE.txt` |
+//!
+//! Format 1 has no snapshot files or backups.
 
 pub(crate) mod batch;
 pub(crate) mod identity;

@@ -8,6 +8,9 @@
 //! ```
 //! Numbers are little-endian. An entry's checksum covers the rest of its body, so that a single entry can be
 //! read and checked.
+//!
+//! The kinds are segment start (1), incarnation (2), vote (3), purged position (4), committed position (5),
+//! truncation (6) and entry (7).
 
 use bytes::Bytes;
 

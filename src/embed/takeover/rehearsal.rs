@@ -1,4 +1,6 @@
 //! Runs the whole import while etcd still has its quorum, and judges the result. It writes nothing.
+//!
+//! Hashes are compared at the revision of the commit index, because etcd may replace later entries.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,34 @@
 //! The next step of a member in a takeover. No time or I/O.
+//!
+//! The manual calls the bar a *fence*, and an endorsement a *vote*.
+//!
+//! | Stage | Entered when | Durable before it is published |
+//! |---|---|---|
+//! | `non_voting` | the member starts, or an attempt ends | nothing |
+//! | `aborting` | the same with `--abort-takeover` | nothing |
+//! | `proposing`, provisional | it forms a quorum with `non_voting` members whose logs are no newer | the fence |
+//! | `endorsing`, provisional | a proposer's log is at least as up to date | the fence and the attempt's id |
+//! | `proposing` | a quorum votes for its attempt, and it has imported its log | the imported state |
+//! | `endorsing` | the proposer has finished its import | the binding vote |
+//! | `done` | a quorum is bound to its attempt, or it adopts a decision | the decision |
+//!
+//! - A proposer withdraws if it has no quorum within 3 seconds, before or after its import, or if another proposer has a
+//!   more up-to-date log. The higher member id breaks ties.
+//! - A member takes back a provisional vote when it aborts, or when the proposer has been silent for 3 seconds.
+//! - A bound member is released only when the proposer responds to a poll sent after the vote, and no longer shows the
+//!   attempt. A response from etcd counts, because etcd starts only without the fence.
+//! - A member without a fence has no vote that can still succeed, so it may return to etcd. Its log is read again at the
+//!   next start. After a decision, the fence is lifted only once the file `member/snap` keeps etcd out.
+//! - A proposer with a stale membership needs the vote of a member that has stored the change, and does not get it.
+//!   Learners count towards no majority and never propose.
+//!
+//! A decision may be left from an earlier cluster with the same ids, so a member weighs the evidence:
+//!
+//! - It joins if it voted for the attempt, if the samples agree, or if it is a fresh restore of the same snapshot and has
+//!   never joined that cluster.
+//! - It ignores the decision if the samples differ, if it has committed entries beyond the chosen log, or if it is named
+//!   as the proposer. It exits if a majority has adopted such a decision.
+//! - Without evidence, because the logs do not overlap or release 0.1.2 decided, it joins only after a majority has.
 
 use std::collections::BTreeSet;
 

@@ -13,6 +13,9 @@
 //!
 //! A new leader first applies all entries committed before its term, then continues the clock from the last
 //! tick. The clock stands still while there is no leader, so no lease is shortened.
+//!
+//! No revoke is proposed for an expired lease (etcd bug #10686), and a deposed leader's ticks are rejected (etcd bug
+//! #15247). The mutants `renewal-loses-timer` and `deposed-leader-ticks` reproduce those symptoms by other means.
 
 use std::convert::Infallible;
 use std::time::Duration;

@@ -1,4 +1,17 @@
 //! All memory that clients and other members can make a member hold (docs/reference/limits.md).
+//!
+//! A charge is released on drop, and travels inside the `Bytes` that it pays for. A connection needs a `ClientMemory`,
+//! every request passes `server/http/door`, and every message is assembled in a `server/grpc/request_buffer`.
+//!
+//! - Requests: messages above 4 KiB, also once decompressed or converted. An incomplete one counts 8 KiB more.
+//! - Reads: a large read holds up to 256 KiB of unsent data, two chunks of 32 KiB and 128 KiB of record references. A
+//!   sorted read or a transaction adds 8 bytes per record, and records above 16 KiB add twice the largest one. A snapshot
+//!   stream holds 384 KiB, plus about three times the largest record or 12 KiB. `/metrics` counts as a read.
+//! - Connections: buffers, streams, watchers and their keys, transaction elements, unread data, large metadata, waiting
+//!   lock requests and unsent JSON.
+//! - Peers: when this budget is exhausted, connections that hold 1 MiB are not read until they have replied. A frame may
+//!   have the size of four budgets, up to 256 MiB. A connection is closed if it pauses within a frame, or reads no reply,
+//!   for 60 s.
 
 use std::future::poll_fn;
 use std::sync::Arc;

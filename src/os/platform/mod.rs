@@ -1,5 +1,13 @@
 //! Everything that differs between Linux, macOS and Windows. Each platform provides the same names, and no other module
 //! refers to an operating system (docs/internals/architecture.md, "Platforms").
+//!
+//! | | Linux | macOS | Windows |
+//! |---|---|---|---|
+//! | Make a file durable | `fdatasync`, or `fsync` after a resize | `F_FULLFSYNC`, because `fsync` stops at the drive's cache | `FlushFileBuffers` |
+//! | Make a name durable | `fsync` on the directory | `F_FULLFSYNC` on the directory | `FlushFileBuffers` on the directory |
+//! | Reserve space | `fallocate` | `F_PREALLOCATE` | extend the file |
+//! | Lock a file | `flock` | `flock` | `LockFileEx` on the byte that etcd locks |
+//! | Lock a directory | `flock` | `flock` | a mutex named after the directory's ID |
 
 #[cfg(not(any(target_os = "linux", target_os = "macos", windows)))]
 compile_error!("Etched supports Linux, macOS and Windows; add this operating system to src/os/platform/");

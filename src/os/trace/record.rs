@@ -1,5 +1,12 @@
 //! Records of the file of `--trace-file` (docs/internals/format.md). Production writes them on the path of every put, so all
 //! numbers have a fixed width and nothing is compressed.
+//!
+//! ```text
+//! 0        4        8      16
+//! | length | crc32c | time | event ...
+//! ```
+//! The length and checksum cover the time and the event. The kinds of event are process start (0), lost records (1),
+//! observation (2) and the state with which a file continues `FILE.old` (3). Zeros follow the last record.
 
 use crate::runtime::{LogFingerprint, Observation, Role};
 use crate::types::{Error, LogPosition, Member, RequestId, Vote};

@@ -3,6 +3,8 @@
 //! An election takes three syncs in a row: the candidate's vote, a voter's, and the new leader's. openraft's timeout is
 //! fixed, so the next election would begin before that. Therefore a member neither asks for pre-votes nor grants them
 //! while it saves a vote, and for a multiple of that time afterwards.
+//!
+//! Tested by the scenarios `slow-syncs` and `slowing-disks`.
 
 use std::future::Future;
 use std::sync::Mutex;

@@ -7,6 +7,8 @@
 //! could then believe it still had a quorum, and serve stale reads.
 //!
 //! The stream leaves such a reply out. The reply to the newer append confirms the same and more.
+//!
+//! Tested by the script `stale-read-after-pause`.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard};

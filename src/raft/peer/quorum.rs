@@ -3,6 +3,8 @@
 //! openraft never demotes a leader that has lost its quorum. Its heartbeats would make the members that it still reaches
 //! report a leader and refuse to vote for another. So such a leader sends pings instead, until a quorum answers.
 //! openraft's own `quorum_loss_probe_interval` resumes heartbeats periodically, which would keep watches open.
+//!
+//! Tested by the scripts `leader-without-replies` and `follower-in-minority`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

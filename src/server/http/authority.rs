@@ -3,6 +3,8 @@
 //!
 //! The first request of a connection decides. If h2 would accept it, it and all that follows are passed on as they are.
 //! Otherwise each header block is decoded here and passed on as literals, so h2's dynamic table stays empty.
+//!
+//! h2 has no option to accept such a header, and a `[patch]` would not apply to packaged builds.
 
 use std::io;
 use std::pin::Pin;

@@ -1,4 +1,7 @@
 //! One HTTP/2 connection: each of its requests runs as a task.
+//!
+//! That is faster than polling all streams from the connection's task. h2 is used directly because hyper's server adds
+//! a wake-up per message on each stream, and hides pings.
 
 use std::future::{Future, poll_fn};
 use std::pin::Pin;

@@ -1,8 +1,8 @@
 //! Batches the small writes of many connections.
 //!
 //! One committed log entry may complete requests on a hundred connections. Each connection's task would make
-//! its system call between the work of other tasks, which costs more than the same calls in a row
-//! (docs/internals/architecture.md). So a small write stays in its connection's buffer until the tasks that are ready
+//! its system call between the work of other tasks, which costs more than the same calls in a row.
+//! So a small write stays in its connection's buffer until the tasks that are ready
 //! have run, or until [`BATCH_CONNECTIONS`] connections have buffered writes. Then all buffers are written
 //! one after the other.
 //!

@@ -1,4 +1,7 @@
 //! Finds the backup that a new leader continues, among those of all clusters that had its id.
+//!
+//! A leader continues a backup only if the last pieces equal its own log and the members have the same directory ids.
+//! Otherwise it tries the cluster ids that follow its own, and takes the next free one.
 
 use std::io;
 use std::time::Duration;
