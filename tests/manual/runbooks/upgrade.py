@@ -43,7 +43,7 @@ def check_downgrade(lab: Lab, page: Page) -> None:
 
 
 def check_upgrade_from_format_1(lab: Lab, page: Page) -> None:
-    """On the directory that 2f8634b wrote as a single member."""
+    """On the directory that 0.1.0 wrote as a single member."""
     copy, replace, health = page.under("Upgrade from format 1", 3)
     shutil.unpack_archive(REPOSITORY / "tests/released/data/2f8634b/log-only.tar.xz", lab.a.home)
     lab.a.run("cp -a m0 /var/lib/etched")
