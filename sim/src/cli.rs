@@ -14,7 +14,8 @@ use crate::runner::mutants::MutantOptions;
 use crate::runner::run_seed::RunOptions;
 use crate::runner::verdict::{COMMAND_ERROR, GOOD};
 use crate::runner::{
-    SweepOptions, corpus, coverage, determinism, explain, failure, fresh, mutants, replay, shrink, sweep,
+    SweepOptions, corpus, coverage, describe, determinism, explain, failure, fresh, mutants, replay, shrink,
+    sweep,
 };
 use crate::scenario::files::{self, ScenarioFile};
 use crate::{chaos, names, recorded};
@@ -45,13 +46,14 @@ Commands:
   coverage [SCENARIO]... --seeds A..B  list the rare branches of Etched that the seeds reach
   meta [SCENARIO] --seeds A..B         run each seed twice and compare the runs event by event
   list                                 list the scenarios by subject
+  describe [NAME]                      print an invariant or a mutant, or list all of them
   check FILE|DIR...                    check real runs: member traces (--trace-file) and client histories
   chaos SCENARIO|FILE [--seeds A..B]   run the seeds' plans against real processes on this machine
 
 Options:
   --seeds A..B     a range, or one seed; decimal, or hexadecimal with 0x
   --jobs N         number of seeds to run in parallel (2)
-  --mutant ID      enable a known bug; `cargo sim mutants` prints the IDs
+  --mutant ID      enable a known bug; `cargo sim describe` lists the IDs
   --all            run, coverage: all built-in scenarios except the corpus
   --fail-fast      run: stop at the first failure
   --cpu-seconds N  run: stop once the seeds have used this much CPU time
@@ -73,9 +75,9 @@ A failed seed leaves a directory in failures/ with its scenario, plan, commit, v
 Exit codes: 10 a member broke an invariant, 11 a wrong response, 12 no recovery after the faults,
 13 two runs of one seed differed, 14 too few events to prove much, 101 a panic.";
 
-const COMMANDS: [&str; 14] = [
+const COMMANDS: [&str; 15] = [
     "run", "replay", "explain", "shrink", "promote", "fresh", "campaign", "corpus", "mutants", "coverage",
-    "meta", "list", "check", "chaos",
+    "meta", "list", "describe", "check", "chaos",
 ];
 const OPTIONS: &[&str] = &[
     "--all",
@@ -254,6 +256,7 @@ fn dispatch(arguments: &Arguments) -> Result<i32, String> {
     let options = SweepOptions { jobs: arguments.jobs.unwrap_or(2), json, histogram, mutant };
     match command {
         "list" => list(),
+        "describe" => describe::run(&arguments.words[1..]),
         "run" => {
             let last = if arguments.stop.cpu_seconds.is_some() { u64::MAX } else { 19 };
             sweep::run(

@@ -21,6 +21,7 @@ mod faults;
 pub mod fuzz;
 mod git;
 mod idle_streams;
+mod invariants;
 mod names;
 mod recorded;
 mod resources;

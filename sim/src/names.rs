@@ -15,6 +15,14 @@ pub fn unknown<'a>(what: &str, given: &str, known: impl IntoIterator<Item = &'a 
     format!("unknown {what} {given:?}; known are {}", known.join(", "))
 }
 
+/// The `count` known names that are most like `given`. Those that contain it come first.
+pub(crate) fn closest<'a>(given: &str, known: impl Iterator<Item = &'a str>, count: usize) -> Vec<&'a str> {
+    let mut known: Vec<&str> = known.collect();
+    known.sort_by_cached_key(|name| (!name.contains(given), distance(given, name), *name));
+    known.truncate(count);
+    known
+}
+
 /// Checks that `given` is among the labels in the source, each of which comes with its file.
 pub fn check_label(what: &str, given: &str, labels: &[(&str, &str)]) -> Result<(), String> {
     if labels.iter().any(|(_, label)| *label == given) {

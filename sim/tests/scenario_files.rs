@@ -58,6 +58,9 @@ fn scenarios_regressions_and_marks_are_compiled_in() {
     let sim = Installation::new("built-in");
     sim.write("small.toml", SMALL);
     sim.expect("list", 0, &["everything", "stale-read-after-pause"]);
+    sim.expect("describe", 0, &["raft:crash-recovery", "rename-trusted"]);
+    sim.expect("describe rename-trusted", 0, &["etched-sim mutants --only rename-trusted"]);
+    sim.expect("describe crash-recovery", 2, &["the closest are raft:crash-recovery"]);
     sim.expect("corpus --mutant rename-trusted", 0, &["1 as expected, 0 not"]);
     sim.expect("coverage small.toml --seeds 0", 0, &["a read arrives during a quorum round"]);
     assert!(!sim.expect("--help", 0, &["etched-sim list"]).contains("cargo sim"));
@@ -70,7 +73,11 @@ fn a_failure_needs_only_its_folder_and_knows_its_build() {
                  [[step]]\nwhen = 'renamed_file'\nfile = 'state.redb'\ndo = 'kill'\nfor_ms = 1\n";
     sim.write("bug.toml", &format!("{SMALL}{steps}"));
     sim.write("small.toml", SMALL);
-    let told = ["etched-sim replay 0 bug.toml --mutant rename-trusted", "total: 2 seeds, 1 failed"];
+    let told = [
+        "etched-sim replay 0 bug.toml --mutant rename-trusted",
+        "etched-sim describe raft:crash-recovery",
+        "total: 2 seeds, 1 failed",
+    ];
     sim.expect("run small.toml bug.toml --fail-fast --mutant rename-trusted", 10, &told);
     sim.expect("shrink bug.toml --mutant rename-trusted", 0, &["2 steps -> 1", "line 9:"]);
 

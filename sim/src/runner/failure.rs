@@ -68,8 +68,9 @@ pub fn report(verdict: &Verdict, mutant: Option<Mutant>, with_trace: bool) -> Re
         let trace = folder.join("trace.txt").display().to_string();
         SeedProcess::start(scenario, *seed, mutant, &["--trace-file", &trace])?.wait()?;
     }
+    let describe = command(&format!("describe {checker}"), None);
     eprintln!(
-        "{scenario} seed {seed} failed: {checker}: {message}\n  {replay}\n  folder {}",
+        "{scenario} seed {seed} failed: {checker}: {message}\n  {replay}\n  {describe}\n  folder {}",
         folder.display()
     );
     Ok(())

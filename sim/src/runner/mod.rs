@@ -5,6 +5,7 @@ mod availability;
 pub(crate) mod campaign;
 pub(crate) mod corpus;
 pub(crate) mod coverage;
+pub(crate) mod describe;
 pub(crate) mod determinism;
 pub(crate) mod entry;
 mod eras;

@@ -1,21 +1,12 @@
 //! The description of an invariant in sim/data/invariants.md.
 
-const INVARIANTS: &str = include_str!("../../data/invariants.md");
+use crate::build_info::program;
+use crate::invariants::{self, Invariant};
 
-/// Describes the invariant `name`: its rule, the section of the document, and the file of the check.
+/// Describes the invariant `name`: its rule and, on a second line, where to learn more.
 pub fn describe(name: &str) -> Option<String> {
-    let mut section = "";
-    for line in INVARIANTS.lines() {
-        section = line.strip_prefix("## ").unwrap_or(section);
-        let cells: Vec<&str> = line.split('|').map(str::trim).collect();
-        if let [_, first, rule, _, file, ..] = cells[..]
-            && first.trim_matches('`') == name
-        {
-            let file = file.trim_matches('`');
-            return Some(format!("{rule}\n  (sim/data/invariants.md, \"{section}\"; checked in {file})"));
-        }
-    }
-    None
+    let Invariant { rule, family, checked_in, .. } = invariants::find(name)?;
+    Some(format!("{rule}\n  (\"{family}\", checked in {checked_in}; see `{} describe {name}`)", program()))
 }
 
 #[test]
