@@ -43,7 +43,7 @@ Commands:
   campaign DIR [SCENARIO]...           run all scenarios for hours and summarize the results; resumable
   corpus                               check that each regression test passes, and fails with its bug
   mutants [--seeds A..B]               enable known bugs one at a time, until a checker finds each
-  coverage [SCENARIO]... --seeds A..B  list the rare branches of Etched that the seeds reach
+  coverage [SCENARIO]... --seeds A..B  list the coverage probes (rare branches) that the seeds reach
   meta [SCENARIO] --seeds A..B         run each seed twice and compare the runs event by event
   list                                 list the scenarios by subject
   describe [NAME]                      print an invariant or a mutant, or list all of them

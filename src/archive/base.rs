@@ -63,7 +63,7 @@ fn receive(
 }
 
 fn assemble(section: Section, head: &LogPiece, snapshot: Snapshot, goal: Goal) -> Result<Replay, Failure> {
-    let mark = head.marks.first().copied().ok_or_else(|| damaged(section, &"it has no mark"))?;
+    let mark = head.marks.first().copied().ok_or_else(|| damaged(section, &"it records no log position"))?;
     let position = snapshot.meta.applied;
     let state = State::restore(snapshot.meta.state, snapshot.leases, snapshot.records.into_iter())
         .map_err(|error| damaged(section, &error))?;

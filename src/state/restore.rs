@@ -44,7 +44,7 @@ impl fmt::Display for RestoreError {
             RestoreError::History(bad) => bad.fmt(f),
             RestoreError::Level(level) => write!(
                 f,
-                "state level {level} is not in {}..={}, the levels of this build",
+                "state machine version {level} is not in {}..={}, the versions of this build",
                 limits::MIN_LEVEL,
                 limits::MAX_LEVEL
             ),

@@ -211,7 +211,7 @@ fn lose_proposer(site: &mut Site, is_importing: bool) -> Value {
         (json!({ "proposing": { "attempt": 9 } }), is_importing.into());
     let _proposer = serve(site.peer_ports[2], format!("HTTP/1.0 200 OK\r\n\r\n{status}"));
     site.start(0, &[]);
-    await_log(site, 0, "whose log it endorses");
+    await_log(site, 0, "whose log it voted for");
     status
 }
 
@@ -270,7 +270,7 @@ fn an_abort_ends_although_the_proposer_is_back_on_etcd() {
     let proposer = lose_proposer(&mut site, false)["member_id"].take();
     site.kill(0);
     site.start(0, &["--abort-takeover"]);
-    await_log(&site, 0, "whose log it endorses");
+    await_log(&site, 0, "whose log it voted for");
     let members = json!([{ "id": proposer, "peerURLs": [site.peer_url(2)] }]);
     let response = format!("HTTP/1.0 200 OK\r\nX-Etcd-Cluster-Id: {:x}\r\n\r\n{members}", cluster_id(&site));
     let _etcd = serve(site.peer_ports[2], response);

@@ -61,7 +61,8 @@ impl Coverage {
             let seeds = if seeds == 0 { "never".to_owned() } else { seeds.to_string() };
             let _ = writeln!(text, "  {seeds:>6}  {}", mark.text);
         }
-        let _ = write!(text, "{} marks, {missed} never hit in {} seeds", declared.len(), self.seeds);
+        let _ =
+            write!(text, "{} coverage probes, {missed} never hit in {} seeds", declared.len(), self.seeds);
         (text, missed)
     }
 }
@@ -113,6 +114,6 @@ mod tests {
         coverage.add(&Verdict { marks: marks_of_seed, ..Verdict::default() });
         let (text, missed) = coverage.report(&marks);
         assert_eq!(missed, 1);
-        assert_eq!(text, "f\n       1  a\n   never  b\n2 marks, 1 never hit in 1 seeds");
+        assert_eq!(text, "f\n       1  a\n   never  b\n2 coverage probes, 1 never hit in 1 seeds");
     }
 }

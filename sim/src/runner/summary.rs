@@ -129,7 +129,7 @@ impl Summary {
         let _ = writeln!(text, "{}", self.availability);
         let _ = writeln!(
             text,
-            "  {} marks of rare branches hit ({} coverage)",
+            "  {} coverage probes hit ({} coverage)",
             self.coverage.len(),
             crate::build_info::program()
         );

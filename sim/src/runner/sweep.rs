@@ -117,7 +117,7 @@ impl Sweep<'_> {
         let invariants = expected.invariants.join(", ");
         match self.summary.expected_failures() {
             0 if self.worst == GOOD && self.summary.is_large() => {
-                println!("{name}: now passes ({invariants}): remove the mark `expected_failure`");
+                println!("{name}: now passes ({invariants}): remove `expected_failure`");
                 VACUOUS
             }
             count => {

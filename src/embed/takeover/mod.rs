@@ -132,7 +132,7 @@ async fn examine<H: FileSystem>(
         None => Ok((etcd, own)),
         Some(record) if record.log == own.log => Ok((etcd, record)),
         Some(_) => Err(format!(
-            "etcd has run on data directory {top} although it was barred; if no member has completed the takeover, \
+            "etcd has run on data directory {top} although it was fenced; if no member has completed the takeover, \
              remove {}",
             files.member.join(RECORD).display()
         )),

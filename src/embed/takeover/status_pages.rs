@@ -68,10 +68,10 @@ impl Shown {
                 "this member does not vote, and waits for a majority that runs either etcd or Etched"
             }
             (Stage::Proposing { .. }, _) => {
-                "this member has locked etcd out, and proposes its log for the takeover"
+                "this member has fenced etcd, and proposes its log for the takeover"
             }
             (Stage::Endorsing { .. }, _) => {
-                "this member has locked etcd out, and waits for the member whose log it endorses"
+                "this member has fenced etcd, and waits for the member whose log it voted for"
             }
             (Stage::Done(_), _) => "this member has imported etcd's data",
         }
@@ -124,7 +124,7 @@ impl Shown {
             .value(true);
         page.gauge("etched_takeover_forwarding", "Whether clients are passed on to etcd.")
             .value(self.is_forwarding());
-        page.gauge("etched_takeover_etcd_barred", "Whether etcd is barred from the data directory.")
+        page.gauge("etched_takeover_etcd_barred", "Whether etcd is fenced off from the data directory.")
             .value(!is_free);
         page.text()
     }

@@ -13,11 +13,12 @@ mutants! {
     OldDirectoryAccepted => "old-directory-accepted", "old-copy", [];
     /// The leader does not record what members have acknowledged.
     AcknowledgedNotRecorded => "acknowledged-not-recorded", "old-copy", ["cluster:liveness"];
-    /// The leader raises the level of the state machine although a member of an older version runs.
+    /// The leader raises the state machine version although a member of an older version runs.
     LevelRaisedEarly => "level-raised-early", "everything", ["raft:crash-recovery"];
-    /// The leader raises the level of the state machine during a downgrade.
+    /// The leader raises the state machine version during a downgrade.
     LevelRaisedInDowngrade => "level-raised-in-downgrade", "downgrades", ["raft:crash-recovery"];
-    /// A member's data counts as ready for the previous version before there is a checkpoint at the lower level.
+    /// A member's data counts as ready for the previous version before there is a checkpoint at the lower
+    /// state machine version.
     LoweredLevelNotSaved => "lowered-level-not-saved", "downgrades", ["raft:crash-recovery"];
     /// A member that has missed a downgrade refuses the members that run the previous version.
     StaleLevelRequired => "stale-level-required", "downgrades", ["cluster:availability"];

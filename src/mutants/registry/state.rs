@@ -39,7 +39,7 @@ mutants! {
     RangeCompareChecksOneKey => "range-compare-checks-one-key", "everything", [];
     /// A user keeps a deleted role, and has its permissions again once a role of that name is added.
     DeletedRoleStaysOnUsers => "deleted-role-stays-on-users", "users", ["auth:permissions-enforced"];
-    /// A full table of numbered writes forgets the client with the newest write.
+    /// A full table of idempotency keys forgets the client with the newest write.
     NewestRetryClientForgotten => "newest-retry-client-forgotten", "retries", ["kv:exactly-once"];
     /// A transaction keeps its earlier changes if a put in a nested one fails.
     NestedTxnNotRolledBack => "nested-txn-not-rolled-back", "api", ["cluster:transcript"];

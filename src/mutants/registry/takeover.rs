@@ -11,15 +11,15 @@ mutants! {
     EtcdTtlNotRaised => "etcd-ttl-not-raised", "takeover", ["kv:takeover"];
     /// An aborted takeover leaves its checkpoint in etcd's directory.
     AbortKeepsCheckpoint => "abort-keeps-checkpoint", "takeover", ["cluster:takeover", "cluster:mistake-refused"];
-    /// A member endorses a log without barring etcd from its directory.
+    /// A member votes for a log without fencing etcd off from its directory.
     EtcdNotBarred => "etcd-not-barred", "takeover", ["kv:takeover", "cluster:one-system"];
     /// A member shows the end of etcd's log although that may be in the page cache alone.
     EtcdLogNotSynced => "etcd-log-not-synced", "takeover", ["cluster:takeover"];
-    /// A member endorses a log that is less up to date than its own.
+    /// A member votes for a log that is less up to date than its own.
     OlderLogEndorsed => "older-log-endorsed", "takeover", ["kv:takeover", "cluster:one-system"];
-    /// A member forgets its endorsement when it restarts.
+    /// A member forgets its vote when it restarts.
     EndorsementForgotten => "endorsement-forgotten", "takeover", ["kv:takeover", "cluster:one-system"];
-    /// A member lifts its bar when the proposer does not answer.
+    /// A member lifts its fence when the proposer does not answer.
     SilentProposerReleases => "silent-proposer-releases", "takeover", ["kv:takeover", "cluster:one-system"];
     /// A proposer needs no majority of the voters after a change at the end of its log.
     PendingVotersIgnored => "pending-voters-ignored", "takeover", ["kv:takeover", "cluster:one-system"];

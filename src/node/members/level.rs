@@ -42,7 +42,7 @@ async fn raise<R: Runtime>(node: &Node<R>) {
     mutant!(LevelRaisedEarly => let is_supported = next <= crate::types::limits::MAX_LEVEL);
     if is_supported && node.leads() && node.propose_as_leader(Command::RaiseLevel(next)).await.is_ok() {
         sometimes!("the level of the state machine is raised");
-        tracing::info!(level = next, "all members support a newer level of the replicated state");
+        tracing::info!(level = next, "all members support a newer state machine version");
     }
 }
 
@@ -52,6 +52,6 @@ async fn lower<R: Runtime>(node: &Node<R>, downgrade: Downgrade) {
         && node.propose_as_leader(Command::Downgrade(DowngradeStep::LowerLevel)).await.is_ok()
     {
         sometimes!("the level of the state machine is lowered");
-        tracing::info!(level, "lowered the level of the replicated state for the previous version");
+        tracing::info!(level, "lowered the state machine version for the downgrade");
     }
 }

@@ -111,7 +111,8 @@ impl<R: Runtime> StateMachine<R> {
             let level = replica.state.level();
             if level > self.newest_level {
                 R::crash(&format!(
-                    "the cluster is at level {level}, but this build supports {}; start a newer build",
+                    "the cluster is at state machine version {level}, but this build supports {}; \
+                     start a newer build",
                     self.newest_level
                 ));
             }

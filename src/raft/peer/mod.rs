@@ -94,7 +94,10 @@ impl LocalMember {
             let (theirs, ours) = (hello.protocol, peer::PROTOCOL);
             format!("peer protocols {}..{} and {}..{} do not overlap", theirs.0, theirs.1, ours.0, ours.1)
         } else if let Some(level) = level.filter(|level| !(hello.level.0..=hello.level.1).contains(level)) {
-            format!("the cluster is at level {level}, but the member supports levels {:?}", hello.level)
+            format!(
+                "the cluster is at state machine version {level}, but the member supports versions {:?}",
+                hello.level
+            )
         } else {
             return Ok(());
         };

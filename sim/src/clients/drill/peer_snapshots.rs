@@ -34,7 +34,11 @@ const OF_STATE: [Defect<Snapshot>; 17] = [
     ("a gap", |it| drop(it.records.remove(it.records.len() - 2)), "is missing"),
     ("a repeated record", |it| it.records.extend(it.records.last().cloned()), "is out of order"),
     ("a changed value", |it| change_last_value(&mut it.records), WRONG_SUM),
-    ("a newer level", |it| it.meta.state.level = limits::MAX_LEVEL + 1, "the levels of this build"),
+    (
+        "a newer state machine version",
+        |it| it.meta.state.level = limits::MAX_LEVEL + 1,
+        "the versions of this build",
+    ),
     ("no lease for a key", |it| it.leases.clear(), "which does not exist"),
     ("a repeated lease", |it| it.leases.push(it.leases[0]), INVALID),
     ("a changed TTL", |it| it.leases[0].ttl += 1, WRONG_SUM),

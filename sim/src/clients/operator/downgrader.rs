@@ -113,7 +113,7 @@ impl Downgrader {
         if is_due && !has_risen {
             violation!(
                 "cluster:version",
-                "all members support level {MAX_LEVEL}, but the cluster stays below it"
+                "all members support state machine version {MAX_LEVEL}, but the cluster stays below it"
             );
         }
         Ok(has_risen)

@@ -69,7 +69,7 @@ impl Operator {
             if !kept.contains_key(&format!("member/etcd/{}", files::LAST_LOG_FILE))
                 || !kept.contains_key("member/snap")
             {
-                violation!(TAKEOVER, "{node} has lost etcd's files or its bar: {:?}", kept.keys());
+                violation!(TAKEOVER, "{node} has lost etcd's files or its fence: {:?}", kept.keys());
             }
         }
         self.run.count(Counter::RestoredStates, 1);

@@ -197,7 +197,7 @@ impl Operator {
         };
         self.await_service(machines, members).await?;
         for death in self.world.deaths() {
-            if matches!(&death.cause, Cause::Crashed(reason) if reason.contains("although it was barred")) {
+            if matches!(&death.cause, Cause::Crashed(reason) if reason.contains("although it was fenced")) {
                 violation!(TAKEOVER, "{} has shown a log that it did not keep", death.node);
             }
         }

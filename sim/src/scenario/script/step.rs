@@ -174,7 +174,7 @@ impl Step {
             return Err(mistake.to_owned());
         }
         if let Some(mark) = &self.mark {
-            names::check_label("mark", mark, build_info::get().marks)?;
+            names::check_label("coverage probe", mark, build_info::get().marks)?;
         }
         self.subjects(cast)?;
         if let Some(name) = &self.name {
