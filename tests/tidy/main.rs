@@ -4,6 +4,7 @@
 mod imports;
 mod layers;
 mod links;
+mod manual;
 mod portability;
 mod references;
 mod shape;
