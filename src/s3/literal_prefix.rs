@@ -1,5 +1,5 @@
 //! Prefixes in S3 that the library cannot express, such as `a//b` and `a/../b`. To S3 they are plain text, and release
-//! fc9b338 wrote backups there.
+//! 0.1.1 wrote backups there.
 //!
 //! The library gets [`STAND_IN`] as its prefix. Here the real one replaces it, and the request is signed again.
 
