@@ -74,7 +74,7 @@ pub struct Scenario {
     /// Whether the members save a continuous backup in all seeds.
     #[serde(default)]
     pub continuous_backup: bool,
-    /// Time between two uploads to the backup, if the seed does not draw it.
+    /// Time between two uploads to the backup, from 50 to 5000, if the seed does not draw it.
     #[serde(default)]
     pub backup_interval_ms: Option<u32>,
     /// With any of these, the cluster is lost at the end of the phase with faults. Each seed has an operator follow one of
@@ -99,7 +99,8 @@ pub struct Scenario {
     /// Length of the phase with faults.
     #[serde(default = "default_duration_ms")]
     pub duration_ms: u64,
-    /// Time after that phase in which the cluster must recover.
+    /// Time after that phase in which the cluster must recover. With `replaces_lost_members`, it grows with the
+    /// election timeout.
     #[serde(default = "default_liveness_ms")]
     pub liveness_ms: u64,
     /// Whether each seed leaves some kinds of faults and operations out.

@@ -26,9 +26,9 @@ mutants! {
     BucketListsOnePage => "bucket-lists-one-page", "restores", ["kv:backup", "kv:restore", "cluster:runbook"];
     /// Uploads to a bucket have no checksum.
     BucketChecksumOmitted => "bucket-checksum-omitted", "restores", ["kv:backup"];
-    /// `etched util backup status` ignores a section whose last piece has no mark. Etched had this bug.
+    /// `etched util backup status` ignores a section whose last piece has no timestamp. Etched had this bug.
     StatusNeedsLastMark => "status-needs-last-mark", "restored-users", ["cluster:runbook"];
-    /// The restore of a time includes the writes up to the next mark.
+    /// The restore of a time includes the writes up to the next timestamp.
     RestoreOvershootsTime => "restore-overshoots-time", "restores", ["kv:restore", "kv:backup"];
     /// A restore gives each lease its whole TTL again.
     RestoreRenewsLeases => "restore-renews-leases", "restores", ["kv:restore", "kv:backup"];
