@@ -53,10 +53,3 @@ func checkListed(manual string) {
 		}
 	}
 }
-
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}

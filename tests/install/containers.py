@@ -10,7 +10,8 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from harness import contents, eventually, passed, put, run
+from lib.commands import eventually, passed, run
+from lib.gateway import Gateway
 
 NETWORK = "etched-install"
 ENGINE = """[containers]
@@ -71,12 +72,13 @@ def check_compose(work: Path, image: str) -> None:
         compose("config", "--quiet")
         eventually("podman's socket", (work / "podman.sock").exists)
         compose("up", "--detach")
-        put(2379, "key", "value")
+        a, b, c = (Gateway(f"http://127.0.0.1:{port}") for port in [2379, 22379, 32379])
+        eventually("a put", lambda: a.put("key", "value"))
         for name in "abc":
             eventually("the health check", lambda: run("podman", "healthcheck", "run", f"etched-{name}-1") == "")
         compose("down")
         compose("up", "--detach")
-        assert contents(22379) == contents(32379) == {"key": "value"}
+        assert b.contents() == c.contents() == {"key": "value"}
         compose("down", "--volumes")
     finally:
         service.terminate()

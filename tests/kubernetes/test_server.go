@@ -4,12 +4,11 @@ package testserver
 
 import (
 	"fmt"
-	"net"
-	"net/http"
 	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"syscall"
 	"testing"
 	"time"
 
@@ -22,20 +21,11 @@ import (
 // How long a server may take until it is healthy.
 const patience = 30 * time.Second
 
-func freeURL(t testing.TB) url.URL {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatalf("no free port: %v", err)
-	}
-	defer listener.Close()
-	return url.URL{Scheme: "http", Host: listener.Addr().String()}
-}
-
 // NewTestConfig is what tests change before they start a server.
 func NewTestConfig(t testing.TB) *embed.Config {
 	config := embed.NewConfig()
 	config.Dir = filepath.Join(t.TempDir(), "data")
-	client, peer := freeURL(t), freeURL(t)
+	client, peer := url.URL{Scheme: "http", Host: freeAddress()}, url.URL{Scheme: "http", Host: freeAddress()}
 	config.ListenClientUrls, config.AdvertiseClientUrls = []url.URL{client}, []url.URL{client}
 	config.ListenPeerUrls, config.AdvertisePeerUrls = []url.URL{peer}, []url.URL{peer}
 	config.InitialCluster = config.InitialClusterFromName(config.Name)
@@ -48,13 +38,11 @@ func RunEtcd(t testing.TB, config *embed.Config) *kubernetes.Client {
 	if config == nil {
 		config = NewTestConfig(t)
 	}
-	log := start(t, config)
+	server := launch(command(config), filepath.Join(t.TempDir(), "log"))
+	t.Cleanup(func() { server.stop(syscall.SIGKILL) })
 	endpoint := config.AdvertiseClientUrls[0].String()
-	for begin := time.Now(); !healthy(endpoint); time.Sleep(5 * time.Millisecond) {
-		if time.Since(begin) > patience {
-			said, _ := os.ReadFile(log)
-			t.Fatalf("the server is not healthy after %v; it said:\n%s", patience, said)
-		}
+	if !server.reaches(patience, func() bool { return page(endpoint+"/health") != "" }) {
+		t.Fatalf("the server is not healthy; it said:\n%s", server.output())
 	}
 	client, err := kubernetes.New(clientv3.Config{Endpoints: []string{endpoint}, DialTimeout: patience})
 	if err != nil {
@@ -66,14 +54,8 @@ func RunEtcd(t testing.TB, config *embed.Config) *kubernetes.Client {
 	return client
 }
 
-// Starts the server and returns where its log is.
-func start(t testing.TB, config *embed.Config) string {
-	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer log.Close()
-	server := exec.Command(os.Getenv("SERVER_UNDER_TEST"),
+func command(config *embed.Config) *exec.Cmd {
+	return exec.Command(os.Getenv("SERVER_UNDER_TEST"),
 		"--data-dir", config.Dir,
 		"--listen-client-urls", config.ListenClientUrls[0].String(),
 		"--advertise-client-urls", config.AdvertiseClientUrls[0].String(),
@@ -83,22 +65,4 @@ func start(t testing.TB, config *embed.Config) string {
 		"--max-request-bytes", fmt.Sprint(config.MaxRequestBytes),
 		"--watch-progress-notify-interval", config.WatchProgressNotifyInterval.String(),
 	)
-	server.Stdout, server.Stderr = log, log
-	if err := server.Start(); err != nil {
-		t.Fatalf("the server does not start: %v", err)
-	}
-	t.Cleanup(func() {
-		_ = server.Process.Kill()
-		_ = server.Wait()
-	})
-	return log.Name()
-}
-
-func healthy(endpoint string) bool {
-	answer, err := http.Get(endpoint + "/health")
-	if err != nil {
-		return false
-	}
-	defer answer.Body.Close()
-	return answer.StatusCode == http.StatusOK
 }

@@ -9,15 +9,12 @@ import (
 	"crypto/x509/pkix"
 	"encoding/pem"
 	"fmt"
-	"io"
 	"math/big"
 	"net"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -28,8 +25,7 @@ import (
 type member struct {
 	name, dir             string
 	client, peer, metrics string
-	process               *exec.Cmd
-	exited                chan struct{}
+	*process
 }
 
 // A cluster has mutual TLS on all ports but those for metrics.
@@ -38,19 +34,6 @@ type cluster struct {
 	members []*member
 	ca      *x509.Certificate
 	caKey   *ecdsa.PrivateKey
-}
-
-// Below the ports that the system gives to clients, so that none is taken while its member restarts.
-var nextPort = 10000 + os.Getpid()%200*100
-
-func freeAddress() string {
-	for {
-		nextPort = 10000 + (nextPort+1)%20000
-		if listener, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", nextPort)); err == nil {
-			listener.Close()
-			return listener.Addr().String()
-		}
-	}
 }
 
 func newCluster(size int) *cluster {
@@ -116,52 +99,13 @@ func (c *cluster) flags(m *member) []string {
 }
 
 func (c *cluster) start(m *member, binary string, more ...string) {
-	log := must(os.OpenFile(c.path(m.name+".log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600))
-	defer log.Close()
-	process, exited := exec.Command(binary, append(c.flags(m), more...)...), make(chan struct{})
-	process.Stderr = log
-	check(process.Start())
-	m.process, m.exited = process, exited
-	go func() {
-		process.Wait()
-		close(exited)
-	}()
-}
-
-func (m *member) stop(signal syscall.Signal) {
-	if m.process != nil {
-		m.process.Process.Signal(signal)
-		<-m.exited
-	}
-}
-
-func (m *member) hasExited() bool {
-	select {
-	case <-m.exited:
-		return true
-	default:
-		return false
-	}
-}
-
-// page returns a page of the port for metrics, or nothing unless its status is 200.
-func (m *member) page(path string) string {
-	response, err := (&http.Client{Timeout: 2 * time.Second}).Get(m.metrics + path)
-	if err != nil {
-		return ""
-	}
-	defer response.Body.Close()
-	body, _ := io.ReadAll(response.Body)
-	if response.StatusCode != http.StatusOK {
-		return ""
-	}
-	return string(body)
+	m.process = launch(exec.Command(binary, append(c.flags(m), more...)...), c.path(m.name+".log"))
 }
 
 func (m *member) awaitHealth() {
 	await(m.name+" is healthy", func() bool {
 		require(!m.hasExited(), "%s has exited", m.name)
-		return m.page("/health") != ""
+		return page(m.metrics+"/health") != ""
 	})
 }
 

@@ -24,17 +24,6 @@ var (
 	seed      = flag.Int64("seed", 0, "of the first round with kill -9; it chooses the steps, not their timing")
 )
 
-func check(err error) {
-	if err != nil {
-		panic(err)
-	}
-}
-
-func must[T any](value T, err error) T {
-	check(err)
-	return value
-}
-
 func require(holds bool, format string, arguments ...any) {
 	if !holds {
 		panic(fmt.Sprintf(format, arguments...))
@@ -105,7 +94,7 @@ func (r *round) takeOver() {
 		for _, replaced := range r.members[:i+1] {
 			replaced.awaitHealth()
 		}
-		isNonVoting := strings.Contains(m.page("/metrics"), "\netched_takeover_non_voting 1\n")
+		isNonVoting := strings.Contains(page(m.metrics+"/metrics"), "\netched_takeover_non_voting 1\n")
 		require(isNonVoting == (i+1 < majority), "%s is non-voting: %v", m.name, isNonVoting)
 		time.Sleep(time.Second)
 	}
@@ -142,7 +131,7 @@ func (r *round) oracle(first int64) (int64, []string) {
 func (r *round) goBack() {
 	export := []string{"util", "export", "--output=" + r.path("export.db")}
 	for _, m := range r.members {
-		m.process.Process.Signal(syscall.SIGTERM)
+		m.Signal(syscall.SIGTERM)
 	}
 	for _, m := range r.members {
 		r.stop(m)

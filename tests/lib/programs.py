@@ -1,0 +1,79 @@
+"""Builds or downloads the programs that the scripts run, below the target directory."""
+
+import json
+import shutil
+import sys
+from pathlib import Path
+
+from .commands import BUILD, run, show
+
+ETCD_RELEASES = ["v3.5.37", "v3.6.18", "v3.7.1"]
+ETCD_RELEASE = ETCD_RELEASES[-1]
+KUBERNETES = "k8s.io/apiserver@v0.37.2"
+VITESS = "vitess.io/vitess@v0.24.4"
+LAUNCHER = Path(__file__).with_name("launch.go")
+
+
+def find(program: str) -> Path:
+    return Path(shutil.which(program) or sys.exit(f"{program} is not installed, or is not executable")).absolute()
+
+
+def server(given: list[str], profile: str = "release") -> Path:
+    """The given program, or a build of Etched if there is none."""
+    if len(given) > 1 or given and given[0].startswith("-"):
+        sys.exit(sys.modules["__main__"].__doc__)
+    if given:
+        return find(given[0])
+    show("cargo", "build", f"--profile={profile}", "-p", "etched", "--bin", "etched")
+    return BUILD / profile.replace("dev", "debug") / "etched"
+
+
+def go_build(name: str, modules: list[str], sources: dict[str, str], package: str = ".") -> Path:
+    """Builds a program in a module of its own, which has the files `sources` and requires `modules`."""
+    go, work = find("go"), BUILD / "go" / name
+    work.mkdir(parents=True, exist_ok=True)
+    for stale in work.glob("*.go"):
+        stale.unlink()
+    for file, text in (sources | {"go.mod": "module program\n"}).items():
+        (work / file).write_text(text)
+    run(go, "get", *modules, cwd=work)
+    show(go, "build", "-mod=mod", "-buildvcs=false", "-o", "program", package, cwd=work)
+    return work / "program"
+
+
+def go_test_program(folder: Path, module: str) -> Path:
+    """Builds the Go files in `folder` with the launcher and one of etcd's modules."""
+    sources = {file.name: file.read_text() for file in [*folder.glob("*.go"), LAUNCHER]}
+    return go_build(folder.name, [f"go.etcd.io/etcd/{module}/v3@{ETCD_RELEASE}"], sources)
+
+
+def go_source(module: str) -> Path:
+    return Path(json.loads(run(find("go"), "mod", "download", "-json", module, cwd=Path("/")))["Dir"])
+
+
+def etcd_folder(release: str = ETCD_RELEASE) -> Path:
+    return BUILD / f"etcd-{release}/bin"
+
+
+def etcd_tool(name: str, release: str = ETCD_RELEASE) -> Path:
+    """etcd, etcdctl or etcdutl."""
+    tool, package = etcd_folder(release) / name, f"go.etcd.io/etcd/{'server' if name == 'etcd' else name}/v3"
+    if not tool.exists():
+        tool.parent.mkdir(parents=True, exist_ok=True)
+        go_build(f"{name}-{release}", [f"{package}@{release}"], {}, package).rename(tool)
+    return tool
+
+
+def conda(program: str, *packages: str) -> Path:
+    prefix = BUILD / program
+    if not (prefix / "bin" / program).exists():
+        show(find("micromamba"), "create", "--quiet", "-y", "-p", prefix, "-c", "conda-forge", *packages)
+    return prefix / "bin" / program
+
+
+def pip(package: str, version: str = "") -> Path:
+    """Returns the folder for PYTHONPATH."""
+    folder = BUILD / "pip" / sys.implementation.cache_tag / package
+    if not folder.exists():
+        show(sys.executable, "-m", "pip", "install", "--quiet", "--target", folder, package + version)
+    return folder
