@@ -1,0 +1,1 @@
+"""The runner behind tests/all. catalog.py lists the suites."""

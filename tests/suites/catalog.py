@@ -1,0 +1,73 @@
+"""The suites, cheapest first. Their time limits allow for cold builds on two busy cores."""
+
+from lib import programs
+from lib.commands import BUILD, ROOT
+from lib.programs import ETCD_RELEASE, ETCD_RELEASES
+
+from . import needs
+from .binaries import Binary
+from .suite import Needs, Suite
+
+BINARIES = {
+    "etched": Binary(BUILD / "release/etched", "cargo build --release"),
+    "sim": Binary(BUILD / "sim/etched-sim", "cargo build --profile sim -p etched-sim --features quiet"),
+}
+RELEASES = [line.split()[0] for line in (ROOT / "tests/released/releases.txt").read_text().splitlines()]
+ETCDS = [f"{{target}}/{programs.etcd_folder(release).relative_to(BUILD)}/etcd" for release in ETCD_RELEASES]
+
+
+def apt(program: str, *packages: str) -> Needs:
+    return {program: lambda: needs.apt(program, *packages)}
+
+
+def pip(package: str, version: str = "") -> Needs:
+    return {package: lambda: programs.pip(package, version)}
+
+
+def module(name: str) -> Needs:
+    return GO | {name: lambda: programs.go_source(name)}
+
+
+def cross(target: str) -> Needs:
+    return {f"Rust's standard library for {target}": lambda: needs.rust_target(target), "zig": needs.zigbuild}
+
+
+GO: Needs = {"Go": lambda: needs.conda("go")}
+ETCD: Needs = GO | {"etcd": lambda: needs.etcd([ETCD_RELEASE], "etcdctl", "etcdutl")}
+EVERY_ETCD: Needs = ETCD | {"older releases of etcd": lambda: needs.etcd(ETCD_RELEASES, "etcdutl")}
+KUBERNETES: Needs = {"Kubernetes' server binaries": needs.kubernetes}
+ARM64 = cross("aarch64-unknown-linux-musl") | apt("qemu-aarch64-static", "qemu-user-static")
+WINDOWS = cross("x86_64-pc-windows-gnu") | apt("wine", "wine", "wine64")
+RELEASE_FILES: Needs = {"root on x86-64 Debian": needs.namespaces, **cross("x86_64-unknown-linux-musl"), **ARM64}
+RELEASE_FILES |= GO | KUBERNETES | {"podman and Compose": needs.containers}
+
+SUITES = [
+    Suite("page", 20, ["env SIMULATOR={sim} PICTURE={target}/page/failure.png tests/page/run"], {"a browser": needs.browser}),
+    Suite("backups", 20, ["tests/backups/run {etched}"], {"MinIO": lambda: programs.conda("minio", "minio-server")}),
+    Suite("snapshots", 30, ["tests/snapshots/run {etched}"], ETCD),
+    Suite("apiserver", 30, ["tests/kubernetes/apiserver {etched}"], KUBERNETES),
+    Suite("apiserver-takeover", 30, ["tests/kubernetes/apiserver {etched} " + ETCDS[-1]], KUBERNETES | ETCD),
+    Suite("with-etcd", 45, ["tests/runbooks/with-etcd {etched} " + " ".join(ETCDS)], EVERY_ETCD),
+    Suite("clients", 30, ["tests/clients/run {etched}"], GO | pip("etcd3gw")),
+    Suite("vitess", 30, ["tests/clients/vitess {etched}"], module(programs.VITESS)),
+    Suite("differential", 45, ["tests/differential/run -etched {etched}"], ETCD),
+    Suite("kubernetes", 60, ["tests/kubernetes/run {etched}"], module(programs.KUBERNETES)),
+    Suite("seeds-everything", 60, ["{sim} run everything --seeds 20..79"]),
+    Suite("certificates", 60, ["tests/certificates/run 0", "tests/certificates/run 1000"], GO),
+    *(
+        Suite(f"roll-{it}", 90, [f"tests/released/run roll {it} '' {{etched}}"], {"the Git history": needs.history})
+        for it in reversed(RELEASES)
+    ),
+    Suite("seeds-all", 120, ["{sim} run --all --seeds 0..19"]),
+    Suite("seeds-fresh", 120, ["{sim} run --all --seeds {seeds}"]),
+    Suite("takeover", 120, ["tests/takeover/run -etched {etched}"], EVERY_ETCD),
+    Suite("fuzz", 90, ["fuzz/run smoke"], apt("c++", "g++")),
+    Suite("benchmarks", 90, ["benches/all --smoke"], ETCD | pip("matplotlib", "~=3.9")),
+    Suite("platform-linux-arm64", 90, ["tests/install/platforms linux-arm64"], ARM64),
+    Suite("platform-macos", 90, ["tests/install/platforms macos"], cross("aarch64-apple-darwin")),
+    Suite("platform-windows", 90, ["tests/install/platforms windows"], WINDOWS),
+    Suite("packages", 180, ["tests/install/packages"], apt("protoc", "protobuf-compiler", "libprotobuf-dev")),
+    Suite("coverage", 180, ["sim/coverage 0..1"], {"llvm-cov": needs.llvm_tools}),
+    Suite("release-files", 240, ["deploy/release", "tests/install/release"], RELEASE_FILES),
+    Suite("mutants", 480, ["{sim} mutants --seeds 0..299"]),
+]
