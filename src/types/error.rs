@@ -194,7 +194,7 @@ errors! {
     /// Exactly-once retries: the client id or the sequence number is missing or invalid.
     RetryNumbers, InvalidArgument, "etched: etched-client-id and etched-client-sequence must be positive integers and must be set together";
     /// Exactly-once retries: the stored outcome of a write has no records.
-    RetryWithRecords, InvalidArgument, "etched: a write with an idempotency key cannot request records";
+    RetryWithRecords, InvalidArgument, "etched: a numbered write cannot request records";
     /// Exactly-once retries: a later write has replaced the stored outcome.
     RetryTooOld, FailedPrecondition, "etched: a later write of this client was applied; the outcome of this one is not known any more";
     /// Exactly-once retries: the sequence number belongs to another write.
