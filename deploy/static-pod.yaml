@@ -16,7 +16,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: etcd
-      image: REGISTRY/etched:0.1.0
+      image: REGISTRY/etched:0.1.3
       command:
         - etcd
         - --name=NODE

@@ -1,14 +1,12 @@
 //! The `etched` program with invalid flags, damaged directories and malformed network input: each error is
 //! one line with a remedy, and nothing makes the program panic.
 
-mod program;
-
 use std::io::{Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 
+use crate::program::{Exit, Member, TIMEOUT, TempDir, run};
 use etched::codec::frame::{self, Kind};
 use etched::codec::peer::{DataDirectory, Hello, Purpose, encode_hello};
-use program::{Exit, Member, TIMEOUT, TempDir, run};
 
 /// Asserts exit code `code` and one error line that contains all of `parts`.
 fn assert_error(exit: &Exit, code: i32, parts: &[&str]) {

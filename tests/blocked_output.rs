@@ -1,15 +1,12 @@
 //! An output that takes nothing neither stops a member nor keeps it from exiting.
 
-#[allow(dead_code, reason = "tests of bad input use more")]
-mod program;
-
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{Shutdown, TcpStream};
 use std::os::fd::OwnedFd;
 use std::os::unix::net::{UnixDatagram, UnixStream};
 use std::process::Command;
 
-use program::{Member, TIMEOUT, TempDir};
+use crate::program::{Member, TIMEOUT, TempDir};
 use serde_json::Value;
 
 /// Sends `bytes` to the client port and returns all that the member answers.

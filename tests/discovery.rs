@@ -1,13 +1,10 @@
 //! A new cluster whose members find each other in the registry of another cluster.
 
-#[allow(dead_code, reason = "tests of bad input use more")]
-mod program;
-
 use std::io::{Read, Write};
 use std::net::TcpStream;
 
+use crate::program::{Member, TempDir, run};
 use etched_testkit::free_port;
-use program::{Member, TempDir, run};
 
 /// Puts a key through the JSON gateway. Both texts are in base64.
 fn put(member: &Member, key: &str, value: &str) {

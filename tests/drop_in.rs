@@ -1,12 +1,9 @@
 //! Manifests, unit files and configuration files that were written for etcd start the program unchanged.
 
-#[allow(dead_code, reason = "tests of bad input use more")]
-mod program;
-
 use std::os::unix::net::UnixDatagram;
 
+use crate::program::{Member, TIMEOUT, TempDir, run};
 use etched_testkit::certificates::Authority;
-use program::{Member, TIMEOUT, TempDir, run};
 
 /// The log of a member that stops gracefully.
 fn log_of(member: Member) -> String {
@@ -115,6 +112,5 @@ fn a_configuration_file_starts_a_member() {
 fn a_small_member_uses_no_huge_pages() {
     let folder = TempDir::new("huge-pages");
     let member = Member::start(&folder.path("data"), &[]);
-    let status = std::fs::read_to_string(format!("/proc/{}/status", member.process_id())).expect("it runs");
-    assert!(status.contains("THP_enabled:\t0"), "{status}");
+    assert_eq!(member.process.status("THP_enabled"), Some(0));
 }

@@ -1,8 +1,5 @@
 //! The state machine compared with a simple model: responses, events, and history after compactions. The
-//! requests go through the conversion of the API layer. And the transcripts in `tests/data`.
-
-mod store;
-mod transcripts;
+//! requests go through the conversion of the API layer.
 
 use etched::server::convert;
 use etched_testkit::Response;
@@ -10,7 +7,7 @@ use etched_testkit::generate::{Generator, Hint, Weights};
 use etched_testkit::model::Model;
 use proptest::prelude::*;
 
-use store::{Store, check_history, event, failure};
+use crate::store::{Store, check_history, event, failure};
 
 /// Sends `steps` random requests to the state machine and the model.
 fn compare(seed: u64, weights: Weights, steps: usize) -> Generator {

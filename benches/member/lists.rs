@@ -49,7 +49,7 @@ pub async fn memory(server: &Server, value_bytes: usize) {
     server.fill("big/", 256 * MIB, value_bytes).await;
     OsRuntime::sleep(Duration::from_secs(2)).await;
     for method in ["Range", "RangeStream"] {
-        std::fs::write(format!("/proc/{}/clear_refs", server.child.id()), "5").expect("the peak is reset");
+        std::fs::write(server.process.proc_path("clear_refs"), "5").expect("the peak is reset");
         let (before, cpu, begin) = (server.status_mib("VmRSS"), server.cpu(), OsRuntime::now());
         let mut clients = Vec::new();
         for _ in 0..4 {

@@ -4,8 +4,12 @@
 //! PATH]`
 
 mod compaction;
+#[path = "../../tests/launch.rs"]
+mod launch;
 mod lists;
 mod server;
+#[path = "../shared/single.rs"]
+mod single;
 
 use std::time::Duration;
 
@@ -46,13 +50,13 @@ fn main() {
     runtime.block_on(async {
         let wanted = |name: &str| mode == name || mode == "all";
         if wanted("memory") {
-            lists::memory(&Server::start(&path).await, value_bytes).await;
+            lists::memory(&Server::start(&path, "member").await, value_bytes).await;
         }
         if wanted("watch") {
-            lists::watch(&Server::start(&path).await, seconds).await;
+            lists::watch(&Server::start(&path, "member").await, seconds).await;
         }
         if wanted("compaction") {
-            compaction::run(&Server::start(&path).await).await;
+            compaction::run(&Server::start(&path, "member").await).await;
         }
     });
 }

@@ -9,6 +9,8 @@ mod footprint;
 mod http2;
 mod journal;
 mod kubernetes;
+#[path = "../../tests/launch.rs"]
+mod launch;
 mod leases;
 mod load;
 mod memory;

@@ -1,17 +1,20 @@
 //! Clusters of etched or etcd processes: start, stop, clients, and CPU and memory usage.
 
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Command};
 use std::time::Duration;
 
 use etched::grpc_client::GrpcChannel;
 use etched::os::{OsNet, OsRuntime};
-use etched::runtime::{Listener, Net, Runtime, timeout};
+use etched::runtime::{Runtime, timeout};
 use etched_proto::etcdserverpb as pb;
 use etched_proto::etcdserverpb::cluster_client::ClusterClient;
 use etched_proto::etcdserverpb::kv_client::KvClient;
 use etched_proto::etcdserverpb::lease_client::LeaseClient;
 use etched_proto::etcdserverpb::maintenance_client::MaintenanceClient;
+
+pub use crate::launch::cpu;
+use crate::launch::{Process, free_address, initial_cluster, member_flags};
 
 /// A server program with etcd's API and flags.
 #[derive(Clone, Debug)]
@@ -52,24 +55,15 @@ struct Member {
     client: String,
     secure: String,
     peer: String,
-    child: Option<Child>,
+    child: Option<Process>,
 }
 
 /// A cluster with a temporary directory, which is removed on drop.
 pub struct Cluster {
     product: Product,
     members: Vec<Member>,
-    tools: Vec<Child>,
+    tools: Vec<Process>,
     dir: PathBuf,
-}
-
-/// A signal for a member.
-#[derive(Clone, Copy, Debug)]
-pub enum Signal {
-    /// SIGTERM.
-    Terminate,
-    /// SIGSTOP.
-    Stop,
 }
 
 /// Resources that the members' processes have used.
@@ -93,7 +87,7 @@ impl Cluster {
         let dir = dir.join(format!("versus-{}-{}", product.name, std::process::id()));
         let _ = std::fs::remove_dir_all(&dir);
         std::fs::create_dir_all(&dir).expect("a directory");
-        let members = new_members(&dir, 0..size).await;
+        let members = new_members(&dir, 0..size);
         let mut cluster = Cluster { product: product.clone(), members, tools: Vec::new(), dir };
         (0..size).for_each(|n| cluster.launch(n));
         cluster.ready().await;
@@ -102,21 +96,9 @@ impl Cluster {
 
     /// Starts member `n`. Does not wait until it is ready.
     pub fn launch(&mut self, n: usize) {
-        let initial = self.members.iter().enumerate().map(|(n, member)| format!("m{n}={}", member.peer));
-        let initial = initial.collect::<Vec<_>>().join(",");
-        let member = &mut self.members[n];
-        #[expect(clippy::disallowed_types, reason = "the log of the server goes to a file")]
-        let log = std::fs::File::options().create(true).append(true).open(&member.log).expect("a log");
-        let errors = log.try_clone().expect("a second handle");
-        let child = Command::new(&self.product.path)
-            .args(&member.arguments)
-            .arg(format!("--initial-cluster={initial}"))
-            .stdin(Stdio::null())
-            .stdout(log)
-            .stderr(errors)
-            .spawn()
-            .expect("the server starts");
-        member.child = Some(child);
+        let initial = initial_cluster(self.members.iter().map(|member| member.peer.clone()));
+        let (member, mut command) = (&mut self.members[n], Command::new(&self.product.path));
+        member.child = Some(Process::start_logged(command.args(&member.arguments).arg(initial), &member.log));
     }
 
     /// Waits until each member serves a linearizable read.
@@ -195,17 +177,14 @@ impl Cluster {
 
     /// Kills member `n` with SIGKILL.
     pub fn kill(&mut self, n: usize) {
-        if let Some(mut child) = self.members[n].child.take() {
-            let _ = child.kill();
-            let _ = child.wait();
-        }
+        self.members[n].child = None;
     }
 
     /// Adds a member with an empty data directory, and returns its number. Does not start it.
     pub async fn add_member(&mut self, is_learner: bool) -> usize {
         let channel = GrpcChannel::connect::<OsRuntime>(&OsNet, self.address(self.leader().await)).await;
         let n = self.members.len();
-        self.members.extend(new_members(&self.dir, n..n + 1).await);
+        self.members.extend(new_members(&self.dir, n..n + 1));
         self.members[n].arguments.push("--initial-cluster-state=existing".to_owned());
         let add = pb::MemberAddRequest { peer_ur_ls: vec![self.members[n].peer.clone()], is_learner };
         ClusterClient::new(channel.expect("a connection")).member_add(add).await.expect("it is added");
@@ -214,26 +193,20 @@ impl Cluster {
 
     /// Kills all members with SIGKILL at nearly the same time.
     pub fn kill_all(&mut self) {
-        let mut children: Vec<Child> =
+        let mut children: Vec<Process> =
             self.members.iter_mut().filter_map(|member| member.child.take()).collect();
-        children.iter_mut().for_each(|child| drop(child.kill()));
-        children.iter_mut().for_each(|child| drop(child.wait()));
+        children.iter_mut().for_each(|child| drop(child.0.kill()));
     }
 
     /// Sends `signal` to member `n`. Does not wait for its effect.
-    pub fn signal(&self, n: usize, signal: Signal) {
-        let name = match signal {
-            Signal::Terminate => "-TERM",
-            Signal::Stop => "-STOP",
-        };
-        let sent = Command::new("kill").args([name, &self.process_id(n).to_string()]).status();
-        assert!(sent.expect("kill runs").success(), "m{n} gets no {name}");
+    pub fn signal(&self, n: usize, signal: &str) {
+        self.members[n].child.as_ref().expect("it runs").signal(signal);
     }
 
     /// Waits until member `n` exits.
     pub async fn ended(&mut self, n: usize) {
         let child = &mut self.members[n].child;
-        while child.as_mut().is_some_and(|child| child.try_wait().expect("a child").is_none()) {
+        while child.as_mut().is_some_and(|child| child.exit_status().is_none()) {
             OsRuntime::sleep(Duration::from_millis(1)).await;
         }
         *child = None;
@@ -241,7 +214,7 @@ impl Cluster {
 
     /// The process id of the running member `n`.
     pub fn process_id(&self, n: usize) -> u32 {
-        self.members[n].child.as_ref().expect("it runs").id()
+        self.members[n].child.as_ref().expect("it runs").0.id()
     }
 
     /// The data directory of member `n`.
@@ -256,72 +229,49 @@ impl Cluster {
 
     /// Takes a process that acts on the members, and kills it when the cluster is dropped.
     pub fn adopt(&mut self, tool: Child) {
-        self.tools.push(tool);
+        self.tools.push(Process(tool));
     }
 
     /// Resources that all members have used since their start.
     pub fn usage(&self) -> Usage {
         let mut usage = Usage::default();
         for child in self.members.iter().filter_map(|member| member.child.as_ref()) {
-            let process = format!("/proc/{}", child.id());
-            usage.cpu += cpu(&format!("{process}/stat"));
+            let process = format!("/proc/{}", child.0.id());
+            usage.cpu += child.cpu();
             usage.main_cpu += main_thread_cpu(&process).unwrap_or_default();
-            let resident = memory_kib(&process, "VmRSS:");
+            let resident = child.status("VmRSS").unwrap_or(0);
             usage.resident_kib += resident;
             usage.resident_mib = usage.resident_mib.max(resident >> 10);
-            usage.peak_mib = usage.peak_mib.max(memory_kib(&process, "VmHWM:") >> 10);
+            usage.peak_mib = usage.peak_mib.max(child.status("VmHWM").unwrap_or(0) >> 10);
         }
         usage
     }
 }
 
 /// Members with the given `numbers`, on free ports.
-async fn new_members(dir: &Path, numbers: std::ops::Range<usize>) -> Vec<Member> {
-    let mut ports = Vec::new();
-    for _ in 0..numbers.len() * 3 {
-        ports.push(OsNet.listen("127.0.0.1:0").await.expect("a port"));
-    }
-    let member = |(n, ports): (usize, &[_; 3])| {
-        let [client, secure, peer] = ports.each_ref().map(Listener::local_address);
-        let (secure, peer) = (format!("https://{secure}"), format!("http://{peer}"));
-        let flags = [
-            ("name", format!("m{n}")),
-            ("data-dir", dir.join(format!("m{n}")).display().to_string()),
-            ("listen-client-urls", format!("http://{client},{secure}")),
-            ("auto-tls", "true".to_owned()),
-            ("advertise-client-urls", format!("http://{client}")),
-            ("listen-peer-urls", peer.clone()),
-            ("initial-advertise-peer-urls", peer.clone()),
-            ("quota-backend-bytes", (8_u64 << 30).to_string()),
-        ];
-        let arguments = flags.map(|(flag, value)| format!("--{flag}={value}")).to_vec();
+fn new_members(dir: &Path, numbers: std::ops::Range<usize>) -> Vec<Member> {
+    let member = |n| {
+        let client = free_address();
+        let [secure, peer] = ["https", "http"].map(|scheme| format!("{scheme}://{}", free_address()));
+        let mut arguments = member_flags(n, &dir.join(format!("m{n}")), &format!("http://{client}"), &peer);
+        arguments.extend([
+            format!("--listen-client-urls=http://{client},{secure}"),
+            "--auto-tls=true".to_owned(),
+            format!("--quota-backend-bytes={}", 8_u64 << 30),
+        ]);
         Member { arguments, log: dir.join(format!("m{n}.log")), client, secure, peer, child: None }
     };
-    numbers.zip(ports.as_chunks().0).map(member).collect()
+    numbers.map(member).collect()
 }
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        for tool in &mut self.tools {
-            let _ = tool.kill();
-            let _ = tool.wait();
-        }
+        self.tools.clear();
         self.kill_all();
         if std::env::var_os("VERSUS_KEEP").is_none() {
             let _ = std::fs::remove_dir_all(&self.dir);
         }
     }
-}
-
-/// User and system CPU time of a process, from its `stat` file.
-pub fn cpu(path: &str) -> Duration {
-    /// Unit of the times in `stat` on x86-64 and ARM.
-    const TICK: Duration = Duration::from_millis(10);
-    let text = std::fs::read_to_string(path).unwrap_or_default();
-    // The fields follow the process name, which ends at the last closing parenthesis.
-    let fields: Vec<&str> = text.rsplit(')').next().unwrap_or("").split_whitespace().collect();
-    let ticks = |at: usize| fields.get(at).and_then(|field| field.parse::<u32>().ok()).unwrap_or(0);
-    TICK * (ticks(11) + ticks(12))
 }
 
 /// CPU time of the first thread named `member`. The threads that it starts inherit the name.
@@ -330,10 +280,4 @@ fn main_thread_cpu(process: &str) -> Option<Duration> {
         std::fs::read_dir(format!("{process}/task")).ok()?.flatten().map(|thread| thread.path());
     let main = threads.find(|path| std::fs::read(path.join("comm")).is_ok_and(|name| name == b"member\n"))?;
     Some(cpu(main.join("stat").to_str()?))
-}
-
-fn memory_kib(process: &str, field: &str) -> u64 {
-    let text = std::fs::read_to_string(format!("{process}/status")).unwrap_or_default();
-    let line = text.lines().find_map(|line| line.strip_prefix(field)).unwrap_or_default();
-    line.split_whitespace().next().and_then(|kib| kib.parse::<u64>().ok()).unwrap_or(0)
 }

@@ -70,7 +70,8 @@ pub async fn measure(spread: bool, burst: u64) {
         .expect("the server starts");
     let mut address = String::new();
     BufReader::new(child.stdout.take().expect("a pipe")).read_line(&mut address).expect("an address");
-    let server = Server { child, address: address.trim().to_string(), directory };
+    let server =
+        Server { process: crate::launch::Process(child), address: address.trim().to_string(), directory };
     let dial = async || OsNet.dial(&server.address).await.expect("a connection");
     let mut puts = dial().await;
     let mut readers = Vec::new();

@@ -7,12 +7,16 @@
 
 mod arguments;
 mod baseline;
+#[path = "../../tests/launch.rs"]
+mod launch;
 mod load;
 mod server;
 mod side_by_side;
+#[path = "../shared/single.rs"]
+mod single;
 mod watchers;
 
-use arguments::{Arguments, Command};
+use arguments::{Arguments, Command, exit_with_usage};
 
 fn main() {
     let Arguments { program, only, compare } = match Arguments::read() {

@@ -403,10 +403,5 @@ mod tests {
         let parsed = |words: &[&str]| parse(words.iter().map(|word| word.to_string()).collect());
         let error = parsed(&["run", "--sedes", "1..2"]).expect_err("unknown");
         assert!(error.contains("known are --seeds"), "{error}");
-        let error = dispatch(&parsed(&["rnu"]).expect("words")).expect_err("unknown");
-        assert!(error.contains("known are run"), "{error}");
-        let error =
-            dispatch(&parsed(&["run", "lease", "--seeds", "1"]).expect("words")).expect_err("unknown");
-        assert!(error.contains("known are leases"), "{error}");
     }
 }

@@ -17,6 +17,9 @@ use crate::runtime::ProgramHost;
 
 /// Runs the program. Exit codes: 0 after a graceful stop, 1 if the member could not start or failed,
 /// 2 for an invalid command line.
+// An inline function is compiled only if it is called. The simulator never calls these, and they would instantiate the
+// whole server for the production runtime.
+#[cfg_attr(mutants, inline)]
 pub fn main() -> ExitCode {
     // Invalid UTF-8 is replaced, so that the error for it can be printed.
     let text = |raw: std::ffi::OsString| raw.to_string_lossy().into_owned();
@@ -42,6 +45,7 @@ pub fn main() -> ExitCode {
     code
 }
 
+#[cfg_attr(mutants, inline)]
 fn start(config: Config, arguments: &[String]) -> Result<(), String> {
     fit_allocator();
     defer_huge_pages();

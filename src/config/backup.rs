@@ -114,6 +114,7 @@ impl BackupOptions {
     }
 
     /// Opens the place for the member `name`. Errors: one line with the remedy.
+    #[cfg_attr(mutants, inline)]
     pub fn open(&self, name: &str) -> Result<BackupSettings, String> {
         self.settings::<OsRuntime>(self.url.open(&OsHost, name)?)
     }

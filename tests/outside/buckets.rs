@@ -2,6 +2,7 @@
 
 use super::mock_cloud::Cloud;
 use super::*;
+use crate::program;
 
 const KEYS: [(&str, &str); 2] = [("AWS_ACCESS_KEY_ID", "static"), ("AWS_SECRET_ACCESS_KEY", "secret")];
 

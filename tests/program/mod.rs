@@ -3,10 +3,12 @@
 use std::io::{BufRead, BufReader, Read};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::{Child, ChildStderr, Command, ExitStatus, Output, Stdio};
+use std::process::{ChildStderr, Command, ExitStatus, Output, Stdio};
 use std::time::Duration;
 
 use serde_json::Value;
+
+use crate::launch::Process;
 
 /// Timeout for all operations, long enough for a busy machine.
 pub const TIMEOUT: Duration = Duration::from_secs(60);
@@ -66,7 +68,7 @@ pub fn run(arguments: &[&str], variables: &[(&str, &str)], folder: &Path) -> Exi
 
 /// A running member.
 pub struct Member {
-    child: Child,
+    pub process: Process,
     /// The address of the client listener.
     pub client_address: SocketAddr,
     /// The address of the peer listener.
@@ -85,22 +87,15 @@ impl Member {
     }
 
     /// Like [`Member::start`], with at most `maximum` open files. At first only 64 are allowed.
-    #[allow(dead_code, reason = "not every test of programs limits files")]
     pub fn start_with_open_files(maximum: u32, data_dir: &str) -> Member {
         let script = format!("ulimit -S -n 64 && ulimit -H -n {maximum} && exec \"$0\" \"$@\"");
         Member::start_by(&["sh", "-c", &script, BINARY], &[], data_dir, &[])
     }
 
     /// Like [`Member::start`], with a limit on resident memory.
-    #[allow(dead_code, reason = "few tests limit memory")]
     pub fn start_with_memory(bytes: usize, data_dir: &str, more: &[&str]) -> Member {
         let script = format!("ulimit -m {} && exec \"$0\" \"$@\"", bytes / 1024);
         Member::start_by(&["sh", "-c", &script, BINARY], &[], data_dir, more)
-    }
-
-    #[allow(dead_code, reason = "few tests look at the process")]
-    pub fn process_id(&self) -> u32 {
-        self.child.id()
     }
 
     fn start_by(program: &[&str], variables: &[(&str, &str)], data_dir: &str, more: &[&str]) -> Member {
@@ -114,8 +109,8 @@ impl Member {
         arguments.extend(more);
         let folder = std::env::temp_dir();
         let mut command = command(program[0], &arguments, &folder);
-        let mut child = command.envs(variables.iter().copied()).spawn().expect("the binary starts");
-        let mut lines = BufReader::new(child.stderr.take().expect("piped"));
+        let mut process = Process::start(command.envs(variables.iter().copied()));
+        let mut lines = BufReader::new(process.0.stderr.take().expect("piped"));
         let (mut client_address, mut peer_address, mut log) = (None, None, String::new());
         while client_address.is_none() || peer_address.is_none() {
             let mut line = String::new();
@@ -130,54 +125,39 @@ impl Member {
                 _ => {}
             }
         }
-        child.stderr = Some(lines.into_inner());
+        process.0.stderr = Some(lines.into_inner());
         let addresses = client_address.zip(peer_address);
         let (client_address, peer_address) = addresses.expect("the loop ended");
-        Member { child, client_address, peer_address }
+        Member { process, client_address, peer_address }
     }
 
     /// Whether the process still runs.
     pub fn is_alive(&mut self) -> bool {
-        self.child.try_wait().expect("a child").is_none()
+        self.process.exit_status().is_none()
     }
 
     /// Sends SIGTERM and waits for the exit. Returns the exit status and the log since the start.
     pub fn stop(mut self) -> Output {
-        self.terminate();
+        self.process.signal("TERM");
         let mut stderr = Vec::new();
-        self.child.stderr.take().expect("piped").read_to_end(&mut stderr).expect("readable");
-        let status = self.child.wait().expect("the member exits");
+        self.process.0.stderr.take().expect("piped").read_to_end(&mut stderr).expect("readable");
+        let status = self.process.0.wait().expect("the member exits");
         Output { status, stdout: Vec::new(), stderr }
     }
 
     /// Sends SIGTERM and waits for the exit, without reading standard error. `None` after [`TIMEOUT`].
-    #[allow(dead_code, reason = "only tests of blocked outputs leave the log unread")]
     pub fn stop_unread(mut self) -> Option<ExitStatus> {
         const STEP: Duration = Duration::from_millis(10);
-        self.terminate();
+        self.process.signal("TERM");
         (0..TIMEOUT.as_millis() / STEP.as_millis()).find_map(|_| {
             #[expect(clippy::disallowed_methods, reason = "a real process takes real time")]
             std::thread::sleep(STEP);
-            self.child.try_wait().expect("a child")
+            self.process.exit_status()
         })
     }
 
     /// Takes the pipe of standard error, which nobody has read since the start.
-    #[allow(dead_code, reason = "only tests of blocked outputs read the log of a running member")]
     pub fn take_stderr(&mut self) -> ChildStderr {
-        self.child.stderr.take().expect("piped")
-    }
-
-    fn terminate(&self) {
-        let pid = self.child.id().to_string();
-        let sent = Command::new("kill").args(["-TERM", &pid]).status().expect("kill runs");
-        assert!(sent.success());
-    }
-}
-
-impl Drop for Member {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        self.process.0.stderr.take().expect("piped")
     }
 }

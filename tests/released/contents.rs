@@ -4,8 +4,8 @@ use etched_proto::etcdserverpb::{self as pb, request_op, watch_request};
 use etched_proto::{authpb, mvccpb};
 use tonic::{Code, Status};
 
-use crate::client::{Client, PASSWORD, bytes, eventually, put};
-use crate::member::Member;
+use super::client::{Client, PASSWORD, bytes, eventually, put};
+use super::member::Member;
 
 const LEASE_SECONDS: i64 = 1_000_000;
 /// Number of calls of [`write_round`] in each recording.

@@ -8,12 +8,11 @@ use etched::codec::frame::{self, Kind};
 use etched::runtime::Observation;
 use etched_proto::etcdserverpb as pb;
 
-use crate::client::{eventually, put};
-use crate::contents;
-use crate::fixture::{FORMAT_1, Folder, RELEASES, succeed};
-use crate::member::{
-    CURRENT, Member, RECORDED_PEERS, assert_equal_digests, free_address, reserve_recorded_peers,
-};
+use super::client::{eventually, put};
+use super::contents;
+use super::fixture::{FORMAT_1, Folder, RELEASES, succeed};
+use super::member::{CURRENT, Member, RECORDED_PEERS, assert_equal_digests, reserve_recorded_peers};
+use crate::launch::free_address;
 
 fn assert_answers(member: &Member, folder: &Folder) {
     assert_eq!(contents::cluster(member), folder.read("cluster.txt"));

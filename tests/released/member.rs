@@ -1,17 +1,16 @@
 //! Members as processes of any build.
 
 use std::collections::BTreeMap;
-use std::fs::OpenOptions;
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
-use std::process::{Child, Command};
+use std::process::Command;
 
 use etched::os::trace::record::{TraceEvent, next_record};
 use etched::runtime::Observation;
-use etched_testkit::free_port;
 
-use crate::client::{Client, eventually};
-use crate::fixture::{Folder, succeed};
+use super::client::{Client, eventually};
+use super::fixture::Folder;
+use crate::launch::{Process, free_address, initial_cluster, member_flags};
 
 pub const CURRENT: &str = env!("CARGO_BIN_EXE_etched");
 /// Peer addresses are part of the recorded data, so they are fixed. Nothing else uses this loopback address.
@@ -22,36 +21,28 @@ pub fn reserve_recorded_peers() -> TcpListener {
     eventually("the recorded addresses are free", || TcpListener::bind("127.23.80.1:9380"))
 }
 
-pub fn free_address() -> String {
-    format!("127.0.0.1:{}", free_port())
-}
-
 pub struct Member {
     pub data_dir: String,
     /// The address for clients.
     pub address: String,
     pub flags: Vec<String>,
-    child: Option<Child>,
+    child: Option<Process>,
 }
 
 impl Member {
     /// The member `m{number}` of a cluster with the peer addresses `peers`. It does not run yet.
     pub fn of(folder: &Folder, peers: &[&str], number: usize) -> Member {
-        let all: Vec<String> =
-            peers.iter().enumerate().map(|(n, peer)| format!("m{n}=http://{peer}")).collect();
         let (data_dir, address) = (folder.path(&format!("m{number}")), free_address());
         let listen = if peers.len() == 1 { "127.0.0.1:0" } else { peers[number] };
-        let flags = vec![
-            format!("--name=m{number}"),
-            format!("--data-dir={data_dir}"),
-            format!("--initial-cluster={}", all.join(",")),
-            format!("--initial-advertise-peer-urls=http://{}", peers[number]),
+        let url = |address: &str| format!("http://{address}");
+        let mut flags = vec![initial_cluster(peers.iter().copied().map(url))];
+        flags.extend(member_flags(number, data_dir.as_ref(), &url(&address), &url(peers[number])));
+        flags.extend([
             format!("--listen-peer-urls=http://{listen}"),
-            format!("--listen-client-urls=http://{address}"),
             format!("--advertise-client-urls=http://m{number}.invalid:2379"),
             format!("--trace-file={data_dir}.trace"),
             "--bcrypt-cost=4".to_owned(),
-        ];
+        ]);
         Member { data_dir, address, flags, child: None }
     }
 
@@ -66,9 +57,9 @@ impl Member {
 
     pub fn start(&mut self, binary: &str) {
         assert!(self.child.is_none());
-        let log = OpenOptions::new().create(true).append(true).open(format!("{}.stderr", self.data_dir));
-        let child = Command::new(binary).args(&self.flags).env_clear().stderr(log.expect("writable")).spawn();
-        self.child = Some(child.expect("the binary starts"));
+        let log = format!("{}.stderr", self.data_dir);
+        self.child =
+            Some(Process::start_logged(Command::new(binary).args(&self.flags).env_clear(), log.as_ref()));
     }
 
     /// Starts the member, which must refuse. Returns its log.
@@ -80,23 +71,18 @@ impl Member {
 
     fn exits_cleanly(&mut self) -> bool {
         let child = self.child.as_mut().expect("it runs");
-        let status = eventually("the member exits", || child.try_wait().expect("a child").ok_or("it runs"));
+        let status = eventually("the member exits", || child.exit_status().ok_or("it runs"));
         self.child = None;
         status.success()
     }
 
     pub fn stop(&mut self) {
-        succeed(
-            Command::new("kill").args(["-TERM", &self.child.as_ref().expect("it runs").id().to_string()]),
-        );
+        self.child.as_ref().expect("it runs").signal("TERM");
         assert!(self.exits_cleanly(), "{}", self.log());
     }
 
     pub fn kill(&mut self) {
-        if let Some(mut child) = self.child.take() {
-            let _ = child.kill();
-            let _ = child.wait();
-        }
+        self.child = None;
     }
 
     pub fn log(&self) -> String {
@@ -126,12 +112,6 @@ impl Member {
         let observed =
             |event| if let TraceEvent::Observed(observation) = event { Some(observation) } else { None };
         std::iter::from_fn(|| next_record(&mut rest)).filter_map(|record| observed(record.event)).collect()
-    }
-}
-
-impl Drop for Member {
-    fn drop(&mut self) {
-        self.kill();
     }
 }
 

@@ -6,10 +6,10 @@ use std::process::Command;
 
 use etched_proto::etcdserverpb::{self as pb, request_op};
 
-use crate::client::{eventually, put};
-use crate::contents::{self, write_round};
-use crate::fixture::{FORMAT_1, Folder, given_release, succeed};
-use crate::member::{Member, RECORDED_PEERS, reserve_recorded_peers};
+use super::client::{eventually, put};
+use super::contents::{self, write_round};
+use super::fixture::{FORMAT_1, Folder, given_release, succeed};
+use super::member::{Member, RECORDED_PEERS, reserve_recorded_peers};
 
 #[test]
 #[ignore = "tests/released/run record"]

@@ -8,10 +8,11 @@ use std::thread::JoinHandle;
 use etched_proto::etcdserverpb as pb;
 use etched_proto::etcdserverpb::downgrade_request::DowngradeAction;
 
-use crate::client::{Client, eventually, put};
-use crate::contents::write_round;
-use crate::fixture::{FORMAT_1, Folder, given_release};
-use crate::member::{CURRENT, Member, assert_equal_digests, free_address};
+use super::client::{Client, eventually, put};
+use super::contents::write_round;
+use super::fixture::{FORMAT_1, Folder, given_release};
+use super::member::{CURRENT, Member, assert_equal_digests};
+use crate::launch::free_address;
 
 const WRITERS: u64 = 6;
 /// Writes that must be acknowledged after each step.

@@ -6,9 +6,9 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use crate::contents;
-use crate::fixture::{FORMAT_1, Folder, RELEASES, succeed};
-use crate::member::{CURRENT, Member};
+use super::contents;
+use super::fixture::{FORMAT_1, Folder, RELEASES, succeed};
+use super::member::{CURRENT, Member};
 
 fn util(arguments: &[&str]) -> Command {
     let mut command = Command::new(CURRENT);
@@ -47,7 +47,7 @@ fn snapshots_and_backups_are_restored() {
         let key = format!("--backup-key-file={}", encrypted.path("key"));
         assert_eq!(restored_by(&["backup", "restore", &url(&encrypted), &key]), encrypted.read("data.txt"));
         let verify = ["util", "backup", "verify", &url(&encrypted), &key];
-        crate::fixture::succeed(std::process::Command::new(env!("CARGO_BIN_EXE_etched")).args(verify));
+        succeed(Command::new(CURRENT).args(verify));
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::site::{Site, command_in};
+use super::site::{Site, command_in};
 
 /// The file below `src/`, the number of commands in its messages, and the tests that follow them.
 const ADVICE: &[(&str, usize, &[&str])] = &[

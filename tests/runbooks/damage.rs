@@ -1,6 +1,6 @@
 //! Damaged and incomplete data directories.
 
-use crate::site::{Site, command_in, eventually};
+use super::site::{Site, command_in, eventually};
 
 const SEGMENT: &str = "member/wal/0000000000000001.log";
 

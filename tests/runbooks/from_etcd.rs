@@ -3,7 +3,7 @@
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use crate::site::{Site, command_in};
+use super::site::{Site, command_in};
 
 /// The peer ports in the directories, below those of `free_port`.
 const PEER_PORTS: [u16; 3] = [9380, 9381, 9382];

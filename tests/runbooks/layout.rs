@@ -1,6 +1,6 @@
 //! `member/` is the member, as in etcd, and the directories of released builds become such directories.
 
-use crate::site::{Site, command_in};
+use super::site::{Site, command_in};
 
 const NAMES: [&str; 6] = ["identity", "LOCK", "contacts", "newest-segment", "wal", "checkpoint"];
 

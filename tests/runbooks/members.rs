@@ -1,6 +1,6 @@
 //! Members that return without their data, with old data, or with that of another member.
 
-use crate::site::{Site, command_in, eventually};
+use super::site::{Site, command_in, eventually};
 
 const EXISTING: &str = "--initial-cluster-state=existing";
 

@@ -1,6 +1,6 @@
 //! After the loss of a quorum: `etched util recover` and `--force-new-cluster`.
 
-use crate::site::{Site, command_in, eventually};
+use super::site::{Site, command_in, eventually};
 
 const FORCE: &str = "--force-new-cluster";
 

@@ -4,19 +4,22 @@ use std::collections::BTreeMap;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use etched_testkit::free_port;
 use serde_json::{Value, json};
 
+use crate::launch::{Process, initial_cluster, member_flags};
 use crate::program::{TIMEOUT, TempDir};
 
 const BINARY: &str = env!("CARGO_BIN_EXE_etched");
 
 /// Members `m0`, `m1`, ... with the data directories `d0`, `d1`, ...
 pub struct Site {
+    /// Dropped before the folder that they write to.
+    running: BTreeMap<usize, Process>,
     pub folder: TempDir,
     /// Of each member, and of one spare machine.
     pub peer_ports: Vec<u16>,
@@ -24,7 +27,6 @@ pub struct Site {
     size: usize,
     /// Whether the usual flags list the members.
     pub has_initial_cluster: bool,
-    running: BTreeMap<usize, Child>,
 }
 
 /// Polls `attempt` until it succeeds.
@@ -92,16 +94,12 @@ impl Site {
 
     /// The usual flags of a member.
     pub fn flags(&self, member: usize) -> Vec<String> {
-        let cluster: Vec<String> = (0..self.size).map(|n| format!("m{n}={}", self.peer_url(n))).collect();
-        let mut flags = vec![
-            format!("--name=m{member}"),
-            format!("--data-dir=d{member}"),
-            format!("--listen-client-urls={}", self.client_url(member)),
-            format!("--advertise-client-urls={}", self.client_url(member)),
-            format!("--listen-peer-urls={}", self.peer_url(member)),
-            format!("--initial-advertise-peer-urls={}", self.peer_url(member)),
-        ];
-        flags.extend(self.has_initial_cluster.then(|| format!("--initial-cluster={}", cluster.join(","))));
+        let data_dir = format!("d{member}");
+        let mut flags =
+            member_flags(member, data_dir.as_ref(), &self.client_url(member), &self.peer_url(member));
+        flags.extend(
+            self.has_initial_cluster.then(|| initial_cluster((0..self.size).map(|n| self.peer_url(n)))),
+        );
         flags
     }
 
@@ -116,13 +114,12 @@ impl Site {
         std::fs::write(self.path(&format!("m{member}.stderr")), "").expect("written");
         let mut command = Command::new("sh");
         command.args(["-c", &script, BINARY]).args(self.flags(member)).args(more);
-        let child = command.env_clear().current_dir(&self.folder.0).stdin(Stdio::null()).spawn();
-        assert!(self.running.insert(member, child.expect("a shell")).is_none(), "m{member} runs already");
+        let child = Process::start(command.env_clear().current_dir(&self.folder.0));
+        assert!(self.running.insert(member, child).is_none(), "m{member} runs already");
     }
 
     pub fn kill(&mut self, member: usize) {
-        let mut child = self.running.remove(&member).expect("it runs");
-        child.kill().and_then(|()| child.wait()).expect("killed");
+        self.running.remove(&member).expect("it runs");
     }
 
     pub fn log(&self, member: usize) -> String {
@@ -132,7 +129,7 @@ impl Site {
     /// Waits until the member exits by itself. Returns its exit code and its last line.
     pub fn exit(&mut self, member: usize) -> (Option<i32>, String) {
         let status = eventually(|| {
-            let status = self.running.get_mut(&member).expect("it ran").try_wait().expect("a child");
+            let status = self.running.get_mut(&member).expect("it ran").exit_status();
             status.ok_or_else(|| format!("m{member} still runs: {}", self.log(member)))
         });
         self.running.remove(&member);
@@ -323,14 +320,5 @@ impl Site {
         self.start(0, more);
         self.put(0, value);
         self.kill(0);
-    }
-}
-
-impl Drop for Site {
-    fn drop(&mut self) {
-        for child in self.running.values_mut() {
-            let _ = child.kill();
-            let _ = child.wait();
-        }
     }
 }

@@ -7,8 +7,8 @@ use std::sync::mpsc;
 use etched_testkit::free_port;
 use serde_json::{Value, json};
 
-use crate::from_etcd::{restored_site, unpack};
-use crate::site::{Site, command_in, eventually};
+use super::from_etcd::{restored_site, unpack};
+use super::site::{Site, command_in, eventually};
 
 fn killed(version: &str) -> Site {
     let site = Site::new(&format!("killed etcd {}", free_port()), 1);

@@ -1,6 +1,6 @@
 //! A log on a disk of its own: `--wal-dir` names it, no copy shares it, and without it nothing starts.
 
-use crate::site::{Site, command_in};
+use super::site::{Site, command_in};
 
 const WAL: &str = "--wal-dir=wal";
 const COPY: &str = "--data-dir=copy";

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::complain;
-use crate::source::rust;
+use super::complain;
+use super::source::rust;
 
 type Path = Vec<String>;
 

@@ -1,7 +1,7 @@
 //! Which module may use which other, and which crates it may name (docs/internals/architecture.md).
 
-use crate::complain;
-use crate::source::{Source, all_rust, identifiers, rust};
+use super::complain;
+use super::source::{Source, all_rust, identifiers, rust};
 
 /// Modules of `src/` and the modules they may use. `cli` may use all, so it is not listed.
 const MAY_USE: &[(&str, &[&str])] = &[

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use crate::complain;
-use crate::source::{all_rust, documents, files, root};
+use super::complain;
+use super::source::{all_rust, documents, files, root};
 
 /// The anchors that GitHub derives from a page's headings.
 fn anchors(page: &str) -> Vec<String> {

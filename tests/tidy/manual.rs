@@ -1,7 +1,7 @@
 //! The manual stays short, and calls releases by their versions.
 
-use crate::complain;
-use crate::source::{identifiers, manual};
+use super::complain;
+use super::source::{identifiers, manual};
 
 /// Words that all pages together may have, as `wc -w` counts them.
 const MAX_WORDS: usize = 30_000;

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::complain;
-use crate::source::{all_rust, documents, root, rust};
+use super::complain;
+use super::source::{all_rust, documents, root, rust};
 
 const INVARIANTS: &str = "sim/data/invariants.md";
 const API: &str = "sim/data/api.md";

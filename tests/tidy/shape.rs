@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::complain;
-use crate::source::{Source, all_rust, identifiers, rust, without_text};
+use super::complain;
+use super::source::{Source, all_rust, identifiers, rust, without_text};
 
 /// Lines a function may have.
 const FUNCTION_LINES: usize = 60;

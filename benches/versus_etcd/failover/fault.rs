@@ -7,7 +7,7 @@ use etched::os::OsRuntime;
 use etched::runtime::{Runtime, timeout};
 
 use super::slow_syncs::{self, DELAY};
-use crate::servers::{Cluster, Signal};
+use crate::servers::Cluster;
 
 /// How long the load goes on at least, after the leader has fallen silent.
 const AFTERMATH: Duration = Duration::from_secs(1);
@@ -41,9 +41,9 @@ impl Fault {
     pub async fn inflict(self, cluster: &mut Cluster, n: usize, slow_time: Duration) {
         match self {
             Fault::Killed => cluster.kill(n),
-            Fault::Frozen => cluster.signal(n, Signal::Stop),
+            Fault::Frozen => cluster.signal(n, "STOP"),
             Fault::Stopped => {
-                cluster.signal(n, Signal::Terminate);
+                cluster.signal(n, "TERM");
                 timeout::<OsRuntime, _>(STOP_TIMEOUT, cluster.ended(n)).await.expect("the leader exits");
             }
             Fault::Slow => return slow_syncs::inflict(cluster, n, slow_time).await,

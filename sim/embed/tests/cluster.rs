@@ -1,8 +1,6 @@
 //! Clusters in turmoil simulations: elections, crashes, partitions, lost disks and pauses.
 #![expect(clippy::disallowed_methods, reason = "the simulation replaces tokio's clock")]
 
-mod counter;
-
 use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
@@ -13,6 +11,8 @@ use etched_proto::etcdserverpb::kv_client::KvClient;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::transport::Channel;
 use turmoil::{Builder, Sim};
+
+use crate::counter;
 
 /// What a client saw: the time in milliseconds, and an answer or an error.
 type History = Rc<RefCell<Vec<(u128, String)>>>;

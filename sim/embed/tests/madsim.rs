@@ -1,7 +1,5 @@
 //! Clusters in madsim simulations: elections, crashes, partitions, lost disks and pauses.
 
-mod counter;
-
 use std::time::Duration;
 
 use etched_embed::Cluster;
@@ -11,6 +9,8 @@ use madsim::net::NetSim;
 use madsim::runtime::{Handle, NodeHandle, Runtime};
 use madsim::time::{TimeHandle, sleep, timeout};
 use tonic::transport::Channel;
+
+use crate::counter;
 
 /// What a client saw: the time in milliseconds, and an answer or an error.
 type History = Vec<(u128, String)>;

@@ -210,7 +210,7 @@ fn replay(mut input: Input<'_>) {
     drop(replay.finish("segment"));
 }
 
-/// A batch by its layout in docs/internals/format.md, whatever its body.
+/// A batch by its layout in src/codec/log/, whatever its body.
 fn batch(generation: u64, offset: u32, durable: u32, previous: u32, body: &[u8]) -> Vec<u8> {
     let (mut batch, _) = BatchBuilder::new(generation, offset, 0, previous).finish();
     batch.truncate(BATCH_HEAD_BYTES);

@@ -14,8 +14,6 @@ mod log;
 mod reference;
 mod snapshot;
 mod store;
-#[cfg(test)]
-mod tests;
 mod wire;
 
 use etched::mutants::{self, Mutant};

@@ -80,6 +80,7 @@ impl<W: Write> Lines<W> {
 }
 
 /// Runs `etched util ...` with the arguments after `util`.
+#[cfg_attr(mutants, inline)]
 pub(super) fn run(arguments: &[String]) -> ExitCode {
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
     let (code, error) = match tokio::runtime::Builder::new_current_thread().enable_all().build() {

@@ -150,16 +150,12 @@ pub(super) fn declared_length(head: &[u8]) -> u32 {
 
 /// Searches for the first valid batch at or after `offset`.
 pub fn next_batch(generation: u64, segment: &[u8], offset: u32) -> Option<Batch<'_>> {
-    let mut at = (offset as usize).next_multiple_of(ALIGN_BYTES);
-    while at + HEAD_BYTES <= segment.len() {
-        if segment[at..at + 4] == MAGIC
-            && let Ok(batch) = batch_at(generation, segment, u32::try_from(at).ok()?)
-        {
-            return Some(batch);
-        }
-        at += ALIGN_BYTES;
-    }
-    None
+    let start = offset as usize;
+    // The magic cannot overlap itself, so no match hides another.
+    let candidates = memchr::memmem::find_iter(segment.get(start..)?, &MAGIC).map(|found| start + found);
+    candidates
+        .filter(|at| at.is_multiple_of(ALIGN_BYTES) && at + HEAD_BYTES <= segment.len())
+        .find_map(|at| batch_at(generation, segment, u32::try_from(at).ok()?).ok())
 }
 
 impl<'a> Batch<'a> {

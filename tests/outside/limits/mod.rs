@@ -6,7 +6,6 @@ mod small_member;
 mod transport;
 
 use std::io::Write;
-use std::process::Command;
 use std::time::Duration;
 
 use base64::Engine;
@@ -15,8 +14,8 @@ use etched_proto::{etcdserverpb as pb, v3lockpb};
 use prost::Message;
 use transport::{Call, Method, TRANSPORTS, Transport, http2_frame, http2_head, websocket_frame};
 
+use crate::outside::{eventually, http, put};
 use crate::program::{Member, TempDir};
-use crate::{eventually, http, put};
 
 const MEMORY_BYTES: usize = 128 << 20;
 const MB: usize = 1_000_000;
@@ -72,12 +71,8 @@ fn holds(name: &str, exceed: Exceed) {
 
 /// The most memory that the member has used, without its code.
 fn peak_bytes(member: &Member) -> usize {
-    let status = std::fs::read_to_string(format!("/proc/{}/status", member.process_id())).expect("it runs");
-    let kib = |name: &str| -> usize {
-        let line = status.lines().find_map(|line| line.strip_prefix(name)).expect("it runs");
-        line.trim_end_matches("kB").trim().parse().expect("a number")
-    };
-    (kib("VmHWM:") - kib("RssFile:")) * 1024
+    let kib = |field| member.process.status(field).expect("it runs") as usize;
+    (kib("VmHWM") - kib("RssFile")) * 1024
 }
 
 fn charged_bytes(member: &Member) -> usize {
@@ -205,21 +200,17 @@ fn large_requests(client: &Client) -> Vec<Call> {
 
 /// Their data waits in the sockets of a busy member, so that all of it can be read at once.
 fn simultaneous_requests(client: &Client) -> Vec<Call> {
-    let signal = |name: &str| {
-        let sent = Command::new("kill").args([name, &client.member.process_id().to_string()]).status();
-        assert!(sent.expect("kill runs").success());
-    };
     let body = client.range_request(&vec![1; MB], b"");
     let (start, rest) = body[..body.len().min(500_000) - 1].split_at(body.len() / 15);
     let mut calls: Vec<Call> = (0..3 * CALLS).map(|_| client.open(RANGE)).collect();
     // Exceeds the first flow-control window, so the client learns of the larger one.
     calls.iter_mut().for_each(|call| _ = call.send(start, false));
-    signal("-STOP");
+    client.member.process.signal("STOP");
     for call in &mut calls {
         call.socket.set_nonblocking(true).expect("a socket");
         call.send(rest, false);
     }
-    signal("-CONT");
+    client.member.process.signal("CONT");
     calls
 }
 

@@ -9,8 +9,8 @@ use etched::types::limits::{MAX_LEVEL, MIN_LEVEL};
 use serde_json::Value;
 
 use super::{MB, MEMORY_BYTES, charged_bytes, peak_bytes};
+use crate::outside::{eventually, http, put};
 use crate::program::{Member, TIMEOUT, TempDir};
-use crate::{eventually, http, put};
 
 fn connect(member: &Member, added: &Value) -> TcpStream {
     let number = |value: &Value| value.as_str().and_then(|it| it.parse().ok()).expect("a number");

@@ -6,8 +6,8 @@ use prost::Message;
 
 use super::transport::Transport;
 use super::{Client, MB, MEMORY_BYTES, PUT, peak_bytes, simultaneous_requests};
+use crate::outside::{eventually, http, put};
 use crate::program::{Member, TempDir};
-use crate::{eventually, http, put};
 
 const WRITERS: usize = 8;
 

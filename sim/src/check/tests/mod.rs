@@ -4,7 +4,6 @@ mod election;
 mod history;
 mod lease;
 mod lock;
-mod members;
 mod permission;
 mod raft;
 mod repeats;

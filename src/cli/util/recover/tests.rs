@@ -2,11 +2,10 @@
 
 use std::path::PathBuf;
 
-use etched_testkit::free_port;
-
 use crate::node::api::RequestContext;
 use crate::node::{InitialMember, Node, NodeConfig};
-use crate::os::{OsDisk, OsHost, OsNet, OsRuntime};
+use crate::os::OsHost;
+use crate::tests::{TestDisk, TestNet, TestRuntime, block_on};
 use crate::types::{KeyRange, PutRequest, RangeRequest};
 
 struct Cluster {
@@ -19,7 +18,7 @@ impl Cluster {
         let root = std::env::temp_dir().join(format!("etched-recover-{}-{name}", std::process::id()));
         let _ = std::fs::remove_dir_all(&root);
         let member = |n| {
-            let url = format!("http://127.0.0.1:{}", free_port());
+            let url = format!("http://127.0.0.1:{}", TestNet::free_port());
             InitialMember { name: format!("n{n}"), peer_urls: vec![url] }
         };
         Cluster { root, members: (0..size).map(member).collect() }
@@ -29,12 +28,12 @@ impl Cluster {
         self.root.join(format!("n{n}")).display().to_string()
     }
 
-    async fn start(&self, n: usize) -> Node<OsRuntime> {
+    async fn start(&self, n: usize) -> Node<TestRuntime> {
         let InitialMember { name, peer_urls } = &self.members[n];
         let listen_peer = vec![peer_urls[0].replace("http://", "")];
         let config = NodeConfig { listen_peer, ..NodeConfig::new(name, self.members.clone()) };
-        let disk = OsDisk::open(self.directory(n).as_ref(), true).expect("a directory");
-        Node::open(config, OsNet, disk).await.expect("the node opens")
+        let disk = TestDisk::at(self.directory(n).as_ref());
+        Node::open(config, TestNet, disk).await.expect("the node opens")
     }
 }
 
@@ -44,15 +43,12 @@ impl Drop for Cluster {
     }
 }
 
-fn block_on<T>(future: impl Future<Output = T>) -> T {
-    tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime").block_on(future)
-}
-
 fn run(arguments: &[&str]) -> Result<String, String> {
-    block_on(super::run(&OsHost, arguments))
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
+    runtime.block_on(super::run(&OsHost, arguments))
 }
 
-async fn put(node: &Node<OsRuntime>, value: &'static [u8]) {
+async fn put(node: &Node<TestRuntime>, value: &'static [u8]) {
     let put = PutRequest { key: b"k"[..].into(), value: value.into(), ..PutRequest::default() };
     node.put(put, RequestContext::default()).await.expect("a put");
 }

@@ -1,10 +1,6 @@
 //! What operators do to data directories, and the advice that the binary gives them, followed word for word. Each test
 //! ends with one cluster that has its data, and each refused start must leave the disk as it was.
 
-#[allow(dead_code, reason = "tests of bad input use more")]
-#[path = "../program/mod.rs"]
-mod program;
-
 mod advice;
 mod damage;
 mod from_etcd;

@@ -1,9 +1,8 @@
-//! Runs each target on its first inputs and on random changes of them.
+//! Runs each fuzz target on its first inputs and on random changes of them.
 
+use etched_sim::fuzz::{target, targets};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
-
-use super::{target, targets};
 
 /// The seeds, changed seeds and random bytes.
 fn inputs(seeds: Vec<Vec<u8>>, count: usize) -> Vec<Vec<u8>> {
@@ -29,6 +28,10 @@ fn inputs(seeds: Vec<Vec<u8>>, count: usize) -> Vec<Vec<u8>> {
     inputs
 }
 
+fn run(name: &str, input: &[u8]) {
+    (target(name).expect("known").run)(input);
+}
+
 fn smoke(name: &str, count: usize) {
     let target = target(name).expect("known");
     for bytes in inputs((target.seeds)(), count) {
@@ -50,13 +53,13 @@ fn log() {
 #[test]
 fn removed_log_entries_stay_removed() {
     let input = [0, 45, 0, 1, 20, 2, 0, 9, 6, 56, 8, 7, 1, 2, 0, 9, 6, 2, 0, 1, 20, 0, 0, 0, 2, 48, 3, 48];
-    super::log::run(&input);
+    run("log", &input);
 }
 
 /// A log whose only segment was cut to half a sector counted as new.
 #[test]
 fn a_cut_log_is_not_a_new_one() {
-    super::log::run(&[0, 0, 0, 0, 9, 1, 169, 0, 5, 20, 1, 0, 3, 1, 47, 8, 7, 2, 7, 1, 0, 9]);
+    run("log", &[0, 0, 0, 0, 9, 1, 169, 0, 5, 20, 1, 0, 3, 1, 47, 8, 7, 2, 7, 1, 0, 9]);
 }
 
 #[test]
@@ -76,6 +79,13 @@ fn commands() {
 
 #[test]
 fn cluster() {
+    let seeds = (target("cluster").expect("known").seeds)();
+    run("cluster", &seeds[2]);
+}
+
+#[test]
+#[ignore = "takes minutes without optimisation; .ci/simulate runs it"]
+fn cluster_with_every_fault() {
     smoke("cluster", 2);
 }
 

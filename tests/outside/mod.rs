@@ -6,16 +6,13 @@ mod collector;
 #[cfg(target_os = "linux")]
 mod limits;
 mod mock_cloud;
-#[path = "../program/mod.rs"]
-#[allow(dead_code, reason = "tests of bad input use more")]
-mod program;
 mod sockets;
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
-use program::{Member, TIMEOUT, TempDir};
+use crate::program::{Member, TIMEOUT, TempDir};
 
 /// Sends an HTTP/1.1 request and returns the whole response.
 fn http_on(mut stream: impl Read + Write, target: &str, body: &str) -> String {

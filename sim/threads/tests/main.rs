@@ -1,0 +1,5 @@
+//! Structures that threads share, under many interleavings.
+
+mod channels;
+mod log;
+mod member;
