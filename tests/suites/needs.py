@@ -11,9 +11,6 @@ from pathlib import Path
 from lib import programs
 from lib.commands import BUILD, ROOT, run, show
 
-# Without a network, rustup retries for a long time.
-RUSTUP_SECONDS = 120
-
 
 def add_to_path(folder: Path) -> None:
     os.environ["PATH"] = f"{folder}{os.pathsep}{os.environ['PATH']}"
@@ -36,13 +33,9 @@ def conda(program: str, *packages: str) -> None:
         add_to_path(programs.conda(program, *packages or [program]).parent)
 
 
-def rustup(*arguments: str) -> None:
-    subprocess.run([programs.find("rustup"), *arguments], cwd=ROOT, check=True, timeout=RUSTUP_SECONDS)
-
-
 def rust_target(target: str) -> None:
     if not Path(run("rustc", "--print=target-libdir", f"--target={target}").strip()).is_dir():
-        rustup("target", "add", target)
+        show(programs.find("rustup"), "target", "add", target)
 
 
 def llvm_tools() -> None:
@@ -54,7 +47,7 @@ def llvm_tools() -> None:
         apt(f"llvm-cov-{major}", f"llvm-{major}")
         os.environ["LLVM_BIN"] = str(programs.find(f"llvm-cov-{major}").resolve().parent)
     except SystemExit:
-        rustup("component", "add", "llvm-tools")
+        show(programs.find("rustup"), "component", "add", "llvm-tools")
 
 
 def zigbuild() -> None:
