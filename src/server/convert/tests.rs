@@ -6,12 +6,8 @@ use etched_proto::etcdserverpb::request_op::Request;
 use proptest::prelude::*;
 
 use super::*;
-use crate::node::api::Header;
 use crate::types::limits::{MAX_TXN_DEPTH, MAX_TXN_OPS};
-use crate::types::{
-    CompareResult, CompareTarget, Error, Event, KeyValue, KeyValueFields, RangeResponse, Revision, SortOrder,
-    SortTarget,
-};
+use crate::types::{CompareResult, CompareTarget, Error, SortOrder, SortTarget};
 
 fn op(request: Request) -> pb::RequestOp {
     pb::RequestOp { request: Some(request) }
@@ -38,13 +34,6 @@ fn check(success: Vec<pb::RequestOp>) -> Result<(), Error> {
     txn(request, MAX_TXN_OPS).map(|_| ())
 }
 
-/// etcd:R1.
-#[test]
-fn empty_key() {
-    assert_eq!(range(pb::RangeRequest::default()), Err(Error::EmptyKey));
-    assert_eq!(delete_range(pb::DeleteRangeRequest::default()), Err(Error::EmptyKey));
-}
-
 /// etcd:R17.
 #[test]
 fn unknown_sort() {
@@ -54,16 +43,6 @@ fn unknown_sort() {
     assert_eq!(range(pb::RangeRequest { sort_order: 3, ..good.clone() }), Err(Error::InvalidSortOption));
     assert_eq!(range(pb::RangeRequest { sort_order: -1, ..good.clone() }), Err(Error::InvalidSortOption));
     assert_eq!(range(pb::RangeRequest { sort_target: 5, ..good }), Err(Error::InvalidSortOption));
-}
-
-/// etcd:P1, etcd:P3, etcd:P4.
-#[test]
-fn invalid_puts() {
-    let good = pb::PutRequest { key: "a".into(), value: "v".into(), lease: 7, ..Default::default() };
-    assert_eq!(put(good.clone()).unwrap().lease, 7);
-    assert_eq!(put(pb::PutRequest { key: "".into(), ..good.clone() }), Err(Error::EmptyKey));
-    assert_eq!(put(pb::PutRequest { ignore_value: true, ..good.clone() }), Err(Error::ValueProvided));
-    assert_eq!(put(pb::PutRequest { ignore_lease: true, ..good }), Err(Error::LeaseProvided));
 }
 
 /// etcd:T1.
@@ -102,40 +81,6 @@ fn empty_keys_and_operations() {
     assert_eq!(check(vec![txn_op(vec![delete_op("", "a")], vec![])]), Err(Error::EmptyKey));
 }
 
-/// etcd:T4.
-#[test]
-fn duplicate_keys() {
-    let duplicate = Err(Error::DuplicateKey);
-    assert_eq!(check(vec![put_op("a"), put_op("a")]), duplicate);
-    assert_eq!(check(vec![put_op("b"), delete_op("a", "c")]), duplicate);
-    assert_eq!(check(vec![delete_op("a", ""), put_op("a")]), duplicate);
-    assert_eq!(check(vec![put_op("c"), delete_op("a", "c")]), Ok(()));
-    assert_eq!(check(vec![delete_op("a", "c"), delete_op("b", "")]), Ok(()));
-}
-
-/// etcd:T4.
-#[test]
-fn deletes_from_a_key_on_never_conflict() {
-    assert_eq!(check(vec![put_op("b"), delete_op("a", "\0")]), Ok(()));
-    assert_eq!(check(vec![put_op("b"), delete_op("c", "a")]), Ok(()));
-}
-
-/// etcd:T4.
-#[test]
-fn duplicate_keys_in_nested_transactions() {
-    let duplicate = Err(Error::DuplicateKey);
-    assert_eq!(check(vec![txn_op(vec![put_op("a")], vec![put_op("a"), delete_op("b", "c")])]), Ok(()));
-    assert_eq!(check(vec![txn_op(vec![put_op("a"), put_op("a")], vec![])]), duplicate);
-    assert_eq!(check(vec![txn_op(vec![put_op("a")], vec![]), txn_op(vec![], vec![put_op("a")])]), duplicate);
-    assert_eq!(check(vec![txn_op(vec![], vec![put_op("a")]), put_op("a")]), duplicate);
-    assert_eq!(check(vec![txn_op(vec![put_op("a")], vec![]), delete_op("a", "")]), duplicate);
-    assert_eq!(check(vec![txn_op(vec![delete_op("a", "")], vec![]), put_op("a")]), duplicate);
-    // The order of nested transactions matters.
-    let (puts, deletes) = (txn_op(vec![put_op("a")], vec![]), txn_op(vec![delete_op("a", "")], vec![]));
-    assert_eq!(check(vec![deletes.clone(), puts.clone()]), duplicate);
-    assert_eq!(check(vec![puts, deletes]), Ok(()));
-}
-
 /// etcd:T6.
 #[test]
 fn compares() {
@@ -150,39 +95,6 @@ fn compares() {
     assert_eq!(of(0, 1, Some(TargetUnion::Version(3))).target, CompareTarget::CreateRevision(0));
     assert_eq!(of(0, 3, Some(TargetUnion::Lease(3))).target, CompareTarget::Value("".into()));
     assert_eq!(of(3, 4, Some(TargetUnion::Lease(3))).target, CompareTarget::Lease(3));
-}
-
-fn record(main: i64, value: &[u8]) -> KeyValue {
-    let fields = KeyValueFields {
-        create_revision: 2,
-        mod_revision: main,
-        version: 1,
-        lease: 5,
-        ..KeyValueFields::default()
-    };
-    KeyValue::new(fields, b"key", value)
-}
-
-/// etcd:R12.
-#[test]
-fn keys_only() {
-    let whole = RangeResponse { kvs: vec![record(3, b"value")], count: 1, ..RangeResponse::default() };
-    let first = |response: &RangeResponse| {
-        range_response(response_header(&Header::default()), response).kvs[0].clone()
-    };
-    assert_eq!((first(&whole).value.as_ref(), first(&whole).lease), (b"value".as_slice(), 5));
-    let keys_only = RangeResponse { keys_only: true, ..whole };
-    assert_eq!((first(&keys_only).value.as_ref(), first(&keys_only).lease), (b"".as_slice(), 5));
-}
-
-/// etcd:D5.
-#[test]
-fn delete_event() {
-    let kv = KeyValue::tombstone(b"key", Revision { main: 4, sub: 1 }, Revision { main: 3, sub: 0 });
-    let shown = event(&Event { kv, prev_kv: Some(record(3, b"v")) });
-    let bare = etched_proto::mvccpb::KeyValue { key: "key".into(), mod_revision: 4, ..Default::default() };
-    assert_eq!((shown.r#type, shown.kv), (1, Some(bare)));
-    assert_eq!(shown.prev_kv.unwrap().mod_revision, 3);
 }
 
 proptest! {

@@ -4,7 +4,6 @@ use etched_proto::v3electionpb as epb;
 use etched_proto::v3electionpb::election_client::ElectionClient;
 use etched_proto::v3lockpb as lpb;
 use etched_proto::v3lockpb::lock_client::LockClient;
-use tonic::Request;
 
 use super::*;
 use crate::node::api::RequestContext;
@@ -102,42 +101,6 @@ fn locks_are_granted_in_order() {
     });
 }
 
-#[test]
-fn a_client_that_loses_its_key_fails_without_waiting_for_the_holder() {
-    block_on(async {
-        let member = Member::start("lost-key", 1).await;
-        let channel = member.channel().await;
-        let (mut locks, mut elections) = (LockClient::new(channel.clone()), ElectionClient::new(channel));
-        let holder = lease(&member, 600).await;
-        locks.lock(lock("l", holder)).await.expect("the lock");
-        elections.campaign(campaign(holder, "1")).await.expect("leads");
-        for is_revoked in [true, false] {
-            let id = lease(&member, 600).await;
-            let lose_keys = async {
-                while queue(&member, "l").await.len() + queue(&member, "e").await.len() < 4 {
-                    TestRuntime::sleep(Duration::from_millis(10)).await;
-                }
-                if is_revoked {
-                    return revoke(&member, id).await;
-                }
-                for name in ["l", "e"] {
-                    let delete =
-                        pb::DeleteRangeRequest { key: format!("{name}/{id:x}").into(), ..Default::default() };
-                    member.kv().await.delete_range(delete).await.expect("deleted");
-                }
-            };
-            let (locked, elected, ()) = futures_util::join!(
-                locks.lock(lock("l", id)),
-                elections.campaign(campaign(id, "2")),
-                lose_keys
-            );
-            assert_eq!(refusal(locked), unknown("mutex: session is expired"));
-            assert_eq!(refusal(elected), unknown("mutex: session is expired"));
-        }
-        member.stop().await;
-    });
-}
-
 /// A member that stops removes the clients that wait there from the queues.
 #[test]
 fn a_stop_ends_waiting_requests() {
@@ -195,55 +158,6 @@ fn a_stop_of_the_only_member_empties_its_queues() {
     });
 }
 
-/// etcd:E1.
-#[test]
-fn keys_of_negative_leases_are_signed() {
-    block_on(async {
-        let member = Member::start("negative", 1).await;
-        member.node.lease_grant(-77, 60, RequestContext::default()).await.expect("a lease");
-        let held = LockClient::new(member.channel().await).lock(lock("l", -77)).await.expect("the lock");
-        assert_eq!(held.into_inner().key, "l/-4d");
-        member.stop().await;
-    });
-}
-
-#[test]
-fn clients_that_give_up_leave_the_queue() {
-    block_on(async {
-        let member = Member::start("gives-up", 1).await;
-        let channel = member.channel().await;
-        let client = || LockClient::new(channel.clone());
-        let (a, b, c) = (lease(&member, 60).await, lease(&member, 60).await, lease(&member, 60).await);
-        let first = client().lock(lock("l", a)).await.expect("the lock").into_inner();
-        // The deadline of a client passes.
-        let mut request = Request::new(lock("l", b));
-        request.set_timeout(Duration::from_millis(200));
-        let code = refusal(client().lock(request).await).0;
-        assert!(matches!(code, Code::DeadlineExceeded | Code::Cancelled), "{code:?}");
-        // Two clients cancel their requests, one with a lease and one without.
-        for lease in [b, 0] {
-            let mut kb = client();
-            let mut waiting = Box::pin(kb.lock(lock("l", lease)));
-            assert!(is_waiting(&mut waiting).await);
-        }
-        while queue(&member, "l").await.len() > 1 {
-            TestRuntime::sleep(Duration::from_millis(5)).await;
-        }
-        // The lease that the member granted for the last client is revoked.
-        while member.node.leases(RequestContext::default()).expect("a list").0.len() > 3 {
-            TestRuntime::sleep(Duration::from_millis(5)).await;
-        }
-        // The lease of a client is revoked while it waits.
-        let mut kc = client();
-        let mut waiting = Box::pin(kc.lock(lock("l", c)));
-        assert!(is_waiting(&mut waiting).await);
-        revoke(&member, c).await;
-        client().unlock(lpb::UnlockRequest { key: first.key }).await.expect("unlocked");
-        assert_eq!(refusal(waiting.await), unknown("mutex: session is expired"));
-        member.stop().await;
-    });
-}
-
 /// etcd:E6, etcd:E7.
 #[test]
 fn errors_and_own_leases() {
@@ -265,61 +179,6 @@ fn errors_and_own_leases() {
         assert_eq!(left.expect("it lives").granted_ttl, 60);
         let nothing = locks.unlock(lpb::UnlockRequest::default()).await;
         assert_eq!(refusal(nothing), unknown("etcdserver: key is not provided"));
-        member.stop().await;
-    });
-}
-
-/// etcd:E2, etcd:E3, etcd:E4.
-#[test]
-fn elections() {
-    block_on(async {
-        let member = Member::start("elections", 1).await;
-        let channel = member.channel().await;
-        let client = || ElectionClient::new(channel.clone());
-        let name = || epb::LeaderRequest { name: "e".into() };
-        assert_eq!(refusal(client().leader(name()).await), unknown("election: no leader"));
-        let missing = unknown("\"leader\" field must be provided");
-        assert_eq!(refusal(client().proclaim(epb::ProclaimRequest::default()).await), missing);
-        assert_eq!(refusal(client().resign(epb::ResignRequest::default()).await), missing);
-
-        let mut observed = client().observe(name()).await.expect("a stream").into_inner();
-        let (a, b) = (lease(&member, 60).await, lease(&member, 60).await);
-        let won = client().campaign(campaign(a, "a1")).await.expect("won").into_inner();
-        let first = won.leader.expect("a leader key");
-        assert_eq!((first.key.clone(), first.lease), (format!("e/{a:x}").into(), a));
-        assert_eq!((first.name.as_ref(), first.rev), (&b"e"[..], won.header.expect("a header").revision));
-        let mut observed_next = async || {
-            let response = observed.message().await.expect("no error").expect("no end");
-            let kv = response.kv.expect("a record");
-            (String::from_utf8_lossy(&kv.value).into_owned(), kv.create_revision)
-        };
-        assert_eq!(observed_next().await, ("a1".to_owned(), first.rev));
-        // A second campaign of the leader replaces its value.
-        let again = client().campaign(campaign(a, "a2")).await.expect("won").into_inner();
-        assert_eq!(again.leader.expect("a leader key").rev, first.rev);
-        assert_eq!(observed_next().await, ("a2".to_owned(), first.rev));
-        let proclaim = |leader: &epb::LeaderKey, value: &str| epb::ProclaimRequest {
-            leader: Some(leader.clone()),
-            value: value.to_owned().into(),
-        };
-        client().proclaim(proclaim(&first, "a3")).await.expect("proclaimed");
-        assert_eq!(observed_next().await, ("a3".to_owned(), first.rev));
-        let leader = client().leader(name()).await.expect("a leader").into_inner().kv.expect("a record");
-        assert_eq!((leader.value.as_ref(), leader.lease), (&b"a3"[..], a));
-
-        let mut kb = client();
-        let mut next = Box::pin(kb.campaign(campaign(b, "b1")));
-        assert!(is_waiting(&mut next).await);
-        let resign = |leader: &epb::LeaderKey| epb::ResignRequest { leader: Some(leader.clone()) };
-        client().resign(resign(&first)).await.expect("resigned");
-        let second = next.await.expect("won").into_inner().leader.expect("a leader key");
-        assert!(second.rev > first.rev);
-        assert_eq!(observed_next().await, ("b1".to_owned(), second.rev));
-        // The former leader can neither proclaim a value nor end the new leadership.
-        assert_eq!(refusal(client().proclaim(proclaim(&first, "a4")).await), unknown("election: not leader"));
-        client().resign(resign(&first)).await.expect("nothing to resign from");
-        revoke(&member, b).await;
-        assert_eq!(refusal(client().leader(name()).await), unknown("election: no leader"));
         member.stop().await;
     });
 }

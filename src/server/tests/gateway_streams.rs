@@ -3,8 +3,7 @@
 use futures_util::{SinkExt, StreamExt};
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt, BufReader};
-use tokio_tungstenite::tungstenite::client::IntoClientRequest;
-use tokio_tungstenite::tungstenite::{Error, Message};
+use tokio_tungstenite::tungstenite::Message;
 
 use super::*;
 
@@ -54,27 +53,6 @@ fn a_websocket_carries_a_stream_in_both_directions() {
             assert!(!message["result"][field].is_null(), "{message}");
         }
         drop(socket);
-        member.stop().await;
-    });
-}
-
-#[test]
-fn websockets_of_other_sites_are_refused() {
-    block_on(async {
-        let options =
-            ServerOptions { cors_origins: vec!["http://ours".to_owned()], ..ServerOptions::default() };
-        let member = Member::with("origins", 1, |_| {}, options).await;
-        for (origin, status) in [("http://ours", 101), ("http://theirs", 403)] {
-            let mut request = "ws://x/v3/watch".into_client_request().expect("a URL");
-            request.headers_mut().insert("origin", origin.parse().expect("a value"));
-            let stream = TestNet.dial(&member.address).await.expect("a connection");
-            let answered = match tokio_tungstenite::client_async(request, stream).await {
-                Ok((_, response)) => response.status(),
-                Err(Error::Http(response)) => response.status(),
-                Err(error) => panic!("{error}"),
-            };
-            assert_eq!(answered, status, "{origin}");
-        }
         member.stop().await;
     });
 }

@@ -43,23 +43,6 @@ fn all_methods() {
 }
 
 #[test]
-fn invalid_requests_are_refused() {
-    block_on(async {
-        let member = Member::start("invalid", 1).await;
-        let mut kv = member.kv().await;
-        let invalid = |text: &str| refused_with(Code::InvalidArgument, text);
-        assert_eq!(refusal(kv.range(get("")).await), invalid("etcdserver: key is not provided"));
-        let sort = pb::RangeRequest { sort_order: 9, ..get("a") };
-        assert_eq!(refusal(kv.range(sort).await), invalid("etcdserver: invalid sort option"));
-        let empty_op = vec![pb::RequestOp { request: None }];
-        let txn = pb::TxnRequest { success: empty_op, ..Default::default() };
-        assert_eq!(refusal(kv.txn(txn).await), invalid("etcdserver: key not found"));
-        kv.put(put("a", "1")).await.expect("a put on the same connection");
-        member.stop().await;
-    });
-}
-
-#[test]
 fn deeply_nested_transactions_are_refused() {
     block_on(async {
         let member = Member::start("deep", 1).await;

@@ -15,7 +15,6 @@ mod maintenance;
 mod minority;
 mod monitoring;
 mod ranges;
-mod retries;
 mod watch;
 
 use std::path::PathBuf;

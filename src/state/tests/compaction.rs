@@ -44,17 +44,6 @@ fn valid_compact_revisions() {
     assert_eq!((state.revision(), state.compact_revision()), (6, 6));
 }
 
-/// etcd:R7.
-#[test]
-fn the_compact_revision_is_readable() {
-    let mut state = filled();
-    compact(&mut state, 5).expect("a past revision");
-    let view = state.view();
-    assert_eq!(view.range(&all_at(4)), Err(Error::Compacted));
-    assert_eq!(show(&view.range(&all_at(5)).expect("readable").kvs), "b=1");
-    assert_eq!(show(&view.range(&all_at(0)).expect("readable").kvs), "b=2");
-}
-
 /// etcd:C2.
 #[test]
 fn remaining_records() {

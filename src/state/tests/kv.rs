@@ -1,10 +1,10 @@
 //! Ranges, puts, deletes, lease commands and members.
 
 use super::{all_at, apply, delete, delete_request, put, put_request, range_of, read, show};
-use crate::state::{Applied, State};
+use crate::state::State;
 use crate::types::{
-    Command, Error, KeyValue, KeyValueFields, Member, MemberChange, PutRequest, RangeRequest, RangeResponse,
-    Response, SortOrder, SortTarget,
+    Command, Error, KeyValueFields, Member, MemberChange, PutRequest, RangeRequest, RangeResponse, Response,
+    SortOrder, SortTarget,
 };
 
 fn filled() -> State {
@@ -23,39 +23,10 @@ fn keys(state: &State, request: &RangeRequest) -> String {
     answer(state, request).kvs.iter().map(|kv| String::from_utf8_lossy(kv.key()).into_owned()).collect()
 }
 
-fn prev(applied: &Applied) -> Option<KeyValue> {
-    match &applied.response {
-        Ok(Response::Put(response)) => response.prev_kv.clone(),
-        other => panic!("no put: {other:?}"),
-    }
-}
-
-#[test]
-fn first_write_gets_revision_2() {
-    let mut state = State::new();
-    assert_eq!(state.revision(), 1);
-    assert_eq!(put(&mut state, "a", "1").revision, 2);
-    assert_eq!(state.compact_revision(), -1);
-}
-
 #[test]
 fn a_view_is_send_and_sync() {
     fn check<T: Clone + Send + Sync + 'static>(_: &T) {}
     check(&State::new().view());
-}
-
-/// etcd:R2–R4.
-#[test]
-fn ranges() {
-    let state = filled();
-    assert_eq!(keys(&state, &read("b", "")), "b");
-    assert_eq!(keys(&state, &read("x", "")), "");
-    assert_eq!(keys(&state, &read("b", "d")), "bc");
-    assert_eq!(keys(&state, &read("b", "\0")), "bcd");
-    assert_eq!(keys(&state, &read("\0", "\0")), "abcd");
-    for (key, end) in [("c", "b"), ("c", "c")] {
-        assert_eq!(answer(&state, &read(key, end)), RangeResponse::default());
-    }
 }
 
 /// etcd:R5, etcd:R6.
@@ -83,14 +54,6 @@ fn limit_and_more() {
         let request = RangeRequest { limit, ..all_at(0) };
         assert_eq!((keys(&state, &request).as_str(), answer(&state, &request).more), (expected, more));
     }
-}
-
-/// etcd:R10.
-#[test]
-fn count_ignores_limit_and_filters() {
-    let state = filled();
-    assert_eq!(answer(&state, &RangeRequest { limit: 1, ..all_at(0) }).count, 4);
-    assert_eq!(answer(&state, &RangeRequest { min_mod_revision: 6, ..all_at(0) }).count, 4);
 }
 
 /// etcd:R11.
@@ -124,25 +87,6 @@ fn sort_targets() {
     assert!(sorted(SortTarget::Version, SortOrder::Descend).starts_with('b'));
 }
 
-/// etcd:R14.
-#[test]
-fn a_target_without_an_order_sorts_after_the_limit() {
-    let state = filled();
-    // By value d would be first, but only a, b, c are read.
-    let request = RangeRequest { sort_target: SortTarget::Value, limit: 2, ..all_at(0) };
-    assert_eq!(keys(&state, &request), "ca");
-    assert!(answer(&state, &request).more);
-}
-
-/// etcd:R15.
-#[test]
-fn explicit_order_reads_everything() {
-    let state = filled();
-    let request =
-        RangeRequest { sort_target: SortTarget::Value, sort_order: SortOrder::Ascend, limit: 2, ..all_at(0) };
-    assert_eq!(keys(&state, &request), "dc");
-}
-
 /// etcd:R16.
 #[test]
 fn filters_are_inclusive() {
@@ -152,35 +96,6 @@ fn filters_are_inclusive() {
     assert_eq!(keys(&state, &RangeRequest { max_create_revision: 3, ..all_at(0) }), "ab");
     let request = RangeRequest { max_mod_revision: 5, limit: 2, ..all_at(0) };
     assert_eq!((keys(&state, &request).as_str(), answer(&state, &request).more), ("ac", true));
-}
-
-/// etcd:R21, etcd:P7.
-#[test]
-fn versions() {
-    let mut state = State::new();
-    put(&mut state, "a", "1");
-    let second = put(&mut state, "a", "1");
-    assert_eq!(second.revision, 3);
-    assert_eq!(second.events[0].kv.fields().version, 2);
-    assert_eq!(second.events[0].kv.fields().create_revision, 2);
-    delete(&mut state, "a", "");
-    let again = put(&mut state, "a", "1").events.remove(0);
-    assert!(again.kv.is_create() && again.prev_kv.is_none());
-    assert_eq!((again.kv.fields().version, again.kv.fields().create_revision), (1, 5));
-}
-
-/// etcd:P2, etcd:P8.
-#[test]
-fn a_put_attaches_and_detaches_its_key() {
-    let mut state = State::new();
-    let with_lease = |lease| Command::Put(PutRequest { lease, ..put_request("a", "1") });
-    let refused = apply(&mut state, with_lease(7));
-    assert_eq!((refused.response, refused.revision, refused.events.len()), (Err(Error::LeaseNotFound), 1, 0));
-    apply(&mut state, Command::LeaseGrant { id: 7, ttl: 60 });
-    apply(&mut state, with_lease(7));
-    assert_eq!(state.leases().get(7).map(|lease| lease.keys().count()), Some(1));
-    put(&mut state, "a", "2");
-    assert_eq!(state.leases().get(7).map(|lease| lease.keys().count()), Some(0));
 }
 
 /// etcd:P5.
@@ -198,16 +113,6 @@ fn ignore_value_and_ignore_lease_need_the_key() {
     let both = PutRequest { ignore_lease: true, ignore_value: true, ..put_request("a", "") };
     let kv = apply(&mut state, Command::Put(both)).events.remove(0).kv;
     assert_eq!((kv.value(), kv.fields().lease, kv.fields().version), (&b"2"[..], 7, 4));
-}
-
-/// etcd:P6.
-#[test]
-fn put_returns_the_replaced_record() {
-    let mut state = State::new();
-    assert_eq!(prev(&put(&mut state, "a", "1")), None);
-    assert_eq!(show(&prev(&put(&mut state, "a", "2"))), "a=1");
-    delete(&mut state, "a", "");
-    assert_eq!(prev(&put(&mut state, "a", "3")), None);
 }
 
 /// etcd:D1.

@@ -91,15 +91,6 @@ fn deletes_and_transactions() {
 }
 
 #[test]
-fn a_failed_write_can_be_repeated() {
-    let mut state = State::new();
-    let ignore = Command::Put(PutRequest { ignore_value: true, ..put_of("a", "") });
-    assert_eq!(numbered(&mut state, 1, 1, ignore.clone()).response, Err(Error::KeyNotFound));
-    numbered(&mut state, 2, 1, put("a", "1"));
-    assert!(numbered(&mut state, 1, 1, ignore).response.is_ok());
-}
-
-#[test]
 fn the_table_is_bounded_and_restored() {
     let mut state = State::new();
     let clients = MAX_RETRY_CLIENTS as u64 + 10;

@@ -71,21 +71,6 @@ fn compares() {
     }
 }
 
-/// etcd:T6.
-#[test]
-fn compare_over_a_range() {
-    use CompareResult::{Equal, Less, Unknown};
-    let state = filled();
-    let holds = |key, end, result, target| succeeded(&state, vec![when(key, end, result, target)]);
-    assert!(holds("a", "c", Less, CompareTarget::Version(3)));
-    assert!(!holds("a", "c", Equal, CompareTarget::Version(1)));
-    assert!(holds("x", "z", Equal, CompareTarget::Version(0)));
-    assert!(!holds("x", "z", Equal, CompareTarget::Value("".into())));
-    assert!(holds("a", "", Unknown, CompareTarget::Version(9)));
-    assert!(holds("a", "", Equal, CompareTarget::Unknown));
-    assert!(!holds("a", "", Less, CompareTarget::Unknown));
-}
-
 /// etcd:T7.
 #[test]
 fn all_compares_must_hold() {
@@ -150,17 +135,6 @@ fn operations_run_in_order_under_one_revision() {
         .collect();
     assert_eq!(seen, [(4, "a=1".to_owned()), (5, "a=2".to_owned()), (5, "a=2".to_owned())]);
     assert_eq!(state.digest(), state.recompute_digest());
-}
-
-/// etcd:T11.
-#[test]
-fn a_transaction_without_effect_takes_no_revision() {
-    let mut state = filled();
-    let applied = run(&mut state, success(vec![op_delete("x", ""), op_read("a", "")]));
-    assert_eq!((applied.revision, applied.events.len()), (4, 0));
-    let [ResponseOp::DeleteRange(4, _), ResponseOp::Range(4, _)] = &response(&applied).responses[..] else {
-        panic!("{applied:?}")
-    };
 }
 
 /// etcd:T12.

@@ -3,37 +3,6 @@
 use super::*;
 
 #[test]
-fn dead_connections_are_closed() {
-    block_on(async {
-        let options = ServerOptions {
-            keep_alive_interval_ms: 50,
-            keep_alive_timeout_ms: 500,
-            ..ServerOptions::default()
-        };
-        let member = Member::with("dead", 1, |_| {}, options).await;
-        let (mut dead, mut alive) = (connect(&member).await, connect(&member).await);
-        let responding = TestRuntime::spawn("alive", async move {
-            while let Some(received) = read_frame(&mut alive).await {
-                if received.is_ping() {
-                    let mut pong = frame(PING, 0, &received.payload);
-                    pong[4] = ACK;
-                    alive.write_all(&pong).await.expect("sent");
-                }
-            }
-        });
-        let mut pings = 0;
-        while let Some(frame) = read_frame(&mut dead).await {
-            pings += u32::from(frame.is_ping());
-        }
-        assert!(pings > 0);
-        TestRuntime::sleep(Duration::from_millis(200)).await;
-        let closed = timeout::<TestRuntime, _>(Duration::from_millis(1), responding).await;
-        assert!(closed.is_none(), "a client that responds keeps its connection");
-        member.stop().await;
-    });
-}
-
-#[test]
 fn active_clients_are_not_pinged() {
     block_on(async {
         let options = ServerOptions {

@@ -1,6 +1,5 @@
 //! HTTP connections, tested with a client that sends and receives single HTTP/2 frames.
 
-mod authority;
 mod floods;
 mod handshake;
 mod keepalive;

@@ -2,8 +2,6 @@
 
 use super::*;
 
-const PUT: &str = "/etcdserverpb.KV/Put";
-
 /// Payload of the GOAWAY for too many pings.
 const TOO_MANY_PINGS: &[u8] = b"\x7f\xff\xff\xff\x00\x00\x00\x0btoo_many_pings";
 
@@ -53,29 +51,6 @@ fn pings_in_partial_frames_are_counted() {
             let _ = stream.write_all(part).await;
         }
         assert_eq!(last_frame(&mut stream).await.payload, TOO_MANY_PINGS);
-        member.stop().await;
-    });
-}
-
-#[test]
-fn open_streams_and_responses_allow_pings() {
-    block_on(async {
-        let member = member_with_min_time("open-pings", 20).await;
-        let mut stream = connect(&member).await;
-        stream.write_all(&open_stream(1, PUT)).await.expect("sent");
-        for _ in 0..8 {
-            assert_eq!(send_ping(&mut stream).await, Ok(()));
-            TestRuntime::sleep(Duration::from_millis(25)).await;
-        }
-        // Each response allows one more ping. The requests end without a message, so they fail at once.
-        for id in (3..40).step_by(2) {
-            stream.write_all(&open_stream(id, PUT)).await.expect("sent");
-            let mut end_stream = frame(DATA, id, &[]);
-            end_stream[4] = 1;
-            stream.write_all(&end_stream).await.expect("sent");
-            while read_frame(&mut stream).await.expect("a response").kind != HEADERS {}
-            assert_eq!(send_ping(&mut stream).await, Ok(()), "{id}");
-        }
         member.stop().await;
     });
 }

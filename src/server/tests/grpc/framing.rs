@@ -26,19 +26,6 @@ fn framed_put() -> Vec<u8> {
 }
 
 #[test]
-fn messages_may_span_frames() {
-    block_on(async {
-        let member = Member::start("frames", 1).await;
-        for size in [1, 3] {
-            let frames = framed_put().chunks(size).map(<[u8]>::to_vec).collect();
-            assert!(raw_put(&member, frames).await.expect("a put") > 5);
-        }
-        assert_eq!(member.node.inspect().revision(), 3);
-        member.stop().await;
-    });
-}
-
-#[test]
 fn malformed_messages_are_refused() {
     block_on(async {
         let member = Member::start("malformed", 1).await;

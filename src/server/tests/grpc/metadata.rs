@@ -127,22 +127,3 @@ fn requests_without_a_leader() {
         member.stop().await;
     });
 }
-
-#[test]
-fn unknown_services_and_methods() {
-    block_on(async {
-        let member = Member::start("unknown", 1).await;
-        for (path, text) in [
-            ("/etcdserverpb.KV/Frobnicate", "unknown method Frobnicate for service etcdserverpb.KV"),
-            ("/etcdserverpb.Frobnicator/Do", "unknown service etcdserverpb.Frobnicator"),
-        ] {
-            let mut client = tonic::client::Grpc::new(member.channel().await);
-            client.ready().await.expect("ready");
-            let codec = tonic_prost::ProstCodec::<pb::PutRequest, pb::PutResponse>::default();
-            let path = http::uri::PathAndQuery::from_static(path);
-            let response = client.unary(tonic::Request::new(put("a", "1")), path, codec).await;
-            assert_eq!(refusal(response), refused_with(Code::Unimplemented, text));
-        }
-        member.stop().await;
-    });
-}

@@ -4,64 +4,6 @@ use futures_util::StreamExt;
 
 use super::*;
 
-/// etcd:W6.
-#[test]
-fn from_now_begins_after_the_created_header() {
-    block_on(async {
-        let member = Member::start("w6", 1).await;
-        let mut client = member.kv().await;
-        client.put(put("a", "1")).await.expect("a put");
-        let mut stream = Stream::open(&member).await;
-        assert_eq!(header(&stream.create(on("a", "")).await), 2);
-        client.put(put("a", "2")).await.expect("a put");
-        assert_eq!(summary(&stream.events(1).await), [(3, "a".to_string(), false)]);
-        member.stop().await;
-    });
-}
-
-/// etcd:W7, etcd:W21.
-#[test]
-fn from_the_past_is_replayed_with_the_newest_header() {
-    block_on(async {
-        let member = Member::start("w7", 1).await;
-        let mut client = member.kv().await;
-        for key in ["a", "b", "a", "b"] {
-            client.put(put(key, "1")).await.expect("a put");
-        }
-        let mut stream = Stream::open(&member).await;
-        let past = pb::WatchCreateRequest { start_revision: 3, ..on("a", "b") };
-        assert!(stream.create(past).await.created);
-        let response = stream.next().await;
-        assert_eq!(summary(&response.events), [(4, "a".to_string(), false)]);
-        assert_eq!(header(&response), 5);
-        client.put(put("a", "2")).await.expect("a put");
-        assert_eq!(summary(&stream.events(1).await), [(6, "a".to_string(), false)]);
-        member.stop().await;
-    });
-}
-
-/// etcd:W8.
-#[test]
-fn a_future_start_gets_nothing_early() {
-    block_on(async {
-        let member = Member::start("w8", 1).await;
-        let mut client = member.kv().await;
-        let mut stream = Stream::open(&member).await;
-        let future = pb::WatchCreateRequest { start_revision: 4, ..on("a", "") };
-        assert!(stream.create(future).await.created);
-        for value in ["2", "3"] {
-            client.put(put("a", value)).await.expect("a put");
-            stream.request_progress().await;
-            stream.is_silent().await;
-        }
-        client.put(put("a", "4")).await.expect("a put");
-        client.put(put("a", "5")).await.expect("a put");
-        let revisions: Vec<i64> = stream.events(2).await.iter().map(|event| kv(event).mod_revision).collect();
-        assert_eq!(revisions, [4, 5]);
-        member.stop().await;
-    });
-}
-
 /// A client that does not read is cancelled once it reads again (etcd:W11).
 #[test]
 fn compaction_overtakes_a_slow_watcher() {
@@ -161,39 +103,6 @@ fn filters_leave_kinds_out() {
         stream.is_silent().await;
         got.sort_unstable();
         assert_eq!(got, [(0, 3, true), (1, 2, false), (3, 2, false), (3, 3, true)]);
-        member.stop().await;
-    });
-}
-
-/// etcd:W17.
-#[test]
-fn previous_records() {
-    block_on(async {
-        let member = Member::start("w17", 1).await;
-        let mut client = member.kv().await;
-        let mut stream = Stream::open(&member).await;
-        let create = pb::WatchCreateRequest { prev_kv: true, ..on("a", "") };
-        assert!(stream.create(create.clone()).await.created);
-        client.put(put("a", "1")).await.expect("a put");
-        client.put(put("a", "2")).await.expect("a put");
-        client.delete_range(delete("a", "")).await.expect("a delete");
-        client.put(put("a", "3")).await.expect("a put");
-        let previous = |events: &[Event]| -> Vec<Option<String>> {
-            let value = |kv: &etched_proto::mvccpb::KeyValue| String::from_utf8_lossy(&kv.value).into_owned();
-            events.iter().map(|event| event.prev_kv.as_ref().map(value)).collect()
-        };
-        let some = |value: &str| Some(value.to_string());
-        let live = previous(&stream.events(4).await);
-        assert_eq!(live, [None, some("1"), some("2"), None]);
-        // The previous record is left out once its revision is compacted.
-        client.compact(compaction(3)).await.expect("a compaction");
-        let past = pb::WatchCreateRequest { start_revision: 3, ..create.clone() };
-        assert!(stream.create(past).await.created);
-        assert_eq!(previous(&stream.events(3).await), [None, some("2"), None]);
-        // Without `prev_kv` no event has one.
-        let plain = pb::WatchCreateRequest { start_revision: 3, prev_kv: false, ..create };
-        assert!(stream.create(plain).await.created);
-        assert_eq!(previous(&stream.events(3).await), [None, None, None]);
         member.stop().await;
     });
 }

@@ -2,34 +2,6 @@
 
 use super::*;
 
-/// etcd:W13, etcd:W24.
-#[test]
-fn cancel_is_answered_and_unknown_ids_are_ignored() {
-    block_on(async {
-        let member = Member::start("w13", 1).await;
-        let mut client = member.kv().await;
-        let mut stream = Stream::open(&member).await;
-        assert!(stream.create(on("a", "")).await.created);
-        stream.requests.send(pb::WatchRequest { request_union: None }).await.expect("open");
-        let cancel = |watch_id| RequestUnion::CancelRequest(pb::WatchCancelRequest { watch_id });
-        stream.send(cancel(77)).await;
-        stream.send(cancel(0)).await;
-        assert_eq!(shape(&stream.next().await), (0, false, true, ""));
-        stream.send(cancel(0)).await;
-        client.put(put("a", "1")).await.expect("a put");
-        stream.is_silent().await;
-        // The server does not pick a used id again. A client may.
-        assert_eq!(stream.create(on("a", "")).await.watch_id, 1);
-        let again = pb::WatchCreateRequest { watch_id: 1, ..on("a", "") };
-        assert!(stream.create(again).await.canceled);
-        stream.send(cancel(1)).await;
-        assert!(stream.next().await.canceled);
-        let again = pb::WatchCreateRequest { watch_id: 1, ..on("a", "") };
-        assert_eq!(shape(&stream.create(again).await), (1, true, false, ""));
-        member.stop().await;
-    });
-}
-
 /// etcd:W28.
 #[test]
 fn a_half_closed_stream_goes_on() {

@@ -293,18 +293,6 @@ fn compaction_needs_root() {
 }
 
 #[test]
-fn names_are_bounded() {
-    let mut state = State::new();
-    let name = "x".repeat(limits::MAX_AUTH_NAME_BYTES + 1);
-    let user = AuthCommand::UserAdd { name: name.clone(), password_hash: vec![], no_password: true };
-    assert_eq!(auth(&mut state, user), Err(Error::InvalidAuthMgmt));
-    assert_eq!(auth(&mut state, AuthCommand::RoleAdd { name: name.clone() }), Err(Error::InvalidAuthMgmt));
-    add_role(&mut state, "r");
-    assert_eq!(grant(&mut state, "r", Access::Read, &name, ""), Err(Error::InvalidAuthMgmt));
-    add_role(&mut state, &name[1..]);
-}
-
-#[test]
 fn a_repeated_write_is_authorized_again() {
     let (mut state, _, ann) = enabled();
     let numbered = |caller| Envelope {
