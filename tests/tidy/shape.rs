@@ -87,7 +87,10 @@ fn every_file_is_in_the_module_tree() {
     let mut faults = Vec::new();
     let crates = [("src", &["lib.rs", "main.rs"][..]), ("sim/src", &["lib.rs", "main.rs"][..])];
     let libraries = ["sim/embed/src", "sim/testkit/src", "proto/src"].map(|folder| (folder, &["lib.rs"][..]));
-    for (folder, tops) in crates.into_iter().chain(libraries) {
+    // Cargo does not discover these files, so an undeclared test would never run.
+    let tests = ["tests", "sim/tests", "sim/embed/tests", "sim/threads/tests"]
+        .map(|folder| (folder, &["main.rs"][..]));
+    for (folder, tops) in crates.into_iter().chain(libraries).chain(tests) {
         let all = rust(folder);
         let mut reached: BTreeSet<String> = tops.iter().map(|top| format!("{folder}/{top}")).collect();
         let mut open: Vec<String> = reached.iter().cloned().collect();
