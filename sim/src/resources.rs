@@ -17,7 +17,7 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(180);
 const IDLE_POLL: Duration = Duration::from_millis(100);
 /// One seed of this many has an idle period.
 const IDLE_SEEDS: u64 = 8;
-/// Time after which an idle member has saved its last checkpoint.
+/// Time after which an idle member has saved its last checkpoint, if its disk is fast.
 const SETTLE_TIME: Duration = Duration::from_secs(35);
 /// Length of the idle period after that.
 const IDLE_PERIOD: Duration = Duration::from_secs(60);
@@ -125,7 +125,7 @@ fn check_all_idle(run: &RunContext, cluster: &Cluster) -> Checked {
 }
 
 async fn check_idle_period(run: &RunContext, cluster: &Cluster) -> Checked {
-    run.world.sleep(SETTLE_TIME).await;
+    run.world.sleep(SETTLE_TIME + Duration::from_nanos(run.timing.delay_ns())).await;
     let leader = cluster.leader();
     let earlier = samples(run, cluster).await?;
     run.world.sleep(IDLE_PERIOD).await;

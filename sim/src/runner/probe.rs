@@ -33,9 +33,11 @@ pub async fn probe_kv(run: &RunContext, node: NodeId) {
     let key = Bytes::from_static(b"probe");
     let put = Request::Put(pb::PutRequest { key: key.clone(), value: key.clone(), ..Default::default() });
     let range = Request::Range(pb::RangeRequest { key, ..Default::default() });
+    // A write may wait for the sync in progress, and then for its own.
+    let timeout = Duration::from_secs(2).max(Duration::from_nanos(2 * run.timing.sync_ns));
     for request in [put, range] {
         loop {
-            let options = CallOptions { timeout: Duration::from_secs(2), ..CallOptions::default() };
+            let options = CallOptions { timeout, ..CallOptions::default() };
             match session.call_with(request.clone(), options).await {
                 Some(Outcome::Response(_)) => break,
                 Some(_) => session.next_member(),
