@@ -21,15 +21,15 @@ mutants! {
     /// state machine version.
     LoweredLevelNotSaved => "lowered-level-not-saved", "downgrades", ["raft:crash-recovery"];
     /// A member that has missed a downgrade refuses the members that run the previous version.
-    StaleLevelRequired => "stale-level-required", "downgrades", ["cluster:availability"];
+    StaleLevelRequired => "stale-level-required", "missed-downgrade", ["cluster:availability"];
     /// A learner that was promoted stays a learner in the member list.
     PromotionForgotten => "promotion-forgotten", "members", ["cluster:liveness", "watch:progress"];
     /// The addresses of new members are known only once their log entries are applied.
     AddressesKnownLate => "addresses-known-late", "members", ["cluster:liveness"];
     /// A member ends when another one answers a hello that is older than its newest entries.
-    OldHelloCounts => "old-hello-counts", "pauses", ["raft:crash-recovery"];
+    OldHelloCounts => "old-hello-counts", "old-hello-after-a-pause", ["raft:crash-recovery"];
     /// A replacement that loses its data again, and reaches nobody at its start, is not replaced.
-    SecondLossNotReplaced => "second-loss-not-replaced", "lost-disks", ["cluster:liveness"];
+    SecondLossNotReplaced => "second-loss-not-replaced", "second-loss-not-replaced", ["cluster:liveness"];
     /// A new voter is never promoted inside Raft.
     NewVoterStaysLearner => "new-voter-stays-learner", "members", ["cluster:liveness"];
     /// A linearizable MemberList does not wait for a read index.

@@ -35,7 +35,8 @@ mutants! {
     /// A compaction does not examine the records at the previous compact revision again, so tombstones
     /// there are never removed (etcd #19179).
     TombstonesKeptForever => "tombstones-kept-forever", "everything", [
-        "cluster:convergence", "cluster:liveness", "kv:equal-hashes",
+        "cluster:convergence", "cluster:liveness", "kv:equal-hashes", "raft:recovery-keeps-acknowledged",
+        "raft:snapshot-equivalence",
     ];
     /// The first event after the compact revision has no previous record. Known to break `watch:prev-kv`.
     PrevKvLostAfterCompaction => "prev-kv-lost-after-compaction", "everything", [];
@@ -64,5 +65,5 @@ mutants! {
     /// Compacted records still count for the quota.
     CompactedRecordsCount => "compacted-records-count", "calm", ["kv:store-size"];
     /// A record that has changed in memory is sent to clients.
-    RecordsNotVerified => "records-not-verified", "differing-data", ["kv:correct-response", "watch:reliable", "cluster:damage-found"];
+    RecordsNotVerified => "records-not-verified", "read-of-a-flipped-bit", ["kv:correct-response", "watch:reliable", "cluster:damage-found"];
 }

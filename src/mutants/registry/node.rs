@@ -58,8 +58,7 @@ mutants! {
     /// Tokens that were not used for long stay valid.
     ExpiredTokenCounts => "expired-token-counts", "users", ["auth:permissions-enforced"];
     /// The permission for a read is checked before its quorum round.
-    /// Hard to find: a hundred seeds may all pass with it.
-    PermissionFromOldView => "permission-from-old-view", "users", ["auth:permissions-enforced"];
+    PermissionFromOldView => "permission-from-old-view", "replicas", ["auth:permissions-enforced"];
     /// A member repeats a proposal whose outcome is unknown (etcd #14890).
     ProposalSentAgain => "proposal-sent-again", "retries", ["kv:at-most-once"];
     /// A user may renew a lease whose keys it may not write (etcd #15814).
@@ -75,12 +74,12 @@ mutants! {
     /// Known to break `lease:steady-clock`.
     GrantWakesNobody => "grant-wakes-nobody", "idle", [];
     /// A member whose first attempt to publish its URLs fails stays unknown in the member list.
-    PublishTriedOnce => "publish-tried-once", "bootstrap", ["cluster:liveness", "watch:progress"];
+    PublishTriedOnce => "publish-tried-once", "late-first-leader", ["cluster:liveness", "watch:progress"];
     /// A read-only transaction needs no read index if one of its ranges is serializable.
     /// Known to break `kv:no-stale-read`.
     MixedTxnReadsStale => "mixed-txn-reads-stale", "everything", [];
     /// The header of a read-only transaction has the revision at its end, which may be newer than the
-    /// records. Hard to reach: a hundred seeds may not trigger it.
+    /// records.
     TxnHeaderNewerThanRead => "txn-header-newer-than-read", "everything", [];
     /// Forwarded keep-alives that share a message get the TTLs in reverse order.
     /// Known to break `lease:stays-alive`.
@@ -113,7 +112,7 @@ mutants! {
         "kv:definite-refusal", "cluster:refusal-cause",
     ];
     /// A request waits for longer than its deadline.
-    DeadlineIgnored => "deadline-ignored", "silence", ["cluster:deadline"];
+    DeadlineIgnored => "deadline-ignored", "write-at-an-isolated-leader", ["cluster:deadline"];
     /// The notifier of a watch stream stays after its end.
     WatchNotifierStays => "watch-notifier-stays", "calm", ["cluster:no-leak"];
     /// A proposal that its client has given up stays pending.

@@ -13,11 +13,11 @@ mutants! {
         "kv:no-stale-read", "raft:linearizable-read",
     ];
     /// A new election begins while slow disks still save the votes of the last one.
-    ElectionsOvertakeSlowDisks => "elections-overtake-slow-disks", "slowing-disks", [
+    ElectionsOvertakeSlowDisks => "elections-overtake-slow-disks", "election-on-slow-disks", [
         "cluster:liveness", "cluster:availability", "cluster:response-time",
     ];
     /// A leader without a quorum keeps sending heartbeats, so the members that it reaches report a leader.
-    HeartbeatsWithoutQuorum => "heartbeats-without-quorum", "minorities", ["cluster:no-leader"];
+    HeartbeatsWithoutQuorum => "heartbeats-without-quorum", "leader-without-replies", ["cluster:no-leader"];
     /// Every pre-vote is granted.
     GrantingPreVote => "granting-pre-vote", "partitions", ["raft:pre-vote"];
     /// The reply to an append also confirms later appends that end at the same entry (openraft
@@ -32,10 +32,10 @@ mutants! {
         "raft:purged-is-checkpointed", "raft:recovery-keeps-acknowledged", "raft:crash-recovery",
     ];
     /// Neither pings nor the other member's restart end the requests on a connection that it has lost.
-    HalfOpenLink => "half-open-link", "everything", ["cluster:liveness", "watch:progress"];
+    HalfOpenLink => "half-open-link", "half-open-snapshot-connection", ["cluster:liveness", "watch:progress"];
     /// A proposal whose entry was replaced by that of another leader counts as refused and is proposed
-    /// again. Hard to find: a hundred seeds may all pass with it.
-    DiscardedEntryRetried => "discarded-entry-retried", "everything", [];
+    /// again.
+    DiscardedEntryRetried => "discarded-entry-retried", "deposed-write-committed", ["kv:at-most-once"];
     /// A read that arrives during a quorum round gets the outcome of that round.
     /// Known to break `raft:linearizable-read`.
     ReadJoinsRunningRound => "read-joins-running-round", "everything", [];
@@ -70,7 +70,7 @@ mutants! {
         "cluster:liveness", "watch:progress", "cluster:availability",
     ];
     /// A connection of a member that has restarted stays open.
-    PeerConnectionStays => "peer-connection-stays", "power-cut", ["cluster:no-leak"];
+    PeerConnectionStays => "peer-connection-stays", "connections-of-a-lost-machine", ["cluster:no-leak"];
     /// The log is purged after the first checkpoint only.
     LogPurgedOnce => "log-purged-once", "calm", ["cluster:bounded-log"];
     /// Compacted records are removed after the first compaction only.

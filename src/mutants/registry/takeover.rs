@@ -22,7 +22,9 @@ mutants! {
     /// A member lifts its fence when the proposer does not answer.
     SilentProposerReleases => "silent-proposer-releases", "takeover", ["kv:takeover", "cluster:one-system"];
     /// A proposer needs no majority of the voters after a change at the end of its log.
-    PendingVotersIgnored => "pending-voters-ignored", "takeover", ["kv:takeover", "cluster:one-system"];
+    PendingVotersIgnored => "pending-voters-ignored", "takeover", [
+        "kv:takeover", "cluster:one-system", "cluster:takeover",
+    ];
     /// A member adopts a decision that is left from an earlier cluster with the same ids.
     EarlierDecisionAdopted => "earlier-decision-adopted", "takeover", ["cluster:one-system"];
     /// Members that were restored from different snapshots form one cluster.

@@ -10,7 +10,7 @@ mutants! {
     /// A requested progress notification is sent while watchers are lagging (etcd #15220).
     ProgressAheadOfEvents => "progress-ahead-of-events", "everything", ["watch:bookmarkable"];
     /// After a snapshot, watchers start again at their start revision (etcd #15271).
-    SnapshotRewindsWatchers => "snapshot-rewinds-watchers", "everything", [
+    SnapshotRewindsWatchers => "snapshot-rewinds-watchers", "watch-across-a-snapshot", [
         "watch:unique", "watch:ordered", "watch:bookmarkable", "watch:cancel",
     ];
     /// Some events are published twice (etcd #17247).

@@ -65,6 +65,9 @@ impl<R: Runtime> Node<R> {
     ) -> Result<(TxnResponse, Header), Error> {
         let view = self.view_for(is_serializable, context).await?;
         view.permit_txn(context.login, &request)?;
+        if buggify!("slow read-only transaction") {
+            R::sleep(Duration::from_millis(20)).await;
+        }
         let response = if view.count_keys(&request, MAX_DIRECT_KEYS) < MAX_DIRECT_KEYS {
             view.txn(&request)?
         } else {

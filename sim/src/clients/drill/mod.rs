@@ -14,6 +14,7 @@ mod frames;
 mod gateway_tokens;
 mod grpc;
 mod gzip;
+mod lagging_reads;
 mod large_responses;
 mod membership;
 mod mock_peer;
@@ -103,6 +104,7 @@ fn exercises(drill: Drill) -> Vec<Exercise> {
             "cluster:alarms": bad_disks::full_log_disk;
             "cluster:damage-found": bad_disks::unreadable_checkpoint;
             "cluster:deadline": outages::leases;
+            "auth:permissions-enforced": lagging_reads::permissions;
         },
         Drill::Startup => startup_exercises(),
     }

@@ -26,7 +26,7 @@ const PENDING: &str = "etcd_server_proposals_pending";
 const ACTIVE_PEERS: &str = "etcd_network_active_peers";
 
 /// Cuts or repairs all links of the examined member to the others.
-fn set_links(it: &Examiner, link: Link) {
+pub(super) fn set_links(it: &Examiner, link: Link) {
     let (world, own) = (&it.run.world, it.member());
     for other in it.run.members.iter().copied().filter(|node| *node != own) {
         for (from, to) in [(own, other), (other, own)] {
