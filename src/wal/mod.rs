@@ -143,6 +143,16 @@ impl<R: Runtime> Wal<R> {
         self.durably(|log| log.purge(position)).await
     }
 
+    /// As [`Wal::purge`], but returns at once. The entries may reappear after a crash.
+    pub(crate) fn begin_purge(&self, position: LogPosition) {
+        let mut log = self.shared.lock();
+        let is_inside = log.state.last.is_some_and(|last| position.index <= last.index);
+        assert!(is_inside, "a purge that moves the end of the log must be durable");
+        log.purge(position);
+        drop(log);
+        self.shared.wake.notify_one();
+    }
+
     /// Gives the space of purged segments back, instead of keeping it for reuse.
     pub(crate) async fn remove_spares(&self) -> io::Result<()> {
         let (done, removed) = oneshot::channel();

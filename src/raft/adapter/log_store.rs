@@ -185,6 +185,12 @@ impl<R: Runtime> RaftLogStorage<TypeConfig<R>> for LogStore<R> {
         if !covered {
             R::crash(&format!("the log would be purged up to {upto}, which no durable checkpoint holds"));
         }
-        self.wal.purge(type_config::position(&upto)).await
+        let upto = type_config::position(&upto);
+        if self.wal.last().is_none_or(|last| last.index < upto.index) {
+            return self.wal.purge(upto).await;
+        }
+        // openraft sends no heartbeats until this returns, so waiting for a slow fsync would cause an election.
+        self.wal.begin_purge(upto);
+        Ok(())
     }
 }

@@ -4,9 +4,9 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::{Stream, StreamExt, stream};
+use futures_util::{FutureExt, Stream, StreamExt, stream};
 use openraft::StorageError;
-use openraft::storage::{EntryResponder, RaftStateMachine};
+use openraft::storage::{EntryResponder, RaftLogStorage, RaftLogStorageExt, RaftStateMachine};
 use openraft::testing::log::{StoreBuilder, Suite};
 use openraft_rt::AsyncRuntime;
 
@@ -141,6 +141,19 @@ impl StoreBuilder<TypeConfig<TestRuntime>, LogStore<TestRuntime>, WithoutGaps> f
             StateMachine::new(replica, roster, crate::types::limits::MAX_LEVEL, Duration::from_secs(1));
         Ok(((), store, WithoutGaps(machine)))
     }
+}
+
+#[test]
+fn only_a_purge_beyond_the_log_waits_for_the_disk() {
+    block_on(async {
+        let builder = Builder(Directory::new("purge-waits"));
+        let ((), mut store, _) = builder.build().await.expect("a store");
+        let at = |index| log_id(LogPosition { term: 1, leader: 0, index });
+        let entries = (0..3).map(|index| Entry { log_id: at(index), payload: EntryPayload::Blank });
+        store.blocking_append(entries).await.expect("appended");
+        let waits = [1, 2, 3].map(|index| store.purge(at(index)).now_or_never().is_none());
+        assert_eq!(waits, [false, false, true]);
+    });
 }
 
 type Checks = Suite<TypeConfig<TestRuntime>, LogStore<TestRuntime>, WithoutGaps, Builder, ()>;
