@@ -256,6 +256,8 @@ pub async fn memory(it: &mut Examiner) -> Checked {
         }
     }
     it.run.world.set_memory(node, None);
+    // Until the member measures again, its budgets are those of a machine without free memory.
+    pause(LOOK_MS).await;
     it.set_healthy(node, true);
     expect_refusals(it, "").await
 }

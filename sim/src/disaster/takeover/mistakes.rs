@@ -7,6 +7,7 @@ use etched::runtime::MachineMemory;
 use tracing::Dispatch;
 use tracing::subscriber::NoSubscriber;
 
+use super::etcd::store_after;
 use super::files::member_id;
 use super::hash::HASH_PATH;
 use super::machines::{ECHO, Machines};
@@ -163,7 +164,14 @@ impl Operator {
         self.expect_unready(machines, node, "the import differs from etcd's data").await?;
         machines.set_page(third, HASH_PATH, None);
         self.cluster.set_flag(node, "quota-backend-bytes", "100");
-        self.expect_unready(machines, node, "set --quota-backend-bytes to").await?;
+        if store_after(&machines.first, &machines.etcd.replicas[&node].log).has_alarm {
+            machines.start_etched(node).await;
+            if !self.eventually(|| self.cluster.is_ready(node)).await {
+                violation!(TAKEOVER, "the quota must not stop {node} while etcd itself rejects writes");
+            }
+        } else {
+            self.expect_unready(machines, node, "set --quota-backend-bytes to").await?;
+        }
         self.cluster.unset_flag(node, "quota-backend-bytes");
         let set_health =
             |machines: &Machines, path, page| [other, third].map(|it| machines.set_page(it, path, page));
