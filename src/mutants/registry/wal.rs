@@ -18,6 +18,8 @@ mutants! {
     ReadsWaitForFullDisk => "reads-wait-for-full-disk", "repairs", ["cluster:availability"];
     /// A member with a full disk serves its own older data after the leader has served a read for it.
     ShownRevisionForgotten => "shown-revision-forgotten", "repairs", ["kv:monotonic-session"];
+    /// A range with a negative revision fails as compacted on a member with a full disk.
+    NegativeRevisionForwarded => "negative-revision-forwarded", "repairs", ["kv:correct-response"];
     /// A member replies to a vote request before its vote is durable.
     VoteNotDurable => "vote-not-durable", "power-cut", [
         "raft:monotonic-state", "raft:durable-before-reply", "raft:one-vote-per-term",

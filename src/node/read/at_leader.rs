@@ -64,7 +64,11 @@ impl<R: Runtime> Node<R> {
         request: &RangeRequest,
         context: RequestContext,
     ) -> Option<Result<(RangeResponse, Header), Error>> {
-        let txn = TxnRequest { success: vec![RequestOp::Range(request.clone())], ..Default::default() };
+        // A negative revision means the current one here, but a compacted one in a transaction (etcd:T12).
+        let revision = request.revision.max(0);
+        mutant!(NegativeRevisionForwarded => let revision = request.revision);
+        let range = RangeRequest { revision, ..request.clone() };
+        let txn = TxnRequest { success: vec![RequestOp::Range(range)], ..Default::default() };
         match self.txn_at_leader(&txn, context).await? {
             Ok((mut txn, header)) => match txn.responses.pop()? {
                 ResponseOp::Range(_, range) => Some(Ok((range, header))),

@@ -68,6 +68,7 @@ pub async fn full_disk(it: &mut Examiner) -> Checked {
     for request in [
         RangeRequest { keys_only: true, ..both.clone() },
         RangeRequest { count_only: true, ..both.clone() },
+        RangeRequest { revision: -2, ..both.clone() },
         RangeRequest { limit: 1, ..both },
     ] {
         it.call("a range with options", Request::Range(request), "").await?;
