@@ -62,8 +62,9 @@ pub async fn requests(it: &mut Examiner) -> Checked {
 /// Writes 360 KB. Returns the range that reads them.
 pub async fn fill(it: &mut Examiner) -> Examined<pb::RangeRequest> {
     if it.run.checks().revision() == 1 {
-        for number in 0..24 {
-            it.call("a put", Request::Put(put(&format!("a{number}"), 15_000)), "").await?;
+        // As JSON, a put can take almost four times its size of the drill's small budget.
+        for number in 0..30 {
+            it.call("a put", Request::Put(put(&format!("a{number}"), 12_000)), "").await?;
         }
     }
     Ok(pb::RangeRequest { range_end: "b".into(), ..range("a") })
@@ -93,7 +94,7 @@ pub async fn reads(it: &mut Examiner) -> Checked {
         it.wait("a response", greedy.fetch(plain::grpc(RANGE, &[], message(&range("missing"))))).await?;
     it.expect_status("a small read", &reply, Code::Ok, "")?;
     let response: pb::RangeResponse = it.unary(RANGE, message(&all)).await?;
-    it.expect("the keys for another client", response.kvs.len(), 24)?;
+    it.expect("the keys for another client", response.kvs.len(), 30)?;
     let mut lost = Vec::new();
     for response in unread {
         match it.wait("a response", Reply::read(response).unit_error()).await? {

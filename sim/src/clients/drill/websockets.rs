@@ -232,7 +232,7 @@ pub async fn unread(it: &mut Examiner) -> Checked {
     fill(it).await?;
     let all = r#"{"key":"YQ==","range_end":"Yg=="}"#;
     let response = WebSocket::call(it, "kv/range", "", all).await?.message(it).await?;
-    it.expect("the records of a large response", response["kvs"].as_array().map(Vec::len), Some(24))?;
+    it.expect("the records of a large response", response["kvs"].as_array().map(Vec::len), Some(30))?;
     let mut socket = WebSocket::call(it, "kv/range", "", all).await?;
     pause(SLACK_MS).await;
     let charge = it.expect_growth(&Page::default(), &[]).await?.sum(READS) as usize;
