@@ -17,8 +17,11 @@ use super::error_response::{error_response, stream_error};
 use super::json_writer::{JsonWriter, TextForm};
 use crate::node::sharing::account::{Charge, guarded};
 use crate::server::grpc::framing::{MAX_SENT_BYTES, PREFIX_BYTES, message_length};
-use crate::server::http::door::{FRAME_OVERHEAD_BYTES, Prepaid, SMALL_BYTES};
+use crate::server::http::door::{FRAME_OVERHEAD_BYTES, Prepaid, PrepaidJson, SMALL_BYTES};
 use crate::server::http::revocation::Revocation;
+
+/// JSON above this size gives back most of its spare capacity, which is charged too.
+const LARGE_BYTES: usize = 256 * 1024;
 
 /// Converts a response whose messages have the type `message`. Waits for the first message or the refusal, which
 /// decides about the HTTP status. `charge` grows with the conversion.
@@ -33,9 +36,10 @@ pub async fn json_response(
     {
         return error_response(&refused, is_stream);
     }
+    let prepaid = parts.extensions.remove().unwrap_or_default();
     let (received, json, sources) = Default::default();
     let mut messages =
-        JsonMessages { body, received, json, sources, charge, message, writer: None, is_stream };
+        JsonMessages { body, received, json, sources, prepaid, charge, message, writer: None, is_stream };
     let first = match poll_fn(|cx| messages.poll_next(cx)).await {
         Ok(first) => first.unwrap_or_default(),
         Err(refused) => return error_response(&refused, is_stream),
@@ -68,7 +72,8 @@ struct JsonMessages {
     json: Vec<u8>,
     /// The data that `json` is made of. Its charge counts until the JSON is sent.
     sources: Vec<Bytes>,
-    /// For `received` and `json`.
+    prepaid: PrepaidJson,
+    /// For `received`, and the part of `json` that is not prepaid.
     charge: Charge,
     message: MessageDescriptor,
     /// The message that has begun.
@@ -81,7 +86,9 @@ impl JsonMessages {
     fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Result<Option<Bytes>, Status>> {
         loop {
             self.convert();
-            let json_bytes = self.json.capacity() + FRAME_OVERHEAD_BYTES;
+            self.json.shrink_to(LARGE_BYTES.max(self.json.len() / 8 * 9));
+            let credit = self.prepaid.credit(self.sources.iter().map(Bytes::len).sum());
+            let json_bytes = self.json.capacity().saturating_sub(credit) + FRAME_OVERHEAD_BYTES;
             self.charge.require(json_bytes + self.received.len());
             if !self.json.is_empty() && (!self.is_stream || self.writer.is_none()) {
                 let charges = (std::mem::take(&mut self.sources), self.charge.split(json_bytes));
@@ -168,5 +175,53 @@ impl http_body::Body for JsonBody {
             Err(status) => Some(Err(status)),
             Ok(_) => None,
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use etched_proto::{etcdserverpb as pb, mvccpb};
+    use futures_util::FutureExt;
+    use prost::Message;
+
+    use super::*;
+    use crate::node::sharing::budgets::Budgets;
+    use crate::runtime::MachineMemory;
+    use crate::server::gateway::routes;
+    use crate::server::grpc::framing::message_prefix;
+    use crate::server::grpc::response::encoded_response;
+
+    fn largest_record() -> mvccpb::KeyValue {
+        mvccpb::KeyValue { value: vec![0; 1536 * 1024].into(), ..Default::default() }
+    }
+
+    /// Whether a member without free memory closes the connection instead of converting `message`.
+    fn is_evicted(route: &str, message: &impl Message) -> bool {
+        let budgets = Budgets::smallest();
+        budgets.fit(Some(MachineMemory { total_bytes: 1 << 27, available_bytes: 0 }));
+        let (client, method) = (budgets.admit(1).unwrap(), routes::method(route).unwrap());
+        let is_watch = method.is_server_streaming();
+        let framed = [&message_prefix(message.encoded_len())[..], &message.encode_to_vec()].concat();
+        let mut response = encoded_response(framed);
+        if is_watch {
+            response.extensions_mut().insert(PrepaidJson { max_bytes: client.max_watch_bytes() });
+        }
+        let converted = json_response(response, method.output(), is_watch, client.require(0));
+        assert_eq!(converted.now_or_never().unwrap().status(), 200);
+        client.evicted().now_or_never().is_some()
+    }
+
+    #[test]
+    fn the_largest_record_is_read_without_free_memory() {
+        let range = pb::RangeResponse { kvs: vec![largest_record()], ..Default::default() };
+        assert!(!is_evicted("kv/range", &range));
+    }
+
+    #[test]
+    fn only_json_beyond_the_charge_of_a_watch_counts_against_its_connection() {
+        let (kv, prev_kv) = (Some(largest_record()), Some(largest_record()));
+        let event = mvccpb::Event { kv, prev_kv, ..Default::default() };
+        let watched = |count| pb::WatchResponse { events: vec![event.clone(); count], ..Default::default() };
+        assert_eq!([1, 2].map(|count| is_evicted("watch", &watched(count))), [false, true]);
     }
 }

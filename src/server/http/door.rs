@@ -32,6 +32,23 @@ pub const FRAME_OVERHEAD_BYTES: usize = 256;
 #[derive(Clone)]
 pub struct Prepaid;
 
+/// An extension of a response whose charge also covers the gateway's copies, as a message and as JSON.
+#[derive(Clone, Copy, Default)]
+pub struct PrepaidJson {
+    /// No charge exceeds this, however large the message.
+    pub max_bytes: usize,
+}
+
+impl PrepaidJson {
+    /// The charge, as a multiple of the message.
+    pub const FACTOR: usize = 3;
+
+    /// The part of a message's charge that is left for the copies.
+    pub fn credit(self, message_bytes: usize) -> usize {
+        (message_bytes * Self::FACTOR).min(self.max_bytes) / Self::FACTOR * (Self::FACTOR - 1)
+    }
+}
+
 /// The memory of headers, with the copy of a token that a handler keeps.
 pub fn head_bytes(headers: &HeaderMap) -> usize {
     headers.iter().map(|(name, value)| HEADER_BYTES + name.as_str().len() + 2 * value.len()).sum()

@@ -11,7 +11,7 @@ use crate::node::sharing::account::Charge;
 use crate::node::sharing::budget::Urgency;
 use crate::node::sharing::budgets::ClientMemory;
 use crate::runtime::Runtime;
-use crate::server::http::door::FRAME_OVERHEAD_BYTES;
+use crate::server::http::door::{FRAME_OVERHEAD_BYTES, PrepaidJson};
 
 /// Approximate memory of a watcher in the hub and its index, besides its keys.
 const WATCHER_BYTES: usize = 512;
@@ -19,8 +19,6 @@ const WATCHER_BYTES: usize = 512;
 const EVENT_BYTES: usize = 128;
 /// Approximate size of a response besides its events.
 const RESPONSE_BYTES: usize = 64;
-/// The gateway holds a response twice more, as a message and as JSON.
-const JSON_FACTOR: usize = 3;
 /// Pauses between two attempts to get memory.
 const FIRST_PAUSE: Duration = Duration::from_millis(2);
 const LONGEST_PAUSE: Duration = Duration::from_millis(500);
@@ -70,7 +68,7 @@ impl StreamMemory {
     /// closed, so that its client resumes elsewhere.
     pub async fn reserve<R: Runtime>(&self, outputs: &[WatchOutput], timeout: Duration) -> Charge {
         let encoded: usize = outputs.iter().map(|output| RESPONSE_BYTES + output.bytes()).sum();
-        let bytes = (FRAME_OVERHEAD_BYTES + encoded) * if self.is_json { JSON_FACTOR } else { 1 };
+        let bytes = (FRAME_OVERHEAD_BYTES + encoded) * if self.is_json { PrepaidJson::FACTOR } else { 1 };
         // A revision is never split, so one of any size must get through.
         let (bytes, mut charge) = (bytes.min(self.client.max_watch_bytes()), self.client.watch_charge());
         if charge.resize(bytes, Urgency::Patient).is_ok() {

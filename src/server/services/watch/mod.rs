@@ -34,7 +34,7 @@ use crate::server::grpc::metadata::{anonymous_context, is_from_gateway, requires
 use crate::server::grpc::response::{FRAME_BYTES, grpc_response, trailers};
 use crate::server::grpc::status::{max_message_bytes, status, unknown_method};
 use crate::server::grpc::stream_deadline::StreamDeadline;
-use crate::server::http::door::Prepaid;
+use crate::server::http::door::{Prepaid, PrepaidJson};
 use crate::server::http::request_body::RequestBody;
 use crate::types::Error;
 use memory::StreamMemory;
@@ -51,8 +51,9 @@ pub fn call<R: Runtime>(node: &Node<R>, request: Request<RequestBody>) -> Result
     let context = anonymous_context(node, &metadata)?;
     let deadline = context.deadline;
     let unsent = body.memory().watch_charge();
+    let json = is_from_gateway(&metadata).then(|| PrepaidJson { max_bytes: body.memory().max_watch_bytes() });
     let stream = WatchStream {
-        memory: StreamMemory::new(body.memory(), is_from_gateway(&metadata)),
+        memory: StreamMemory::new(body.memory(), json.is_some()),
         session: node.watch_session(context, token(&metadata)),
         node: node.clone(),
         requests: MessageStream::new(path, body, node),
@@ -73,6 +74,9 @@ pub fn call<R: Runtime>(node: &Node<R>, request: Request<RequestBody>) -> Result
         is_ended: false,
     });
     response.extensions_mut().insert(Prepaid);
+    if let Some(json) = json {
+        response.extensions_mut().insert(json);
+    }
     Ok(response)
 }
 
