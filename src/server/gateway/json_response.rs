@@ -37,9 +37,19 @@ pub async fn json_response(
         return error_response(&refused, is_stream);
     }
     let prepaid = parts.extensions.remove().unwrap_or_default();
-    let (received, json, sources) = Default::default();
-    let mut messages =
-        JsonMessages { body, received, json, sources, prepaid, charge, message, writer: None, is_stream };
+    let (received, json, sources, source_bytes) = Default::default();
+    let mut messages = JsonMessages {
+        body,
+        received,
+        json,
+        sources,
+        source_bytes,
+        prepaid,
+        charge,
+        message,
+        writer: None,
+        is_stream,
+    };
     let first = match poll_fn(|cx| messages.poll_next(cx)).await {
         Ok(first) => first.unwrap_or_default(),
         Err(refused) => return error_response(&refused, is_stream),
@@ -72,6 +82,8 @@ struct JsonMessages {
     json: Vec<u8>,
     /// The data that `json` is made of. Its charge counts until the JSON is sent.
     sources: Vec<Bytes>,
+    /// The total length of `sources`, of which a large revision has thousands.
+    source_bytes: usize,
     prepaid: PrepaidJson,
     /// For `received`, and the part of `json` that is not prepaid.
     charge: Charge,
@@ -87,10 +99,11 @@ impl JsonMessages {
         loop {
             self.convert();
             self.json.shrink_to(LARGE_BYTES.max(self.json.len() / 8 * 9));
-            let credit = self.prepaid.credit(self.sources.iter().map(Bytes::len).sum());
+            let credit = self.prepaid.credit(self.source_bytes);
             let json_bytes = self.json.capacity().saturating_sub(credit) + FRAME_OVERHEAD_BYTES;
             self.charge.require(json_bytes + self.received.len());
             if !self.json.is_empty() && (!self.is_stream || self.writer.is_none()) {
+                self.source_bytes = 0;
                 let charges = (std::mem::take(&mut self.sources), self.charge.split(json_bytes));
                 return Poll::Ready(Ok(Some(guarded(std::mem::take(&mut self.json), charges))));
             }
@@ -101,6 +114,7 @@ impl JsonMessages {
             match frame.into_data() {
                 Ok(data) => {
                     self.received.extend_from_slice(&data);
+                    self.source_bytes += data.len();
                     self.sources.push(data);
                 }
                 Err(frame) => {

@@ -62,7 +62,7 @@ pub async fn requests(it: &mut Examiner) -> Checked {
 /// Writes 360 KB. Returns the range that reads them.
 pub async fn fill(it: &mut Examiner) -> Examined<pb::RangeRequest> {
     if it.run.checks().revision() == 1 {
-        // As JSON, a put can take almost four times its size of the drill's small budget.
+        // The values are small, because a JSON put is charged up to four times its size.
         for number in 0..30 {
             it.call("a put", Request::Put(put(&format!("a{number}"), 12_000)), "").await?;
         }
