@@ -161,3 +161,15 @@ impl Member {
         self.process.0.stderr.take().expect("piped")
     }
 }
+
+impl Drop for Member {
+    /// Shows the log if the test fails. Otherwise a crash appears only as a refused connection.
+    fn drop(&mut self) {
+        if let Some(stderr) = self.process.0.stderr.take().filter(|_| std::thread::panicking()) {
+            let status = self.process.exit_status();
+            let _ = self.process.0.kill();
+            let log = std::io::read_to_string(stderr).unwrap_or_default();
+            eprintln!("the member's exit status: {status:?}; its log:\n{log}");
+        }
+    }
+}
