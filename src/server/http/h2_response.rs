@@ -13,6 +13,8 @@ use pin_project_lite::pin_project;
 
 use super::idle_hint::IdleHint;
 use super::revocation::{Revocation, Revoked};
+use crate::node::sharing::account::guarded;
+use crate::runtime::channel::oneshot;
 
 /// Maximum flow-control window reserved before a send. Enough for a small message without starving other
 /// streams.
@@ -33,6 +35,9 @@ pin_project! {
     enum State<F, B> {
         Handling { #[pin] handler: F },
         Sending { body: BodySender<B> },
+        // Keeps a handle of the stream while flow control blocks its last data. Without one, h2 miscounts the
+        // stream of an unfinished request when the connection ends, and panics in debug builds.
+        Flushing { blocked: oneshot::Receiver<()> },
     }
 }
 
@@ -68,8 +73,13 @@ where
                         None => return Poll::Ready(()),
                     }
                 }
-                // An error means that the client or the connection is gone.
-                StateProjection::Sending { body } => return body.poll(cx).map(drop),
+                StateProjection::Sending { body } => {
+                    // An error means that the client or the connection is gone.
+                    let _ = ready!(body.poll(cx));
+                    let Some(blocked) = body.blocked.take() else { return Poll::Ready(()) };
+                    this.state.set(State::Flushing { blocked });
+                }
+                StateProjection::Flushing { blocked } => return Pin::new(blocked).poll(cx).map(drop),
             }
         }
     }
@@ -81,6 +91,8 @@ struct BodySender<B> {
     stream: SendStream<Bytes>,
     /// The last data of the body. Waits for flow-control capacity.
     unsent: Option<Bytes>,
+    /// Completes when the connection drops the latest data that exceeded the flow-control window.
+    blocked: Option<oneshot::Receiver<()>>,
     idle_hint: Option<IdleHint>,
     revoked: Option<Revoked>,
     /// The whole body is with the connection, which may still have to send it.
@@ -99,8 +111,15 @@ impl<B: Body<Data = Bytes> + Unpin> BodySender<B> {
         let revoked = head.extensions.remove().and_then(|revocation: Revocation| revocation.take());
         match respond.send_response(Response::from_parts(head, ()), is_end) {
             Ok(stream) => {
-                let sender =
-                    BodySender { body, stream, unsent: None, idle_hint, revoked, is_complete: false };
+                let sender = BodySender {
+                    body,
+                    stream,
+                    unsent: None,
+                    blocked: None,
+                    idle_hint,
+                    revoked,
+                    is_complete: false,
+                };
                 (!is_end).then_some(sender)
             }
             Err(_) => {
@@ -137,11 +156,9 @@ impl<B: Body<Data = Bytes> + Unpin> BodySender<B> {
         let mut must_poll_body = self.unsent.is_some();
         loop {
             if self.unsent.is_some() {
-                if !ready!(self.poll_capacity(cx))? {
-                    return Poll::Ready(Ok(()));
-                }
+                let Some(capacity) = ready!(self.poll_capacity(cx))? else { return Poll::Ready(Ok(())) };
                 let is_end = self.body.is_end_stream();
-                self.stream.send_data(self.unsent.take().unwrap_or_default(), is_end)?;
+                self.send_unsent(capacity, is_end)?;
                 if is_end {
                     return Poll::Ready(Ok(()));
                 }
@@ -162,15 +179,28 @@ impl<B: Body<Data = Bytes> + Unpin> BodySender<B> {
         }
     }
 
-    /// Waits for flow-control capacity. Completes with false if the stream is gone.
-    fn poll_capacity(&mut self, cx: &mut Context<'_>) -> Poll<Result<bool, h2::Error>> {
-        while self.stream.capacity() == 0 {
-            match ready!(self.stream.poll_capacity(cx)) {
-                Some(capacity) => drop(capacity?),
-                None => return Poll::Ready(Ok(false)),
+    fn send_unsent(&mut self, capacity: usize, is_end: bool) -> Result<(), h2::Error> {
+        let mut data = self.unsent.take().unwrap_or_default();
+        if data.len() > capacity {
+            self.stream.reserve_capacity(data.len());
+            if data.len() > self.stream.capacity() {
+                let (guard, blocked) = oneshot::channel();
+                (data, self.blocked) = (guarded(data, guard), Some(blocked));
             }
         }
-        Poll::Ready(Ok(true))
+        self.stream.send_data(data, is_end)
+    }
+
+    /// Waits for flow-control capacity. Completes with `None` if the stream is gone.
+    fn poll_capacity(&mut self, cx: &mut Context<'_>) -> Poll<Result<Option<usize>, h2::Error>> {
+        loop {
+            if let capacity @ 1.. = self.stream.capacity() {
+                return Poll::Ready(Ok(Some(capacity)));
+            }
+            if ready!(self.stream.poll_capacity(cx)).transpose()?.is_none() {
+                return Poll::Ready(Ok(None));
+            }
+        }
     }
 
     /// Keeps data as `unsent` and sends anything else. Returns whether the stream has ended.

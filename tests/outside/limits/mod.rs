@@ -5,7 +5,7 @@ mod peers;
 mod small_member;
 mod transport;
 
-use std::io::Write;
+use std::io::{Read, Write};
 use std::time::Duration;
 
 use base64::Engine;
@@ -301,4 +301,22 @@ fn small_frames(client: &Client) -> Vec<Call> {
     };
     let _ = (0..200).try_for_each(|round| call.socket.write_all(&flood(round)));
     vec![call]
+}
+
+#[test]
+fn a_client_may_leave_with_its_request_unfinished_and_the_response_blocked() {
+    let dir = TempDir::new("blocked-response");
+    let member = Member::start(&dir.path("d"), &[]);
+    let mut call = Client { member: &member, transport: Transport::PostOverHttp2 }.open(RANGE);
+    let window_of_one_byte = http2_frame(4, 0, 0, &[0, 4, 0, 0, 0, 1]);
+    let request = http2_head(Transport::PostOverHttp2, ("", "/version"), 3, "");
+    call.socket.write_all(&[window_of_one_byte, request].concat()).expect("sent");
+    let (data_head, mut received) = (&http2_frame(0, 0, 3, &[0])[..9], Vec::new());
+    while !received.ends_with(data_head) {
+        assert_eq!((&call.socket).take(1).read_to_end(&mut received).expect("a response"), 1);
+    }
+    drop(call);
+    put(&member);
+    let output = member.stop();
+    assert!(output.status.success(), "{output:?}");
 }
