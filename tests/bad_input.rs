@@ -128,9 +128,9 @@ fn a_data_directory_belongs_to_one_member() {
     stop(Member::start(&data, &later));
     let identity = format!("{data}/identity");
     let good = std::fs::read(&identity).expect("written by the member");
-    // Format version 3 and some ids.
-    std::fs::write(&identity, frame::encode(Kind::Identity, &[3, 1, 1, 1])).expect("written");
-    assert_error(&start_in(&data, &[]), 1, &["version 3", "newer build"]);
+    // Format version 4 and some ids.
+    std::fs::write(&identity, frame::encode(Kind::Identity, &[4, 1, 1, 1])).expect("written");
+    assert_error(&start_in(&data, &[]), 1, &["version 4", "newer build"]);
     let mut newer = good.clone();
     newer[4] = 9;
     std::fs::write(&identity, &newer).expect("written");
@@ -145,7 +145,7 @@ fn a_data_directory_belongs_to_one_member() {
 fn a_damaged_data_directory_is_rejected_and_can_be_dumped() {
     let folder = TempDir::new("damage");
     let data = folder.path("data");
-    let state = format!("{data}/checkpoint/state.redb");
+    let state = format!("{data}/checkpoint/manifest");
     // Checkpoints are written in the background, so a member may stop before its first one.
     for _ in 0..50 {
         let member = Member::start(&data, &["--snapshot-count=1"]);

@@ -26,7 +26,7 @@ use etched_proto::etcdserverpb as pb;
 
 use crate::check::{Checked, EndState};
 use crate::run_context::lock;
-use crate::world::{Cause, NodeId, SimRuntime, World};
+use crate::world::{Cause, MemoryLimit, NodeId, SimRuntime, World};
 use backup::{Backup, BackupPlan};
 pub use flags::PREFACE_TIMEOUT_MS;
 use flags::{Flags, client_urls, initial_cluster};
@@ -96,6 +96,9 @@ pub struct Cluster {
     backup: Option<Backup>,
 }
 
+/// The least memory that the manual recommends. Members do not see this limit, so they do nothing to stay within it.
+const USUAL_MEMORY: MemoryLimit = MemoryLimit { bytes: 128 << 20, is_readable: false };
+
 impl Cluster {
     /// Adds the machines and their programs. No member runs yet.
     pub fn new(world: &World, options: ClusterOptions) -> Cluster {
@@ -125,6 +128,8 @@ impl Cluster {
             let mut flags = flags::first(world, node, &cluster.members, &options);
             flags.extend(cluster.backup.iter().flat_map(Backup::flags).chain(options.shape.flags.clone()));
             lock(&cluster.flags).insert(node, flags);
+            let readable = options.shape.memory_bytes.map(|bytes| MemoryLimit { bytes, is_readable: true });
+            world.limit_memory(node, readable.unwrap_or(USUAL_MEMORY));
             let (own, shape) = (cluster.clone(), options.shape.clone());
             world.set_boot(node, move || own.services.clone().run(own.host(node), own.config(node, &shape)));
         }

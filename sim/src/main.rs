@@ -2,9 +2,11 @@
 
 use std::process::ExitCode;
 
+use etched_sim::world::Accounting;
+
 /// The allocator of the product. No run depends on memory addresses.
 #[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: Accounting<mimalloc::MiMalloc> = Accounting(mimalloc::MiMalloc);
 
 fn main() -> ExitCode {
     etched_sim::cli::main()

@@ -90,6 +90,16 @@ fn cluster_with_every_fault() {
 }
 
 #[test]
+fn tables() {
+    smoke("tables", 300);
+}
+
+#[test]
+fn manifest() {
+    smoke("manifest", 300);
+}
+
+#[test]
 fn flags() {
     smoke("flags", 500);
 }

@@ -70,7 +70,7 @@ fn scenarios_regressions_and_marks_are_compiled_in() {
 fn a_failure_needs_only_its_folder_and_knows_its_build() {
     let sim = Installation::new("failure");
     let steps = "[[step]]\ndo = 'pause'\non = 'leader'\nfor_ms = 1\n\
-                 [[step]]\nwhen = 'renamed_file'\nfile = 'state.redb'\ndo = 'kill'\nfor_ms = 1\n";
+                 [[step]]\nwhen = 'renamed_file'\nfile = 'manifest'\ndo = 'kill'\nfor_ms = 1\n";
     sim.write("bug.toml", &format!("{SMALL}{steps}"));
     sim.write("small.toml", SMALL);
     let told = [

@@ -2,6 +2,7 @@
 //! roles. Its members are others, so the alarms of the old ones have ended.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use prost::Message;
 
@@ -11,7 +12,10 @@ use super::{auth, buckets, record};
 use crate::bbolt::{Bucket, FileError, Reader, Source};
 use crate::state::{RestoreError, State, StateMeta, View};
 use crate::types::limits::LEASE_GRACE_MS;
-use crate::types::{AuthRecord, ByKey, KeyValue, KeyValueFields, LeaseId, LeaseRecord, Member, Revision};
+use crate::types::{
+    AuthRecord, ByKey, KeyValue, KeyValueFields, LeaseId, LeaseRecord, Member, Place, Reads, Revision,
+    ValueFile,
+};
 
 /// Leaves space for all changes to come.
 const MAX_AUTH_REVISION: u64 = u64::MAX / 4;
@@ -41,19 +45,23 @@ pub(super) fn marker(revision: i64) -> KeyValue {
 impl Content {
     /// Reads a file without its hash.
     pub fn read<S: Source + ?Sized>(file: &S) -> Result<Content, FileError> {
-        Content::read_with_originals(file).map(|(content, _)| content)
+        Content::read_with_originals(file, None).map(|(content, _)| content)
     }
 
-    /// The same, with what the file has in place of the records that are changed.
+    /// The same, with what the file has in place of the records that are changed. Large values are not kept in
+    /// memory if `values` has the same bytes as `file`.
     pub(crate) fn read_with_originals<S: Source + ?Sized>(
         file: &S,
+        values: Option<Arc<dyn ValueFile>>,
     ) -> Result<(Content, Originals), FileError> {
         let file = File::open(file)?;
         let compact_revision = file.compact_revision()?;
         let leases = file.leases()?;
         let mut history = History::new(compact_revision);
-        file.for_each(buckets::KEY, |key, value| history.add(key, value))?;
-        let (content, originals) = history.finish(&leases);
+        file.reader.for_each_at(&file.buckets[buckets::KEY.as_bytes()], |key, value, offset| {
+            history.add(key, value, values.clone().zip(offset).map(|(file, offset)| Place { file, offset }))
+        })?;
+        let (content, originals) = history.finish(&leases)?;
         Ok((
             Content { applied_index: file.applied_index()?, leases, auth: file.auth()?, ..content },
             originals,
@@ -238,7 +246,8 @@ impl History {
         self.records.last().map_or(Revision::default(), KeyValue::revision)
     }
 
-    fn add(&mut self, key: &[u8], value: &[u8]) -> Result<(), FileError> {
+    /// `place` is that of `value`.
+    fn add(&mut self, key: &[u8], value: &[u8], place: Option<Place>) -> Result<(), FileError> {
         let (mut revision, is_tombstone) = record::parse_key(key)?;
         let message = record::read_value(revision, value)?;
         if revision.main > self.compact_revision {
@@ -275,6 +284,12 @@ impl History {
             }
             KeyValue::new(fields, &message.key, &message.value)
         };
+        if let Some(Place { file, offset }) = place.filter(|_| record.summary().is_some())
+            && let Some(inside) = record::value_offset(value, &message)
+        {
+            record.settle(Place { file, offset: offset + inside as u64 });
+            record.evict();
+        }
         self.newest.replace(ByKey(record.clone()));
         self.records.push(record);
         Ok(())
@@ -288,7 +303,7 @@ impl History {
         }
     }
 
-    fn finish(mut self, leases: &[LeaseRecord]) -> (Content, Originals) {
+    fn finish(mut self, leases: &[LeaseRecord]) -> Result<(Content, Originals), FileError> {
         self.complete_compact_revision();
         let History { compact_revision, mut records, newest, mut originals } = self;
         let leases: BTreeSet<LeaseId> = leases.iter().map(|lease| lease.id).collect();
@@ -299,11 +314,12 @@ impl History {
             let newest = newest.get(record.key()).filter(|_| is_ended);
             if newest.is_some_and(|newest| newest.0.revision() == record.revision()) {
                 originals.leases.push((record.revision(), fields.lease));
-                *record = KeyValue::new(KeyValueFields { lease: 0, ..fields }, record.key(), record.value());
+                let value = record.fetch(Reads::Blocking).map_err(|unread| unread.error)?;
+                *record = KeyValue::new(KeyValueFields { lease: 0, ..fields }, record.key(), &value);
             }
         }
         let last = records.last().map_or(1, |record| record.revision().main);
         let revision = last.max(compact_revision);
-        (Content { revision, compact_revision, records, ..Content::default() }, originals)
+        Ok((Content { revision, compact_revision, records, ..Content::default() }, originals))
     }
 }

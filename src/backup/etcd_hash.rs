@@ -2,7 +2,7 @@
 
 use super::{buckets, record};
 use crate::state::View;
-use crate::types::{KeyValue, KeyValueFields, LeaseId, Revision};
+use crate::types::{KeyValue, LeaseId, Revision};
 
 /// What etcd has stored where an import changes a record on purpose. Each list is in the order of the imported revisions.
 #[derive(Clone, Debug, Default)]
@@ -33,30 +33,27 @@ impl Originals {
         superseded.sort_unstable();
         let last_bump = self.bumps.iter().rfind(|bump| bump.main <= revision);
         let (mut hash, mut has_live_keys) = (crc32c::crc32c(buckets::KEY.as_bytes()), false);
-        let mut bytes = Vec::new();
         for record in records() {
             let at = record.revision();
             let is_live =
                 last_bump == Some(&at) || !record.is_tombstone() && superseded.binary_search(&at).is_err();
             has_live_keys |= is_live;
             if is_live || at.main > compacted {
-                bytes.clear();
-                self.put_stored(record, &mut bytes);
-                hash = crc32c::crc32c_append(hash, &bytes);
+                hash = self.hash_stored(hash, &record);
             }
         }
         // Without a live key, etcd hashes whatever its compaction has not removed yet.
         (has_live_keys || compacted < 0).then_some(hash)
     }
 
-    /// Appends the key and the value under which etcd stores `record`.
-    fn put_stored(&self, mut record: KeyValue, into: &mut Vec<u8>) {
+    /// Continues `hash` over the key and the value under which etcd stores `record`.
+    fn hash_stored(&self, hash: u32, record: &KeyValue) -> u32 {
         let at = record.revision();
         let stored = Revision { sub: original(&self.subs, at).unwrap_or(at.sub), ..at };
-        into.extend(record::key(stored, record.is_tombstone() && !self.bumps.contains(&at)));
-        if let Some(lease) = original(&self.leases, at) {
-            record = KeyValue::new(KeyValueFields { lease, ..record.fields() }, record.key(), record.value());
-        }
-        record::put_value(&record, into);
+        let hash = crc32c::crc32c_append(
+            hash,
+            &record::key(stored, record.is_tombstone() && !self.bumps.contains(&at)),
+        );
+        record::hash_value(hash, record, original(&self.leases, at).unwrap_or(record.fields().lease))
     }
 }

@@ -12,12 +12,14 @@ use crate::bbolt::Writer;
 use crate::lease::{Lease, Leases};
 use crate::state::View;
 use crate::types::limits::STORAGE_VERSION;
-use crate::types::{Alarm, LeaseId, Revision};
+use crate::types::{Alarm, KeyValue, LeaseId, Revision};
 
 /// Records in a step.
 const STEP_RECORDS: usize = 256;
 /// A step ends after the record that exceeds this length.
 const STEP_BYTES: usize = 32 * 1024;
+/// The same for the values that are asked for at a time.
+pub(super) const NEEDED_BYTES: usize = 256 * 1024;
 
 /// The place in Raft's log that a view belongs to.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -35,6 +37,8 @@ pub(super) struct Export {
     /// In the order of their names.
     buckets: VecDeque<(&'static str, Part)>,
     has_remaining_ttls: bool,
+    /// Loaded copies of the next records with large values. `None` if the export reads them itself.
+    pub supplied: Option<VecDeque<KeyValue>>,
 }
 
 /// The unwritten records of a bucket.
@@ -63,7 +67,7 @@ impl Export {
             (buckets::REMOVED_MEMBERS, small(members::removed(&meta.removed_members))),
             (buckets::META, small(positions(&view, origin))),
         ];
-        Export { view, buckets: buckets.into(), has_remaining_ttls: true }
+        Export { view, buckets: buckets.into(), has_remaining_ttls: true, supplied: None }
     }
 
     /// Leaves out the versions, so that the file is one of etcd 3.5, which later ones upgrade. Also the alarms, which
@@ -81,6 +85,21 @@ impl Export {
         Export { has_remaining_ttls: false, ..self }
     }
 
+    /// The records of which the next steps need loaded copies. From now on the export reads no value itself.
+    pub fn needed(&mut self) -> Vec<KeyValue> {
+        let (is_empty, mut bytes) = (self.supplied.get_or_insert_default().is_empty(), 0);
+        let Some((_, Part::History(next))) = self.buckets.front().filter(|_| is_empty) else {
+            return Vec::new();
+        };
+        let fits = |record: &&KeyValue| {
+            let before = bytes;
+            bytes += record.data_bytes();
+            before < NEEDED_BYTES
+        };
+        let records = self.view.physical_records_from(*next).take(STEP_RECORDS).take_while(fits);
+        records.filter(|record| !record.is_loaded()).cloned().collect()
+    }
+
     /// Passes the next records to `writer`. Returns whether there are more.
     pub fn step(&mut self, writer: &mut Writer) -> bool {
         let Some((name, part)) = self.buckets.front_mut() else { return false };
@@ -91,7 +110,7 @@ impl Export {
                 }
                 false
             }
-            Part::History(next) => put_history(&self.view, next, writer),
+            Part::History(next) => put_history(&self.view, next, &mut self.supplied, writer),
             Part::Leases(next) => {
                 *next = next
                     .and_then(|from| put_leases(self.view.leases(), from, self.has_remaining_ttls, writer));
@@ -107,10 +126,20 @@ impl Export {
 }
 
 /// Writes records from `next` on and moves it behind them. Returns whether there are more.
-fn put_history(view: &View, next: &mut Revision, writer: &mut Writer) -> bool {
+fn put_history(
+    view: &View,
+    next: &mut Revision,
+    supplied: &mut Option<VecDeque<KeyValue>>,
+    writer: &mut Writer,
+) -> bool {
     let mut bytes = 0;
     for (count, one) in view.physical_records_from(*next).enumerate() {
-        if count == STEP_RECORDS || bytes > STEP_BYTES {
+        let is_full = count == STEP_RECORDS || bytes > STEP_BYTES;
+        let loaded = supplied
+            .as_mut()
+            .and_then(|it| it.pop_front_if(|it| !is_full && it.revision() == one.revision()));
+        let one = loaded.as_ref().unwrap_or(one);
+        if is_full || supplied.is_some() && !one.is_loaded() {
             *next = one.revision();
             return true;
         }

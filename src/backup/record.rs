@@ -53,7 +53,7 @@ pub(super) fn read_value(revision: Revision, value: &[u8]) -> Result<mvccpb::Key
 struct Fields<'a> {
     key: &'a [u8],
     numbers: [(u64, i64); 3],
-    value: &'a [u8],
+    value_len: usize,
     lease: i64,
 }
 
@@ -63,37 +63,57 @@ impl Fields<'_> {
         let modified = if record.is_tombstone() { 0 } else { fields.mod_revision };
         mutant!(SnapshotDetachesLeases => let fields = KeyValueFields { lease: 0, ..fields });
         let numbers = [(2, fields.create_revision), (3, modified), (4, fields.version)];
-        Fields { key: record.key(), numbers, value: record.value(), lease: fields.lease }
+        Fields { key: record.key(), numbers, value_len: record.value_len(), lease: fields.lease }
     }
 }
 
 /// Length of the value of `record`.
 pub(super) fn value_len(record: &KeyValue) -> usize {
     let fields = Fields::of(record);
-    let bytes = |bytes: &[u8]| match bytes.len() {
-        0 => 0,
-        length => 1 + encoded_len_varint(length as u64) + length,
-    };
-    let number = |number: i64| if number == 0 { 0 } else { 1 + encoded_len_varint(number.cast_unsigned()) };
-    let numbers = fields.numbers.iter().map(|(_, value)| number(*value)).sum::<usize>();
-    bytes(fields.key) + numbers + bytes(fields.value) + number(fields.lease)
+    let bytes = |length: usize| if length == 0 { 0 } else { 1 + encoded_len_varint(length as u64) + length };
+    let numbers = fields.numbers.iter().map(|(_, value)| number_len(*value)).sum::<usize>();
+    bytes(fields.key.len()) + numbers + bytes(fields.value_len) + number_len(fields.lease)
 }
 
-/// Appends the value of `record`.
+fn number_len(number: i64) -> usize {
+    if number == 0 { 0 } else { 1 + encoded_len_varint(number.cast_unsigned()) }
+}
+
+/// Appends the value of `record`, which it reads if necessary.
 pub(super) fn put_value(record: &KeyValue, into: &mut Vec<u8>) {
-    record.verify();
-    let fields = Fields::of(record);
-    put_bytes(1, fields.key, into);
-    fields.numbers.iter().for_each(|(field, value)| put_number(*field, *value, into));
-    put_bytes(5, fields.value, into);
+    let (fields, value) = (Fields::of(record), record.read_or_panic());
+    put_head(&fields, into);
+    into.extend_from_slice(&value);
     put_number(6, fields.lease, into);
 }
 
-fn put_bytes(field: u64, bytes: &[u8], into: &mut Vec<u8>) {
-    if !bytes.is_empty() {
+/// Continues the CRC-32C `crc` over the value that `record` would have with `lease`. Reads nothing.
+pub(super) fn hash_value(crc: u32, record: &KeyValue, lease: i64) -> u32 {
+    record.verify_head();
+    let (mut head, mut tail) = (Vec::new(), Vec::new());
+    put_head(&Fields::of(record), &mut head);
+    put_number(6, lease, &mut tail);
+    crc32c::crc32c_append(record.append_value_to(crc32c::crc32c_append(crc, &head)), &tail)
+}
+
+/// Where `stored` has the user's value of `message`, which was decoded from it. `None` in an unusual encoding.
+pub(super) fn value_offset(stored: &[u8], message: &mvccpb::KeyValue) -> Option<usize> {
+    let offset = stored.len().checked_sub(number_len(message.lease) + message.value.len())?;
+    stored[offset..].starts_with(&message.value).then_some(offset)
+}
+
+/// All that precedes the bytes of the user's value.
+fn put_head(fields: &Fields<'_>, into: &mut Vec<u8>) {
+    put_length(1, fields.key.len(), into);
+    into.extend_from_slice(fields.key);
+    fields.numbers.iter().for_each(|(field, value)| put_number(*field, *value, into));
+    put_length(5, fields.value_len, into);
+}
+
+fn put_length(field: u64, length: usize, into: &mut Vec<u8>) {
+    if length > 0 {
         encode_varint(field << 3 | BYTES, into);
-        encode_varint(bytes.len() as u64, into);
-        into.extend_from_slice(bytes);
+        encode_varint(length as u64, into);
     }
 }
 

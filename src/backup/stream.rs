@@ -2,9 +2,10 @@
 
 use aws_lc_rs::digest::{Context, SHA256};
 
-use super::export::{Export, Origin};
+use super::export::{Export, NEEDED_BYTES, Origin};
 use crate::bbolt::Writer;
 use crate::state::View;
+use crate::types::KeyValue;
 
 /// Length of a chunk (etcd:MA10).
 const CHUNK_BYTES: usize = 32 * 1024;
@@ -62,7 +63,9 @@ impl SnapshotStream {
             chunked: 0,
             remaining: layout.file_bytes(),
             hash: Some(Context::new(&SHA256)),
-            held_bytes: layout.writer_bytes() + 2 * CHUNK_BYTES,
+            held_bytes: layout.writer_bytes()
+                + 2 * CHUNK_BYTES
+                + NEEDED_BYTES.min(usize::try_from(layout.file_bytes()).unwrap_or(usize::MAX)),
         }
     }
 
@@ -76,7 +79,21 @@ impl SnapshotStream {
         self.held_bytes
     }
 
-    /// Does a bounded amount of work.
+    /// The records whose loaded copies [`SnapshotStream::supply`] must get before the next step. After the first call,
+    /// steps read no values.
+    pub(crate) fn needed(&mut self) -> Vec<KeyValue> {
+        self.export.as_mut().map_or_else(Vec::new, Export::needed)
+    }
+
+    pub(crate) fn supply(&mut self, loaded: Vec<KeyValue>) {
+        assert!(loaded.iter().all(KeyValue::is_loaded), "the records have their values");
+        self.export
+            .iter_mut()
+            .flat_map(|export| &mut export.supplied)
+            .for_each(|it| it.extend(loaded.clone()));
+    }
+
+    /// Does a bounded amount of work. It may read values, like [`KeyValue::value`].
     pub fn step(&mut self) -> StreamStep {
         if self.unsent.len() - self.chunked < CHUNK_BYTES
             && let Some(export) = &mut self.export

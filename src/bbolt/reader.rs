@@ -83,8 +83,8 @@ enum Tree {
     Inline(Vec<u8>),
 }
 
-/// Takes a record: its flags, key and value.
-type Visit<'v> = dyn FnMut(u32, &[u8], &[u8]) -> Result<(), FileError> + 'v;
+/// Takes a record: its flags, key and value, and the offset of the value in the file unless its bucket is inline.
+type Visit<'v> = dyn FnMut(u32, &[u8], &[u8], Option<u64>) -> Result<(), FileError> + 'v;
 
 /// A walk through one tree.
 struct Walk {
@@ -128,7 +128,7 @@ impl<'s, S: Source + ?Sized> Reader<'s, S> {
     /// All buckets with their names, in order.
     pub fn buckets(&self) -> Result<Vec<(Vec<u8>, Bucket)>, FileError> {
         let mut buckets = Vec::new();
-        self.walk(&Tree::Root(self.meta.root), &mut |flags, name, value| {
+        self.walk(&Tree::Root(self.meta.root), &mut |flags, name, value, _| {
             let root = u64_at(value, 0).filter(|_| flags & IS_BUCKET != 0 && value.len() >= BUCKET_BYTES);
             let tree = match root {
                 None => {
@@ -152,7 +152,16 @@ impl<'s, S: Source + ?Sized> Reader<'s, S> {
         bucket: &Bucket,
         mut visit: impl FnMut(&[u8], &[u8]) -> Result<(), FileError>,
     ) -> Result<(), FileError> {
-        self.walk(&bucket.0, &mut |_, key, value| visit(key, value))
+        self.walk(&bucket.0, &mut |_, key, value, _| visit(key, value))
+    }
+
+    /// The same, with the offset of the value in the file, if it is known.
+    pub(crate) fn for_each_at(
+        &self,
+        bucket: &Bucket,
+        mut visit: impl FnMut(&[u8], &[u8], Option<u64>) -> Result<(), FileError>,
+    ) -> Result<(), FileError> {
+        self.walk(&bucket.0, &mut |_, key, value, offset| visit(key, value, offset))
     }
 
     /// The number of the commit that has written the file.
@@ -182,7 +191,7 @@ impl<'s, S: Source + ?Sized> Reader<'s, S> {
                 let head = page.first_chunk().map(Head::decode);
                 let head = head.filter(|head| head.kind == LEAF);
                 let head = head.ok_or_else(|| damaged("an inline bucket has no leaf page".to_owned()))?;
-                walk.visit_leaf(head, page, visit)
+                walk.visit_leaf(head, page, None, visit)
             }
         }
     }
@@ -199,7 +208,7 @@ impl<'s, S: Source + ?Sized> Reader<'s, S> {
         let left = walk.pages_left.checked_sub(covered).filter(|_| height > 0);
         walk.pages_left = left.ok_or_else(|| damaged(format!("page {number} is part of a page cycle")))?;
         match head.kind {
-            LEAF => walk.visit_leaf(head, &page, visit),
+            LEAF => walk.visit_leaf(head, &page, Some(number * u64::from(self.meta.page_bytes)), visit),
             BRANCH => {
                 for element in 0..usize::from(head.count) {
                     let at = HEAD_BYTES + ELEMENT_BYTES * element;
@@ -252,7 +261,13 @@ fn meta_at<S: Source + ?Sized>(source: &S, offset: u64) -> Result<Option<Meta>, 
 }
 
 impl Walk {
-    fn visit_leaf(&mut self, head: Head, page: &[u8], visit: &mut Visit<'_>) -> Result<(), FileError> {
+    fn visit_leaf(
+        &mut self,
+        head: Head,
+        page: &[u8],
+        page_offset: Option<u64>,
+        visit: &mut Visit<'_>,
+    ) -> Result<(), FileError> {
         // Records that share bytes would make a small file into much data.
         let mut free_from = HEAD_BYTES + ELEMENT_BYTES * usize::from(head.count);
         for element in 0..usize::from(head.count) {
@@ -268,7 +283,7 @@ impl Walk {
             if self.last_key.as_deref().is_some_and(|last| last >= key) {
                 return Err(damaged(format!("the records of page {} are not in order", head.number)));
             }
-            visit(flags, key, value)?;
+            visit(flags, key, value, page_offset.map(|offset| offset + (end - value.len()) as u64))?;
             let last_key = self.last_key.get_or_insert_default();
             last_key.clear();
             last_key.extend_from_slice(key);

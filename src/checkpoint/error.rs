@@ -6,6 +6,7 @@ use std::io;
 use crate::codec::CodecError;
 use crate::runtime::is_disk_full;
 use crate::state::RestoreError;
+use crate::types::Unread;
 
 /// A checkpoint cannot be read or written.
 #[derive(Debug)]
@@ -21,9 +22,9 @@ pub enum CheckpointError {
     Database(redb::Error),
     /// redb panicked because of a damaged file. Holds the panic's message.
     Damaged(String),
-    /// A row does not decode.
+    /// A file, or a row of the database, is corrupt.
     Row {
-        /// Name of the row.
+        /// Its name.
         row: String,
         /// The decoder's error.
         error: CodecError,
@@ -44,10 +45,23 @@ pub enum CheckpointError {
 impl CheckpointError {
     /// What a member logs when it replaces a damaged checkpoint.
     pub const WRITTEN_ANEW: &str =
-        "the checkpoint is corrupt and is being rewritten from memory; check this machine's disk";
+        "the checkpoint is corrupt and is being rewritten; check this machine's disk";
 
     pub(super) fn io(file: &str, error: io::Error) -> Self {
         CheckpointError::Io { file: file.to_owned(), error }
+    }
+
+    pub(super) fn corrupt(file: &str, error: CodecError) -> Self {
+        CheckpointError::Row { row: file.to_owned(), error }
+    }
+
+    pub(super) fn unread(unread: Unread) -> Self {
+        let error = CodecError::Malformed { subject: "value", reason: unread.to_string() };
+        if unread.is_damage() {
+            CheckpointError::corrupt("table", error)
+        } else {
+            CheckpointError::io("table", unread.error)
+        }
     }
 
     pub(super) fn database(error: impl Into<redb::Error>) -> Self {
@@ -59,8 +73,8 @@ impl CheckpointError {
     pub fn is_io(&self) -> bool {
         match self {
             CheckpointError::Io { .. } => true,
+            CheckpointError::Row { .. } if mutant!(DamagedHeaderIsIoError) => true,
             CheckpointError::Database(redb::Error::Io(error)) => {
-                mutant!(DamagedHeaderIsIoError => return true);
                 !matches!(error.kind(), io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof)
             }
             _ => false,
@@ -108,7 +122,7 @@ impl fmt::Display for CheckpointError {
             CheckpointError::Io { file, error } => write!(f, "checkpoint {file}: {error}"),
             CheckpointError::Database(error) => write!(f, "checkpoint database: {error}"),
             CheckpointError::Damaged(message) => write!(f, "checkpoint database is corrupt: {message}"),
-            CheckpointError::Row { row, error } => write!(f, "checkpoint row {row}: {error}"),
+            CheckpointError::Row { row, error } => write!(f, "checkpoint {row}: {error}"),
             CheckpointError::Count { recorded, found } => {
                 write!(f, "checkpoint has {found} rows, expected {recorded}")
             }

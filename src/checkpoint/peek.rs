@@ -1,47 +1,44 @@
 //! Reads the checkpoint of a stopped member, and writes nothing.
 
-use std::io::ErrorKind;
+use super::folder::Folder;
+use super::{CheckpointError, DIRECTORY, FILE, Loaded, MANIFEST, TABLE_BYTES, format_2, reader};
+use crate::codec::meta::{self, Meta};
+use crate::runtime::{Disk, Runtime};
 
-use redb::{Database, ReadableDatabase};
-
-use super::panic_guard::{OpenDatabase, guarded};
-use super::{CheckpointError, DIRECTORY, FILE, Loaded, backend, load, tables};
-use crate::codec::meta::Meta;
-use crate::runtime::{Disk, OpenMode, Overlay, Runtime};
-
-/// The meta row of the checkpoint in the data directory `disk`. Verifies all pages, but decodes no other row.
+/// The meta of the checkpoint in the data directory `disk`. Verifies all that a start reads, but decodes no record.
 pub(crate) async fn peek_meta<R: Runtime>(disk: &R::Disk) -> Result<Option<Meta>, CheckpointError> {
-    peek::<R, _>(disk, |database| {
-        tables::read_meta(&database.begin_read().map_err(CheckpointError::database)?)
-    })
-    .await
+    let of_tables = |folder: R::Disk| {
+        let (manifest, _) = reader::read_manifest(&folder)?;
+        reader::verify_indexes(&folder, &manifest).map(|()| manifest.meta)
+    };
+    peek::<R, _>(disk, |folder| format_2::read_meta(&folder), of_tables).await
 }
 
-/// The content of the checkpoint in the data directory `disk`.
+/// The content of the checkpoint in the data directory `disk`. Its large values stay on the disk.
 pub(crate) async fn peek_state<R: Runtime>(disk: &R::Disk) -> Result<Option<Loaded>, CheckpointError> {
-    let content = peek::<R, _>(disk, load::load).await?;
-    Ok(content.map(|load::Content { meta, state, .. }| Loaded {
-        state,
-        applied: meta.applied,
-        membership: meta.membership,
-    }))
+    let of_tables = |folder: R::Disk| {
+        let (manifest, _) = reader::read_manifest(&folder)?;
+        reader::load(&Folder::<R>::new(folder, &[], TABLE_BYTES), manifest).map(|(loaded, ..)| loaded)
+    };
+    peek::<R, _>(disk, |folder| format_2::read(&folder, meta::decode, |_| Ok(())), of_tables).await
 }
 
 /// `None` without a checkpoint.
 async fn peek<R: Runtime, T: Send + 'static>(
     disk: &R::Disk,
-    read: fn(&Database) -> Result<Option<T>, CheckpointError>,
+    of_format_2: fn(R::Disk) -> Result<T, CheckpointError>,
+    of_tables: fn(R::Disk) -> Result<T, CheckpointError>,
 ) -> Result<Option<T>, CheckpointError> {
-    let disk = disk.clone();
-    let work = R::spawn_blocking("checkpoint", move || {
-        let file = match disk.block_file(&format!("{DIRECTORY}/{FILE}"), OpenMode::Read) {
-            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
-            file => file.and_then(Overlay::new).map_err(|error| CheckpointError::io(FILE, error))?,
-        };
-        guarded(|| {
-            let database = OpenDatabase::new(backend::open(file, backend::Origin::Stored, || {})?);
-            read(&database)?.ok_or(CheckpointError::Count { recorded: 1, found: 0 }).map(Some)
-        })
-    });
-    work.await.map_err(|_| CheckpointError::Stopped)?
+    let names = match disk.list(DIRECTORY).await {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
+        listed => listed.map_err(|error| CheckpointError::io(DIRECTORY, error))?,
+    };
+    let formats = [(FILE, of_format_2), (MANIFEST, of_tables)];
+    let Some((_, read)) = formats.into_iter().find(|(main, _)| names.iter().any(|name| name == main)) else {
+        return Ok(None);
+    };
+    let folder = disk.subdirectory(DIRECTORY);
+    R::spawn_blocking("checkpoint", move || read(folder).map(Some))
+        .await
+        .map_err(|_| CheckpointError::Stopped)?
 }

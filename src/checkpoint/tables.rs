@@ -1,86 +1,403 @@
-//! The tables of a checkpoint's database.
-//!
-//! Table `rows` holds records by revision, table `leases` holds leases by id, and table `meta` holds the one
-//! meta row. Rules:
-//!
-//! - Rows after the meta row's revision are not part of the checkpoint. New rows can therefore be written in
-//!   earlier transactions than the one that updates the meta row. After a crash in between they are removed,
-//!   and the log brings them again.
-//! - Rows are deleted only in the transaction that updates the meta row. Until then they are part of the
-//!   checkpoint, and afterwards an old record without its successor would be the newest of its key.
-//! - Leases are written and deleted only in the transaction that updates the meta row.
+//! Saving a state: new records go to tables, and a new manifest commits them.
 
-use redb::TableDefinition;
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
-use super::CheckpointError;
-use crate::codec::meta::{self, Meta};
-use crate::codec::{CodecError, lease, row};
-use crate::types::{KeyValue, LeaseRecord, Revision};
+use bytes::Bytes;
 
-pub(super) const ROWS: TableDefinition<'static, &'static [u8; 12], &'static [u8]> =
-    TableDefinition::new("rows");
-pub(super) const LEASES: TableDefinition<'static, i64, &'static [u8]> = TableDefinition::new("leases");
-const META: TableDefinition<'static, &'static str, &'static [u8]> = TableDefinition::new("meta");
-const META_KEY: &str = "meta";
+use super::activity::Activity;
+use super::cache::Cache;
+use super::error::CheckpointError;
+use super::folder::{Folder, unrepeatable};
+use super::layout::{Layout, Table};
+use super::leases::SavedLeases;
+use super::writer::{LARGE_STEP_BYTES, SMALL_STEP_BYTES, TableWriter};
+use super::{Changes, MANIFEST};
+use crate::codec::manifest::{self, Manifest};
+use crate::codec::meta::Meta;
+use crate::runtime::{BlockFile, Disk, Observation, OpenMode, Runtime};
+use crate::state::View;
+use crate::types::{KeyValue, LeaseId, LogPosition, Place, Revision};
 
-/// The key of a record in [`ROWS`]: big-endian numbers, so that the order of keys is the order of revisions.
-pub(super) fn row_key(revision: Revision) -> [u8; 12] {
-    let mut key = [0; 12];
-    key[..8].copy_from_slice(&revision.main.to_be_bytes());
-    key[8..].copy_from_slice(&revision.sub.to_be_bytes());
-    key
+/// A table with this many blocks takes no further saves, which bounds the manifest.
+const MAX_APPENDED_BLOCKS: usize = 256;
+
+/// The checkpoint of a running member. After an error other than a full disk the member must stop, and recover by
+/// opening the checkpoint again. The same holds if a save is cancelled.
+pub(crate) struct Tables<R: Runtime> {
+    pub(super) folder: Arc<Folder<R>>,
+    /// What the durable manifest lists.
+    pub(super) layout: Layout,
+    pub(super) leases: SavedLeases,
+    /// The checksum of the durable manifest; `None` before the first save.
+    pub(super) manifest_checksum: Option<u32>,
+    /// The table that the next save continues. Never one from before the start, whose end may not be durable.
+    pub(super) appendable: Option<u64>,
+    /// Takes effect with the next save.
+    pub(super) rewritten: Option<Rewritten>,
+    /// Counts the times that the whole state was replaced.
+    pub(super) generation: u64,
+    /// Whether a save has failed or was cancelled.
+    is_failed: bool,
 }
 
-pub(super) fn decode_row(key: &[u8; 12], bytes: &[u8]) -> Result<KeyValue, CheckpointError> {
-    let name = || {
-        let (main, sub) = key.split_at(8);
-        let number = |bytes: &[u8]| bytes.iter().fold(0u64, |sum, byte| sum << 8 | u64::from(*byte));
-        format!("{}.{}", number(main), number(sub))
-    };
-    let record = row::decode(bytes).map_err(|error| CheckpointError::Row { row: name(), error })?;
-    if row_key(record.revision()) != *key {
-        let reason = format!("holds the record of revision {:?}", record.revision());
-        let error = CodecError::Malformed { subject: "record row", reason };
-        return Err(CheckpointError::Row { row: name(), error });
+/// New tables with all live records of others.
+#[derive(Clone)]
+pub(super) struct Rewritten {
+    pub sources: Vec<u64>,
+    pub tables: Vec<Table>,
+    pub placed: Arc<Vec<(KeyValue, Place)>>,
+}
+
+/// Tables that continue a checkpoint's records up to main revision `base`. Their content is durable.
+pub(crate) struct Staged {
+    pub(super) base: i64,
+    pub(super) tables: Vec<Table>,
+}
+
+/// A state and its position in the log.
+#[derive(Clone)]
+struct Target {
+    view: View,
+    applied: LogPosition,
+    membership: Bytes,
+}
+
+/// Files that only lack their manifest.
+struct Prepared {
+    layout: Layout,
+    leases: SavedLeases,
+    placed: Vec<(KeyValue, Place)>,
+    /// The table that has taken the last record.
+    appended: Option<u64>,
+}
+
+impl<R: Runtime> Tables<R> {
+    pub(super) fn new(
+        folder: Arc<Folder<R>>,
+        layout: Layout,
+        leases: SavedLeases,
+        manifest_checksum: Option<u32>,
+    ) -> Self {
+        let tables = Tables {
+            folder,
+            layout,
+            leases,
+            manifest_checksum,
+            appendable: None,
+            rewritten: None,
+            generation: 0,
+            is_failed: false,
+        };
+        tables.report();
+        tables
     }
-    Ok(record)
-}
 
-pub(super) fn decode_lease(id: i64, bytes: &[u8]) -> Result<LeaseRecord, CheckpointError> {
-    let name = || format!("lease {id}");
-    let lease = lease::decode(bytes).map_err(|error| CheckpointError::Row { row: name(), error })?;
-    if lease.id != id {
-        let reason = format!("holds lease {}", lease.id);
-        let error = CodecError::Malformed { subject: "lease row", reason };
-        return Err(CheckpointError::Row { row: name(), error });
+    pub fn activity(&self) -> Arc<Activity> {
+        self.folder.activity.clone()
     }
-    Ok(lease)
+
+    pub fn cache(&self) -> Arc<Cache> {
+        self.folder.cache.clone()
+    }
+
+    /// Saves `view`, of which only the new records and `changes` are written. `is_busy` puts the speed of the save before
+    /// the latency of the log.
+    ///
+    /// The save is durable on return, and atomic: after a crash the checkpoint holds the old state or the new one. If the
+    /// disk is full, the next save must get these changes too.
+    pub async fn save(
+        &mut self,
+        view: &View,
+        applied: LogPosition,
+        membership: Bytes,
+        changes: &Changes,
+        is_busy: bool,
+    ) -> Result<(), CheckpointError> {
+        let is_forward = view.revision() >= self.layout.revision;
+        assert!(is_forward || mutant!(RevisionBackAfterCompaction), "a save does not go back in time");
+        mutant!(AppliedIndexApart => self.save_applied_first(applied).await?);
+        let (mut layout, leases, rewritten) =
+            (self.layout.clone(), self.leases.clone(), self.rewritten.clone());
+        let (oldest_removed, touched) = (changes.removed.iter().min().copied(), changes.leases.clone());
+        let (appendable, step_bytes) =
+            (self.appendable, if is_busy { LARGE_STEP_BYTES } else { SMALL_STEP_BYTES });
+        let prepare = move |folder: &Arc<Folder<R>>, view: &View| {
+            let mut moved = Vec::new();
+            if let Some(Rewritten { sources, tables, placed }) = rewritten {
+                layout.tables.retain(|table| !sources.contains(&table.number()));
+                // They are from an earlier view, and saves since then have not looked at them.
+                let mut new = Layout { tables, revision: layout.revision };
+                new.retain(view, Revision::default());
+                layout.insert(new.tables);
+                moved = placed.to_vec();
+            }
+            oldest_removed.into_iter().for_each(|from| layout.retain(view, from));
+            let mut prepared = append(folder, view, layout, appendable, step_bytes)?;
+            prepared.leases = leases.updated(folder, view, &distinct(touched))?;
+            prepared.placed.extend(moved);
+            Ok(prepared)
+        };
+        let placed = self.commit(Target { view: view.clone(), applied, membership }, prepare).await?;
+        self.settle(placed).await?;
+        observe::<R>(view, applied);
+        Ok(())
+    }
+
+    /// Replaces the state by `view`, whose records are those of this checkpoint up to the base of `staged`, and then
+    /// those of its tables. Durable and atomic like a save.
+    pub async fn install(
+        &mut self,
+        view: &View,
+        applied: LogPosition,
+        membership: Bytes,
+        staged: &Staged,
+    ) -> Result<(), CheckpointError> {
+        self.install_quietly(view, applied, membership, staged).await?;
+        observe::<R>(view, applied);
+        Ok(())
+    }
+
+    pub(super) async fn install_quietly(
+        &mut self,
+        view: &View,
+        applied: LogPosition,
+        membership: Bytes,
+        staged: &Staged,
+    ) -> Result<(), CheckpointError> {
+        assert!(staged.base <= self.layout.revision, "a snapshot builds only on saved records");
+        let mut own = Layout { tables: self.layout.tables.clone(), revision: staged.base };
+        let mut layout = Layout { tables: staged.tables.clone(), revision: view.revision() };
+        let prepare = move |folder: &Arc<Folder<R>>, view: &View| {
+            own.retain(view, Revision::default());
+            layout.retain(view, Revision::default());
+            layout.insert(own.tables);
+            Ok(Prepared {
+                layout,
+                leases: SavedLeases::of(folder, view)?,
+                placed: Vec::new(),
+                appended: None,
+            })
+        };
+        self.forget_state();
+        self.commit(Target { view: view.clone(), applied, membership }, prepare).await?;
+        self.sweep().await;
+        Ok(())
+    }
+
+    /// Replaces the whole content by a copy of `view`. Durable and atomic like a save.
+    ///
+    /// The records of `view` go on reading their values where they are, unless `adopts`.
+    pub async fn replace(
+        &mut self,
+        view: &View,
+        applied: LogPosition,
+        membership: Bytes,
+        adopts: bool,
+    ) -> Result<(), CheckpointError> {
+        let prepare = |folder: &Arc<Folder<R>>, view: &View| {
+            let prepared = append(folder, view, Layout::default(), None, u64::MAX)?;
+            Ok(Prepared { leases: SavedLeases::of(folder, view)?, ..prepared })
+        };
+        self.forget_state();
+        let placed = self.commit(Target { view: view.clone(), applied, membership }, prepare).await?;
+        self.settle(if adopts { placed } else { Vec::new() }).await?;
+        observe::<R>(view, applied);
+        Ok(())
+    }
+
+    /// Gives up the work that belongs to a state which is about to be replaced.
+    fn forget_state(&mut self) {
+        (self.appendable, self.rewritten) = (None, None);
+        self.generation += 1;
+    }
+
+    /// Removes and closes the files that are no longer needed. Returns whether a reader still holds one.
+    pub fn sweep(&self) -> impl Future<Output = bool> + use<R> {
+        let folder = self.folder.clone();
+        async move { folder.sweep().await }
+    }
+
+    async fn settle(&self, placed: Vec<(KeyValue, Place)>) -> Result<(), CheckpointError> {
+        if !placed.is_empty() {
+            let folder = self.folder.clone();
+            R::spawn_blocking("checkpoint", move || folder.settle(placed))
+                .await
+                .map_err(|_| CheckpointError::Stopped)?;
+        }
+        self.sweep().await;
+        Ok(())
+    }
+
+    /// Writes the files with `prepare`, then the manifest. Returns the new places of values.
+    async fn commit(
+        &mut self,
+        target: Target,
+        prepare: impl FnOnce(&Arc<Folder<R>>, &View) -> Result<Prepared, CheckpointError> + Send + 'static,
+    ) -> Result<Vec<(KeyValue, Place)>, CheckpointError> {
+        if std::mem::replace(&mut self.is_failed, true) {
+            return Err(CheckpointError::Stopped);
+        }
+        let (folder, began) = (self.folder.clone(), R::now());
+        let written = R::spawn_blocking("checkpoint", move || {
+            let prepared = prepare(&folder, &target.view)?;
+            prepared.layout.assert_holds(&target.view);
+            if buggify!("full disk inside a checkpoint") {
+                return Err(CheckpointError::io(MANIFEST, io::ErrorKind::StorageFull.into()));
+            }
+            let bytes = manifest::encode(&manifest_of(&prepared, target));
+            write_temporary(&folder.disk, MANIFEST, &bytes).map(|()| (prepared, crc32c::crc32c(&bytes)))
+        });
+        let (prepared, checksum) = match written.await.map_err(|_| CheckpointError::Stopped)? {
+            Ok(written) => written,
+            Err(error) if error.is_disk_full() => return Err(self.give_space_back(error).await),
+            Err(error) => return Err(error),
+        };
+        if let Err(error) = self.switch_manifest(&prepared).await {
+            drop(prepared);
+            return Err(if error.is_disk_full() { self.give_space_back(error).await } else { error });
+        }
+        let Prepared { layout, leases, placed, appended } = prepared;
+        self.count_rewrite();
+        (self.layout, self.leases, self.manifest_checksum) = (layout, leases, Some(checksum));
+        (self.appendable, self.is_failed) = (appended.or(self.appendable), false);
+        self.folder.activity.commit_seconds.observe_time(R::now() - began);
+        self.report();
+        Ok(placed)
+    }
+
+    /// After a save that found the disk full and has changed nothing.
+    async fn give_space_back(&mut self, error: CheckpointError) -> CheckpointError {
+        sometimes!("a checkpoint waits for space on its disk");
+        self.is_failed = false;
+        self.sweep().await;
+        error
+    }
+
+    async fn switch_manifest(&self, prepared: &Prepared) -> Result<(), CheckpointError> {
+        let (disk, listed) = (&self.folder.disk, numbers(&self.layout, &self.leases));
+        let sync = async || {
+            disk.sync_dir("").await.map_err(|error| CheckpointError::io(MANIFEST, unrepeatable(error)))
+        };
+        // A power cut may keep any of the unsynced names, so those of new files go first.
+        if numbers(&prepared.layout, &prepared.leases)
+            .iter()
+            .any(|number| listed.binary_search(number).is_err())
+        {
+            sync().await?;
+        }
+        sometimes!("a checkpoint lacks only the rename of its manifest");
+        disk.rename(&temporary(MANIFEST), MANIFEST)
+            .await
+            .map_err(|error| CheckpointError::io(MANIFEST, error))?;
+        mutant!(ReplacedCheckpointNotDurable => return Ok(()));
+        sync().await
+    }
+
+    fn count_rewrite(&mut self) {
+        let Some(Rewritten { sources, tables, .. }) = self.rewritten.take() else { return };
+        let is_repaired = |table: &&Table| sources.contains(&table.number()) && table.claim.open.is_damaged();
+        self.folder.activity.repaired_tables.add_size(self.layout.tables.iter().filter(is_repaired).count());
+        self.folder.activity.rewritten_bytes.add(tables.iter().map(|table| table.length).sum());
+    }
+
+    fn report(&self) {
+        let (activity, tables) = (&self.folder.activity, &self.layout.tables);
+        activity.saved_revision.store(self.layout.revision, Ordering::Release);
+        activity.tables.store(tables.len() as u64, Ordering::Relaxed);
+        activity.live_bytes.store(tables.iter().map(Table::live_bytes).sum(), Ordering::Relaxed);
+        activity.garbage_bytes.store(tables.iter().map(Table::garbage_bytes).sum(), Ordering::Relaxed);
+        activity.rewrite_due.notify_one();
+    }
+
+    /// `AppliedIndexApart`: saves `applied` before the effects of those entries.
+    #[cfg(mutants)]
+    async fn save_applied_first(&self, applied: LogPosition) -> Result<(), CheckpointError> {
+        let disk = &self.folder.disk;
+        let Ok((mut older, _)) = super::reader::read_manifest(disk) else { return Ok(()) };
+        older.meta.applied = applied;
+        let replaced = crate::runtime::replace_file(disk, MANIFEST, manifest::encode(&older)).await;
+        replaced.map_err(|error| CheckpointError::io(MANIFEST, error))
+    }
 }
 
-/// Decodes the meta row of one format.
-pub(super) type DecodeMeta = fn(&[u8]) -> Result<Meta, CodecError>;
-
-/// Reads the meta row; `None` if nothing was ever saved.
-pub(super) fn read_meta(transaction: &redb::ReadTransaction) -> Result<Option<Meta>, CheckpointError> {
-    read_meta_with(transaction, meta::decode)
-}
-
-pub(super) fn read_meta_with(
-    transaction: &redb::ReadTransaction,
-    decode: DecodeMeta,
-) -> Result<Option<Meta>, CheckpointError> {
-    let table = match transaction.open_table(META) {
-        Ok(table) => table,
-        Err(redb::TableError::TableDoesNotExist(_)) => return Ok(None),
-        Err(error) => return Err(CheckpointError::database(error)),
+/// Adds the records of `view` that `layout` lacks, to the table `appendable` if that is its last one. Blocks.
+fn append<R: Runtime>(
+    folder: &Arc<Folder<R>>,
+    view: &View,
+    mut layout: Layout,
+    appendable: Option<u64>,
+    step_bytes: u64,
+) -> Result<Prepared, CheckpointError> {
+    let continues = |table: &mut Table| {
+        Some(table.number()) == appendable
+            && table.length < folder.table_bytes()
+            && table.blocks.len() < MAX_APPENDED_BLOCKS
+            && !table.claim.open.is_damaged()
     };
-    let Some(bytes) = table.get(META_KEY).map_err(CheckpointError::database)? else { return Ok(None) };
-    let decoded = decode(bytes.value());
-    decoded.map(Some).map_err(|error| CheckpointError::Row { row: META_KEY.into(), error })
+    let mut writer = TableWriter::new(folder.clone(), layout.tables.pop_if(continues), step_bytes);
+    let from = Revision { main: layout.revision + 1, sub: 0 };
+    for record in view.physical_records_from(from) {
+        mutant!(LargeTxnSavedInPart if record.revision().main == from.main && record.revision().sub > 0 => continue);
+        writer.add(record)?;
+    }
+    let written = writer.finish()?;
+    let appended = written.last().map(Table::number);
+    layout.tables.extend(written);
+    layout.revision = view.revision();
+    Ok(Prepared {
+        layout,
+        leases: SavedLeases::default(),
+        placed: std::mem::take(&mut writer.placed),
+        appended,
+    })
 }
 
-pub(super) fn write_meta(transaction: &redb::WriteTransaction, meta: &Meta) -> Result<(), CheckpointError> {
-    let mut table = transaction.open_table(META).map_err(CheckpointError::database)?;
-    table.insert(META_KEY, meta::encode(meta).as_slice()).map_err(CheckpointError::database)?;
-    Ok(())
+fn distinct(mut leases: Vec<LeaseId>) -> Vec<LeaseId> {
+    leases.sort_unstable();
+    leases.dedup();
+    leases
+}
+
+/// The numbers of all files, in order.
+fn numbers(layout: &Layout, leases: &SavedLeases) -> Vec<u64> {
+    let mut numbers: Vec<u64> = layout.tables.iter().map(Table::number).collect();
+    numbers.extend(leases.file.as_ref().map(|(stored, _)| stored.number));
+    numbers.sort_unstable();
+    numbers
+}
+
+fn manifest_of(
+    Prepared { layout, leases, .. }: &Prepared,
+    Target { view, applied, membership }: Target,
+) -> Manifest {
+    Manifest {
+        meta: Meta { applied, membership, state: view.meta(), rows: layout.record_count() as u64 },
+        tables: layout.tables.iter().map(Table::to_ref).collect(),
+        lease_file: leases.file.as_ref().map(|(stored, _)| *stored),
+        changed_leases: leases.changed.clone(),
+    }
+}
+
+/// The name under which the file `name` is written.
+pub(super) fn temporary(name: &str) -> String {
+    format!("{name}.tmp")
+}
+
+/// Writes and syncs the next content of the file `name`. Blocks.
+pub(super) fn write_temporary(disk: &impl Disk, name: &str, bytes: &[u8]) -> Result<(), CheckpointError> {
+    let write = || {
+        let file = disk.block_file(&temporary(name), OpenMode::Create)?;
+        file.set_len(0)?;
+        file.write_all_at(0, bytes)?;
+        file.sync().map_err(unrepeatable)
+    };
+    write().map_err(|error| CheckpointError::io(name, error))
+}
+
+fn observe<R: Runtime>(view: &View, position: LogPosition) {
+    if R::observing() {
+        R::observe(Observation::Checkpointed { position, digest: view.digest() });
+    }
 }

@@ -7,8 +7,11 @@ use super::{CodecError, decode_exact, encode_into};
 use crate::types::Member;
 
 const SUBJECT: &str = "identity";
-/// Format of data directories that this build writes and reads. `node/migration` converts those of format 1.
-const FORMAT: u32 = 2;
+/// Format of data directories that this build writes. It converts those of formats 1 (`node/migration`) and 2
+/// (`checkpoint/convert`).
+pub(crate) const FORMAT: u32 = 3;
+/// The identity of format 2 differs only in that number.
+const FORMAT_2: u32 = 2;
 
 /// Identity of a data directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,15 +41,24 @@ struct IdentityV2 {
     members: Vec<(u64, Vec<String>)>,
 }
 
-/// Encodes an identity in its frame.
+/// Encodes an identity of format 2 in its frame.
 pub fn encode(identity: &Identity) -> Vec<u8> {
+    encode_as(FORMAT_2, identity)
+}
+
+/// The same for the current format, which keeps older builds from opening the directory.
+pub(crate) fn encode_current(identity: &Identity) -> Vec<u8> {
+    encode_as(FORMAT, identity)
+}
+
+fn encode_as(format: u32, identity: &Identity) -> Vec<u8> {
     let Identity { member_id, cluster_id, directory, is_founder, has_old_files, ref members } = *identity;
     let members = members.iter().map(|member| (member.id, member.peer_urls.clone()));
     let mut buffer = frame::begin(Kind::Identity);
     encode_into(
         &mut buffer,
         &IdentityV2 {
-            format: FORMAT,
+            format,
             member_id,
             cluster_id,
             directory,
@@ -63,7 +75,7 @@ pub fn decode(bytes: &[u8]) -> Result<Identity, CodecError> {
     let payload = frame::expect(SUBJECT, Kind::Identity, bytes)?;
     // The format is a number of one byte in front of the rest.
     if let Some(found) = payload.first().copied().map(u32::from)
-        && found != FORMAT
+        && !(FORMAT_2..=FORMAT).contains(&found)
     {
         let (subject, kind, known) = ("data directory", Kind::Identity as u16, FORMAT as u16);
         return Err(CodecError::Version { subject, kind, found: found as u16, known });
@@ -93,6 +105,8 @@ mod tests {
         let bytes = encode(&identity);
         let hex: String = bytes[frame::HEAD_BYTES..].iter().map(|byte| format!("{byte:02x}")).collect();
         assert_eq!(hex, "0210200301000110010175");
+        assert_eq!(encode_current(&identity)[frame::HEAD_BYTES], 3);
+        assert_eq!(decode(&encode_current(&identity)), Ok(identity.clone()));
         assert_eq!(decode(&bytes), Ok(identity));
     }
 }

@@ -16,13 +16,17 @@ pub mod identity;
 pub mod join;
 pub mod lease;
 pub mod log;
+pub(crate) mod manifest;
 pub mod membership;
 pub(crate) mod memory;
 pub mod meta;
 pub mod peer;
+pub(crate) mod repair;
+pub(crate) mod resume;
 mod retry;
 pub mod row;
 pub mod snapshot;
+pub(crate) mod table;
 pub(crate) mod takeover;
 mod wire_types;
 
@@ -71,10 +75,18 @@ fn encode_into<T: Serialize>(buffer: &mut Vec<u8>, value: &T) {
         .expect("writing to a vector cannot fail, and neither can the derived serializers");
 }
 
+/// Decodes the value at the front of `bytes`. Returns it with its length.
+fn decode_first<'a, T: Deserialize<'a>>(
+    subject: &'static str,
+    bytes: &'a [u8],
+) -> Result<(T, usize), CodecError> {
+    bincode::serde::borrow_decode_from_slice(bytes, configuration())
+        .map_err(|error| CodecError::Malformed { subject, reason: error.to_string() })
+}
+
 /// Decodes one value, which must fill `bytes` exactly.
 fn decode_exact<'a, T: Deserialize<'a>>(subject: &'static str, bytes: &'a [u8]) -> Result<T, CodecError> {
-    let (value, used) = bincode::serde::borrow_decode_from_slice(bytes, configuration())
-        .map_err(|error| CodecError::Malformed { subject, reason: error.to_string() })?;
+    let (value, used) = decode_first(subject, bytes)?;
     if used != bytes.len() {
         let reason = format!("{} bytes are left over after {used}", bytes.len() - used);
         return Err(CodecError::Malformed { subject, reason });

@@ -1,4 +1,4 @@
-//! Key-value records as rows of a checkpoint and of a snapshot stream.
+//! Key-value records as rows of a snapshot stream, and of a checkpoint of format 2.
 //!
 //! ```text
 //! 0        4
@@ -28,14 +28,14 @@ struct RowV1<'a> {
     value: Blob<'a>,
 }
 
-/// Appends the row of a record to `buffer`.
+/// Appends the row of a record to `buffer`. May read its value, like [`KeyValue::value`].
 pub fn encode(record: &KeyValue, buffer: &mut Vec<u8>) {
-    record.verify();
+    let value = record.read_or_panic();
     let start = buffer.len();
     buffer.extend_from_slice(&[0; 4]);
     let KeyValueFields { create_revision, mod_revision, sub, version, lease, previous, previous_sub } =
         record.fields();
-    let (key, value) = (Blob(record.key()), Blob(record.value()));
+    let (key, value) = (Blob(record.key()), Blob(&value));
     let row =
         RowV1 { mod_revision, sub, create_revision, version, lease, previous, previous_sub, key, value };
     encode_into(buffer, &row);

@@ -17,6 +17,8 @@ const SUBJECT: &str = "snapshot stream";
 const META_KINDS: MetaKinds = [Kind::SnapshotMeta, Kind::SnapshotMetaAuth, Kind::SnapshotMetaLevel2];
 /// Minimum length of a full chunk of rows.
 const CHUNK_BYTES: usize = 256 * 1024;
+/// Usual length of a row besides its key and value.
+const ROW_BYTES: usize = 24;
 /// Number of leases in a full chunk of leases.
 const CHUNK_LEASES: usize = 8192;
 
@@ -33,7 +35,24 @@ pub fn chunks(
     leases: impl Iterator<Item = LeaseRecord>,
     records: impl Iterator<Item = KeyValue>,
 ) -> impl Iterator<Item = Bytes> {
-    let first = Bytes::from(encode_as(META_KINDS, meta));
+    let mut records = records.peekable();
+    let (mut rows, mut ended) = (0, false);
+    let rest = std::iter::from_fn(move || {
+        if records.peek().is_some() {
+            let batch = next_batch(&mut records);
+            rows += batch.len() as u64;
+            return Some(rows_chunk(&batch));
+        }
+        (!std::mem::replace(&mut ended, true)).then(|| end_chunk(rows, digest))
+    });
+    head_chunks(meta, leases).chain(rest)
+}
+
+/// The chunks before the rows.
+pub(crate) fn head_chunks<L: Iterator<Item = LeaseRecord>>(
+    meta: &Meta,
+    leases: L,
+) -> impl Iterator<Item = Bytes> + use<L> {
     let mut leases = leases.map(LeaseV1::from);
     let lease_chunks = std::iter::from_fn(move || {
         let chunk: Vec<LeaseV1> = leases.by_ref().take(CHUNK_LEASES).collect();
@@ -43,34 +62,37 @@ pub fn chunks(
             Bytes::from(frame::finish(buffer))
         })
     });
-    let mut records = records.peekable();
-    let (mut rows, mut ended) = (0, false);
-    let rest = std::iter::from_fn(move || {
-        if records.peek().is_some() {
-            return Some(rows_chunk(&mut records, &mut rows));
-        }
-        if std::mem::replace(&mut ended, true) {
-            return None;
-        }
-        let mut buffer = frame::begin(Kind::SnapshotEnd);
-        encode_into(&mut buffer, &EndV1 { rows, digest });
-        Some(Bytes::from(frame::finish(buffer)))
-    });
-    std::iter::once(first).chain(lease_chunks).chain(rest)
+    std::iter::once(Bytes::from(encode_as(META_KINDS, meta))).chain(lease_chunks)
 }
 
-fn rows_chunk(records: &mut impl Iterator<Item = KeyValue>, rows: &mut u64) -> Bytes {
-    let mut buffer = frame::begin(Kind::SnapshotRows);
+/// Takes the records for the next chunk of rows.
+pub(crate) fn next_batch(records: &mut impl Iterator<Item = KeyValue>) -> Vec<KeyValue> {
     let full_bytes = if buggify!("short snapshot chunk") { 256 } else { CHUNK_BYTES };
-    while buffer.len() < full_bytes
+    let (mut batch, mut bytes) = (Vec::new(), 0);
+    while bytes < full_bytes
         && let Some(record) = records.next()
     {
+        bytes += ROW_BYTES + record.data_bytes();
+        batch.push(record);
+    }
+    batch
+}
+
+pub(crate) fn end_chunk(rows: u64, digest: Digest) -> Bytes {
+    let mut buffer = frame::begin(Kind::SnapshotEnd);
+    encode_into(&mut buffer, &EndV1 { rows, digest });
+    Bytes::from(frame::finish(buffer))
+}
+
+pub(crate) fn rows_chunk(records: &[KeyValue]) -> Bytes {
+    let mut buffer = frame::begin(Kind::SnapshotRows);
+    buffer.reserve(records.iter().map(|record| 2 * ROW_BYTES + record.data_bytes()).sum());
+    for record in records {
         let at = buffer.len();
         buffer.extend_from_slice(&[0; 4]);
-        row::encode(&record, &mut buffer);
+        row::encode(record, &mut buffer);
         let length = u32::try_from(buffer.len() - at - 4).expect("records are bounded by the request size");
         buffer[at..at + 4].copy_from_slice(&length.to_le_bytes());
-        *rows += 1;
     }
     Bytes::from(frame::finish(buffer))
 }
@@ -102,6 +124,8 @@ pub struct Receiver {
     meta: Option<Meta>,
     leases: Vec<LeaseRecord>,
     records: Vec<KeyValue>,
+    /// Number of rows so far.
+    rows: u64,
     digest: Option<Digest>,
 }
 
@@ -135,9 +159,14 @@ impl Receiver {
         }
     }
 
-    /// The records and leases that have arrived.
-    pub(crate) fn items(&self) -> u64 {
-        (self.records.len() + self.leases.len()) as u64
+    /// Number of leases that have arrived.
+    pub(crate) fn lease_count(&self) -> usize {
+        self.leases.len()
+    }
+
+    /// Takes the records that have arrived. The snapshot then lacks them.
+    pub(crate) fn take_records(&mut self) -> Vec<KeyValue> {
+        std::mem::take(&mut self.records)
     }
 
     fn rows(&mut self, mut payload: &[u8]) -> Result<(), CodecError> {
@@ -148,6 +177,7 @@ impl Receiver {
                 .split_at_checked(u32::from_le_bytes(*length) as usize)
                 .ok_or_else(|| malformed("a row is truncated"))?;
             self.records.push(row::decode(row)?);
+            self.rows += 1;
             payload = rest;
         }
         Ok(())
@@ -155,8 +185,8 @@ impl Receiver {
 
     fn end(&mut self, payload: &[u8]) -> Result<Snapshot, CodecError> {
         let EndV1 { rows, digest } = decode_exact(SUBJECT, payload)?;
-        if rows != self.records.len() as u64 {
-            let found = self.records.len();
+        if rows != self.rows {
+            let found = self.rows;
             return Err(malformed(&format!("{found} rows, but the end chunk counts {rows}")));
         }
         self.digest = Some(digest);

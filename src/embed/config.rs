@@ -23,6 +23,8 @@ pub struct Config<H = OsHost> {
     pub(super) intended: Vec<InitialMember>,
     pub(super) spans: Option<SpanSettings>,
     pub(super) takeover: TakeoverMode,
+    /// `None` leaves it to the memory limit.
+    pub(super) value_cache_bytes: Option<u64>,
 }
 
 impl Config {
@@ -51,6 +53,7 @@ impl<H: Host> Config<H> {
             intended: member_list::intended(values),
             spans,
             takeover: takeover::mode(values),
+            value_cache_bytes: values.text("value-cache-bytes").parse().ok(),
         })
     }
 

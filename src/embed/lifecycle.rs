@@ -144,7 +144,7 @@ async fn take_over<H: Host>(
 
 /// Opens the member once nothing speaks against it. `None` if it has to start again with an emptied directory.
 async fn open<H: Host>(
-    Config { options, host, intended, .. }: &mut Config<H>,
+    Config { options, host, intended, value_cache_bytes, .. }: &mut Config<H>,
     directory: &mut H::Directory,
     imported: Option<Imported<H::Runtime>>,
 ) -> Result<Option<Node<H::Runtime>>, String> {
@@ -171,7 +171,7 @@ async fn open<H: Host>(
     }
     let config = NodeConfig { backup: backup.or(options.node.backup.take()), ..options.node.clone() };
     let disk = directory.arrange()?;
-    let node = Node::open_with(config, host.net(), disk.clone(), imported)
+    let node = Node::open_with(config, host.net(), disk.clone(), imported, *value_cache_bytes)
         .await
         .map_err(|error| error.to_string())?;
     directory.keep();

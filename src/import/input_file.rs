@@ -12,6 +12,7 @@ use std::sync::Arc;
 use crate::backup::EtcdDatabase;
 use crate::bbolt::{FileError, Source};
 use crate::runtime::{BlockFile, FileKind, FileSystem};
+use crate::types::ValueFile;
 
 /// Progress is logged after this many bytes.
 const PROGRESS_BYTES: u64 = 128 << 20;
@@ -26,7 +27,8 @@ pub(super) struct Frozen(Arc<Pieces>);
 
 /// A file that is open for reading.
 pub(crate) struct InputFile<F> {
-    file: F,
+    file: Arc<F>,
+    path: String,
     length: u64,
     frozen: Frozen,
 }
@@ -40,7 +42,12 @@ impl<F: BlockFile> InputFile<F> {
             }
             let file = host.open_file(path)?;
             let length = file.len()?;
-            Ok(InputFile { file, length, frozen: Frozen::default() })
+            Ok(InputFile {
+                file: Arc::new(file),
+                path: path.display().to_string(),
+                length,
+                frozen: Frozen::default(),
+            })
         };
         open().map_err(|error: io::Error| format!("cannot read {}: {error}", path.display()))
     }
@@ -56,6 +63,16 @@ impl<F: BlockFile> InputFile<F> {
     /// The file as it was when `frozen` was copied from it.
     pub(super) fn frozen_at(self, frozen: &Frozen) -> Self {
         InputFile { frozen: frozen.clone(), ..self }
+    }
+
+    /// The file as a place for imported values, which keeps it open.
+    pub fn values(&self) -> Arc<dyn ValueFile> {
+        Arc::new(InputFile {
+            file: self.file.clone(),
+            path: self.path.clone(),
+            frozen: self.frozen.clone(),
+            ..*self
+        })
     }
 
     /// The file for one pass over it, which is logged.
@@ -75,6 +92,22 @@ impl<F: BlockFile> Source for InputFile<F> {
             return self.file.read_exact_at(offset, buffer);
         };
         buffer.copy_from_slice(piece);
+        Ok(())
+    }
+}
+
+impl<F: BlockFile> ValueFile for InputFile<F> {
+    fn path(&self) -> &str {
+        &self.path
+    }
+
+    fn read(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
+        let copied =
+            self.frozen.0.range(..=(offset, usize::MAX)).next_back().and_then(|((start, _), piece)| {
+                piece.get(usize::try_from(offset - start).ok()?..)?.get(..buffer.len())
+            });
+        let Some(copied) = copied else { return self.file.read_exact_at(offset, buffer) };
+        buffer.copy_from_slice(copied);
         Ok(())
     }
 }

@@ -278,7 +278,8 @@ impl EtcdMember {
     }
 
     fn stored(&self, host: &impl FileSystem) -> Result<(Content, Originals), String> {
-        let read = |file: &InputFile<_>| Content::read_with_originals(&file.with_progress());
+        let read =
+            |file: &InputFile<_>| Content::read_with_originals(&file.with_progress(), Some(file.values()));
         with_frozen(host, &self.database_path, &self.frozen, read)
     }
 

@@ -242,7 +242,12 @@ fn execute(state: &mut State, request: &Envelope, ignores_alarms: bool) -> Resul
     lifted
         .iter()
         .try_for_each(|it| change(state, AlarmChange::Disarm { kind: it.kind, member: it.member }))?;
-    let response = state.apply_deferring(request).response;
+    // etcd never has this error, so the import ends.
+    let unread = |unread| {
+        tracing::error!("{unread}");
+        Error::Stopped
+    };
+    let response = state.try_apply(request).map_err(unread).and_then(|applied| applied.response);
     lifted.into_iter().try_for_each(|alarm| change(state, AlarmChange::Raise(alarm)))?;
     response.map(drop)
 }

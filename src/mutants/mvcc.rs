@@ -23,10 +23,10 @@ impl Store {
     /// Flips a bit in the value of a live record, as a fault of the memory would.
     pub fn flip_bit(&mut self, choice: u64) {
         let live: Vec<KeyValue> =
-            self.all_live().filter(|record| !record.value().is_empty()).cloned().collect();
+            self.all_live().filter(|record| record.bytes_in_memory() > 0).cloned().collect();
         let choice = usize::try_from(choice).unwrap_or(0);
         let Some(record) = live.get(choice % live.len().max(1)) else { return };
-        let damaged = record.with_flipped_bit(choice / live.len() % (8 * record.value().len()));
+        let damaged = record.with_flipped_bit(choice / live.len() % (8 * record.value_len()));
         self.history.remove(record.revision());
         self.history.push(damaged.clone());
         self.index.put(damaged);

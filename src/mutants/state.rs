@@ -19,7 +19,7 @@ thread_local! {
 
 /// Notes the state whose digest is being read.
 pub(super) fn digested(state: &State) {
-    DIGESTED.set(Some(state.view()));
+    DIGESTED.set((!crate::types::allocations::is_measured()).then(|| state.view()));
 }
 
 /// The state behind the digest that a member has just reported in an observation.

@@ -1,13 +1,18 @@
 //! Ranges of transactions that are read later, so that they do not delay the commands behind them.
 
 use super::store::{DeferredRange, Store, Write};
-use crate::types::{Error, RangeRequest, RangeResponse};
+use crate::types::{Error, RangeRequest, RangeResponse, Reads, Unread};
 
 impl DeferredRange {
     /// Reads the range. May examine all its keys.
     pub fn read(&self) -> RangeResponse {
-        let response = self.store.range(&self.request, self.newest);
-        response.expect("the revision was readable when the transaction ran")
+        self.try_read(Reads::Blocking).unwrap_or_else(|unread| panic!("{unread}"))
+    }
+
+    /// The same, but fails if a sort needs a value that `reads` does not get.
+    pub(crate) fn try_read(&self, reads: Reads) -> Result<RangeResponse, Unread> {
+        let response = self.store.try_range(&self.request, self.newest, reads)?;
+        Ok(response.expect("the revision was readable when the transaction ran"))
     }
 
     /// Number of keys in the range, at most `max_keys`.

@@ -45,7 +45,6 @@ pub(super) fn append(hash: u32, record: &KeyValue) -> u32 {
     head[20..28].copy_from_slice(&fields.version.to_le_bytes());
     head[28..36].copy_from_slice(&fields.lease.to_le_bytes());
     head[36..44].copy_from_slice(&(record.key().len() as u64).to_le_bytes());
-    head[44..52].copy_from_slice(&(record.value().len() as u64).to_le_bytes());
-    let hash = crc32c::crc32c_append(hash, &head);
-    crc32c::crc32c_append(crc32c::crc32c_append(hash, record.key()), record.value())
+    head[44..52].copy_from_slice(&(record.value_len() as u64).to_le_bytes());
+    record.append_value_to(crc32c::crc32c_append(crc32c::crc32c_append(hash, &head), record.key()))
 }

@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use im::OrdMap;
 
+use crate::types::limits::RECORD_OVERHEAD_BYTES;
 use crate::types::{KeyValue, Revision};
 
 /// Slots of a chunk. Few in unit tests, so that they cover chunk borders.
@@ -25,11 +26,26 @@ pub struct History {
     chunks: OrdMap<i64, Arc<Chunk>>,
     /// Invariant: no record is both here and in a chunk.
     sparse: OrdMap<Revision, KeyValue>,
+    len: usize,
+    /// Invariant: the sum of [`resident_bytes`] over the records.
+    resident_bytes: u64,
 }
 
 impl History {
+    /// Number of records.
+    pub fn len(&self) -> usize {
+        self.len
+    }
+
+    /// The memory that the records take whatever the cache holds.
+    pub fn resident_bytes(&self) -> u64 {
+        self.resident_bytes
+    }
+
     /// Adds `record`. Records must be added in revision order.
     pub fn push(&mut self, record: KeyValue) {
+        self.len += 1;
+        self.resident_bytes += resident_bytes(&record);
         let revision = record.revision();
         if revision.sub != 0 {
             self.sparse.insert(revision, record);
@@ -61,6 +77,13 @@ impl History {
 
     /// Removes and returns the record at `revision`.
     pub fn remove(&mut self, revision: Revision) -> Option<KeyValue> {
+        let record = self.take(revision)?;
+        self.len -= 1;
+        self.resident_bytes -= resident_bytes(&record);
+        Some(record)
+    }
+
+    fn take(&mut self, revision: Revision) -> Option<KeyValue> {
         let (number, slot) = slot_of(revision.main);
         let in_chunk =
             revision.sub == 0 && self.chunks.get(&number).is_some_and(|chunk| chunk[slot].is_some());
@@ -106,6 +129,12 @@ impl History {
             (None, _) => sparse.next(),
         })
     }
+}
+
+/// The memory that a record takes whatever the cache holds.
+pub(crate) fn resident_bytes(record: &KeyValue) -> u64 {
+    let value = if record.summary().is_some() { RECORD_OVERHEAD_BYTES } else { record.value_len() as u64 };
+    RECORD_OVERHEAD_BYTES + record.key().len() as u64 + value
 }
 
 /// The chunk number and slot of a main revision.

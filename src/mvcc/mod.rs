@@ -33,9 +33,11 @@ mod restore;
 mod size;
 mod sort;
 mod store;
+mod value_order;
 
 pub use compaction::CompactionStep;
 pub use hash::HashKv;
+pub(crate) use history::resident_bytes;
 pub use range::is_cut;
 pub use range_cursor::RangeCursor;
 pub use restore::BadHistory;

@@ -4,19 +4,35 @@ use std::cmp::Ordering;
 
 use super::range_cursor::RangeCursor;
 use super::store::Store;
-use crate::types::{Error, KeyValue, RangeRequest, RangeResponse, SortOrder, SortTarget};
+use super::value_order;
+use crate::types::{
+    Error, KeyValue, KeyValueFields, RangeRequest, RangeResponse, Reads, SortOrder, SortTarget, Unread,
+};
 
 impl Store {
     /// Reads a range. `newest` is the newest visible revision: inside a transaction that has written,
-    /// it is the store's revision plus one.
+    /// it is the store's revision plus one. A sort by value may read values, like [`KeyValue::value`].
     pub fn range(&self, request: &RangeRequest, newest: i64) -> Result<RangeResponse, Error> {
-        let mut cursor = RangeCursor::new(self, request, newest)?;
+        self.try_range(request, newest, Reads::Blocking).unwrap_or_else(|unread| panic!("{unread}"))
+    }
+
+    /// The same, but fails if a sort needs a value that `reads` does not get.
+    pub(crate) fn try_range(
+        &self,
+        request: &RangeRequest,
+        newest: i64,
+        reads: Reads,
+    ) -> Result<Result<RangeResponse, Error>, Unread> {
+        let mut cursor = match RangeCursor::new(self, request, newest) {
+            Ok(cursor) => cursor,
+            Err(error) => return Ok(Err(error)),
+        };
         let mut kvs = Vec::new();
         cursor.step(self, usize::MAX, |record| {
             kvs.push(record.clone());
             true
         });
-        sort(&mut kvs, request);
+        sort(&mut kvs, request, reads)?;
         let more = is_cut(request.limit, kvs.len());
         let limit = usize::try_from(request.limit).unwrap_or(0);
         if limit > 0 {
@@ -26,13 +42,13 @@ impl Store {
             // A sort has read the whole range, and the response is charged for its records alone.
             kvs.shrink_to_fit();
         }
-        Ok(RangeResponse {
+        Ok(Ok(RangeResponse {
             kvs,
             more,
             count: cursor.count(),
             keys_only: request.keys_only,
             keys_only_with_lease: request.keys_only,
-        })
+        }))
     }
 
     /// The revision at which to read (etcd:R5–R7).
@@ -55,28 +71,24 @@ pub fn is_cut(limit: i64, found: usize) -> bool {
 }
 
 /// etcd:R13, etcd:R14. The records are in key order, and ties remain in key order.
-fn sort(kvs: &mut [KeyValue], request: &RangeRequest) {
-    let compare = |left: &KeyValue, right: &KeyValue| by_target(request.sort_target, left, right);
-    match (request.sort_order, request.sort_target) {
-        (SortOrder::None | SortOrder::Ascend, SortTarget::Key) => {}
-        (SortOrder::Descend, SortTarget::Key) => kvs.reverse(),
-        (SortOrder::None | SortOrder::Ascend, _) => kvs.sort_by(compare),
-        (SortOrder::Descend, _) if mutant!(EqualValuesReversed) => {
-            kvs.sort_by(compare);
-            kvs.reverse();
-        }
-        (SortOrder::Descend, _) => kvs.sort_by(|left, right| compare(right, left)),
+fn sort(kvs: &mut Vec<KeyValue>, request: &RangeRequest, reads: Reads) -> Result<(), Unread> {
+    let is_descending = request.sort_order == SortOrder::Descend;
+    let is_reversed =
+        is_descending && (request.sort_target == SortTarget::Key || mutant!(EqualValuesReversed));
+    let direct = |order: Ordering| if is_descending && !is_reversed { order.reverse() } else { order };
+    let mut by = |field: fn(KeyValueFields) -> i64| {
+        kvs.sort_by(|left, right| direct(field(left.fields()).cmp(&field(right.fields()))));
+    };
+    match request.sort_target {
+        SortTarget::Key => {}
+        SortTarget::Version => by(|fields| fields.version),
+        SortTarget::Create if mutant!(CreateOrderByMod) => by(|fields| fields.mod_revision),
+        SortTarget::Create => by(|fields| fields.create_revision),
+        SortTarget::Mod => by(|fields| fields.mod_revision),
+        SortTarget::Value => *kvs = value_order::sorted(std::mem::take(kvs), &direct, reads)?,
     }
-}
-
-fn by_target(target: SortTarget, left: &KeyValue, right: &KeyValue) -> Ordering {
-    let (a, b) = (left.fields(), right.fields());
-    match target {
-        SortTarget::Key => left.key().cmp(right.key()),
-        SortTarget::Version => a.version.cmp(&b.version),
-        SortTarget::Create if mutant!(CreateOrderByMod) => a.mod_revision.cmp(&b.mod_revision),
-        SortTarget::Create => a.create_revision.cmp(&b.create_revision),
-        SortTarget::Mod => a.mod_revision.cmp(&b.mod_revision),
-        SortTarget::Value => left.value().cmp(right.value()),
+    if is_reversed {
+        kvs.reverse();
     }
+    Ok(())
 }

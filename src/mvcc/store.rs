@@ -104,10 +104,16 @@ impl Store {
 
     /// Deletes `key` if it is live.
     pub fn delete(&mut self, write: &mut Write, key: &[u8]) {
-        if let Some(replaced) = self.get(key).cloned() {
-            let tombstone = KeyValue::tombstone(key, self.next_revision(write), replaced.revision());
-            self.add(write, tombstone, Some(replaced));
+        if let Some(live) = self.get(key).cloned() {
+            self.delete_live(write, live);
         }
+    }
+
+    /// Deletes the key of `live`, which is its newest record.
+    pub(crate) fn delete_live(&mut self, write: &mut Write, live: KeyValue) {
+        assert!(!live.is_tombstone(), "only a live key is deleted");
+        let tombstone = KeyValue::tombstone(live.key(), self.next_revision(write), live.revision());
+        self.add(write, tombstone, Some(live));
     }
 
     /// Ends `write`. Advances the store's revision if anything changed (etcd:T11, etcd:D1).
@@ -160,6 +166,21 @@ impl Store {
     /// Logical size of the live records and the readable history (etcd:CC5). The same on all members.
     pub fn size_bytes(&self) -> u64 {
         EMPTY_STORE_BYTES + self.size.bytes()
+    }
+
+    /// The memory of the records without large values.
+    pub(crate) fn resident_bytes(&self) -> u64 {
+        EMPTY_STORE_BYTES + self.history.resident_bytes()
+    }
+
+    /// Number of records in memory.
+    pub(crate) fn record_count(&self) -> usize {
+        self.history.len()
+    }
+
+    /// The record at `revision`, unless it was removed.
+    pub(crate) fn record_at(&self, revision: Revision) -> Option<&KeyValue> {
+        self.history.get(revision)
     }
 
     /// Number of keys, deleted ones included until they are compacted.

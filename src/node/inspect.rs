@@ -18,6 +18,12 @@ impl<R: Runtime> Node<R> {
         self.view()
     }
 
+    /// The memory of that state without large values.
+    #[cfg(mutants)]
+    pub fn inspect_resident_bytes(&self) -> u64 {
+        self.view().resident_bytes()
+    }
+
     /// What [`Node::status`] returns.
     pub fn inspect_status(&self) -> (Status, Header) {
         self.local_status()

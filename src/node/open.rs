@@ -35,15 +35,16 @@ impl<R: Runtime> Node<R> {
     /// Opens the member in the data directory `disk`, or creates it, and starts it. The node accepts requests
     /// at once; they wait for a leader.
     pub async fn open(config: NodeConfig, net: R::Net, disk: R::Disk) -> Result<Node<R>, OpenError> {
-        Node::open_with(config, net, disk, None).await
+        Node::open_with(config, net, disk, None, None).await
     }
 
-    /// The same, with the checkpoint that a takeover from etcd has just written.
+    /// The same, with the checkpoint that a takeover from etcd has just written, and the capacity of the cache.
     pub(crate) async fn open_with(
         config: NodeConfig,
         net: R::Net,
         disk: R::Disk,
         imported: Option<Imported<R>>,
+        cache_bytes: Option<u64>,
     ) -> Result<Node<R>, OpenError> {
         let net = peer_net::<R>(&config, net)?;
         let jwt = config.jwt.clone().map(Jwt::open).transpose().map_err(OpenError::Config)?;
@@ -51,19 +52,10 @@ impl<R: Runtime> Node<R> {
         let listeners = listen::<R>(&config, &net).await?;
         listeners.iter().for_each(|it| tracing::info!(address = it.local_address(), "serving peer traffic"));
         let storage = Storage::<R>::open(&disk, &config, imported).await?;
-        let published = publish_recovered_state(&identity, &storage);
         let consensus_config = consensus_config(&config, &identity, &storage, &disk)?;
-        let sink = Arc::new(NodeApplySink {
-            lessor: Arc::new(Lessor::new(R::rng("lease ids"))),
-            logins: Arc::new(Logins::new(&config, jwt, storage.recovered.last)),
-            metrics: Metrics::new(config.extensive_metrics),
-            space: Arc::new(Space::new::<R>(identity.member_id, config.quota_bytes, &published.view())),
-            integrity: Arc::<Integrity>::default(),
-            backlog: config.backup.as_ref().map(|_| Arc::default()),
-            published,
-        });
+        let sink = Arc::new(new_sink(&config, &identity, &storage, jwt, cache_bytes));
         let storage = storage.for_consensus(&disk);
-        let opened = Consensus::open(consensus_config, net.clone(), listeners, storage, sink.clone());
+        let opened = Consensus::open_with(consensus_config, net.clone(), listeners, storage, sink.clone());
         let consensus = opened.await.map_err(OpenError::from)?;
         let node = Node {
             user_name: None,
@@ -106,6 +98,26 @@ impl<R: Runtime> Node<R> {
         let node = self.clone();
         let running = async move { job.keep_running::<R, _>(|| run(node.clone()), node.stopping()).await };
         R::spawn(job.name(), running).detach();
+    }
+}
+
+fn new_sink<R: Runtime>(
+    config: &NodeConfig,
+    identity: &Identity,
+    storage: &Storage<R>,
+    jwt: Option<Arc<Jwt<R>>>,
+    cache_bytes: Option<u64>,
+) -> NodeApplySink<R> {
+    let (cache, published) = (storage.checkpoint.tables.cache(), publish_recovered_state(identity, storage));
+    cache_bytes.into_iter().for_each(|bytes| cache.set_capacity(bytes, R::memory()));
+    NodeApplySink {
+        lessor: Arc::new(Lessor::new(R::rng("lease ids"))),
+        logins: Arc::new(Logins::new(config, jwt, storage.recovered.last)),
+        metrics: Metrics::new(config.extensive_metrics),
+        space: Arc::new(Space::new::<R>(identity.member_id, config.quota_bytes, &published.view(), cache)),
+        integrity: Arc::<Integrity>::default(),
+        backlog: config.backup.as_ref().map(|_| Arc::default()),
+        published,
     }
 }
 
@@ -152,13 +164,13 @@ fn budgets<R: Runtime>(config: &NodeConfig) -> Budgets {
 
 /// Makes the checkpoint's state readable before consensus applies the rest of the log.
 fn publish_recovered_state<R: Runtime>(identity: &Identity, storage: &Storage<R>) -> Arc<Published> {
-    let Storage { recovered, loaded, .. } = storage;
+    let (recovered, loaded) = (&storage.recovered, storage.loaded());
     let member = identity.member_id;
-    let state = loaded.as_ref().map_or_else(State::new, |loaded| loaded.state.clone());
+    let state = loaded.map_or_else(State::new, |loaded| loaded.state.clone());
     R::observe(Observation::Recovered {
         member,
         incarnation: recovered.incarnation,
-        applied: loaded.as_ref().map(|loaded| loaded.applied),
+        applied: loaded.map(|loaded| loaded.applied),
         digest: state.digest(),
         last_log: recovered.last,
         vote: recovered.vote,
@@ -177,7 +189,7 @@ fn consensus_config<R: Runtime>(
         identity::check_unforced(disk, config, identity.is_founder && identity.members.len() == 1)?;
     }
     let in_log = storage.recovered.last.map_or(0, |last| last.index + 1);
-    let in_checkpoint = storage.loaded.as_ref().map_or(0, |loaded| loaded.applied.index + 1);
+    let in_checkpoint = storage.loaded().map_or(0, |loaded| loaded.applied.index + 1);
     let held = if config.sync { in_log.max(in_checkpoint) } else { u64::MAX };
     Ok(ConsensusConfig {
         member_id: identity.member_id,

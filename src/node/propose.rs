@@ -14,7 +14,7 @@ use crate::codec::envelope;
 use crate::raft::{CallError, ProposalError};
 use crate::runtime::channel::oneshot;
 use crate::runtime::{Either, Instant, Observation, Runtime, select, timeout};
-use crate::state::Applied;
+use crate::state::{Applied, reads_values};
 use crate::types::{
     AuthCommand, Caller, Command, CompactionRequest, DeleteRangeRequest, DeleteRangeResponse, Envelope,
     Error, LogPosition, PutRequest, PutResponse, RequestId, Response, TxnRequest, TxnResponse,
@@ -92,6 +92,9 @@ impl<R: Runtime> Node<R> {
         // A repeated write must get the outcome of the first attempt, which only the log tells.
         if needed_bytes > 0 && !self.inner.space.has_space(needed_bytes) && context.client.is_none() {
             self.space_guard().admit(needed_bytes, context).await?;
+        }
+        if reads_values(&command) {
+            Box::pin(self.require_values(&command, context)).await?;
         }
         let _memory = match self.inner.space.memory.promise(&command) {
             Some(promise) => promise,

@@ -2,9 +2,10 @@
 
 use super::NodeConfig;
 use super::advice::Damage;
+use super::members::identity;
 use super::open_error::OpenError;
-use crate::checkpoint::{Checkpoint, Loaded};
-use crate::raft::ConsensusStorage;
+use crate::checkpoint::{self, Loaded, Opened, Tables};
+use crate::raft::OpenStorage;
 use crate::runtime::{Disk, Runtime};
 use crate::types::LogPosition;
 use crate::wal::scan::Scan;
@@ -12,15 +13,13 @@ use crate::wal::{self, Recovered, Wal, WalError, WalOptions};
 
 /// The checkpoint that a takeover from etcd has written, with its content. Clients wait, so the member opens
 /// without reading it again.
-pub struct Imported<R: Runtime>(pub(super) Checkpoint<R>, pub(super) Loaded);
+pub struct Imported<R: Runtime>(pub(super) Opened<R>);
 
 /// The recovered contents of a data directory.
 pub(super) struct Storage<R: Runtime> {
     pub(super) wal: Wal<R>,
     pub(super) recovered: Recovered,
-    pub(super) checkpoint: Checkpoint<R>,
-    /// `None` without a checkpoint.
-    pub(super) loaded: Option<Loaded>,
+    pub(super) checkpoint: Opened<R>,
 }
 
 impl<R: Runtime> Storage<R> {
@@ -41,19 +40,31 @@ impl<R: Runtime> Storage<R> {
         // Recovery has held a whole segment.
         R::release_memory();
         let opened = match imported {
-            Some(Imported(checkpoint, loaded)) => Ok((checkpoint, Some(loaded))),
-            None => Checkpoint::<R>::open(disk.clone()).await,
+            Some(Imported(checkpoint)) => Ok(checkpoint),
+            None => Tables::<R>::open(disk, config.segment_bytes, identity::fence(disk)).await,
         };
-        let (checkpoint, loaded) = opened.map_err(|error| damage.checkpoint(&error, Some(&recovered)))?;
-        let storage = Storage { wal, recovered, checkpoint, loaded };
+        let checkpoint = match opened {
+            Ok(checkpoint) => checkpoint,
+            Err(error) => {
+                return Err(
+                    damage.checkpoint(&error, checkpoint::main_file(disk).await.zip(Some(&recovered)))
+                );
+            }
+        };
+        let storage = Storage { wal, recovered, checkpoint };
         storage.check_log(&damage, config).await?;
         Ok(storage)
+    }
+
+    /// `None` without a checkpoint.
+    pub(super) fn loaded(&self) -> Option<&Loaded> {
+        self.checkpoint.loaded.as_ref()
     }
 
     /// Refuses a checkpoint whose log is gone, because acknowledged writes may be lost. A member that goes on alone
     /// continues its log behind the checkpoint.
     async fn check_log(&self, damage: &Damage, config: &NodeConfig) -> Result<(), OpenError> {
-        let Some(loaded) = &self.loaded else { return Ok(()) };
+        let Some(loaded) = self.loaded() else { return Ok(()) };
         let Recovered { last, vote, .. } = self.recovered;
         if config.force_new_cluster && last.is_none_or(|last| last.index < loaded.applied.index) {
             let purged = self.wal.purge(loaded.applied).await;
@@ -63,9 +74,8 @@ impl<R: Runtime> Storage<R> {
     }
 
     /// Hands the storage over to consensus.
-    pub(super) fn for_consensus(self, disk: &R::Disk) -> ConsensusStorage<R> {
-        let Storage { wal, checkpoint, loaded, .. } = self;
-        ConsensusStorage { disk: disk.clone(), wal, checkpoint, loaded }
+    pub(super) fn for_consensus(self, disk: &R::Disk) -> OpenStorage<R> {
+        OpenStorage { disk: disk.clone(), wal: self.wal, checkpoint: self.checkpoint }
     }
 }
 

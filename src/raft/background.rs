@@ -1,4 +1,4 @@
-//! Background tasks of a member: checkpoints and purges of the log, removal of compacted records, and
+//! Background tasks of a member: purges of the log, removal of compacted records, and
 //! reports of its role.
 
 use std::collections::BTreeSet;
@@ -10,18 +10,15 @@ use openraft::async_runtime::watch::WatchReceiver;
 use super::RaftMember;
 use super::adapter::type_config::Membership;
 use super::leadership::role;
-use crate::runtime::{Either, Observation, Runtime, select, timeout};
+use crate::runtime::{Observation, Runtime, timeout};
 use crate::types::Member;
 
-/// Maximum time between checkpoints while entries are applied.
-const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(30);
+/// Maximum time between two looks at the log.
+const PURGE_INTERVAL: Duration = Duration::from_secs(30);
 /// Size of the log that is kept for members that are slow or receive a snapshot.
 const MAX_KEPT_BYTES: u64 = 1024 * 1024 * 1024;
-/// Time after which a checkpoint counts as slow.
-const CHECKPOINT_TIMEOUT: Duration = Duration::from_secs(60);
-
-/// Time between attempts to save a checkpoint while the disk is full.
-const FULL_DISK_PAUSE: Duration = Duration::from_secs(5);
+/// Time until openraft is asked again for a snapshot. It ignores that while it builds another one.
+const SNAPSHOT_RETRY: Duration = Duration::from_secs(1);
 
 /// The pace at which compacted records are removed.
 #[derive(Clone, Copy, Debug)]
@@ -33,29 +30,12 @@ pub struct RemovalPace {
 }
 
 impl<R: Runtime> RaftMember<R> {
-    /// Saves a checkpoint when one is due, then purges the log except for `catchup_entries` entries behind
-    /// the checkpoint. Also purges at the start: the last process may have ended between the two.
-    pub async fn save_checkpoints(self: Arc<Self>, catchup_entries: u64) {
-        while self.purge_log(catchup_entries).await.is_some() {
-            let due = self.replica.checkpoint_due.notified();
-            let interval =
-                if buggify!("early checkpoint") { CHECKPOINT_INTERVAL / 50 } else { CHECKPOINT_INTERVAL };
-            if let Either::Second(()) = select(due, R::sleep(interval)).await
-                && self.replica.lock().entries_since_checkpoint == 0
-            {
-                continue;
-            }
-            let Some(applied) = self.replica.lock().applied else { continue };
-            if self.raft.trigger().snapshot().await.is_err() {
-                return;
-            }
-            let ended =
-                select(self.replica.checkpoint_postponed.notified(), self.checkpoint_saved(applied.index));
-            match timeout::<R, _>(CHECKPOINT_TIMEOUT, ended).await {
-                Some(Either::First(())) => R::sleep(FULL_DISK_PAUSE).await,
-                Some(Either::Second(())) => {}
-                None => tracing::warn!(index = applied.index, "a checkpoint is taking longer than usual"),
-            }
+    /// Purges the log after each checkpoint, except for `catchup_entries` entries behind it. Also purges at the start,
+    /// because the last process may have ended between the two, and when nobody needs the log any more.
+    pub async fn purge_after_checkpoints(self: Arc<Self>, catchup_entries: u64) {
+        let mut durable = self.replica.durable.subscribe();
+        while self.report_checkpoint().await.is_some() && self.purge_log(catchup_entries).await.is_some() {
+            timeout::<R, _>(PURGE_INTERVAL, durable.changed()).await;
         }
     }
 
@@ -92,14 +72,20 @@ impl<R: Runtime> RaftMember<R> {
         has_checkpoint && self.wal.purged().is_none() && self.replica.lock().state.has_clients_of_format_1()
     }
 
-    /// Waits until a checkpoint with `index` is durable and known to openraft.
-    async fn checkpoint_saved(&self, index: u64) {
-        let mut durable = self.replica.durable.subscribe();
-        // Waiting cannot fail: `self` holds the sender.
-        let _ = durable.wait_for(|durable| durable.is_some_and(|at| at.index >= index)).await;
-        let mut data = self.leadership.data.clone();
-        // An error means that openraft has ended.
-        let _ = data.wait_until(|data| data.snapshot.is_some_and(|at| at.index >= index)).await;
+    /// Lets openraft take the last checkpoint as its snapshot. `None` if openraft has ended.
+    pub(super) async fn report_checkpoint(&self) -> Option<()> {
+        let (index, mut data) =
+            (self.replica.durable.borrow().map(|at| at.index), self.leadership.data.clone());
+        while data.borrow_watched().snapshot.map(|at| at.index) < index {
+            if self.replica.lock().unreported.is_some() {
+                self.raft.trigger().snapshot().await.ok()?;
+            }
+            let known = data.wait_until(|data| data.snapshot.map(|at| at.index) >= index);
+            if let Some(Err(_)) = timeout::<R, _>(SNAPSHOT_RETRY, known).await {
+                return None;
+            }
+        }
+        Some(())
     }
 
     /// Removes compacted records after each compaction.

@@ -29,6 +29,7 @@ mod peer_service;
 mod propose;
 mod read_index;
 mod snapshot_memory;
+mod snapshot_pieces;
 mod snapshot_receiver;
 mod stall;
 mod status;
@@ -36,6 +37,7 @@ mod status;
 mod tests;
 mod tickets;
 mod transfer;
+mod values;
 
 use std::sync::{Arc, Mutex, OnceLock};
 
@@ -47,10 +49,12 @@ pub use leader_call::{CallError, LeaderRequest};
 pub use leadership::Leadership;
 pub use membership::ChangeRules;
 pub use membership::first_entry::Start;
+pub(crate) use open::OpenStorage;
 pub use open::{ConsensusConfig, ConsensusError, ConsensusStorage};
 pub(crate) use peer::PeerLimits;
 pub use peer_service::NodeRequestHandler;
 pub use status::ConsensusStatus;
+pub(crate) use values::{Caching, LoadError, Values};
 
 use crate::runtime::channel::watch;
 use crate::runtime::{Instant, Runtime, Task};
@@ -110,6 +114,16 @@ impl<R: Runtime> Consensus<R> {
     /// The leader of the cluster, and this member's own leadership.
     pub fn leadership(&self) -> &Leadership<R> {
         &self.member.leadership
+    }
+
+    /// The reader of saved values.
+    pub(crate) fn values(&self) -> &Arc<Values<R>> {
+        &self.member.replica.values
+    }
+
+    /// The payload bytes of applied entries that stay in memory, because the disk is full.
+    pub(crate) fn stranded_bytes(&self) -> u64 {
+        self.member.replica.stranded_bytes()
     }
 
     /// Waits until another member has refused this one for good.

@@ -22,7 +22,7 @@ use super::peer::{self, LocalMember, Peers, Roster};
 use super::read_index::ReadQueues;
 use super::tickets::Tickets;
 use super::{Consensus, RaftMember};
-use crate::checkpoint::{Changes, Checkpoint, Loaded};
+use crate::checkpoint::{Changes, Checkpoint, Loaded, Opened};
 use crate::codec::peer::{ALL_MESSAGES, DataDirectory};
 use crate::runtime::channel::watch;
 use crate::runtime::{Runtime, Task, lock, timeout};
@@ -35,8 +35,10 @@ use crate::wal::Wal;
 const SYNCS_PER_ELECTION: u64 = 6;
 /// Maximum time for openraft to end. A state machine that waits for space on the disk does not end.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
-/// Payload bytes applied after which a checkpoint is due.
-const CHECKPOINT_BYTES: u64 = 64 * 1024 * 1024;
+/// Payload bytes applied after which a checkpoint is due, unless this part of the memory is less. Twice as much can be
+/// unsaved.
+const CHECKPOINT_BYTES: u64 = 16 << 20;
+const CHECKPOINT_MEMORY_PART: u64 = 32;
 
 /// The configuration of a Raft member.
 pub struct ConsensusConfig {
@@ -79,8 +81,9 @@ impl ConsensusConfig {
         }
     }
 
-    fn checkpoint_limits(&self) -> CheckpointLimits {
-        CheckpointLimits { entries: self.snapshot_count.max(1), bytes: CHECKPOINT_BYTES }
+    fn checkpoint_limits<R: Runtime>(&self) -> CheckpointLimits {
+        let bytes = R::memory().map_or(u64::MAX, |memory| memory.total_bytes / CHECKPOINT_MEMORY_PART);
+        CheckpointLimits { entries: self.snapshot_count.max(1), bytes: bytes.min(CHECKPOINT_BYTES) }
     }
 
     /// Maximum number of entries in the log of an idle member: those kept behind the last checkpoint, and those after
@@ -100,6 +103,13 @@ pub struct ConsensusStorage<R: Runtime> {
     pub checkpoint: Checkpoint<R>,
     /// The content of the checkpoint; `None` without one.
     pub loaded: Option<Loaded>,
+}
+
+/// The same with an open checkpoint.
+pub(crate) struct OpenStorage<R: Runtime> {
+    pub disk: R::Disk,
+    pub wal: Wal<R>,
+    pub checkpoint: Opened<R>,
 }
 
 /// The reason why a member cannot start.
@@ -134,21 +144,37 @@ impl<R: Runtime> Consensus<R> {
         sink: Arc<dyn ApplySink>,
     ) -> Result<Consensus<R>, ConsensusError> {
         let ConsensusStorage { disk, wal, checkpoint, loaded } = storage;
+        // Its records are not those of the tables.
+        drop(loaded);
+        let checkpoint = checkpoint.open_tables().await.map_err(cannot_start)?;
+        Consensus::open_with(config, net, listeners, OpenStorage { disk, wal, checkpoint }, sink).await
+    }
+
+    pub(crate) async fn open_with(
+        config: ConsensusConfig,
+        net: SecureNet<R>,
+        listeners: Vec<SecureListener<R>>,
+        OpenStorage { disk, wal, checkpoint: Opened { tables, loaded, incoming } }: OpenStorage<R>,
+        sink: Arc<dyn ApplySink>,
+    ) -> Result<Consensus<R>, ConsensusError> {
         let election_ms = election_ms(config.election_ms, wal.measure_sync().await.map_err(failed)?);
         let election_timeout = Duration::from_millis(election_ms);
         let local = config.local_member(election_timeout / 2);
         let is_new = first_entry::prepare(&wal, config.member_id, &config.start).await.map_err(failed)?;
         let state = recover(loaded)?;
         let roster = open_roster(&config, disk, &wal, &state).await.map_err(failed)?;
-        let replica = Replica::new(state, sink, checkpoint, config.checkpoint_limits());
         let (peers, transfers) = (Peers::new(local, net, roster.clone()), Arc::default());
+        let limits = config.checkpoint_limits::<R>();
+        let replica = Replica::new(state, sink, (tables, incoming), Some(peers.clone()), limits);
+        // The replay of a long log needs it.
+        let saver = R::spawn("checkpoints", replica.clone().save_checkpoints());
         let log = LogStore::new(wal.clone(), config.member_id, replica.durable.subscribe(), roster.clone());
         let election_pause = log.election_pause.clone();
         let machine = StateMachine::new(replica.clone(), roster, config.newest_level, config.slow_apply);
         let raft = Raft::build(
             config.member_id,
             Arc::new(type_config::raft_config(config.heartbeat_ms, election_ms)),
-            Network::new(&peers, election_timeout, &transfers, &election_pause),
+            Network::new(&peers, election_timeout, &transfers, &election_pause, &replica.values),
             log.clone(),
             machine.replayed(log, &wal).await,
         );
@@ -182,16 +208,17 @@ impl<R: Runtime> Consensus<R> {
             wal,
             backup_needs: Default::default(),
         });
-        Ok(Consensus::start(member, listeners, &config, is_new).await)
+        Ok(Consensus::start(member, listeners, saver, &config, is_new).await)
     }
 
     async fn start(
         member: Arc<RaftMember<R>>,
         listeners: Vec<SecureListener<R>>,
+        saver: Task<()>,
         config: &ConsensusConfig,
         is_new: bool,
     ) -> Self {
-        let tasks = Mutex::new(member.spawn_tasks(listeners, config));
+        let tasks = Mutex::new(member.spawn_tasks(listeners, config).into_iter().chain([saver]).collect());
         if is_new {
             // An error means that openraft has already ended.
             let _ = member.raft.trigger().elect(false).await;
@@ -227,7 +254,8 @@ impl<R: Runtime> RaftMember<R> {
         config: &ConsensusConfig,
     ) -> Vec<Task<()>> {
         let mut tasks = vec![
-            R::spawn("checkpoints", self.clone().save_checkpoints(config.catchup_entries)),
+            R::spawn("purges", self.clone().purge_after_checkpoints(config.catchup_entries)),
+            R::spawn("rewrites", self.replica.clone().rewrite_tables()),
             R::spawn("removal", self.clone().remove_compacted(config.removal)),
             R::spawn("reads", self.clone().serve_reads()),
             R::spawn("forwarded reads", self.clone().forward_reads()),
@@ -324,6 +352,9 @@ pub(super) fn recover(loaded: Option<Loaded>) -> Result<ReplicaState, ConsensusE
         bytes_since_checkpoint: 0,
         lowered_at: None,
         checkpoint_requests: Vec::new(),
+        rewrite_requests: Vec::new(),
+        unreported: None,
+        is_copied: false,
         is_removing,
         loaded: Some(loaded),
         #[cfg(mutants)]

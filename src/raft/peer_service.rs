@@ -14,7 +14,7 @@ use super::peer::{PeerLimits, RequestHandler, SharedLimits, SnapshotHandler};
 use super::snapshot_receiver::SnapshotReceiver;
 use super::{Consensus, RaftMember};
 use crate::codec::peer::{Message, Reply, Request, Ticket};
-use crate::codec::{envelope, join};
+use crate::codec::{envelope, join, repair};
 use crate::runtime::{Observation, Runtime};
 use crate::types::{LogEntry, LogPosition, Vote};
 
@@ -88,6 +88,10 @@ impl<R: Runtime> RequestHandler for RaftMember<R> {
     }
 
     fn read(&self, question: Bytes) -> BoxFuture<'static, Option<Bytes>> {
+        if let Some(revisions) = repair::decode_question(&question) {
+            let (values, view) = (self.replica.values.clone(), self.replica.lock().state.view());
+            return Box::pin(async move { Some(values.answer(view, revisions).await) });
+        }
         match self.node_handler.get() {
             Some(handler) => handler.read(question),
             None => Box::pin(async { None }),

@@ -1,4 +1,4 @@
-//! Gives up a snapshot that does not fit into memory beside the state that it would replace.
+//! Gives up a snapshot whose keys and small values do not fit into memory beside the state that it would replace.
 
 use std::time::Duration;
 
@@ -15,21 +15,19 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(30);
 /// The memory of a snapshot that is being received.
 #[derive(Default)]
 pub(super) struct SnapshotMemory {
-    received_bytes: u64,
     /// The size up to which the last reading has found room.
     granted_bytes: u64,
 }
 
 impl SnapshotMemory {
-    /// Takes memory for a piece of `bytes` that follows `items` records and leases. False if the snapshot does not fit.
-    pub async fn take<R: Runtime>(&mut self, member: &RaftMember<R>, bytes: usize, items: u64) -> bool {
-        let (held, sink) = (self.received_bytes, &member.replica.sink);
-        self.received_bytes += bytes as u64;
-        if self.received_bytes <= self.granted_bytes.max(STEP_BYTES) {
+    /// Takes memory for `items` records and leases, of which `held` bytes are in memory. False if they do not fit.
+    pub async fn take<R: Runtime>(&mut self, member: &RaftMember<R>, held: u64, items: u64) -> bool {
+        let (needed, sink) = (held + items * INDEX_BYTES, &member.replica.sink);
+        if needed <= self.granted_bytes.max(STEP_BYTES) {
             return true;
         }
-        self.granted_bytes = self.received_bytes + STEP_BYTES;
-        let more = self.granted_bytes - held + items * INDEX_BYTES;
+        self.granted_bytes = needed + STEP_BYTES;
+        let more = self.granted_bytes - held;
         sink.read_memory().await;
         let fits = sink.fits_snapshot(held, more);
         if !fits {

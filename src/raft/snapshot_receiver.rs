@@ -3,20 +3,26 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use tokio::sync::OwnedMutexGuard;
 
 use super::RaftMember;
+use super::adapter::inbox::Inbox;
 use super::adapter::memory_wait::no_memory;
 use super::adapter::snapshot::{Snapshot, SnapshotData};
 use super::adapter::type_config::{self, SnapshotMeta, StoredMembership};
 use super::peer::SnapshotHandler;
 use super::snapshot_memory::SnapshotMemory;
-use crate::codec::peer::{Reply, Request};
-use crate::codec::snapshot::{self, Receiver};
+use super::snapshot_pieces::{Failure, Pieces};
+use crate::codec::peer::{Answer, Reply, Request};
+use crate::codec::resume;
 use crate::runtime::{Runtime, timeout};
 use crate::state::State;
 use crate::types::{LogPosition, Vote};
 
+/// Delay of the refusal of a member whose disk is full. The leader tries again at once.
+const FULL_DISK_PAUSE: Duration = Duration::from_secs(1);
 /// Maximum time for which the beginning of a snapshot waits for the previous one or for the disk. The leader then begins
 /// again, and its connection may have ended long before.
 const BEGIN_TIMEOUT: Duration = Duration::from_secs(10);
@@ -24,7 +30,7 @@ const BEGIN_TIMEOUT: Duration = Duration::from_secs(10);
 /// The receiving end of one snapshot connection.
 pub(super) struct SnapshotReceiver<R: Runtime> {
     member: Arc<RaftMember<R>>,
-    transfer: Option<Transfer>,
+    transfer: Option<Box<Transfer>>,
 }
 
 /// A snapshot that is being received.
@@ -32,10 +38,26 @@ struct Transfer {
     vote: Vote,
     last: Option<LogPosition>,
     membership: StoredMembership,
-    receiver: Receiver,
+    /// See [`Inbox::owner`].
+    number: u64,
+    pieces: Pieces,
     memory: SnapshotMemory,
-    /// The decoded snapshot, after its last piece.
-    snapshot: Option<snapshot::Snapshot>,
+}
+
+/// A transfer with the inbox, which it owns. Both move to other threads and back.
+struct Step<R: Runtime> {
+    transfer: Box<Transfer>,
+    inbox: OwnedMutexGuard<Inbox<R>>,
+}
+
+impl<R: Runtime> Step<R> {
+    async fn blocking<T: Send + 'static>(
+        mut self,
+        work: impl FnOnce(&mut Self) -> T + Send + 'static,
+    ) -> (T, Self) {
+        let done = R::spawn_blocking("snapshot", move || (work(&mut self), self)).await;
+        done.unwrap_or_else(|_| R::crash("receiving a snapshot panicked"))
+    }
 }
 
 impl<R: Runtime> SnapshotHandler for SnapshotReceiver<R> {
@@ -45,11 +67,17 @@ impl<R: Runtime> SnapshotHandler for SnapshotReceiver<R> {
                 Request::SnapshotBegin { vote, last, membership } => {
                     self.begin(vote, last, &membership).await
                 }
-                Request::SnapshotPiece(piece) => self.receive(&piece).await,
+                Request::SnapshotPiece(piece) => self.receive(piece).await,
                 Request::SnapshotEnd => self.install().await,
                 _ => Err("this link only accepts snapshots".to_string()),
             };
             reply.unwrap_or_else(Reply::Failed)
+        })
+    }
+
+    fn held(&mut self) -> BoxFuture<'_, Answer> {
+        Box::pin(async move {
+            self.find_held().await.map_or_else(|why| Answer::Reply(Reply::Failed(why)), Answer::Read)
         })
     }
 }
@@ -59,7 +87,7 @@ impl<R: Runtime> SnapshotReceiver<R> {
         SnapshotReceiver { member, transfer: None }
     }
 
-    /// Takes no snapshot before the previous one is installed, since each holds a whole state in memory.
+    /// Takes no snapshot before the previous one is installed, since each holds a whole index in memory.
     async fn begin(
         &mut self,
         vote: Vote,
@@ -75,71 +103,167 @@ impl<R: Runtime> SnapshotReceiver<R> {
         let membership = type_config::decode_stored(membership).map_err(|error| error.to_string())?;
         sometimes!("a snapshot begins again before its end", self.transfer.is_some());
         self.transfer = None;
-        let is_held = timeout::<R, _>(BEGIN_TIMEOUT, async {
+        let appended = timeout::<R, _>(BEGIN_TIMEOUT, async {
             drop(self.member.installation.lock().await);
             self.commit_if_held(vote, last).await
         });
-        if is_held.await.ok_or("the member is waiting for its disk")? {
-            return Ok(Reply::Installed(vote));
+        match appended.await.ok_or("the member is waiting for its disk")? {
+            Reply::Appended => return Ok(Reply::Installed(vote)),
+            // A former leader must not take the inbox from the current one.
+            Reply::HigherVote(higher) => return Ok(Reply::Installed(higher)),
+            _ => {}
         }
-        let (receiver, memory, snapshot) = Default::default();
-        self.transfer = Some(Transfer { vote, last, membership, receiver, memory, snapshot });
+        let mut inbox = self.member.replica.inbox.lock().await;
+        inbox.owner += 1;
+        let (pieces, memory) = Default::default();
+        self.transfer =
+            Some(Box::new(Transfer { vote, last, membership, number: inbox.owner, pieces, memory }));
         Ok(Reply::PieceTaken)
     }
 
-    /// Whether this member follows the leader with `vote` and durably holds the entries up to `last`, which it then commits.
-    /// openraft would confirm such a snapshot before those entries are durable, or install it beneath entries that it is
-    /// about to apply. Returns only after openraft has finished installing any earlier snapshot.
-    async fn commit_if_held(&self, vote: Vote, last: Option<LogPosition>) -> bool {
-        self.member.append(vote, last, Vec::new(), last).await == Reply::Appended
+    /// [`Reply::Appended`] if this member follows the leader with `vote` and durably holds the entries up to `last`, which
+    /// it then commits. openraft would confirm such a snapshot before those entries are durable, or install it beneath
+    /// entries that it is about to apply. Returns only after openraft has finished installing any earlier snapshot.
+    async fn commit_if_held(&self, vote: Vote, last: Option<LogPosition>) -> Reply {
+        self.member.append(vote, last, Vec::new(), last).await
     }
 
-    async fn receive(&mut self, piece: &[u8]) -> Result<Reply, String> {
-        let transfer = self.transfer.as_mut().ok_or("a piece of a snapshot that did not begin")?;
-        if !transfer.memory.take(&self.member, piece.len(), transfer.receiver.items()).await {
-            self.transfer = None;
+    /// The transfer ends unless it is put back.
+    async fn step(&mut self) -> Result<Step<R>, String> {
+        let transfer = self.transfer.take().ok_or("a part of a snapshot that did not begin")?;
+        let mut inbox = self.member.replica.inbox.clone().lock_owned().await;
+        if inbox.owner != transfer.number {
+            return Err("another snapshot has begun".to_owned());
+        }
+        inbox.last_use = R::now();
+        Ok(Step { transfer, inbox })
+    }
+
+    /// Returns the reason for the sender.
+    async fn fail(&self, failure: Failure, mut step: Step<R>) -> String {
+        match failure {
+            Failure::Refused(reason) => reason,
+            Failure::Differs(reason) => {
+                sometimes!("a snapshot cannot build on what the member holds");
+                step.inbox.distrusts_own = true;
+                step.inbox.discard().await;
+                reason
+            }
+            Failure::Disk(error) if error.is_disk_full() => {
+                self.member.replica.note_full_disk(&error);
+                // The records hold their files open.
+                let Step { transfer, mut inbox } = step;
+                drop(transfer);
+                inbox.discard().await;
+                R::sleep(FULL_DISK_PAUSE).await;
+                "the disk of the member is full".to_owned()
+            }
+            Failure::Disk(error) => R::crash(&format!("the checkpoint cannot store the snapshot: {error}")),
+        }
+    }
+
+    async fn find_held(&mut self) -> Result<Bytes, String> {
+        let mut step = self.step().await?;
+        let base = if step.inbox.distrusts_own { 0 } else { self.member.replica.activity.saved_revision() };
+        let incoming = &mut step.inbox.incoming;
+        if (incoming.is_empty() || incoming.held().main <= base)
+            && let Err(error) = incoming.reset(base).await
+        {
+            return Err(self.fail(error.into(), step).await);
+        }
+        self.transfer = Some(step.transfer);
+        Ok(resume::encode_answer(step.inbox.incoming.held()))
+    }
+
+    async fn receive(&mut self, piece: Bytes) -> Result<Reply, String> {
+        let step = self.step().await?;
+        let (stored, mut step) = self.store(piece, step).await;
+        if let Err(failure) = stored {
+            return Err(self.fail(failure, step).await);
+        }
+        let Transfer { memory, pieces, .. } = &mut *step.transfer;
+        if !memory.take(&self.member, pieces.resident_bytes, pieces.items()).await {
+            drop(step.transfer);
+            step.inbox.discard().await;
             R::release_memory();
             return Ok(no_memory::<R>().await);
         }
-        let snapshot = transfer.receiver.chunk(piece).map_err(|error| error.to_string())?;
-        transfer.snapshot = snapshot.or(transfer.snapshot.take());
+        self.transfer = Some(step.transfer);
         Ok(Reply::PieceTaken)
+    }
+
+    async fn store(&self, piece: Bytes, step: Step<R>) -> (Result<(), Failure>, Step<R>) {
+        let own = self.member.replica.lock().state.view();
+        let (new, mut step) =
+            step.blocking(move |step| step.transfer.pieces.decode(&piece, &step.inbox, &own)).await;
+        let new = match new {
+            Ok(new) => new,
+            Err(failure) => return (Err(failure), step),
+        };
+        if step.transfer.pieces.begins_afresh(&new)
+            && let Err(error) = step.inbox.incoming.reset(0).await
+        {
+            return (Err(error.into()), step);
+        }
+        if new.is_empty() {
+            return (Ok(()), step);
+        }
+        match step.blocking(move |step| step.transfer.pieces.add(new, &mut step.inbox.incoming)).await {
+            (Ok(()), mut step) => (step.inbox.incoming.list_full_tables().await.map_err(Failure::Disk), step),
+            failed => failed,
+        }
     }
 
     /// Verifies the received snapshot and gives it to openraft.
     async fn install(&mut self) -> Result<Reply, String> {
-        let arrived = R::now();
-        let transfer = self.transfer.take().ok_or("the end of a snapshot that did not begin")?;
-        let snapshot = transfer.snapshot.ok_or("the snapshot ended before its last piece")?;
-        let (digest, leases, records) = (snapshot.digest, snapshot.leases, snapshot.records);
-        if Some(snapshot.meta.applied) != transfer.last {
-            let (found, announced) = (snapshot.meta.applied, transfer.last);
-            return Err(format!("the snapshot is at {found:?}, but was announced at {announced:?}"));
-        }
+        let (arrived, member) = (R::now(), self.member.clone());
         // With two snapshots in its queue, openraft may apply entries that the second one has purged.
-        let _installation = self.member.installation.lock().await;
-        let meta = snapshot.meta.state;
-        let restored = R::spawn_blocking("restore snapshot", move || {
-            State::restore(meta, leases, records.into_iter()).map_err(|error| error.to_string())
-        });
-        let state = restored.await.map_err(|error| error.to_string())??;
-        if state.digest() != digest && !mutant!(SnapshotDigestIgnored) {
-            return Err(format!("the snapshot has digest {:032x}, not {digest:032x}", state.digest()));
-        }
-        let vote = type_config::raft_vote(transfer.vote).ok_or("a vote without a candidate")?;
-        if self.commit_if_held(transfer.vote, transfer.last).await {
-            return Ok(Reply::Installed(transfer.vote));
-        }
-        let meta = SnapshotMeta {
-            last_log_id: transfer.last.map(type_config::log_id),
-            last_membership: transfer.membership,
+        let _installation = member.installation.lock().await;
+        let (data, mut step) = match self.step().await?.blocking(verify).await {
+            (Ok(data), step) => (data, step),
+            (Err(failure), step) => return Err(self.fail(failure, step).await),
         };
-        let data = Box::new(SnapshotData { view: state.view(), received: Some(state) });
-        let installed = self.member.raft.install_full_snapshot(vote, Snapshot { meta, snapshot: data }).await;
-        self.member.leadership.note_contact(arrived.max(self.member.failover.last_heard()));
+        let Transfer { vote, last, membership, .. } = *step.transfer;
+        let raft_vote = type_config::raft_vote(vote).ok_or("a vote without a candidate")?;
+        if self.commit_if_held(vote, last).await == Reply::Appended {
+            drop(data);
+            step.inbox.discard().await;
+            return Ok(Reply::Installed(vote));
+        }
+        let meta = SnapshotMeta { last_log_id: last.map(type_config::log_id), last_membership: membership };
+        let installed = member.raft.install_full_snapshot(raft_vote, Snapshot { meta, snapshot: data }).await;
+        member.leadership.note_contact(arrived.max(member.failover.last_heard()));
         let response = installed.map_err(|error| error.to_string())?;
+        // If openraft has refused the vote, the next leader's snapshot may build on these records.
+        if response.vote == raft_vote || member.replica.applied.get() >= last.map(|at| at.index) {
+            step.inbox.distrusts_own = false;
+            step.inbox.discard().await;
+        }
         // openraft skips the snapshot if late appends have just brought its entries, and does not wait for their sync.
-        self.member.wal.flush().await.map_err(|error| error.to_string())?;
+        member.wal.flush().await.map_err(|error| error.to_string())?;
         Ok(Reply::Installed(type_config::vote(&response.vote)))
     }
+}
+
+/// Builds the state of a complete snapshot, and makes its tables durable. Blocks.
+fn verify<R: Runtime>(Step { transfer, inbox }: &mut Step<R>) -> Result<Box<SnapshotData>, Failure> {
+    let snapshot = transfer.pieces.snapshot.take().ok_or("the snapshot ended before its last piece")?;
+    if Some(snapshot.meta.applied) != transfer.last {
+        let (found, announced) = (snapshot.meta.applied, transfer.last);
+        return Err(format!("the snapshot is at {found:?}, but was announced at {announced:?}").into());
+    }
+    let (records, digest) = (std::mem::take(&mut transfer.pieces.records), snapshot.digest);
+    let state = State::restore(snapshot.meta.state, snapshot.leases, records.into_iter())
+        .map_err(|error| Failure::Differs(error.to_string()))?;
+    if state.digest() != digest && !mutant!(SnapshotDigestIgnored) {
+        return Err(Failure::Differs(format!(
+            "the snapshot has digest {:032x}, not {digest:032x}",
+            state.digest()
+        )));
+    }
+    if inbox.incoming.held().main > state.revision() {
+        return Err(Failure::Differs("the member holds newer records than the snapshot".to_owned()));
+    }
+    let staged = Some(Arc::new(inbox.incoming.stage()?));
+    Ok(Box::new(SnapshotData { view: state.view(), received: Some(state), staged }))
 }

@@ -1,7 +1,5 @@
 //! The status of the consensus.
 
-use std::sync::atomic::Ordering;
-
 use openraft::async_runtime::watch::WatchReceiver;
 
 use super::Consensus;
@@ -60,9 +58,7 @@ impl<R: Runtime> Consensus<R> {
 
     /// Whether this member cannot follow the leader until it has memory, or disk space for the log or a snapshot.
     pub(crate) fn waits_for_space(&self) -> bool {
-        self.is_log_full()
-            || self.lacks_memory()
-            || self.member.replica.snapshot_lacks_space.load(Ordering::Relaxed)
+        self.is_log_full() || self.lacks_memory() || self.member.replica.snapshot_lacks_space()
     }
 
     /// Whether a committed entry or a snapshot waits for memory, so that this member accepts no further entries.

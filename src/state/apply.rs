@@ -1,16 +1,18 @@
 //! Applying one command.
 
 use super::digest;
+use super::resolve::Resolved;
 use super::{Applied, State};
 use crate::members::Members;
 use crate::mvcc::{Change, Write};
 use crate::types::{
     Command, DeleteRangeRequest, DeleteRangeResponse, Envelope, Error, Event, KeyValue, PutRequest,
-    PutResponse, Response,
+    PutResponse, Reads, Response, Unread,
 };
 
 impl State {
-    /// Applies one command. An error means that the command changed nothing.
+    /// Applies one command. An error means that the command changed nothing. It may read values, like
+    /// [`KeyValue::value`].
     pub fn apply(&mut self, envelope: &Envelope) -> Applied {
         let mut applied = self.apply_deferring(envelope);
         applied.read_ranges();
@@ -19,6 +21,17 @@ impl State {
 
     /// Like [`State::apply`], but does not read large ranges of transactions.
     pub fn apply_deferring(&mut self, envelope: &Envelope) -> Applied {
+        self.try_apply(envelope).unwrap_or_else(|unread| panic!("{unread}"))
+    }
+
+    /// The same, but fails without a change if a value cannot be read. Blocks.
+    pub(crate) fn try_apply(&mut self, envelope: &Envelope) -> Result<Applied, Unread> {
+        let resolved = self.resolve(envelope, Reads::Blocking)?;
+        Ok(self.apply_resolved(envelope, &resolved))
+    }
+
+    /// The same without any read.
+    pub(crate) fn apply_resolved(&mut self, envelope: &Envelope, resolved: &Resolved) -> Applied {
         if let Err(error) = self.permit(envelope) {
             return self.refused(error);
         }
@@ -40,7 +53,7 @@ impl State {
             Command::Txn(request) if request.has_ranges() => Write::deferring(),
             _ => Write::default(),
         };
-        let response = self.execute(&envelope.command, &mut write, &mut events);
+        let response = self.execute(&envelope.command, resolved, &mut write, &mut events);
         let ranges = write.take_deferred();
         // Either a tick has added the events or `write` has them. Those of a large delete are not copied.
         let committed = self.commit(write);
@@ -62,16 +75,17 @@ impl State {
     fn execute(
         &mut self,
         command: &Command,
+        resolved: &Resolved,
         write: &mut Write,
         events: &mut Vec<Event>,
     ) -> Result<Response, Error> {
         match command {
             Command::Put(request) => {
                 self.check_put(request)?;
-                self.put(request, write).map(Response::Put)
+                self.put(request, resolved, write).map(Response::Put)
             }
             Command::DeleteRange(request) => Ok(Response::DeleteRange(self.delete_range(request, write))),
-            Command::Txn(request) => self.txn(request, write).map(Response::Txn),
+            Command::Txn(request) => self.txn(request, resolved, write).map(Response::Txn),
             Command::Compaction(request) => self.compact(request.revision),
             Command::Publish(member) => self.change_members(|members| {
                 members.publish(member);
@@ -111,7 +125,7 @@ impl State {
     /// Updates leases (etcd:P8, etcd:L13) and digest for a changed key.
     fn track_change(&mut self, change: &Change) {
         if let Some(replaced) = &change.replaced {
-            replaced.verify();
+            replaced.verify_head();
             if !mutant!(KeyStaysOnOldLease if super::mutants::changes_lease(replaced, &change.record)) {
                 self.leases.detach(replaced);
             }
@@ -148,18 +162,24 @@ impl State {
 
     /// Executes a put that passed [`State::check_put`]. Errors: KeyNotFound, if the same transaction has
     /// deleted the key since that check.
-    pub(super) fn put(&mut self, request: &PutRequest, write: &mut Write) -> Result<PutResponse, Error> {
+    pub(super) fn put(
+        &mut self,
+        request: &PutRequest,
+        resolved: &Resolved,
+        write: &mut Write,
+    ) -> Result<PutResponse, Error> {
         let needs_key = request.ignore_value || request.ignore_lease;
         let current: Option<KeyValue> =
             (needs_key || request.prev_kv).then(|| self.store.get(&request.key).cloned()).flatten();
         match &current {
             None if needs_key => return Err(Error::KeyNotFound),
             // Its value or lease may go into the new record.
-            Some(record) if needs_key => record.verify(),
+            Some(record) if needs_key => record.verify_head(),
             _ => {}
         }
-        let value =
-            current.as_ref().filter(|_| request.ignore_value).map_or(&*request.value, KeyValue::value);
+        let kept =
+            current.as_ref().filter(|_| request.ignore_value).map(|record| resolved.kept_value(record));
+        let value = kept.as_deref().unwrap_or(&request.value);
         let kept_lease =
             current.as_ref().filter(|_| request.ignore_lease).map(|record| record.fields().lease);
         mutant!(IgnoreLeaseDetaches if kept_lease.is_some() => let kept_lease = Some(0));
@@ -175,7 +195,7 @@ impl State {
         let records: Vec<KeyValue> = self.store.live(&request.range).cloned().collect();
         write.changes.reserve(records.len());
         for record in &records {
-            self.store.delete(write, record.key());
+            self.store.delete_live(write, record.clone());
         }
         mutant!(EmptyDeleteTakesRevision => self.store.advance_if_empty(&records, write));
         mutant!(DeletedRecordsReversed => let records = records.into_iter().rev().collect::<Vec<_>>());

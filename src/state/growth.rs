@@ -4,7 +4,7 @@
 
 use super::{State, View};
 use crate::types::{
-    Caller, Command, Envelope, KeyRange, KeySet, KeyValue, LeaseTick, Login, PutRequest, RequestOp,
+    Caller, Command, Envelope, KeyRange, KeySet, KeyValue, LeaseTick, Login, PutRequest, Reads, RequestOp,
     TxnRequest,
 };
 
@@ -49,6 +49,7 @@ impl Growth {
     }
 
     fn add_put(&mut self, put: &PutRequest) -> Option<()> {
+        mutant!(PutsOutrunReadings => return Some(()));
         self.puts += records_bytes(1, (put.key.len() + put.value.len()) as u64);
         (!put.ignore_value).then_some(())
     }
@@ -68,6 +69,7 @@ impl Growth {
     }
 
     fn add_tombstone(&mut self, record: &KeyValue) {
+        mutant!(TombstonesNotCounted => return);
         let bytes = records_bytes(1, record.key().len() as u64);
         self.deletes += bytes;
         self.leased += if record.fields().lease == 0 { 0 } else { bytes };
@@ -77,7 +79,7 @@ impl Growth {
 /// Which branches of a transaction count.
 #[derive(Clone, Copy)]
 enum Branches {
-    /// Those that run in this state.
+    /// Those that run in this state, unless that depends on a value that is not in memory.
     Chosen,
     /// All, because the state may change first.
     Both,
@@ -94,16 +96,21 @@ struct Estimate<'a> {
 
 impl Estimate<'_> {
     fn put(&mut self, put: &PutRequest) {
+        mutant!(PutsOutrunReadings => return);
         let kept = put.ignore_value.then(|| self.state.store.get(&put.key)).flatten();
-        let value = kept.map_or(put.value.len(), |record| record.value().len());
+        let value = kept.map_or(put.value.len(), |record| record.value_len());
         self.growth.puts += records_bytes(1, (put.key.len() + value) as u64);
     }
 
     fn txn(&mut self, txn: &TxnRequest) {
-        let (success, failure) = match self.branches {
-            Branches::Both => (&txn.success[..], &txn.failure[..]),
-            Branches::Chosen if self.state.succeeds(txn) => (&txn.success[..], &[][..]),
-            Branches::Chosen => (&[][..], &txn.failure[..]),
+        let succeeds = match self.branches {
+            Branches::Both => None,
+            Branches::Chosen => self.state.succeeds(txn, Reads::Cached).ok(),
+        };
+        let (success, failure) = match succeeds {
+            None => (&txn.success[..], &txn.failure[..]),
+            Some(true) => (&txn.success[..], &[][..]),
+            Some(false) => (&[][..], &txn.failure[..]),
         };
         for op in success.iter().chain(failure) {
             match op {

@@ -1,8 +1,8 @@
 //! The replicated state machine: [`State::apply`] applies one command of the Raft log.
 //!
 //! Deterministic: the result depends only on the state and the command, so all members that apply the
-//! same log have the same state. No time, I/O or randomness. `apply` never panics: each command that
-//! can be decoded gives a response or an error.
+//! same log have the same state. No time, I/O or randomness: the stored values that a command
+//! depends on are read beforehand (`resolve`). Each command that can be decoded gives a response or an error.
 
 #[path = "../deprecated/state.rs"]
 mod deprecated;
@@ -23,6 +23,7 @@ mod lease_commands;
 #[path = "../mutants/state.rs"]
 mod mutants;
 mod range_walk;
+mod resolve;
 mod restore;
 mod txn;
 mod view;
@@ -31,12 +32,14 @@ mod view;
 mod tests;
 
 pub use crate::members::Members;
+pub(crate) use crate::mvcc::resident_bytes;
 pub use crate::mvcc::{CompactionStep, HashKv, is_cut};
 pub use alarms::Alarms;
 pub(crate) use growth::Growth;
 #[cfg(mutants)]
 pub use mutants::{Tamper, state_behind};
 pub use range_walk::RangeWalk;
+pub(crate) use resolve::{Resolved, reads_values};
 pub use restore::RestoreError;
 pub use view::View;
 

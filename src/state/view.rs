@@ -9,8 +9,8 @@ use crate::lease::Leases;
 use crate::mvcc::{HashKv, Write};
 use crate::types::limits::RECORD_OVERHEAD_BYTES;
 use crate::types::{
-    Digest, Downgrade, Error, Event, KeyValue, LeaseRecord, Member, RangeRequest, RangeResponse, RequestOp,
-    Revision, TxnRequest, TxnResponse,
+    Digest, Downgrade, Error, Event, KeyValue, LeaseRecord, Member, RangeRequest, RangeResponse, Reads,
+    RequestOp, Revision, TxnRequest, TxnResponse, Unread,
 };
 
 /// An immutable copy of the state. A clone copies one pointer. Dropping the last clone frees all data
@@ -78,18 +78,35 @@ impl View {
         self.0.store.range(request, self.revision())
     }
 
-    /// Runs a read-only transaction (etcd:T8). Any other must go through the log.
-    pub fn txn(&self, request: &TxnRequest) -> Result<TxnResponse, Error> {
-        self.txn_within(request, usize::MAX)
+    /// The same, but fails if a sort needs a value that `reads` does not get.
+    pub(crate) fn try_range(
+        &self,
+        request: &RangeRequest,
+        reads: Reads,
+    ) -> Result<Result<RangeResponse, Error>, Unread> {
+        self.0.store.try_range(request, self.revision(), reads)
     }
 
-    /// The same. Errors: also ReadBudgetExhausted if the response has more than `max_records`.
-    pub(crate) fn txn_within(&self, request: &TxnRequest, max_records: usize) -> Result<TxnResponse, Error> {
+    /// Runs a read-only transaction (etcd:T8). Any other must go through the log.
+    pub fn txn(&self, request: &TxnRequest) -> Result<TxnResponse, Error> {
+        self.try_txn(request, usize::MAX, Reads::Blocking).unwrap_or_else(|unread| panic!("{unread}"))
+    }
+
+    /// The same, but fails if a compare or a sort needs a value that `reads` does not get. Errors: also
+    /// ReadBudgetExhausted if the response has more than `max_records`.
+    pub(crate) fn try_txn(
+        &self,
+        request: &TxnRequest,
+        max_records: usize,
+        reads: Reads,
+    ) -> Result<Result<TxnResponse, Error>, Unread> {
         debug_assert!(request.is_read_only());
-        let mut write = Write::deferring();
-        let mut response = State::clone(&self.0).txn(request, &mut write)?;
-        read_into(&mut response, write.take_deferred(), max_records)?;
-        Ok(response)
+        let (resolved, mut write) = (self.0.resolve_txn(request, reads)?, Write::deferring());
+        let mut response = match State::clone(&self.0).txn(request, &resolved, &mut write) {
+            Ok(response) => response,
+            Err(error) => return Ok(Err(error)),
+        };
+        Ok(read_into(&mut response, &write.take_deferred(), max_records, reads)?.map(|()| response))
     }
 
     /// Number of keys that a read-only transaction examines, at most `max_keys`.
@@ -102,12 +119,12 @@ impl View {
         compared.chain(read).fold(0, |count, range| count + self.0.store.count_keys(range, max_keys - count))
     }
 
-    /// Hash of the keys at `revision`, 0 for the newest (etcd:MA9). Reads all of them.
+    /// Hash of the keys at `revision`, 0 for the newest (etcd:MA9). Visits all of them.
     pub fn hash_kv(&self, revision: i64) -> Result<HashKv, Error> {
         self.0.store.hash_kv(revision)
     }
 
-    /// Hash of all records except compacted ones. Reads all of them.
+    /// Hash of all records except compacted ones. Visits all of them.
     pub fn hash_records(&self) -> u32 {
         self.0.store.hash_records()
     }
@@ -129,8 +146,7 @@ impl View {
     }
 
     /// All records in memory from main revision `from` on, in revision order. Includes compacted records
-    /// until [`State::remove_compacted`] has reported them as removed. A checkpoint must contain the same,
-    /// because it drops exactly the reported records.
+    /// until [`State::remove_compacted`] has reported them as removed. A checkpoint contains the same.
     pub fn physical_records(&self, from: i64) -> impl Iterator<Item = KeyValue> {
         self.0.store.physical_records(from).cloned()
     }
@@ -158,6 +174,21 @@ impl View {
     /// Logical size of live records, readable history and leases (etcd:CC5). The same on all members.
     pub fn size_bytes(&self) -> u64 {
         self.0.store.size_bytes() + self.0.leases.len() as u64 * RECORD_OVERHEAD_BYTES
+    }
+
+    /// The memory of the state without large values.
+    pub(crate) fn resident_bytes(&self) -> u64 {
+        self.0.store.resident_bytes() + self.0.leases.len() as u64 * RECORD_OVERHEAD_BYTES
+    }
+
+    /// Number of [physical records](View::physical_records).
+    pub(crate) fn record_count(&self) -> usize {
+        self.0.store.record_count()
+    }
+
+    /// The physical record at `revision`.
+    pub(crate) fn record_at(&self, revision: Revision) -> Option<&KeyValue> {
+        self.0.store.record_at(revision)
     }
 
     /// The active alarms.

@@ -1,10 +1,24 @@
 //! Revisions and the records of the store.
 
+#[cfg(any(test, mutants))]
+mod inspect;
+mod large;
+mod values;
+
+#[cfg(any(test, mutants))]
+pub use inspect::set_inline_bytes;
+pub(crate) use large::{Place, Summary, Value, ValueFile};
+pub(crate) use values::{Reads, Unread};
+
 use std::borrow::Borrow;
 use std::cmp::Ordering;
 use std::fmt;
+use std::hash::Hash;
 
 use triomphe::ThinArc;
+
+use super::{Digest, Hasher, Subject};
+use large::Large;
 
 /// The position of a change in the store's history.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -39,23 +53,14 @@ pub struct KeyValueFields {
 /// Records up to this size are assembled on the stack.
 const STACK_BYTES: usize = 512;
 
-/// Values from this size on get an allocation of their own, of exactly their size. Allocators round
-/// sizes up, and values of exactly 8 or 10 KiB are more frequent than slightly longer ones.
-const LARGE_VALUE_BYTES: usize = 4096;
+/// Values below this size are part of their record, and always in memory. Larger ones can be left on the disk.
+const INLINE_BYTES: u16 = 512;
 
-/// The fixed part of a record, followed in memory by [`ExtraFields`] if `has_extra`, the key, and a
-/// small value. The variant follows from the value's length, so equal records have equal headers.
-#[derive(Clone, PartialEq, Eq, Hash)]
+/// The fixed part of a record, followed in memory by [`ExtraFields`] if `has_extra`, the key, and an inline value.
+/// `checksum` covers all of that, and the summary of a large value.
 enum Header {
-    Small { key_length: u32, has_extra: bool, checksum: u16, mod_revision: i64 },
-    Large { key_length: u32, has_extra: bool, checksum: u16, large: Box<Large> },
-}
-
-/// Boxed, so that it does not enlarge the header of small records.
-#[derive(Clone, PartialEq, Eq, Hash)]
-struct Large {
-    mod_revision: i64,
-    value: Box<[u8]>,
+    Inline { has_extra: bool, value_length: u16, checksum: u32, mod_revision: i64 },
+    Large { has_extra: bool, checksum: u32, large: Box<Large> },
 }
 
 const _: () = assert!(size_of::<Header>() == 16);
@@ -128,19 +133,35 @@ impl ExtraFields {
 
 /// One record: a put or a tombstone. Immutable and reference-counted: index, history, readers and
 /// watchers share one allocation, and a clone copies a pointer.
-#[derive(Clone, PartialEq, Eq, Hash)]
+#[derive(Clone)]
 pub struct KeyValue(ThinArc<Header, u8>);
 
-/// The checksum of a record's parts: CRC-32C, whose halves are combined. It finds every odd number of changed bits,
-/// because such a change also changes an odd number of the CRC's bits. Of other changes it misses one in 65,536.
-fn checksum(mod_revision: i64, key_length: u32, has_extra: bool, slice: &[u8], large: &[u8]) -> u16 {
+/// The CRC-32C of a record. `shape` tells how `slice` is divided.
+fn checksum(mod_revision: i64, shape: u32, slice: &[u8]) -> u32 {
     let revision = mod_revision.cast_unsigned();
-    let start = revision as u32 ^ (revision >> 32) as u32 ^ key_length ^ u32::from(has_extra) << 31;
-    let mut crc = crc32c::crc32c_append(start, slice);
-    if !large.is_empty() {
-        crc = crc32c::crc32c_append(crc, large);
-    }
-    (crc ^ crc >> 16) as u16
+    crc32c::crc32c_append(revision as u32 ^ (revision >> 32) as u32 ^ shape, slice)
+}
+
+fn inline_shape(has_extra: bool, value_length: u16) -> u32 {
+    u32::from(value_length) | u32::from(has_extra) << 31
+}
+
+fn large_shape(has_extra: bool, summary: Summary) -> u32 {
+    summary.checksum_of_itself() ^ u32::from(has_extra) << 31
+}
+
+/// The hash of a record in the state's digest.
+fn digest(fields: KeyValueFields, key: &[u8], value: &[u8]) -> Digest {
+    let mut hasher = Hasher::new(Subject::Record);
+    hasher.number(fields.create_revision);
+    hasher.number(fields.mod_revision);
+    hasher.word(u64::from(fields.sub));
+    hasher.number(fields.version);
+    hasher.number(fields.lease);
+    hasher.bytes(key);
+    mutant!(DigestIgnoresValues => return hasher.finish());
+    hasher.bytes(value);
+    hasher.finish()
 }
 
 /// Begin of the message with which a member ends that has found a damaged record.
@@ -148,55 +169,93 @@ pub const DAMAGED_RECORD: &str = "a record was corrupted in memory, so this mach
                                   restart this member to reload its data from disk";
 
 impl KeyValue {
-    /// Creates a record. The request limit keeps keys below 4 GiB.
+    /// Creates a record. The request limit keeps values below 4 GiB.
     pub fn new(fields: KeyValueFields, key: &[u8], value: &[u8]) -> Self {
-        let key_length = u32::try_from(key.len()).expect("keys are bounded by the request size");
+        let inline_bytes = INLINE_BYTES;
+        #[cfg(any(test, mutants))]
+        let inline_bytes = inspect::inline_bytes().unwrap_or(inline_bytes);
+        let mod_revision = fields.mod_revision;
+        let Some(value_length) = u16::try_from(value.len()).ok().filter(|length| *length < inline_bytes)
+        else {
+            let summary = Summary::of(value, digest(fields, key, value));
+            #[cfg(mutants)]
+            inspect::remember(summary, value);
+            return KeyValue::with_large(fields, key, Large::unsaved(mod_revision, summary, value));
+        };
+        KeyValue::assemble(fields, key, value, |has_extra, slice| {
+            let checksum = checksum(mod_revision, inline_shape(has_extra, value_length), slice);
+            Header::Inline { has_extra, value_length, checksum, mod_revision }
+        })
+    }
+
+    /// Creates a record whose value is on the disk.
+    pub(crate) fn stored(fields: KeyValueFields, key: &[u8], summary: Summary, place: Place) -> Self {
+        KeyValue::with_large(fields, key, Large::stored(fields.mod_revision, summary, place))
+    }
+
+    fn with_large(fields: KeyValueFields, key: &[u8], large: Large) -> Self {
+        KeyValue::assemble(fields, key, &[], |has_extra, slice| {
+            let checksum = checksum(fields.mod_revision, large_shape(has_extra, large.summary), slice);
+            Header::Large { has_extra, checksum, large: Box::new(large) }
+        })
+    }
+
+    /// `header` gets whether there are extra fields, and the bytes that follow it.
+    fn assemble(
+        fields: KeyValueFields,
+        key: &[u8],
+        inline: &[u8],
+        header: impl FnOnce(bool, &[u8]) -> Header,
+    ) -> Self {
         let extra = ExtraFields::of(fields);
         let has_extra = extra != ExtraFields::of_first_put(fields.mod_revision);
         let extra_bytes = extra.to_bytes();
         let extra = if has_extra { &extra_bytes[..] } else { &[] };
-        let mod_revision = fields.mod_revision;
-        let (small, large) =
-            if value.len() < LARGE_VALUE_BYTES { (value, &[][..]) } else { (&[][..], value) };
-        let header = |slice: &[u8]| {
-            let checksum = checksum(mod_revision, key_length, has_extra, slice, large);
-            if large.is_empty() {
-                return Header::Small { key_length, has_extra, checksum, mod_revision };
-            }
-            let large = Box::new(Large { mod_revision, value: large.into() });
-            Header::Large { key_length, has_extra, checksum, large }
-        };
         // `ThinArc` copies one contiguous slice.
         let mut stack = [0; STACK_BYTES];
-        let length = extra.len() + key.len() + small.len();
+        let length = extra.len() + key.len() + inline.len();
         let Some(joined) = stack.get_mut(..length) else {
-            let joined = [extra, key, small].concat();
-            return KeyValue(ThinArc::from_header_and_slice(header(&joined), &joined));
+            let joined = [extra, key, inline].concat();
+            return KeyValue(ThinArc::from_header_and_slice(header(has_extra, &joined), &joined));
         };
         let (first, rest) = joined.split_at_mut(extra.len());
         first.copy_from_slice(extra);
         rest[..key.len()].copy_from_slice(key);
-        rest[key.len()..].copy_from_slice(small);
-        KeyValue(ThinArc::from_header_and_slice(header(joined), joined))
+        rest[key.len()..].copy_from_slice(inline);
+        KeyValue(ThinArc::from_header_and_slice(header(has_extra, joined), joined))
     }
 
-    /// Whether the record is in memory as it was created.
+    /// Whether what is in memory of the record is as it was created.
     pub fn is_intact(&self) -> bool {
-        let (key_length, has_extra, stored, large) = match &self.0.header.header {
-            Header::Small { key_length, has_extra, checksum, .. } => {
-                (*key_length, *has_extra, *checksum, &[][..])
+        let is_whole = |large: &Large| large.in_memory().is_none_or(|value| large.summary.matches(&value));
+        self.has_intact_head() && self.large().is_none_or(is_whole)
+    }
+
+    /// The same without a large value.
+    fn has_intact_head(&self) -> bool {
+        let (shape, stored) = match &self.0.header.header {
+            Header::Inline { has_extra, value_length, checksum, .. } => {
+                (inline_shape(*has_extra, *value_length), *checksum)
             }
-            Header::Large { key_length, has_extra, checksum, large } => {
-                (*key_length, *has_extra, *checksum, &*large.value)
+            Header::Large { has_extra, checksum, large } => {
+                (large_shape(*has_extra, large.summary), *checksum)
             }
         };
-        stored == checksum(self.mod_revision(), key_length, has_extra, &self.0.slice, large)
+        stored == checksum(self.mod_revision(), shape, &self.0.slice)
     }
 
     /// Panics if the record has changed in memory, so that nobody receives it. Everything that leaves the member, or
     /// decides what is written, is verified first.
     pub fn verify(&self) {
-        let is_intact = self.is_intact();
+        self.require(self.is_intact());
+    }
+
+    /// The same without a large value.
+    pub(crate) fn verify_head(&self) {
+        self.require(self.has_intact_head());
+    }
+
+    fn require(&self, is_intact: bool) {
         mutant!(RecordsNotVerified if !is_intact => return);
         assert!(is_intact, "{DAMAGED_RECORD} (revision {})", self.mod_revision());
     }
@@ -214,39 +273,27 @@ impl KeyValue {
         KeyValue::new(fields, key, &[])
     }
 
-    /// The record with one other bit, as a fault of the memory would leave it. Bits count from the end of the value. For
-    /// tests.
-    #[cfg(any(test, mutants))]
-    pub fn with_flipped_bit(&self, bit: usize) -> KeyValue {
-        let mut header = self.0.header.header.clone();
-        let mut slice = self.0.slice.to_vec();
-        let large = match &mut header {
-            Header::Large { large, .. } => &mut large.value[..],
-            Header::Small { .. } => &mut [],
-        };
-        let (byte, mask) = (bit / 8, 1 << (bit % 8));
-        match byte.checked_sub(large.len()) {
-            None => large.iter_mut().rev().skip(byte).take(1).for_each(|byte| *byte ^= mask),
-            Some(byte) => slice.iter_mut().rev().skip(byte).take(1).for_each(|byte| *byte ^= mask),
-        }
-        KeyValue(ThinArc::from_header_and_slice(header, &slice))
-    }
-
     /// Whether nothing else keeps the record in memory.
-    #[cfg(test)]
     pub(crate) fn is_unshared(&self) -> bool {
         ThinArc::strong_count(&self.0) == 1
     }
 
+    fn large(&self) -> Option<&Large> {
+        match &self.0.header.header {
+            Header::Inline { .. } => None,
+            Header::Large { large, .. } => Some(large),
+        }
+    }
+
     fn mod_revision(&self) -> i64 {
         match &self.0.header.header {
-            Header::Small { mod_revision, .. } => *mod_revision,
+            Header::Inline { mod_revision, .. } => *mod_revision,
             Header::Large { large, .. } => large.mod_revision,
         }
     }
 
     fn has_extra(&self) -> bool {
-        let (Header::Small { has_extra, .. } | Header::Large { has_extra, .. }) = &self.0.header.header;
+        let (Header::Inline { has_extra, .. } | Header::Large { has_extra, .. }) = &self.0.header.header;
         *has_extra
     }
 
@@ -257,27 +304,29 @@ impl KeyValue {
         }
     }
 
-    fn key_length(&self) -> usize {
-        let (Header::Small { key_length, .. } | Header::Large { key_length, .. }) = &self.0.header.header;
-        *key_length as usize
-    }
-
-    /// The key, followed by a small value.
-    fn data(&self) -> &[u8] {
-        &self.0.slice[if self.has_extra() { ExtraFields::BYTES } else { 0 }..]
+    /// The key and an inline value.
+    fn data(&self) -> (&[u8], &[u8]) {
+        let data = &self.0.slice[if self.has_extra() { ExtraFields::BYTES } else { 0 }..];
+        match &self.0.header.header {
+            Header::Inline { value_length, .. } => data.split_at(data.len() - usize::from(*value_length)),
+            Header::Large { .. } => (data, &[]),
+        }
     }
 
     /// The key.
     pub fn key(&self) -> &[u8] {
-        &self.data()[..self.key_length()]
+        self.data().0
     }
 
-    /// The value; empty in a tombstone.
-    pub fn value(&self) -> &[u8] {
-        match &self.0.header.header {
-            Header::Small { .. } => &self.data()[self.key_length()..],
-            Header::Large { large, .. } => &large.value,
-        }
+    /// The length of the value.
+    pub(crate) fn value_len(&self) -> usize {
+        self.large().map_or_else(|| self.data().1.len(), |large| large.summary.length as usize)
+    }
+
+    /// The hash of the record in the state's digest.
+    pub(crate) fn digest(&self) -> Digest {
+        let (key, inline) = self.data();
+        self.large().map_or_else(|| digest(self.fields(), key, inline), |large| large.summary.digest())
     }
 
     /// The numeric fields.
@@ -311,7 +360,25 @@ impl KeyValue {
 
     /// Size of key and value.
     pub fn data_bytes(&self) -> usize {
-        self.key().len() + self.value().len()
+        self.key().len() + self.value_len()
+    }
+}
+
+/// May read large values, like [`KeyValue::value`].
+impl PartialEq for KeyValue {
+    fn eq(&self, other: &Self) -> bool {
+        let head = |record: &KeyValue| (record.fields(), record.value_len());
+        self.0.heap_ptr() == other.0.heap_ptr()
+            || (head(self), self.key()) == (head(other), other.key())
+                && *self.read_or_panic() == *other.read_or_panic()
+    }
+}
+
+impl Eq for KeyValue {}
+
+impl Hash for KeyValue {
+    fn hash<H: std::hash::Hasher>(&self, state: &mut H) {
+        (self.fields(), self.key(), self.value_len()).hash(state);
     }
 }
 
@@ -325,7 +392,7 @@ impl fmt::Debug for KeyValue {
             fields.mod_revision,
             fields.sub,
             fields.version,
-            self.value().len()
+            self.value_len()
         )
     }
 }

@@ -7,10 +7,14 @@
 mod deprecated;
 pub use deprecated::*;
 
+#[cfg(mutants)]
+#[doc(hidden)]
+pub mod allocations;
 mod auth;
 mod command;
 mod error;
 mod gauge;
+mod hasher;
 mod key_range;
 mod key_set;
 mod key_value;
@@ -28,9 +32,13 @@ pub use auth::{
 pub use command::{Command, Envelope, LeaseTick, RequestId};
 pub use error::{Code, Error};
 pub use gauge::{Gauge, Gauges};
+pub(crate) use hasher::{Hasher, Subject};
 pub use key_range::KeyRange;
 pub use key_set::KeySet;
+#[cfg(any(test, mutants))]
+pub use key_value::set_inline_bytes;
 pub use key_value::{ByKey, DAMAGED_RECORD, Event, KeyValue, KeyValueFields, Revision};
+pub(crate) use key_value::{Place, Reads, Summary, Unread, Value, ValueFile};
 pub use log::{LogEntry, LogPosition, Payload, Vote};
 pub use member::{ClusterVersion, Downgrade, DowngradeStep, Member, MemberChange};
 pub use records::{Alarm, AlarmCause, AlarmChange, AlarmKind, LeaseRecord, Outcome, RetryRecord};

@@ -57,6 +57,11 @@ impl SharedEvent {
         }
     }
 
+    /// Whether [`SharedEvent::encoded`] has its result already.
+    pub(crate) fn is_encoded(&self, prev_kv: bool) -> bool {
+        if prev_kv && self.previous().is_some() { &self.with_previous } else { &self.plain }.get().is_some()
+    }
+
     /// Size of the data that the event keeps in memory while it is queued for a watcher with or without
     /// `prev_kv`.
     pub(super) fn queued_bytes(&self, prev_kv: bool) -> usize {

@@ -10,7 +10,7 @@ use etched_proto::etcdserverpb as pb;
 
 use super::client::{eventually, put};
 use super::contents;
-use super::fixture::{FORMAT_1, Folder, RELEASES, succeed};
+use super::fixture::{FORMAT_1, FORMAT_3, Folder, RELEASES, succeed};
 use super::member::{CURRENT, Member, RECORDED_PEERS, assert_equal_digests, reserve_recorded_peers};
 use crate::launch::free_address;
 
@@ -33,6 +33,26 @@ fn single_members_answer_as_before_and_go_on() {
             member.start(CURRENT);
             assert_eq!(contents::data(&member), data);
         }
+    }
+}
+
+#[test]
+fn the_sample_of_format_3_opens_and_goes_back_to_format_2() {
+    let folder = Folder::unpack(FORMAT_3, "checkpoint");
+    let mut member = Member::single(&folder);
+    let (directory, identity) = (member.data_dir.clone(), folder.path("m0/member/identity"));
+    let format = || std::fs::read(&identity).expect("readable")[frame::HEAD_BYTES];
+    let downgrade =
+        || Command::new(CURRENT).args(["util", "downgrade", &directory]).output().expect("it runs");
+    for _ in 0..2 {
+        member.start(CURRENT);
+        assert_answers(&member, &folder);
+        assert!(String::from_utf8_lossy(&downgrade().stderr).contains("in use"));
+        member.kill();
+        assert_eq!(format(), 3);
+        assert!(downgrade().status.success());
+        let files = std::fs::read_dir(folder.path("m0/member/checkpoint")).expect("readable").flatten();
+        assert_eq!((format(), files.map(|file| file.file_name()).collect()), (2, vec!["state.redb".into()]));
     }
 }
 

@@ -6,6 +6,8 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 /// The release with format 1. It has neither snapshots nor backups.
 pub const FORMAT_1: &str = "2f8634b";
+/// The folder of the sample of format 3.
+pub const FORMAT_3: &str = "format-3";
 /// All releases, oldest first.
 pub const RELEASES: [&str; 3] = [FORMAT_1, "fc9b338", "83d205d"];
 

@@ -8,8 +8,8 @@ use etched_proto::etcdserverpb::{self as pb, request_op};
 
 use super::client::{eventually, put};
 use super::contents::{self, write_round};
-use super::fixture::{FORMAT_1, Folder, given_release, succeed};
-use super::member::{Member, RECORDED_PEERS, reserve_recorded_peers};
+use super::fixture::{FORMAT_1, FORMAT_3, Folder, given_release, succeed};
+use super::member::{CURRENT, Member, RECORDED_PEERS, reserve_recorded_peers};
 
 #[test]
 #[ignore = "tests/released/run record"]
@@ -25,6 +25,21 @@ fn record() {
     }
 }
 
+/// The sample of a format that no release has yet.
+#[test]
+#[ignore = "once for each format"]
+fn record_current_format() {
+    let folder = single(CURRENT, "--snapshot-count=25");
+    let mut member = Member::single(&folder);
+    member.start(CURRENT);
+    eventually("a large value", || member.root().put("app/large", &"0123456789".repeat(300), 0));
+    member.root().send("Maintenance/Defragment", ());
+    write_round(&member, 3);
+    save_answers(&folder, &member);
+    member.kill();
+    folder.pack(FORMAT_3, "checkpoint");
+}
+
 fn save_answers(folder: &Folder, member: &Member) {
     folder.write("cluster.txt", &contents::cluster(member));
     folder.write("data.txt", &contents::data(member));
@@ -32,7 +47,11 @@ fn save_answers(folder: &Folder, member: &Member) {
 
 fn log_only(binary: &str) -> Folder {
     let folder = single(binary, "--snapshot-count=10000");
-    assert!(!Path::new(&folder.path("m0/checkpoint/state.redb")).exists());
+    assert!(
+        ["state.redb", "manifest"]
+            .iter()
+            .all(|name| !Path::new(&folder.path("m0/checkpoint")).join(name).exists())
+    );
     folder
 }
 

@@ -1,6 +1,7 @@
 //! Takes a cluster under load from a release to the current build and back, as docs/operate/upgrade.md describes it.
 
 use std::collections::BTreeMap;
+use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
@@ -10,7 +11,7 @@ use etched_proto::etcdserverpb::downgrade_request::DowngradeAction;
 
 use super::client::{Client, eventually, put};
 use super::contents::write_round;
-use super::fixture::{FORMAT_1, Folder, given_release};
+use super::fixture::{FORMAT_1, Folder, given_release, succeed};
 use super::member::{CURRENT, Member, assert_equal_digests};
 use crate::launch::free_address;
 
@@ -47,9 +48,9 @@ fn roll() {
         members[0].start(current);
         load.step(&members, &format!("{commit} refuses a migrated directory"));
     } else {
-        one_at_a_time(&mut members, current, &load, "upgraded");
+        one_at_a_time(&mut members, current, &load, None);
         downgrade(&members, DowngradeAction::Enable, "3.6.0");
-        one_at_a_time(&mut members, &released, &load, "downgraded");
+        one_at_a_time(&mut members, &released, &load, Some(current));
         downgrade(&members, DowngradeAction::Cancel, "3.7.0");
     }
     load.is_over.store(true, Ordering::Relaxed);
@@ -58,10 +59,16 @@ fn roll() {
     load.verify(&members, "the digests are equal");
 }
 
-fn one_at_a_time(members: &mut [Member], binary: &str, load: &Load, outcome: &str) {
+/// `newer` converts the directories first.
+fn one_at_a_time(members: &mut [Member], binary: &str, load: &Load, newer: Option<&str>) {
+    let outcome = if newer.is_some() { "downgraded" } else { "upgraded" };
     for number in 0..members.len() {
         members[number].stop();
         load.await_progress();
+        if let Some(newer) = newer {
+            assert!(members[number].refusal(binary).contains("newer build"));
+            succeed(Command::new(newer).args(["util", "downgrade", &members[number].data_dir]));
+        }
         members[number].start(binary);
         load.step(members, &format!("m{number} is {outcome}"));
     }

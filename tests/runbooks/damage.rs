@@ -68,9 +68,9 @@ fn a_checkpoint_without_its_log_goes_on_by_force() {
 #[test]
 fn a_damaged_checkpoint_is_rebuilt_from_a_whole_log() {
     let mut site = Site::serving("checkpoint", 1, &["--snapshot-count=1"]);
-    eventually(|| site.try_sh("test -f d0/checkpoint/state.redb"));
+    eventually(|| site.try_sh("test -f d0/checkpoint/manifest"));
     site.kill(0);
-    site.sh("truncate -s 5000 d0/checkpoint/state.redb");
+    site.sh("truncate -s 50 d0/checkpoint/manifest");
     let message = site.refused(0, &[], "the checkpoint");
     site.sh(command_in(&message, "otherwise", "mv"));
     site.assert_serves(&[], "kept");

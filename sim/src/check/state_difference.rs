@@ -89,7 +89,8 @@ fn records(found: &View, expected: &View) -> Option<String> {
 
 fn record(found: &KeyValue, expected: &KeyValue) -> Option<String> {
     // A bit that has flipped in memory is the subject of `cluster:damage-found`.
-    if found.value() != expected.value() && found.is_intact() && expected.is_intact() {
+    let (found, expected) = (&found.inspect(), &expected.inspect());
+    if found.is_intact() && expected.is_intact() && found.value() != expected.value() {
         return Some(format!("the value is {} instead of {}", shown(found.value()), shown(expected.value())));
     }
     let (found, expected) = (found.fields(), expected.fields());

@@ -47,7 +47,11 @@ pub fn first(world: &World, node: NodeId, members: &[NodeId], options: &ClusterO
     ];
     let replaces = options.replaces_lost_members.then(|| ("replace-lost-member", "true".to_owned()));
     let log = options.has_log_folder.then(|| ("wal-dir", format!("{}/log/wal", node.mount_point())));
-    let all = flags.into_iter().chain(replaces).chain(log).chain(certificates::flags(world, node));
+    let capacities = [Some(0), Some(0), Some(500), Some(20_000), None];
+    let cache = world.stream("value cache", node.0.into()).pick(&capacities).copied().flatten();
+    let cache = cache.map(|bytes| ("value-cache-bytes", bytes.to_string()));
+    let all =
+        flags.into_iter().chain(cache).chain(replaces).chain(log).chain(certificates::flags(world, node));
     all.map(|(name, value)| (name.to_owned(), value)).collect()
 }
 

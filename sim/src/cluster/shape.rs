@@ -22,6 +22,9 @@ pub struct ClusterShape {
     /// Smaller bounds than those of production.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub bounds: Option<Bounds>,
+    /// The memory of each machine, if the members can read it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub memory_bytes: Option<u64>,
     /// Further flags, by their names without dashes.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub flags: BTreeMap<String, String>,
@@ -82,6 +85,7 @@ impl Default for ClusterShape {
             compaction_batch_limit: limits::COMPACTION_BATCH_LIMIT,
             retention: Retention::All,
             bounds: None,
+            memory_bytes: None,
             flags: BTreeMap::new(),
         }
     }

@@ -58,7 +58,7 @@ impl Operator {
 
     /// The last entry in the checkpoint, if there is one.
     pub async fn checkpoint_end(&self, directory: &Files) -> Result<Option<LogPosition>, Violation> {
-        if !directory.contains_key("member/checkpoint/state.redb") {
+        if !directory.contains_key("member/checkpoint/manifest") {
             return Ok(None);
         }
         let meta = self.dump("checkpoint", directory).await?.lines().next().unwrap_or_default();

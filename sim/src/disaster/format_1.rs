@@ -155,6 +155,7 @@ impl Operator {
 fn describe(view: &View) -> Vec<String> {
     let (image, mut lines) = (Image::of(view), Vec::new());
     let text = |record: &KeyValue| {
+        let record = record.inspect();
         let (key, value, it) = (record.key().escape_ascii(), record.value().escape_ascii(), record.fields());
         format!(
             "{key}={value} created {} modified {} version {} lease {}",

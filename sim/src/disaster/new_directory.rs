@@ -251,7 +251,9 @@ impl Operator {
         let output = self.console.run(&self.command_for(restore, node), &restore.inputs, mishap).await;
         let directory = output.folder(NEW);
         // Without any data, the member is like one that was not restored at all.
-        let is_data = |path: &String| [".redb", ".log", "/identity"].iter().any(|end| path.ends_with(end));
+        let is_data = |path: &String| {
+            ["/manifest", ".table", ".log", "/identity"].iter().any(|end| path.ends_with(end))
+        };
         if !directory.keys().any(is_data) && output.code != Some(0) {
             return Ok(());
         }

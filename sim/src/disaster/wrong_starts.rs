@@ -99,8 +99,8 @@ impl Operator {
             self.refuse_start("a damaged identity", owner, &directory).await?;
         }
         let mut directory = own.clone();
-        if let Some(checkpoint) = directory.get_mut("member/checkpoint/state.redb") {
-            checkpoint.truncate(self.random.between(1, 4096) as usize);
+        if let Some(checkpoint) = directory.get_mut("member/checkpoint/manifest") {
+            checkpoint.truncate(self.random.between(1, checkpoint.len() as u64 - 1) as usize);
             self.refuse_start("a truncated checkpoint", owner, &directory).await?;
         }
         Ok(())

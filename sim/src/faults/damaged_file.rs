@@ -19,7 +19,7 @@ pub struct DamageFile {
 
 impl Inject for DamageFile {
     fn draw(draw: &mut Draw<'_>) -> Self {
-        let path = if draw.random.coin() { "identity" } else { "state.redb" }.to_owned();
+        let path = if draw.random.coin() { "identity" } else { "manifest" }.to_owned();
         DamageFile { member: draw.member(), path, near: None, offset: draw.random.below(32) as u32, bytes: 1 }
     }
 

@@ -121,14 +121,9 @@ impl Inject for BitRot {
         let Some(path) = files.get(self.choice as usize % files.len().max(1)) else { return };
         let Some(image) = disk.synced_image(path) else { return };
         let end = if path.ends_with(".log") { durable_until(path, &image) } else { image.len() };
-        // Most pages of a small database are free, so a single damaged byte rarely has an effect.
-        let bytes = if path.ends_with(".redb") { 64 } else { 1 };
-        for number in 0..bytes {
-            if end > 0 {
-                let offset = (self.choice >> 16).wrapping_add(number * 9973) % end as u64;
-                world.note(node, &format!("a byte of {path} at {offset} rots"));
-                disk.rot(path, offset, 1 << (self.choice >> 8 & 7));
-            }
+        if let Some(offset) = (self.choice >> 16).checked_rem(end as u64) {
+            world.note(node, &format!("a byte of {path} at {offset} rots"));
+            disk.rot(path, offset, 1 << (self.choice >> 8 & 7));
         }
     }
 }

@@ -4,6 +4,7 @@
 //! To add a fault, write the struct in the file of its subject and add a line to the end of the list below.
 
 mod ambush;
+mod bad_blocks;
 mod clocks;
 mod damaged_file;
 mod disks;
@@ -30,6 +31,7 @@ use serde::{Deserialize, Serialize};
 use crate::world::rng::RandomStream;
 
 use ambush::Ambush;
+use bad_blocks::BadBlock;
 use clocks::{ClockDrift, ClockFreeze, ClockJump, ClockRate};
 use damaged_file::DamageFile;
 use disks::{BitRot, DiskError, FullDisk, SlowDisk, SlowSync};
@@ -189,6 +191,7 @@ faults! {
     "reset_all": ResetAll,
     "closed_port": ClosedPort,
     "hung_disk": HungDisk,
+    "bad_block": BadBlock,
 }
 
 #[cfg(test)]

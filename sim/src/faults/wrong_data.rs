@@ -64,18 +64,25 @@ impl Inject for RotCheckpoint {
     fn inject(&self, nemesis: &Nemesis, _: u64) {
         let (node, world) = (NodeId(self.member), &nemesis.run.world);
         let disk = world.disk(node);
-        let path = disk.files().into_iter().find(|path| path.ends_with("state.redb"));
-        let Some(path) = path.filter(|_| nemesis.cluster.node(node).is_some()) else { return };
+        let mut paths = disk.files();
+        paths.retain(|path| ["/manifest", ".table", ".leases"].iter().any(|end| path.ends_with(end)));
+        if paths.is_empty() || nemesis.cluster.node(node).is_none() {
+            return;
+        }
         let limit_ns = world.now_ns() + SCRUB_LIMIT.as_nanos() as u64;
         if !nemesis.begin_wrong_data(node, limit_ns) {
             return;
         }
-        let length = disk.synced_image(&path).map_or(0, |image| image.len() as u64);
-        // Most pages of a small database are free, so a single damaged byte rarely has an effect.
-        for number in 0..64 {
-            if length > 0 {
-                let offset = (self.choice >> 16).wrapping_add(number * 9973) % length;
-                disk.rot_behind_cache(&path, offset, 1 << (self.choice >> 8 & 7));
+        // A table ends with an index. Values need another member's copy, so they are left to `bad_block`.
+        for (number, path) in paths.iter().enumerate() {
+            let length = disk.synced_image(path).map_or(0, |image| image.len() as u64);
+            let reach = if path.ends_with(".table") { length.min(8) } else { length };
+            if reach > 0 && (self.choice as usize).wrapping_add(number) % paths.len() < 3 {
+                disk.rot_behind_cache(
+                    path,
+                    length - 1 - (self.choice >> 16) % reach,
+                    1 << (self.choice >> 8 & 7),
+                );
             }
         }
         let nemesis = nemesis.clone();

@@ -11,9 +11,11 @@ mod flags;
 mod image;
 mod input;
 mod log;
+mod manifest;
 mod reference;
 mod snapshot;
 mod store;
+mod tables;
 mod wire;
 
 use etched::mutants::{self, Mutant};
@@ -46,7 +48,11 @@ pub const TARGETS: [Target; 7] = [
 
 /// All targets.
 pub fn targets() -> impl Iterator<Item = Target> {
-    TARGETS.into_iter().chain([Target { name: "authority", run: authority::run, seeds: authority::seeds }])
+    TARGETS.into_iter().chain([
+        Target { name: "authority", run: authority::run, seeds: authority::seeds },
+        Target { name: "tables", run: tables::run, seeds: tables::seeds },
+        Target { name: "manifest", run: manifest::run, seeds: tables::seeds },
+    ])
 }
 
 /// The target of that name.

@@ -31,7 +31,7 @@ use crate::scenario::variation::Variation;
 use crate::timeline::{Event, Timeline};
 use crate::world::rng::{Latency, RandomStream};
 use crate::world::{
-    Cause, Death, DiskFaults, NodeId, Seen, SimRuntime, World, WorldConfig, set_replay_command,
+    Cause, Death, DiskFaults, NodeId, OUT_OF_MEMORY, Seen, SimRuntime, World, WorldConfig, set_replay_command,
 };
 
 /// Time of good contact after which members must refuse a vote against their leader.
@@ -54,6 +54,9 @@ pub struct RunOptions {
 /// Runs one seed of a scenario.
 pub fn run(name: &str, scenario: &Scenario, seed: u64, options: RunOptions) -> Verdict {
     mutants::activate(options.mutant);
+    // Clients write small values, which would otherwise never leave memory.
+    let inline_bytes = RandomStream::new(seed, "plan.inline", 0, 0, 0).pick(&[1, 1, 8, 64, 512]).copied();
+    etched::types::set_inline_bytes(inline_bytes.unwrap_or(1));
     set_replay_command(replay_command(name, seed, options.mutant));
     let (plan, options) = (&options.plan.clone().unwrap_or_else(|| plan::draw(scenario, seed)), &options);
     let Some(runbook) = RandomStream::new(seed, "plan.runbook", 0, 0, 0).pick(&scenario.runbooks) else {
@@ -97,6 +100,7 @@ fn build(
         facts: if matches!(era, Era::Runbook) { Default::default() } else { options.timeline.facts() },
     };
     let world = World::new(era.seed(seed), config);
+    etched::types::allocations::set_measured(plan.cluster.memory_bytes.is_some());
     world.force_buggify(&scenario.buggify_sites);
     let sizes = ClusterOptions {
         shape: plan.cluster.clone(),
@@ -353,9 +357,14 @@ fn start_members(run: &RunContext, cluster: &Cluster, scenario: &Scenario) {
 }
 
 /// A recovered member must not depend on bytes or file names that a power cut may still take. Spare segments
-/// and unfinished files may be lost. An unfinished checkpoint would be in the way of the next one.
+/// and unfinished files may be lost. An unfinished or converted checkpoint would only take space.
 fn check_recovered_files(world: &World, cluster: &Cluster, node: NodeId) -> Result<(), Violation> {
-    if let Some(path) = world.disk(node).files().iter().find(|path| path.ends_with("/next.redb")) {
+    if let Some(path) = world
+        .disk(node)
+        .files()
+        .iter()
+        .find(|path| path.ends_with("/manifest.tmp") || path.ends_with(".redb"))
+    {
         return Err(Violation::new("raft:crash-recovery", format!("{node} recovered, but has left {path}")));
     }
     // An operator may have left the original of a log that it has copied to another `--wal-dir`.
@@ -365,9 +374,7 @@ fn check_recovered_files(world: &World, cluster: &Cluster, node: NodeId) -> Resu
         folder.zip(log_folder.as_ref()).is_some_and(|(folder, used)| !used.split('/').any(|it| it == folder))
     };
     let is_needed = |file: &String| {
-        file.ends_with("/identity")
-            || file.ends_with(".log") && !is_left(file)
-            || file.ends_with("state.redb")
+        file.ends_with("/identity") || file.ends_with(".log") && !is_left(file) || file.ends_with("/manifest")
     };
     let at_risk: Vec<String> = world.disk(node).at_risk().into_iter().filter(is_needed).collect();
     if at_risk.is_empty() {
@@ -390,6 +397,9 @@ fn check_death(world: &World, death: &Death, is_held: bool) -> Result<(), Violat
         Cause::Panicked(text) => {
             let name = world.name(death.node);
             Err(Violation::new("cluster:no-panic", format!("{name} panicked: {text}")))
+        }
+        Cause::Crashed(reason) if reason.starts_with(OUT_OF_MEMORY) => {
+            Err(Violation::new("cluster:memory-limit", format!("{} was {reason}", death.node)))
         }
         Cause::Crashed(reason) if is_refusal(&death.cause) && !is_damaged && !is_held => {
             Err(Violation::new("raft:crash-recovery", format!("{}: {reason}", death.node)))

@@ -32,6 +32,10 @@ pub enum Drill {
     Replicas,
     /// Further processes: their flags, discovery, starts, logs and ends.
     Startup,
+    /// Tables: repairs, lost values, garbage, interrupted transfers, and the way back to format 2.
+    Storage,
+    /// More data than memory.
+    Memory,
 }
 
 impl Drill {
@@ -44,7 +48,8 @@ impl Drill {
         let has_settings = match self {
             Drill::Limits => shape.bounds.is_some(),
             Drill::Alarms => QUOTAS.contains(&shape.quota_bytes),
-            Drill::Api => true,
+            Drill::Memory => shape.memory_bytes.is_some(),
+            Drill::Api | Drill::Storage => true,
             Drill::Protocol | Drill::Outages | Drill::Repairs | Drill::Replicas | Drill::Startup => true,
         };
         has_settings && shape.members == self.members()
@@ -92,6 +97,8 @@ impl Drill {
                 ];
             }
             Drill::Limits => {
+                // It fills the read budget with responses of equal charge. One that reads from disk takes more if it can.
+                shape.flags.insert("value-cache-bytes".to_owned(), "-1".to_owned());
                 shape.bounds = Some(Bounds {
                     open_files: random.between(6, 30) + if random.below(5) == 0 { 600 } else { 150 },
                     read_budget_bytes: random.between(1_500_000, 3_000_000) as usize,
@@ -108,7 +115,11 @@ impl Drill {
                 optional.push(("max-concurrent-streams", random.between(16, 40).to_string()));
             }
             Drill::Outages => optional.push(("enable-distributed-tracing", "true".to_owned())),
-            Drill::Api | Drill::Alarms | Drill::Repairs | Drill::Startup => {}
+            Drill::Api | Drill::Alarms | Drill::Repairs | Drill::Startup | Drill::Storage => {}
+            Drill::Memory => {
+                (shape.memory_bytes, shape.segment_bytes) = (Some(random.between(24, 28) << 20), 1 << 20);
+                shape.flags.insert("value-cache-bytes".to_owned(), "-1".to_owned());
+            }
             Drill::Replicas => shape.compaction_batch_limit = random.between(5, 10) as usize,
         }
         optional.retain(|_| random.below(4) != 0);

@@ -43,6 +43,7 @@ pub fn draw(scenario: &Scenario, mut random: RandomStream) -> ClusterShape {
         compaction_batch_limit: *random.pick(&[20, 1000, 1000]).unwrap_or(&1000),
         retention,
         bounds: None,
+        memory_bytes: None,
         flags: draw_flags(&mut random).chain(scenario.flags.clone()).collect(),
     }
 }

@@ -22,6 +22,7 @@ pub(super) type ActivityHook = Box<dyn FnMut(NodeId, Activity<'_>) + Send>;
 
 impl WorldState {
     pub(super) fn report(&self, node: NodeId, activity: Activity<'_>) {
+        let _unowned = etched::types::allocations::unowned();
         let mut hooks = std::mem::take(&mut lock(&self.hooks).activity);
         if !hooks.is_empty() && !self.ended() {
             hooks.iter_mut().for_each(|hook| hook(node, activity));

@@ -23,3 +23,8 @@ pub(super) fn add_delay(ns: u64) {
         DELAY_NS.set(Some(delay + ns));
     }
 }
+
+/// Whether blocking work runs now.
+pub(super) fn is_running() -> bool {
+    DELAY_NS.get().is_some()
+}

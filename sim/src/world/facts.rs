@@ -72,6 +72,7 @@ impl Facts {
     /// Adds the fact that `fact` returns. It is called only while recording.
     pub fn add(&self, time_ns: u64, fact: impl FnOnce() -> Fact) {
         let Some(log) = &self.0 else { return };
+        let _unowned = etched::types::allocations::unowned();
         let fact = fact();
         lock(log).facts.push((time_ns, fact));
     }
@@ -79,6 +80,7 @@ impl Facts {
     /// Adds a message that was sent. Returns its number.
     pub(super) fn sent(&self, message: impl FnOnce() -> Message) -> Option<usize> {
         let mut log = lock(self.0.as_ref()?);
+        let _unowned = etched::types::allocations::unowned();
         if log.messages.len() == MAX_MESSAGES {
             log.messages.pop_front();
             log.dropped += 1;
@@ -90,6 +92,7 @@ impl Facts {
     /// Changes the message of this number, if it is still kept.
     pub(super) fn update(&self, number: Option<usize>, change: impl FnOnce(&mut Message)) {
         if let (Some(log), Some(number)) = (&self.0, number) {
+            let _unowned = etched::types::allocations::unowned();
             let mut log = lock(log);
             let at = number.checked_sub(log.dropped);
             if let Some(message) = at.and_then(|at| log.messages.get_mut(at)) {

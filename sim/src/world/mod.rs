@@ -19,6 +19,7 @@ mod disk;
 mod disturbance;
 mod driver;
 mod facts;
+mod memory;
 mod net;
 mod node;
 mod observe;
@@ -32,9 +33,12 @@ pub mod trace;
 pub(crate) use activity::Activity;
 pub use atlas::FaultAtlas;
 pub use clock::ClockControl;
-pub(crate) use disk::Volume;
+pub(crate) use disk::{BadWrite, Volume};
 pub use disk::{DiskControl, DiskFaults, Files, Inode, Kind, SimAppender, SimDisk, SimLock, SyncEvent, Tree};
 pub use facts::{Fact, FactLog, Facts, Message};
+#[doc(hidden)]
+pub use memory::Accounting;
+pub(crate) use memory::{MemoryLimit, OUT_OF_MEMORY};
 pub use net::{NetControl, OpenConnection, SimNet};
 pub use node::{Cause, Death, SIMULATOR_PANIC, panic_text, set_replay_command};
 pub use observe::Seen;
@@ -200,6 +204,7 @@ impl WorldState {
     }
 
     fn trace<V: Hash + ?Sized>(&self, kind: EventKind, node: u32, value: &V, text: impl FnOnce(&mut String)) {
+        let _unowned = etched::types::allocations::unowned();
         lock(&self.trace).event(self.true_now(), kind, node, value, text);
     }
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use etched::runtime::Observation;
+use etched::types::allocations::unowned;
 
 use super::process_id::ProcessId;
 use super::trace::EventKind;
@@ -23,6 +24,7 @@ pub struct Seen {
 
 impl WorldState {
     pub(super) fn observe(self: &Arc<Self>, process: ProcessId, observation: Observation) {
+        let _unowned = unowned();
         if self.ended() || (process.node != 0 && !self.is_alive(process)) {
             return; // Destructors of an ended process may still report.
         }
@@ -39,6 +41,7 @@ impl WorldState {
     }
 
     pub(super) fn record_death(&self, death: Death) {
+        let _unowned = unowned();
         self.report(death.node, Activity::Exited);
         let taken = lock(&self.hooks).death.take();
         if let Some(mut hook) = taken {
@@ -49,6 +52,7 @@ impl WorldState {
     }
 
     pub(super) fn synced(&self, event: &SyncEvent<'_>) {
+        let _unowned = unowned();
         self.report(event.node, Activity::Synced(event.path));
         let taken = lock(&self.hooks).sync.take();
         if let Some(mut hook) = taken {

@@ -83,7 +83,7 @@ impl Runtime for SimRuntime {
     }
 
     fn memory() -> Option<MachineMemory> {
-        WorldState::with_current(|world| world.nodes()[current_process().node as usize].memory)
+        WorldState::with_current(|world| world.nodes()[current_process().node as usize].memory())
     }
 
     /// Fixed numbers, each different from the others.

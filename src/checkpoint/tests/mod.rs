@@ -1,351 +1,224 @@
-//! The checkpoint on a disk in memory: saving and loading, and power cuts at every disk operation.
+//! The checkpoint on a disk in memory, beside a state that has all its values in memory and is never saved.
 
+mod convert;
+mod damage;
 mod full_disk;
-mod restart;
-
-use std::sync::{Arc, Mutex};
-
-use crate::runtime::BlockFile;
-use crate::runtime::memory::{Crashed, Loss, Memory, MemoryDisk, draw, run};
-use crate::types::{
-    Command, CompactionRequest, DeleteRangeRequest, Digest, Envelope, KeyRange, LeaseTick, PutRequest,
-    RequestId,
-};
+mod model;
+mod power_cuts;
 
 use super::*;
+use crate::runtime::memory::{Loss, Memory, MemoryDisk, draw, run};
+use crate::state::View;
+use crate::types::{
+    Command, CompactionRequest, Compare, CompareResult, CompareTarget, DeleteRangeRequest, Envelope,
+    KeyRange, KeyValueFields, LeaseTick, PutRequest, Reads, RequestId, RequestOp, TxnRequest,
+    set_inline_bytes,
+};
 
-/// A state and its log position, changed by random commands.
-struct Member {
+/// What a run may vary. None of it may change a result.
+#[derive(Clone, Copy, Debug)]
+struct Sizes {
+    table_bytes: u64,
+    cache_bytes: u64,
+    inline_bytes: u16,
+}
+
+const SMALL: Sizes = Sizes { table_bytes: 2000, cache_bytes: 600, inline_bytes: 100 };
+
+/// The resident model, and its position in the log.
+#[derive(Clone, Default)]
+struct Model {
     state: State,
-    applied: LogPosition,
+    index: u64,
+}
+
+/// A state on tables, and the model that gets the same commands.
+struct Member {
+    sizes: Sizes,
+    tables: Tables<Memory>,
+    incoming: Incoming<Memory>,
+    state: State,
     changes: Changes,
+    model: Model,
+}
+
+fn position(index: u64) -> LogPosition {
+    LogPosition { index, ..LogPosition::default() }
+}
+
+fn membership(index: u64) -> Bytes {
+    Bytes::from(format!("members at {index}"))
+}
+
+fn random_command(state: &State, random: &mut u64) -> Command {
+    let key = Bytes::from(format!("key-{}", draw(random) % 20));
+    let value = Bytes::from(vec![draw(random) as u8 % 3; draw(random) as usize % 4 * 90]);
+    let put = PutRequest { key: key.clone(), value: value.clone(), ..PutRequest::default() };
+    match draw(random) % 18 {
+        0..8 => Command::Put(put),
+        8 => Command::Put(PutRequest { key, ignore_value: true, ..PutRequest::default() }),
+        9 | 10 => {
+            let result = [CompareResult::Equal, CompareResult::Less][draw(random) as usize % 2];
+            let compare =
+                vec![Compare { range: KeyRange::single(key), result, target: CompareTarget::Value(value) }];
+            Command::Txn(TxnRequest { compare, success: vec![RequestOp::Put(put)], failure: Vec::new() })
+        }
+        11 => Command::DeleteRange(DeleteRangeRequest { range: KeyRange::single(key), prev_kv: false }),
+        12 => {
+            let range = KeyRange { key, range_end: "key-2".into() };
+            Command::DeleteRange(DeleteRangeRequest { range, prev_kv: true })
+        }
+        13 | 14 => Command::LeaseGrant { id: (draw(random) % 100) as i64 - 50, ttl: 60 },
+        15 => Command::LeaseRevoke { id: (draw(random) % 100) as i64 - 50 },
+        16 => Command::LeaseTick(LeaseTick {
+            term: 1,
+            clock_ms: state.leases().clock() + draw(random) % 20_000,
+            renewed: state.leases().iter().map(|(id, _)| id).take(3).collect(),
+        }),
+        _ => {
+            let revision = (draw(random) % state.revision() as u64) as i64 + 1;
+            Command::Compaction(CompactionRequest { revision, physical: false })
+        }
+    }
+}
+
+fn envelope(command: Command) -> Envelope {
+    Envelope { request_id: RequestId::default(), caller: None, client: None, command }
+}
+
+impl Model {
+    fn apply(&mut self, command: Command) -> crate::state::Applied {
+        set_inline_bytes(u16::MAX);
+        self.index += 1;
+        self.state.apply(&envelope(command))
+    }
+
+    fn steps(&mut self, count: u64, random: &mut u64) {
+        (0..count).for_each(|_| drop(self.apply(random_command(&self.state, random))));
+    }
+}
+
+type Content = (KeyValueFields, Vec<u8>, Vec<u8>);
+
+/// All records with their values. Errors: one cannot be read.
+fn contents(view: &View) -> Result<Vec<Content>, String> {
+    let content = |record: KeyValue| {
+        let value = record.fetch(Reads::Blocking).map_err(|unread| unread.to_string())?;
+        Ok((record.fields(), record.key().to_vec(), value.to_vec()))
+    };
+    view.records().map(content).collect()
+}
+
+fn assert_same(state: &State, model: &State) {
+    assert_eq!(state.meta(), model.meta());
+    assert_eq!([state.digest(), state.recompute_digest()], [model.digest(); 2]);
+    assert_eq!(contents(&state.view()), contents(&model.view()));
+    assert_eq!(state.view().hash_kv(0), model.view().hash_kv(0));
+    assert!(state.view().lease_records().eq(model.view().lease_records()));
 }
 
 impl Member {
-    fn new() -> Self {
-        Member { state: State::new(), applied: LogPosition::default(), changes: Changes::default() }
+    /// The checkpoint must hold one of `saved`, or nothing if that is an empty model.
+    async fn open(disk: &MemoryDisk, sizes: Sizes, saved: &[Model]) -> Result<Member, CheckpointError> {
+        set_inline_bytes(sizes.inline_bytes);
+        let Opened { tables, loaded, incoming } =
+            Tables::open(disk, sizes.table_bytes, async { Ok(()) }).await?;
+        tables.cache().set_capacity(sizes.cache_bytes, None);
+        let index = loaded.as_ref().map_or(0, |loaded| loaded.applied.index);
+        assert!(loaded.iter().all(|loaded| loaded.membership == membership(index)));
+        let model = saved.iter().find(|model| model.index == index).expect("the state was saved").clone();
+        let state = loaded.map_or_else(State::new, |loaded| loaded.state);
+        assert_eq!(state.digest(), model.state.digest());
+        Ok(Member { sizes, tables, incoming, state, changes: Changes::default(), model })
     }
 
-    fn from(loaded: Loaded) -> Self {
-        Member { state: loaded.state, applied: loaded.applied, changes: Changes::default() }
+    fn new(disk: &MemoryDisk, sizes: Sizes) -> Member {
+        Member::reopen(disk, sizes, &Model::default())
     }
 
-    fn step(&mut self, random: &mut u64) {
-        let key = Bytes::from(format!("key-{}", draw(random) % 20));
-        let command = match draw(random) % 14 {
-            0..8 => {
-                let value = Bytes::from(vec![b'v'; (draw(random) % 300) as usize]);
-                Command::Put(PutRequest { key, value, ..PutRequest::default() })
-            }
-            8 | 9 => {
-                Command::DeleteRange(DeleteRangeRequest { range: KeyRange::single(key), prev_kv: false })
-            }
-            10 => Command::LeaseGrant { id: (draw(random) % 1000) as i64 - 500, ttl: 60 },
-            11 => Command::LeaseRevoke { id: (draw(random) % 1000) as i64 - 500 },
-            12 => Command::LeaseTick(LeaseTick {
-                term: 1,
-                clock_ms: self.state.leases().clock() + draw(random) % 20_000,
-                renewed: self.state.leases().iter().map(|(id, _)| id).take(3).collect(),
-            }),
-            _ => {
-                let revision = (draw(random) % self.state.revision() as u64) as i64 + 1;
-                Command::Compaction(CompactionRequest { revision, physical: false })
-            }
-        };
-        let request_id = RequestId::default();
-        self.applied.index += 1;
-        let _ = self.state.apply(&Envelope { request_id, caller: None, client: None, command });
+    fn reopen(disk: &MemoryDisk, sizes: Sizes, saved: &Model) -> Member {
+        let member = run(Member::open(disk, sizes, std::slice::from_ref(saved))).unwrap().expect("it opens");
+        assert_same(&member.state, &saved.state);
+        member
+    }
+
+    /// Errors: a value cannot be read.
+    fn apply(&mut self, command: Command) -> Result<(), CheckpointError> {
+        set_inline_bytes(self.sizes.inline_bytes);
+        let applied = self.state.try_apply(&envelope(command.clone())).map_err(CheckpointError::unread)?;
+        let expected = self.model.apply(command);
+        assert_eq!((applied.response, applied.events), (expected.response, expected.events));
         self.changes.leases.extend(self.state.take_touched_leases());
-        if draw(random).is_multiple_of(2) {
-            self.changes.removed.extend(self.state.remove_compacted((draw(random) % 20) as usize).removed);
+        Ok(())
+    }
+
+    fn steps(&mut self, count: u64, random: &mut u64) -> Result<(), CheckpointError> {
+        (0..count).try_for_each(|_| {
+            self.apply(random_command(&self.state, random))?;
+            self.changes.note_removed(&self.state.remove_compacted((draw(random) % 8) as usize).removed);
+            Ok(())
+        })
+    }
+
+    async fn save(&mut self) -> Result<(), CheckpointError> {
+        let (index, changes) = (self.model.index, std::mem::take(&mut self.changes));
+        let saved =
+            self.tables.save(&self.state.view(), position(index), membership(index), &changes, false).await;
+        saved.inspect_err(|_| self.changes.put_back(changes))
+    }
+
+    /// Copies the tables that are most worth it, with `meanwhile` between its beginning and its end. False if none is.
+    async fn rewrite(
+        &mut self,
+        thoroughness: Thoroughness,
+        meanwhile: impl AsyncFnOnce(&mut Member) -> Result<(), CheckpointError>,
+    ) -> Result<bool, CheckpointError> {
+        let Some(mut rewrite) = self.tables.begin_rewrite(thoroughness, &[]) else { return Ok(false) };
+        let (view, (first, last)) = (self.state.view(), rewrite.revisions.clone().into_inner());
+        meanwhile(self).await?;
+        for record in view.physical_records_from(first).take_while(|record| record.revision() <= last) {
+            let value = record.fetch(Reads::Blocking).map_err(CheckpointError::unread)?;
+            rewrite.push(record, if record.summary().is_some() { &value } else { &[] })?;
         }
+        self.tables.adopt(rewrite.finish()?);
+        Ok(true)
     }
 
-    async fn save(&mut self, checkpoint: &mut Checkpoint<Memory>) -> Result<(), CheckpointError> {
-        let changes = std::mem::take(&mut self.changes);
-        checkpoint.save(&self.state.view(), self.applied, membership(self.applied), changes).await
-    }
-}
-
-fn membership(applied: LogPosition) -> Bytes {
-    Bytes::from(format!("members at {}", applied.index))
-}
-
-async fn open(disk: &MemoryDisk) -> (Checkpoint<Memory>, Option<Loaded>) {
-    Checkpoint::open(disk.clone()).await.expect("opens")
-}
-
-/// Compares two states completely.
-fn assert_same(left: &State, right: &State) {
-    assert_eq!(left.meta(), right.meta());
-    assert_eq!(left.digest(), right.digest());
-    let records = |state: &State| state.view().records().collect::<Vec<_>>();
-    assert_eq!(records(left), records(right));
-    assert_eq!(right.recompute_digest(), right.digest());
-}
-
-#[test]
-fn every_save_can_be_loaded() {
-    for seed in 0..40 {
-        let (disk, mut random) = (MemoryDisk::default(), seed);
-        let mut member = Member::new();
-        for _ in 0..8 {
-            let (mut checkpoint, loaded) = run(open(&disk)).unwrap();
-            assert_eq!(loaded.is_some(), member.applied.index > 0);
-            if let Some(loaded) = loaded {
-                assert_eq!(
-                    (loaded.applied, &loaded.membership),
-                    (member.applied, &membership(member.applied))
-                );
-                assert_same(&member.state, &loaded.state);
-                member = Member::from(loaded);
+    /// Receives at most `limit` new records of the state of `leader`. Installs it if that was all.
+    async fn receive(&mut self, leader: &Model, limit: usize) -> Result<bool, CheckpointError> {
+        set_inline_bytes(self.sizes.inline_bytes);
+        let (base, own) = (self.tables.activity().saved_revision(), self.state.view());
+        if self.incoming.held().main <= base || self.incoming.held().main > leader.state.revision() {
+            self.incoming.reset(base).await?;
+        }
+        let (mut records, mut left) = (Vec::new(), limit);
+        for record in leader.state.view().records() {
+            let at = record.revision();
+            if at > self.incoming.held() {
+                let Some(fewer) = left.checked_sub(1) else { return Ok(false) };
+                left = fewer;
+                self.incoming.add(&[KeyValue::new(record.fields(), record.key(), record.value())])?;
+                self.incoming.list_full_tables().await?;
             }
-            for _ in 0..3 {
-                (0..draw(&mut random) % 60).for_each(|_| member.step(&mut random));
-                run(member.save(&mut checkpoint)).unwrap().unwrap();
-            }
-            member.applied.index += u64::from(member.applied.index == 0);
-            run(member.save(&mut checkpoint)).unwrap().unwrap();
+            let held =
+                if at.main <= self.incoming.base() { own.record_at(at) } else { self.incoming.record_at(at) };
+            records.push(held.expect("the member holds it").clone());
         }
+        let leases = leader.state.view().lease_records().collect::<Vec<_>>();
+        let state = State::restore(leader.state.meta(), leases, records.into_iter()).expect("a whole state");
+        let staged = self.incoming.stage()?;
+        self.tables.install(&state.view(), position(leader.index), membership(leader.index), &staged).await?;
+        (self.state, self.model, self.changes) = (state, leader.clone(), Changes::default());
+        self.incoming.reset(0).await.map(|()| true)
     }
 }
 
-/// Changes bits in all pages but the first.
-fn damage(disk: &MemoryDisk) {
-    let file = disk.subdirectory(DIRECTORY).block_file(FILE, OpenMode::Write).unwrap();
-    let length = file.len().unwrap();
-    let mut damaged = vec![0; length as usize];
-    file.read_exact_at(0, &mut damaged).unwrap();
-    // Most pages of a small database are free.
-    damaged.iter_mut().skip(4096).step_by(97).for_each(|byte| *byte ^= 1);
-    file.write_all_at(0, &damaged).unwrap();
-}
-
-#[test]
-fn a_save_replaces_a_damaged_file() {
-    let disk = MemoryDisk::default();
-    let mut member = Member::new();
-    let mut random = 9;
-    (0..3000).for_each(|_| member.step(&mut random));
-    let (mut checkpoint, _) = run(open(&disk)).unwrap();
-    run(member.save(&mut checkpoint)).unwrap().unwrap();
-    drop(checkpoint);
-    let (mut checkpoint, _) = run(open(&disk)).unwrap();
-    damage(&disk);
-    (0..3000).for_each(|_| member.step(&mut random));
-    run(member.save(&mut checkpoint)).unwrap().expect("written anew");
-    drop(checkpoint);
-    assert_same(&member.state, &run(open(&disk)).unwrap().1.expect("saved").state);
-}
-
-#[test]
-fn a_new_file_is_verified_before_the_next_save() {
-    let disk = MemoryDisk::default();
-    let mut member = Member::new();
-    let mut random = 9;
-    (0..3000).for_each(|_| member.step(&mut random));
-    let (mut checkpoint, _) = run(open(&disk)).unwrap();
-    run(member.save(&mut checkpoint)).unwrap().unwrap();
-    // Only the oldest record, which a small save does not read.
-    let oldest = member.state.view().physical_records(0).next().unwrap();
-    let mut row = Vec::new();
-    crate::codec::row::encode(&oldest, &mut row);
-    disk.damage("checkpoint/state.redb", |bytes| {
-        let at = bytes.windows(row.len()).position(|window| window == row).expect("stored");
-        bytes[at] ^= 1;
-    });
-    member.changes = Changes::default();
-    run(member.save(&mut checkpoint)).unwrap().expect("written anew");
-    drop(checkpoint);
-    assert_same(&member.state, &run(open(&disk)).unwrap().1.expect("saved").state);
-}
-
-#[test]
-fn damage_is_found_while_the_file_is_in_use() {
-    let disk = MemoryDisk::default();
-    let mut member = Member::new();
-    let (mut checkpoint, _) = run(open(&disk)).unwrap();
-    let mut random = 9;
-    (0..500).for_each(|_| member.step(&mut random));
-    run(member.save(&mut checkpoint)).unwrap().unwrap();
-    run(checkpoint.verify()).unwrap().expect("sound");
-    damage(&disk);
-    run(checkpoint.verify()).unwrap().expect_err("damaged");
-    let membership = membership(member.applied);
-    run(checkpoint.replace(&member.state.view(), member.applied, membership)).unwrap().expect("written anew");
-    run(checkpoint.verify()).unwrap().expect("sound again");
-    drop(checkpoint);
-    assert_same(&member.state, &run(open(&disk)).unwrap().1.expect("saved").state);
-}
-
-#[test]
-fn removed_records_are_deleted_from_the_file() {
-    let disk = MemoryDisk::default();
-    let mut member = Member::new();
-    let (mut checkpoint, _) = run(open(&disk)).unwrap();
-    let mut random = 5;
-    (0..2000).for_each(|_| member.step(&mut random));
-    run(member.save(&mut checkpoint)).unwrap().unwrap();
-    let held = member.state.view().physical_records(0).count();
-    assert!(held > 50);
-    let revision = member.state.revision();
-    let command = Command::Compaction(CompactionRequest { revision, physical: false });
-    let _ = member.state.apply(&Envelope {
-        request_id: RequestId::default(),
-        caller: None,
-        client: None,
-        command,
-    });
-    while member.state.remove_compacted(100).more {}
-    // This save does not report the removed records, as after a crash. After a restart they are found again.
-    run(member.save(&mut checkpoint)).unwrap().unwrap();
-    drop(checkpoint);
-    let (mut checkpoint, loaded) = run(open(&disk)).unwrap();
-    let mut again = Member::from(loaded.unwrap());
-    assert_eq!(again.state.view().physical_records(0).count(), held);
-    loop {
-        let removal = again.state.remove_compacted(100);
-        again.changes.removed.extend(removal.removed);
-        if !removal.more {
-            break;
-        }
+/// A member whose checkpoint has several tables.
+fn saved_member(disk: &MemoryDisk, seed: u64) -> Member {
+    let (mut member, mut random) = (Member::new(disk, SMALL), seed);
+    for _ in 0..4 {
+        member.steps(40, &mut random).unwrap();
+        run(member.save()).unwrap().unwrap();
     }
-    run(again.save(&mut checkpoint)).unwrap().unwrap();
-    drop(checkpoint);
-    let (_, loaded) = run(open(&disk)).unwrap();
-    let state = loaded.unwrap().state;
-    assert!(state.view().physical_records(0).count() <= 21);
-    assert_same(&member.state, &state);
-}
-
-/// States that may be found after a power cut, by position and digest.
-#[derive(Clone, Default)]
-struct Allowed {
-    /// The last completed save.
-    durable: Option<(LogPosition, Digest)>,
-    /// The save that was interrupted.
-    interrupted: Option<(LogPosition, Digest)>,
-}
-
-/// Runs one incarnation: loads and checks the state, then changes and saves it until the power fails during
-/// disk operation `step` (0: never). Returns the number of disk operations.
-fn run_until_cut(
-    disk: &MemoryDisk,
-    allowed: &Arc<Mutex<Allowed>>,
-    random: &mut u64,
-    step: u64,
-    context: &str,
-) -> u64 {
-    if step > 0 {
-        disk.fail_at(step);
-    }
-    let result: Result<(), Crashed> = run(async {
-        let (mut checkpoint, loaded) = match Checkpoint::<Memory>::open(disk.clone()).await {
-            Ok(opened) => opened,
-            Err(error) => {
-                assert!(step > 0, "{context}: {error}");
-                return;
-            }
-        };
-        let found = loaded.as_ref().map(|loaded| (loaded.applied, loaded.state.digest()));
-        {
-            let mut allowed = allowed.lock().unwrap();
-            let Allowed { durable, interrupted } = allowed.clone();
-            assert!(
-                found == durable || found == interrupted,
-                "{context}: {found:?}, {durable:?}, {interrupted:?}"
-            );
-            *allowed = Allowed { durable: found, interrupted: None };
-        }
-        let mut member = loaded.map_or_else(Member::new, Member::from);
-        for save in 0..6 {
-            (0..draw(random) % 50 + 1).for_each(|_| member.step(random));
-            allowed.lock().unwrap().interrupted = Some((member.applied, member.state.digest()));
-            let saved = if save == 3 {
-                member.changes = Changes::default();
-                checkpoint.replace(&member.state.view(), member.applied, Bytes::new()).await
-            } else {
-                member.save(&mut checkpoint).await
-            };
-            if saved.is_err() {
-                assert!(step > 0, "{context}");
-                return;
-            }
-            let mut allowed = allowed.lock().unwrap();
-            allowed.durable = allowed.interrupted.take();
-        }
-    });
-    result.unwrap();
-    disk.operations()
-}
-
-#[test]
-fn a_power_cut_at_any_step_leaves_a_complete_save() {
-    let seed = 3;
-    let steps = run_until_cut(&MemoryDisk::default(), &Arc::default(), &mut seed.clone(), 0, "uncut");
-    for step in 1..=steps {
-        for loss in [Loss::All, Loss::None, Loss::Some(step)] {
-            let context = format!("cut at {step} of {steps}, {loss:?}");
-            let (disk, allowed, mut random) = (MemoryDisk::default(), Arc::default(), seed);
-            run_until_cut(&disk, &allowed, &mut random, step, &context);
-            disk.cut(loss);
-            run_until_cut(&disk, &allowed, &mut random, 0, &context);
-        }
-    }
-}
-
-#[test]
-fn repeated_power_cuts() {
-    for seed in 0..60 {
-        let (disk, allowed, mut random) = (MemoryDisk::default(), Arc::default(), seed);
-        for round in 0..12 {
-            let step = draw(&mut random) % 150 + 1;
-            let loss = [Loss::All, Loss::None, Loss::Some(draw(&mut random))][draw(&mut random) as usize % 3];
-            let context = format!("seed {seed}, round {round}, cut at {step}, {loss:?}");
-            run_until_cut(&disk, &allowed, &mut random, step, &context);
-            disk.cut(loss);
-        }
-        run_until_cut(&disk, &allowed, &mut random, 0, "after the last cut");
-    }
-}
-
-#[test]
-fn a_damaged_file_is_refused_or_loads_a_saved_state() {
-    let disk = MemoryDisk::default();
-    let mut random = 7;
-    let (mut member, mut saved) = (Member::new(), Vec::new());
-    run(async {
-        let (mut checkpoint, _) = open(&disk).await;
-        for _ in 0..4 {
-            (0..30).for_each(|_| member.step(&mut random));
-            member.save(&mut checkpoint).await.expect("saves");
-            saved.push(member.state.digest());
-        }
-    })
-    .expect("no crash");
-    const PATH: &str = "checkpoint/state.redb";
-    let mut good = Vec::new();
-    disk.damage(PATH, |bytes| good.clone_from(bytes));
-    let mut refused = 0;
-    for _ in 0..600 {
-        let mut bad = good.clone();
-        let near = if draw(&mut random).is_multiple_of(2) { 12_288 } else { bad.len() };
-        let (at, count) = (draw(&mut random) as usize % near, 1 << (draw(&mut random) % 12));
-        let fill = draw(&mut random) as u8;
-        bad.iter_mut().skip(at).take(count).for_each(|byte| *byte = fill);
-        disk.damage(PATH, |bytes| *bytes = bad);
-        match run(async { Checkpoint::<Memory>::open(disk.clone()).await.map(|(_, loaded)| loaded) }) {
-            Ok(Ok(Some(loaded))) => {
-                assert!(saved.contains(&loaded.state.digest()), "loaded a state that was never saved")
-            }
-            Ok(Ok(None)) => panic!("the checkpoint was ignored"),
-            Ok(Err(error)) => {
-                assert!(!error.to_string().contains('\n'), "{error}");
-                assert!(!error.is_io(), "no disk operation failed: {error}");
-                refused += 1;
-            }
-            Err(crashed) => panic!("{crashed:?}"),
-        }
-    }
-    assert!(refused > 80, "{refused}");
+    member
 }

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::host::UtilHost;
 use super::to_json::{alarm, auth, bytes, member, membership, position};
 use super::{DumpError, Lines, folder};
-use crate::checkpoint::{DIRECTORY, FILE, Row, read_rows};
+use crate::checkpoint::{CheckpointError, DIRECTORY, FILE, MANIFEST, Row, read_manifest_rows, read_rows};
 use crate::codec::membership as memberships;
 use crate::codec::meta::Meta;
 use crate::runtime::Overlay;
@@ -26,7 +26,9 @@ pub(super) fn dump<W: Write>(
             directory.display()
         )));
     }
-    let path = folder(host, directory, DIRECTORY).join(FILE);
+    let folder = folder(host, directory, DIRECTORY);
+    let main = if host.status(&folder.join(FILE)).is_ok() { FILE } else { MANIFEST };
+    let path = folder.join(main);
     let file = host.open_file(&path).and_then(Overlay::new).map_err(|error| {
         let path = path.display();
         DumpError::Input(format!(
@@ -34,19 +36,20 @@ pub(super) fn dump<W: Write>(
         ))
     })?;
     let mut written = Ok(());
-    let read = read_rows(file, |row| {
+    let visit = |row| {
         if written.is_ok() {
-            written = put(lines, row);
+            written = put(lines, main, row);
         }
-    });
+    };
+    let read = match main {
+        FILE => read_rows(file, visit),
+        _ => read_manifest_rows(|name| host.open_file(&folder.join(name)), visit),
+    };
     written?;
-    if let Err(error) = read {
-        lines.damage(&json!({ "kind": "damage", "file": FILE, "reason": error.to_string() }))?;
-    }
-    Ok(())
+    Ok(read.or_else(|error| put(lines, main, Row::Damaged(error)))?)
 }
 
-fn put<W: Write>(lines: &mut Lines<W>, row: Row) -> std::io::Result<()> {
+fn put<W: Write>(lines: &mut Lines<W>, main: &str, row: Row) -> std::io::Result<()> {
     match row {
         Row::Meta(meta) => lines.put(&meta_line(&meta)),
         Row::Record { record, is_valid } => lines.put(&record_line(&record, is_valid)),
@@ -54,7 +57,15 @@ fn put<W: Write>(lines: &mut Lines<W>, row: Row) -> std::io::Result<()> {
             lines.put(&json!({ "kind": "lease", "id": id, "ttl": ttl, "deadline_ms": deadline }))
         }
         Row::Damaged(error) => {
-            lines.damage(&json!({ "kind": "damage", "file": FILE, "reason": error.to_string() }))
+            let file = match &error {
+                CheckpointError::Io { file, .. } | CheckpointError::Row { row: file, .. }
+                    if main == MANIFEST =>
+                {
+                    file
+                }
+                _ => main,
+            };
+            lines.damage(&json!({ "kind": "damage", "file": file, "reason": error.to_string() }))
         }
     }
 }

@@ -7,6 +7,7 @@ use super::flags::{Given, Takes};
 use super::host::UtilHost;
 use super::survivors::read_all;
 use crate::backup::{SnapshotStream, StreamStep};
+use crate::types::Reads;
 
 const OUTPUT: &str = "output";
 /// The file has password hashes and secrets.
@@ -44,6 +45,9 @@ fn write(host: &impl UtilHost, path: &Path, mut stream: SnapshotStream) -> io::R
     let (file, 0) = host.append(&partial, PRIVATE)? else { return Err(io::ErrorKind::AlreadyExists.into()) };
     let mut file = BufWriter::new(file);
     loop {
+        let loaded: Result<_, _> =
+            stream.needed().iter().map(|record| record.load(Reads::Blocking)).collect();
+        stream.supply(loaded.map_err(|unread| io::Error::other(format!("{unread}; export another member")))?);
         match stream.step() {
             StreamStep::Working => {}
             StreamStep::Chunk { data, .. } => file.write_all(&data)?,

@@ -4,10 +4,12 @@
 //! change nothing. Damage is reported in a line of kind `damage` and by exit code 1. `etched util recover DIR` removes
 //! the damaged end of a log, or begins a new cluster with what the members of an old one have left. `etched util
 //! snapshot` and `etched util migrate` take the data of etcd, `etched util backup` that of a continuous backup.
-//! `etched util preflight` and `etched util export` come before and after a takeover from etcd.
+//! `etched util preflight` and `etched util export` come before and after a takeover from etcd, and `etched util
+//! downgrade` before the return to an older release.
 
 mod backup;
 mod checkpoint;
+mod downgrade;
 mod etcd_sources;
 mod export;
 mod flags;
@@ -39,8 +41,8 @@ const USAGE: &str = "usage: etched util snapshot status FILE, etched util snapsh
     etched util backup status URL, etched util backup verify URL, \
     etched util backup restore URL --at=REVISION|TIME --data-dir=DIR, \
     etched util migrate ETCD_DATA_DIR... --data-dir=DIR, etched util preflight ETCD_FLAGS..., \
-    etched util export DIR... --output=FILE, etched util recover DIR..., etched util log dump DIR, or \
-    etched util checkpoint dump DIR";
+    etched util export DIR... --output=FILE, etched util recover DIR..., etched util downgrade DIR, \
+    etched util log dump DIR, or etched util checkpoint dump DIR";
 
 /// Why a command ended early.
 #[derive(Debug)]
@@ -113,6 +115,7 @@ pub async fn run_util<H: UtilHost, W: Write>(host: &H, arguments: &[&str], out: 
             lines.damaged = report.is_refused;
             lines.print(Ok(report.text))
         }
+        ["downgrade", rest @ ..] => lines.print(downgrade::run(host, rest).await),
         ["export", rest @ ..] => lines.print(export::run(host, rest).await),
         _ => return (2, Some(USAGE.to_owned())),
     };

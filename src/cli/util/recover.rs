@@ -59,8 +59,7 @@ async fn total_loss<R: Runtime>(disk: &R::Disk) -> Option<WalError> {
         WalError::Corrupt { file, offset: 0, .. } => wal::parse_segment_name(file) == Some(1),
         other => matches!(other, WalError::Deleted { newest: 0, .. }),
     };
-    let saved = disk.list(checkpoint::DIRECTORY).await.unwrap_or_default();
-    (leaves_nothing && !saved.iter().any(|name| name == checkpoint::FILE)).then_some(error)
+    (leaves_nothing && checkpoint::main_file(disk).await.is_none()).then_some(error)
 }
 
 /// One line for each directory, and what the newest may lack.

@@ -30,6 +30,7 @@ pub(super) async fn run(host: &impl UtilHost, arguments: &[&str]) -> Result<Stri
             )
         })?;
     }
-    let content = Content::read(&data).map_err(|error| format!("{path} cannot be restored: {error}"))?;
+    let (content, _) = Content::read_with_originals(&data, Some(file.values()))
+        .map_err(|error| format!("{path} cannot be restored: {error}"))?;
     new_directory::write(host, content, bump, &options).await
 }

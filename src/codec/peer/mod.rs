@@ -19,9 +19,11 @@ use super::{CodecError, decode_exact, encode_into, format_1};
 use crate::types::{Digest, LeaseId, LogEntry, LogPosition, Vote};
 
 /// Oldest and newest peer protocol version that this build supports.
-pub const PROTOCOL: (u32, u32) = (1, 2);
+pub const PROTOCOL: (u32, u32) = (1, 3);
 /// The protocol from which on a link carries every [`Message`].
 pub(crate) const ALL_MESSAGES: u32 = 2;
+/// The protocol from which on snapshots can be [resumed](super::resume).
+pub(crate) const RESUMABLE_SNAPSHOTS: u32 = 3;
 
 /// Purpose of a connection. Each purpose has its own connection, so that large messages do not delay votes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -12,7 +12,7 @@ const fn other(name: &'static str, accepts: Accepts) -> Flag {
 /// Accepted. The reason ends the sentence "--name has no effect: ...".
 #[rustfmt::skip]
 pub const IGNORED: &[(&str, &[Flag])] = &[
-    ("the checkpoint is a single file with no tunable settings", &[
+    ("the storage engine has no such settings", &[
         other("backend-batch-interval", Duration),
         other("backend-batch-limit", COUNT),
         other("backend-bbolt-freelist-type", Text),

@@ -123,7 +123,9 @@ impl<H: FileSystem> DataDirectory for Claim<H> {
         let has_data = files.has_log(&log) || files.has_log(&root.join(wal::DIRECTORY));
         if !has_data
             && !self.layout.has_member()
-            && !files.exists(&root.join(checkpoint::DIRECTORY).join(checkpoint::FILE))
+            && ![checkpoint::FILE, checkpoint::MANIFEST]
+                .iter()
+                .any(|main| files.exists(&root.join(checkpoint::DIRECTORY).join(main)))
         {
             let inner =
                 NAMES.into_iter().rev().chain([owner::LOG_ID, etcd::BAR]).map(|name| member.join(name));

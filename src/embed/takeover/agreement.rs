@@ -318,7 +318,7 @@ impl<H: FileSystem> Agreement<'_, H> {
             .host()
             .disk(&self.files.member, self.config.sync)
             .map_err(|error| self.files.failed(error))?;
-        takeover::save_state::<H::Runtime>(&disk, state, decision).await
+        takeover::save_state::<H::Runtime>(&disk, self.config, state, decision).await
     }
 
     /// Discards this member's own log.

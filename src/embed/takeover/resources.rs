@@ -10,6 +10,8 @@ use crate::runtime::{BlockFile, Disk, FileSystem, Runtime};
 
 /// Memory for each stored revision besides its bytes, at the peak of an import.
 const RECORD_BYTES: u64 = 256;
+/// A long key and the largest value that stays in memory.
+const MAX_RESIDENT_BYTES: u64 = 768;
 /// Fewer bytes than a stored revision takes in etcd's database.
 const MIN_STORED_BYTES: u64 = 48;
 /// Segments of the log: one in use, and the reserve below which a member raises NOSPACE.
@@ -26,11 +28,10 @@ pub struct Needs {
 impl Needs {
     /// For this many stored revisions with so many bytes.
     pub fn of(records: u64, bytes: u64, config: &NodeConfig) -> Needs {
-        let size = bytes + records * RECORD_BYTES;
-        // The checkpoint's pages may be half empty.
+        let resident = bytes.min(records.saturating_mul(MAX_RESIDENT_BYTES)) + records * RECORD_BYTES;
         Needs {
-            memory_bytes: size + size / 4,
-            checkpoint_bytes: 2 * size,
+            memory_bytes: resident + resident / 4,
+            checkpoint_bytes: bytes + records * RECORD_BYTES / 2,
             log_bytes: SEGMENTS * config.segment_bytes,
         }
     }
@@ -62,7 +63,7 @@ impl Needs {
             return Ok(());
         };
         Err(format!(
-            "the takeover needs {} MB of memory, and {} MB are available; Etched keeps all data in memory, \
+            "the takeover needs {} MB of memory, and {} MB are available; Etched keeps all keys in memory, \
              so add memory, or compact etcd",
             self.memory_bytes.div_ceil(MB),
             available / MB
@@ -106,7 +107,13 @@ mod tests {
     #[tokio::test]
     async fn data_that_does_not_fit_is_refused() {
         let (config, folder) = (NodeConfig::new("a", Vec::new()), std::env::temp_dir());
-        let [small, huge] = [0, 1 << 50].map(|bytes| Needs::of(1000, bytes, &config));
+        let [small, huge] =
+            [(1000, 0), (1 << 40, 1 << 50)].map(|(records, bytes)| Needs::of(records, bytes, &config));
+        assert_eq!(
+            Needs::of(1000, 1 << 30, &config).check_memory(Some(2 * MB)),
+            Ok(()),
+            "values stay on the disk"
+        );
         assert_eq!([small.check_memory(Some(MB)), huge.check_memory(None)], [Ok(()), Ok(())]);
         assert!(huge.check_memory(Some(1 << 40)).is_err_and(|error| error.contains("MB of memory")));
         assert_eq!(small.check_disks(&OsHost, &folder, &folder).await, Ok(()));

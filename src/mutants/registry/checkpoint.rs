@@ -7,8 +7,6 @@ mutants! {
     ];
     /// A start loads a renamed checkpoint without a sync of the folder.
     RenameTrusted => "rename-trusted", "disk-faults", ["raft:crash-recovery"];
-    /// A start loads a checkpoint whose last sync failed, without copying it first.
-    FailedSyncTrusted => "failed-sync-trusted", "disk-faults", ["raft:crash-recovery"];
     /// A checkpoint leaves out all but the first change of the first revision after the previous one.
     /// Known to break `watch:atomic`.
     LargeTxnSavedInPart => "large-txn-saved-in-part", "everything", [];
@@ -16,15 +14,14 @@ mutants! {
     DamagedHeaderIsIoError => "damaged-header-is-io-error", "rotten-checkpoint-header", [
         "cluster:liveness", "watch:progress",
     ];
-    /// A start does not verify the pages of redb's own bookkeeping, and its panics on them are not caught.
-    FreePagesTrusted => "free-pages-trusted", "damaged-free-pages", ["cluster:no-panic"];
     /// A checkpoint keeps leases that have ended. Known to break `raft:crash-recovery`.
     EndedLeaseSaved => "ended-lease-saved", "everything", [];
     /// The new name of a complete checkpoint is not synced before the log is purged.
     /// Known to break `raft:recovery-keeps-acknowledged`.
     ReplacedCheckpointNotDurable => "replaced-checkpoint-not-durable", "power-cut", [];
-    /// A save that finds an unreadable sector ends the member, which cannot start again. Etched had this bug.
-    UnreadableCheckpointEndsSave => "unreadable-checkpoint-ends-save", "replicas", ["cluster:damage-found"];
+    /// A member keeps all values of a snapshot in memory until it is complete, and does not count them. Etched had this
+    /// bug.
+    SnapshotHeldInMemory => "snapshot-held-in-memory", "memory", ["cluster:memory-limit"];
     /// The save after one that found the disk full leaves out the leases that changed before that one.
     UnsavedLeasesForgotten => "unsaved-leases-forgotten", "replicas", [
         "raft:crash-recovery", "raft:state-machine-safety",

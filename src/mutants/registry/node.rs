@@ -1,6 +1,10 @@
 //! The mutants of the node.
 
 mutants! {
+    /// Puts take no memory in the account, so they outrun its readings. Etched had this bug.
+    PutsOutrunReadings => "puts-outrun-readings", "memory", ["cluster:memory-limit"];
+    /// Deletes take no memory in the account, although their tombstones do. Etched had this bug.
+    TombstonesNotCounted => "tombstones-not-counted", "memory", ["cluster:memory-limit"];
     /// Periodic compaction keeps only half of the retention period.
     HalfPeriodRetained => "half-period-retained", "replicas", ["kv:retention"];
     /// A put loses its lease, or has key and value swapped, before it is proposed.

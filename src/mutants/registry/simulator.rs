@@ -11,8 +11,4 @@ mutants! {
     HandoverNeedsPreVote => "handover-needs-pre-vote", "handover-without-pre-vote", ["raft:pre-vote"];
     /// The check of permissions judges a request that waits for a restart by what the previous process had applied.
     RestartKeepsUsers => "restart-keeps-users", "request-waits-for-a-restart", ["auth:permissions-enforced"];
-    /// The files of a killed process stay usable, so it closes its database during the next start.
-    DeadProcessKeepsFiles => "dead-process-keeps-files", "killed-process-closes-database", [
-        "cluster:script-completed",
-    ];
 }

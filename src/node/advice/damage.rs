@@ -90,16 +90,17 @@ impl Damage {
         self.damaged(&fault, if has_checkpoint { &by_force } else { RESTORE })
     }
 
-    /// `log` is the member's log, if that is intact.
-    pub fn checkpoint(&self, error: &CheckpointError, log: Option<&Recovered>) -> OpenError {
+    /// `log` has the checkpoint's main file, and the member's log if that is intact.
+    pub fn checkpoint(&self, error: &CheckpointError, log: Option<(&str, &Recovered)>) -> OpenError {
         const PART: &str = "the checkpoint";
-        if error.is_io() {
+        if error.is_io() && !error.is_unreadable() {
             return self.io(PART, error);
         }
-        let is_in_log = log.is_some_and(|log| log.last.is_some() && log.purged.is_none());
-        let file = shell_word(format_args!("{}/{}/{}", self.path, checkpoint::DIRECTORY, checkpoint::FILE));
-        let from_log = format!("run 'mv {file} {file}.damaged' and restart: the log still has all writes");
-        self.unusable(PART, error, error.is_newer_format(), if is_in_log { &from_log } else { RESTORE })
+        let from_log = log.filter(|(_, log)| log.last.is_some() && log.purged.is_none()).map(|(main, _)| {
+            let file = shell_word(format_args!("{}/{}/{main}", self.path, checkpoint::DIRECTORY));
+            format!("run 'mv {file} {file}.damaged' and restart: the log still has all writes")
+        });
+        self.unusable(PART, error, error.is_newer_format(), from_log.as_deref().unwrap_or(RESTORE))
     }
 
     /// The log begins after the end of the checkpoint.

@@ -7,7 +7,7 @@
 use std::fmt::Display;
 
 use crate::backup::Content;
-use crate::checkpoint::Checkpoint;
+use crate::checkpoint::Tables;
 use crate::codec::membership::{self, Membership};
 use crate::members::id;
 use crate::node::members::identity;
@@ -45,8 +45,9 @@ pub async fn restore<R: Runtime>(
     let first = LogPosition::default();
     let membership =
         Membership { log: Some(first), configs: vec![ids.into_iter().collect()], ..Membership::default() };
-    let (mut checkpoint, _) = Checkpoint::<R>::open(disk.clone()).await.map_err(|error| failed(&error))?;
-    let saved = checkpoint.replace(&state.view(), first, membership::encode(&membership)).await;
+    let opened = Tables::<R>::open(disk, config.segment_bytes, async { Ok(()) }).await;
+    let mut tables = opened.map_err(|error| failed(&error))?.tables;
+    let saved = tables.replace(&state.view(), first, membership::encode(&membership), false).await;
     saved.map_err(|error| failed(&error))?;
     let options = WalOptions { segment_bytes: config.segment_bytes, ..WalOptions::default() };
     let (wal, _) = Wal::<R>::open(disk.clone(), options).await.map_err(|error| failed(&error))?;

@@ -47,7 +47,9 @@ impl Survivor {
             let command = command_of(&entry.payload).map_err(|error| {
                 OpenError::Damaged(format!("log entry {index} in {path} cannot be applied: {error}"))
             })?;
-            command.iter().for_each(|command| drop(state.apply_deferring(command)));
+            command.map(|command| state.try_apply(&command)).transpose().map_err(|unread| {
+                OpenError::Damaged(format!("log entry {index} in {path} cannot be applied: {unread}"))
+            })?;
         }
         let (member_id, cluster_id) = identity.map_or((0, 0), |it| (it.member_id, it.cluster_id));
         Ok(Survivor { member_id, cluster_id, last: log.recovered.last.max(applied), state })

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Display;
 
-use crate::checkpoint::{Checkpoint, Loaded};
+use crate::checkpoint::{Loaded, Opened, Tables};
 use crate::codec::identity::Identity;
 use crate::codec::membership::{self, Membership};
 use crate::codec::takeover::Decision;
@@ -30,6 +30,7 @@ fn failed(disk: &impl Disk, error: &dyn Display) -> String {
 /// Writes the checkpoint of the proposer. There must be none.
 pub(crate) async fn save_state<R: Runtime>(
     disk: &R::Disk,
+    config: &NodeConfig,
     state: State,
     decision: &Decision,
 ) -> Result<Imported<R>, String> {
@@ -44,11 +45,15 @@ pub(crate) async fn save_state<R: Runtime>(
         learners: ids(true),
         ..Membership::default()
     };
-    let (mut checkpoint, _) =
-        Checkpoint::<R>::open(disk.clone()).await.map_err(|error| failed(disk, &error))?;
-    let membership = membership::encode(&membership);
-    checkpoint.replace(&view, first, membership.clone()).await.map_err(|error| failed(disk, &error))?;
-    Ok(Imported(checkpoint, Loaded { state, applied: first, membership }))
+    let opened = Tables::<R>::open(disk, config.segment_bytes, async { Ok(()) }).await;
+    let (mut opened, membership) =
+        (opened.map_err(|error| failed(disk, &error))?, membership::encode(&membership));
+    opened
+        .tables
+        .replace(&view, first, membership.clone(), true)
+        .await
+        .map_err(|error| failed(disk, &error))?;
+    Ok(Imported(Opened { loaded: Some(Loaded { state, applied: first, membership }), ..opened }))
 }
 
 /// Writes the other files of `member_id`, the identity last. Can be repeated after a crash.

@@ -113,7 +113,10 @@ impl<R: Runtime> ElectionObserver<R> {
                 && event.kv.fields().create_revision == *created
             {
                 let revision = event.kv.fields().mod_revision;
-                return Ok((event.kv, self.node.header(revision)));
+                return Ok((
+                    self.node.load_value(&event.kv, self.context).await?,
+                    self.node.header(revision),
+                ));
             }
             // The key was deleted or created again, or its events were compacted.
             self.leader = None;

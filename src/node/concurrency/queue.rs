@@ -90,7 +90,7 @@ impl<R: Runtime> Node<R> {
         let Some(present) = range.kvs.first() else { return Ok(joined) };
         sometimes!("a client joins the queue of a lock again with the same lease");
         let joined = QueueKey { revision: present.fields().create_revision, ..joined };
-        if request.replaces_value && present.value() != request.value && !mutant!(CampaignKeepsValue) {
+        if request.replaces_value && !present.has_value(&request.value) && !mutant!(CampaignKeepsValue) {
             let leader =
                 LeaderKey { key: joined.key.clone(), revision: joined.revision, lease: joined.lease };
             self.proclaim(leader, request.value.clone(), context).await?;

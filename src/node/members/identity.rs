@@ -105,6 +105,8 @@ pub(in crate::node) async fn claim<R: Runtime>(
 
 /// Checks that a directory without an identity can take a new member.
 pub(in crate::node) async fn check_new<D: Disk>(disk: &D, config: &NodeConfig) -> Result<(), OpenError> {
+    let is_data =
+        |name: &str| name == checkpoint::MANIFEST || name.ends_with(".redb") || name.ends_with(".table");
     for folder in [checkpoint::DIRECTORY, wal::DIRECTORY] {
         let files = match disk.list(folder).await {
             Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
@@ -112,7 +114,7 @@ pub(in crate::node) async fn check_new<D: Disk>(disk: &D, config: &NodeConfig) -
                 OpenError::Disk(format!("cannot list {}/{folder}: {error}", disk.display()))
             })?,
         };
-        if files.iter().any(|name| name.ends_with(".redb") || wal::segment::is_log_file(name)) {
+        if files.iter().any(|name| is_data(name) || wal::segment::is_log_file(name)) {
             return Err(Damage::of(disk.display()).no_identity());
         }
     }
@@ -164,15 +166,39 @@ fn new_directory<R: Runtime>() -> u64 {
 }
 
 async fn write<D: Disk>(disk: &D, identity: &Identity) -> Result<(), OpenError> {
-    let written = replace_file(disk, FILE, identity::encode(identity)).await;
+    let written = replace_file(disk, FILE, identity::encode_current(identity)).await;
     written.map_err(|error| OpenError::Disk(format!("cannot write {}/{FILE}: {error}", disk.display())))
+}
+
+/// Keeps builds of older formats from opening the directory.
+pub(in crate::node) async fn fence<D: Disk>(disk: &D) -> io::Result<()> {
+    encode_again(disk, identity::encode_current).await
+}
+
+/// Lets builds of format 2 open it again.
+pub(in crate::node) async fn unfence<D: Disk>(disk: &D) -> io::Result<()> {
+    encode_again(disk, identity::encode).await
+}
+
+async fn encode_again<D: Disk>(disk: &D, encode: fn(&Identity) -> Vec<u8>) -> io::Result<()> {
+    let stored = stored(&disk.open(FILE, OpenMode::Read).await?).await?;
+    let wanted = encode(&identity::decode(&stored).map_err(io::Error::other)?);
+    // The last process may have ended between the rename and the sync.
+    if stored == wanted { disk.sync_dir("").await } else { replace_file(disk, FILE, wanted).await }
+}
+
+async fn stored(file: &impl File) -> io::Result<Vec<u8>> {
+    let length = file.len().await?;
+    file.read_at(0, usize::try_from(length).unwrap_or(usize::MAX).min(1 << 20)).await
 }
 
 /// Removes a member that has no data. Its identity goes last.
 pub async fn discard<D: Disk>(disk: &D) -> io::Result<()> {
     // A founder with this folder and no log counts as one that has lost its log.
-    let file = format!("{}/{}", checkpoint::DIRECTORY, checkpoint::FILE);
-    remove_all(disk, &[&file, checkpoint::DIRECTORY]).await?;
+    for name in disk.list(checkpoint::DIRECTORY).await.unwrap_or_default() {
+        remove_all(disk, &[&format!("{}/{name}", checkpoint::DIRECTORY)]).await?;
+    }
+    remove_all(disk, &[checkpoint::DIRECTORY]).await?;
     remove_old_files(disk).await?;
     remove_all(disk, &["contacts", FILE]).await
 }
@@ -240,11 +266,8 @@ async fn decoded<D: Disk>(disk: &D) -> Result<Option<Result<Identity, CodecError
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(OpenError::Disk(format!("cannot open {path}/{FILE}: {error}"))),
     };
-    let bytes = async {
-        let length = file.len().await?;
-        file.read_at(0, usize::try_from(length).unwrap_or(usize::MAX).min(1 << 20)).await
-    };
-    let bytes =
-        bytes.await.map_err(|error| OpenError::Disk(format!("cannot read {path}/{FILE}: {error}")))?;
+    let bytes = stored(&file)
+        .await
+        .map_err(|error| OpenError::Disk(format!("cannot read {path}/{FILE}: {error}")))?;
     Ok(Some(identity::decode(&bytes)))
 }

@@ -44,9 +44,14 @@ pub(in crate::node) async fn is_due<R: Runtime>(
             .await
             .is_ok_and(|names| names.iter().any(|name| wal::segment::is_log_file(name)))
     {
-        return Ok(directory::format(disk).await? != Format::Later);
+        return is_unfinished(disk).await;
     }
     Ok(pending::<R>(disk, config).await?.is_some())
+}
+
+/// Whether the directory has format 1, or is being migrated from it.
+pub(in crate::node) async fn is_unfinished(disk: &impl Disk) -> Result<bool, OpenError> {
+    Ok(directory::format(disk).await? != Format::Later)
 }
 
 async fn pending<R: Runtime>(disk: &R::Disk, config: &NodeConfig) -> Result<Option<Step>, OpenError> {

@@ -52,7 +52,9 @@ impl Stored {
             Ok(meta) => meta,
             Err(error) => {
                 let scan = wal::scan::read::<R>(disk, log, u64::MAX).await;
-                return Err(damage(&[]).checkpoint(&error, scan.ok().map(|scan| scan.recovered).as_ref()));
+                let log =
+                    checkpoint::main_file(disk).await.zip(scan.as_ref().ok().map(|scan| &scan.recovered));
+                return Err(damage(&[]).checkpoint(&error, log));
             }
         };
         let applied = meta.as_ref().map(|meta| meta.applied);

@@ -10,6 +10,7 @@ use crate::codec::read;
 use crate::node::Node;
 use crate::node::api::{Header, RequestContext};
 use crate::node::sharing::account::guarded;
+use crate::raft::Caching;
 use crate::runtime::Runtime;
 use crate::runtime::sync::atomic::{AtomicI64, Ordering};
 use crate::types::{Error, RangeRequest, RangeResponse, RequestOp, ResponseOp, TxnRequest, TxnResponse};
@@ -99,7 +100,7 @@ impl<R: Runtime> Node<R> {
         let (login, request) = read::decode(question).ok()?;
         let context = RequestContext { login, ..Default::default() };
         // Also a serializable one: a new leader may not have applied what an earlier one has shown.
-        let (txn, header) = match self.read_txn_here(request, false, context).await {
+        let (mut txn, header) = match self.read_txn_here(request, false, context).await {
             Ok(result) => result,
             Err(Error::Stopped) => return None,
             Err(error) => return Some(read::encode_result(&Err(error))),
@@ -108,12 +109,20 @@ impl<R: Runtime> Node<R> {
         if bytes > MAX_RESPONSE_BYTES {
             return None;
         }
-        // The result is copied once more, into its frame.
+        // The result exists twice: first beside the loaded values, then beside its frame.
         let held_bytes = 2 * (bytes + txn.responses.iter().map(records).sum::<usize>() * RECORD_BYTES);
-        Some(match self.inner.budgets.reads().keep(context.origin(), held_bytes) {
-            Ok(permit) => guarded(read::encode_result(&Ok((txn, header.revision))), permit),
-            Err(error) => read::encode_result(&Err(error)),
-        })
+        let permit = match self.inner.budgets.reads().keep(context.origin(), held_bytes) {
+            Ok(permit) => permit,
+            Err(error) => return Some(read::encode_result(&Err(error))),
+        };
+        for response in &mut txn.responses {
+            if let ResponseOp::Range(_, range) = response
+                && !range.keys_only
+            {
+                range.kvs = self.load_values(&range.kvs, Caching::Fill, context).await.ok()?;
+            }
+        }
+        Some(guarded(read::encode_result(&Ok((txn, header.revision))), permit))
     }
 }
 

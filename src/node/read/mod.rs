@@ -2,6 +2,7 @@
 
 pub(super) mod at_leader;
 pub mod range_scan;
+pub(super) mod values;
 
 use std::time::Duration;
 
@@ -9,11 +10,11 @@ use futures_util::future::BoxFuture;
 
 use super::Node;
 use super::api::{Header, RequestContext};
-use crate::raft::CallError;
+use crate::raft::{Caching, CallError};
 use crate::runtime::{Instant, Runtime, timeout};
 use crate::state::{Applied, View};
 use crate::types::limits::request_timeout_ms;
-use crate::types::{Error, KeyValue, RangeRequest, RangeResponse, RequestOp, TxnRequest, TxnResponse};
+use crate::types::{Error, KeyValue, RangeRequest, RangeResponse, Reads, RequestOp, TxnRequest, TxnResponse};
 
 /// Time between checks whether all compacted records are removed.
 const REMOVAL_POLL: Duration = Duration::from_millis(10);
@@ -38,8 +39,31 @@ impl<R: Runtime> Node<R> {
     ) -> Result<(RangeResponse, Header), Error> {
         let view = self.view_for(request.serializable, context).await?;
         view.permit_range(context.login, &request.range)?;
-        let response = view.range(&request)?;
-        Ok((response, self.header(view.revision())))
+        let header = self.header(view.revision());
+        let mut response = match view.try_range(&request, Reads::Cached) {
+            Ok(response) => response?,
+            Err(_) => Box::pin(self.sort_slowly(view, request, context)).await?,
+        };
+        if !response.keys_only && !response.kvs.iter().all(KeyValue::is_loaded) {
+            response.kvs = Box::pin(self.load_values(&response.kvs, Caching::Fill, context))
+                .await
+                .map_err(|it| it.error)?;
+        }
+        Ok((response, header))
+    }
+
+    /// A range whose order takes long to find.
+    async fn sort_slowly(
+        &self,
+        view: View,
+        request: RangeRequest,
+        context: RequestContext,
+    ) -> Result<RangeResponse, Error> {
+        self.read_with_values(context, (view, request), |(view, request)| {
+            view.try_range(request, Reads::Blocking)
+        })
+        .await?
+        .0
     }
 
     /// A read-only transaction.
@@ -68,11 +92,16 @@ impl<R: Runtime> Node<R> {
         if buggify!("slow read-only transaction") {
             R::sleep(Duration::from_millis(20)).await;
         }
-        let response = if view.count_keys(&request, MAX_DIRECT_KEYS) < MAX_DIRECT_KEYS {
-            view.txn(&request)?
-        } else {
-            let (view, max_records) = (view.clone(), self.max_records());
-            self.read_slowly(context, move || view.txn_within(&request, max_records)).await??
+        let is_small = view.count_keys(&request, MAX_DIRECT_KEYS) < MAX_DIRECT_KEYS;
+        let response = match is_small.then(|| view.try_txn(&request, usize::MAX, Reads::Cached)) {
+            Some(Ok(response)) => response?,
+            _ => {
+                let subject = (view.clone(), request, self.max_records());
+                let read = self.read_with_values(context, subject, |(view, request, max_records)| {
+                    view.try_txn(request, *max_records, Reads::Blocking)
+                });
+                Box::pin(read).await?.0?
+            }
         };
         if response.responses.len() > 1 {
             // The first range was counted with the view.
@@ -90,18 +119,21 @@ impl<R: Runtime> Node<R> {
         mut applied: Applied,
         context: RequestContext,
     ) -> Result<Applied, Error> {
-        if applied.count_unread_keys(MAX_DIRECT_KEYS) < MAX_DIRECT_KEYS {
-            applied.read_ranges();
-            return Ok(applied);
+        if applied.count_unread_keys(MAX_DIRECT_KEYS) < MAX_DIRECT_KEYS
+            && let Ok(read) = applied.read_ranges_within(usize::MAX, Reads::Cached)
+        {
+            return read.map(|()| applied);
         }
-        let max_records = self.max_records();
         let reading =
-            self.read_slowly(context, move || applied.read_ranges_within(max_records).map(|()| applied));
-        reading.await.map_err(|error| match error {
-            // This error would mean that nothing has changed.
-            Error::TooManyRequests => Error::Timeout,
+            self.read_with_values(context, (applied, self.max_records()), |(applied, max_records)| {
+                applied.read_ranges_within(*max_records, Reads::Blocking)
+            });
+        let (read, (applied, _)) = reading.await.map_err(|error| match error {
+            // These errors would mean that nothing has changed.
+            Error::TooManyRequests | Error::Corrupt => Error::Timeout,
             other => other,
-        })?
+        })?;
+        read.map(|()| applied)
     }
 
     /// The most records that a response can refer to within the read budget.

@@ -8,7 +8,7 @@ use crate::node::sharing::Origin;
 use crate::node::sharing::budget::{Permit, Revoked};
 use crate::runtime::{Runtime, yield_to_io};
 use crate::state::{RangeWalk, View, is_cut};
-use crate::types::{Error, KeyValue, RangeRequest, SortOrder, SortTarget};
+use crate::types::{Error, KeyValue, RangeRequest, Reads, SortOrder, SortTarget};
 
 /// Number of keys in a step, which takes some hundred microseconds.
 const STEP_KEYS: usize = 2048;
@@ -42,6 +42,14 @@ impl MeasuredRange {
         match &self.source {
             Source::Kept(kept) => kept.len() * size_of::<KeyValue>(),
             Source::Walk(_) => 0,
+        }
+    }
+
+    /// The records that are not returned yet, unless they are very many.
+    pub(crate) fn kept(&self) -> &[KeyValue] {
+        match &self.source {
+            Source::Kept(kept) => kept.as_slice(),
+            Source::Walk(_) => &[],
         }
     }
 
@@ -122,11 +130,9 @@ impl<R: Runtime> Node<R> {
     ) -> Result<MeasuredRange, Error> {
         let mut walk = view.walk(request)?;
         walk.step(STEP_KEYS, |_| true);
-        let response = if walk.is_done() {
-            view.range(request)?
-        } else {
-            let request = request.clone();
-            self.read_slowly(context, move || view.range(&request)).await??
+        let response = match walk.is_done().then(|| view.try_range(request, Reads::Cached)) {
+            Some(Ok(response)) => response?,
+            _ => self.sort_slowly(view, request.clone(), context).await?,
         };
         let (mut bytes, mut largest) = (0, 0);
         for step in response.kvs.chunks(STEP_KEYS) {

@@ -197,6 +197,11 @@ impl Permit {
         self.resize(bytes)
     }
 
+    /// Like [`Permit::resize`], but nobody gives way.
+    pub(crate) fn resize_if_free(&self, bytes: usize) -> Result<(), Error> {
+        self.resize_with(bytes, Urgency::Patient)
+    }
+
     pub(super) fn resize_with(&self, bytes: usize, urgency: Urgency) -> Result<(), Error> {
         let limits = &self.budget.0.limits;
         let mut permits = lock(&self.budget.0.permits);

@@ -22,8 +22,6 @@ const LOST: Duration = Duration::from_secs(10);
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 /// Free disk space at which the alarm is raised, in segments of the log. Deletes and compactions need some.
 const RESERVED_SEGMENTS: u64 = 2;
-/// Part of the machine's memory that a quota may have. Requests, responses and the operating system need some, too.
-const QUOTA_PERCENT: u64 = 80;
 
 /// The space keeper of one member.
 pub(super) struct Keeper<'a, R: Runtime> {
@@ -38,7 +36,6 @@ impl<R: Runtime> Keeper<'_, R> {
     pub async fn run(&self) {
         let mut disk = DiskWatch::default();
         let mut silent = BTreeMap::new();
-        self.warn_of_quota().await;
         loop {
             let shortage = self.look(&mut disk).await;
             self.guard.space.is_machine_short.store(shortage.is_some(), Ordering::Relaxed);
@@ -53,24 +50,10 @@ impl<R: Runtime> Keeper<'_, R> {
         }
     }
 
-    /// Says if the store may outgrow the machine before it reaches the quota.
-    async fn warn_of_quota(&self) {
-        let quota = self.guard.space.quota;
-        let Ok(Some(memory)) = R::spawn_blocking("memory", R::memory).await else { return };
-        let fitting = memory.total_bytes / 100 * QUOTA_PERCENT;
-        if quota > fitting {
-            tracing::warn!(
-                quota = self.config.quota_bytes,
-                memory = memory.total_bytes,
-                "data is held in memory, and the quota exceeds the available memory; set \
-                 --quota-backend-bytes to {fitting} or less, or use a machine with more memory"
-            );
-        }
-    }
-
     /// The shortage of the machine. What cannot be read is not short.
     async fn look(&self, disk: &mut DiskWatch) -> Option<Shortage> {
         let memory = &self.guard.space.memory;
+        memory.stranded_bytes.store(self.guard.consensus.stranded_bytes(), Ordering::Relaxed);
         memory.read::<R>().await;
         self.budgets.fit(memory.last_reading());
         // The log may be on another disk.

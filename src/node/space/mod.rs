@@ -10,11 +10,14 @@ mod guard;
 mod keeper;
 mod memory;
 
+use std::sync::Arc;
+
 use guard::SpaceGuard;
 use keeper::Keeper;
 use memory::Memory;
 
 use super::Node;
+use crate::checkpoint::Cache;
 use crate::runtime::channel::Notify;
 use crate::runtime::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use crate::runtime::{Runtime, select};
@@ -47,7 +50,7 @@ pub(super) struct Space {
 
 impl Space {
     /// `quota_bytes` is as in the configuration. `view` is the recovered state.
-    pub fn new<R: Runtime>(member_id: u64, quota_bytes: i64, view: &View) -> Self {
+    pub fn new<R: Runtime>(member_id: u64, quota_bytes: i64, view: &View, cache: Arc<Cache>) -> Self {
         mutant!(QuotaIgnored => let quota_bytes = -1);
         Space {
             member_id,
@@ -56,7 +59,7 @@ impl Space {
             is_refusing: AtomicBool::new(view.is_out_of_space()),
             has_exceeded: AtomicBool::new(false),
             is_machine_short: AtomicBool::new(false),
-            memory: Memory::new(view, R::memory()),
+            memory: Memory::new(view, R::memory(), cache),
             exceeded: Notify::new(),
             raising: tokio::sync::Mutex::new(()),
         }

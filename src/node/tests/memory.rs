@@ -102,6 +102,8 @@ fn a_committed_entry_waits_for_memory_also_at_a_start() {
         let cluster = Cluster::new("memory-wait", 1);
         let node = filled(&cluster, 0).await;
         set_available(2 * MIB);
+        // With the second reading the puts are saved, and the delete is left to the log.
+        pause().await;
         pause().await;
         force_delete(&node).await;
         assert!(node.inner.consensus.lacks_memory() && node.view().live_key_count() == KEYS);
@@ -142,7 +144,7 @@ fn fast_puts_stop_at_the_reserve() {
     block_on(async {
         let (cluster, context) = (Cluster::new("memory-puts", 1), RequestContext::default());
         set_available(TOTAL_BYTES);
-        let (node, value) = (cluster.start(0).await, "v".repeat(200_000));
+        let (node, key) = (cluster.start(0).await, "k".repeat(200_000));
         let machine = async {
             loop {
                 set_available(TOTAL_BYTES.saturating_sub(node.view().size_bytes()));
@@ -151,7 +153,7 @@ fn fast_puts_stop_at_the_reserve() {
         };
         let writer = async |_| {
             for _ in 0..100 {
-                if let Err(error) = node.put(put("k", &value), context).await {
+                if let Err(error) = node.put(put(&key, "v"), context).await {
                     return assert_eq!(error, Error::NoSpace);
                 }
             }

@@ -11,6 +11,7 @@ mod members;
 mod memory;
 mod new_cluster;
 mod side_jobs;
+mod storage;
 
 use std::time::Duration;
 

@@ -12,13 +12,17 @@
 pub(super) mod apply_times;
 mod channels;
 pub(super) mod election_pause;
+mod execute;
+pub(super) mod inbox;
 pub(super) mod inflight_appends;
 pub(super) mod log_store;
 pub(super) mod memory_wait;
 pub(super) mod network;
 pub(super) mod pipeline;
 pub(super) mod replica;
+mod rewrite;
 pub(super) mod runtime;
+mod saver;
 mod scrub;
 pub(super) mod snapshot;
 mod snapshot_sender;

@@ -24,6 +24,7 @@ use super::snapshot_transfers::SnapshotTransfers;
 use super::type_config::{self, Entry, EntryPayload, RaftVote, TypeConfig};
 use crate::codec::peer::{Purpose, Reply, Request};
 use crate::raft::peer::{self, Link, LinkError, Peers};
+use crate::raft::values::Values;
 use crate::runtime::{Either, Runtime, select};
 
 /// Timeout of an append. It may wait for long on a slow link or disk; the link itself notices a dead peer.
@@ -37,6 +38,7 @@ pub struct Network<R: Runtime> {
     /// Keeps the log that a member needs after its snapshot.
     transfers: Arc<SnapshotTransfers>,
     election_pause: Arc<ElectionPause>,
+    values: Arc<Values<R>>,
 }
 
 /// Sends openraft's messages to one peer.
@@ -46,6 +48,7 @@ pub struct PeerClient<R: Runtime> {
     heartbeat_timeout: Duration,
     transfers: Arc<SnapshotTransfers>,
     election_pause: Arc<ElectionPause>,
+    values: Arc<Values<R>>,
     /// The link for this client's appends. Heartbeats use the control link, so that they do not wait behind
     /// entries.
     purpose: Purpose,
@@ -69,15 +72,30 @@ impl<R: Runtime> Network<R> {
         heartbeat_timeout: Duration,
         transfers: &Arc<SnapshotTransfers>,
         election_pause: &Arc<ElectionPause>,
+        values: &Arc<Values<R>>,
     ) -> Self {
         let (peers, transfers) = (peers.clone(), transfers.clone());
-        Network { peers, heartbeat_timeout, transfers, election_pause: election_pause.clone() }
+        Network {
+            peers,
+            heartbeat_timeout,
+            transfers,
+            election_pause: election_pause.clone(),
+            values: values.clone(),
+        }
     }
 
     fn client(&self, target: u64, purpose: Purpose) -> PeerClient<R> {
         let (peers, transfers) = (self.peers.clone(), self.transfers.clone());
         let (heartbeat_timeout, election_pause) = (self.heartbeat_timeout, self.election_pause.clone());
-        PeerClient { peers, target, heartbeat_timeout, transfers, election_pause, purpose }
+        PeerClient {
+            peers,
+            target,
+            heartbeat_timeout,
+            transfers,
+            election_pause,
+            values: self.values.clone(),
+            purpose,
+        }
     }
 }
 
@@ -186,7 +204,7 @@ impl<R: Runtime> PeerClient<R> {
 
     async fn send_snapshot(&self, vote: RaftVote, snapshot: Snapshot) -> Result<RaftVote, RpcError<R>> {
         let link = self.peers.link(self.target, Purpose::Snapshot).map_err(link_error)?;
-        let reply = snapshot_sender::send::<R>(&link, &vote, snapshot).await.map_err(link_error)?;
+        let reply = snapshot_sender::send(&link, &self.values, &vote, snapshot).await.map_err(link_error)?;
         let Reply::Installed(vote) = reply else { return Err(unexpected(&reply)) };
         type_config::raft_vote(vote).ok_or_else(|| unexpected(&reply))
     }

@@ -9,12 +9,15 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 
 use super::apply_times::ApplyTimes;
+use super::inbox::Inbox;
 use super::type_config::{self, SnapshotMeta, StoredMembership};
-use crate::checkpoint::{Changes, Checkpoint};
+use crate::checkpoint::{Activity, Changes, Incoming, Tables};
 use crate::metrics::{Counter, Histogram, Page};
 use crate::raft::applied_index::AppliedIndex;
+use crate::raft::peer::Peers;
+use crate::raft::values::Values;
 use crate::runtime::channel::{Notify, oneshot, watch};
-use crate::runtime::{Runtime, WallTime, lock};
+use crate::runtime::{Instant, Runtime, WallTime, lock};
 use crate::state::{Applied, State, View};
 use crate::types::{Command, Digest, Gauges, LogPosition, RequestId};
 
@@ -86,8 +89,14 @@ pub struct ReplicaState {
     pub entries_since_checkpoint: u64,
     /// Payload bytes applied since the last checkpoint.
     pub bytes_since_checkpoint: u64,
-    /// Those who wait for the next checkpoint, and whether they want a new file. They learn whether the disk had space.
-    pub checkpoint_requests: Vec<(bool, oneshot::Sender<bool>)>,
+    /// Those who wait for the next checkpoint. They learn whether the disk had space.
+    pub checkpoint_requests: Vec<oneshot::Sender<bool>>,
+    /// The same for a rewrite of all tables with garbage.
+    pub rewrite_requests: Vec<oneshot::Sender<bool>>,
+    /// The last checkpoint, until openraft has taken it as its snapshot.
+    pub unreported: Option<SnapshotMeta>,
+    /// Whether an entry is being applied to a copy of `state`, which will replace it.
+    pub is_copied: bool,
     /// Whether compaction left records to remove.
     pub is_removing: bool,
     /// Index of the last entry that lowered the level, since the start. Members of the older version cannot apply some of
@@ -122,7 +131,7 @@ impl ReplicaState {
     }
 }
 
-/// See the head of this file. Lock order: `checkpoint`, `publishing`, `state`.
+/// See the head of this file. Lock order: `inbox`, `checkpoint`, `publishing`, `state`.
 pub struct Replica<R: Runtime> {
     state: Mutex<ReplicaState>,
     /// Held from a change of the state until the sink has received its view, so that the sink never
@@ -130,16 +139,21 @@ pub struct Replica<R: Runtime> {
     publishing: Mutex<()>,
     pub sink: Arc<dyn ApplySink>,
     /// Locked for the duration of a save: there is one writer at a time.
-    pub checkpoint: tokio::sync::Mutex<Checkpoint<R>>,
+    pub checkpoint: tokio::sync::Mutex<Tables<R>>,
+    pub inbox: Arc<tokio::sync::Mutex<Inbox<R>>>,
+    pub activity: Arc<Activity>,
+    pub values: Arc<Values<R>>,
     /// Notified when a checkpoint is due.
     pub checkpoint_due: Notify,
-    /// Notified when the disk had no space for a checkpoint.
-    pub checkpoint_postponed: Notify,
+    /// Notified with it when someone waits for the checkpoint.
+    pub checkpoint_requested: Notify,
+    /// Notified when a save begins or ends.
+    pub(super) save_progress: Notify,
+    /// Whether the last save has found the disk full.
+    pub(super) is_save_postponed: AtomicBool,
     /// Notified when compaction left records to remove.
     pub removal_due: Notify,
-    limits: CheckpointLimits,
-    /// Seconds that each commit of the checkpoint takes.
-    commit_seconds: Arc<Histogram>,
+    pub(super) limits: CheckpointLimits,
     /// Records removed after compactions.
     removed_records: Counter,
     /// Milliseconds of each step of a removal, and of all its steps with their pauses.
@@ -149,8 +163,8 @@ pub struct Replica<R: Runtime> {
     pub(super) apply_times: ApplyTimes,
     /// Whether a snapshot of another member is being installed.
     pub is_installing: AtomicBool,
-    /// Whether that waits for space on the disk.
-    pub snapshot_lacks_space: AtomicBool,
+    /// When such a snapshot last found the disk full. `None` after one was installed.
+    pub snapshot_lacked_space: Mutex<Option<Instant>>,
     /// Readings of the memory that have found too little for the next committed entry.
     pub(super) failed_readings: AtomicU32,
     /// Seconds that storing such a snapshot takes.
@@ -166,33 +180,37 @@ pub struct Replica<R: Runtime> {
 }
 
 impl<R: Runtime> Replica<R> {
-    pub fn new(
+    pub(in crate::raft) fn new(
         state: ReplicaState,
         sink: Arc<dyn ApplySink>,
-        checkpoint: Checkpoint<R>,
+        (checkpoint, incoming): (Tables<R>, Incoming<R>),
+        peers: Option<Arc<Peers<R>>>,
         limits: CheckpointLimits,
     ) -> Arc<Self> {
         let applied = AppliedIndex::new(state.applied.map(|position| position.index));
         let (durable, _) = watch::channel(state.applied);
-        let commit_seconds = checkpoint.commit_seconds();
         Arc::new(Replica {
             state: Mutex::new(state),
             publishing: Mutex::new(()),
             milestones: watch::channel(Milestones::default()).0,
             sink,
+            inbox: Arc::new(tokio::sync::Mutex::new(Inbox::new(incoming))),
+            activity: checkpoint.activity(),
+            values: Arc::new(Values::new(checkpoint.activity(), checkpoint.cache(), peers)),
             checkpoint: tokio::sync::Mutex::new(checkpoint),
             checkpoint_due: Notify::new(),
-            checkpoint_postponed: Notify::new(),
+            checkpoint_requested: Notify::new(),
+            save_progress: Notify::new(),
+            is_save_postponed: AtomicBool::new(false),
             removal_due: Notify::new(),
             limits,
-            commit_seconds,
             removed_records: Counter::default(),
             removal_steps: Histogram::doubling(1.0, 13),
             removals: Histogram::doubling(100.0, 14),
             last_removal: Mutex::default(),
             apply_times: ApplyTimes::default(),
             is_installing: AtomicBool::new(false),
-            snapshot_lacks_space: AtomicBool::new(false),
+            snapshot_lacked_space: Mutex::default(),
             failed_readings: AtomicU32::new(0),
             install_seconds: Histogram::doubling(0.1, 10),
             slow_batches: Counter::default(),
@@ -223,6 +241,19 @@ impl<R: Runtime> Replica<R> {
         });
     }
 
+    /// Notes that a received snapshot has found the disk full.
+    pub fn note_full_disk(&self, error: &impl std::fmt::Display) {
+        if !self.snapshot_lacks_space() {
+            tracing::error!(%error, "the disk is full, so this member cannot catch up; free some space on it");
+        }
+        *lock(&self.snapshot_lacked_space) = Some(R::now());
+    }
+
+    /// Whether the member is trying to catch up without space on its disk. The leader tries again within this time.
+    pub fn snapshot_lacks_space(&self) -> bool {
+        lock(&self.snapshot_lacked_space).is_some_and(|at| R::now() - at < Duration::from_secs(10))
+    }
+
     /// Whether the last checkpoint is from after the last time that the level was lowered.
     pub fn has_saved_level(&self, replica: &ReplicaState) -> bool {
         replica.lowered_at <= self.durable.borrow().map(|at| at.index) || mutant!(LoweredLevelNotSaved)
@@ -245,13 +276,12 @@ impl<R: Runtime> Replica<R> {
         let entries = usize::try_from(replica.entries_since_checkpoint).unwrap_or(usize::MAX);
         gauges.add("checkpoint.unsaved_entries", entries).idle_limit(due);
         gauges.add("checkpoint.removal_runs", usize::from(replica.is_removing));
+        self.values.cache().gauges(gauges);
     }
 
     /// Adds the checkpoint to the page of metrics.
     pub fn metrics(&self, page: &mut Page) {
-        let help = "Time that a commit to the checkpoint takes. Requests do not wait for it.";
-        page.histogram("etcd_disk_backend_commit_duration_seconds", help)
-            .distribution(&[], &self.commit_seconds);
+        self.values.metrics(page);
         page.counter("etcd_debugging_mvcc_db_compaction_keys_total", "Records removed after compactions.")
             .value(self.removed_records.get());
         page.counter("etcd_server_slow_apply_total", "Batches of log entries that took too long to apply.")
@@ -290,8 +320,8 @@ impl<R: Runtime> Replica<R> {
 
     /// Notifies the tasks that have work after a batch was applied.
     pub fn notify_tasks(&self, replica: &ReplicaState) {
-        let CheckpointLimits { entries, bytes } = self.limits;
-        let is_full = replica.entries_since_checkpoint >= entries || replica.bytes_since_checkpoint >= bytes;
+        let is_full = replica.entries_since_checkpoint >= self.limits.entries
+            || replica.bytes_since_checkpoint >= self.unsaved_limit();
         if is_full || !self.has_saved_level(replica) {
             self.checkpoint_due.notify_one();
         }
@@ -305,14 +335,14 @@ impl<R: Runtime> Replica<R> {
         let _publishing = self.publishing();
         let (view, more) = {
             let mut replica = self.lock();
-            if !replica.is_removing {
-                return false;
+            if !replica.is_removing || replica.is_copied {
+                return replica.is_removing;
             }
             let began = R::now();
             let removal = replica.state.remove_compacted(records);
             self.removal_steps.observe((R::now() - began).as_secs_f64() * 1000.0);
             self.removed_records.add_size(removal.removed.len());
-            replica.changes.removed.extend(removal.removed);
+            replica.changes.note_removed(&removal.removed);
             replica.is_removing = removal.more;
             (replica.state.view(), removal.more)
         };

@@ -1,25 +1,25 @@
-//! The scrub: a member verifies all its records in memory, and the checkpoint on its disk, every ten minutes. So it finds
-//! a bit that has changed by itself also where no client reads.
+//! The scrub: a member verifies all its records in memory and all its tables, with ten minutes between two rounds. So it
+//! finds a bit that has changed by itself also where no client reads.
 //!
 //! A changed record in memory ends the member, because other memory may have changed as well. The next start reads the
-//! data from the disk. A damaged checkpoint is written anew from memory.
+//! data from the disk. A corrupt table is written anew, from memory and from the copies of other members.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::replica::Replica;
-use super::type_config;
-use crate::checkpoint::CheckpointError;
+use crate::checkpoint::TableScrub;
+use crate::raft::values::Caching;
 use crate::runtime::Runtime;
-use crate::types::Revision;
 use crate::types::limits::SCRUB_INTERVAL_MS;
+use crate::types::{Reads, Revision};
 
 /// Records verified in one step.
 const STEP: usize = 1000;
 /// Pause between two steps, which leaves time for requests.
 const PAUSE: Duration = Duration::from_millis(5);
-/// Time between attempts to write a new checkpoint while the disk is full.
-const FULL_DISK_PAUSE: Duration = Duration::from_secs(5);
+/// Bytes of tables that are read in a second, little for the slowest disk that etcd recommends.
+const BYTES_PER_SECOND: f64 = 8e6;
 
 impl<R: Runtime> Replica<R> {
     /// Runs until its task is dropped.
@@ -49,28 +49,38 @@ impl<R: Runtime> Replica<R> {
     }
 
     async fn verify_checkpoint(&self) {
-        let mut checkpoint = self.checkpoint.lock().await;
-        let Err(error) = checkpoint.verify().await else { return };
-        if error.is_io() && !error.is_unreadable() {
-            return tracing::warn!(%error, "the checkpoint cannot be verified");
-        }
-        sometimes!("a damaged checkpoint is written anew");
-        tracing::error!(%error, "{}", CheckpointError::WRITTEN_ANEW);
-        let (view, applied, meta) = {
-            let mut replica = self.lock();
-            replica.take_unsaved();
-            replica.changes = Default::default();
-            (replica.state.view(), replica.applied, replica.snapshot_meta())
-        };
-        let Some(position) = applied else { return };
-        let membership = type_config::encode_stored(&meta.last_membership);
-        while let Err(error) = checkpoint.replace(&view, position, membership.clone()).await {
-            if !error.is_disk_full() {
-                R::crash(&format!("the checkpoint cannot be rewritten: {error}"));
+        let numbers = {
+            let checkpoint = self.checkpoint.lock().await;
+            if checkpoint.needs_save_to_repair().await {
+                self.checkpoint_due.notify_one();
             }
-            tracing::error!(%error, "the disk is full, so the checkpoint remains corrupt; free some space on it");
-            R::sleep(FULL_DISK_PAUSE).await;
+            checkpoint.numbers()
+        };
+        for number in numbers {
+            let scrub = self.checkpoint.lock().await.begin_scrub(number);
+            if let Some(scrub) = scrub {
+                self.verify_table(scrub).await;
+            }
         }
-        self.set_durable(position);
+    }
+
+    async fn verify_table(&self, mut scrub: TableScrub<R>) {
+        while let Ok((Some(findings), rest)) = R::spawn_blocking("scrub", move || (scrub.step(), scrub)).await
+        {
+            scrub = rest;
+            let view = self.lock().state.view();
+            let corrupt: Vec<_> =
+                findings.corrupt.iter().filter_map(|at| view.record_at(*at)).cloned().collect();
+            drop(view);
+            for record in &corrupt {
+                sometimes!("a scrub finds a corrupt value");
+                // The cache may have the last good copy.
+                record.load(Reads::Cached).into_iter().for_each(|loaded| record.keep(&loaded));
+            }
+            if self.values.load_each(&corrupt, Caching::Bypass).await.iter().any(Result::is_ok) {
+                scrub.note_damage();
+            }
+            R::sleep(Duration::from_secs_f64(findings.bytes as f64 / BYTES_PER_SECOND)).await;
+        }
     }
 }

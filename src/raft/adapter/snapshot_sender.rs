@@ -1,4 +1,4 @@
-//! Sends a snapshot in chunks.
+//! Sends a snapshot in chunks, without the records that the receiver holds (`codec/resume`).
 //!
 //! No step has a time limit, because each may take any time on a slow link or disk, and would take as long again in the
 //! next attempt. The link notices a member that has failed.
@@ -6,23 +6,34 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use bytes::Bytes;
+
 use super::snapshot::Snapshot;
 use super::type_config::{self, RaftVote};
 use crate::codec::meta::Meta;
-use crate::codec::peer::{Reply, Request};
-use crate::codec::snapshot;
+use crate::codec::peer::{Answer, Message, RESUMABLE_SNAPSHOTS, Reply, Request};
+use crate::codec::{resume, snapshot};
 use crate::raft::peer::{Link, LinkError, reply_of};
-use crate::runtime::Runtime;
+use crate::raft::values::{Caching, Values};
+use crate::runtime::channel::oneshot;
+use crate::runtime::{Runtime, yield_now};
 use crate::state::View;
+use crate::types::{KeyValue, Revision};
 
 /// Maximum chunks without a reply: the receiver decodes one while others are on their way.
 const MAX_UNANSWERED: usize = 4;
 /// Pause before each question for the outcome of a snapshot.
 const QUESTION_PAUSE: Duration = Duration::from_millis(100);
 
+/// Pause after a value could not be read. openraft tries again at once.
+const UNREAD_PAUSE: Duration = Duration::from_secs(1);
+/// Records in one list of those that the receiver keeps.
+const KEPT_RECORDS: usize = 4096;
+
 /// Sends the snapshot. Returns the last reply, or the first one that declines a part.
 pub(super) async fn send<R: Runtime>(
     link: &Link,
+    values: &Values<R>,
     vote: &RaftVote,
     snapshot: Snapshot,
 ) -> Result<Reply, LinkError> {
@@ -38,7 +49,7 @@ pub(super) async fn send<R: Runtime>(
     let begin = Request::SnapshotBegin { vote: type_config::vote(vote), last, membership };
     let mut reply = reply_of(link.submit(begin.clone())).await?;
     if reply == Reply::PieceTaken {
-        reply = send_chunks(link, meta, view).await?;
+        reply = send_chunks(link, values, meta, view).await.err().unwrap_or(Ok(reply))?;
     }
     if reply != Reply::PieceTaken {
         return Ok(reply);
@@ -49,21 +60,88 @@ pub(super) async fn send<R: Runtime>(
     }
 }
 
-/// Takes the view, so that it keeps no old records in memory while the receiver installs the snapshot.
-async fn send_chunks(link: &Link, meta: Meta, view: View) -> Result<Reply, LinkError> {
-    let mut chunks = snapshot::chunks(&meta, view.digest(), view.lease_records(), view.records());
-    let mut unanswered = VecDeque::new();
-    loop {
-        while unanswered.len() < MAX_UNANSWERED
-            && let Some(chunk) = chunks.next()
+/// The outcome of a transfer that has ended early.
+type Ended = Result<Reply, LinkError>;
+
+/// The chunks on their way.
+struct Window<'a> {
+    link: &'a Link,
+    unanswered: VecDeque<oneshot::Receiver<Result<Answer, LinkError>>>,
+}
+
+impl Window<'_> {
+    async fn send(&mut self, chunk: Bytes) -> Result<(), Ended> {
+        self.shrink_to(MAX_UNANSWERED - 1).await?;
+        self.unanswered.push_back(self.link.submit(Request::SnapshotPiece(chunk)));
+        Ok(())
+    }
+
+    async fn shrink_to(&mut self, chunks: usize) -> Result<(), Ended> {
+        while self.unanswered.len() > chunks
+            && let Some(receiver) = self.unanswered.pop_front()
         {
-            unanswered.push_back(link.submit(Request::SnapshotPiece(chunk)));
+            match reply_of(receiver).await {
+                Ok(Reply::PieceTaken) => {}
+                ended => return Err(ended),
+            }
         }
-        let Some(receiver) = unanswered.pop_front() else { return Ok(Reply::PieceTaken) };
-        let reply = reply_of(receiver).await?;
-        if reply != Reply::PieceTaken {
-            return Ok(reply);
+        Ok(())
+    }
+}
+
+/// Takes the view, so that it keeps no old records in memory while the receiver installs the snapshot.
+async fn send_chunks<R: Runtime>(
+    link: &Link,
+    values: &Values<R>,
+    meta: Meta,
+    view: View,
+) -> Result<(), Ended> {
+    // What the receiver holds of a newer snapshot may lack records of this one.
+    let held = ask_what_is_held(link).await?.filter(|held| held.main <= view.revision());
+    let mut window = Window { link, unanswered: VecDeque::new() };
+    for chunk in snapshot::head_chunks(&meta, view.lease_records()) {
+        window.send(chunk).await?;
+    }
+    let (mut records, mut rows) = (view.records().peekable(), 0);
+    loop {
+        let is_held = |record: &KeyValue| Some(record.revision()) <= held;
+        let kept: Vec<KeyValue> =
+            std::iter::from_fn(|| records.next_if(is_held)).take(KEPT_RECORDS).collect();
+        if kept.is_empty() {
+            break;
         }
+        window.send(resume::encode_kept(&kept)).await?;
+        yield_now().await;
+    }
+    while records.peek().is_some() {
+        let batch = match values.load(&snapshot::next_batch(&mut records), Caching::Bypass).await {
+            Ok(batch) => batch,
+            Err(error) => {
+                R::sleep(UNREAD_PAUSE).await;
+                return Err(Err(LinkError::Broken(error.to_string())));
+            }
+        };
+        rows += batch.len() as u64;
+        let chunk = R::spawn_blocking("snapshot", move || snapshot::rows_chunk(&batch)).await;
+        window.send(chunk.unwrap_or_else(|_| R::crash("encoding a snapshot panicked"))).await?;
+    }
+    window.send(snapshot::end_chunk(rows, view.digest())).await?;
+    window.shrink_to(0).await
+}
+
+/// `None` if the receiver runs a release that keeps nothing.
+async fn ask_what_is_held(link: &Link) -> Result<Option<Revision>, Ended> {
+    if link.connected().is_none_or(|connected| connected.protocol < RESUMABLE_SNAPSHOTS) {
+        return Ok(None);
+    }
+    let broken = |reason: String| Err(LinkError::Broken(reason));
+    match link.submit(Message::Read(resume::QUESTION)).await {
+        Ok(Ok(Answer::Read(answer))) => {
+            resume::decode_answer(&answer).map(Some).map_err(|error| broken(error.to_string()))
+        }
+        Ok(Ok(Answer::Reply(reply))) => Err(Ok(reply)),
+        Ok(Err(error)) => Err(Err(error)),
+        Err(_) => Err(broken("the link was closed".to_owned())),
     }
 }
 

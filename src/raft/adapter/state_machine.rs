@@ -6,25 +6,22 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 use std::{io, vec};
 
-use bytes::Bytes;
 use futures_util::{Stream, StreamExt, TryStreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{OptionalSend, RaftLogReader};
 
+use super::execute::{self, Prepared};
 use super::log_store::LogStore;
 use super::network::entry_bytes;
 use super::replica::{AppliedEntry, Milestones, Replica, ReplicaState};
 use super::snapshot::{Snapshot, SnapshotBuilder, SnapshotData};
-use super::type_config::{
-    self, Entry, EntryPayload, LogId, NoResponse, SnapshotMeta, StoredMembership, TypeConfig,
-};
+use super::type_config::{self, Entry, LogId, NoResponse, SnapshotMeta, StoredMembership, TypeConfig};
 use crate::checkpoint::Changes;
-use crate::codec::envelope;
 use crate::codec::log::fingerprint;
 use crate::raft::peer::Roster;
-use crate::runtime::{Observation, Runtime, SlowLog, catch, yield_now};
-use crate::state::{Applied, State, View};
-use crate::types::{AlarmKind, Command, Envelope, Error, LogPosition, RequestId, Response};
+use crate::runtime::{Observation, Runtime, SlowLog, lock, yield_now};
+use crate::state::{State, View};
+use crate::types::{Envelope, LogPosition, RequestId};
 use crate::wal::Wal;
 
 /// Entries applied before a view is published.
@@ -46,6 +43,9 @@ pub struct StateMachine<R: Runtime> {
 
 /// An applied entry as the simulator's checks see it: position, hash, request and revision.
 type ObservedEntry = (LogPosition, u64, Option<RequestId>, i64);
+
+/// An entry that is applied next and has its memory.
+type Next<R, Command> = (EntryResponder<TypeConfig<R>>, Command);
 
 impl<R: Runtime> StateMachine<R> {
     /// `slow_apply` is the time after which a batch is logged as slow.
@@ -77,143 +77,107 @@ impl<R: Runtime> StateMachine<R> {
     async fn apply_all(&self, entries: Vec<EntryResponder<TypeConfig<R>>>) -> io::Result<()> {
         let mut entries = entries.into_iter();
         while let Some((first, _)) = entries.as_mut_slice().first_mut() {
+            self.replica.wait_for_save().await;
             self.replica.wait_for_memory(first).await?;
-            self.apply_batch(&mut entries);
+            let mut slow = self.apply_batch(entries.next().map(|entry| (entry, None)), &mut entries);
+            while let Some((entry, envelope)) = slow {
+                let position = type_config::position(&entry.0.log_id);
+                let prepared = Box::pin(self.replica.prepare_apart(position, *envelope)).await?;
+                slow = self.apply_batch(Some((entry, Some(prepared))), &mut entries);
+            }
         }
         Ok(())
     }
 
-    /// Applies the first entry and those after it that have memory, publishes their view, and responds to openraft.
-    fn apply_batch(&self, batch: &mut vec::IntoIter<EntryResponder<TypeConfig<R>>>) {
+    /// Applies `next` and the entries after it that need not wait, publishes their view, and responds to openraft.
+    /// Returns the next entry if it must be prepared on another thread.
+    fn apply_batch(
+        &self,
+        mut next: Option<Next<R, Option<Prepared>>>,
+        rest: &mut vec::IntoIter<EntryResponder<TypeConfig<R>>>,
+    ) -> Option<Next<R, Box<Envelope>>> {
         let begin = R::now();
         let _publishing = self.replica.publishing();
-        let mut applied_entries = Vec::with_capacity(batch.len());
-        let mut responders = Vec::with_capacity(batch.len());
-        let mut observed = Vec::new();
-        let (view, last) = {
-            let mut replica = self.replica.lock();
-            let compact_revision = replica.state.compact_revision();
-            while let Some((entry, responder)) = batch.next() {
-                responders.extend(responder);
-                let hash = if R::observing() { hash_of(&entry) } else { 0 };
-                let (position, applied) = apply(&mut replica, entry, &self.replica);
-                if R::observing() {
-                    let request_id = applied.as_ref().map(|entry| entry.request_id);
-                    observed.push((position, hash, request_id, replica.state.revision()));
-                }
-                applied_entries.extend(applied);
-                replica.is_removing |= replica.state.compact_revision() != compact_revision;
-                if batch.as_slice().first().is_some_and(|(next, _)| !self.replica.take_memory(&replica, next))
-                {
+        let mut applied_entries = Vec::with_capacity(rest.len() + 1);
+        let mut responders = Vec::with_capacity(rest.len() + 1);
+        let (mut observed, mut slow, mut replaced) = (Vec::new(), None, None);
+        let mut replica = self.replica.lock();
+        let (compact_revision, before) = (replica.state.compact_revision(), replica.applied);
+        while let Some(((entry, responder), prepared)) = next.take() {
+            let command = match prepared
+                .map_or_else(|| execute::prepare::<R>(&mut replica, &entry), |it| Ok(Some(it)))
+            {
+                Ok(command) => command,
+                Err(envelope) => {
+                    slow = Some(((entry, responder), envelope));
                     break;
                 }
+            };
+            responders.extend(responder);
+            let hash = if R::observing() { hash_of(&entry) } else { 0 };
+            let (position, applied) =
+                execute::apply(&mut replica, (entry, command), &self.replica, &mut replaced);
+            if R::observing() {
+                let request_id = applied.as_ref().map(|entry| entry.request_id);
+                observed.push((position, hash, request_id, replica.state.revision()));
             }
-            let level = replica.state.level();
-            if level > self.newest_level {
-                R::crash(&format!(
-                    "the cluster is at state machine version {level}, but this build supports {}; \
-                     start a newer build",
-                    self.newest_level
-                ));
+            applied_entries.extend(applied);
+            replica.is_removing |= replica.state.compact_revision() != compact_revision;
+            let goes_on = |(entry, _): &EntryResponder<TypeConfig<R>>| {
+                !self.replica.has_too_much_unsaved(&replica) && self.replica.take_memory(&replica, entry)
+            };
+            if rest.as_slice().first().is_some_and(goes_on) {
+                next = rest.next().map(|entry| (entry, None));
             }
-            self.roster.applied(replica.state.members(), replica.applied.map(|at| at.index));
-            let touched = replica.state.take_touched_leases();
-            replica.changes.leases.extend(touched);
-            self.replica.notify_tasks(&replica);
-            (replica.state.view(), replica.applied)
-        };
+        }
+        let Some(last) = replica.applied.filter(|_| replica.applied != before) else { return slow };
+        let view = self.end_batch(&mut replica);
+        drop(replica);
         let changed = R::now();
-        if let Some(position) = last {
-            R::observe(Observation::Committed(position));
-        }
-        observe_applied::<R>(observed, &view);
-        self.replica.sink.applied(applied_entries, view);
-        if let Some(position) = last {
-            let term = position.term;
-            self.replica.milestones.send_if_modified(|last| std::mem::replace(&mut last.term, term) != term);
-            self.replica.applied.advance(position.index);
-        }
-        for responder in responders {
-            responder.send(NoResponse);
-        }
-        let stages = [("change the state", changed), ("publish", R::now())];
-        if self.slow_batches.check("batch", begin, &stages) {
+        self.publish(last, observed, applied_entries, view);
+        responders.into_iter().for_each(|responder| responder.send(NoResponse));
+        replaced.into_iter().for_each(drop_apart::<R>);
+        if self.slow_batches.check("batch", begin, &[("change the state", changed), ("publish", R::now())]) {
             self.replica.slow_batches.increment();
         }
+        slow
     }
-}
 
-/// Applies one entry. Crashes the member if the entry does not decode or the state panics: the state is
-/// unknown then, and nothing of the batch may be published.
-fn apply<R: Runtime>(
-    replica: &mut ReplicaState,
-    entry: Entry,
-    shared: &Replica<R>,
-) -> (LogPosition, Option<AppliedEntry>) {
-    let position = type_config::position(&entry.log_id);
-    let next = replica.applied.map_or(0, |last| last.index + 1);
-    assert_eq!(position.index, next, "entries are applied once, in order and without gaps");
-    let command = match entry.payload {
-        EntryPayload::Blank => None,
-        EntryPayload::Normal(proposal) => Some(proposal),
-        EntryPayload::Membership(membership, command) => {
-            replica.membership = StoredMembership::new(Some(entry.log_id), membership);
-            command
+    fn end_batch(&self, replica: &mut ReplicaState) -> View {
+        let level = replica.state.level();
+        if level > self.newest_level {
+            R::crash(&format!(
+                "the cluster is at state machine version {level}, but this build supports {}; start a newer build",
+                self.newest_level
+            ));
         }
-    };
-    let applied_entry = command.map(|proposal| apply_command(replica, position, &proposal.0, shared));
-    replica.applied = Some(position);
-    replica.entries_since_checkpoint += 1;
-    (position, applied_entry)
+        self.roster.applied(replica.state.members(), replica.applied.map(|at| at.index));
+        let touched = replica.state.take_touched_leases();
+        replica.changes.leases.extend(touched);
+        self.replica.notify_tasks(replica);
+        replica.state.view()
+    }
+
+    fn publish(
+        &self,
+        last: LogPosition,
+        observed: Vec<ObservedEntry>,
+        entries: Vec<AppliedEntry>,
+        view: View,
+    ) {
+        R::observe(Observation::Committed(last));
+        observe_applied::<R>(observed, &view);
+        self.replica.sink.applied(entries, view);
+        self.replica
+            .milestones
+            .send_if_modified(|known| std::mem::replace(&mut known.term, last.term) != last.term);
+        self.replica.applied.advance(last.index);
+    }
 }
 
-fn apply_command<R: Runtime>(
-    replica: &mut ReplicaState,
-    position: LogPosition,
-    encoded: &Bytes,
-    shared: &Replica<R>,
-) -> AppliedEntry {
-    let name = || format!("log entry {} of term {}", position.index, position.term);
-    let envelope = envelope::decode(encoded)
-        .unwrap_or_else(|error| R::crash(&format!("{} cannot be applied: {error}", name())));
-    #[cfg(mutants)]
-    let envelope = crate::raft::mutants::tamper(replica, position.index, envelope);
-    let request_id = envelope.request_id;
-    let (compact_revision, level) = (replica.state.compact_revision(), replica.state.level());
-    let refused = refusals::<R>(&replica.state);
-    if replica.state.is_numbered_in_format_1(&envelope) {
-        // As after a lowered level, the older version needs a checkpoint that has this entry.
-        replica.lowered_at = Some(position.index);
-    }
-    let (sink, began) = (&shared.sink, R::now());
-    let applied = catch(|| replica.state.apply_deferring(&envelope))
-        .unwrap_or_else(|_| R::crash(&format!("applying {} panicked ({request_id:?})", name())));
-    shared.apply_times.observe(&envelope.command, applied.response.is_ok(), R::now() - began);
-    if replica.state.compact_revision() != compact_revision {
-        let revision = replica.state.compact_revision();
-        R::observe(Observation::Compacted { index: position.index, revision });
-    }
-    if replica.state.level() < level {
-        replica.lowered_at = Some(position.index);
-    }
-    let (no_space, corrupt) = refusals::<R>(&replica.state);
-    if (no_space, corrupt) != refused {
-        R::observe(Observation::AlarmsChanged { index: position.index, no_space, corrupt });
-    }
-    if R::observing() {
-        observe_command::<R>(position, &envelope, &applied);
-    }
-    sink.executed(&envelope.command, &applied);
-    if matches!(envelope.command, Command::Acknowledged(_)) {
-        sink.noted(position.index, replica.state.digest());
-    }
-    replica.bytes_since_checkpoint += encoded.len() as u64;
-    AppliedEntry { position, request_id, applied }
-}
-
-/// Whether alarms refuse writes that need space, and all writes. Only for observations.
-fn refusals<R: Runtime>(state: &State) -> (bool, bool) {
-    (R::observing() && state.is_out_of_space(), R::observing() && state.alarms().has(AlarmKind::CORRUPT))
+/// Freeing a large state takes long.
+fn drop_apart<R: Runtime>(state: State) {
+    R::spawn_blocking("free", move || drop(state)).detach();
 }
 
 fn hash_of(entry: &Entry) -> u64 {
@@ -229,37 +193,6 @@ fn observe_applied<R: Runtime>(observed: Vec<ObservedEntry>, view: &View) {
     for (at, (position, hash, request_id, revision)) in observed.into_iter().enumerate() {
         let digest = (at == last).then(|| view.digest());
         R::observe(Observation::Applied { position, hash, request_id, revision, digest });
-    }
-}
-
-/// Reports the outcomes of commands that clients cannot see to the simulator's checks.
-fn observe_command<R: Runtime>(position: LogPosition, envelope: &Envelope, applied: &Applied) {
-    match (&envelope.command, &applied.response) {
-        (Command::LeaseGrant { id, .. }, Ok(_)) => {
-            R::observe(Observation::LeaseGranted { index: position.index, id: *id });
-        }
-        (
-            _,
-            Err(
-                error @ (Error::AuthOldRevision
-                | Error::UserEmpty
-                | Error::PermissionDenied
-                | Error::UserNotFound),
-            ),
-        ) => {
-            R::observe(Observation::CallerRefused { index: position.index, error: *error });
-        }
-        (Command::LeaseTick(tick), Ok(Response::LeaseTick(response))) => {
-            let known = tick.renewed.iter().zip(&response.ttls).filter(|(_, ttl)| **ttl > 0);
-            R::observe(Observation::LeaseTicked {
-                index: position.index,
-                term: tick.term,
-                clock_ms: tick.clock_ms,
-                renewed: known.map(|(id, _)| *id).collect(),
-                expired: response.expired.clone(),
-            });
-        }
-        _ => {}
     }
 }
 
@@ -311,32 +244,39 @@ impl<R: Runtime> RaftStateMachine<TypeConfig<R>> for StateMachine<R> {
         let membership = type_config::encode_stored(&meta.last_membership);
         self.replica.is_installing.store(true, Ordering::Relaxed);
         let (mut checkpoint, began) = (self.replica.checkpoint.lock().await, R::now());
-        while let Err(error) = checkpoint.replace(&view, position, membership.clone()).await {
-            if !error.is_disk_full() {
-                R::crash(&format!("the checkpoint cannot store the snapshot at {}: {error}", position.index));
-            }
-            if !self.replica.snapshot_lacks_space.swap(true, Ordering::Relaxed) {
-                tracing::error!(%error, "the disk is full, so this member cannot catch up; free some space on it");
+        loop {
+            let stored = match &data.staged {
+                Some(staged) => checkpoint.install(&view, position, membership.clone(), staged).await,
+                None => checkpoint.replace(&view, position, membership.clone(), true).await,
+            };
+            match stored {
+                Ok(()) => break,
+                Err(error) if error.is_disk_full() => self.replica.note_full_disk(&error),
+                Err(error) => R::crash(&format!(
+                    "the checkpoint cannot store the snapshot at {}: {error}",
+                    position.index
+                )),
             }
             R::sleep(FULL_DISK_PAUSE).await;
         }
-        self.replica.snapshot_lacks_space.store(false, Ordering::Relaxed);
+        *lock(&self.replica.snapshot_lacked_space) = None;
         self.replica.set_durable(position);
         self.replica.install_seconds.observe_time(R::now() - began);
         self.replica.is_installing.store(false, Ordering::Relaxed);
         let _publishing = self.replica.publishing();
-        {
+        let replaced = {
             let mut replica = self.replica.lock();
             sometimes!("a snapshot is installed while compacted records are removed", replica.is_removing);
             sometimes!("a snapshot replaces a state with leases", !replica.state.leases().is_empty());
             self.roster.applied(state.members(), Some(position.index));
-            replica.state = state;
+            replica.unreported = None;
             replica.applied = Some(position);
             replica.membership = meta.last_membership.clone();
             replica.changes = Changes::default();
             (replica.entries_since_checkpoint, replica.bytes_since_checkpoint) = (0, 0);
             replica.is_removing = false;
-        }
+            std::mem::replace(&mut replica.state, state)
+        };
         R::observe(Observation::SnapshotInstalled { position, digest });
         self.replica.sink.installed(view);
         self.replica.sink.skipped(position.index);
@@ -345,6 +285,7 @@ impl<R: Runtime> RaftStateMachine<TypeConfig<R>> for StateMachine<R> {
             true
         });
         self.replica.applied.advance(position.index);
+        drop_apart::<R>(replaced);
         Ok(())
     }
 

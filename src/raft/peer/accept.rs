@@ -18,8 +18,8 @@ use super::holdings::{Holdings, SharedLimits};
 use super::traffic::{SnapshotTransfer, Traffic};
 use super::{HANDSHAKE_TIMEOUT, LocalMember, Refused, Roster};
 use crate::codec::frame::{HEAD_BYTES, Kind};
-use crate::codec::join;
 use crate::codec::peer::{self, Answer, Hello, Message, Purpose, Reply, Request, Welcome};
+use crate::codec::{join, resume};
 use crate::pages::{self, Page};
 use crate::runtime::channel::oneshot;
 use crate::runtime::connections::{Connections, Usage};
@@ -61,6 +61,8 @@ pub(in crate::raft) trait RequestHandler: Send + Sync + 'static {
 pub(in crate::raft) trait SnapshotHandler: Send {
     /// Serves one request. The next request follows after the reply.
     fn handle(&mut self, request: Request) -> BoxFuture<'_, Reply>;
+    /// Answers `codec::resume::QUESTION`.
+    fn held(&mut self) -> BoxFuture<'_, Answer>;
 }
 
 /// Accepts connections of other members. Runs until its task is dropped.
@@ -327,8 +329,19 @@ where
             if self.reply_at_once(number, &request).await? {
                 continue;
             }
-            let Message::Request(request) = request else {
-                return Err(io::Error::new(io::ErrorKind::InvalidData, "this link only accepts snapshots"));
+            let request = match request {
+                Message::Request(request) => request,
+                Message::Read(question) if question == resume::QUESTION => {
+                    let answer = self.while_alive(handler.held(), &mut early).await?;
+                    self.send(&peer::encode_answer(number, &answer)).await?;
+                    continue;
+                }
+                _ => {
+                    return Err(io::Error::new(
+                        io::ErrorKind::InvalidData,
+                        "this link only accepts snapshots",
+                    ));
+                }
             };
             if matches!(request, Request::SnapshotBegin { .. }) {
                 transfer = Some(self.traffic.received_snapshots.begin::<R>());
@@ -345,11 +358,11 @@ where
 
     /// Waits for `handling`, which may take long, and replies to pings meanwhile. The next request, if it
     /// arrives before the reply, is left in `early`. If the connection breaks, `handling` still completes.
-    async fn while_alive(
+    async fn while_alive<T>(
         &mut self,
-        mut handling: BoxFuture<'_, Reply>,
+        mut handling: BoxFuture<'_, T>,
         early: &mut Option<(u64, Message)>,
-    ) -> io::Result<Reply> {
+    ) -> io::Result<T> {
         while early.is_none() {
             let arrived = match select(&mut handling, self.next_frame()).await {
                 Either::First(reply) => return Ok(reply),

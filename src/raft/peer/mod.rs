@@ -144,6 +144,11 @@ impl<R: Runtime> Peers<R> {
         Ok(link)
     }
 
+    /// The ids of the other members.
+    pub fn others(&self) -> Vec<u64> {
+        self.roster.ids().into_iter().filter(|id| *id != self.local.member_id).collect()
+    }
+
     /// Sends a message and waits for its reply, at most `limit`.
     pub async fn call(
         &self,

@@ -11,7 +11,7 @@ use openraft::testing::log::{StoreBuilder, Suite};
 use openraft_rt::AsyncRuntime;
 
 use super::{Directory, NoSink, block_on};
-use crate::checkpoint::Checkpoint;
+use crate::checkpoint::{Opened, Tables};
 use crate::os::OsRuntime;
 use crate::raft::adapter::log_store::LogStore;
 use crate::raft::adapter::replica::{CheckpointLimits, Replica};
@@ -113,7 +113,7 @@ fn a_snapshot_that_does_not_move_forward_stops_the_member() {
         let builder = Builder(Directory::new("backward"));
         let (mut machine, last) = after_two_entries(&builder).await;
         let meta = SnapshotMeta { last_log_id: Some(last), last_membership: StoredMembership::default() };
-        let data = SnapshotData { view: State::new().view(), received: Some(State::new()) };
+        let data = SnapshotData { view: State::new().view(), received: Some(State::new()), staged: None };
         let _ = machine.install_snapshot(&meta, Box::new(data)).await;
     });
 }
@@ -129,10 +129,11 @@ impl StoreBuilder<TypeConfig<TestRuntime>, LogStore<TestRuntime>, WithoutGaps> f
         let roster = Arc::new(Roster::open(disk.clone(), 1, || 0).await.expect("no contacts"));
         let options = WalOptions { segment_bytes: 64 * 1024, ..WalOptions::default() };
         let (wal, _) = Wal::open(disk.clone(), options).await.expect("a log");
-        let (checkpoint, loaded) = Checkpoint::open(disk).await.expect("a checkpoint");
+        let Opened { tables, loaded, incoming } =
+            Tables::open(&disk, 1 << 20, async { Ok(()) }).await.expect("a checkpoint");
         let limits = CheckpointLimits { entries: u64::MAX, bytes: u64::MAX };
         let state = recover(loaded).expect("a state");
-        let replica = Replica::new(state, Arc::new(NoSink), checkpoint, limits);
+        let replica = Replica::new(state, Arc::new(NoSink), (tables, incoming), None, limits);
         // The suite purges entries without a checkpoint.
         replica.set_durable(LogPosition { term: 0, leader: 0, index: u64::MAX });
         replica.set_started();

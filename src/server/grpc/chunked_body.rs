@@ -1,54 +1,60 @@
 //! Response bodies of any size, encoded one chunk at a time as the connection accepts them.
 //!
 //! The memory of a response is bounded: one chunk, the unsent bytes of its stream (`SEND_BUFFER_BYTES`) and,
-//! for responses of medium size, references to the records. It is charged to the member's read budget until
+//! for responses of medium size, references to the records. Values on the disk are read in batches. It is charged to the member's read budget until
 //! the last chunk is written or dropped. Other tasks run after each chunk. A client that does not read loses its
 //! response when the time for it is over, or when other clients need the memory.
 
 use std::convert::Infallible;
-use std::iter::Peekable;
-use std::marker::PhantomData;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
-use std::vec;
+use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use http::Response;
 use http_body::Frame;
 use prost::Message;
 use tonic::Status;
 use tonic::body::Body;
 
+use super::chunk_encoder::ChunkEncoder;
 use super::framing::{MAX_SENT_BYTES, message_prefix, response_too_large};
 use super::response::{encoded_response, grpc_response, ok_trailers, trailers, unary_response};
-use super::status::status;
-use crate::node::Node;
+use super::status::{status, value_status};
 use crate::node::api::RequestContext;
 use crate::node::sharing::account::guarded;
 use crate::node::sharing::budget::{Permit, Revoked};
+use crate::node::{Caching, Node, ValueError};
 use crate::runtime::Runtime;
-use crate::server::convert::response_encoder::{Encoded, KVS, Segment, put_record};
+use crate::server::convert::response_encoder::{Encoded, Segment};
 use crate::server::http::SEND_BUFFER_BYTES;
 use crate::server::http::door::{Prepaid, SMALL_BYTES};
 use crate::server::http::revocation::Revocation;
+use crate::types::KeyValue;
 
 /// Target size of a chunk. A record is never split, so a large one makes a larger chunk.
 const CHUNK_BYTES: usize = 32 * 1024;
 /// Bytes that a response holds in chunks: the stream's unsent bytes, the chunk that waits for capacity, and
 /// the chunk that is being encoded.
 pub const MAX_CHUNKED_BYTES: usize = SEND_BUFFER_BYTES + 2 * CHUNK_BYTES;
+/// Values that are read from the disk at a time, if the budget has room. Otherwise they are read one by one.
+const BATCH_BYTES: usize = 256 * 1024;
 
 /// Produces the messages of a server stream while they are sent.
 pub trait MessageSource: Send + Unpin + 'static {
     /// Does a bounded amount of work.
     fn step(&mut self) -> SourceStep;
+    /// Takes the loaded copies of the records of [`SourceStep::Needs`].
+    fn supply(&mut self, _loaded: Vec<KeyValue>) {}
 }
 
 /// The result of [`MessageSource::step`].
 pub enum SourceStep {
     /// The next message is not complete yet.
     Working,
+    /// It needs the values of these records, which stay out of the cache.
+    Needs(Vec<KeyValue>),
     /// The next message.
     Message(Encoded),
     /// There are no more messages.
@@ -79,7 +85,9 @@ pub fn chunked_response<R: Runtime>(
     let held_bytes =
         message.held_bytes() + message.length.min(MAX_CHUNKED_BYTES + long_chunk_bytes(&message));
     let (permit, revoked) = node.take_read_budget(context.origin(), held_bytes).map_err(status)?;
-    Ok(revocable(ChunkedBody::<R, _>::new(permit, held_bytes, Some(message), NoMoreMessages), revoked))
+    let mut body = ChunkedBody::new(node, context, permit, held_bytes, NoMoreMessages);
+    body.begin(message);
+    Ok(revocable(body, revoked))
 }
 
 /// What large records add to [`MAX_CHUNKED_BYTES`]: one in the stream, and one that waits for capacity.
@@ -123,7 +131,7 @@ pub fn streaming_response<R: Runtime>(
 ) -> Result<Response<Body>, Status> {
     let held_bytes = held_bytes + MAX_CHUNKED_BYTES;
     let (permit, revoked) = node.take_read_budget(context.origin(), held_bytes).map_err(status)?;
-    Ok(revocable(ChunkedBody::<R, _>::new(permit, held_bytes, None, source), revoked))
+    Ok(revocable(ChunkedBody::new(node, context, permit, held_bytes, source), revoked))
 }
 
 /// A response whose stream is reset when its permit is revoked.
@@ -134,79 +142,108 @@ fn revocable<R: Runtime, M: MessageSource>(body: ChunkedBody<R, M>, revoked: Rev
     response
 }
 
-struct ChunkedBody<R, M> {
-    runtime: PhantomData<fn() -> R>,
+/// Who gets the values that are being loaded.
+#[derive(Clone, Copy)]
+enum Purpose {
+    Encoder,
+    Source,
+    /// They are known to be lost. A client receives that error only if no part of the message precedes it.
+    Nobody,
+}
+
+struct ChunkedBody<R: Runtime, M> {
+    node: Node<R>,
+    context: RequestContext,
     /// `None` after the last chunk.
     permit: Option<Arc<Permit>>,
-    /// The size of the permit, without the messages of `source`.
+    /// The size of the permit without the messages of `source`, and with the current one.
     held_bytes: usize,
-    /// The unsent rest of the current message.
-    segments: Peekable<vec::IntoIter<Segment>>,
+    message_bytes: usize,
+    encoder: ChunkEncoder,
     source: M,
+    loading: Option<(Purpose, Loading)>,
     /// Other tasks run before the next chunk is encoded.
     must_yield: bool,
-    is_ended: bool,
 }
+
+enum Next {
+    Chunk(Vec<u8>),
+    /// Other tasks run first.
+    Yield,
+    End,
+}
+
+type Loading = BoxFuture<'static, Result<Vec<KeyValue>, ValueError>>;
 
 impl<R: Runtime, M: MessageSource> ChunkedBody<R, M> {
-    fn new(permit: Permit, held_bytes: usize, first: Option<Encoded>, source: M) -> Self {
+    fn new(node: &Node<R>, context: RequestContext, permit: Permit, held_bytes: usize, source: M) -> Self {
         ChunkedBody {
-            runtime: PhantomData,
+            node: node.clone(),
+            context,
             permit: Some(Arc::new(permit)),
             held_bytes,
-            segments: first.map_or_else(Vec::new, prefixed_segments).into_iter().peekable(),
+            message_bytes: held_bytes,
+            encoder: ChunkEncoder::default(),
             source,
+            loading: None,
             must_yield: false,
-            is_ended: false,
         }
     }
 
-    /// Encodes the next chunk of the current message. Empty at the end of the message.
-    fn next_chunk(&mut self) -> Vec<u8> {
-        let mut chunk = Vec::new();
-        let full_bytes = if buggify!("short response chunk") { 1 } else { CHUNK_BYTES };
-        while chunk.len() < full_bytes
-            && let Some(segment) = self.segments.peek_mut()
-        {
-            let has_more = encode_segment(segment, &mut chunk, full_bytes);
-            if !has_more {
-                self.segments.next();
+    fn begin(&mut self, message: Encoded) {
+        let lost = self.node.known_lost(message.records());
+        if !lost.is_empty() {
+            self.load(Purpose::Nobody, lost);
+        }
+        self.encoder = ChunkEncoder::new(message);
+    }
+
+    fn load(&mut self, purpose: Purpose, records: Vec<KeyValue>) {
+        let (node, context) = (self.node.clone(), self.context);
+        let caching = if matches!(purpose, Purpose::Source) { Caching::Bypass } else { Caching::Fill };
+        self.loading =
+            Some((purpose, Box::pin(async move { node.load_values(&records, caching, context).await })));
+    }
+
+    fn poll_chunk(&mut self, permit: &Permit, cx: &mut Context<'_>) -> Poll<Result<Next, Status>> {
+        loop {
+            if let Some((purpose, loading)) = &mut self.loading {
+                let loaded = ready!(loading.as_mut().poll(cx)).map_err(value_status)?;
+                match purpose {
+                    Purpose::Encoder => self.encoder.supply(loaded),
+                    Purpose::Source => self.source.supply(loaded),
+                    Purpose::Nobody => {}
+                }
+                self.loading = None;
+            }
+            match self.encoder.next_chunk(if buggify!("short response chunk") { 1 } else { CHUNK_BYTES }) {
+                Ok(chunk) if chunk.is_empty() => return Poll::Ready(self.step_source(permit)),
+                Ok(chunk) => return Poll::Ready(Ok(Next::Chunk(chunk))),
+                Err(missing) => {
+                    let has_room = self.encoder.has_records()
+                        && permit.resize_if_free(self.message_bytes + BATCH_BYTES).is_ok();
+                    let batch = self.encoder.batch(missing, if has_room { BATCH_BYTES } else { 0 });
+                    self.load(Purpose::Encoder, batch);
+                }
             }
         }
-        chunk
     }
-}
 
-/// The segments of `message` behind its gRPC prefix.
-fn prefixed_segments(message: Encoded) -> Vec<Segment> {
-    let mut segments = message.segments;
-    let prefix = message_prefix(message.length);
-    match segments.first_mut() {
-        Some(Segment::Bytes(bytes)) => drop(bytes.splice(..0, prefix)),
-        _ => segments.insert(0, Segment::Bytes(prefix.to_vec())),
-    }
-    segments
-}
-
-/// Moves data from `segment` to `chunk` until the chunk has `full_bytes`. Returns whether the segment has more.
-fn encode_segment(segment: &mut Segment, chunk: &mut Vec<u8>, full_bytes: usize) -> bool {
-    match segment {
-        Segment::Bytes(bytes) => {
-            chunk.append(bytes);
-            false
-        }
-        Segment::Records(field, shown, records) => {
-            while chunk.len() < full_bytes
-                && let Some(record) = records.next()
-            {
-                put_record(*field, &record, *shown, chunk);
+    fn step_source(&mut self, permit: &Permit) -> Result<Next, Status> {
+        match self.source.step() {
+            SourceStep::Working => {}
+            SourceStep::Needs(records) => self.load(Purpose::Source, records),
+            SourceStep::Message(message) => {
+                self.message_bytes = self.held_bytes
+                    + message.held_bytes().saturating_sub(CHUNK_BYTES)
+                    + long_chunk_bytes(&message);
+                permit.resize(self.message_bytes).map_err(status)?;
+                self.begin(message);
             }
-            records.len() > 0
+            SourceStep::End => return Ok(Next::End),
+            SourceStep::Failed(status) => return Err(status),
         }
-        Segment::Range(shown, range) => range.step(|record| {
-            put_record(KVS, record, *shown, chunk);
-            chunk.len() < full_bytes
-        }),
+        Ok(Next::Yield)
     }
 }
 
@@ -218,38 +255,22 @@ impl<R: Runtime, M: MessageSource> http_body::Body for ChunkedBody<R, M> {
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
-        if self.is_ended {
-            return Poll::Ready(None);
-        }
+        let Some(permit) = self.permit.clone() else { return Poll::Ready(None) };
         if !std::mem::take(&mut self.must_yield) {
-            let bytes = self.next_chunk();
-            if !bytes.is_empty() {
-                // The connection has accepted the chunk before this one.
-                self.permit.iter().for_each(|permit| permit.touch());
-                self.must_yield = self.segments.peek().is_some();
-                mutant!(ReadBudgetLost => std::mem::forget(self.permit.clone()));
-                return Poll::Ready(Some(Ok(Frame::data(guarded(bytes, self.permit.clone())))));
-            }
-            match self.source.step() {
-                SourceStep::Working => {}
-                SourceStep::Message(message) => {
-                    let bytes = self.held_bytes
-                        + message.held_bytes().saturating_sub(CHUNK_BYTES)
-                        + long_chunk_bytes(&message);
-                    if let Some(Err(error)) = self.permit.as_ref().map(|permit| permit.resize(bytes)) {
-                        (self.is_ended, self.permit) = (true, None);
-                        return Poll::Ready(Some(Ok(trailers(&status(error)))));
-                    }
-                    self.segments = prefixed_segments(message).into_iter().peekable();
+            match ready!(self.poll_chunk(&permit, cx)) {
+                Ok(Next::Chunk(bytes)) => {
+                    // The connection has accepted the chunk before this one.
+                    permit.touch();
+                    self.must_yield = self.encoder.has_more();
+                    mutant!(ReadBudgetLost => std::mem::forget(permit.clone()));
+                    return Poll::Ready(Some(Ok(Frame::data(guarded(bytes, permit)))));
                 }
-                SourceStep::End => {
-                    self.is_ended = true;
+                Ok(Next::Yield) => {}
+                end => {
                     self.permit = None;
-                    return Poll::Ready(Some(Ok(ok_trailers())));
-                }
-                SourceStep::Failed(status) => {
-                    (self.is_ended, self.permit) = (true, None);
-                    return Poll::Ready(Some(Ok(super::response::trailers(&status))));
+                    return Poll::Ready(Some(Ok(
+                        end.map_or_else(|status| trailers(&status), |_| ok_trailers())
+                    )));
                 }
             }
         }
@@ -258,6 +279,6 @@ impl<R: Runtime, M: MessageSource> http_body::Body for ChunkedBody<R, M> {
     }
 
     fn is_end_stream(&self) -> bool {
-        self.is_ended
+        self.permit.is_none()
     }
 }

@@ -5,7 +5,7 @@ use http::Response;
 use tonic::body::Body;
 use tonic::{Code, Status};
 
-use crate::node::Node;
+use crate::node::{Node, ValueError};
 use crate::runtime::Runtime;
 use crate::types::Error;
 use crate::types::limits::GRPC_OVERHEAD_BYTES;
@@ -15,6 +15,11 @@ pub fn status(error: Error) -> Status {
     mutant!(CompactedIsInvalidArgument if error == Error::Compacted =>
         return Status::new(Code::InvalidArgument, error.text()));
     Status::new(Code::from_i32(error.code() as i32), error.text())
+}
+
+/// The status of a response that lacks values.
+pub fn value_status(ValueError { error, advice }: ValueError) -> Status {
+    advice.map_or_else(|| status(error), |advice| Status::data_loss(format!("{error}: {advice}")))
 }
 
 /// The status of an error of a write without puts. etcd never refuses one for space, so no client matches on the text.

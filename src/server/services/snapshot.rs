@@ -17,6 +17,7 @@ use crate::server::grpc::metadata::context;
 use crate::server::grpc::status::status;
 use crate::server::grpc::unary_body::UnaryBody;
 use crate::server::http::request_body::RequestBody;
+use crate::types::KeyValue;
 use crate::types::limits::STORAGE_VERSION;
 
 /// The path of the method.
@@ -43,7 +44,15 @@ pub async fn call<R: Runtime>(
 struct Chunks(SnapshotStream, Box<dyn Fn() + Send + Sync>);
 
 impl MessageSource for Chunks {
+    fn supply(&mut self, loaded: Vec<KeyValue>) {
+        self.0.supply(loaded);
+    }
+
     fn step(&mut self) -> SourceStep {
+        let needed = self.0.needed();
+        if !needed.is_empty() {
+            return SourceStep::Needs(needed);
+        }
         let step = match SideJob::Backup.call(|| self.0.step()) {
             Ok(step) => step,
             Err(error) => return SourceStep::Failed(Status::internal(error.to_string())),

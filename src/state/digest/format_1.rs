@@ -1,7 +1,7 @@
 //! The digest of format 1, whose members and clients had fewer fields.
 
-use super::hash::{self, Hasher, Subject};
-use crate::types::{Digest, Member, Outcome, RetryRecord};
+use super::hash;
+use crate::types::{Digest, Hasher, Member, Outcome, RetryRecord, Subject};
 
 /// Replaces the hashes of members and clients in a stored sum by today's. A wrong sum stays wrong.
 pub(crate) fn convert_sum(sum: Digest, members: &[Member], retries: &[RetryRecord]) -> Digest {

@@ -12,12 +12,10 @@ mod hash;
 
 pub(super) use hash::{alarm, lease, record, retry, role, user};
 
-use hash::{Hasher, Subject};
-
 use super::State;
 use crate::auth::Auth;
 use crate::members::Members;
-use crate::types::{Digest, Downgrade};
+use crate::types::{Digest, Downgrade, Hasher, Subject};
 
 /// The parts of the digest that are updated with each change.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

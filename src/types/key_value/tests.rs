@@ -2,6 +2,8 @@
 
 use super::*;
 
+const LARGE_VALUE_BYTES: usize = INLINE_BYTES as usize;
+
 #[test]
 fn every_flipped_bit_is_found() {
     let fields = KeyValueFields { create_revision: 3, mod_revision: 7, version: 2, ..Default::default() };

@@ -24,8 +24,9 @@ fn flags(ports: &[u16]) -> [String; 4] {
     ]
 }
 
+/// A large value would go to the disk.
 fn large_put() -> Vec<u8> {
-    let put = pb::PutRequest { key: "v".into(), value: vec![7; MB].into(), ..Default::default() };
+    let put = pb::PutRequest { key: vec![7; MB].into(), ..Default::default() };
     Transport::Grpc.encode(&put.encode_to_vec(), "")
 }
 

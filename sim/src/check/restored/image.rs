@@ -65,7 +65,7 @@ pub(super) fn shown(record: &types::KeyValue) -> KeyValue {
         create_revision: fields.create_revision,
         mod_revision: fields.mod_revision,
         version: fields.version,
-        value: record.value().to_vec().into(),
+        value: record.inspect().value().to_vec().into(),
         lease: fields.lease,
     }
 }

@@ -76,7 +76,7 @@ fn run(steps: &[Step]) -> Checked {
     for step in steps {
         match step {
             Step::See(node, observation) => raft.observe(*node, observation)?,
-            Step::SyncCheckpoint(node) => raft.synced(*node, "checkpoint/state.redb", &[]),
+            Step::SyncCheckpoint(node) => raft.synced(*node, "checkpoint/manifest.tmp", &[]),
             Step::Sync(node, records) => {
                 let segment = &mut segments[*node as usize];
                 segment.batch(records);

@@ -78,7 +78,7 @@ async fn expect_refusals(it: &mut Examiner, error: &str) -> Checked {
     Ok(())
 }
 
-async fn compact(it: &mut Examiner, error: &str) -> Checked {
+pub async fn compact(it: &mut Examiner, error: &str) -> Checked {
     let revision = it.run.checks().revision();
     it.call("a compaction", Request::Compact(pb::CompactionRequest { revision, physical: false }), error)
         .await
@@ -223,7 +223,8 @@ pub async fn runbook(it: &mut Examiner) -> Checked {
 
 /// Low memory stops writes once the other members are no quorum.
 pub async fn memory(it: &mut Examiner) -> Checked {
-    let (node, own, total) = (it.member(), it.id_of(it.member()), 8 * size(it) as u64);
+    let (node, own) = (it.member(), it.id_of(it.member()));
+    let total = 8 * it.cluster.node(node).map_or(0, |open| open.inspect_resident_bytes());
     let (low, enough) = (total / 5, total / 5 * 3 / 2);
     it.set_healthy(node, false);
     let steps = [

@@ -13,7 +13,7 @@ use crate::faults::housekeeping::site::Site;
 use crate::world::{Cause, Files, Volume};
 
 const DEFRAGMENT: &str = "/etcdserverpb.Maintenance/Defragment";
-const CHECKPOINT: &str = "state.redb";
+const CHECKPOINT: &str = "manifest";
 const IDENTITY: &str = "member/identity";
 /// Time after which a member repeats a save that found no space.
 const SAVE_RETRY_MS: u64 = 5000;
@@ -89,14 +89,14 @@ async fn write_until_checkpoint(it: &mut Examiner) -> Checked {
     Ok(())
 }
 
-/// The scrub or the next save, whichever comes first, replaces a checkpoint that the disk cannot read.
+/// The scrub or the next save, whichever comes first, replaces a manifest that the disk cannot read.
 pub async fn unreadable_checkpoint(it: &mut Examiner) -> Checked {
     let (node, world) = (it.member(), it.run.world.clone());
     let (disk, incarnation) = (world.disk(node), world.incarnation(node));
     for is_saved in [false, true] {
         it.unary::<()>(DEFRAGMENT, message(&())).await?;
         let path = disk.files().into_iter().find(|path| path.ends_with(CHECKPOINT)).unwrap_or_default();
-        disk.make_unreadable(&path);
+        disk.make_unreadable(&path, 0..u64::MAX);
         it.expect("whether there is a checkpoint to damage", disk.is_unreadable(&path), true)?;
         match is_saved {
             true => write_until_checkpoint(it).await?,
@@ -135,6 +135,7 @@ fn damaged_copies(intact: &Files) -> Vec<(&'static str, Files, &'static str)> {
         ("no newest segment", without(newest), "the newest segment is missing"),
         ("no log", without(".log"), "is missing"),
         ("no checkpoint", without(CHECKPOINT), "missing or older than its log"),
+        ("no table", without(".table"), "it is missing"),
         ("no identity", without(IDENTITY), "no file identity"),
         ("a changed identity", edited(IDENTITY, &|bytes| bytes[20] ^= 1), "is not usable"),
     ]

@@ -261,6 +261,12 @@ impl Examiner {
         read_page(&self.probe(Probe::Metrics).await?)
     }
 
+    /// Expects the sum of the series with this prefix in `range`.
+    pub async fn expect_metric(&mut self, prefix: &str, range: impl RangeBounds<f64> + Debug) -> Checked {
+        let sum = self.scrape().await?.sum(prefix);
+        self.expect_in(prefix, sum, range)
+    }
+
     /// Expects the series with each prefix to have grown by a number since `before`. Returns the new page.
     pub async fn expect_growth(&mut self, before: &Page, growth: &[(&str, usize)]) -> Examined<Page> {
         let after = self.scrape().await?;

@@ -17,6 +17,7 @@ mod gzip;
 mod lagging_reads;
 mod large_responses;
 mod membership;
+mod memory;
 mod mock_peer;
 mod outages;
 mod pages;
@@ -26,6 +27,7 @@ mod repairs;
 mod sizes;
 mod spans;
 mod startup;
+mod tables;
 mod transcripts;
 mod users;
 mod web;
@@ -107,6 +109,13 @@ fn exercises(drill: Drill) -> Vec<Exercise> {
             "auth:permissions-enforced": lagging_reads::permissions;
         },
         Drill::Startup => startup_exercises(),
+        Drill::Storage => exercises! {
+            "cluster:damage-found": tables::repairs, tables::lost_value;
+            "cluster:bounded-log": tables::garbage;
+            "raft:peer-protocol": tables::resumed_snapshot;
+            "cluster:runbook": tables::downgrade;
+        },
+        Drill::Memory => exercises! { "cluster:memory-limit": memory::large_values, memory::small_values; },
     }
 }
 

@@ -1,6 +1,6 @@
 //! A member refuses a snapshot that is incomplete or inconsistent, and says what is wrong with it.
 //!
-//! All snapshots come from a stale leader, so not even the sound one is installed.
+//! Their vote names no leader, which a member notices last. So not even the sound one is installed.
 
 use bytes::Bytes;
 use etched::codec::meta::Meta;
@@ -83,7 +83,7 @@ async fn sound_snapshot(it: &mut Examiner) -> Examined<Snapshot> {
     Ok(Snapshot {
         meta: Meta { applied, membership: membership::encode(&current.0), state: view.meta(), rows: 0 },
         leases: view.lease_records().collect(),
-        records: view.physical_records(0).collect(),
+        records: view.physical_records(0).map(|record| record.inspect()).collect(),
         digest: view.digest(),
     })
 }
@@ -113,14 +113,15 @@ pub async fn defects(it: &mut Examiner) -> Checked {
     it.use_follower()?;
     let sound = sound_snapshot(it).await?;
     let learner = add_learner(it, PEER_PORT + 4).await?;
-    let (vote, last, members) = (stale_vote(learner), Some(sound.meta.applied), &sound.meta.membership);
+    let vote = Vote { voted_for: None, ..stale_vote(learner) };
+    let (last, members) = (Some(sound.meta.applied), &sound.meta.membership);
     let begin =
         |vote, membership: &Bytes| PeerRequest::SnapshotBegin { vote, last, membership: membership.clone() };
     let valid = begin(vote, members);
     let mut cases = vec![
         ("the highest term", vec![begin(Vote { term: u64::MAX, ..vote }, members)], "the term is too high"),
         ("a truncated membership", vec![begin(vote, &members.slice(..members.len() - 1))], ""),
-        ("no leader", stream(&begin(Vote { voted_for: None, ..vote }, members), sound.clone()), "candidate"),
+        ("no leader", stream(&valid, sound.clone()), "candidate"),
     ];
     for (what, change, text) in OF_STATE {
         let mut snapshot = sound.clone();
@@ -141,7 +142,7 @@ pub async fn defects(it: &mut Examiner) -> Checked {
         )?;
     }
     let term = it.run.moment(it.member()).process.term;
-    let reply = transfer(it, learner, stream(&valid, sound)).await?;
+    let reply = transfer(it, learner, stream(&begin(stale_vote(learner), members), sound.clone())).await?;
     let is_right = matches!(reply, Reply::Installed(vote) if vote.term == term);
     it.expect(&format!("whether {reply:?} shows a stale leader term {term}"), is_right, true)?;
     remove(it, learner).await?;

@@ -123,7 +123,7 @@ impl Operator {
     ) -> Checked {
         let voter = format!("voter \"{other}\" ({:x})", member_id(other));
         let sizes =
-            ["needs: 4 MB of memory and 199 MB of disk, for 3 MB of data", "about 2 s", "1 of 3 voters"];
+            ["needs: 1 MB of memory and 196 MB of disk, for 3 MB of data", "about 2 s", "1 of 3 voters"];
         self.preflight(directory, &sizes).await?;
         for (path, page, kind, finding) in [
             ("/version", r#"{"etcdserver":"3.3.27"}"#, "refused", "runs etcd \"3.3.27\""),
@@ -138,9 +138,9 @@ impl Operator {
         }
         let console = self.console.node();
         self.world.set_memory(console, Some(SCARCE));
-        self.world.disk(console).report_free(Some(198_000_000));
+        self.world.disk(console).report_free(Some(195_000_000));
         let needs =
-            ["refused: the takeover needs 4 MB of memory", "refused: the takeover needs 199 MB on the disk"];
+            ["refused: the takeover needs 1 MB of memory", "refused: the takeover needs 196 MB on the disk"];
         self.preflight(directory, &needs).await?;
         self.world.set_memory(console, None);
         self.world.disk(console).report_free(None);
@@ -284,8 +284,7 @@ impl Operator {
     async fn abort(&self, node: NodeId, directory: &Files) -> Checked {
         let mut barred = directory.clone();
         barred.extend(
-            [".touch/", "member/.touch/", "member/checkpoint/state.redb"]
-                .map(|it| (it.to_owned(), Vec::new())),
+            [".touch/", "member/.touch/", "member/checkpoint/manifest"].map(|it| (it.to_owned(), Vec::new())),
         );
         self.cluster.unset_flag(node, FLAG);
         self.refuse_start_because("go back to etcd with --abort-takeover", node, &barred).await?;

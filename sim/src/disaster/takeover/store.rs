@@ -147,7 +147,7 @@ impl Store {
                 return Record { revision, key, ..Record::default() };
             }
             let (created, version, lease) = (fields.create_revision, fields.version, fields.lease);
-            Record { revision, key, value: text(record.value()), created, version, lease }
+            Record { revision, key, value: text(record.inspect().value()), created, version, lease }
         };
         Store {
             history: view.records().map(record).collect(),

@@ -1,9 +1,10 @@
 //! Control of a disk by the runner: delays, errors, power cuts and bit rot.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 
-use super::{DiskNode, Inode, Kind, Tree};
+use super::{BadWrite, DiskNode, Inode, Kind, Tree};
 use crate::world::rng::Latency;
 
 /// Delays and faults of a disk.
@@ -200,7 +201,7 @@ impl DiskControl {
     pub fn end_faults(&self) {
         let mut medium = self.disk.medium();
         medium.faults = medium.usual.clone();
-        medium.full_volume = None;
+        (medium.full_volume, medium.bad_write) = (None, None);
     }
 
     /// Replaces the disk by an empty one.
@@ -208,17 +209,28 @@ impl DiskControl {
         self.edit(Tree::wipe);
     }
 
-    /// Makes reads of the file's blocks fail with EIO, as after a checksum error of the file system.
-    pub(crate) fn make_unreadable(&self, path: &str) {
+    /// Makes reads of these bytes of a file fail with EIO, as after a checksum error of the file system.
+    pub(crate) fn make_unreadable(&self, path: &str, bytes: Range<u64>) {
         let mut medium = self.disk.medium();
-        medium.unreadable = medium.tree.find_file(path).ok();
+        medium.unreadable = medium.tree.find_file(path).ok().map(|id| (id, bytes));
     }
 
     /// Whether `path` leads to that file. If not, the disk forgets the fault.
     pub(crate) fn is_unreadable(&self, path: &str) -> bool {
         let mut medium = self.disk.medium();
-        medium.unreadable = medium.tree.find_file(path).ok().filter(|id| medium.unreadable == Some(*id));
+        let found = medium.tree.find_file(path).ok();
+        medium.unreadable.take_if(|(id, _)| Some(*id) != found);
         medium.unreadable.is_some()
+    }
+
+    /// Lets the next write to a table go wrong, unless the faults end first.
+    pub(crate) fn spoil_write(&self, bad_write: BadWrite) {
+        self.disk.medium().bad_write = Some(bad_write);
+    }
+
+    /// The paths of the checkpoint's tables.
+    pub(crate) fn tables(&self) -> Vec<String> {
+        self.files_where(|_, path, _| path.ends_with(".table"))
     }
 
     /// Flips the bits of `mask` in one durable byte. False if there is no such file.

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use etched::runtime::{BlockFile, Disk, File, OpenMode};
 
-use super::{DiskNode, Holder, Kind, SyncEvent};
-use crate::world::blocking::add_delay;
+use super::{BadWrite, DiskNode, Holder, Kind, SyncEvent};
+use crate::world::blocking::{self, add_delay};
 use crate::world::process_id::{ProcessId, current_process};
 use crate::world::{Activity, Fact, NodeId, WorldState};
 
@@ -34,6 +34,8 @@ pub(super) struct OpenFile {
     owner: Option<ProcessId>,
     id: usize,
     path: Arc<str>,
+    /// Whether the storage engine has it open as one of its tables.
+    is_table: bool,
 }
 
 impl SimDisk {
@@ -70,7 +72,7 @@ impl SimDisk {
             (found, _) => found?,
         };
         let (world, disk) = (self.world.clone(), self.disk.clone());
-        Ok(OpenFile { world, disk, owner: self.owner, id, path: path.into() })
+        Ok(OpenFile { world, disk, owner: self.owner, id, path: path.into(), is_table: false })
     }
 }
 
@@ -98,17 +100,30 @@ impl OpenFile {
     }
 
     fn read(&self, offset: u64, length: usize) -> Vec<u8> {
-        self.disk.medium().tree.content(self.id).read(offset, length).to_vec()
+        let mut read = Vec::with_capacity(length.min(self.len() as usize));
+        read.extend_from_slice(self.disk.medium().tree.content(self.id).read(offset, length));
+        read
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
         let mut medium = self.disk.medium();
-        // A checkpoint is a sparse file. The others are allocated in advance.
-        if medium.is_on_full_volume(&self.path) && self.path.ends_with(".redb") {
+        // The files of a checkpoint grow as they are written. The others are allocated in advance.
+        if medium.is_on_full_volume(&self.path) && self.path.contains("checkpoint/") {
             return Err(io::ErrorKind::StorageFull.into());
         }
         medium.check_growth(self.id, offset + data.len() as u64)?;
-        medium.tree.content_mut(self.id).write(offset, data);
+        let bad_write = medium.bad_write.take_if(|_| self.is_table);
+        let content = medium.tree.content_mut(self.id);
+        match bad_write {
+            None => content.write(offset, data),
+            Some(bad_write) => {
+                etched::sometimes!("a write to a table is lost or misdirected");
+                content.set_length(content.length().max(offset + data.len() as u64));
+                if let BadWrite::Misdirected(choice) = bad_write {
+                    content.write(choice % (content.length() - data.len() as u64 + 1), data);
+                }
+            }
+        }
         self.record(|node, path| Fact::Written { node, path });
         Ok(())
     }
@@ -180,8 +195,15 @@ impl std::fmt::Debug for SimBlockFile {
 impl BlockFile for SimBlockFile {
     fn read_exact_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
         const EIO: i32 = 5;
+        // Only members have an account.
+        let is_member = etched::types::allocations::owner() != 0;
+        assert!(
+            !self.0.is_table || blocking::is_running() || !is_member,
+            "a read of a table blocks the thread of Raft or of a connection"
+        );
         self.0.step_now("read", false)?;
-        if self.0.disk.medium().unreadable == Some(self.0.id) {
+        let (unreadable, end) = (self.0.disk.medium().unreadable.clone(), offset + buffer.len() as u64);
+        if unreadable.is_some_and(|(id, bytes)| id == self.0.id && offset < bytes.end && bytes.start < end) {
             return Err(io::Error::from_raw_os_error(EIO));
         }
         let read = self.0.read(offset, buffer.len());
@@ -230,7 +252,8 @@ impl Disk for SimDisk {
     fn block_file(&self, path: &str, mode: OpenMode) -> io::Result<SimBlockFile> {
         let path = self.path(path)?;
         self.disk.begin(&self.world, self.owner, "open", &path)?;
-        self.open_now(&path, mode).map(SimBlockFile)
+        let is_table = self.prefix.ends_with("checkpoint") && path.ends_with(".table");
+        self.open_now(&path, mode).map(|file| SimBlockFile(OpenFile { is_table, ..file }))
     }
 
     async fn rename(&self, from: &str, to: &str) -> io::Result<()> {

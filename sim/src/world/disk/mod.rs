@@ -19,7 +19,10 @@ pub use tree::{Inode, Kind, Tree};
 
 use std::collections::BTreeMap;
 use std::io;
+use std::ops::{Deref, DerefMut, Range};
 use std::sync::{Arc, Mutex, MutexGuard};
+
+use etched::types::allocations::{Owned, unowned};
 
 use super::process_id::ProcessId;
 use super::rng::RandomStream;
@@ -55,8 +58,10 @@ struct Medium {
     reported_free: Option<u64>,
     /// The volume that has no space left.
     full_volume: Option<Volume>,
-    /// The file whose blocks cannot be read.
-    unreadable: Option<Inode>,
+    /// The bytes of a file that cannot be read.
+    unreadable: Option<(Inode, Range<u64>)>,
+    /// What becomes of the next write to a table.
+    bad_write: Option<BadWrite>,
     operations: u64,
     /// The power is cut when this many operations have begun.
     cut_at: Option<u64>,
@@ -66,6 +71,34 @@ struct Medium {
     delays: RandomStream,
     errors: RandomStream,
     losses: RandomStream,
+}
+
+/// The content of a disk takes no memory of the process that writes it.
+struct LockedMedium<'a> {
+    medium: MutexGuard<'a, Medium>,
+    _unowned: Owned,
+}
+
+impl Deref for LockedMedium<'_> {
+    type Target = Medium;
+
+    fn deref(&self) -> &Medium {
+        &self.medium
+    }
+}
+
+impl DerefMut for LockedMedium<'_> {
+    fn deref_mut(&mut self) -> &mut Medium {
+        &mut self.medium
+    }
+}
+
+/// What becomes of a write that the disk has confirmed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum BadWrite {
+    Lost,
+    /// It lands at this offset of its file, modulo the length.
+    Misdirected(u64),
 }
 
 /// One node's disk.
@@ -86,6 +119,7 @@ impl DiskNode {
             reported_free: None,
             full_volume: None,
             unreadable: None,
+            bad_write: None,
             cut_at: None,
             cut: false,
             locks: BTreeMap::new(),
@@ -96,8 +130,8 @@ impl DiskNode {
         DiskNode { node, medium: Mutex::new(medium), facts: world.config.facts.clone() }
     }
 
-    fn medium(&self) -> MutexGuard<'_, Medium> {
-        lock(&self.medium)
+    fn medium(&self) -> LockedMedium<'_> {
+        LockedMedium { medium: lock(&self.medium), _unowned: unowned() }
     }
 
     /// Whether the power was cut inside an operation and the process has not ended yet.
@@ -154,9 +188,7 @@ impl DiskNode {
 
     /// Fails if the process that opened the file has ended.
     fn check_owner(world: &WorldState, owner: Option<ProcessId>) -> io::Result<()> {
-        if owner.is_some_and(|owner| !world.is_alive(owner))
-            && !etched::mutants::in_simulator("dead-process-keeps-files")
-        {
+        if owner.is_some_and(|owner| !world.is_alive(owner)) {
             return Err(io::Error::other("the process that opened it has ended"));
         }
         Ok(())

@@ -18,6 +18,7 @@ use futures_util::future::BoxFuture;
 use madsim::runtime::NodeHandle;
 use tracing::Dispatch;
 
+use super::memory::{Account, MemoryLimit};
 use super::process_id::{ProcessId, current_process, enter};
 use super::trace::EventKind;
 use super::{Fact, NodeId, World, WorldState};
@@ -67,6 +68,8 @@ struct Process {
     steps_began_ns: AtomicU64,
     /// Receives what its tasks log.
     log: OnceLock<Dispatch>,
+    /// `None` on a machine without a limit.
+    account: Option<Account>,
 }
 
 /// One node of the world.
@@ -76,8 +79,9 @@ pub(super) struct Node {
     process: Option<(Arc<Process>, NodeHandle)>,
     paused: bool,
     boot: Option<Boot>,
-    /// The memory of the machine; `None` if there is enough.
-    pub(super) memory: Option<MachineMemory>,
+    /// What the machine reports of its memory, whatever is used.
+    memory: Option<MachineMemory>,
+    memory_limit: Option<MemoryLimit>,
 }
 
 impl Node {
@@ -89,7 +93,17 @@ impl Node {
             paused: false,
             boot: None,
             memory: None,
+            memory_limit: None,
         }
+    }
+
+    fn account(&self) -> Option<Account> {
+        self.process.as_ref()?.0.account
+    }
+
+    /// What a process reads; `None` if there is enough.
+    pub(super) fn memory(&self) -> Option<MachineMemory> {
+        self.memory.or_else(|| self.account()?.reading())
     }
 
     pub(super) fn alive(&self) -> bool {
@@ -205,6 +219,7 @@ impl World {
             steps: AtomicU64::new(0),
             steps_began_ns: AtomicU64::new(state.true_now()),
             log: OnceLock::new(),
+            account: state.nodes()[node.0 as usize].memory_limit.map(Account::open),
         });
         state.nodes()[node.0 as usize].process = Some((process, handle));
         state.disk(node.0).node_started(id.incarnation);
@@ -316,6 +331,16 @@ impl World {
     /// Sets the memory of the machine; `None` if there is enough.
     pub fn set_memory(&self, node: NodeId, memory: Option<MachineMemory>) {
         self.state.nodes()[node.0 as usize].memory = memory;
+    }
+
+    /// Kills the processes that start on the machine from now on once they take more than `limit`.
+    pub(crate) fn limit_memory(&self, node: NodeId, limit: MemoryLimit) {
+        self.state.nodes()[node.0 as usize].memory_limit = Some(limit);
+    }
+
+    /// The most memory that the running process has had.
+    pub(crate) fn peak_memory(&self, node: NodeId) -> Option<u64> {
+        Some(self.state.nodes()[node.0 as usize].account()?.used().1)
     }
 
     /// Runs `look` as code of `node`: its clock is the node's.

@@ -9,11 +9,13 @@ use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
 
 use etched::runtime::AbortOnDrop;
+use etched::types::allocations::owned_by;
 use futures_util::future::BoxFuture;
 
 use super::panic::panic_text;
 use super::{Cause, Process};
 use crate::world::WorldState;
+use crate::world::memory::Account;
 use crate::world::process_id::{ProcessId, current_process, enter};
 
 /// A process whose tasks take this many steps within [`BUSY_NS`] is in a busy loop. A step takes 50 to 100 ns of
@@ -40,13 +42,18 @@ impl Future for NodeTask {
         let _log = task.process.log.get().map(tracing::dispatcher::set_default);
         task.count_step();
         let Some(future) = task.future.as_mut() else { return Poll::Ready(()) };
+        let owned = owned_by(task.process.account.map_or(0, |account| account.number));
         let polled = catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(cx)));
+        drop(owned);
         let poll = polled.unwrap_or_else(|payload| {
             task.world.task_panicked(task.process.id, payload);
             Poll::Ready(())
         });
         if task.process.doomed.load(Ordering::Relaxed) {
             task.world.end(task.process.id, Cause::PowerCut);
+        }
+        if let Some(reason) = task.process.account.and_then(Account::excess) {
+            task.world.end(task.process.id, Cause::Crashed(reason));
         }
         if poll.is_ready() {
             task.drop_future();

@@ -13,9 +13,9 @@ use crate::codec::log::piece::{self, LogPiece, Mark};
 use crate::codec::meta::Meta;
 use crate::codec::snapshot;
 use crate::node::Node;
-use crate::raft::{AppliedState, Consensus};
+use crate::raft::{AppliedState, Caching, Consensus};
 use crate::runtime::{Instant, Runtime, lock, yield_to_io};
-use crate::types::LogPosition;
+use crate::types::{KeyValue, LogPosition};
 
 /// Size of a piece of the log, and of a part of a base.
 const OBJECT_BYTES: usize = 4 * 1024 * 1024;
@@ -273,11 +273,24 @@ impl<'a, R: Runtime> Uploader<'a, R> {
         self.place = Some(Place { own: Some(mark), ..Place::new::<R>(history, section, position) });
         sometimes!("a base of the backup has its head and nothing else");
         let meta = Meta { applied: position, membership, state: view.meta(), rows: 0 };
-        let chunks = snapshot::chunks(&meta, view.digest(), view.lease_records(), view.records());
-        let (mut chunks, mut content, mut part) = (chunks.peekable(), Vec::new(), 0);
-        while let Some(chunk) = chunks.next() {
+        let (mut head, mut records) = (snapshot::head_chunks(&meta, view.lease_records()), view.records());
+        let (mut content, mut part, mut rows, mut is_last) = (Vec::new(), 0, 0, false);
+        while !is_last {
+            let chunk = match head.next() {
+                Some(chunk) => chunk,
+                None => {
+                    let Some(batch) = self.load(snapshot::next_batch(&mut records)).await else {
+                        return false;
+                    };
+                    (rows, is_last) = (rows + batch.len() as u64, batch.is_empty());
+                    if is_last {
+                        snapshot::end_chunk(rows, view.digest())
+                    } else {
+                        snapshot::rows_chunk(&batch)
+                    }
+                }
+            };
             content.extend_from_slice(&chunk);
-            let is_last = chunks.peek().is_none();
             if is_last || content.len() >= OBJECT_BYTES || buggify!("short part of a base") {
                 part += 1;
                 self.store_part(history, section, Object::Base { part, is_last }, &content).await;
@@ -297,6 +310,18 @@ impl<'a, R: Runtime> Uploader<'a, R> {
         }
         tracing::info!(revision = section.revision, "saved the full state to the backup");
         true
+    }
+
+    /// The records with their values. `None` if there is none for a minute. The log is uploaded meanwhile.
+    async fn load(&mut self, records: Vec<KeyValue>) -> Option<Vec<KeyValue>> {
+        for _ in 0..60 {
+            match self.consensus.values().load(&records, Caching::Bypass).await {
+                Ok(loaded) => return Some(loaded),
+                Err(error) => self.failed(&io::Error::other(error.to_string())).await,
+            }
+            self.upload_log_if_due().await;
+        }
+        None
     }
 
     /// Stores the `head` of a base. Returns its history, which is a new one after a gap or if another hides it.

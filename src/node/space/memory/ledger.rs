@@ -172,6 +172,11 @@ impl Ledger {
         self.room().is_some_and(|room| self.spare() < 2 * room.reserve + self.promised.bytes())
     }
 
+    /// Whether the cache must be empty. It returns only with a margin, so that it does not come and go.
+    pub fn needs_cache_memory(&self, is_empty: bool) -> bool {
+        self.room().is_some_and(|room| self.spare() < room.reserve * if is_empty { 3 } else { 2 })
+    }
+
     /// Whether less than half of the memory is left.
     pub fn is_half_used(&self) -> bool {
         self.reading.is_some_and(|(memory, _)| self.spare() < memory.total_bytes / 2)

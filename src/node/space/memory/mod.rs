@@ -8,7 +8,7 @@ mod admission;
 mod ledger;
 mod reports;
 
-use std::sync::{Mutex, MutexGuard};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -16,9 +16,10 @@ use bytes::Bytes;
 use ledger::{Ledger, Store};
 use reports::Reports;
 
+use crate::checkpoint::Cache;
 use crate::codec::envelope;
 use crate::runtime::channel::Notify;
-use crate::runtime::sync::atomic::{AtomicBool, Ordering};
+use crate::runtime::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use crate::runtime::{Instant, MachineMemory, Runtime, lock};
 use crate::state::{Growth, State, View};
 use crate::types::Command;
@@ -35,6 +36,10 @@ pub(in crate::node) struct Memory {
     /// Locked by the first of the puts that wait.
     turn: tokio::sync::Mutex<()>,
     reports: Reports,
+    /// Gives way to everything else.
+    cache: Arc<Cache>,
+    /// Large values count as part of the store while a full disk keeps them in memory.
+    pub stranded_bytes: AtomicU64,
     /// Whether the member still replays its log.
     is_starting: AtomicBool,
     /// Notified while an entry waits for memory.
@@ -57,12 +62,14 @@ impl Drop for Promise<'_> {
 
 impl Memory {
     /// `view` is the recovered state.
-    pub fn new(view: &View, reading: Option<MachineMemory>) -> Self {
+    pub fn new(view: &View, reading: Option<MachineMemory>, cache: Arc<Cache>) -> Self {
         let memory = Memory {
             ledger: Mutex::default(),
             reading: tokio::sync::Mutex::new(None),
             turn: tokio::sync::Mutex::new(()),
             reports: Reports::default(),
+            cache,
+            stranded_bytes: AtomicU64::new(0),
             is_starting: AtomicBool::new(true),
             lacking: Notify::new(),
         };
@@ -97,7 +104,7 @@ impl Memory {
     /// Notes a published state. Returns whether a reading is due, because memory seems to have become low.
     pub fn published(&self, view: &View) -> bool {
         let store = Store {
-            bytes: view.size_bytes(),
+            bytes: view.resident_bytes() + self.stranded_bytes.load(Ordering::Relaxed),
             expiry_bytes: view.expiry_bytes(),
             compact_revision: view.compact_revision(),
             is_out_of_space: view.is_out_of_space(),
@@ -110,6 +117,12 @@ impl Memory {
     /// Reads the machine's memory.
     pub async fn read<R: Runtime>(&self) {
         let mut released = self.reading.lock().await;
+        let is_needed = self.ledger().needs_cache_memory(self.cache.is_suspended());
+        if is_needed != self.cache.is_suspended() {
+            sometimes!("the cache gives way", is_needed);
+            let cache = self.cache.clone();
+            let _ = R::spawn_blocking("memory", move || cache.suspend(is_needed)).await;
+        }
         let is_due =
             released.is_none_or(|at| R::now() - at >= RELEASE_INTERVAL) || self.ledger().is_outdated();
         if is_due && self.is_tight() {

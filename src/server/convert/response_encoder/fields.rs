@@ -29,6 +29,10 @@ impl RecordFields {
         RecordFields { value: !response.keys_only }
     }
 
+    pub fn has_value(self) -> bool {
+        self.value
+    }
+
     fn lease_of(self, record: &KeyValue) -> i64 {
         mutant!(KeysOnlyDropsLease if !self.value => return 0);
         record.fields().lease
@@ -58,8 +62,8 @@ pub fn put_number(field: u32, number: i64, into: &mut Vec<u8>) {
     }
 }
 
-fn bytes_len(bytes: &[u8]) -> usize {
-    if bytes.is_empty() { 0 } else { field_len(bytes.len()) }
+fn bytes_len(length: usize) -> usize {
+    if length == 0 { 0 } else { field_len(length) }
 }
 
 fn put_bytes(field: u32, bytes: &[u8], into: &mut Vec<u8>) {
@@ -81,11 +85,11 @@ pub fn put_header(header: &Header, into: &mut Vec<u8>) {
 
 fn record_content_len(record: &KeyValue, shown: RecordFields) -> usize {
     let fields = record.fields();
-    bytes_len(record.key())
+    bytes_len(record.key().len())
         + number_len(fields.create_revision)
         + number_len(fields.mod_revision)
         + number_len(fields.version)
-        + if shown.value { bytes_len(record.value()) } else { 0 }
+        + if shown.value { bytes_len(record.value_len()) } else { 0 }
         + number_len(shown.lease_of(record))
 }
 
@@ -94,23 +98,35 @@ pub fn record_len(record: &KeyValue, shown: RecordFields) -> usize {
     field_len(record_content_len(record, shown))
 }
 
-/// Writes a record (mvccpb.KeyValue) as an element of the repeated field `field`.
-pub fn put_record(field: u32, record: &KeyValue, shown: RecordFields, into: &mut Vec<u8>) {
-    record.verify();
+/// Writes a record (mvccpb.KeyValue) as an element of the repeated field `field`. Writes nothing and returns false if its
+/// value must be loaded first.
+#[must_use]
+pub fn put_record(field: u32, record: &KeyValue, shown: RecordFields, into: &mut Vec<u8>) -> bool {
+    let value = if shown.value {
+        let Some(value) = record.cached() else { return false };
+        Some(value)
+    } else {
+        record.verify_head();
+        None
+    };
     let fields = record.fields();
     put_field_head(field, record_content_len(record, shown), into);
     put_bytes(1, record.key(), into);
     put_number(2, fields.create_revision, into);
     put_number(3, fields.mod_revision, into);
     put_number(4, fields.version, into);
-    if shown.value {
-        put_bytes(5, record.value(), into);
-    }
+    put_bytes(5, value.as_deref().unwrap_or_default(), into);
     put_number(6, shown.lease_of(record), into);
+    true
+}
+
+/// The same for a record that is loaded.
+pub fn put_loaded(field: u32, record: &KeyValue, shown: RecordFields, into: &mut Vec<u8>) {
+    assert!(put_record(field, record, shown, into), "the record is loaded");
 }
 
 /// An event as an element of `WatchResponse.events`, with the previous record if there is one. Such elements,
-/// one behind the other after the other fields, are a whole response.
+/// one behind the other after the other fields, are a whole response. Both records must be loaded.
 pub fn event_field(record: &KeyValue, previous: Option<&KeyValue>) -> Bytes {
     let kind = i64::from(record.is_tombstone());
     let previous_len = previous.map_or(0, |previous| record_len(previous, RecordFields::ALL));
@@ -118,9 +134,9 @@ pub fn event_field(record: &KeyValue, previous: Option<&KeyValue>) -> Bytes {
     let mut bytes = Vec::with_capacity(field_len(length));
     put_field_head(EVENTS, length, &mut bytes);
     put_number(1, kind, &mut bytes);
-    put_record(2, record, RecordFields::ALL, &mut bytes);
+    put_loaded(2, record, RecordFields::ALL, &mut bytes);
     if let Some(previous) = previous {
-        put_record(3, previous, RecordFields::ALL, &mut bytes);
+        put_loaded(3, previous, RecordFields::ALL, &mut bytes);
     }
     bytes.into()
 }

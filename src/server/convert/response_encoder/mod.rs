@@ -6,7 +6,9 @@ mod fields;
 #[cfg(test)]
 mod tests;
 
-pub use fields::{RecordFields, event_field, number_len, put_header, put_number, put_record, record_len};
+pub use fields::{
+    RecordFields, event_field, number_len, put_header, put_loaded, put_number, put_record, record_len,
+};
 
 use fields::{field_len, header_len, put_field_head};
 
@@ -74,6 +76,15 @@ impl Encoded {
         self.segments.iter().map(largest).max().unwrap_or(0)
     }
 
+    /// The records whose values it has, except those of a very long range.
+    pub fn records(&self) -> impl Iterator<Item = &KeyValue> {
+        self.segments.iter().flat_map(|segment| match segment {
+            Segment::Records(_, shown, records) if shown.has_value() => records.as_slice(),
+            Segment::Range(shown, range) if shown.has_value() => range.kept(),
+            _ => &[],
+        })
+    }
+
     /// Bytes at the end, to which small fields are added.
     fn tail(&mut self) -> &mut Vec<u8> {
         if !matches!(self.segments.last(), Some(Segment::Bytes(_))) {
@@ -103,11 +114,12 @@ pub fn range(header: &Header, shown: RecordFields, range: MeasuredRange) -> Enco
     encoded
 }
 
-/// A whole KV.Range response behind its `prefix`. `None` if it is larger than `max_bytes`.
+/// A whole KV.Range response behind its `prefix`. `None` if it is larger than `max_bytes`, or has a value that is not
+/// in memory.
 pub fn small_range(
     header: &Header,
     shown: RecordFields,
-    range: &mut MeasuredRange,
+    range: &MeasuredRange,
     max_bytes: usize,
     prefix: impl FnOnce(usize) -> [u8; 5],
 ) -> Option<Vec<u8>> {
@@ -120,12 +132,11 @@ pub fn small_range(
     let mut bytes = Vec::with_capacity(prefix.len() + length);
     bytes.extend_from_slice(&prefix);
     put_header(header, &mut bytes);
-    let mut take = |record: &KeyValue| {
-        put_record(KVS, record, shown, &mut bytes);
-        true
-    };
-    while range.step(&mut take) {}
+    if !range.kept().iter().all(|record| put_record(KVS, record, shown, &mut bytes)) {
+        return None;
+    }
     put_range_end(more, count, &mut bytes);
+    assert_eq!(bytes.len(), prefix.len() + length, "a small range keeps all its records");
     Some(bytes)
 }
 
@@ -149,6 +160,14 @@ pub fn chunk(
     if let Some((_, more, count)) = end {
         put_range_end(more, count, encoded.tail());
     }
+    encoded
+}
+
+/// KV.Put.
+pub fn put(header: &Header, response: PutResponse) -> Encoded {
+    let mut encoded = Encoded { length: put_response_len(header, &response), ..Encoded::default() };
+    put_header(header, encoded.tail());
+    encoded.put_records(PREV_KV, RecordFields::ALL, response.prev_kv.into_iter().collect());
     encoded
 }
 

@@ -60,7 +60,7 @@ fn bytes(encoded: Encoded) -> Vec<u8> {
         match segment {
             Segment::Bytes(part) => bytes.extend(part),
             Segment::Records(field, shown, records) => {
-                records.for_each(|record| put_record(field, &record, shown, &mut bytes));
+                records.for_each(|record| put_loaded(field, &record, shown, &mut bytes));
             }
             Segment::Range(..) => unreachable!("not used by these responses"),
         }

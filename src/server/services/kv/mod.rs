@@ -13,7 +13,7 @@ use tonic::body::Body;
 use tonic::metadata::MetadataMap;
 
 use crate::node::Node;
-use crate::node::api::RequestContext;
+use crate::node::api::{Header, RequestContext};
 use crate::node::sharing::account::Charge;
 use crate::node::sharing::budgets::ClientMemory;
 use crate::runtime::Runtime;
@@ -26,7 +26,7 @@ use crate::server::grpc::response::unary_response;
 use crate::server::grpc::status::{delete_status, status, unknown_method};
 use crate::server::grpc::unary_body::UnaryBody;
 use crate::server::http::request_body::RequestBody;
-use crate::types::{Error, RequestOp, TxnRequest};
+use crate::types::{Error, PutResponse, RequestOp, TxnRequest};
 
 #[derive(Clone, Copy)]
 enum Method {
@@ -104,11 +104,7 @@ pub fn call<R: Runtime>(
                 let request = convert::put(body.read(&node).await?).map_err(status)?;
                 check_retryable(call.context, request.prev_kv)?;
                 let (response, header) = node.put(request, call.context).await.map_err(status)?;
-                sized_response(
-                    &node,
-                    call.context,
-                    &convert::put_response(response_header(&header), &response),
-                )
+                put_response(&node, call.context, &header, response)
             }
             Method::DeleteRange => {
                 let request = convert::delete_range(body.read(&node).await?).map_err(status)?;
@@ -135,6 +131,18 @@ pub fn call<R: Runtime>(
             }
         }
     })
+}
+
+fn put_response<R: Runtime>(
+    node: &Node<R>,
+    context: RequestContext,
+    header: &Header,
+    response: PutResponse,
+) -> Result<Response<Body>, Status> {
+    if response.prev_kv.as_ref().is_some_and(|previous| !previous.is_loaded()) {
+        return chunked_response(node, context, response_encoder::put(header, response));
+    }
+    sized_response(node, context, &convert::put_response(response_header(header), &response))
 }
 
 /// A transaction, with the charge for its decoded form.

@@ -36,12 +36,10 @@ pub async fn range<R: Runtime>(
     }
     let fields = RecordFields::of_request(&request);
     let measured = node.measure_range(&request, context, |record| record_len(record, fields)).await;
-    let (mut range, header) = measured.map_err(status)?;
+    let (range, header) = measured.map_err(status)?;
     mutant!(SerializableReadLags if request.revision > 0 => let header = of_read_revision(header, &request));
     mutant!(HeaderOfReadRevision if request.revision > 0 => let header = of_read_revision(header, &request));
-    if let Some(bytes) =
-        response_encoder::small_range(&header, fields, &mut range, SMALL_BYTES, message_prefix)
-    {
+    if let Some(bytes) = response_encoder::small_range(&header, fields, &range, SMALL_BYTES, message_prefix) {
         return Ok(encoded_response(bytes));
     }
     chunked_response(node, context, response_encoder::range(&header, fields, range))

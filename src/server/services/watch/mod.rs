@@ -4,6 +4,7 @@
 //! output before. So a client that sends without reading causes no queue here, and a slow client lags in the
 //! hub.
 
+mod large_events;
 mod memory;
 mod response_writer;
 
@@ -32,7 +33,7 @@ use crate::server::convert;
 use crate::server::grpc::message_stream::MessageStream;
 use crate::server::grpc::metadata::{anonymous_context, is_from_gateway, requires_leader, token};
 use crate::server::grpc::response::{FRAME_BYTES, grpc_response, trailers};
-use crate::server::grpc::status::{max_message_bytes, status, unknown_method};
+use crate::server::grpc::status::{max_message_bytes, status, unknown_method, value_status};
 use crate::server::grpc::stream_deadline::StreamDeadline;
 use crate::server::http::door::{Prepaid, PrepaidJson};
 use crate::server::http::request_body::RequestBody;
@@ -165,9 +166,9 @@ impl<R: Runtime> WatchStream<R> {
                     self.serve(request).await;
                     continue;
                 }
-                Step::Outputs(Some(outputs)) => match self.charge(&outputs).await {
+                Step::Outputs(Some(outputs)) => match self.prepare(&outputs).await {
                     Ok(charge) => return Some(Ok((outputs, self.node.header(0), charge))),
-                    Err(error) => status(error),
+                    Err(error) => error,
                 },
                 Step::Request(Ok(None)) if mutant!(HalfCloseEndsWatches) => Status::ok(""),
                 Step::Request(Ok(None)) => {
@@ -184,6 +185,16 @@ impl<R: Runtime> WatchStream<R> {
             return Some(Err(end));
         }
         None
+    }
+
+    /// Gets all that the writer needs for `outputs`.
+    async fn prepare(&mut self, outputs: &[WatchOutput]) -> Result<Charge, Status> {
+        let charge = self.charge(outputs).await.map_err(status)?;
+        let large = large_events::find(outputs);
+        if !large.is_empty() {
+            Box::pin(large_events::encode(&self.node, &large)).await.map_err(value_status)?;
+        }
+        Ok(charge)
     }
 
     /// Waits for the memory of the responses. Errors: those that end the stream meanwhile.

@@ -2,41 +2,22 @@
 
 use redb::{ReadableDatabase, TableError};
 
-use super::CheckpointError;
-use super::backend::{Origin, open};
+use super::backend::open;
 use super::panic_guard::guarded;
 use super::tables::{LEASES, ROWS, decode_lease, decode_row, read_meta, read_meta_with, row_key};
+use crate::checkpoint::{CheckpointError, Row};
 use crate::codec::format_1;
-use crate::codec::meta::Meta;
 use crate::runtime::BlockFile;
-use crate::types::{KeyValue, LeaseRecord, Revision};
+use crate::types::Revision;
 
-/// One row of a checkpoint.
-#[derive(Debug)]
-pub enum Row {
-    /// The meta row.
-    Meta(Box<Meta>),
-    /// A record.
-    Record {
-        /// The record.
-        record: KeyValue,
-        /// Whether the record is part of the checkpoint, and not left by an interrupted save.
-        is_valid: bool,
-    },
-    /// A lease.
-    Lease(LeaseRecord),
-    /// A row that does not decode.
-    Damaged(CheckpointError),
-}
-
-/// Calls `visit` for every row of the database in `file`. If the database was not closed, redb repairs it,
+/// Calls `visit` for every row of the database of format 1 or 2 in `file`. If the database was not closed, redb repairs it,
 /// which writes to `file`.
 pub fn read_rows<F: BlockFile>(file: F, visit: impl FnMut(Row)) -> Result<(), CheckpointError> {
     guarded(|| read(file, visit))
 }
 
 fn read<F: BlockFile>(file: F, mut visit: impl FnMut(Row)) -> Result<(), CheckpointError> {
-    let database = open(file, Origin::Stored, || {})?;
+    let database = open(file)?;
     let transaction = database.begin_read().map_err(CheckpointError::database)?;
     let (mut recorded, mut end) = (None, None);
     match read_meta_with(&transaction, format_1::meta::decode).or_else(|_| read_meta(&transaction)) {

@@ -1,30 +1,20 @@
 //! Loading a checkpoint into memory. Blocking.
 
-use redb::{Database, ReadableDatabase, ReadableTableMetadata};
+use redb::{Database, ReadableDatabase};
 
-use super::CheckpointError;
-use super::tables::{DecodeMeta, LEASES, ROWS, decode_lease, decode_row, read_meta_with, row_key};
-use crate::codec::meta::{self, Meta};
+use super::tables::{DecodeMeta, LEASES, NO_META, ROWS, decode_lease, decode_row, read_meta_with, row_key};
+use crate::checkpoint::{CheckpointError, Loaded};
 use crate::state::State;
-use crate::types::{LeaseRecord, Revision};
+use crate::types::{KeyValue, LeaseRecord, Revision};
 
-/// The content of a database.
-pub(super) struct Content {
-    pub(super) meta: Meta,
-    pub(super) state: State,
-    /// Whether an interrupted save left rows, which must go before the next save.
-    pub(super) has_leftovers: bool,
-}
-
-/// Loads the whole database. `None` if nothing was ever saved.
-pub(super) fn load(database: &Database) -> Result<Option<Content>, CheckpointError> {
-    load_with(database, meta::decode)
-}
-
-/// As [`load`], for the meta row of any format.
-pub(super) fn load_with(database: &Database, decode: DecodeMeta) -> Result<Option<Content>, CheckpointError> {
+/// Loads the whole database, whose meta row `decode` reads. Calls `each` with the records in revision order.
+pub(super) fn load(
+    database: &Database,
+    decode: DecodeMeta,
+    mut each: impl FnMut(&KeyValue) -> Result<(), CheckpointError>,
+) -> Result<Loaded, CheckpointError> {
     let transaction = database.begin_read().map_err(CheckpointError::database)?;
-    let Some(meta) = read_meta_with(&transaction, decode)? else { return Ok(None) };
+    let meta = read_meta_with(&transaction, decode)?.ok_or(NO_META)?;
     let rows = transaction.open_table(ROWS).map_err(CheckpointError::database)?;
     let end = row_key(Revision { main: meta.state.revision, sub: u32::MAX });
     let (mut failed, mut found) = (None, 0);
@@ -32,7 +22,8 @@ pub(super) fn load_with(database: &Database, decode: DecodeMeta) -> Result<Optio
         found += 1;
         let record = entry
             .map_err(CheckpointError::database)
-            .and_then(|(key, bytes)| decode_row(key.value(), bytes.value()));
+            .and_then(|(key, bytes)| decode_row(key.value(), bytes.value()))
+            .and_then(|record| each(&record).map(|()| record));
         record.map_err(|error| failed = Some(error)).ok()
     });
     let restored = State::restore(meta.state.clone(), read_leases(&transaction)?, records);
@@ -43,8 +34,7 @@ pub(super) fn load_with(database: &Database, decode: DecodeMeta) -> Result<Optio
         return Err(CheckpointError::Count { recorded: meta.rows, found });
     }
     let state = restored.map_err(CheckpointError::State)?;
-    let has_leftovers = rows.len().map_err(CheckpointError::database)? > found;
-    Ok(Some(Content { meta, state, has_leftovers }))
+    Ok(Loaded { state, applied: meta.applied, membership: meta.membership })
 }
 
 fn read_leases(transaction: &redb::ReadTransaction) -> Result<Vec<LeaseRecord>, CheckpointError> {

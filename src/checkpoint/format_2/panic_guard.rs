@@ -11,7 +11,7 @@ use std::sync::Once;
 
 use redb::Database;
 
-use super::CheckpointError;
+use crate::checkpoint::CheckpointError;
 use crate::runtime::catch;
 
 thread_local! {
@@ -24,7 +24,6 @@ thread_local! {
 /// cleans up after the first, ends the process, so it is logged.
 pub(super) fn guarded<T>(work: impl FnOnce() -> Result<T, CheckpointError>) -> Result<T, CheckpointError> {
     static INSTALL_HOOK: Once = Once::new();
-    mutant!(FreePagesTrusted => return work());
     INSTALL_HOOK.call_once(|| {
         let default_hook = take_hook();
         set_hook(Box::new(move |info| {

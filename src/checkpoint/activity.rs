@@ -1,0 +1,99 @@
+//! What the checkpoint reports of itself to other tasks and to metrics.
+
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+
+use crate::metrics::{Counter, Histogram, Page};
+use crate::runtime::channel::Notify;
+
+/// Shared by the checkpoint, its files, and those who read them.
+pub(crate) struct Activity {
+    /// Notified when a table may be worth rewriting.
+    pub rewrite_due: Notify,
+    /// The main revision of the last save.
+    pub(super) saved_revision: AtomicI64,
+    pub(super) tables: AtomicU64,
+    pub(super) live_bytes: AtomicU64,
+    pub(super) garbage_bytes: AtomicU64,
+    pub(super) commit_seconds: Histogram,
+    pub(super) rewritten_bytes: Counter,
+    pub(super) scrubbed_bytes: Counter,
+    /// Values that a request has found in the cache, and has not.
+    pub(super) hits: Counter,
+    pub misses: Counter,
+    pub read_seconds: Histogram,
+    /// Corrupt values for which a good copy was found, and corrupt tables that were replaced.
+    pub repaired_values: Counter,
+    pub(super) repaired_tables: Counter,
+}
+
+impl Default for Activity {
+    fn default() -> Self {
+        Activity {
+            rewrite_due: Notify::new(),
+            saved_revision: AtomicI64::new(0),
+            tables: AtomicU64::new(0),
+            live_bytes: AtomicU64::new(0),
+            garbage_bytes: AtomicU64::new(0),
+            commit_seconds: Histogram::milliseconds(),
+            rewritten_bytes: Counter::default(),
+            scrubbed_bytes: Counter::default(),
+            hits: Counter::default(),
+            misses: Counter::default(),
+            read_seconds: Histogram::doubling(0.000_025, 16),
+            repaired_values: Counter::default(),
+            repaired_tables: Counter::default(),
+        }
+    }
+}
+
+impl Activity {
+    /// The main revision up to which the checkpoint has all records; 0 before the first save.
+    pub fn saved_revision(&self) -> i64 {
+        self.saved_revision.load(Ordering::Acquire)
+    }
+
+    /// The bytes of the tables that are in use, and of the rest.
+    pub fn live_and_garbage_bytes(&self) -> (u64, u64) {
+        (self.live_bytes.load(Ordering::Relaxed), self.garbage_bytes.load(Ordering::Relaxed))
+    }
+
+    pub fn metrics(&self, page: &mut Page) {
+        let help = "Time that a commit to the checkpoint takes. Requests do not wait for it.";
+        page.histogram("etcd_disk_backend_commit_duration_seconds", help)
+            .distribution(&[], &self.commit_seconds);
+        let (live, garbage) = self.live_and_garbage_bytes();
+        page.gauge("etched_storage_tables", "Table files of the checkpoint.")
+            .value(self.tables.load(Ordering::Relaxed));
+        page.gauge("etched_storage_live_bytes", "Bytes of the tables that hold records.").value(live);
+        page.gauge("etched_storage_garbage_bytes", "Bytes of the tables that compaction has freed.")
+            .value(garbage);
+        let counters = [
+            ("etched_storage_rewritten_bytes_total", "Bytes copied to new tables.", &self.rewritten_bytes),
+            (
+                "etched_storage_scrubbed_bytes_total",
+                "Bytes of tables that were verified.",
+                &self.scrubbed_bytes,
+            ),
+            (
+                "etched_storage_repaired_values_total",
+                "Corrupt values with a good copy.",
+                &self.repaired_values,
+            ),
+            (
+                "etched_storage_repaired_tables_total",
+                "Corrupt tables that were replaced.",
+                &self.repaired_tables,
+            ),
+            ("etched_value_cache_hits_total", "Saved values that requests found in memory.", &self.hits),
+            ("etched_value_cache_misses_total", "Values that requests read from disk.", &self.misses),
+        ];
+        for (name, help, counter) in counters {
+            page.counter(name, help).value(counter.get());
+        }
+        page.histogram(
+            "etched_storage_read_duration_seconds",
+            "Time that a request waits for a batch of values.",
+        )
+        .distribution(&[], &self.read_seconds);
+    }
+}

@@ -1,0 +1,119 @@
+//! The saved values that are in memory. Each is held by its record, so a hit takes no shared lock. The cache only decides
+//! which ones go, in the order of their arrival, with a second chance for those that were used.
+
+use std::collections::VecDeque;
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+
+use crate::metrics::Page;
+use crate::runtime::{MachineMemory, lock};
+use crate::types::{Gauges, KeyValue};
+
+/// The default capacity is this part of the memory...
+const MEMORY_PART: u64 = 16;
+/// ... but no more than this. The operating system caches the tables in what is left.
+const MAX_DEFAULT_BYTES: u64 = 64 << 20;
+/// Memory of a cached value besides its bytes.
+const ENTRY_BYTES: u64 = 48;
+
+pub(crate) struct Cache {
+    /// Invariant: each of these has its value in memory, and a place.
+    records: Mutex<VecDeque<KeyValue>>,
+    /// Invariant: the sum of [`cost`] over `records`. Changes only under their lock.
+    bytes: AtomicU64,
+    capacity: AtomicU64,
+    /// Whether the member needs the memory for other things.
+    is_suspended: AtomicBool,
+}
+
+/// Allocators round sizes up by an eighth on average.
+fn cost(record: &KeyValue) -> u64 {
+    ENTRY_BYTES + record.value_len() as u64 * 9 / 8
+}
+
+impl Cache {
+    /// A cache with the default capacity.
+    pub(super) fn new(memory: Option<MachineMemory>) -> Cache {
+        let capacity =
+            memory.map_or(u64::MAX, |memory| memory.total_bytes / MEMORY_PART).min(MAX_DEFAULT_BYTES);
+        let (records, bytes, is_suspended) = Default::default();
+        Cache { records, bytes, capacity: AtomicU64::new(capacity), is_suspended }
+    }
+
+    /// It gets at most half of `memory`.
+    pub fn set_capacity(&self, wanted: u64, memory: Option<MachineMemory>) {
+        let bytes = memory.map_or(wanted, |memory| wanted.min(memory.total_bytes / 2));
+        if bytes < wanted {
+            tracing::warn!(
+                bytes,
+                "--value-cache-bytes exceeds half of the memory, so the cache gets only that"
+            );
+        }
+        let mut records = lock(&self.records);
+        self.capacity.store(bytes, Ordering::Relaxed);
+        self.shrink_to(&mut records, bytes);
+    }
+
+    /// Empties the cache and keeps it empty, or ends that. Blocks.
+    pub fn suspend(&self, is_suspended: bool) {
+        if !self.is_suspended.swap(is_suspended, Ordering::Relaxed) && is_suspended {
+            self.shrink_to(&mut lock(&self.records), 0);
+        }
+    }
+
+    pub fn is_suspended(&self) -> bool {
+        self.is_suspended.load(Ordering::Relaxed)
+    }
+
+    /// Takes a saved record whose value has just come into memory, or has just been saved.
+    pub fn admit(&self, record: &KeyValue) {
+        let mut records = lock(&self.records);
+        let capacity = if self.is_suspended() { 0 } else { self.capacity.load(Ordering::Relaxed) };
+        let Some(left) = capacity.checked_sub(cost(record)) else { return record.evict() };
+        self.shrink_to(&mut records, left);
+        self.bytes.fetch_add(cost(record), Ordering::Relaxed);
+        records.push_back(record.clone());
+    }
+
+    fn shrink_to(&self, records: &mut VecDeque<KeyValue>, bytes: u64) {
+        // Bounded, because readers mark records all the time.
+        let mut chances = records.len();
+        while self.bytes() > bytes {
+            let record = records.pop_front().expect("the bytes are those of the records");
+            if chances > 0 && record.take_use() {
+                chances -= 1;
+                records.push_back(record);
+            } else {
+                self.bytes.fetch_sub(cost(&record), Ordering::Relaxed);
+                record.evict();
+            }
+        }
+    }
+
+    /// Drops the records that no state has any more, which would keep their tables open. Blocks.
+    pub(super) fn forget_removed(&self) {
+        lock(&self.records).retain(|record| {
+            let is_removed = record.is_unshared();
+            if is_removed {
+                self.bytes.fetch_sub(cost(record), Ordering::Relaxed);
+            }
+            !is_removed
+        });
+    }
+
+    pub fn bytes(&self) -> u64 {
+        self.bytes.load(Ordering::Relaxed)
+    }
+
+    pub fn gauges(&self, gauges: &mut Gauges) {
+        // An idle member's cache is full, and not a leak.
+        let excess = self.bytes().saturating_sub(self.capacity.load(Ordering::Relaxed));
+        gauges.add("cache.excess_bytes", usize::try_from(excess).unwrap_or(usize::MAX)).limit(0);
+    }
+
+    pub fn metrics(&self, page: &mut Page) {
+        page.gauge("etched_value_cache_bytes", "Memory of the cached values.").value(self.bytes());
+        page.gauge("etched_value_cache_capacity_bytes", "The limit of that memory.")
+            .value(self.capacity.load(Ordering::Relaxed));
+    }
+}

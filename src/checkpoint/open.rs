@@ -1,0 +1,97 @@
+//! Opens the checkpoint of a member that starts.
+
+use std::io;
+use std::sync::Arc;
+
+use super::folder::Folder;
+use super::format_2::{self, remove};
+use super::incoming::{self, Incoming};
+use super::layout::{Layout, Table};
+use super::leases::SavedLeases;
+use super::tables::{Tables, temporary};
+use super::{CheckpointError, DIRECTORY, FILE, Loaded, MANIFEST, convert, reader};
+use crate::runtime::{BlockFile, Disk, OpenMode, Runtime};
+
+/// An open checkpoint.
+pub(crate) struct Opened<R: Runtime> {
+    pub tables: Tables<R>,
+    /// `None` if nothing was ever saved.
+    pub loaded: Option<Loaded>,
+    /// What the last process has received of a snapshot.
+    pub incoming: Incoming<R>,
+}
+
+impl<R: Runtime> Tables<R> {
+    /// Opens the checkpoint in folder [`DIRECTORY`] of the data directory `disk` and loads it. Converts one of format 2.
+    ///
+    /// `fence` must keep older builds from opening the directory. Until it has run, they find their data.
+    pub async fn open(
+        disk: &R::Disk,
+        table_bytes: u64,
+        fence: impl Future<Output = io::Result<()>>,
+    ) -> Result<Opened<R>, CheckpointError> {
+        let failed = |error| CheckpointError::io(DIRECTORY, error);
+        disk.create_dir(DIRECTORY).await.map_err(failed)?;
+        disk.sync_dir("").await.map_err(failed)?;
+        let files = disk.subdirectory(DIRECTORY);
+        // The last process may have ended after the rename of its manifest but before the sync of the folder.
+        if !mutant!(RenameTrusted) {
+            files.sync_dir("").await.map_err(failed)?;
+        }
+        let names = files.list("").await.map_err(failed)?;
+        let has = |name: &str| names.iter().any(|other| other == name);
+        for name in [&temporary(MANIFEST), &temporary(incoming::FILE), format_2::NEXT_FILE] {
+            if has(name) {
+                sometimes!("a start removes an unfinished checkpoint");
+                remove(&files, name).await?;
+            }
+        }
+        let folder = Folder::<R>::new(files, &names, table_bytes);
+        if has(FILE) {
+            let (tables, loaded) = convert::upgrade(folder.clone(), &names, fence).await?;
+            return Ok(Opened { tables, loaded: Some(loaded), incoming: Incoming::new(folder) });
+        }
+        fence.await.map_err(failed)?;
+        let (has_manifest, has_incoming) = (has(MANIFEST), has(incoming::FILE));
+        let opened = R::spawn_blocking("checkpoint", move || load(folder, has_manifest, has_incoming));
+        let opened = opened.await.map_err(|_| CheckpointError::Stopped)??;
+        opened.tables.folder.give_up_others(&names);
+        // Tables without a manifest may be all that is left of the data. They stay until the log is known to have it.
+        if has_manifest {
+            opened.tables.sweep().await;
+        }
+        Ok(opened)
+    }
+}
+
+/// Blocks.
+fn load<R: Runtime>(
+    folder: Arc<Folder<R>>,
+    has_manifest: bool,
+    has_incoming: bool,
+) -> Result<Opened<R>, CheckpointError> {
+    let (tables, loaded) = if has_manifest {
+        let (manifest, checksum) = reader::read_manifest(&folder.disk)?;
+        let (loaded, layout, leases) = reader::load(&folder, manifest)?;
+        layout.tables.iter().try_for_each(|table| cut_tail(&folder, table))?;
+        (Tables::new(folder.clone(), layout, leases, Some(checksum)), Some(loaded))
+    } else {
+        (Tables::new(folder.clone(), Layout::default(), SavedLeases::default(), None), None)
+    };
+    let resumed = has_incoming.then(|| Incoming::resume(&tables)).flatten();
+    Ok(Opened { incoming: resumed.unwrap_or_else(|| Incoming::new(folder)), tables, loaded })
+}
+
+/// Removes what an interrupted save has appended to a table. Blocks.
+fn cut_tail<R: Runtime>(folder: &Folder<R>, table: &Table) -> Result<(), CheckpointError> {
+    let open = &table.claim.open;
+    let cut = || {
+        if open.file.len()? == table.length {
+            return Ok(());
+        }
+        sometimes!("a start finds the blocks of an interrupted save");
+        let file = folder.disk.block_file(&open.name, OpenMode::Write)?;
+        file.set_len(table.length).and_then(|()| file.sync())
+    };
+    cut().map_err(|error| open.failed(error))
+}

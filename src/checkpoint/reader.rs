@@ -1,0 +1,238 @@
+//! Reads and verifies the files of a checkpoint. Blocking. Writes nothing.
+
+use std::collections::BTreeMap;
+use std::io;
+
+use bytes::Bytes;
+
+use super::error::CheckpointError;
+use super::folder::{Folder, Kind, missing, require_length};
+use super::layout::{Block, Layout, Live, Table, weight};
+use super::leases::SavedLeases;
+use super::{Loaded, MANIFEST, Row};
+use crate::codec::CodecError;
+use crate::codec::manifest::{self, BlockRef, LeaseFileRef, Manifest, TableRef};
+use crate::codec::table::{Entry, Revisions, decode_entry};
+use crate::runtime::{BlockFile, Disk, OpenMode, Runtime};
+use crate::state::State;
+use crate::types::{KeyValue, LeaseRecord, Place, Revision};
+
+/// A file with its name.
+#[derive(Clone, Copy)]
+pub(super) struct Named<'a>(pub &'a str, pub &'a dyn BlockFile);
+
+impl Named<'_> {
+    fn read(self, offset: u64, length: u64) -> Result<Vec<u8>, CheckpointError> {
+        let mut bytes = vec![0; length as usize];
+        self.1.read_exact_at(offset, &mut bytes).map_err(|error| CheckpointError::io(self.0, error))?;
+        Ok(bytes)
+    }
+
+    pub fn read_all(self) -> Result<Vec<u8>, CheckpointError> {
+        self.read(0, self.1.len().map_err(|error| CheckpointError::io(self.0, error))?)
+    }
+
+    fn read_checked(
+        self,
+        subject: &'static str,
+        offset: u64,
+        length: u64,
+        stored: u32,
+    ) -> Result<Vec<u8>, CheckpointError> {
+        let bytes = self.read(offset, length)?;
+        match crc32c::crc32c(&bytes) {
+            computed if computed == stored => Ok(bytes),
+            computed => {
+                let part = format!("{} at offset {offset}", self.0);
+                Err(CheckpointError::corrupt(&part, CodecError::Checksum { subject, stored, computed }))
+            }
+        }
+    }
+
+    /// The file must be long enough, as for all that follow.
+    pub fn read_index(self, block: &BlockRef) -> Result<Vec<u8>, CheckpointError> {
+        self.read_checked("table index", block.offset + block.value_bytes, block.index_bytes, block.checksum)
+    }
+
+    pub fn read_leases(self, stored: LeaseFileRef) -> Result<Vec<LeaseRecord>, CheckpointError> {
+        let bytes = self.read_checked("lease file", 0, stored.length, stored.checksum)?;
+        manifest::decode_leases(&bytes).map_err(|error| CheckpointError::corrupt(self.0, error))
+    }
+
+    /// The large value of `entry`, which is at `offset`, or its inline value.
+    pub fn read_value(self, entry: &Entry<'_>, offset: u64) -> Result<Vec<u8>, CheckpointError> {
+        let Some(large) = entry.large else { return Ok(entry.inline.to_vec()) };
+        self.read_checked("value", offset, large.length.into(), large.checksum)
+    }
+
+    /// Calls `visit` with each entry of a block, the offset of its large value, and whether it is live.
+    pub fn for_each_entry(
+        self,
+        block: &BlockRef,
+        mut visit: impl FnMut(Entry<'_>, u64, bool),
+    ) -> Result<(), CheckpointError> {
+        let index = self.read_index(block)?;
+        let (mut rest, mut offset, mut number) = (&index[..], block.offset, 0);
+        while !rest.is_empty() {
+            let entry = decode_entry(&mut rest).map_err(|error| CheckpointError::corrupt(self.0, error))?;
+            let end = offset + entry.large.map_or(0, |large| u64::from(large.length));
+            if end > block.offset + block.value_bytes {
+                let reason = format!("a value at offset {offset} lies outside its block");
+                return Err(CheckpointError::corrupt(
+                    self.0,
+                    CodecError::Malformed { subject: "table index", reason },
+                ));
+            }
+            visit(entry, offset, !block.is_removed(number));
+            (offset, number) = (end, number + 1);
+        }
+        Ok(())
+    }
+}
+
+/// Opens a file that a manifest lists with `length` bytes.
+pub(super) fn open_listed<F: BlockFile>(
+    open: impl FnOnce(&str) -> io::Result<F>,
+    name: &str,
+    length: u64,
+) -> Result<F, CheckpointError> {
+    let file = open(name).map_err(|error| missing(name, error))?;
+    require_length(name, &file, length).map(|()| file)
+}
+
+/// The manifest in `folder`, and the checksum of its file.
+pub(super) fn read_manifest(folder: &impl Disk) -> Result<(Manifest, u32), CheckpointError> {
+    decode_manifest(&open_listed(|name| folder.block_file(name, OpenMode::Read), MANIFEST, 0)?)
+}
+
+fn decode_manifest(file: &dyn BlockFile) -> Result<(Manifest, u32), CheckpointError> {
+    let bytes = Named(MANIFEST, file).read_all()?;
+    let manifest = manifest::decode(&bytes).map_err(|error| CheckpointError::corrupt(MANIFEST, error))?;
+    Ok((manifest, crc32c::crc32c(&bytes)))
+}
+
+/// Verifies all that a start reads, without decoding a record.
+pub(super) fn verify_indexes(folder: &impl Disk, manifest: &Manifest) -> Result<(), CheckpointError> {
+    let open = |name: &str, length| open_listed(|name| folder.block_file(name, OpenMode::Read), name, length);
+    for table in &manifest.tables {
+        let name = Kind::Table.name(table.number);
+        let file = open(&name, table.length)?;
+        table.blocks.iter().try_for_each(|block| Named(&name, &file).read_index(block).map(drop))?;
+    }
+    let Some(stored) = manifest.lease_file else { return Ok(()) };
+    let name = Kind::Leases.name(stored.number);
+    Named(&name, &open(&name, stored.length)?).read_leases(stored).map(drop)
+}
+
+/// Opens tables, and appends their live records to `records`. Large values stay on the disk.
+pub(super) fn load_tables<R: Runtime>(
+    folder: &Folder<R>,
+    tables: Vec<TableRef>,
+    records: &mut Vec<KeyValue>,
+) -> Result<Vec<Table>, CheckpointError> {
+    let mut loaded = Vec::with_capacity(tables.len());
+    for TableRef { number, length, blocks: listed } in tables {
+        let (claim, mut blocks) = (folder.open(Kind::Table, number, length)?, Vec::new());
+        for stored in listed {
+            let (open, mut revisions, mut all, mut live) =
+                (&claim.open, Revisions::default(), 0, Live::default());
+            Named(&open.name, &*open.file).for_each_entry(&stored, |entry, offset, is_live| {
+                let Entry { fields, key, inline, large } = entry;
+                revisions.push(Revision { main: fields.mod_revision, sub: fields.sub });
+                all += weight(key.len() + large.map_or(inline.len(), |large| large.length as usize));
+                let record = is_live.then(|| match large {
+                    None => KeyValue::new(fields, key, inline),
+                    Some(summary) => {
+                        KeyValue::stored(fields, key, summary, Place { file: open.clone(), offset })
+                    }
+                });
+                records.extend(record.inspect(|record| live.add(record)));
+            })?;
+            let revisions = Bytes::copy_from_slice(revisions.bytes());
+            blocks.extend((live.records > 0).then_some(Block { stored, revisions, weight: all, live }));
+        }
+        loaded.extend((!blocks.is_empty()).then_some(Table { claim, length, blocks }));
+    }
+    Ok(loaded)
+}
+
+fn all_leases(in_file: Vec<LeaseRecord>, changed: &BTreeMap<i64, Option<LeaseRecord>>) -> Vec<LeaseRecord> {
+    let mut leases = in_file;
+    leases.retain(|lease| !changed.contains_key(&lease.id));
+    leases.extend(changed.values().flatten());
+    leases.sort_by_key(|lease| lease.id);
+    leases
+}
+
+/// Loads the checkpoint with `manifest`, and verifies its digest.
+pub(super) fn load<R: Runtime>(
+    folder: &Folder<R>,
+    manifest: Manifest,
+) -> Result<(Loaded, Layout, SavedLeases), CheckpointError> {
+    let Manifest { meta, tables, lease_file, changed_leases: changed } = manifest;
+    let (mut file, mut in_file, mut records) = (None, Vec::new(), Vec::new());
+    if let Some(stored) = lease_file {
+        let claim = folder.open(Kind::Leases, stored.number, stored.length)?;
+        in_file = Named(&claim.open.name, &*claim.open.file).read_leases(stored)?;
+        file = Some((stored, claim));
+    }
+    let layout = Layout { tables: load_tables(folder, tables, &mut records)?, revision: meta.state.revision };
+    if records.len() as u64 != meta.rows {
+        return Err(CheckpointError::Count { recorded: meta.rows, found: records.len() as u64 });
+    }
+    let state = State::restore(meta.state, all_leases(in_file, &changed), records.into_iter());
+    let loaded = Loaded {
+        state: state.map_err(CheckpointError::State)?,
+        applied: meta.applied,
+        membership: meta.membership,
+    };
+    Ok((loaded, layout, SavedLeases { file, changed }))
+}
+
+/// Calls `visit` for every row of the checkpoint whose files `open` opens, even if it is damaged. Reads all values.
+pub(crate) fn read_manifest_rows<F: BlockFile>(
+    open: impl Fn(&str) -> io::Result<F>,
+    mut visit: impl FnMut(Row),
+) -> Result<(), CheckpointError> {
+    let (Manifest { meta, tables, lease_file, changed_leases }, _) =
+        decode_manifest(&open_listed(&open, MANIFEST, 0)?)?;
+    visit(Row::Meta(Box::new(meta)));
+    let in_file = lease_file.map_or(Ok(Vec::new()), |stored| {
+        let name = Kind::Leases.name(stored.number);
+        Named(&name, &open_listed(&open, &name, stored.length)?).read_leases(stored)
+    });
+    let in_file = in_file.map_err(|error| visit(Row::Damaged(error))).unwrap_or_default();
+    all_leases(in_file, &changed_leases).into_iter().map(Row::Lease).for_each(&mut visit);
+    for table in tables {
+        let name = Kind::Table.name(table.number);
+        match open_listed(&open, &name, table.length) {
+            Ok(file) => {
+                table.blocks.iter().for_each(|block| read_block_rows(Named(&name, &file), block, &mut visit))
+            }
+            Err(error) => visit(Row::Damaged(error)),
+        }
+    }
+    Ok(())
+}
+
+fn read_block_rows(file: Named<'_>, block: &BlockRef, visit: &mut impl FnMut(Row)) {
+    let read = file.for_each_entry(block, |entry, offset, is_live| {
+        if !is_live {
+            return;
+        }
+        visit(match file.read_value(&entry, offset) {
+            Ok(value) => {
+                Row::Record { record: KeyValue::new(entry.fields, entry.key, &value), is_valid: true }
+            }
+            Err(error) => {
+                let key =
+                    format!("key \"{}\" at revision {}", entry.key.escape_ascii(), entry.fields.mod_revision);
+                Row::Damaged(CheckpointError::corrupt(
+                    &key,
+                    CodecError::Malformed { subject: "value", reason: error.to_string() },
+                ))
+            }
+        });
+    });
+    read.unwrap_or_else(|error| visit(Row::Damaged(error)));
+}

@@ -1,0 +1,26 @@
+//! Converts the data directory of a stopped member back to format 2.
+
+use crate::checkpoint;
+use crate::node::advice::Damage;
+use crate::node::members::identity;
+use crate::node::{OpenError, migration};
+use crate::runtime::{Disk, Runtime};
+
+/// Can be repeated, also after an interruption. Fails if the member runs.
+pub(crate) async fn downgrade<R: Runtime>(disk: &R::Disk) -> Result<(), OpenError> {
+    let path = disk.display();
+    if !disk.list("").await.is_ok_and(|names| names.iter().any(|name| name == identity::FILE)) {
+        return Err(OpenError::Disk(format!("{path} is not a member's data directory")));
+    }
+    identity::lock::<R>(disk).await?;
+    if migration::is_unfinished(disk).await? {
+        return Err(OpenError::Config(format!("{path} has format 1; it needs no downgrade")));
+    }
+    identity::read(disk).await?;
+    checkpoint::downgrade::<R>(disk, identity::unfence(disk)).await.map_err(|error| match error.is_disk_full() {
+        true => OpenError::Disk(format!(
+            "cannot convert {path}: {error}; no data is lost: free twice the space of its checkpoint, and repeat this"
+        )),
+        false => Damage::of(path).checkpoint(&error, None),
+    })
+}

@@ -1,0 +1,108 @@
+//! Values on the disk, for requests: each read ends with the request's deadline, and tries a repair until then.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::node::Node;
+use crate::node::api::RequestContext;
+use crate::raft::{Caching, LoadError};
+use crate::runtime::{Runtime, timeout};
+use crate::types::{Command, Error, KeyValue, Reads, Unread};
+
+/// Time between attempts to get a copy from another member.
+const REPAIR_PAUSE: Duration = Duration::from_millis(100);
+
+/// Why a request does not get its values.
+#[derive(Debug)]
+pub(crate) struct ValueError {
+    pub error: Error,
+    /// For lost values: their keys, and the way back.
+    pub advice: Option<Arc<str>>,
+}
+
+impl<R: Runtime> Node<R> {
+    /// Copies of `records` that have their values in memory. The caller bounds and charges their size.
+    ///
+    /// Errors: Corrupt; Timeout, DeadlineExceeded.
+    pub(crate) async fn load_values(
+        &self,
+        records: &[KeyValue],
+        caching: Caching,
+        context: RequestContext,
+    ) -> Result<Vec<KeyValue>, ValueError> {
+        self.until_deadline(context, || self.inner.consensus.values().load(records, caching)).await
+    }
+
+    /// The same for one record.
+    pub(crate) async fn load_value(
+        &self,
+        record: &KeyValue,
+        context: RequestContext,
+    ) -> Result<KeyValue, Error> {
+        let loaded = self.load_values(std::slice::from_ref(record), Caching::Fill, context).await;
+        Ok(loaded.map_err(|failure| failure.error)?.into_iter().next().expect("one for each"))
+    }
+
+    /// The first of `records` whose values were lost when they were last read.
+    pub(crate) fn known_lost<'a>(&self, records: impl Iterator<Item = &'a KeyValue>) -> Vec<KeyValue> {
+        self.inner.consensus.values().known_lost(records)
+    }
+
+    async fn until_deadline<T, F: Future<Output = Result<T, LoadError>>>(
+        &self,
+        context: RequestContext,
+        attempt: impl Fn() -> F,
+    ) -> Result<T, ValueError> {
+        let attempts = async {
+            loop {
+                match attempt().await {
+                    Ok(result) => return Ok(result),
+                    Err(LoadError::Lost(text)) => {
+                        return Err(ValueError { error: Error::Corrupt, advice: Some(text) });
+                    }
+                    Err(LoadError::Unavailable(_) | LoadError::Compacted(_)) => R::sleep(REPAIR_PAUSE).await,
+                }
+            }
+        };
+        let in_time = timeout::<R, _>(self.deadline(context) - R::now(), attempts).await;
+        in_time.unwrap_or_else(|| Err(ValueError { error: self.timed_out(context), advice: None }))
+    }
+
+    /// [`Node::read_slowly`] for work that compares or sorts values, and can be repeated.
+    pub(super) async fn read_with_values<S: Send + 'static, T: Send + 'static>(
+        &self,
+        context: RequestContext,
+        mut subject: S,
+        work: fn(&mut S) -> Result<T, Unread>,
+    ) -> Result<(T, S), Error> {
+        loop {
+            let result;
+            (result, subject) = self.read_slowly(context, move || (work(&mut subject), subject)).await?;
+            match result {
+                Ok(result) => return Ok((result, subject)),
+                Err(unread) => self
+                    .until_deadline(context, || self.inner.consensus.values().recover(&unread))
+                    .await
+                    .map_err(|it| it.error)?,
+            }
+        }
+    }
+
+    /// Refuses a write that depends on a value which this member cannot get. Once it is committed, it would stop the
+    /// members that cannot.
+    pub(in crate::node) async fn require_values(
+        &self,
+        command: &Command,
+        context: RequestContext,
+    ) -> Result<(), Error> {
+        let view = self.view();
+        if view.read_values_for(command, context.login, Reads::Cached).is_err() {
+            let subject = (view, command.clone(), context.login);
+            let read = self.read_with_values(context, subject, |(view, command, login)| {
+                view.read_values_for(command, *login, Reads::Blocking)
+            });
+            read.await?;
+        }
+        Ok(())
+    }
+}

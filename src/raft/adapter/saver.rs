@@ -1,0 +1,108 @@
+//! Saves checkpoints. A large value stays in memory until it is saved, so entries wait while too much is unsaved.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use super::replica::{Replica, ReplicaState};
+use super::type_config;
+use crate::runtime::{Either, Runtime, select};
+
+/// Maximum time between checkpoints while the state changes.
+const INTERVAL: Duration = Duration::from_secs(30);
+/// Time after which a checkpoint counts as slow.
+const SLOW_SAVE: Duration = Duration::from_secs(60);
+/// Time between attempts while the disk is full.
+const FULL_DISK_PAUSE: Duration = Duration::from_secs(5);
+/// While memory is tight, a checkpoint is due at this part of the usual bytes.
+const TIGHT_PART: u64 = 8;
+
+impl<R: Runtime> Replica<R> {
+    /// Runs until its task is dropped.
+    pub async fn save_checkpoints(self: Arc<Self>) {
+        loop {
+            let interval = if buggify!("early checkpoint") { INTERVAL / 50 } else { INTERVAL };
+            if let Either::Second(()) = select(self.checkpoint_due.notified(), R::sleep(interval)).await {
+                let replica = self.lock();
+                if replica.entries_since_checkpoint == 0 && replica.changes.removed.is_empty() {
+                    continue;
+                }
+            }
+            while !self.save().await {
+                select(self.checkpoint_requested.notified(), R::sleep(FULL_DISK_PAUSE)).await;
+            }
+        }
+    }
+
+    /// Saves the current state. False if the disk is full. Must not be cancelled while the member goes on.
+    pub(super) async fn save(&self) -> bool {
+        // Locked before the view is taken: a snapshot installed meanwhile must not be overwritten by an older view.
+        let mut checkpoint = self.checkpoint.lock().await;
+        let (view, applied, meta, changes, unsaved, requests) = {
+            let mut replica = self.lock();
+            let (unsaved, changes) = (replica.take_unsaved(), std::mem::take(&mut replica.changes));
+            let requests = std::mem::take(&mut replica.checkpoint_requests);
+            (replica.state.view(), replica.applied, replica.snapshot_meta(), changes, unsaved, requests)
+        };
+        self.save_progress.notify_one();
+        let (began, mut saved) = (R::now(), Ok(()));
+        if let Some(position) = applied {
+            if buggify!("slow checkpoint") {
+                R::sleep(Duration::from_millis(300)).await;
+            }
+            let membership = type_config::encode_stored(&meta.last_membership);
+            let is_busy = unsaved.1 >= self.unsaved_limit();
+            if !mutant!(PurgeBeforeCheckpoint) {
+                saved = checkpoint.save(&view, position, membership, &changes, is_busy).await;
+            }
+        }
+        if R::now() - began > SLOW_SAVE {
+            tracing::warn!(index = applied.map(|at| at.index), "a checkpoint is taking longer than usual");
+        }
+        match &saved {
+            Ok(()) => {
+                self.lock().unreported = Some(meta);
+                applied.into_iter().for_each(|position| self.set_durable(position));
+            }
+            Err(error) if error.is_disk_full() => {
+                tracing::error!(%error, "the disk is full, so no checkpoint was saved and the log grows; free some space on it");
+                let mut replica = self.lock();
+                replica.add_unsaved(unsaved);
+                replica.changes.put_back(changes);
+            }
+            Err(error) => R::crash(&format!(
+                "the checkpoint at log index {} failed: {error}",
+                applied.unwrap_or_default().index
+            )),
+        }
+        self.is_save_postponed.store(saved.is_err(), Ordering::Relaxed);
+        self.save_progress.notify_one();
+        requests.into_iter().for_each(|waiting| _ = waiting.send(saved.is_ok()));
+        saved.is_ok()
+    }
+
+    /// The payload bytes at which a checkpoint is due.
+    pub(super) fn unsaved_limit(&self) -> u64 {
+        (self.limits.bytes / if self.values.cache().is_suspended() { TIGHT_PART } else { 1 }).max(1)
+    }
+
+    /// The payload bytes that stay in memory, because the disk is full.
+    pub fn stranded_bytes(&self) -> u64 {
+        if self.is_save_postponed.load(Ordering::Relaxed) { self.lock().bytes_since_checkpoint } else { 0 }
+    }
+
+    /// Whether further entries must wait for a save. They go on while the disk is full, because they may free space.
+    pub(super) fn has_too_much_unsaved(&self, replica: &ReplicaState) -> bool {
+        replica.bytes_since_checkpoint >= self.unsaved_limit()
+            && !self.is_save_postponed.load(Ordering::Relaxed)
+    }
+
+    /// For the one task that applies entries.
+    pub(super) async fn wait_for_save(&self) {
+        while self.has_too_much_unsaved(&self.lock()) && !self.applied.is_closed() {
+            sometimes!("entries wait for a checkpoint");
+            self.checkpoint_due.notify_one();
+            select(self.save_progress.notified(), R::sleep(FULL_DISK_PAUSE)).await;
+        }
+    }
+}

@@ -1,0 +1,109 @@
+//! Collects the records of one snapshot: new ones go to tables, and the others are found among those that the member has.
+
+use super::adapter::inbox::Inbox;
+use crate::checkpoint::{CheckpointError, Incoming};
+use crate::codec::resume::{self, Kept};
+use crate::codec::snapshot::{Receiver, Snapshot};
+use crate::runtime::Runtime;
+use crate::state::{View, resident_bytes};
+use crate::types::KeyValue;
+
+/// Why a transfer ends.
+pub(super) enum Failure {
+    /// What has arrived so far is still good.
+    Refused(String),
+    /// The records that the member holds are not the sender's.
+    Differs(String),
+    Disk(CheckpointError),
+}
+
+impl From<CheckpointError> for Failure {
+    fn from(error: CheckpointError) -> Self {
+        Failure::Disk(error)
+    }
+}
+
+impl From<String> for Failure {
+    fn from(reason: String) -> Self {
+        Failure::Refused(reason)
+    }
+}
+
+impl From<&str> for Failure {
+    fn from(reason: &str) -> Self {
+        Failure::Refused(reason.to_owned())
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Pieces {
+    receiver: Receiver,
+    /// In the order of their arrival.
+    pub records: Vec<KeyValue>,
+    /// The memory of the new ones.
+    pub resident_bytes: u64,
+    /// Whether the inbox has nothing but what this snapshot builds on.
+    is_based: bool,
+    /// The snapshot without its records, after its last piece.
+    pub snapshot: Option<Snapshot>,
+}
+
+impl Pieces {
+    /// The number of records and leases.
+    pub fn items(&self) -> u64 {
+        (self.records.len() + self.receiver.lease_count()) as u64
+    }
+
+    /// Decodes a piece, and returns its new records. `own` is the member's state. Takes long.
+    pub fn decode<R: Runtime>(
+        &mut self,
+        piece: &[u8],
+        inbox: &Inbox<R>,
+        own: &View,
+    ) -> Result<Vec<KeyValue>, Failure> {
+        if let Some(kept) = resume::decode_kept(piece) {
+            self.keep(kept.map_err(|error| error.to_string())?, &inbox.incoming, own)?;
+            return Ok(Vec::new());
+        }
+        let snapshot = self.receiver.chunk(piece).map_err(|error| error.to_string())?;
+        self.snapshot = snapshot.or(self.snapshot.take());
+        Ok(self.receiver.take_records())
+    }
+
+    fn keep<R: Runtime>(&mut self, kept: Kept, incoming: &Incoming<R>, own: &View) -> Result<(), Failure> {
+        let first = self.records.len();
+        for revision in kept.revisions {
+            let is_own = revision.main <= incoming.base();
+            sometimes!("a snapshot continues an interrupted one", !is_own);
+            let record = if is_own { own.record_at(revision) } else { incoming.record_at(revision) };
+            let lacks =
+                || Failure::Differs(format!("the member lacks the record at revision {}", revision.main));
+            self.records.push(record.ok_or_else(lacks)?.clone());
+        }
+        if resume::sum(&self.records[first..]) != kept.sum {
+            return Err(Failure::Differs("the member has other records than the snapshot".to_owned()));
+        }
+        sometimes!("a snapshot builds on what the member holds");
+        self.is_based = true;
+        Ok(())
+    }
+
+    /// Whether the sender has passed the lists of kept records without one, so that the inbox must be emptied.
+    pub fn begins_afresh(&mut self, new: &[KeyValue]) -> bool {
+        (!new.is_empty() || self.snapshot.is_some()) && !std::mem::replace(&mut self.is_based, true)
+    }
+
+    /// Writes new records. Blocks.
+    pub fn add<R: Runtime>(&mut self, new: Vec<KeyValue>, incoming: &mut Incoming<R>) -> Result<(), Failure> {
+        let mut last = incoming.held();
+        for record in &new {
+            if std::mem::replace(&mut last, record.revision()) >= record.revision() {
+                return Err(format!("the record at revision {} is out of order", last.main).into());
+            }
+        }
+        incoming.add(&new)?;
+        self.resident_bytes += new.iter().map(resident_bytes).sum::<u64>();
+        self.records.extend(new);
+        Ok(())
+    }
+}

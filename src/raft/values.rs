@@ -1,0 +1,336 @@
+//! Reads saved values for tasks that must not block, and gets those that the disk has lost from other members.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use tokio::sync::Semaphore;
+
+use super::peer::Peers;
+use crate::checkpoint::{Activity, Cache};
+use crate::codec::peer::{Answer, Message, Purpose};
+use crate::codec::repair::{self, Found};
+use crate::metrics::Page;
+use crate::runtime::{Instant, Runtime, lock, timeout};
+use crate::state::View;
+use crate::types::{KeyValue, Reads, Revision, Unread, Value};
+
+/// Batches that are read at the same time. Each takes a thread.
+const MAX_READS: usize = 16;
+/// The values that one question asks for, unless there is only one.
+const QUESTION_BYTES: usize = 512 * 1024;
+const QUESTION_RECORDS: usize = 1024;
+const QUESTION_TIMEOUT: Duration = Duration::from_secs(2);
+/// Lost values that are remembered, and that an error names.
+const MAX_REMEMBERED: usize = 4096;
+const MAX_NAMED: usize = 5;
+/// Time between two reports of values that may yet be repaired.
+const REPORT_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Whether values that are read go into the cache.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Caching {
+    /// For what clients ask for.
+    Fill,
+    /// For walks over the whole store, which would displace everything else.
+    Bypass,
+}
+
+/// Why values are not at hand. The text names their keys.
+#[derive(Clone, Debug)]
+pub(crate) enum LoadError {
+    /// Another attempt may succeed.
+    Unavailable(Arc<str>),
+    /// No member has a good copy.
+    Lost(Arc<str>),
+    /// The others have compacted the records, which this member will do when it has caught up.
+    Compacted(Arc<str>),
+}
+
+/// The same for one value. Of the verdicts of several members, the last in this order counts.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Missing {
+    Lost,
+    Unavailable,
+    Compacted,
+}
+
+impl fmt::Display for LoadError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (LoadError::Unavailable(text) | LoadError::Lost(text) | LoadError::Compacted(text)) = self;
+        f.write_str(text)
+    }
+}
+
+/// The only way from async code to a value on the disk.
+pub(crate) struct Values<R: Runtime> {
+    activity: Arc<Activity>,
+    cache: Arc<Cache>,
+    reads: Arc<Semaphore>,
+    /// `None` in tests of the state machine alone.
+    peers: Option<Arc<Peers<R>>>,
+    lost: Mutex<BTreeSet<Revision>>,
+    /// False only if `lost` is empty.
+    has_lost: AtomicBool,
+    last_report: Mutex<Option<Instant>>,
+}
+
+impl<R: Runtime> Values<R> {
+    pub(super) fn new(activity: Arc<Activity>, cache: Arc<Cache>, peers: Option<Arc<Peers<R>>>) -> Self {
+        let (reads, (lost, has_lost, last_report)) =
+            (Arc::new(Semaphore::new(MAX_READS)), Default::default());
+        Values { activity, cache, reads, peers, lost, has_lost, last_report }
+    }
+
+    pub fn cache(&self) -> &Arc<Cache> {
+        &self.cache
+    }
+
+    /// Runs `work`, which reads values, on another thread.
+    async fn blocking<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> T {
+        let permit = self.reads.clone().acquire_owned().await.expect("the semaphore stays open");
+        // The permit ends with the work, also if the caller is cancelled.
+        let done = R::spawn_blocking("values", move || (work(), permit).0).await;
+        done.unwrap_or_else(|_| R::crash("reading values panicked"))
+    }
+
+    /// Loaded copies of `records`, whose size the caller must bound.
+    pub async fn load(&self, records: &[KeyValue], caching: Caching) -> Result<Vec<KeyValue>, LoadError> {
+        self.load_each(records, caching).await.into_iter().collect()
+    }
+
+    pub(super) async fn load_each(
+        &self,
+        records: &[KeyValue],
+        caching: Caching,
+    ) -> Vec<Result<KeyValue, LoadError>> {
+        let in_memory = |record: &KeyValue| match caching {
+            _ if record.is_loaded() => Some(record.clone()),
+            Caching::Fill => record.cached().map(|value| record.loaded(value)),
+            Caching::Bypass => record.load(Reads::Cached).ok(),
+        };
+        let found: Vec<Option<KeyValue>> = records.iter().map(in_memory).collect();
+        let missing = records.iter().zip(&found).filter(|(_, found)| found.is_none());
+        let mut read =
+            self.read(missing.map(|(record, _)| record.clone()).collect(), caching).await.into_iter();
+        found.into_iter().map(|found| found.map_or_else(|| read.next().expect("one for each"), Ok)).collect()
+    }
+
+    async fn read(&self, records: Vec<KeyValue>, caching: Caching) -> Vec<Result<KeyValue, LoadError>> {
+        if records.is_empty() {
+            return Vec::new();
+        }
+        let (began, cache) = (R::now(), (caching == Caching::Fill).then(|| self.cache.clone()));
+        let read_one = move |record: &KeyValue| {
+            let loaded = record.load(Reads::Blocking)?;
+            cache.iter().filter(|_| record.fill(&loaded)).for_each(|cache| cache.admit(record));
+            Ok(loaded)
+        };
+        let read: Vec<Result<KeyValue, Unread>> =
+            self.blocking(move || records.iter().map(read_one).collect()).await;
+        if caching == Caching::Fill {
+            sometimes!("a request waits for a value on the disk");
+            self.activity.misses.add_size(read.len());
+            self.activity.read_seconds.observe_time(R::now() - began);
+        }
+        let unread: Vec<&Unread> = read.iter().filter_map(|read| read.as_ref().err()).collect();
+        let mut repaired =
+            if unread.is_empty() { Vec::new() } else { Box::pin(self.repair(&unread)).await }.into_iter();
+        read.into_iter().map(|read| read.or_else(|_| repaired.next().expect("one for each"))).collect()
+    }
+
+    /// Runs `work` on another thread, and again after each value that it has failed to read is repaired.
+    pub async fn with<T: Send + 'static>(
+        &self,
+        work: impl Fn() -> Result<T, Unread> + Send + Sync + 'static,
+    ) -> Result<T, LoadError> {
+        let work = Arc::new(work);
+        loop {
+            let attempt = work.clone();
+            match self.blocking(move || attempt()).await {
+                Ok(result) => return Ok(result),
+                Err(unread) => self.recover(&unread).await?,
+            }
+        }
+    }
+
+    /// Makes the value readable for as long as its record exists.
+    pub async fn recover(&self, unread: &Unread) -> Result<(), LoadError> {
+        let loaded = self.repair(&[unread]).await.pop().expect("one for each")?;
+        unread.record.keep(&loaded);
+        Ok(())
+    }
+
+    /// Gets the values from other members, and has the tables with corrupt ones rewritten.
+    async fn repair(&self, unread: &[&Unread]) -> Vec<Result<KeyValue, LoadError>> {
+        let mut copies = Vec::with_capacity(unread.len());
+        while copies.len() < unread.len() {
+            let (rest, mut bytes) = (&unread[copies.len()..], 0);
+            let fits = |unread: &&&Unread| {
+                bytes += unread.record.value_len();
+                bytes <= QUESTION_BYTES
+            };
+            let count = rest.iter().take(QUESTION_RECORDS).take_while(fits).count().max(1);
+            copies.extend(self.ask(&rest[..count]).await);
+        }
+        let with = |is_lost: bool| {
+            let failed = unread
+                .iter()
+                .zip(&copies)
+                .filter(move |(_, copy)| matches!(copy, Err(why) if (*why == Missing::Lost) == is_lost));
+            failed.map(|(unread, _)| *unread).collect::<Vec<&Unread>>()
+        };
+        let (lost, unavailable) = (self.report_lost(&with(true)), self.report_unavailable(&with(false)));
+        let outcome = |(unread, copy): (&&Unread, Result<KeyValue, Missing>)| match copy {
+            Ok(loaded) => {
+                sometimes!("a value is repaired with another member's copy");
+                lock(&self.lost).remove(&loaded.revision());
+                self.activity.repaired_values.increment();
+                unread
+                    .record
+                    .place()
+                    .filter(|_| unread.is_damage())
+                    .inspect(|place| place.file.note_damage());
+                Ok(loaded)
+            }
+            Err(Missing::Lost) => Err(LoadError::Lost(lost.clone())),
+            Err(Missing::Compacted) if unread.is_damage() => Err(LoadError::Compacted(unavailable.clone())),
+            Err(_) => Err(LoadError::Unavailable(unavailable.clone())),
+        };
+        unread.iter().zip(copies).map(outcome).collect()
+    }
+
+    /// Loaded copies from other members.
+    async fn ask(&self, unread: &[&Unread]) -> Vec<Result<KeyValue, Missing>> {
+        let own =
+            |unread: &&Unread| Err(if unread.is_damage() { Missing::Lost } else { Missing::Unavailable });
+        let mut copies: Vec<_> = unread.iter().map(own).collect();
+        let Some(peers) = &self.peers else { return copies };
+        let question = repair::encode_question(unread.iter().map(|unread| unread.record.revision()));
+        let ask = async |member: u64| {
+            let answer = peers.link(member, Purpose::Forward).ok()?.submit(Message::Read(question.clone()));
+            match timeout::<R, _>(QUESTION_TIMEOUT, answer).await? {
+                Ok(Ok(Answer::Read(answer))) => Some(answer),
+                _ => None,
+            }
+        };
+        let mut answers: FuturesUnordered<_> = peers.others().into_iter().map(ask).collect();
+        while copies.iter().any(Result::is_err)
+            && let Some(answer) = answers.next().await
+        {
+            let found =
+                answer.as_deref().and_then(|answer| repair::decode_answer(answer).ok()).unwrap_or_default();
+            for (at, (copy, Unread { record, .. })) in copies.iter_mut().zip(unread).enumerate() {
+                let Err(so_far) = *copy else { continue };
+                *copy = match found.get(at) {
+                    Some(Found::Value(value)) if record.has_value(value) => {
+                        Ok(record.loaded(Value::Borrowed(value)))
+                    }
+                    Some(Found::Value(_) | Found::Corrupt) => Err(so_far),
+                    Some(Found::NotNow) | None => Err(so_far.max(Missing::Unavailable)),
+                    Some(Found::Compacted) => Err(Missing::Compacted),
+                };
+            }
+        }
+        copies
+    }
+
+    fn report_lost(&self, unread: &[&Unread]) -> Arc<str> {
+        let Some(cause) = describe(unread) else { return Arc::default() };
+        let text = format!(
+            "{cause}, and no other member has a good copy; restore the cluster from a backup, or put or delete these \
+             keys and compact (docs/operate/recover.md, \"Lost values\")"
+        );
+        let mut lost = lock(&self.lost);
+        for unread in unread {
+            if lost.len() < MAX_REMEMBERED && lost.insert(unread.record.revision()) {
+                sometimes!("all copies of a value are corrupt");
+                self.has_lost.store(true, Ordering::Relaxed);
+                let text = format!("{unread}, and no other member has a good copy");
+                tracing::error!(
+                    error = text,
+                    "a value is lost; see docs/operate/recover.md, \"Lost values\""
+                );
+            }
+        }
+        text.into()
+    }
+
+    fn report_unavailable(&self, unread: &[&Unread]) -> Arc<str> {
+        let Some(cause) = describe(unread) else { return Arc::default() };
+        let mut last = lock(&self.last_report);
+        if last.is_none_or(|last| R::now() - last >= REPORT_INTERVAL) {
+            *last = Some(R::now());
+            tracing::error!(
+                error = cause,
+                "values cannot be read until another member sends its copy; check the disk"
+            );
+        }
+        cause.into()
+    }
+
+    /// The first of `records` whose values were found to be lost.
+    pub fn known_lost<'a>(&self, records: impl Iterator<Item = &'a KeyValue>) -> Vec<KeyValue> {
+        // The test takes no lock, because every response passes here.
+        if !self.has_lost.load(Ordering::Relaxed) {
+            return Vec::new();
+        }
+        let lost = lock(&self.lost);
+        records.filter(|record| lost.contains(&record.revision())).take(MAX_NAMED + 1).cloned().collect()
+    }
+
+    /// Forgets the lost values that compaction has removed.
+    pub(super) fn forget_removed(&self, view: &View) {
+        let mut lost = lock(&self.lost);
+        lost.retain(|revision| view.record_at(*revision).is_some());
+        self.has_lost.store(!lost.is_empty(), Ordering::Relaxed);
+    }
+
+    /// Answers another member's question for the values at `revisions`.
+    pub(super) async fn answer(&self, view: View, revisions: Vec<Revision>) -> Bytes {
+        let answer = move || {
+            let mut bytes = 0;
+            let records = revisions.iter().take(QUESTION_RECORDS).map(|at| (at.main, view.record_at(*at)));
+            let fits = |(_, record): &(i64, Option<&KeyValue>)| {
+                let before = bytes;
+                bytes += record.map_or(0, KeyValue::value_len);
+                before < QUESTION_BYTES
+            };
+            let read =
+                |(main, record): (i64, Option<&KeyValue>)| match record.map(|it| it.load(Reads::Blocking)) {
+                    Some(Ok(loaded)) => Ok(loaded),
+                    Some(Err(unread)) if unread.is_damage() => Err(Found::Corrupt),
+                    None if main <= view.revision() => Err(Found::Compacted),
+                    Some(Err(_)) | None => Err(Found::NotNow),
+                };
+            let read: Vec<Result<KeyValue, Found<'_>>> = records.take_while(fits).map(read).collect();
+            repair::encode_answer(
+                read.iter().map(|read| read.as_ref().map_or_else(|why| *why, |it| Found::Value(it.value()))),
+            )
+        };
+        self.blocking(answer).await
+    }
+
+    pub(super) fn metrics(&self, page: &mut Page) {
+        self.activity.metrics(page);
+        self.cache.metrics(page);
+        page.gauge("etched_storage_lost_values", "Corrupt values of which no member has a good copy.")
+            .value(lock(&self.lost).len());
+    }
+}
+
+/// `None` if there are no records.
+fn describe(unread: &[&Unread]) -> Option<String> {
+    let (first, others) = unread.split_first()?;
+    if others.is_empty() {
+        return Some(first.to_string());
+    }
+    let named = others.iter().take(MAX_NAMED - 1).map(|unread| unread.quoted_key());
+    let more = others.len().checked_sub(MAX_NAMED).map(|more| format!("{} more", more + 1));
+    Some(format!("{first}; the same holds for {}", named.chain(more).collect::<Vec<_>>().join(", ")))
+}

@@ -1,0 +1,217 @@
+//! What a command needs of stored values, which may be on the disk: the outcomes of its compares (etcd:T5–T7), and the
+//! values that its puts keep. It is found before anything changes, so a command never fails halfway for want of a value.
+
+use std::cmp::Ordering;
+
+use super::{State, View};
+use crate::types::{
+    Command, Compare, CompareResult, CompareTarget, Envelope, KeyRange, KeyValue, KeyValueFields, Login,
+    PutRequest, Reads, RequestOp, TxnRequest, Unread, Value, limits,
+};
+
+/// A command that deletes this many keys takes too long for the Raft thread. Few in tests and simulations, whose stores
+/// are small.
+const MANY_KEYS: usize = if cfg!(any(test, mutants)) { 64 } else { 8192 };
+
+/// Valid for one command and the state that it was resolved in.
+#[derive(Debug, Default)]
+pub(crate) struct Resolved {
+    /// For a transaction and its nested ones, in the order of execution: whether the compares held.
+    pub(super) branches: Vec<bool>,
+    /// Loaded copies of the records whose values are kept.
+    kept: Vec<KeyValue>,
+}
+
+impl Resolved {
+    /// The bytes that the command copies from stored values.
+    pub(crate) fn kept_bytes(&self) -> u64 {
+        self.kept.iter().map(|record| record.value_len() as u64).sum()
+    }
+
+    /// The value of a record that a put with `ignore_value` replaces.
+    pub(super) fn kept_value<'a>(&'a self, record: &'a KeyValue) -> Value<'a> {
+        let loaded = self.kept.iter().find(|loaded| loaded.revision() == record.revision());
+        loaded.unwrap_or(record).cached().expect("it was resolved, or written by the same transaction")
+    }
+}
+
+impl State {
+    /// Resolves `envelope` for [`State::apply_resolved`]. One that is not permitted reads nothing.
+    pub(crate) fn resolve(&self, envelope: &Envelope, reads: Reads) -> Result<Resolved, Unread> {
+        if reads_values(&envelope.command) && self.permit(envelope).is_err() {
+            return Ok(Resolved::default());
+        }
+        self.resolve_command(&envelope.command, reads)
+    }
+
+    fn resolve_command(&self, command: &Command, reads: Reads) -> Result<Resolved, Unread> {
+        let mut resolved = Resolved::default();
+        match command {
+            Command::Put(put) => self.resolve_put(put, reads, &mut resolved)?,
+            Command::Txn(txn) => return self.resolve_txn(txn, reads),
+            _ => {}
+        }
+        Ok(resolved)
+    }
+
+    /// Evaluates all compares before any operation runs (etcd:T7, etcd:T10). Has no branches if `request` is too deep.
+    pub(super) fn resolve_txn(&self, request: &TxnRequest, reads: Reads) -> Result<Resolved, Unread> {
+        let mut resolved = Resolved::default();
+        if is_within_depth(request, limits::MAX_TXN_DEPTH) {
+            self.evaluate(request, reads, &mut resolved)?;
+        }
+        Ok(resolved)
+    }
+
+    fn evaluate(&self, request: &TxnRequest, reads: Reads, resolved: &mut Resolved) -> Result<(), Unread> {
+        let succeeded = self.succeeds(request, reads)?;
+        resolved.branches.push(succeeded);
+        branch(request, succeeded).iter().try_for_each(|op| match op {
+            RequestOp::Txn(nested) => self.evaluate(nested, reads, resolved),
+            RequestOp::Put(put) => self.resolve_put(put, reads, resolved),
+            RequestOp::Range(_) | RequestOp::DeleteRange(_) => Ok(()),
+        })
+    }
+
+    fn resolve_put(&self, put: &PutRequest, reads: Reads, resolved: &mut Resolved) -> Result<(), Unread> {
+        if let Some(record) = put.ignore_value.then(|| self.store.get(&put.key)).flatten() {
+            resolved.kept.push(record.load(reads)?);
+        }
+        Ok(())
+    }
+
+    /// Whether the transaction's own compares hold.
+    pub(super) fn succeeds(&self, request: &TxnRequest, reads: Reads) -> Result<bool, Unread> {
+        all(&request.compare, |compare| self.holds(compare, reads))
+    }
+
+    /// Whether a compare holds for every key in its range; for an empty range, whether it holds for a
+    /// missing key (etcd:T5, etcd:T6).
+    fn holds(&self, compare: &Compare, reads: Reads) -> Result<bool, Unread> {
+        let mut records = self.store.live(&compare.range).peekable();
+        if records.peek().is_none() {
+            return Ok(order_by_fields(&compare.target, KeyValueFields::default())
+                .is_some_and(|order| is_wanted(compare.result, order)));
+        }
+        mutant!(RangeCompareChecksOneKey if self.store.live(&compare.range).count() > 1 =>
+            return all(records.next(), |record| satisfies(compare, record, reads)));
+        all(records, |record| satisfies(compare, record, reads))
+    }
+
+    /// Whether `command` may delete so many keys that it should be applied on another thread.
+    pub(crate) fn may_delete_many(&self, command: &Command) -> bool {
+        match command {
+            Command::DeleteRange(delete) => self.keys_to_delete(&delete.range) == MANY_KEYS,
+            Command::Txn(txn) => self.keys_to_delete_in(txn) >= MANY_KEYS,
+            Command::LeaseRevoke { id } => {
+                self.leases.get(*id).is_some_and(|lease| lease.keys().nth(MANY_KEYS).is_some())
+            }
+            Command::LeaseTick(tick) => {
+                self.leases.attached().keys >= MANY_KEYS as u64
+                    && self.leases.next_check().is_some_and(|at| at <= tick.clock_ms)
+            }
+            _ => false,
+        }
+    }
+
+    fn keys_to_delete(&self, range: &KeyRange) -> usize {
+        if range.is_single() { 1 } else { self.store.count_keys(range, MANY_KEYS) }
+    }
+
+    fn keys_to_delete_in(&self, txn: &TxnRequest) -> usize {
+        let keys = |op: &RequestOp| match op {
+            RequestOp::DeleteRange(delete) => self.keys_to_delete(&delete.range),
+            RequestOp::Txn(nested) => self.keys_to_delete_in(nested),
+            RequestOp::Put(_) | RequestOp::Range(_) => 0,
+        };
+        txn.ops().map(keys).sum()
+    }
+}
+
+impl View {
+    /// Reads the values that `command` needs if it is applied to this state, unless `login` may not send it.
+    pub(crate) fn read_values_for(
+        &self,
+        command: &Command,
+        login: Option<Login>,
+        reads: Reads,
+    ) -> Result<(), Unread> {
+        match self.caller(login).and_then(|caller| self.0.permit_command(caller, command)) {
+            Ok(()) => self.0.resolve_command(command, reads).map(drop),
+            Err(_) => Ok(()),
+        }
+    }
+}
+
+/// Whether `command` may depend on stored values.
+pub(crate) fn reads_values(command: &Command) -> bool {
+    fn in_txn(txn: &TxnRequest) -> bool {
+        txn.compare.iter().any(|compare| matches!(compare.target, CompareTarget::Value(_)))
+            || txn.ops().any(|op| match op {
+                RequestOp::Put(put) => put.ignore_value,
+                RequestOp::Txn(nested) => in_txn(nested),
+                RequestOp::Range(_) | RequestOp::DeleteRange(_) => false,
+            })
+    }
+    match command {
+        Command::Put(put) => put.ignore_value,
+        Command::Txn(txn) => is_within_depth(txn, limits::MAX_TXN_DEPTH) && in_txn(txn),
+        _ => false,
+    }
+}
+
+pub(super) fn branch(request: &TxnRequest, succeeded: bool) -> &[RequestOp] {
+    if succeeded { &request.success } else { &request.failure }
+}
+
+fn all<T>(
+    items: impl IntoIterator<Item = T>,
+    holds: impl FnMut(T) -> Result<bool, Unread>,
+) -> Result<bool, Unread> {
+    items.into_iter().map(holds).find(|held| !matches!(held, Ok(true))).unwrap_or(Ok(true))
+}
+
+fn satisfies(compare: &Compare, record: &KeyValue, reads: Reads) -> Result<bool, Unread> {
+    record.verify_head();
+    let CompareTarget::Value(given) = &compare.target else {
+        let order = order_by_fields(&compare.target, record.fields());
+        return Ok(order.is_some_and(|order| is_wanted(compare.result, order)));
+    };
+    // Checksums can prove that two values differ, but not that they are equal.
+    let is_equality = matches!(compare.result, CompareResult::Equal | CompareResult::NotEqual);
+    if is_equality && record.summary().is_some_and(|summary| !summary.matches(given)) {
+        return Ok(compare.result == CompareResult::NotEqual);
+    }
+    Ok(is_wanted(compare.result, record.fetch(reads)?[..].cmp(given)))
+}
+
+/// `None` if the target is the value.
+fn order_by_fields(target: &CompareTarget, stored: KeyValueFields) -> Option<Ordering> {
+    Some(match target {
+        CompareTarget::Version(given) => stored.version.cmp(given),
+        CompareTarget::CreateRevision(given) => stored.create_revision.cmp(given),
+        CompareTarget::ModRevision(given) => stored.mod_revision.cmp(given),
+        CompareTarget::Value(_) => return None,
+        CompareTarget::Lease(given) => stored.lease.cmp(given),
+        CompareTarget::Unknown => Ordering::Equal,
+    })
+}
+
+fn is_wanted(result: CompareResult, order: Ordering) -> bool {
+    match result {
+        CompareResult::Equal => order.is_eq(),
+        CompareResult::NotEqual => order.is_ne(),
+        CompareResult::Greater => order.is_gt(),
+        CompareResult::Less => order.is_lt(),
+        CompareResult::Unknown => true,
+    }
+}
+
+/// Whether transactions are nested at most `depth` deep. The API layer and the log's decoder check the
+/// same limit.
+fn is_within_depth(request: &TxnRequest, depth: usize) -> bool {
+    request.ops().all(|op| match op {
+        RequestOp::Txn(nested) => depth > 0 && is_within_depth(nested, depth - 1),
+        _ => true,
+    })
+}
