@@ -9,6 +9,7 @@ mod footprint;
 mod http2;
 mod journal;
 mod kubernetes;
+mod large_store;
 #[path = "../../tests/launch.rs"]
 mod launch;
 mod leases;
@@ -27,6 +28,7 @@ use servers::Product;
 const HELP: &str = "modes:
   speed            puts and linearizable gets: rate, latency and CPU per operation (default)
   memory           a million keys, sequential and random: memory and restart time
+  large-store      gigabytes of 6 kB values: memory, disk space, restart, catch-up, a delete of all keys
   footprint        three members: peak memory during puts, bytes written for a put
   paging           a page of a range of 100,000 and 1,000,000 keys, also at an older revision
   kubernetes       the load of Kubernetes: highest rate with p99 under 25 ms; snapshot, restart, catch-up
@@ -49,7 +51,7 @@ options:
   --clients N      number of clients, each with one request in flight (grants, keep-alives)
   --connections N  number of connections (grants, keep-alives)
   --leases N       number of leases (grants, mass-expiry)
-  --megabytes A,B  sizes of the data (kubernetes: default 400,4000; soak: 400; maintenance: 1000)
+  --megabytes A,B  sizes of the data (kubernetes: default 400,4000; soak: 400; maintenance: 1000; large-store: 4000)
   --rate N         requests a second (kubernetes: the first step, default 250; soak, maintenance: 500)
   --minutes N      duration (soak); default 60
   --rounds N       repetitions
@@ -150,6 +152,7 @@ async fn run(mode: &str, options: &Options) {
     match mode {
         "speed" => speed::run(options).await,
         "memory" => memory::run(options).await,
+        "large-store" => large_store::run(options).await,
         "footprint" => footprint::run(options).await,
         "paging" => paging::run(options).await,
         "kubernetes" => kubernetes::run(options).await,

@@ -21,6 +21,13 @@ pub fn device_bytes(path: &Path) -> Option<u64> {
     Some(text.split_whitespace().nth(6)?.parse::<u64>().ok()? * SECTOR_BYTES)
 }
 
+/// The resident memory of a process that no file backs.
+pub fn anonymous_bytes(process: u32) -> u64 {
+    let text = std::fs::read_to_string(format!("/proc/{process}/status")).expect("the process runs");
+    let line = text.lines().find_map(|line| line.strip_prefix("RssAnon:")?.strip_suffix("kB"));
+    line.and_then(|kib| kib.trim().parse::<u64>().ok()).expect("the process has memory") << 10
+}
+
 /// Number of open files and connections of a process.
 pub fn descriptors(process: u32) -> usize {
     std::fs::read_dir(format!("/proc/{process}/fd")).expect("the process runs").count()

@@ -191,6 +191,22 @@ impl Cluster {
         n
     }
 
+    /// Removes the last member, `n`, and its data.
+    pub async fn remove_member(&mut self, n: usize) {
+        let channel = GrpcChannel::connect::<OsRuntime>(&OsNet, self.address(0)).await;
+        let mut client = ClusterClient::new(channel.expect("a connection"));
+        let listed =
+            client.member_list(pb::MemberListRequest::default()).await.expect("a list").into_inner().members;
+        let id = listed
+            .iter()
+            .find(|member| member.peer_ur_ls.contains(&self.members[n].peer))
+            .expect("listed")
+            .id;
+        client.member_remove(pb::MemberRemoveRequest { id }).await.expect("it is removed");
+        self.members.remove(n);
+        std::fs::remove_dir_all(self.data_dir(n)).expect("its data is removed");
+    }
+
     /// Kills all members with SIGKILL at nearly the same time.
     pub fn kill_all(&mut self) {
         let mut children: Vec<Process> =
@@ -257,7 +273,7 @@ fn new_members(dir: &Path, numbers: std::ops::Range<usize>) -> Vec<Member> {
         arguments.extend([
             format!("--listen-client-urls=http://{client},{secure}"),
             "--auto-tls=true".to_owned(),
-            format!("--quota-backend-bytes={}", 8_u64 << 30),
+            format!("--quota-backend-bytes={}", 64_u64 << 30),
         ]);
         Member { arguments, log: dir.join(format!("m{n}.log")), client, secure, peer, child: None }
     };

@@ -64,7 +64,7 @@ impl Load {
 }
 
 /// Returns once the learner has the revision that the cluster had before.
-async fn add_learner(cluster: &mut Cluster) {
+pub async fn add_learner(cluster: &mut Cluster) {
     let wanted = revision(cluster, 0).await.expect("the member serves");
     let new = cluster.add_member(true).await;
     cluster.launch(new);
