@@ -8,7 +8,7 @@ use im::{OrdMap, OrdSet};
 
 use super::keys::Keys;
 use crate::types::limits::{LEASE_GRACE_MS, MAX_LEASE_TTL_S};
-use crate::types::{Error, KeyValue, LeaseId, LeaseRecord};
+use crate::types::{Error, KeyRange, KeyValue, LeaseId, LeaseRecord};
 
 /// One lease.
 #[derive(Clone, Debug)]
@@ -177,6 +177,17 @@ impl Leases {
         }
         lease.keys().for_each(|record| self.attached.remove(record));
         Ok(lease)
+    }
+
+    /// Forgets all but the first `count` keys of a lease, and returns a range with all of them if it had more. Only for
+    /// a copy that is thrown away, because [`Leases::attached`] still counts them.
+    pub(crate) fn keep_first_keys(&mut self, id: LeaseId, count: usize) -> Option<KeyRange> {
+        assert!(count > 0, "the end of a lease with keys takes a revision");
+        let lease = self.by_id.get_mut(&id).filter(|lease| lease.keys.len() > count)?;
+        let Keys::Many(keys) = &mut lease.keys else { return None };
+        let range = KeyRange::new(keys.get_min()?.0.key().to_vec(), [keys.get_max()?.0.key(), &[0]].concat());
+        *keys = keys.iter().take(count).cloned().collect();
+        Some(range)
     }
 
     /// Attaches the record's key to the record's lease, if it names one. Returns false if that lease

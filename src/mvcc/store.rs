@@ -116,6 +116,11 @@ impl Store {
         self.add(write, tombstone, Some(live));
     }
 
+    /// Makes reads of `key` alone find nothing. Only for a copy that is thrown away, because ranges still count it.
+    pub(crate) fn hide(&mut self, key: &[u8]) {
+        self.index.remove(key);
+    }
+
     /// Ends `write`. Advances the store's revision if anything changed (etcd:T11, etcd:D1).
     pub fn commit(&mut self, write: &Write) {
         self.revision = self.revision_in(write);

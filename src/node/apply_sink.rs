@@ -51,6 +51,10 @@ impl<R: Runtime> ApplySink for NodeApplySink<R> {
         self.integrity.note(index, digest);
     }
 
+    fn previewed_tick(&self, tick: AppliedEntry) {
+        self.published.pending().complete(tick.request_id, tick.applied);
+    }
+
     fn applied(&self, mut batch: Vec<AppliedEntry>, view: View) {
         let mut events = Vec::with_capacity(batch.iter().map(|entry| entry.applied.events.len()).sum());
         batch.iter_mut().for_each(|entry| events.extend(std::mem::take(&mut entry.applied.events)));

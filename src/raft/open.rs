@@ -170,13 +170,14 @@ impl<R: Runtime> Consensus<R> {
         let saver = R::spawn("checkpoints", replica.clone().save_checkpoints());
         let log = LogStore::new(wal.clone(), config.member_id, replica.durable.subscribe(), roster.clone());
         let election_pause = log.election_pause.clone();
-        let machine = StateMachine::new(replica.clone(), roster, config.newest_level, config.slow_apply);
+        let machine =
+            StateMachine::new(replica.clone(), roster, wal.clone(), config.newest_level, config.slow_apply);
         let raft = Raft::build(
             config.member_id,
             Arc::new(type_config::raft_config(config.heartbeat_ms, election_ms)),
             Network::new(&peers, election_timeout, &transfers, &election_pause, &replica.values),
             log.clone(),
-            machine.replayed(log, &wal).await,
+            machine.replayed(log).await,
         );
         let raft = raft.await.map_err(cannot_start)?;
         replica.set_started();

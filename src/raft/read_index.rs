@@ -15,6 +15,7 @@ use crate::codec::peer::{Refusal, Reply, Request};
 use crate::runtime::channel::BatchQueue;
 use crate::runtime::channel::batch_queue::respond_to_all;
 use crate::runtime::{Either, Instant, Observation, Runtime, select, timeout};
+use crate::state::{ReadSet, View};
 use crate::types::Gauges;
 
 /// A read index; `None` for an empty log.
@@ -88,6 +89,23 @@ impl<R: Runtime> Consensus<R> {
         match select(self.wait_applied(index, deadline), self.member.replica.term_applied_after(term)).await {
             Either::First(applied) => applied.map(|()| true),
             Either::Second(()) => Ok(false),
+        }
+    }
+
+    /// A view for `read` that is ahead of the published one, and has the entry at `index`.
+    pub(crate) fn preview(&self, index: u64, read: ReadSet<'_>) -> Option<View> {
+        let previewed = self.member.replica.preview.borrow().clone()?;
+        (previewed.index >= index).then(|| previewed.preview.view_for(read))?
+    }
+
+    /// Completes if a large delete holds up the entry at `index`, but `read` need not wait for it.
+    pub(crate) async fn previewed(&self, index: u64, read: ReadSet<'_>) -> View {
+        let mut previews = self.member.replica.preview.subscribe();
+        // Waiting cannot fail: `self` holds the sender.
+        let _ = previews.wait_for(|it| it.as_ref().is_some_and(|it| it.index >= index)).await;
+        match self.preview(index, read) {
+            Some(view) => view,
+            None => std::future::pending().await,
         }
     }
 

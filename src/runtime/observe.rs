@@ -191,4 +191,14 @@ pub enum Observation {
         /// The log index that must be applied.
         index: u64,
     },
+    /// A committed entry is visible to reads before it is applied.
+    #[cfg(mutants)]
+    Previewed {
+        /// Its position.
+        position: LogPosition,
+        /// Its request.
+        request_id: RequestId,
+        /// The revision after it.
+        revision: i64,
+    },
 }

@@ -4,7 +4,7 @@
 
 use super::{State, View};
 use crate::types::{
-    Caller, Command, Envelope, KeyRange, KeySet, KeyValue, LeaseTick, Login, PutRequest, Reads, RequestOp,
+    Caller, Command, Envelope, KeyRange, KeySet, KeyValue, LeaseId, Login, PutRequest, Reads, RequestOp,
     TxnRequest,
 };
 
@@ -122,26 +122,9 @@ impl Estimate<'_> {
         }
     }
 
-    fn tick(&mut self, tick: &LeaseTick) {
-        let leases = &self.state.leases;
-        let may_expire = leases.next_check().is_some_and(|at| at <= tick.clock_ms.max(leases.clock()));
-        if !may_expire || leases.attached().keys == 0 {
-            return;
-        }
-        let (before, mut leases) = (leases.clock(), leases.clone());
-        if leases.advance(tick.term, tick.clock_ms).is_err() {
-            return;
-        }
-        let (mut expired, mut keys) = (0, 0);
-        while State::expires_more(expired, keys)
-            && let Some(id) = leases.first_due()
-            && let Ok(lease) = leases.revoke(id)
-        {
-            if lease.deadline() <= Some(before) || !tick.renewed.contains(&id) {
-                expired += 1;
-                keys += lease.keys().inspect(|record| self.growth.add_tombstone(record)).count();
-            }
-        }
+    fn end_lease(&mut self, id: LeaseId) {
+        let keys = self.state.leases.get(id).into_iter().flat_map(|lease| lease.keys());
+        keys.for_each(|record| self.growth.add_tombstone(record));
     }
 
     fn of(mut self, command: &Command) -> Growth {
@@ -149,11 +132,10 @@ impl Estimate<'_> {
             Command::Put(put) => self.put(put),
             Command::DeleteRange(delete) => self.deleted.insert(&delete.range),
             Command::Txn(txn) => self.txn(txn),
-            Command::LeaseRevoke { id } => {
-                let keys = self.state.leases.get(*id).into_iter().flat_map(|lease| lease.keys());
-                keys.for_each(|record| self.growth.add_tombstone(record));
+            Command::LeaseRevoke { id } => self.end_lease(*id),
+            Command::LeaseTick(tick) => {
+                self.state.expiring(tick).into_iter().for_each(|id| self.end_lease(id))
             }
-            Command::LeaseTick(tick) => self.tick(tick),
             other => return Growth::at_most(other).unwrap_or_default(),
         }
         for range in self.deleted.ranges() {

@@ -64,8 +64,32 @@ impl State {
     }
 
     /// Whether a tick goes on after it has expired so many leases and keys.
-    pub(super) fn expires_more(leases: usize, keys: usize) -> bool {
+    fn expires_more(leases: usize, keys: usize) -> bool {
         leases < MAX_TICK_EXPIRIES && keys < MAX_TICK_EXPIRED_KEYS
+    }
+
+    /// The leases that `tick` ends if it is applied next. Empty if no lease has a key.
+    pub(super) fn expiring(&self, tick: &LeaseTick) -> Vec<LeaseId> {
+        let (before, mut expiring, mut keys) = (self.leases.clock(), Vec::new(), 0);
+        let may_expire = self.leases.next_check().is_some_and(|at| at <= tick.clock_ms.max(before));
+        if !may_expire || self.leases.attached().keys == 0 {
+            return expiring;
+        }
+        let mut leases = self.leases.clone();
+        if leases.advance(tick.term, tick.clock_ms).is_err() {
+            return expiring;
+        }
+        while State::expires_more(expiring.len(), keys)
+            && let Some(id) = leases.first_due()
+        {
+            leases.keep_first_keys(id, MAX_TICK_EXPIRED_KEYS);
+            let lease = leases.revoke(id).expect("a due lease exists");
+            if lease.deadline() <= Some(before) || !tick.renewed.contains(&id) {
+                expiring.push(id);
+                keys += lease.keys().count();
+            }
+        }
+        expiring
     }
 
     /// Expires due leases within the limits of one tick.

@@ -22,6 +22,7 @@ mod lease_commands;
 #[cfg(mutants)]
 #[path = "../mutants/state.rs"]
 mod mutants;
+mod preview;
 mod range_walk;
 mod resolve;
 mod restore;
@@ -38,6 +39,7 @@ pub use alarms::Alarms;
 pub(crate) use growth::Growth;
 #[cfg(mutants)]
 pub use mutants::{Tamper, state_behind};
+pub(crate) use preview::{Preview, ReadSet};
 pub use range_walk::RangeWalk;
 pub(crate) use resolve::{Resolved, reads_values};
 pub use restore::RestoreError;

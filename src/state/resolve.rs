@@ -14,7 +14,7 @@ use crate::types::{
 const MANY_KEYS: usize = if cfg!(any(test, mutants)) { 64 } else { 8192 };
 
 /// Valid for one command and the state that it was resolved in.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Resolved {
     /// For a transaction and its nested ones, in the order of execution: whether the compares held.
     pub(super) branches: Vec<bool>,

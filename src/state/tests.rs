@@ -13,6 +13,7 @@ mod downgrade;
 mod growth;
 mod kv;
 mod leases;
+mod preview;
 mod random;
 mod restore;
 mod retries;

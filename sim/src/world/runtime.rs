@@ -48,7 +48,7 @@ impl Runtime for SimRuntime {
         spawn_here(&WorldState::current(), future)
     }
 
-    fn spawn_blocking<T, F>(_name: &'static str, work: F) -> Task<T>
+    fn spawn_blocking<T, F>(name: &'static str, work: F) -> Task<T>
     where
         T: Send + 'static,
         F: FnOnce() -> T + Send + 'static,
@@ -57,7 +57,9 @@ impl Runtime for SimRuntime {
         let (sender, receiver) = oneshot::channel();
         let task = async move {
             let (result, duration_ns) = blocking::measure(work);
-            WorldState::current().sleep_true(duration_ns).await;
+            // A simulated store is too small for a delete to take time by itself.
+            let computing_ns = if name == "apply" { 40_000_000 } else { 0 };
+            WorldState::current().sleep_true(duration_ns + computing_ns).await;
             // Fails if the caller has dropped the handle.
             let _ = sender.send(result);
         };

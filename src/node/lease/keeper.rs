@@ -4,7 +4,7 @@
 //! it settles new grants, renews leases, and ends expired ones. One tick is in flight at a time. Ticks are
 //! proposed:
 //! - for queued keep-alives: once as many are queued as the last tick renewed, plus those already queued
-//!   when it was applied; at the latest after [`GATHER`]. The response follows when the tick is applied, so
+//!   when it was applied; at the latest after [`GATHER`]. The response follows when the tick is committed, so
 //!   acknowledged renewals are durable;
 //! - within [`SOON`] of a grant, and when a lease expires or must be moved in the list of deadlines;
 //! - every [`BUSY`] while other entries are logged, every [`IDLE`] otherwise. A new leader loses the time
@@ -88,7 +88,8 @@ impl<R: Runtime> Keeper<'_, R> {
     /// Proposes ticks. The caller drops this future when this member does not lead `term` any more.
     async fn run_as_leader(&self, term: u64) -> Infallible {
         let (consensus, queues) = (self.consensus, self.lessor);
-        let mut schedule = Schedule { clock: self.continue_clock(term).await, last: None, applied: None };
+        let mut schedule =
+            Schedule { clock: self.continue_clock(term).await, last: None, applied: None, answered_ms: 0 };
         let mut expected = 1;
         queues.set_clock(Some(schedule.clock));
         #[cfg(mutants)]
@@ -120,7 +121,10 @@ impl<R: Runtime> Keeper<'_, R> {
                 .await
                 .and_then(|applied| applied.response)
             {
-                Ok(Response::LeaseTick(response)) => respond(keep_alives, &response.ttls),
+                Ok(Response::LeaseTick(response)) => {
+                    schedule.answered_ms = clock_ms;
+                    respond(keep_alives, &response.ttls);
+                }
                 Ok(_) | Err(Error::Stopped) => respond_to_all(keep_alives, &Err(Refusal::Stopped)),
                 Err(_) => {
                     sometimes!("a leader loses its term with keep-alives in a tick", !keep_alives.is_empty());
@@ -183,6 +187,8 @@ struct Schedule {
     last: Option<Instant>,
     /// This member's applied index right after the last tick.
     applied: Option<u64>,
+    /// The clock of the last tick that has a response.
+    answered_ms: u64,
 }
 
 /// The next tick, if there are no keep-alives.
@@ -201,6 +207,10 @@ impl Schedule {
             return None;
         }
         let Some(last) = self.last else { return Some(NextTick { due: now, check: now }) };
+        if leases.clock() < self.answered_ms {
+            // A preview has answered the last tick, so `leases` has deadlines that are dealt with.
+            return Some(NextTick { due: last + BUSY, check: (last + BUSY).min(now + RETRY) });
+        }
         let is_busy = applied != self.applied;
         let interval = if is_busy { BUSY } else { IDLE };
         mutant!(NoIdleTicks => let interval = Duration::from_secs(3600));

@@ -22,12 +22,16 @@ const RECORD_BYTES: usize = 64;
 /// Time between two looks at whether the member has caught up.
 const POLL: Duration = Duration::from_millis(50);
 
-/// The newest revision that the leader has served through this member; 0 for none.
+/// The newest revision that the leader or a preview has served through this member; 0 for none.
 #[derive(Default)]
 pub(in crate::node) struct ShownRevision(AtomicI64);
 
 impl ShownRevision {
-    fn get(&self) -> i64 {
+    pub(super) fn raise(&self, revision: i64) {
+        self.0.fetch_max(revision, Ordering::Release);
+    }
+
+    pub(super) fn get(&self) -> i64 {
         self.0.load(Ordering::Acquire)
     }
 }
@@ -90,7 +94,7 @@ impl<R: Runtime> Node<R> {
         sometimes!("the leader serves a read for a member with a full disk");
         let result = read::decode_result(&answer).ok()?;
         Some(result.map(|(response, revision)| {
-            self.inner.shown.0.fetch_max(revision, Ordering::Release);
+            self.inner.shown.raise(revision);
             (response, self.header(revision))
         }))
     }

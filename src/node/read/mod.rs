@@ -11,8 +11,8 @@ use futures_util::future::BoxFuture;
 use super::Node;
 use super::api::{Header, RequestContext};
 use crate::raft::{Caching, CallError};
-use crate::runtime::{Instant, Runtime, timeout};
-use crate::state::{Applied, View};
+use crate::runtime::{Either, Instant, Runtime, select, timeout};
+use crate::state::{Applied, ReadSet, View};
 use crate::types::limits::request_timeout_ms;
 use crate::types::{Error, KeyValue, RangeRequest, RangeResponse, Reads, RequestOp, TxnRequest, TxnResponse};
 
@@ -37,7 +37,7 @@ impl<R: Runtime> Node<R> {
         request: RangeRequest,
         context: RequestContext,
     ) -> Result<(RangeResponse, Header), Error> {
-        let view = self.view_for(request.serializable, context).await?;
+        let view = self.view_for(ReadSet::Range(&request), request.serializable, context).await?;
         view.permit_range(context.login, &request.range)?;
         let header = self.header(view.revision());
         let mut response = match view.try_range(&request, Reads::Cached) {
@@ -87,7 +87,7 @@ impl<R: Runtime> Node<R> {
         is_serializable: bool,
         context: RequestContext,
     ) -> Result<(TxnResponse, Header), Error> {
-        let view = self.view_for(is_serializable, context).await?;
+        let view = self.view_for(ReadSet::Txn(&request), is_serializable, context).await?;
         view.permit_txn(context.login, &request)?;
         if buggify!("slow read-only transaction") {
             R::sleep(Duration::from_millis(20)).await;
@@ -155,7 +155,7 @@ impl<R: Runtime> Node<R> {
     /// Whether this member can serve linearizable reads, for health checks. Open to everyone, because it
     /// returns no data. Errors as those of a linearizable read.
     pub async fn check_linearizable_reads(&self) -> Result<(), Error> {
-        self.read_barrier(RequestContext::default()).await.map(drop)
+        self.barrier_for(Some(ReadSet::Nothing), RequestContext::default()).await.map(drop)
     }
 
     /// The newest published view of this member, possibly stale. The caller checks permissions on it.
@@ -169,6 +169,11 @@ impl<R: Runtime> Node<R> {
     /// Errors: Timeout, DeadlineExceeded, LeaderChanged.
     #[doc(hidden)]
     pub async fn read_barrier(&self, context: RequestContext) -> Result<View, Error> {
+        self.barrier_for(None, context).await
+    }
+
+    /// The same. With `read`, the view may be a preview that serves only that read.
+    async fn barrier_for(&self, read: Option<ReadSet<'_>>, context: RequestContext) -> Result<View, Error> {
         let deadline = self.deadline(context);
         let barrier = async {
             let consensus = &self.inner.consensus;
@@ -178,15 +183,22 @@ impl<R: Runtime> Node<R> {
                 if buggify!("slow read") {
                     R::sleep(Duration::from_millis(50)).await;
                 }
-                match index {
-                    Some(index) if !consensus.reaches(index, term, deadline).await? => {}
-                    _ => return Ok(()),
+                let Some(index) = index else { return Ok(None) };
+                let previewed = async {
+                    let Some(read) = read else { return std::future::pending().await };
+                    consensus.previewed(index, read).await
+                };
+                match select(consensus.reaches(index, term, deadline), previewed).await {
+                    Either::First(Ok(false)) => {}
+                    Either::First(reached) => return reached.map(|_| None),
+                    Either::Second(preview) => return Ok(Some(preview)),
                 }
             }
         };
         match timeout::<R, _>(deadline - R::now(), barrier).await {
-            Some(Ok(())) if self.has_diverged() => Err(Error::Stopped),
-            Some(Ok(())) => Ok(self.view()),
+            Some(Ok(_)) if self.has_diverged() => Err(Error::Stopped),
+            Some(Ok(None)) => Ok(self.view()),
+            Some(Ok(Some(preview))) => Ok(self.show(preview)),
             Some(Err(CallError::Stopped)) => Err(Error::Stopped),
             failed => {
                 let metrics = &self.inner.metrics;
@@ -203,6 +215,7 @@ impl<R: Runtime> Node<R> {
     /// The view for a read (etcd:R18, etcd:R19). Errors: NotForLearner (etcd:CL10); as [`Node::read_barrier`].
     pub(in crate::node) async fn view_for(
         &self,
+        read: ReadSet<'_>,
         serializable: bool,
         context: RequestContext,
     ) -> Result<View, Error> {
@@ -213,7 +226,30 @@ impl<R: Runtime> Node<R> {
         if self.is_learner() {
             return Err(Error::NotForLearner);
         }
-        self.read_barrier(context).await
+        if serializable {
+            return Box::pin(self.view_with_shown(read, context)).await;
+        }
+        self.barrier_for(Some(read), context).await
+    }
+
+    /// The view for a serializable read, after this member has shown a revision that it has not applied.
+    async fn view_with_shown(&self, read: ReadSet<'_>, context: RequestContext) -> Result<View, Error> {
+        let preview = self.inner.consensus.preview(0, read);
+        if let Some(preview) = preview.filter(|it| it.revision() >= self.inner.shown.get()) {
+            return Ok(self.show(preview));
+        }
+        // The end of a large delete needs no quorum.
+        match select(self.barrier_for(Some(read), context), self.catch_up_with_shown()).await {
+            Either::First(view) => view,
+            Either::Second(()) if self.is_behind_shown() => Err(Error::Stopped),
+            Either::Second(()) => Ok(self.view()),
+        }
+    }
+
+    fn show(&self, preview: View) -> View {
+        sometimes!("a read is served during a large delete");
+        self.inner.shown.raise(preview.revision());
+        preview
     }
 
     /// Waits until all compacted records are removed from this member's memory (etcd:C3). Only the client's

@@ -7,7 +7,7 @@ use crate::node::api::{Header, RequestContext};
 use crate::node::sharing::Origin;
 use crate::node::sharing::budget::{Permit, Revoked};
 use crate::runtime::{Runtime, yield_to_io};
-use crate::state::{RangeWalk, View, is_cut};
+use crate::state::{RangeWalk, ReadSet, View, is_cut};
 use crate::types::{Error, KeyValue, RangeRequest, Reads, SortOrder, SortTarget};
 
 /// Number of keys in a step, which takes some hundred microseconds.
@@ -86,7 +86,7 @@ impl<R: Runtime> Node<R> {
     ) -> Result<(MeasuredRange, Header), Error> {
         mutant!(PermissionFromOldView => self.view().permit_range(context.login, &request.range)?);
         let begin = R::now();
-        let view = self.view_for(request.serializable, context).await?;
+        let view = self.view_for(ReadSet::Range(request), request.serializable, context).await?;
         let confirmed = R::now();
         if !mutant!(PermissionFromOldView) {
             view.permit_range(context.login, &request.range)?;
@@ -113,7 +113,7 @@ impl<R: Runtime> Node<R> {
             let (sorted, header) = self.measure_range(request, context, |_| 0).await?;
             return Ok((RangeScan::Sorted(sorted), header));
         }
-        let view = self.view_for(request.serializable, context).await?;
+        let view = self.view_for(ReadSet::Range(request), request.serializable, context).await?;
         view.permit_range(context.login, &request.range)?;
         let header = self.header(view.revision());
         let walk = Box::new(view.walk(request)?);

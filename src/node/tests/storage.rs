@@ -72,3 +72,37 @@ fn entries_wait_while_too_much_is_unsaved() {
         }
     });
 }
+
+#[test]
+fn linearizable_reads_and_keep_alives_overtake_a_large_delete() {
+    block_on(async {
+        let (cluster, context) = (Cluster::new("preview", 3), RequestContext::default());
+        let nodes = three(&cluster).await;
+        nodes[0].lease_grant(7, 60, context).await.expect("a lease");
+        for number in 0..100 {
+            nodes[0].put(put(&format!("key{number}"), "v"), context).await.expect("a put");
+        }
+        let (revision, all) = (nodes[0].view().revision(), KeyRange::new("key", "kez"));
+        let delete = DeleteRangeRequest { range: all.clone(), prev_kv: false };
+        BLOCKING_TIME.set(SLOW);
+        let later_put = async {
+            TestRuntime::sleep(SLOW / 20).await;
+            nodes[1].put(put("other", "v"), context).await
+        };
+        let meanwhile = async {
+            TestRuntime::sleep(SLOW / 10).await;
+            for node in &nodes {
+                assert_eq!(node.lease_keep_alive(7, context).await.expect("a keep-alive").0, 60);
+                assert_eq!((get(node, "other").await, get(node, "key7").await), (Some("v".into()), None));
+                let request =
+                    RangeRequest { serializable: true, ..RangeRequest::newest(KeyRange::single("other")) };
+                assert_eq!(node.range(request, context).await.expect("a read").1.revision, revision + 2);
+                assert_eq!(node.view().revision(), revision, "the delete is still running");
+            }
+            let request = RangeRequest { serializable: true, ..RangeRequest::newest(all) };
+            assert_eq!(nodes[2].range(request, context).await.expect("a read").0.count, 0);
+        };
+        let (deleted, _) = join(nodes[0].delete_range(delete, context), join(later_put, meanwhile)).await;
+        assert_eq!(deleted.expect("a delete").0.deleted, 100);
+    });
+}

@@ -215,13 +215,13 @@ structs! {
 /// The kinds of observations with their numbers in a record. A number is never used again.
 macro_rules! observations {
     (
-        structs { $($struct_number:literal $Struct:ident { $($field:ident),* })* }
+        structs { $($(#[$only:meta])? $struct_number:literal $Struct:ident { $($field:ident),* })* }
         tuples { $($tuple_number:literal $Tuple:ident)* }
         units { $($unit_number:literal $Unit:ident)* }
     ) => {
         fn write_observation(observation: &Observation, out: &mut Vec<u8>) {
             match observation {
-                $(Observation::$Struct { $($field),* } => {
+                $($(#[$only])? Observation::$Struct { $($field),* } => {
                     out.push($struct_number);
                     $($field.write(out);)*
                 })*
@@ -235,7 +235,7 @@ macro_rules! observations {
 
         fn read_observation(input: &mut &[u8]) -> Option<Observation> {
             Some(match u8::read(input)? {
-                $($struct_number => Observation::$Struct { $($field: Field::read(input)?),* },)*
+                $($(#[$only])? $struct_number => Observation::$Struct { $($field: Field::read(input)?),* },)*
                 $($tuple_number => Observation::$Tuple(Field::read(input)?),)*
                 $($unit_number => Observation::$Unit,)*
                 _ => return None,
@@ -264,6 +264,8 @@ observations! {
         16 LeaseTicked { index, term, clock_ms, renewed, expired }
         17 ReadBegan { read }
         18 WaitEnded { index }
+        #[cfg(mutants)]
+        19 Previewed { position, request_id, revision }
     }
     tuples {
         32 Appended

@@ -11,9 +11,10 @@ use super::replica::{AppliedEntry, Replica, ReplicaState};
 use super::type_config::{self, Entry, EntryPayload, StoredMembership};
 use crate::codec::envelope;
 use crate::raft::values::LoadError;
-use crate::runtime::{Observation, Runtime, catch};
+use crate::runtime::{Either, Observation, Runtime, catch, select};
 use crate::state::{Applied, Resolved, State};
-use crate::types::{AlarmKind, Command, Envelope, Error, LogPosition, Reads, Response};
+use crate::types::{AlarmKind, Command, Envelope, LogPosition, Reads};
+use crate::wal::Wal;
 
 /// Time between attempts to get a value that a committed entry needs.
 const REPAIR_PAUSE: Duration = Duration::from_millis(200);
@@ -24,6 +25,12 @@ pub(super) struct Prepared {
     resolved: Resolved,
     /// A copy of the state that has it applied.
     executed: Option<Box<(State, Applied)>>,
+}
+
+/// A command that needs [`Replica::prepare_apart`].
+pub(super) struct Slow {
+    envelope: Envelope,
+    deletes_many: bool,
 }
 
 fn name(position: LogPosition) -> String {
@@ -45,11 +52,11 @@ fn or_crash<R: Runtime, T>(position: LogPosition, envelope: &Envelope, work: imp
     })
 }
 
-/// `None` if the entry has no command. Errors: it needs [`Replica::prepare_apart`].
+/// `None` if the entry has no command.
 pub(super) fn prepare<R: Runtime>(
     replica: &mut ReplicaState,
     entry: &Entry,
-) -> Result<Option<Prepared>, Box<Envelope>> {
+) -> Result<Option<Prepared>, Box<Slow>> {
     let Some(encoded) = command_of(entry) else { return Ok(None) };
     let position = type_config::position(&entry.log_id);
     let envelope = envelope::decode(encoded)
@@ -57,37 +64,54 @@ pub(super) fn prepare<R: Runtime>(
     #[cfg(mutants)]
     let envelope = crate::raft::mutants::tamper(replica, position.index, envelope);
     let state = &replica.state;
-    let resolve =
-        || state.resolve(&envelope, Reads::Cached).ok().filter(|_| !state.may_delete_many(&envelope.command));
+    let may_delete =
+        matches!(envelope.command, Command::DeleteRange(_) | Command::Txn(_) | Command::LeaseRevoke { .. });
+    let deletes_many = state.may_delete_many(&envelope.command) || may_delete && is_slowed(position);
+    let resolve = || state.resolve(&envelope, Reads::Cached).ok().filter(|_| !deletes_many);
     match or_crash::<R, _>(position, &envelope, resolve) {
         Some(resolved) => Ok(Some(Prepared { envelope, resolved, executed: None })),
-        None => Err(Box::new(envelope)),
+        None => Err(Box::new(Slow { envelope, deletes_many })),
     }
+}
+
+/// Whether the simulator treats a small delete as a large one. Rarely, so that the member keeps up with its log.
+fn is_slowed(position: LogPosition) -> bool {
+    position.index.is_multiple_of(8) && buggify!("large delete")
 }
 
 impl<R: Runtime> Replica<R> {
     /// Prepares the command of the next entry. Errors: the member has stopped.
     pub(super) async fn prepare_apart(
         &self,
+        wal: &Wal<R>,
         position: LogPosition,
-        envelope: Envelope,
+        Slow { envelope, deletes_many }: Slow,
     ) -> io::Result<Prepared> {
         let resolved = self.resolve(position, Arc::new(envelope.clone())).await?;
-        let mut state = {
+        if !deletes_many {
+            sometimes!("a committed entry waits for a value on the disk");
+            return Ok(Prepared { envelope, resolved, executed: None });
+        }
+        sometimes!("a large delete is applied on another thread");
+        let before = {
             let mut replica = self.lock();
-            if !replica.state.may_delete_many(&envelope.command) {
-                sometimes!("a committed entry waits for a value on the disk");
-                return Ok(Prepared { envelope, resolved, executed: None });
-            }
             replica.is_copied = true;
             replica.state.clone()
         };
-        sometimes!("a large delete is applied on another thread");
+        let (mut state, copy) = (before.clone(), (envelope.clone(), resolved.clone()));
         let executed = R::spawn_blocking("apply", move || {
-            let applied = state.apply_resolved(&envelope, &resolved);
-            Prepared { envelope, resolved, executed: Some(Box::new((state, applied))) }
+            let applied = state.apply_resolved(&copy.0, &copy.1);
+            Box::new((state, applied))
         });
-        Ok(executed.await.unwrap_or_else(|_| R::crash(&format!("applying {} panicked", name(position)))))
+        let preview = async {
+            self.run_preview(wal, before, (position, &envelope, &resolved)).await;
+            std::future::pending().await
+        };
+        let (Either::First(executed) | Either::Second(executed)) = select(executed, preview).await;
+        self.set_preview(None);
+        let executed =
+            executed.unwrap_or_else(|_| R::crash(&format!("applying {} panicked", name(position))));
+        Ok(Prepared { envelope, resolved, executed: Some(executed) })
     }
 
     async fn resolve(&self, position: LogPosition, envelope: Arc<Envelope>) -> io::Result<Resolved> {
@@ -167,7 +191,7 @@ fn apply_command<R: Runtime>(
         R::observe(Observation::AlarmsChanged { index: position.index, no_space, corrupt });
     }
     if R::observing() {
-        observe_command::<R>(position, &envelope, &applied);
+        super::observe::command::<R>(position, &envelope, &applied);
     }
     sink.executed(&envelope.command, &applied);
     if matches!(envelope.command, Command::Acknowledged(_)) {
@@ -180,35 +204,4 @@ fn apply_command<R: Runtime>(
 /// Whether alarms refuse writes that need space, and all writes. Only for observations.
 fn refusals<R: Runtime>(state: &State) -> (bool, bool) {
     (R::observing() && state.is_out_of_space(), R::observing() && state.alarms().has(AlarmKind::CORRUPT))
-}
-
-/// Reports the outcomes of commands that clients cannot see to the simulator's checks.
-fn observe_command<R: Runtime>(position: LogPosition, envelope: &Envelope, applied: &Applied) {
-    match (&envelope.command, &applied.response) {
-        (Command::LeaseGrant { id, .. }, Ok(_)) => {
-            R::observe(Observation::LeaseGranted { index: position.index, id: *id });
-        }
-        (
-            _,
-            Err(
-                error @ (Error::AuthOldRevision
-                | Error::UserEmpty
-                | Error::PermissionDenied
-                | Error::UserNotFound),
-            ),
-        ) => {
-            R::observe(Observation::CallerRefused { index: position.index, error: *error });
-        }
-        (Command::LeaseTick(tick), Ok(Response::LeaseTick(response))) => {
-            let known = tick.renewed.iter().zip(&response.ttls).filter(|(_, ttl)| **ttl > 0);
-            R::observe(Observation::LeaseTicked {
-                index: position.index,
-                term: tick.term,
-                clock_ms: tick.clock_ms,
-                renewed: known.map(|(id, _)| *id).collect(),
-                expired: response.expired.clone(),
-            });
-        }
-        _ => {}
-    }
 }

@@ -18,7 +18,7 @@ use crate::raft::peer::Peers;
 use crate::raft::values::Values;
 use crate::runtime::channel::{Notify, oneshot, watch};
 use crate::runtime::{Instant, Runtime, WallTime, lock};
-use crate::state::{Applied, State, View};
+use crate::state::{Applied, Preview, State, View};
 use crate::types::{Command, Digest, Gauges, LogPosition, RequestId};
 
 /// One applied command.
@@ -30,6 +30,12 @@ pub struct AppliedEntry {
     pub request_id: RequestId,
     /// Outcome and events of the command.
     pub applied: Applied,
+}
+
+/// A preview of the state after the entry at `index`.
+pub(in crate::raft) struct Previewed {
+    pub index: u64,
+    pub preview: Preview,
 }
 
 /// Receives applied batches, in log order and from one task at a time. Implemented by the node.
@@ -51,6 +57,9 @@ pub trait ApplySink: Send + Sync + 'static {
     fn executed(&self, _command: &Command, _applied: &Applied) {}
     /// The state's digest after the log entry at `index`, where all members note theirs.
     fn noted(&self, _index: u64, _digest: Digest) {}
+    /// A committed lease tick will have this response. Its batch follows after a large delete.
+    #[doc(hidden)]
+    fn previewed_tick(&self, _tick: AppliedEntry) {}
     /// A batch was applied; `view` is the state after it.
     fn applied(&self, batch: Vec<AppliedEntry>, view: View);
     /// A snapshot replaced the state, or removal freed a part of it; `view` is the state after that.
@@ -175,6 +184,8 @@ pub struct Replica<R: Runtime> {
     pub applied: AppliedIndex,
     /// Invariant: changes after the sink has received the entries, and before `applied` does.
     pub milestones: watch::Sender<Milestones>,
+    /// Set while a large delete is applied. Invariant: it is ahead of `applied`, and has only committed entries.
+    pub(in crate::raft) preview: watch::Sender<Option<Arc<Previewed>>>,
     /// The last position in a durable checkpoint. Invariant: the log is purged no further.
     pub durable: watch::Sender<Option<LogPosition>>,
 }
@@ -193,6 +204,7 @@ impl<R: Runtime> Replica<R> {
             state: Mutex::new(state),
             publishing: Mutex::new(()),
             milestones: watch::channel(Milestones::default()).0,
+            preview: watch::channel(None).0,
             sink,
             inbox: Arc::new(tokio::sync::Mutex::new(Inbox::new(incoming))),
             activity: checkpoint.activity(),

@@ -10,7 +10,7 @@ use futures_util::{Stream, StreamExt, TryStreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{OptionalSend, RaftLogReader};
 
-use super::execute::{self, Prepared};
+use super::execute::{self, Prepared, Slow};
 use super::log_store::LogStore;
 use super::network::entry_bytes;
 use super::replica::{AppliedEntry, Milestones, Replica, ReplicaState};
@@ -21,7 +21,7 @@ use crate::codec::log::fingerprint;
 use crate::raft::peer::Roster;
 use crate::runtime::{Observation, Runtime, SlowLog, lock, yield_now};
 use crate::state::{State, View};
-use crate::types::{Envelope, LogPosition, RequestId};
+use crate::types::{LogPosition, RequestId};
 use crate::wal::Wal;
 
 /// Entries applied before a view is published.
@@ -36,6 +36,7 @@ const FULL_DISK_PAUSE: Duration = Duration::from_secs(1);
 pub struct StateMachine<R: Runtime> {
     replica: Arc<Replica<R>>,
     roster: Arc<Roster<R>>,
+    wal: Wal<R>,
     /// Newest level of the replicated state that this member supports.
     newest_level: u32,
     slow_batches: SlowLog,
@@ -52,16 +53,18 @@ impl<R: Runtime> StateMachine<R> {
     pub fn new(
         replica: Arc<Replica<R>>,
         roster: Arc<Roster<R>>,
+        wal: Wal<R>,
         newest_level: u32,
         slow_apply: Duration,
     ) -> Self {
         let slow_batches = SlowLog::new("applying log entries took too long", slow_apply);
-        StateMachine { replica, roster, newest_level, slow_batches }
+        StateMachine { replica, roster, wal, newest_level, slow_batches }
     }
 
     /// Applies the committed entries of the log before openraft starts, which would read 64 at a time, of any size.
     /// openraft continues where this ends, and reports what is wrong with the log.
-    pub async fn replayed(mut self, mut log: LogStore<R>, wal: &Wal<R>) -> Self {
+    pub async fn replayed(mut self, mut log: LogStore<R>) -> Self {
+        let wal = &self.wal;
         let next = self.replica.lock().applied.map_or(0, |at| at.index + 1);
         if let Some(committed) = wal.committed().filter(|at| wal.position(at.index) == Some(*at))
             && next <= committed.index
@@ -80,9 +83,9 @@ impl<R: Runtime> StateMachine<R> {
             self.replica.wait_for_save().await;
             self.replica.wait_for_memory(first).await?;
             let mut slow = self.apply_batch(entries.next().map(|entry| (entry, None)), &mut entries);
-            while let Some((entry, envelope)) = slow {
+            while let Some((entry, command)) = slow {
                 let position = type_config::position(&entry.0.log_id);
-                let prepared = Box::pin(self.replica.prepare_apart(position, *envelope)).await?;
+                let prepared = Box::pin(self.replica.prepare_apart(&self.wal, position, *command)).await?;
                 slow = self.apply_batch(Some((entry, Some(prepared))), &mut entries);
             }
         }
@@ -95,7 +98,7 @@ impl<R: Runtime> StateMachine<R> {
         &self,
         mut next: Option<Next<R, Option<Prepared>>>,
         rest: &mut vec::IntoIter<EntryResponder<TypeConfig<R>>>,
-    ) -> Option<Next<R, Box<Envelope>>> {
+    ) -> Option<Next<R, Box<Slow>>> {
         let begin = R::now();
         let _publishing = self.replica.publishing();
         let mut applied_entries = Vec::with_capacity(rest.len() + 1);
@@ -108,8 +111,8 @@ impl<R: Runtime> StateMachine<R> {
                 .map_or_else(|| execute::prepare::<R>(&mut replica, &entry), |it| Ok(Some(it)))
             {
                 Ok(command) => command,
-                Err(envelope) => {
-                    slow = Some(((entry, responder), envelope));
+                Err(command) => {
+                    slow = Some(((entry, responder), command));
                     break;
                 }
             };

@@ -155,6 +155,8 @@ pub fn raft_config(heartbeat_ms: u64, election_ms: u64) -> openraft::Config {
         purge_batch_size: 1,
         replication_lag_threshold: u64::MAX / 4,
         notification_channel_size: Some(if mutant!(TicksBlockCore) { 256 } else { NOTIFICATIONS }),
+        // Each commit takes a place until it is applied, and a full queue stops the heartbeats.
+        state_machine_channel_size: Some(32_768),
         enable_pre_vote: Some(true),
         // A restarted leader must win an election again: its commit index is not durable.
         enable_leader_restore: Some(false),

@@ -98,7 +98,7 @@ fn op() -> impl Strategy<Value = RequestOp> {
     })
 }
 
-fn command() -> impl Strategy<Value = Command> {
+pub(super) fn command() -> impl Strategy<Value = Command> {
     prop_oneof![
         8 => put().prop_map(Command::Put),
         3 => (key(), prop::sample::select(vec!["", "c", "\0"]))

@@ -14,7 +14,7 @@ mod silence;
 use std::collections::{BTreeMap, BTreeSet};
 
 use etched::runtime::{Observation, Role};
-use etched::types::RequestId;
+use etched::types::{LogPosition, RequestId};
 use etched_proto::etcdserverpb as pb;
 use etched_testkit::Request;
 use etched_testkit::model::Alarms;
@@ -220,13 +220,10 @@ impl Checks {
                 Ok(())
             }
             Observation::Applied { position, request_id, revision, .. } => {
-                self.history.applied(*position, *request_id, *revision)?;
-                let changes = self.history.take_lease_changes();
-                self.ledger.applied(time_ns, *position, self.history.state(), &changes);
-                if self.history.server_made_changes() {
-                    self.close_search();
-                }
-                self.leases.applied(time_ns, *position, *request_id, *revision, &changes)
+                self.replay(time_ns, *position, *request_id, *revision)
+            }
+            Observation::Previewed { position, request_id, revision } => {
+                self.replay(time_ns, *position, Some(*request_id), *revision)
             }
             Observation::Published { revision } if *revision > self.history.model().revision() => {
                 let newest = self.history.model().revision();
@@ -237,6 +234,22 @@ impl Checks {
             }
             _ => Ok(()),
         }
+    }
+
+    fn replay(
+        &mut self,
+        time_ns: u64,
+        position: LogPosition,
+        request_id: Option<RequestId>,
+        revision: i64,
+    ) -> Checked {
+        self.history.applied(position, request_id, revision)?;
+        let changes = self.history.take_lease_changes();
+        self.ledger.applied(time_ns, position, self.history.state(), &changes);
+        if self.history.server_made_changes() {
+            self.close_search();
+        }
+        self.leases.applied(time_ns, position, request_id, revision, &changes)
     }
 
     /// A file of `node` was synced; `image` is its whole durable content now. Call this before the member

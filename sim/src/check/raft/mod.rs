@@ -127,6 +127,7 @@ impl Raft {
                 Ok(())
             }
             Observation::Committed(position) => self.committed(node, *position),
+            Observation::Previewed { position, .. } => self.is_committed(node, *position),
             Observation::Applied { position, hash, digest, .. } => {
                 self.applied(node, *position, *hash, *digest)
             }
@@ -183,6 +184,11 @@ impl Raft {
             );
         }
         replica.committed = Some(position.index);
+        self.is_committed(node, position)
+    }
+
+    /// `node` relies on the entry at `position`.
+    fn is_committed(&mut self, node: u32, position: LogPosition) -> Checked {
         let agreed = self.agreed.entry(position.index).or_default();
         let known = *agreed.position.get_or_insert(position);
         if known != position {

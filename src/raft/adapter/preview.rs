@@ -1,0 +1,85 @@
+//! Feeds committed entries to a [`Preview`] while a large delete is applied on another thread.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::replica::{AppliedEntry, Previewed, Replica};
+use crate::codec::envelope;
+use crate::runtime::Runtime;
+use crate::state::{Applied, Preview, Resolved, State};
+use crate::types::{Command, Envelope, LogPosition, Payload};
+use crate::wal::Wal;
+
+/// A delete that ends within this time is not worth applying entries twice.
+const DELAY: Duration = Duration::from_millis(10);
+/// Time between two reads of the log. It also limits the rate of ticks, each of which waits in openraft's queue.
+const POLL: Duration = Duration::from_millis(1);
+const READ_BYTES: usize = 256 * 1024;
+/// Memory of a record besides its key and value.
+const RECORD_BYTES: usize = 256;
+
+impl<R: Runtime> Replica<R> {
+    /// Previews the delete at `position`, which `state` applies next, and the entries after it for as long as it can.
+    pub(super) async fn run_preview(
+        &self,
+        wal: &Wal<R>,
+        state: State,
+        (position, delete, resolved): (LogPosition, &Envelope, &Resolved),
+    ) -> Option<()> {
+        R::sleep(DELAY).await;
+        let mut preview = self.offer(position, delete, Preview::begin(state, delete, resolved)?);
+        let (mut next, mut bytes) = (position.index + 1, 0);
+        // Nothing saves what a preview holds.
+        while (bytes as u64) < self.unsaved_limit() {
+            R::sleep(POLL).await;
+            let is_held = |at: &LogPosition| at.index >= next && wal.position(at.index) == Some(*at);
+            let Some(committed) = wal.committed().filter(is_held) else { continue };
+            for entry in wal.read(next, committed.index + 1, READ_BYTES).await.ok()? {
+                assert_eq!(entry.position.index, next, "a preview takes entries in order and without gaps");
+                let Payload::Command(encoded) = &entry.payload else { return None };
+                let envelope = envelope::decode(encoded).ok()?;
+                let (advanced, applied) = preview.then(&envelope)?;
+                bytes += applied.events.iter().map(|it| RECORD_BYTES + it.kv.data_bytes()).sum::<usize>();
+                (preview, next) = (self.offer(entry.position, &envelope, (advanced, applied)), next + 1);
+                if bytes as u64 >= self.unsaved_limit() {
+                    break;
+                }
+            }
+        }
+        None
+    }
+
+    fn offer(
+        &self,
+        position: LogPosition,
+        envelope: &Envelope,
+        (preview, applied): (Preview, Applied),
+    ) -> Preview {
+        #[cfg(mutants)]
+        observe::<R>(position, envelope, &applied, preview.revision());
+        self.set_preview(Some(Previewed { index: position.index, preview: preview.clone() }));
+        if matches!(envelope.command, Command::LeaseTick(_)) {
+            sometimes!("a tick is answered during a large delete");
+            self.sink.previewed_tick(AppliedEntry { position, request_id: envelope.request_id, applied });
+        }
+        preview
+    }
+
+    pub(super) fn set_preview(&self, previewed: Option<Previewed>) {
+        self.preview.send_if_modified(|current| {
+            *current = previewed.map(Arc::new);
+            current.is_some()
+        });
+    }
+}
+
+#[cfg(mutants)]
+fn observe<R: Runtime>(position: LogPosition, envelope: &Envelope, applied: &Applied, revision: i64) {
+    use crate::runtime::Observation;
+
+    super::observe::command::<R>(position, envelope, applied);
+    if let (Command::Compaction(request), Ok(_)) = (&envelope.command, &applied.response) {
+        R::observe(Observation::Compacted { index: position.index, revision: request.revision });
+    }
+    R::observe(Observation::Previewed { position, request_id: envelope.request_id, revision });
+}

@@ -1,0 +1,236 @@
+//! A copy of the state that runs ahead of a large delete, so that reads and keep-alives need not wait for it.
+//!
+//! It deletes only the first keys, which advances the revision as the whole delete does, and skips the rest. It is exact
+//! for all other keys, and takes later commands until one depends on a skipped key. Its digest and size are wrong, so
+//! it is never saved or published.
+
+use bytes::Bytes;
+
+use super::resolve::Resolved;
+use super::{Applied, State, View};
+use crate::mvcc::Store;
+use crate::types::limits::MAX_TICK_EXPIRED_KEYS;
+use crate::types::{
+    Command, Envelope, KeyRange, KeyValue, LeaseId, PutRequest, RangeRequest, Reads, RequestOp, TxnRequest,
+};
+
+/// Every request is compared with each skipped range.
+const MAX_SKIPPED_RANGES: usize = 128;
+
+/// The keys that a read depends on.
+#[derive(Clone, Copy)]
+pub(crate) enum ReadSet<'a> {
+    Nothing,
+    Range(&'a RangeRequest),
+    /// A read-only transaction.
+    Txn(&'a TxnRequest),
+}
+
+/// Keys that are deleted in the real state.
+#[derive(Clone, Debug)]
+struct Skipped {
+    range: KeyRange,
+    /// If set, only the keys of this lease.
+    lease: Option<LeaseId>,
+    /// The store before the delete.
+    before: Store,
+}
+
+impl Skipped {
+    /// The record of `key` that was deleted.
+    fn record(&self, key: &[u8]) -> Option<&KeyValue> {
+        let record = self.range.contains(key).then(|| self.before.get(key))??;
+        self.lease.is_none_or(|lease| lease == record.fields().lease).then_some(record)
+    }
+
+    fn may_be_in(&self, range: &KeyRange) -> bool {
+        match range.is_single() {
+            true => self.record(&range.key).is_some(),
+            false => range.contains(&self.range.key) || self.range.contains(&range.key),
+        }
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Preview {
+    state: State,
+    skipped: Vec<Skipped>,
+}
+
+/// Writes.
+impl Preview {
+    /// The preview of a delete that `state` applies next. Of each outcome, only the revision, the error and the response
+    /// to a tick are exact.
+    pub fn begin(state: State, envelope: &Envelope, resolved: &Resolved) -> Option<(Preview, Applied)> {
+        Preview { state, skipped: Vec::new() }.abridge(envelope.clone(), resolved)
+    }
+
+    /// Applies the next command. `None` if only the real state can.
+    pub fn then(mut self, envelope: &Envelope) -> Option<(Preview, Applied)> {
+        if !self.is_independent(&envelope.command) {
+            return None;
+        }
+        let resolved = self.state.resolve(envelope, Reads::Cached).ok()?;
+        if self.state.may_delete_many(&envelope.command) {
+            return self.abridge(envelope.clone(), &resolved);
+        }
+        let applied = self.state.apply_resolved(envelope, &resolved);
+        self.state.take_touched_leases();
+        Some((self, applied))
+    }
+
+    fn abridge(mut self, mut envelope: Envelope, resolved: &Resolved) -> Option<(Preview, Applied)> {
+        // A part of a delete may be permitted although the whole is not.
+        self.state.permit(&envelope).ok()?;
+        let (known, revision) = (self.skipped.len(), self.state.revision());
+        match &mut envelope.command {
+            Command::DeleteRange(delete) => self.narrow(&mut delete.range),
+            Command::Txn(txn) => {
+                let mut put_keys = Vec::new();
+                self.narrow_txn(txn, &mut resolved.branches.iter(), &mut put_keys)?;
+                if self.skipped[known..].iter().any(|it| put_keys.iter().any(|key| it.range.contains(key))) {
+                    return None;
+                }
+            }
+            Command::LeaseRevoke { id } => self.shorten_lease(*id, 1),
+            // This many keys end the expiries of a tick, as all of them would.
+            Command::LeaseTick(tick) => {
+                self.state
+                    .expiring(tick)
+                    .into_iter()
+                    .for_each(|id| self.shorten_lease(id, MAX_TICK_EXPIRED_KEYS));
+            }
+            _ => {}
+        }
+        let applied = self.state.apply_resolved(&envelope, resolved);
+        self.state.take_touched_leases();
+        let is_deleted = |skipped: &Skipped| {
+            applied.response.is_ok()
+                && self.state.revision() > revision
+                && skipped.lease.is_none_or(|id| self.state.leases.get(id).is_none())
+        };
+        let is_valid =
+            self.skipped.len() <= MAX_SKIPPED_RANGES && self.skipped[known..].iter().all(is_deleted);
+        is_valid.then_some((self, applied))
+    }
+
+    /// Reduces a range that is deleted to its first live key.
+    fn narrow(&mut self, range: &mut KeyRange) {
+        let Some(first) = self.state.store.live(range).next().filter(|_| !range.is_single()) else { return };
+        let range = std::mem::replace(range, KeyRange::single(Bytes::copy_from_slice(first.key())));
+        self.skipped.push(Skipped { range, lease: None, before: self.state.store.clone() });
+    }
+
+    /// The same for the chosen branches of a transaction. `None` if it is invalid.
+    fn narrow_txn(
+        &mut self,
+        txn: &mut TxnRequest,
+        branches: &mut std::slice::Iter<'_, bool>,
+        put_keys: &mut Vec<Bytes>,
+    ) -> Option<()> {
+        for op in if *branches.next()? { &mut txn.success } else { &mut txn.failure } {
+            match op {
+                RequestOp::DeleteRange(delete) => self.narrow(&mut delete.range),
+                RequestOp::Put(put) => put_keys.push(put.key.clone()),
+                RequestOp::Txn(nested) => self.narrow_txn(nested, branches, put_keys)?,
+                RequestOp::Range(_) => {}
+            }
+        }
+        Some(())
+    }
+
+    fn shorten_lease(&mut self, id: LeaseId, keys: usize) {
+        if let Some(range) = self.state.leases.keep_first_keys(id, keys) {
+            self.skipped.push(Skipped { range, lease: Some(id), before: self.state.store.clone() });
+        }
+    }
+
+    /// Whether `command` has the same effect on the other keys here as in the real state.
+    fn is_independent(&self, command: &Command) -> bool {
+        match command {
+            Command::Put(put) => self.is_put_independent(put),
+            Command::DeleteRange(delete) => self.knows(&delete.range),
+            Command::Txn(txn) => self.is_txn_independent(txn),
+            Command::LeaseRevoke { id } => self.knows_keys_of(*id),
+            Command::LeaseTick(tick) => {
+                self.state.expiring(tick).into_iter().all(|id| self.knows_keys_of(id))
+            }
+            Command::LeaseGrant { .. } | Command::Compaction(_) | Command::Acknowledged(_) => true,
+            // Tokens, health and the member list follow the published state.
+            Command::Publish(_)
+            | Command::Auth(_)
+            | Command::Members(_)
+            | Command::RaiseLevel(_)
+            | Command::Downgrade(_)
+            | Command::Alarm(_) => false,
+        }
+    }
+
+    fn is_put_independent(&self, put: &PutRequest) -> bool {
+        let is_blind = !put.ignore_value && !put.ignore_lease;
+        // A put with a lease needs the permission for all its keys.
+        (is_blind || self.knows_key(&put.key))
+            && (!self.state.auth.is_enabled() || self.knows_keys_of(put.lease))
+    }
+
+    fn is_txn_independent(&self, txn: &TxnRequest) -> bool {
+        txn.compare.iter().all(|compare| self.knows(&compare.range))
+            && txn.ops().all(|op| match op {
+                RequestOp::Put(put) => self.is_put_independent(put),
+                RequestOp::DeleteRange(delete) => self.knows(&delete.range),
+                RequestOp::Txn(nested) => self.is_txn_independent(nested),
+                RequestOp::Range(_) => true,
+            })
+    }
+
+    fn knows(&self, range: &KeyRange) -> bool {
+        !self.skipped.iter().any(|skipped| skipped.may_be_in(range))
+    }
+
+    fn knows_key(&self, key: &[u8]) -> bool {
+        self.skipped.iter().all(|skipped| skipped.record(key).is_none())
+    }
+
+    /// False also if the lease has too many keys to tell quickly.
+    fn knows_keys_of(&self, id: LeaseId) -> bool {
+        let mut keys = self.state.leases.get(id).into_iter().flat_map(|lease| lease.keys());
+        keys.by_ref().take(MAX_TICK_EXPIRED_KEYS).all(|record| self.knows_key(record.key()))
+            && keys.next().is_none()
+    }
+}
+
+/// Reads.
+impl Preview {
+    #[cfg(any(test, mutants))]
+    pub fn revision(&self) -> i64 {
+        self.state.revision()
+    }
+
+    /// A view in which `read`, and no other, has the same result as in the real state.
+    pub fn view_for(&self, read: ReadSet<'_>) -> Option<View> {
+        let mut state = self.state.clone();
+        let mut settle = |range: &KeyRange, revision: i64| {
+            if self.knows(range) {
+                return true;
+            }
+            let is_deleted = |live: &KeyValue| {
+                self.skipped
+                    .iter()
+                    .any(|it| it.record(live.key()).is_some_and(|it| it.revision() == live.revision()))
+            };
+            state.store.hide(&range.key);
+            range.is_single() && revision <= 0 && self.state.store.get(&range.key).is_none_or(is_deleted)
+        };
+        let is_exact = match read {
+            ReadSet::Nothing => true,
+            ReadSet::Range(request) => settle(&request.range, request.revision),
+            ReadSet::Txn(txn) => {
+                txn.compare.iter().all(|compare| settle(&compare.range, 0))
+                    && txn
+                        .ops()
+                        .all(|op| matches!(op, RequestOp::Range(it) if settle(&it.range, it.revision)))
+            }
+        };
+        is_exact.then(|| View::new(state))
+    }
+}

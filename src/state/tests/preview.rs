@@ -1,0 +1,98 @@
+//! Whatever a preview answers, the real state answers alike.
+
+use proptest::prelude::*;
+
+use super::random::command;
+use super::*;
+use crate::state::{Preview, ReadSet};
+use crate::types::limits::MAX_TICK_EXPIRED_KEYS;
+use crate::types::{Compare, CompareResult, CompareTarget, LeaseTick, Reads, RequestOp, TxnRequest};
+
+const KEYS: [&str; 5] = ["a", "b", "c", "d", "e"];
+
+fn envelope(command: Command) -> Envelope {
+    Envelope { request_id: RequestId::default(), caller: None, client: None, command }
+}
+
+fn begin(state: &State, envelope: &Envelope) -> Option<(Preview, Applied)> {
+    Preview::begin(state.clone(), envelope, &state.resolve(envelope, Reads::Cached).expect("in memory"))
+}
+
+fn if_exists(key: &str, end: &str, op: RequestOp) -> TxnRequest {
+    let compare = Compare {
+        range: range_of(key, end),
+        result: CompareResult::Greater,
+        target: CompareTarget::Version(0),
+    };
+    TxnRequest { compare: vec![compare], success: vec![op], failure: Vec::new() }
+}
+
+fn any_command() -> impl Strategy<Value = Command> {
+    let key = || prop::sample::select(&KEYS[..]);
+    prop_oneof![
+        6 => command(),
+        1 => key().prop_map(|key| Command::Put(PutRequest { lease: 3, ..put_request(key, "v") })),
+        1 => (key(), key()).prop_map(|(a, b)| Command::Txn(if_exists(a, "", RequestOp::Put(put_request(b, "v"))))),
+        1 => (key(), key(), key())
+            .prop_map(|(a, b, end)| Command::Txn(if_exists(a, "", RequestOp::DeleteRange(delete_request(b, end))))),
+    ]
+}
+
+fn assert_exact((preview, previewed): &(Preview, Applied), state: &State, applied: &Applied) {
+    assert_eq!(preview.revision(), state.revision());
+    assert_eq!(previewed.response.as_ref().err(), applied.response.as_ref().err());
+    if matches!(applied.response, Ok(Response::LeaseTick(_))) {
+        assert_eq!(previewed.response, applied.response);
+    }
+    for (key, end) in KEYS.into_iter().flat_map(|key| ["", "c", "\0"].map(|end| (key, end))) {
+        for revision in [0, state.revision() - 1] {
+            let request = RangeRequest { revision, limit: 1, ..read(key, end) };
+            if let Some(view) = preview.view_for(ReadSet::Range(&request)) {
+                assert_eq!(view.range(&request), state.view().range(&request), "{request:?}");
+            }
+        }
+        let txn = if_exists(key, end, RequestOp::Range(read("d", "")));
+        if let Some(view) = preview.view_for(ReadSet::Txn(&txn)) {
+            assert_eq!(view.txn(&txn), state.view().txn(&txn), "{txn:?}");
+        }
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 100, failure_persistence: None, ..ProptestConfig::default() })]
+
+    #[test]
+    fn agrees_with_the_real_state(commands in prop::collection::vec(any_command(), 1..80)) {
+        let (mut state, mut previews) = (State::new(), Vec::<(Preview, Applied)>::new());
+        for envelope in commands.into_iter().map(envelope) {
+            previews = previews.into_iter().filter_map(|(preview, _)| preview.then(&envelope)).collect();
+            let new = begin(&state, &envelope);
+            let applied = state.apply(&envelope);
+            previews.extend(new.filter(|_| applied.events.len() > 1));
+            previews.iter().for_each(|preview| assert_exact(preview, &state, &applied));
+        }
+    }
+}
+
+#[test]
+fn each_kind_of_delete_is_abridged() {
+    let (mut state, all) = (State::new(), delete_request("b", "c"));
+    let tick = |clock_ms| Command::LeaseTick(LeaseTick { term: 1, clock_ms, renewed: Vec::new() });
+    for command in [Command::LeaseGrant { id: 3, ttl: 1 }, Command::LeaseGrant { id: 4, ttl: 2 }, tick(1)] {
+        apply(&mut state, command);
+    }
+    apply(&mut state, Command::Put(PutRequest { lease: 4, ..put_request("a", "v") }));
+    for number in 0..MAX_TICK_EXPIRED_KEYS + 10 {
+        apply(&mut state, Command::Put(PutRequest { lease: 3, ..put_request(&format!("b{number}"), "v") }));
+    }
+    let txn = Command::Txn(if_exists("a", "", RequestOp::DeleteRange(all.clone())));
+    for delete in [Command::DeleteRange(all), txn, Command::LeaseRevoke { id: 3 }, tick(9000)].map(envelope) {
+        let (previewed, mut real) = (begin(&state, &delete).expect("a preview"), state.clone());
+        let applied = real.apply(&delete);
+        assert!(previewed.1.events.len() < applied.events.len());
+        assert_exact(&previewed, &real, &applied);
+        let count =
+            |request| Some(previewed.0.view_for(ReadSet::Range(&request))?.range(&request).ok()?.count);
+        assert_eq!([read("a", "b"), read("b999", ""), read("a", "z")].map(count), [Some(1), Some(0), None]);
+    }
+}
