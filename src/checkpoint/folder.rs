@@ -176,6 +176,11 @@ impl<R: Runtime> Folder<R> {
         }
     }
 
+    /// Keeps the files that nothing claims now from being removed.
+    pub fn spare_unclaimed(&self) {
+        lock(&self.files).retain(|file| file.claim.strong_count() > 0);
+    }
+
     /// Moves values to their new places, and lets the cache decide on those that were only in memory. Blocks.
     pub fn settle(&self, placed: Vec<(KeyValue, Place)>) {
         for (record, place) in placed {

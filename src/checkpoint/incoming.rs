@@ -84,6 +84,13 @@ impl<R: Runtime> Incoming<R> {
         Ok(())
     }
 
+    /// Removes the table that is not full, which a later process would not find.
+    pub async fn suspend(self) {
+        let (folder, _listed) = (self.folder.clone(), [&self.earlier[..], self.writer.full()].concat());
+        drop(self);
+        folder.sweep().await;
+    }
+
     /// Appends records, which must be in order and follow [`Incoming::held`]. Their large values leave memory. Blocks.
     pub fn add(&mut self, records: &[KeyValue]) -> Result<(), CheckpointError> {
         for record in records {

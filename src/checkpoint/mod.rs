@@ -8,7 +8,7 @@
 //! - `open`, `reader`, `peek`: loading
 //! - `cache`: the saved values that are in memory
 //! - `rewrite`, `scrub`: returning space, and finding and replacing corrupt tables
-//! - `incoming`: the tables of a snapshot that is being received
+//! - `incoming`, `corrupt`: the tables of a snapshot that is being received, and a checkpoint that needs one
 //! - `format_1`, `format_2`, `convert`, `released`: the redb files of earlier releases, and their API
 
 #[path = "../deprecated/checkpoint.rs"]
@@ -17,6 +17,7 @@ mod deprecated;
 mod activity;
 mod cache;
 mod convert;
+mod corrupt;
 mod error;
 mod folder;
 pub(crate) mod format_1;
@@ -36,11 +37,12 @@ mod writer;
 pub(crate) use activity::Activity;
 pub(crate) use cache::Cache;
 pub(crate) use convert::downgrade;
+pub(crate) use corrupt::check_unmarked;
 pub use error::CheckpointError;
 pub use format_2::read_rows;
 pub(crate) use incoming::Incoming;
 pub(crate) use open::Opened;
-pub(crate) use peek::{peek_meta, peek_state};
+pub(crate) use peek::{peek_manifest, peek_meta, peek_state};
 pub(crate) use reader::read_manifest_rows;
 pub use released::Checkpoint;
 #[cfg(mutants)]

@@ -14,6 +14,13 @@ pub(crate) async fn peek_meta<R: Runtime>(disk: &R::Disk) -> Result<Option<Meta>
     peek::<R, _>(disk, |folder| format_2::read_meta(&folder), of_tables).await
 }
 
+/// The meta in the manifest of the data directory `disk`, whatever the state of its tables.
+pub(crate) async fn peek_manifest<R: Runtime>(disk: &R::Disk) -> Option<Meta> {
+    let folder = disk.subdirectory(DIRECTORY);
+    let read = R::spawn_blocking("checkpoint", move || reader::read_manifest(&folder)).await;
+    Some(read.ok()?.ok()?.0.meta)
+}
+
 /// The content of the checkpoint in the data directory `disk`. Its large values stay on the disk.
 pub(crate) async fn peek_state<R: Runtime>(disk: &R::Disk) -> Result<Option<Loaded>, CheckpointError> {
     let of_tables = |folder: R::Disk| {

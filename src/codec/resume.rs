@@ -12,6 +12,8 @@ use crate::types::{Digest, KeyValue, Revision};
 
 /// Asks a member that has accepted the beginning of a snapshot what it holds.
 pub(crate) const QUESTION: Bytes = Bytes::from_static(&[4]);
+/// Begins the request of a member that pulls a snapshot, chunk by chunk.
+const PULL: u8 = 5;
 /// Unlike that of a frame.
 const MAGIC: &[u8] = b"Kept";
 
@@ -23,6 +25,15 @@ pub(crate) fn encode_answer(held: Revision) -> Bytes {
 
 pub(crate) fn decode_answer(input: &[u8]) -> Result<Revision, CodecError> {
     decode_exact("held revision", input).map(|(main, sub)| Revision { main, sub })
+}
+
+pub(crate) fn encode_pull(held: Revision) -> Bytes {
+    [&[PULL], &encode_answer(held)[..]].concat().into()
+}
+
+/// `None` if `input` is something else.
+pub(crate) fn decode_pull(input: &[u8]) -> Option<Revision> {
+    decode_answer(input.strip_prefix(&[PULL])?).ok()
 }
 
 /// Records of the snapshot that the receiver holds.

@@ -155,7 +155,11 @@ async fn open<H: Host>(
     let (disk, log) = directory.disks()?;
     let (config, net) = (&options.node, host.net());
     let preflight = Preflight::<H::Runtime> { config, intended, net, disk: disk.clone(), log };
-    if imported.is_none() && preflight.run().await.map_err(|error| error.to_string())? == Verdict::Discard {
+    let verdict = match imported {
+        Some(_) => Verdict::Open,
+        None => preflight.run().await.map_err(|error| error.to_string())?,
+    };
+    if matches!(verdict, Verdict::Discard) {
         tracing::warn!(
             "the data directory has no data, and the cluster rejects its member ID; rejoining as a new member"
         );
@@ -171,6 +175,11 @@ async fn open<H: Host>(
     }
     let config = NodeConfig { backup: backup.or(options.node.backup.take()), ..options.node.clone() };
     let disk = directory.arrange()?;
+    if let Verdict::Rebuild(rebuild) = verdict {
+        Box::pin(rebuild.run::<H::Runtime>(&config, host.net(), &disk))
+            .await
+            .map_err(|error| error.to_string())?;
+    }
     let node = Node::open_with(config, host.net(), disk.clone(), imported, *value_cache_bytes)
         .await
         .map_err(|error| error.to_string())?;

@@ -33,6 +33,7 @@ mod preflight;
 mod propose;
 mod published;
 mod read;
+mod rebuild;
 pub mod sharing;
 mod shutdown;
 mod space;

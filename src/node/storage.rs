@@ -30,15 +30,7 @@ impl<R: Runtime> Storage<R> {
         imported: Option<Imported<R>>,
     ) -> Result<Self, OpenError> {
         let damage = Damage::of(disk.display());
-        let options = WalOptions {
-            segment_bytes: config.segment_bytes,
-            max_wals: usize::try_from(config.max_wals).unwrap_or(usize::MAX),
-            ..WalOptions::default()
-        };
-        let (wal, recovered) =
-            Wal::<R>::open(disk.clone(), options).await.map_err(|error| damage.log(&error))?;
-        // Recovery has held a whole segment.
-        R::release_memory();
+        let (wal, recovered) = open_log::<R>(disk, config).await?;
         let opened = match imported {
             Some(Imported(checkpoint)) => Ok(checkpoint),
             None => Tables::<R>::open(disk, config.segment_bytes, identity::fence(disk)).await,
@@ -77,6 +69,21 @@ impl<R: Runtime> Storage<R> {
     pub(super) fn for_consensus(self, disk: &R::Disk) -> OpenStorage<R> {
         OpenStorage { disk: disk.clone(), wal: self.wal, checkpoint: self.checkpoint }
     }
+}
+
+pub(super) async fn open_log<R: Runtime>(
+    disk: &R::Disk,
+    config: &NodeConfig,
+) -> Result<(Wal<R>, Recovered), OpenError> {
+    let options = WalOptions {
+        segment_bytes: config.segment_bytes,
+        max_wals: usize::try_from(config.max_wals).unwrap_or(usize::MAX),
+        ..WalOptions::default()
+    };
+    let opened = Wal::<R>::open(disk.clone(), options).await;
+    // Recovery has held a whole segment.
+    R::release_memory();
+    opened.map_err(|error| Damage::of(disk.display()).log(&error))
 }
 
 /// The log in `folder` after a checkpoint that ends at `applied`. Writes nothing.

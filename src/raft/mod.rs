@@ -28,6 +28,8 @@ mod peer;
 mod peer_service;
 mod propose;
 mod read_index;
+mod rebuild;
+mod snapshot_donor;
 mod snapshot_memory;
 mod snapshot_pieces;
 mod snapshot_receiver;
@@ -53,6 +55,7 @@ pub(crate) use open::OpenStorage;
 pub use open::{ConsensusConfig, ConsensusError, ConsensusStorage};
 pub(crate) use peer::PeerLimits;
 pub use peer_service::NodeRequestHandler;
+pub(crate) use rebuild::rebuild;
 pub use status::ConsensusStatus;
 pub(crate) use values::{Caching, LoadError, Values};
 

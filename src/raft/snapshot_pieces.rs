@@ -1,12 +1,11 @@
 //! Collects the records of one snapshot: new ones go to tables, and the others are found among those that the member has.
 
-use super::adapter::inbox::Inbox;
-use crate::checkpoint::{CheckpointError, Incoming};
+use crate::checkpoint::{CheckpointError, Incoming, Staged};
 use crate::codec::resume::{self, Kept};
 use crate::codec::snapshot::{Receiver, Snapshot};
 use crate::runtime::Runtime;
-use crate::state::{View, resident_bytes};
-use crate::types::KeyValue;
+use crate::state::{State, View, resident_bytes};
+use crate::types::{KeyValue, LogPosition};
 
 /// Why a transfer ends.
 pub(super) enum Failure {
@@ -39,13 +38,13 @@ impl From<&str> for Failure {
 pub(super) struct Pieces {
     receiver: Receiver,
     /// In the order of their arrival.
-    pub records: Vec<KeyValue>,
+    records: Vec<KeyValue>,
     /// The memory of the new ones.
     pub resident_bytes: u64,
     /// Whether the inbox has nothing but what this snapshot builds on.
     is_based: bool,
     /// The snapshot without its records, after its last piece.
-    pub snapshot: Option<Snapshot>,
+    snapshot: Option<Snapshot>,
 }
 
 impl Pieces {
@@ -58,11 +57,11 @@ impl Pieces {
     pub fn decode<R: Runtime>(
         &mut self,
         piece: &[u8],
-        inbox: &Inbox<R>,
+        incoming: &Incoming<R>,
         own: &View,
     ) -> Result<Vec<KeyValue>, Failure> {
         if let Some(kept) = resume::decode_kept(piece) {
-            self.keep(kept.map_err(|error| error.to_string())?, &inbox.incoming, own)?;
+            self.keep(kept.map_err(|error| error.to_string())?, incoming, own)?;
             return Ok(Vec::new());
         }
         let snapshot = self.receiver.chunk(piece).map_err(|error| error.to_string())?;
@@ -91,6 +90,36 @@ impl Pieces {
     /// Whether the sender has passed the lists of kept records without one, so that the inbox must be emptied.
     pub fn begins_afresh(&mut self, new: &[KeyValue]) -> bool {
         (!new.is_empty() || self.snapshot.is_some()) && !std::mem::replace(&mut self.is_based, true)
+    }
+
+    pub fn is_complete(&self) -> bool {
+        self.snapshot.is_some()
+    }
+
+    /// Builds and verifies the state, and makes its tables durable. Blocks.
+    pub fn finish<R: Runtime>(
+        &mut self,
+        announced: Option<LogPosition>,
+        incoming: &mut Incoming<R>,
+    ) -> Result<(State, Staged), Failure> {
+        let snapshot = self.snapshot.take().ok_or("the snapshot ended before its last piece")?;
+        if Some(snapshot.meta.applied) != announced {
+            let found = snapshot.meta.applied;
+            return Err(format!("the snapshot is at {found:?}, but was announced at {announced:?}").into());
+        }
+        let (records, digest) = (std::mem::take(&mut self.records), snapshot.digest);
+        let state = State::restore(snapshot.meta.state, snapshot.leases, records.into_iter())
+            .map_err(|error| Failure::Differs(error.to_string()))?;
+        if state.digest() != digest && !mutant!(SnapshotDigestIgnored) {
+            return Err(Failure::Differs(format!(
+                "the snapshot has digest {:032x}, not {digest:032x}",
+                state.digest()
+            )));
+        }
+        if incoming.held().main > state.revision() {
+            return Err(Failure::Differs("the member holds newer records than the snapshot".to_owned()));
+        }
+        Ok((state, incoming.stage()?))
     }
 
     /// Writes new records. Blocks.

@@ -13,12 +13,12 @@ use super::adapter::memory_wait::no_memory;
 use super::adapter::snapshot::{Snapshot, SnapshotData};
 use super::adapter::type_config::{self, SnapshotMeta, StoredMembership};
 use super::peer::SnapshotHandler;
+use super::snapshot_donor::Donor;
 use super::snapshot_memory::SnapshotMemory;
 use super::snapshot_pieces::{Failure, Pieces};
 use crate::codec::peer::{Answer, Reply, Request};
 use crate::codec::resume;
 use crate::runtime::{Runtime, timeout};
-use crate::state::State;
 use crate::types::{LogPosition, Vote};
 
 /// Delay of the refusal of a member whose disk is full. The leader tries again at once.
@@ -31,6 +31,8 @@ const BEGIN_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) struct SnapshotReceiver<R: Runtime> {
     member: Arc<RaftMember<R>>,
     transfer: Option<Box<Transfer>>,
+    /// Set if the other member pulls a snapshot instead.
+    donor: Option<Donor>,
 }
 
 /// A snapshot that is being received.
@@ -75,16 +77,25 @@ impl<R: Runtime> SnapshotHandler for SnapshotReceiver<R> {
         })
     }
 
-    fn held(&mut self) -> BoxFuture<'_, Answer> {
+    fn answer(&mut self, question: Bytes) -> BoxFuture<'_, Answer> {
         Box::pin(async move {
-            self.find_held().await.map_or_else(|why| Answer::Reply(Reply::Failed(why)), Answer::Read)
+            let answer = match resume::decode_pull(&question) {
+                Some(held) => {
+                    self.donor
+                        .get_or_insert_with(|| Donor::new(&self.member.replica, held))
+                        .next_chunk()
+                        .await
+                }
+                None => self.find_held().await,
+            };
+            answer.map_or_else(|why| Answer::Reply(Reply::Failed(why)), Answer::Read)
         })
     }
 }
 
 impl<R: Runtime> SnapshotReceiver<R> {
     pub fn new(member: Arc<RaftMember<R>>) -> Self {
-        SnapshotReceiver { member, transfer: None }
+        SnapshotReceiver { member, transfer: None, donor: None }
     }
 
     /// Takes no snapshot before the previous one is installed, since each holds a whole index in memory.
@@ -195,7 +206,7 @@ impl<R: Runtime> SnapshotReceiver<R> {
     async fn store(&self, piece: Bytes, step: Step<R>) -> (Result<(), Failure>, Step<R>) {
         let own = self.member.replica.lock().state.view();
         let (new, mut step) =
-            step.blocking(move |step| step.transfer.pieces.decode(&piece, &step.inbox, &own)).await;
+            step.blocking(move |step| step.transfer.pieces.decode(&piece, &step.inbox.incoming, &own)).await;
         let new = match new {
             Ok(new) => new,
             Err(failure) => return (Err(failure), step),
@@ -247,23 +258,7 @@ impl<R: Runtime> SnapshotReceiver<R> {
 
 /// Builds the state of a complete snapshot, and makes its tables durable. Blocks.
 fn verify<R: Runtime>(Step { transfer, inbox }: &mut Step<R>) -> Result<Box<SnapshotData>, Failure> {
-    let snapshot = transfer.pieces.snapshot.take().ok_or("the snapshot ended before its last piece")?;
-    if Some(snapshot.meta.applied) != transfer.last {
-        let (found, announced) = (snapshot.meta.applied, transfer.last);
-        return Err(format!("the snapshot is at {found:?}, but was announced at {announced:?}").into());
-    }
-    let (records, digest) = (std::mem::take(&mut transfer.pieces.records), snapshot.digest);
-    let state = State::restore(snapshot.meta.state, snapshot.leases, records.into_iter())
-        .map_err(|error| Failure::Differs(error.to_string()))?;
-    if state.digest() != digest && !mutant!(SnapshotDigestIgnored) {
-        return Err(Failure::Differs(format!(
-            "the snapshot has digest {:032x}, not {digest:032x}",
-            state.digest()
-        )));
-    }
-    if inbox.incoming.held().main > state.revision() {
-        return Err(Failure::Differs("the member holds newer records than the snapshot".to_owned()));
-    }
-    let staged = Some(Arc::new(inbox.incoming.stage()?));
+    let (state, staged) = transfer.pieces.finish(transfer.last, &mut inbox.incoming)?;
+    let staged = Some(Arc::new(staged));
     Ok(Box::new(SnapshotData { view: state.view(), received: Some(state), staged }))
 }

@@ -40,7 +40,7 @@ impl Inject for BadBlock {
         if !world.atlas().claim(node) {
             return;
         }
-        // A start before the repair refuses a corrupt index.
+        // A start with a corrupt index is refused while no other member answers.
         nemesis.impair(node);
         let (disk, choice) = (world.disk(node), self.choice >> 16);
         let tables = disk.tables();

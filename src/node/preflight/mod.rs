@@ -6,6 +6,7 @@ mod stored;
 
 use super::advice::{self, shell_word};
 use super::members::identity;
+use super::rebuild::Rebuild;
 use super::{InitialMember, NodeConfig, OpenError, migration, open};
 use crate::codec::peer::EndReason;
 use crate::codec::takeover::RECORD;
@@ -30,12 +31,14 @@ pub(crate) struct Preflight<'a, R: Runtime> {
 }
 
 /// What a start that is not refused does with the data directory.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Debug)]
 pub(crate) enum Verdict {
     /// Opens it.
     Open,
     /// Empties it and joins the cluster: it has no data, only the id of a start that the cluster has refused.
     Discard,
+    /// Replaces its corrupt checkpoint, then opens it.
+    Rebuild(Rebuild),
 }
 
 impl<R: Runtime> Preflight<'_, R> {
@@ -48,16 +51,38 @@ impl<R: Runtime> Preflight<'_, R> {
         if migration::is_due::<R>(&self.disk, &self.log, config).await? {
             return Ok(Verdict::Open);
         }
-        let Some(stored) = Stored::read::<R>(&self.disk, &self.log, config, |it| self.describes(it)).await?
+        let Some(mut stored) =
+            Stored::read::<R>(&self.disk, &self.log, config, |it| self.describes(it)).await?
         else {
             return Ok(Verdict::Open);
         };
+        if let Some(refusal) = stored.corruption.take() {
+            return self.plan_rebuild(&stored, &net, refusal).await;
+        }
         if config.force_new_cluster {
             return self.check_forced(&stored).map(|()| Verdict::Open);
         }
         self.check_member(&stored)?;
         self.check_first_start(&stored)?;
         self.ask_cluster(&stored, &net).await
+    }
+
+    async fn plan_rebuild(
+        &self,
+        stored: &Stored,
+        net: &SecureNet<R>,
+        refusal: OpenError,
+    ) -> Result<Verdict, OpenError> {
+        let config = self.config;
+        // The directory may be a copy of that of a healthy member.
+        let Some(own) = stored.own().filter(|own| self.describes(own) && !config.force_new_cluster) else {
+            return Err(refusal);
+        };
+        if peers::runs_elsewhere::<R>(net, config, stored, own).await {
+            return Err(refusal);
+        }
+        let donors = peers::donors::<R>(net, config, stored).await;
+        if donors.is_empty() { Err(refusal) } else { Ok(Verdict::Rebuild(Rebuild { refusal, donors })) }
     }
 
     /// Whether the flags give this process a peer URL of `member`.

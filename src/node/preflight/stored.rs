@@ -1,6 +1,6 @@
 //! What a data directory says of its member and its cluster.
 
-use crate::checkpoint::{self, peek_meta};
+use crate::checkpoint::{self, CheckpointError, check_unmarked, peek_manifest, peek_meta};
 use crate::codec::command_of;
 use crate::codec::identity::Identity;
 use crate::members::Members;
@@ -12,7 +12,7 @@ use crate::runtime::{Disk, Runtime};
 use crate::types::{Command, LogEntry, LogPosition, Member};
 use crate::wal::{self, Recovered};
 
-/// A data directory whose parts are intact and fit together.
+/// A data directory whose parts are intact and fit together, or in which only the checkpoint is corrupt.
 pub(super) struct Stored {
     pub identity: Identity,
     pub log: Recovered,
@@ -22,6 +22,8 @@ pub(super) struct Stored {
     pub is_listed: bool,
     /// That list, and the member itself.
     members: Vec<Member>,
+    /// Set if the checkpoint is corrupt: the error of a start that cannot rebuild it.
+    pub corruption: Option<OpenError>,
 }
 
 impl Stored {
@@ -48,13 +50,12 @@ impl Stored {
                 member: own.map(|own| Member { name: config.name.clone(), ..own }),
             }
         };
-        let meta = match peek_meta::<R>(disk).await {
+        let meta = match check_unmarked(disk).await.and(peek_meta::<R>(disk).await) {
             Ok(meta) => meta,
             Err(error) => {
-                let scan = wal::scan::read::<R>(disk, log, u64::MAX).await;
-                let log =
-                    checkpoint::main_file(disk).await.zip(scan.as_ref().ok().map(|scan| &scan.recovered));
-                return Err(damage(&[]).checkpoint(&error, log));
+                return Stored::corrupt::<R>((disk, log), identity.clone(), &error, &damage(&[]))
+                    .await
+                    .map(Some);
             }
         };
         let applied = meta.as_ref().map(|meta| meta.applied);
@@ -82,7 +83,29 @@ impl Stored {
         } else if !is_listed {
             members.extend(own(&identity.members));
         }
-        Ok(Some(Stored { identity, log: scan.recovered, applied, is_listed, members }))
+        Ok(Some(Stored { identity, log: scan.recovered, applied, is_listed, members, corruption: None }))
+    }
+
+    /// A directory whose checkpoint has this `error`. Errors: another member's state would not help.
+    async fn corrupt<R: Runtime>(
+        (disk, log): (&R::Disk, &R::Disk),
+        identity: Identity,
+        error: &CheckpointError,
+        damage: &Damage,
+    ) -> Result<Stored, OpenError> {
+        let log = wal::scan::read::<R>(disk, log, u64::MAX).await.ok().map(|scan| scan.recovered);
+        let main = checkpoint::main_file(disk).await;
+        let refusal = damage.checkpoint(error, main.zip(log.as_ref()));
+        let is_corrupt = (error.is_damage() || error.is_unreadable()) && !error.is_newer_format();
+        let Some(log) =
+            log.filter(|log| is_corrupt && main == Some(checkpoint::MANIFEST) && log.last.is_some())
+        else {
+            return Err(refusal);
+        };
+        let members =
+            peek_manifest::<R>(disk).await.map_or_else(|| identity.members.clone(), |it| it.state.members);
+        let is_listed = members.iter().any(|member| member.id == identity.member_id);
+        Ok(Stored { identity, log, applied: None, is_listed, members, corruption: Some(refusal) })
     }
 
     /// The index below which the directory has all entries.

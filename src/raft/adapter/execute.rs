@@ -121,6 +121,15 @@ impl<R: Runtime> Replica<R> {
                 Ok(resolved) => return Ok(resolved),
                 Err(LoadError::Unavailable(_)) => R::sleep(REPAIR_PAUSE).await,
                 // Any outcome would be a guess, and other members may have had the value when they applied the entry.
+                Err(LoadError::Compacted(text))
+                    if self.checkpoint.lock().await.mark_corrupt().await.is_ok() =>
+                {
+                    R::crash(&format!(
+                        "the checkpoint is not usable: {} needs a value that is gone: {text}; restart this member, \
+                         which then rebuilds the checkpoint from another member",
+                        name(position)
+                    ))
+                }
                 Err(LoadError::Lost(text) | LoadError::Compacted(text)) => R::crash(&format!(
                     "the data directory is not usable: {} needs a value that is gone: {text}; replace this member, \
                      or restore a backup if it is the only one",

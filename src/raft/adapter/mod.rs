@@ -27,6 +27,7 @@ pub(super) mod runtime;
 mod saver;
 mod scrub;
 pub(super) mod snapshot;
+pub(super) mod snapshot_chunks;
 mod snapshot_sender;
 pub(super) mod snapshot_transfers;
 pub(super) mod state_machine;

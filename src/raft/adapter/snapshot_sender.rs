@@ -4,21 +4,23 @@
 //! next attempt. The link notices a member that has failed.
 
 use std::collections::VecDeque;
+use std::marker::PhantomData;
 use std::time::Duration;
 
 use bytes::Bytes;
 
 use super::snapshot::Snapshot;
+use super::snapshot_chunks::{ChunkSink, send_chunks};
 use super::type_config::{self, RaftVote};
 use crate::codec::meta::Meta;
 use crate::codec::peer::{Answer, Message, RESUMABLE_SNAPSHOTS, Reply, Request};
-use crate::codec::{resume, snapshot};
+use crate::codec::resume;
 use crate::raft::peer::{Link, LinkError, reply_of};
-use crate::raft::values::{Caching, Values};
+use crate::raft::values::{LoadError, Values};
+use crate::runtime::Runtime;
 use crate::runtime::channel::oneshot;
-use crate::runtime::{Runtime, yield_now};
 use crate::state::View;
-use crate::types::{KeyValue, Revision};
+use crate::types::Revision;
 
 /// Maximum chunks without a reply: the receiver decodes one while others are on their way.
 const MAX_UNANSWERED: usize = 4;
@@ -27,8 +29,6 @@ const QUESTION_PAUSE: Duration = Duration::from_millis(100);
 
 /// Pause after a value could not be read. openraft tries again at once.
 const UNREAD_PAUSE: Duration = Duration::from_secs(1);
-/// Records in one list of those that the receiver keeps.
-const KEPT_RECORDS: usize = 4096;
 
 /// Sends the snapshot. Returns the last reply, or the first one that declines a part.
 pub(super) async fn send<R: Runtime>(
@@ -49,7 +49,7 @@ pub(super) async fn send<R: Runtime>(
     let begin = Request::SnapshotBegin { vote: type_config::vote(vote), last, membership };
     let mut reply = reply_of(link.submit(begin.clone())).await?;
     if reply == Reply::PieceTaken {
-        reply = send_chunks(link, values, meta, view).await.err().unwrap_or(Ok(reply))?;
+        reply = send_all(link, values, (meta, view)).await.err().unwrap_or(Ok(reply))?;
     }
     if reply != Reply::PieceTaken {
         return Ok(reply);
@@ -64,18 +64,28 @@ pub(super) async fn send<R: Runtime>(
 type Ended = Result<Reply, LinkError>;
 
 /// The chunks on their way.
-struct Window<'a> {
+struct Window<'a, R> {
     link: &'a Link,
     unanswered: VecDeque<oneshot::Receiver<Result<Answer, LinkError>>>,
+    runtime: PhantomData<R>,
 }
 
-impl Window<'_> {
+impl<R: Runtime> ChunkSink for Window<'_, R> {
+    type Error = Ended;
+
     async fn send(&mut self, chunk: Bytes) -> Result<(), Ended> {
         self.shrink_to(MAX_UNANSWERED - 1).await?;
         self.unanswered.push_back(self.link.submit(Request::SnapshotPiece(chunk)));
         Ok(())
     }
 
+    async fn fail(&mut self, error: LoadError) -> Ended {
+        R::sleep(UNREAD_PAUSE).await;
+        Err(LinkError::Broken(error.to_string()))
+    }
+}
+
+impl<R> Window<'_, R> {
     async fn shrink_to(&mut self, chunks: usize) -> Result<(), Ended> {
         while self.unanswered.len() > chunks
             && let Some(receiver) = self.unanswered.pop_front()
@@ -89,43 +99,10 @@ impl Window<'_> {
     }
 }
 
-/// Takes the view, so that it keeps no old records in memory while the receiver installs the snapshot.
-async fn send_chunks<R: Runtime>(
-    link: &Link,
-    values: &Values<R>,
-    meta: Meta,
-    view: View,
-) -> Result<(), Ended> {
-    // What the receiver holds of a newer snapshot may lack records of this one.
-    let held = ask_what_is_held(link).await?.filter(|held| held.main <= view.revision());
-    let mut window = Window { link, unanswered: VecDeque::new() };
-    for chunk in snapshot::head_chunks(&meta, view.lease_records()) {
-        window.send(chunk).await?;
-    }
-    let (mut records, mut rows) = (view.records().peekable(), 0);
-    loop {
-        let is_held = |record: &KeyValue| Some(record.revision()) <= held;
-        let kept: Vec<KeyValue> =
-            std::iter::from_fn(|| records.next_if(is_held)).take(KEPT_RECORDS).collect();
-        if kept.is_empty() {
-            break;
-        }
-        window.send(resume::encode_kept(&kept)).await?;
-        yield_now().await;
-    }
-    while records.peek().is_some() {
-        let batch = match values.load(&snapshot::next_batch(&mut records), Caching::Bypass).await {
-            Ok(batch) => batch,
-            Err(error) => {
-                R::sleep(UNREAD_PAUSE).await;
-                return Err(Err(LinkError::Broken(error.to_string())));
-            }
-        };
-        rows += batch.len() as u64;
-        let chunk = R::spawn_blocking("snapshot", move || snapshot::rows_chunk(&batch)).await;
-        window.send(chunk.unwrap_or_else(|_| R::crash("encoding a snapshot panicked"))).await?;
-    }
-    window.send(snapshot::end_chunk(rows, view.digest())).await?;
+async fn send_all<R: Runtime>(link: &Link, values: &Values<R>, state: (Meta, View)) -> Result<(), Ended> {
+    let held = ask_what_is_held(link).await?;
+    let mut window = Window::<R> { link, unanswered: VecDeque::new(), runtime: PhantomData };
+    send_chunks(&mut window, values, state, held).await?;
     window.shrink_to(0).await
 }
 

@@ -61,8 +61,8 @@ pub(in crate::raft) trait RequestHandler: Send + Sync + 'static {
 pub(in crate::raft) trait SnapshotHandler: Send {
     /// Serves one request. The next request follows after the reply.
     fn handle(&mut self, request: Request) -> BoxFuture<'_, Reply>;
-    /// Answers `codec::resume::QUESTION`.
-    fn held(&mut self) -> BoxFuture<'_, Answer>;
+    /// Answers a question of `codec/resume`.
+    fn answer(&mut self, question: Bytes) -> BoxFuture<'_, Answer>;
 }
 
 /// Accepts connections of other members. Runs until its task is dropped.
@@ -331,8 +331,10 @@ where
             }
             let request = match request {
                 Message::Request(request) => request,
-                Message::Read(question) if question == resume::QUESTION => {
-                    let answer = self.while_alive(handler.held(), &mut early).await?;
+                Message::Read(question)
+                    if question == resume::QUESTION || resume::decode_pull(&question).is_some() =>
+                {
+                    let answer = self.while_alive(handler.answer(question), &mut early).await?;
                     self.send(&peer::encode_answer(number, &answer)).await?;
                     continue;
                 }

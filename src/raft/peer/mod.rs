@@ -17,6 +17,7 @@ mod incarnations;
 mod link;
 mod pace;
 mod probes;
+mod pull;
 mod quorum;
 mod replies;
 mod roster;
@@ -26,6 +27,7 @@ pub(super) use accept::{RequestHandler, SnapshotHandler, serve};
 pub(crate) use holdings::PeerLimits;
 pub(super) use holdings::SharedLimits;
 pub(super) use link::{Connected, Link};
+pub(super) use pull::{PULL_TIMEOUT, Pull};
 pub(super) use replies::{LinkError, reply_of, reply_within};
 pub(super) use roster::{Refused, Roster};
 

@@ -135,7 +135,6 @@ fn damaged_copies(intact: &Files) -> Vec<(&'static str, Files, &'static str)> {
         ("no newest segment", without(newest), "the newest segment is missing"),
         ("no log", without(".log"), "is missing"),
         ("no checkpoint", without(CHECKPOINT), "missing or older than its log"),
-        ("no table", without(".table"), "it is missing"),
         ("no identity", without(IDENTITY), "no file identity"),
         ("a changed identity", edited(IDENTITY, &|bytes| bytes[20] ^= 1), "is not usable"),
     ]

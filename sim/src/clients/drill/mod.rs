@@ -23,6 +23,7 @@ mod outages;
 mod pages;
 mod peer_protocol;
 mod peer_snapshots;
+mod rebuilds;
 mod repairs;
 mod sizes;
 mod spans;
@@ -114,6 +115,7 @@ fn exercises(drill: Drill) -> Vec<Exercise> {
             "cluster:bounded-log": tables::garbage;
             "raft:peer-protocol": tables::resumed_snapshot;
             "cluster:runbook": tables::downgrade;
+            "cluster:runbook": rebuilds::corrupt_files, rebuilds::without_quorum, rebuilds::compacted_value;
         },
         Drill::Memory => exercises! { "cluster:memory-limit": memory::large_values, memory::small_values; },
     }

@@ -13,7 +13,7 @@ use crate::check::Checked;
 use crate::faults::housekeeping::site::Site;
 use crate::world::{BadWrite, NodeId};
 
-const VALUE_BYTES: usize = 20_000;
+pub const VALUE_BYTES: usize = 20_000;
 
 /// A put whose value is `byte` throughout, so that it can be found in a file.
 pub fn filled(key: &str, byte: u8, bytes: usize) -> pb::PutRequest {
@@ -37,7 +37,7 @@ async fn empty_cache(it: &mut Examiner) -> Checked {
 }
 
 /// The table of `node` that has the value of [`filled`], and its offset.
-fn find_value(it: &Examiner, node: NodeId, byte: u8) -> Examined<(String, u64)> {
+pub fn find_value(it: &Examiner, node: NodeId, byte: u8) -> Examined<(String, u64)> {
     let disk = it.run.world.disk(node);
     let found = disk.tables().into_iter().find_map(|path| {
         let at = disk
@@ -126,7 +126,7 @@ pub async fn lost_value(it: &mut Examiner) -> Checked {
     it.expect_metric("etched_storage_lost_values", ..=0.0).await
 }
 
-async fn write_values(it: &mut Examiner, numbers: impl Iterator<Item = u8>) -> Checked {
+pub async fn write_values(it: &mut Examiner, numbers: impl Iterator<Item = u8>) -> Checked {
     for number in numbers {
         it.call("a put", Request::Put(filled(&format!("key{number}"), number, VALUE_BYTES)), "").await?;
     }

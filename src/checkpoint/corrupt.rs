@@ -1,0 +1,54 @@
+//! A checkpoint that the member cannot run on, and that its next start replaces.
+
+use super::folder::Folder;
+use super::format_2::remove;
+use super::incoming::Incoming;
+use super::layout::Layout;
+use super::leases::SavedLeases;
+use super::tables::Tables;
+use super::{CheckpointError, DIRECTORY};
+use crate::codec::CodecError;
+use crate::runtime::{Disk, Runtime, replace_file};
+
+/// An empty file. A start reads no values, so it would not find by itself that one is gone.
+const MARK: &str = "corrupt";
+
+/// Errors: the checkpoint of the data directory `disk` is [marked](Tables::mark_corrupt).
+pub(crate) async fn check_unmarked(disk: &impl Disk) -> Result<(), CheckpointError> {
+    if !disk.list(DIRECTORY).await.is_ok_and(|names| names.iter().any(|name| name == MARK)) {
+        return Ok(());
+    }
+    let reason = "a log entry needs it, and the other members have compacted it".to_owned();
+    Err(CheckpointError::corrupt("table", CodecError::Malformed { subject: "value", reason }))
+}
+
+impl<R: Runtime> Tables<R> {
+    pub async fn mark_corrupt(&self) -> Result<(), CheckpointError> {
+        replace_file(&self.folder.disk, MARK, Vec::new())
+            .await
+            .map_err(|error| CheckpointError::io(MARK, error))
+    }
+
+    pub async fn clear_corrupt_mark(&self) -> Result<(), CheckpointError> {
+        remove(&self.folder.disk, MARK).await
+    }
+
+    /// An empty checkpoint in the folder of a corrupt one, and what an earlier attempt has received for it. The old files
+    /// are untouched until [`Tables::install`], and are removed by the next [`Tables::open`].
+    pub async fn beside_corrupt(
+        disk: &R::Disk,
+        table_bytes: u64,
+    ) -> Result<(Self, Incoming<R>), CheckpointError> {
+        let files = disk.subdirectory(DIRECTORY);
+        let names = files.list("").await.map_err(|error| CheckpointError::io(DIRECTORY, error))?;
+        let folder = Folder::<R>::new(files, &names, table_bytes);
+        let tables = Tables::new(folder.clone(), Layout::default(), SavedLeases::default(), None);
+        let resume = move || {
+            let incoming = Incoming::resume(&tables).unwrap_or_else(|| Incoming::new(folder.clone()));
+            // A list that does not load may name tables of the old checkpoint.
+            folder.spare_unclaimed();
+            (tables, incoming)
+        };
+        R::spawn_blocking("checkpoint", resume).await.map_err(|_| CheckpointError::Stopped)
+    }
+}

@@ -1,0 +1,57 @@
+//! Encodes a state as the chunks of a snapshot, without the records that the receiver holds (`codec/resume`).
+
+use bytes::Bytes;
+
+use crate::codec::meta::Meta;
+use crate::codec::{resume, snapshot};
+use crate::raft::values::{Caching, LoadError, Values};
+use crate::runtime::{Runtime, yield_now};
+use crate::state::View;
+use crate::types::{KeyValue, Revision};
+
+/// Records in one list of those that the receiver keeps.
+const KEPT_RECORDS: usize = 4096;
+
+/// The way to the receiver.
+pub trait ChunkSink: Send {
+    type Error;
+
+    fn send(&mut self, chunk: Bytes) -> impl Future<Output = Result<(), Self::Error>> + Send;
+    /// Ends the transfer, because a value cannot be read.
+    fn fail(&mut self, error: LoadError) -> impl Future<Output = Self::Error> + Send;
+}
+
+/// Takes the view, so that it keeps no old records in memory while the receiver installs the snapshot.
+pub async fn send_chunks<R: Runtime, S: ChunkSink>(
+    sink: &mut S,
+    values: &Values<R>,
+    (meta, view): (Meta, View),
+    held: Option<Revision>,
+) -> Result<(), S::Error> {
+    // What the receiver holds of a newer snapshot may lack records of this one.
+    let held = held.filter(|held| held.main <= view.revision());
+    for chunk in snapshot::head_chunks(&meta, view.lease_records()) {
+        sink.send(chunk).await?;
+    }
+    let (mut records, mut rows) = (view.records().peekable(), 0);
+    loop {
+        let is_held = |record: &KeyValue| Some(record.revision()) <= held;
+        let kept: Vec<KeyValue> =
+            std::iter::from_fn(|| records.next_if(is_held)).take(KEPT_RECORDS).collect();
+        if kept.is_empty() {
+            break;
+        }
+        sink.send(resume::encode_kept(&kept)).await?;
+        yield_now().await;
+    }
+    while records.peek().is_some() {
+        let batch = match values.load(&snapshot::next_batch(&mut records), Caching::Bypass).await {
+            Ok(batch) => batch,
+            Err(error) => return Err(sink.fail(error).await),
+        };
+        rows += batch.len() as u64;
+        let chunk = R::spawn_blocking("snapshot", move || snapshot::rows_chunk(&batch)).await;
+        sink.send(chunk.unwrap_or_else(|_| R::crash("encoding a snapshot panicked"))).await?;
+    }
+    sink.send(snapshot::end_chunk(rows, view.digest())).await
+}

@@ -1,0 +1,65 @@
+//! Serves a snapshot to a member that [rebuilds](super::rebuild) its checkpoint. Any member can, because an applied
+//! state is committed.
+
+use std::marker::PhantomData;
+
+use bytes::Bytes;
+
+use super::adapter::replica::Replica;
+use super::adapter::snapshot_chunks::{ChunkSink, send_chunks};
+use super::adapter::type_config;
+use super::peer::PULL_TIMEOUT;
+use super::values::LoadError;
+use crate::codec::meta::Meta;
+use crate::runtime::channel::mpsc;
+use crate::runtime::{Runtime, Task, timeout};
+use crate::types::Revision;
+
+/// One snapshot. Dropping it ends the transfer.
+pub(super) struct Donor {
+    chunks: mpsc::Receiver<Result<Bytes, String>>,
+    _encoder: Task<()>,
+}
+
+struct Queue<R>(mpsc::Sender<Result<Bytes, String>>, PhantomData<R>);
+
+impl<R: Runtime> Queue<R> {
+    /// The timeout frees the view if the other member is gone without closing its connection.
+    async fn push(&self, item: Result<Bytes, String>) -> Result<(), ()> {
+        timeout::<R, _>(PULL_TIMEOUT, self.0.send(item)).await.and_then(Result::ok).ok_or(())
+    }
+}
+
+impl<R: Runtime> ChunkSink for Queue<R> {
+    type Error = ();
+
+    async fn send(&mut self, chunk: Bytes) -> Result<(), ()> {
+        self.push(Ok(chunk)).await
+    }
+
+    async fn fail(&mut self, error: LoadError) {
+        let _ = self.push(Err(error.to_string())).await;
+    }
+}
+
+impl Donor {
+    pub fn new<R: Runtime>(replica: &Replica<R>, held: Revision) -> Self {
+        let (values, replica) = (replica.values.clone(), replica.lock());
+        let meta = Meta {
+            applied: replica.applied.unwrap_or_default(),
+            membership: type_config::encode_stored(&replica.membership),
+            state: replica.state.meta(),
+            rows: 0,
+        };
+        let (view, (sender, chunks)) = (replica.state.view(), mpsc::channel(1));
+        let encoder = async move {
+            let _ =
+                send_chunks(&mut Queue::<R>(sender, PhantomData), &values, (meta, view), Some(held)).await;
+        };
+        Donor { chunks, _encoder: R::spawn("snapshot donor", encoder) }
+    }
+
+    pub async fn next_chunk(&mut self) -> Result<Bytes, String> {
+        self.chunks.recv().await.unwrap_or_else(|| Err("the snapshot has ended".to_owned()))
+    }
+}
