@@ -7,6 +7,7 @@ use super::objects::Archive;
 use super::pace::{Failure, Unpaced};
 use super::replay::Goal;
 use super::restore::no_backup;
+use super::values::RESIDENT_BYTES;
 use crate::codec::log::piece::Mark;
 
 /// The result for one history.
@@ -71,7 +72,7 @@ async fn replay_section(
     next: Option<usize>,
 ) -> Result<i64, Failure> {
     let goal = next.map_or(Goal::End, |next| Goal::Entry(sections[next].index));
-    let replay = read_base(archive, history, sections[base], goal, &Unpaced).await?;
+    let replay = read_base(archive, history, sections[base], goal, RESIDENT_BYTES, &Unpaced).await?;
     // A deposed leader may have left a part of this log in the sections that follow.
     let near = next.map_or(sections, |next| &sections[..sections.len().min(next + 2)]);
     let (chain, hole) = find_log(archive, history, near, base, replay.next()).await?;

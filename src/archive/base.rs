@@ -9,10 +9,12 @@ use super::names::{History, Object, Section};
 use super::objects::{Archive, is_unusable};
 use super::pace::{Failure, Pace, Step};
 use super::replay::{Goal, Replay};
+use super::values::ArchivedValues;
 use crate::codec::frame;
 use crate::codec::log::piece::{LogPiece, Mark};
 use crate::codec::snapshot::{self, Receiver, Snapshot};
 use crate::state::{State, StateMeta};
+use crate::types::KeyValue;
 
 /// Memory that a record or a lease takes in the indexes of a state while they are built.
 const INDEX_BYTES: u64 = 128;
@@ -23,46 +25,66 @@ fn damaged(section: Section, error: &dyn Display) -> Failure {
     Failure::Damaged(format!("the base snapshot at revision {} is corrupt: {error}", section.revision))
 }
 
-/// Begins a replay with the base of `section`.
+/// Begins a replay with the base of `section`, which keeps `resident_bytes` of large values in memory.
 pub(super) async fn read_base<P: Pace>(
     archive: &Archive,
     history: History,
     section: Section,
     goal: Goal,
+    resident_bytes: u64,
     pace: &P,
 ) -> Result<Replay, Failure> {
     let mut parts = archive.objects(history, section).await?;
     parts.retain(|object| matches!(object, Object::Base { part: 1.., .. }));
     let head = archive.read_piece(history, section, HEAD).await?;
-    let mut parts = stream::iter(parts).map(|part| archive.read(history, section, part)).buffered(P::READS);
-    let (mut receiver, mut snapshot) = (Receiver::default(), None);
-    while let Some(part) = parts.next().await {
-        let part = part?;
-        let step = Step { read_bytes: part.len() as u64, extra_bytes: 0 };
-        (receiver, snapshot) = pace.run(step, move || receive(section, receiver, &part)).await?;
+    let mut contents =
+        stream::iter(parts.clone()).map(|part| archive.read(history, section, part)).buffered(P::READS);
+    let values = ArchivedValues::new(history, resident_bytes);
+    let mut base = Base { receiver: Receiver::default(), records: Vec::new(), values, snapshot: None };
+    for part in parts {
+        let content = contents.next().await.expect("one for each part")?;
+        let step = Step { read_bytes: content.len() as u64, extra_bytes: 0 };
+        base.values.enter(section, part);
+        base = pace.run(step, move || base.receive(section, &content)).await?;
     }
-    let snapshot = snapshot.ok_or_else(|| damaged(section, &"it is truncated"))?;
+    let Base { records, values, snapshot, .. } = base;
+    let snapshot = Snapshot { records, ..snapshot.ok_or_else(|| damaged(section, &"it is truncated"))? };
     let extra_bytes = (snapshot.records.len() + snapshot.leases.len()) as u64 * INDEX_BYTES;
-    pace.run(Step { read_bytes: 0, extra_bytes }, move || assemble(section, &head, snapshot, goal)).await
+    pace.run(Step { read_bytes: 0, extra_bytes }, move || assemble(section, &head, snapshot, goal, values))
+        .await
 }
 
-/// Adds a part. Returns the snapshot after the last one.
-fn receive(
-    section: Section,
-    mut receiver: Receiver,
-    mut part: &[u8],
-) -> Result<(Receiver, Option<Snapshot>), Failure> {
-    let mut snapshot = None;
-    while !part.is_empty() {
-        let (_, _, after) = frame::decode(part).map_err(|error| damaged(section, &error))?;
-        let (chunk, after) = part.split_at(part.len() - after.len());
-        snapshot = receiver.chunk(chunk).map_err(|error| damaged(section, &error))?;
-        part = after;
+/// The parts so far.
+struct Base {
+    receiver: Receiver,
+    records: Vec<KeyValue>,
+    values: ArchivedValues,
+    /// Without its records, after the last part.
+    snapshot: Option<Snapshot>,
+}
+
+impl Base {
+    fn receive(mut self, section: Section, mut part: &[u8]) -> Result<Base, Failure> {
+        while !part.is_empty() {
+            let (_, _, after) = frame::decode(part).map_err(|error| damaged(section, &error))?;
+            let (chunk, after) = part.split_at(part.len() - after.len());
+            self.snapshot = self.receiver.chunk(chunk).map_err(|error| damaged(section, &error))?;
+            self.records.extend(
+                self.receiver.take_records().into_iter().inspect(|record| self.values.release(record)),
+            );
+            part = after;
+        }
+        Ok(self)
     }
-    Ok((receiver, snapshot))
 }
 
-fn assemble(section: Section, head: &LogPiece, snapshot: Snapshot, goal: Goal) -> Result<Replay, Failure> {
+fn assemble(
+    section: Section,
+    head: &LogPiece,
+    snapshot: Snapshot,
+    goal: Goal,
+    values: ArchivedValues,
+) -> Result<Replay, Failure> {
     let mark = head.marks.first().copied().ok_or_else(|| damaged(section, &"it records no log position"))?;
     let position = snapshot.meta.applied;
     let state = State::restore(snapshot.meta.state, snapshot.leases, snapshot.records.into_iter())
@@ -71,7 +93,7 @@ fn assemble(section: Section, head: &LogPiece, snapshot: Snapshot, goal: Goal) -
     if found != mark || position != head.previous || snapshot.digest != mark.digest {
         return Err(damaged(section, &"it does not match the member's state"));
     }
-    Ok(Replay::new(goal, state, position, mark))
+    Ok(Replay::new(goal, state, position, mark, values))
 }
 
 /// The state of a base without its records and leases. `None` if that part is missing or damaged.

@@ -25,6 +25,7 @@ mod restore;
 #[cfg(test)]
 mod tests;
 mod timeline;
+mod values;
 mod verify;
 
 pub(crate) use audit::{Audit, audit};
@@ -40,6 +41,7 @@ pub use replay::Target;
 pub(crate) use restore::restore_with_doubts;
 pub use restore::{Restored, Span, restore, status};
 pub(crate) use timeline::{SKEW_MS, is_written_after};
+pub(crate) use values::{ArchivedValues, RESIDENT_BYTES};
 pub(crate) use verify::{Loss, Saved, check, verify};
 
 use std::sync::Arc;

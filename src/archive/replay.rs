@@ -3,17 +3,20 @@
 //! The digest in a mark covers all writes before it, so the marks chain the objects by their content. A state counts as
 //! restored only if a mark confirms it, or one of its successors.
 
-use futures_util::{StreamExt, stream};
+use std::sync::Arc;
+
+use futures_util::{FutureExt, StreamExt, stream};
 
 use super::chain::Piece;
 use super::names::History;
 use super::objects::Archive;
 use super::pace::{Failure, Pace, Step};
 use super::timeline::time;
+use super::values::ArchivedValues;
 use crate::codec::command_of;
 use crate::codec::log::piece::{LogPiece, Mark};
 use crate::state::State;
-use crate::types::{LogEntry, LogPosition, Payload};
+use crate::types::{Envelope, KeyValue, LogEntry, LogPosition, Payload, Reads};
 
 /// Records that one step of a compaction removes.
 const REMOVAL_RECORDS: usize = 100_000;
@@ -64,13 +67,25 @@ pub(super) struct Replay {
     confirmed: Result<(), Failure>,
     found: Option<Found>,
     is_done: bool,
+    pub values: ArchivedValues,
+    /// Records whose values are in memory for the next entry.
+    filled: Vec<KeyValue>,
 }
 
 impl Replay {
     /// Begins with a base. `mark` and `position` are its own.
-    pub fn new(goal: Goal, state: State, position: LogPosition, mark: Mark) -> Self {
-        let mut replay =
-            Replay { goal, state, position, mark, confirmed: Ok(()), found: None, is_done: false };
+    pub fn new(goal: Goal, state: State, position: LogPosition, mark: Mark, values: ArchivedValues) -> Self {
+        let mut replay = Replay {
+            goal,
+            state,
+            position,
+            mark,
+            confirmed: Ok(()),
+            found: None,
+            is_done: false,
+            values,
+            filled: Vec::new(),
+        };
         replay.note_goal();
         replay
     }
@@ -117,26 +132,38 @@ impl Replay {
         chain: Vec<Piece>,
         pace: &P,
     ) -> Result<Replay, Failure> {
-        let read = |piece: Piece| archive.read_piece(history, piece.section, piece.object());
+        let read = |name: Piece| {
+            archive.read_piece(history, name.section, name.object()).map(move |read| (name, read))
+        };
         let mut pieces = stream::iter(chain).map(read).buffered(P::READS);
         while !self.is_done
-            && let Some(piece) = pieces.next().await
+            && let Some((name, piece)) = pieces.next().await
         {
             let piece = match piece.map_err(Failure::from) {
                 // Everything before a damaged piece can be restored.
                 Err(Failure::Damaged(_)) if self.is_reached() => break,
-                read => read?,
+                read => Arc::new(read?),
             };
             let read_bytes = piece.entries.iter().map(payload_bytes).sum();
-            let step =
+            let mut step =
                 Step { read_bytes, extra_bytes: self.state.view().key_count() as u64 * DELETION_BYTES };
-            self = pace.run(step, move || self.apply_piece(&piece).map(|()| self)).await?;
+            self.values.enter(name.section, name.object());
+            loop {
+                let piece = piece.clone();
+                let lacking;
+                (lacking, self) =
+                    pace.run(step, move || self.apply_piece(&piece).map(|lacking| (lacking, self))).await?;
+                let Some(record) = lacking else { break };
+                self.values.download(archive, &record, pace).await?;
+                step.read_bytes = 0;
+            }
         }
         Ok(self)
     }
 
-    /// Applies a piece of the log, which may begin before the next entry.
-    fn apply_piece(&mut self, piece: &LogPiece) -> Result<(), Failure> {
+    /// Applies a piece of the log, which may begin before the next entry. Stops at an entry that needs a value from
+    /// the backup, and returns its record.
+    fn apply_piece(&mut self, piece: &LogPiece) -> Result<Option<KeyValue>, Failure> {
         let done = self.position;
         if piece.previous != done && !piece.entries.iter().any(|entry| entry.position == done) {
             return Err(Failure::Mismatch(format!(
@@ -149,7 +176,9 @@ impl Replay {
         }
         let mut marks = piece.marks.iter().filter(|mark| mark.index > done.index).peekable();
         for entry in piece.entries.iter().filter(|entry| entry.position.index > done.index) {
-            self.apply(entry, marks.peek().map(|mark| mark.revision))?;
+            if let Some(lacking) = self.apply(entry, marks.peek().map(|mark| mark.revision))? {
+                return Ok(Some(lacking));
+            }
             if let Some(mark) = marks.next_if(|mark| mark.index == entry.position.index) {
                 (self.confirmed, self.mark) = (self.check(mark), *mark);
                 self.is_done |= self.found.is_some() && self.confirm().is_ok();
@@ -159,15 +188,15 @@ impl Replay {
             }
             self.note_goal();
             if self.is_done {
-                return Ok(());
+                return Ok(None);
             }
         }
         while self.state.remove_compacted(REMOVAL_RECORDS).more {}
-        Ok(())
+        Ok(None)
     }
 
     /// `marked` is the revision of the next mark.
-    fn apply(&mut self, entry: &LogEntry, marked: Option<i64>) -> Result<(), Failure> {
+    fn apply(&mut self, entry: &LogEntry, marked: Option<i64>) -> Result<Option<KeyValue>, Failure> {
         let command = command_of(&entry.payload).map_err(|error| {
             Failure::Damaged(format!("log entry {} cannot be applied: {error}", entry.position.index))
         })?;
@@ -178,15 +207,32 @@ impl Replay {
             }
             _ => None,
         };
-        if let Some(command) = command {
-            self.state.apply_deferring(&command);
-            self.state.take_touched_leases();
+        if let Some(Err(lacking)) = command.map(|envelope| self.execute(&envelope)) {
+            return Ok(Some(lacking));
         }
         self.position = entry.position;
         if let Some((_, state)) = before.filter(|(revision, _)| self.state.revision() > *revision) {
             self.is_done = self.confirmed.is_ok() && self.mark.revision == state.revision();
             self.found = Some(Found { state, mark: self.mark, is_confirmed: self.is_done });
         }
+        Ok(None)
+    }
+
+    /// Errors: the record whose value must be downloaded first.
+    fn execute(&mut self, envelope: &Envelope) -> Result<(), KeyValue> {
+        let resolved = loop {
+            match self.state.resolve(envelope, Reads::Cached) {
+                Ok(resolved) => break resolved,
+                Err(unread) if self.values.fill_for(&envelope.command, &unread.record) => {
+                    self.filled.push(unread.record)
+                }
+                Err(unread) => return Err(unread.record),
+            }
+        };
+        let applied = self.state.apply_resolved(envelope, &resolved);
+        self.state.take_touched_leases();
+        self.values.release_written(&envelope.command, &applied.events);
+        self.filled.drain(..).for_each(|record| record.evict());
         Ok(())
     }
 

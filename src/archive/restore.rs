@@ -8,6 +8,7 @@ use super::objects::{Archive, has_base, is_unusable};
 use super::pace::{Failure, Unpaced};
 use super::replay::{Goal, Replay, Target};
 use super::timeline::{locate, time};
+use super::values::ArchivedValues;
 use crate::codec::log::piece::Mark;
 use crate::runtime::WallTime;
 use crate::state::View;
@@ -47,17 +48,19 @@ fn failed(error: std::io::Error) -> String {
 ///
 /// Errors: one line. Nothing is restored if a part that is needed is missing or damaged.
 pub async fn restore(archive: &Archive, cluster_id: Option<u64>, target: Target) -> Result<Restored, String> {
-    let (restored, doubts) = restore_with_doubts(archive, cluster_id, target).await?;
+    let (restored, doubts, _) = restore_with_doubts(archive, cluster_id, target, u64::MAX).await?;
     doubts.iter().for_each(|doubt| tracing::warn!("{doubt}"));
     Ok(restored)
 }
 
-/// Like [`restore`]. Also returns what the operator should check, one sentence each.
+/// Like [`restore`]. Also returns what the operator should check, one sentence each. Large values beyond
+/// `resident_bytes` stay in the backup.
 pub(crate) async fn restore_with_doubts(
     archive: &Archive,
     cluster_id: Option<u64>,
     target: Target,
-) -> Result<(Restored, Vec<String>), String> {
+    resident_bytes: u64,
+) -> Result<(Restored, Vec<String>, ArchivedValues), String> {
     let histories = choose_cluster(archive, cluster_id).await?;
     let all = archive.sections_of(&histories).await.map_err(failed)?;
     let (goal, moment) = match target {
@@ -76,7 +79,7 @@ pub(crate) async fn restore_with_doubts(
     };
     let base = find_base(archive, &all, is_before).await?.ok_or_else(|| no_base(&all, target))?;
     let history = all[base].0;
-    let (replay, hole) = replay_with_spares(archive, &all, base, goal).await?;
+    let (replay, hole) = replay_with_spares(archive, &all, base, goal, resident_bytes).await?;
     let (state, mark) = replay.result();
     let since_ms = moment.map_or(mark.time_ms, |(point, _)| point.time_ms);
     let next = histories.iter().copied().find(|other| other.number > history.number);
@@ -101,6 +104,7 @@ pub(crate) async fn restore_with_doubts(
     Ok((
         Restored { view: state.view(), cluster_id: history.cluster_id, time: time(since_ms), lacks_newest },
         doubts,
+        replay.values,
     ))
 }
 
@@ -113,14 +117,15 @@ async fn replay_with_spares(
     all: &[(History, Section)],
     base: usize,
     goal: Goal,
+    resident_bytes: u64,
 ) -> Result<Replayed, Failure> {
     let (history, section) = all[base];
     let base = all[..base].iter().filter(|(other, _)| *other == history).count();
     let sections: Vec<Section> = all.iter().filter(|(other, _)| *other == history).map(|it| it.1).collect();
-    let mut replayed = replay_from(archive, history, &sections, base, goal).await;
+    let mut replayed = replay_from(archive, history, &sections, base, goal, resident_bytes).await;
     for older in (0..base).rev().take(SPARE_BASES) {
         if replayed.is_err()
-            && let Ok(other) = replay_from(archive, history, &sections, older, goal).await
+            && let Ok(other) = replay_from(archive, history, &sections, older, goal, resident_bytes).await
             && other.0.next() > section.index
         {
             replayed = Ok(other);
@@ -136,8 +141,9 @@ async fn replay_from(
     sections: &[Section],
     base: usize,
     goal: Goal,
+    resident_bytes: u64,
 ) -> Result<Replayed, Failure> {
-    let replay = read_base(archive, history, sections[base], goal, &Unpaced).await?;
+    let replay = read_base(archive, history, sections[base], goal, resident_bytes, &Unpaced).await?;
     let (chain, hole) = find_log(archive, history, sections, base, replay.next()).await?;
     let replay = replay.apply_log(archive, history, chain, &Unpaced).await?;
     replay.confirm()?;

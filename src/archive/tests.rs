@@ -361,8 +361,9 @@ fn a_clock_that_was_wrong_never_gives_the_state_of_another_time() {
             }
         }
         let source = with_clock(300, |index| if index == 100 { HOUR_MS } else { 0 }).await;
-        let (_, doubts) =
-            restore_with_doubts(&source.archive, None, Target::Time(150_000)).await.expect("restored");
+        let (_, doubts, _) = restore_with_doubts(&source.archive, None, Target::Time(150_000), u64::MAX)
+            .await
+            .expect("restored");
         assert!(doubts.concat().contains("clock was wrong"));
     })
     .expect("no crash");
@@ -468,4 +469,49 @@ fn an_audit_misses_no_object() {
         }
     })
     .expect("no crash");
+}
+
+#[test]
+fn large_values_stay_in_the_backup_until_they_are_needed() {
+    use crate::types::{Compare, CompareResult, CompareTarget, KeyRange, KeyValue, RequestOp, TxnRequest};
+
+    run(async {
+        let mut source = Source::new(None).await;
+        let put = |key: u8, byte: u8| PutRequest {
+            key: vec![key].into(),
+            value: vec![byte; 900].into(),
+            ..PutRequest::default()
+        };
+        for key in 1..=20 {
+            source.apply(Command::Put(put(key, key)));
+            if key == 10 {
+                source.save(3).await;
+                source.base().await;
+            }
+        }
+        for key in (1..=20).chain(1..=20) {
+            let compare = |result, key, byte| Compare {
+                range: KeyRange::single(vec![key]),
+                result,
+                target: CompareTarget::Value(put(0, byte).value),
+            };
+            let kept = PutRequest { ignore_value: true, value: Default::default(), ..put(key, 0) };
+            source.apply(Command::Txn(TxnRequest {
+                compare: vec![
+                    compare(CompareResult::Equal, 4, 4),
+                    compare(CompareResult::Less, 21 - key, 15),
+                ],
+                success: vec![RequestOp::Put(kept)],
+                failure: vec![RequestOp::Put(put(100 + key, 100 + key))],
+            }));
+        }
+        source.save(4).await;
+        assert_eq!(source.problems().await, "");
+        let restored = restore_with_doubts(&source.archive, None, Target::Newest, RESIDENT_BYTES).await;
+        let (restored, _, mut values) = restored.expect("restored");
+        let records: Vec<KeyValue> = restored.view.records().collect();
+        assert_eq!(records.iter().filter(|record| record.cached().is_some()).count(), 2);
+        values.fill(&source.archive, &records).await.expect("the backup has them");
+        assert!(source.state.view().records().eq(records));
+    });
 }

@@ -10,6 +10,7 @@ use super::names::{History, Object, Section};
 use super::objects::{Archive, has_base, is_unusable};
 use super::pace::{Failure, Pace, Step};
 use super::replay::Goal;
+use super::values::RESIDENT_BYTES;
 use crate::codec::frame;
 use crate::codec::log::piece::Mark;
 
@@ -89,10 +90,12 @@ pub(crate) async fn verify(
         }
     }
     let Some(base) = base else { return Ok(Some((Loss::Base, "there is no complete base".to_owned()))) };
-    let replay = match read_base(archive, history, sections[base], Goal::Entry(own.index), pace).await {
-        Err(Failure::Damaged(reason)) => return Ok(Some((Loss::Base, reason))),
-        read => read?,
-    };
+    let replay =
+        match read_base(archive, history, sections[base], Goal::Entry(own.index), RESIDENT_BYTES, pace).await
+        {
+            Err(Failure::Damaged(reason)) => return Ok(Some((Loss::Base, reason))),
+            read => read?,
+        };
     let (chain, _) = find_log(archive, history, &sections, base, replay.next()).await?;
     let replay = match replay.apply_log(archive, history, chain, pace).await {
         Err(Failure::Damaged(reason)) => return Ok(Some((Loss::Log, reason))),

@@ -105,7 +105,8 @@ impl<R: Runtime> Incoming<R> {
     /// They bypass the cache, which has what clients read.
     fn evict_written(&mut self) {
         for (record, place) in std::mem::take(&mut self.writer.placed) {
-            if record.settle(place) && !mutant!(SnapshotHeldInMemory) {
+            record.settle(place);
+            if !mutant!(SnapshotHeldInMemory) {
                 record.evict();
             }
         }

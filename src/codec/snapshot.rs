@@ -105,6 +105,19 @@ pub(crate) fn first_meta(stream: &[u8]) -> Result<Meta, CodecError> {
     receiver.meta.ok_or_else(|| malformed("the meta chunk is missing"))
 }
 
+/// The records in some whole chunks.
+pub(crate) fn rows_in(mut chunks: &[u8]) -> Result<Vec<KeyValue>, CodecError> {
+    let mut receiver = Receiver::default();
+    while !chunks.is_empty() {
+        let (kind, payload, rest) = frame::decode(chunks)?;
+        if kind == Kind::SnapshotRows {
+            receiver.rows(payload)?;
+        }
+        chunks = rest;
+    }
+    Ok(receiver.records)
+}
+
 /// A received snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Snapshot {

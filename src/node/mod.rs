@@ -48,7 +48,7 @@ pub use auth::Password;
 pub(crate) use auth::hash_password;
 pub use auto_compaction::AutoCompaction;
 pub use backup::{Restored, SnapshotStream, StreamStep, Survivor, restore};
-pub(crate) use backup::{has_seen_backup, takeover};
+pub(crate) use backup::{has_seen_backup, restore_from, takeover};
 pub use concurrency::{ElectionObserver, LeaderKey, QueueKey};
 pub use config::{InitialMember, NodeConfig};
 pub(crate) use format_2::downgrade;

@@ -4,7 +4,7 @@
 use super::flags::{Given, Takes};
 use super::host::UtilHost;
 use super::new_directory;
-use crate::archive::{Archive, Audit, Span, Target, audit, restore_with_doubts, status};
+use crate::archive::{Archive, Audit, RESIDENT_BYTES, Span, Target, audit, restore_with_doubts, status};
 use crate::backup::{Content, DEFAULT_BUMP};
 use crate::config::backup::{BackupUrl, read_key, without_secrets};
 use crate::runtime::WallTime;
@@ -73,7 +73,9 @@ pub(super) async fn run_restore(host: &impl UtilHost, arguments: &[&str]) -> Res
     let bump = new_directory::bump(&given, DEFAULT_BUMP)?;
     let options = new_directory::options(host, &given)?;
     let usage = "etched util backup restore URL --at=REVISION|TIME --data-dir=DIR";
-    let (restored, doubts) = restore_with_doubts(&open(host, &given, usage)?, cluster_id, target).await?;
+    let archive = open(host, &given, usage)?;
+    let (restored, doubts, values) =
+        restore_with_doubts(&archive, cluster_id, target, RESIDENT_BYTES).await?;
     let mut text = format!(
         "Restored revision {} of cluster {:x}, its state since {}.\n",
         restored.view.revision(),
@@ -85,7 +87,9 @@ pub(super) async fn run_restore(host: &impl UtilHost, arguments: &[&str]) -> Res
         text += "The backup has a newer part, which cannot be restored because its first base snapshot is \
                  not complete.\n";
     }
-    Ok(text + &new_directory::write(host, Content::of(&restored.view), bump, &options).await?)
+    let content = Content::of(&restored.view);
+    drop(restored);
+    Ok(text + &new_directory::write_from(host, content, Some((&archive, values)), bump, &options).await?)
 }
 
 /// A revision or a time.

@@ -2,11 +2,12 @@
 
 use super::flags::{Given, Takes};
 use super::host::UtilHost;
+use crate::archive::{Archive, ArchivedValues};
 use crate::backup::Content;
 use crate::config::options::{self, Options};
 use crate::config::{arguments, member_list};
 use crate::embed::{DataDirectory, directories};
-use crate::node::{Restored, restore};
+use crate::node::{Restored, restore_from};
 
 /// The flag that names the directory.
 pub(super) const DATA_DIR: &str = "data-dir";
@@ -57,9 +58,20 @@ pub(super) fn bump(given: &Given, default: u64) -> Result<u64, String> {
 }
 
 /// Raises the revision by `bump`, writes the data directory, and returns the text to print.
-pub(super) async fn write<H: UtilHost>(
+pub(super) async fn write(
+    host: &impl UtilHost,
+    content: Content,
+    bump: u64,
+    options: &Options,
+) -> Result<String, String> {
+    write_from(host, content, None, bump, options).await
+}
+
+/// The same for content whose large values may be in a continuous backup.
+pub(super) async fn write_from<H: UtilHost>(
     host: &H,
     mut content: Content,
+    backup: Option<(&Archive, ArchivedValues)>,
     bump: u64,
     options: &Options,
 ) -> Result<String, String> {
@@ -73,7 +85,7 @@ pub(super) async fn write<H: UtilHost>(
     if directories::has_member(host, &options.data_dir) {
         return Err(not_empty(options));
     }
-    let restored = restore::<H::Runtime>(&claim.arrange()?, &options.node, content).await;
+    let restored = restore_from::<H::Runtime>(&claim.arrange()?, &options.node, content, backup).await;
     let Restored { member_id, cluster_id } = restored.map_err(|error| error.to_string())?;
     claim.keep();
     let members: Vec<String> = options.node.initial_cluster.iter().map(member_list::write).collect();

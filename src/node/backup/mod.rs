@@ -11,5 +11,6 @@ pub(crate) use continuous::has_seen_backup;
 pub(super) use continuous::{Backlog, run};
 
 pub use crate::backup::{SnapshotStream, StreamStep};
+pub(crate) use restore::restore_from;
 pub use restore::{Restored, restore};
 pub use survivor::Survivor;

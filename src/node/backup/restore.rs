@@ -6,13 +6,16 @@
 
 use std::fmt::Display;
 
+use crate::archive::{Archive, ArchivedValues};
 use crate::backup::Content;
-use crate::checkpoint::Tables;
+use crate::checkpoint::{Incoming, Opened, Staged, Tables};
 use crate::codec::membership::{self, Membership};
+use crate::codec::snapshot;
 use crate::members::id;
 use crate::node::members::identity;
 use crate::node::{NodeConfig, OpenError};
 use crate::runtime::{Disk, Runtime};
+use crate::state::View;
 use crate::types::LogPosition;
 use crate::wal::{Wal, WalOptions};
 
@@ -31,6 +34,16 @@ pub async fn restore<R: Runtime>(
     config: &NodeConfig,
     content: Content,
 ) -> Result<Restored, OpenError> {
+    restore_from::<R>(disk, config, content, None).await
+}
+
+/// The same for content whose large values may be in a continuous backup.
+pub(crate) async fn restore_from<R: Runtime>(
+    disk: &R::Disk,
+    config: &NodeConfig,
+    content: Content,
+    backup: Option<(&Archive, ArchivedValues)>,
+) -> Result<Restored, OpenError> {
     let path = disk.display();
     let failed =
         |error: &dyn Display| OpenError::Disk(format!("cannot write data directory {path}: {error}"));
@@ -46,8 +59,15 @@ pub async fn restore<R: Runtime>(
     let membership =
         Membership { log: Some(first), configs: vec![ids.into_iter().collect()], ..Membership::default() };
     let opened = Tables::<R>::open(disk, config.segment_bytes, async { Ok(()) }).await;
-    let mut tables = opened.map_err(|error| failed(&error))?.tables;
-    let saved = tables.replace(&state.view(), first, membership::encode(&membership), false).await;
+    let Opened { mut tables, incoming, .. } = opened.map_err(|error| failed(&error))?;
+    let (view, membership) = (state.view(), membership::encode(&membership));
+    let saved = match backup {
+        None => tables.replace(&view, first, membership, false).await,
+        Some(backup) => {
+            let staged = download(&view, backup, incoming).await.map_err(|error| failed(&error))?;
+            tables.install(&view, first, membership, &staged).await
+        }
+    };
     saved.map_err(|error| failed(&error))?;
     let options = WalOptions { segment_bytes: config.segment_bytes, ..WalOptions::default() };
     let (wal, _) = Wal::<R>::open(disk.clone(), options).await.map_err(|error| failed(&error))?;
@@ -55,4 +75,19 @@ pub async fn restore<R: Runtime>(
     // The last file, because a directory without it is not complete.
     identity::create::<R>(disk, &mut identity).await?;
     Ok(Restored { member_id: identity.member_id, cluster_id: identity.cluster_id })
+}
+
+/// Writes the records of `view` to tables, with their values from the backup.
+async fn download<R: Runtime>(
+    view: &View,
+    (archive, mut values): (&Archive, ArchivedValues),
+    mut incoming: Incoming<R>,
+) -> Result<Staged, Box<dyn std::error::Error + Send + Sync>> {
+    let mut records = view.physical_records(0).peekable();
+    while records.peek().is_some() {
+        let batch = snapshot::next_batch(&mut records);
+        values.fill(archive, &batch).await.map_err(String::from)?;
+        incoming = R::spawn_blocking("checkpoint", move || incoming.add(&batch).map(|()| incoming)).await??;
+    }
+    Ok(R::spawn_blocking("checkpoint", move || incoming.stage()).await??)
 }

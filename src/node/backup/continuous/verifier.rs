@@ -120,7 +120,7 @@ impl<R: Runtime> Verifier<'_, R> {
         if R::now() >= self.next_warning {
             self.next_warning = R::now() + WARNING_PERIOD;
             tracing::warn!(
-                "the backup is not verified, because there is no memory for a second copy of the data; add memory, \
+                "the backup is not verified, because there is no memory for a second copy of the keys; add memory, \
                  or verify it on another machine (docs/operate/backup.md, \"Verify a backup\")"
             );
         }
@@ -132,7 +132,7 @@ impl<R: Runtime> Verifier<'_, R> {
     }
 
     async fn replay(&mut self, history: History, own: Mark) -> Result<Option<(Loss, String)>, Failure> {
-        let state_bytes = self.node.inner.consensus.applied_state().map_or(0, |it| it.view.size_bytes());
+        let state_bytes = self.node.inner.consensus.applied_state().map_or(0, |it| it.view.resident_bytes());
         if !Throttle::<R>::has_room(state_bytes).await {
             return Err(Failure::NoMemory);
         }
