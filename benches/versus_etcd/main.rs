@@ -5,6 +5,7 @@
 
 mod failover;
 mod faults;
+mod figures;
 mod footprint;
 mod http2;
 mod journal;
@@ -14,6 +15,7 @@ mod large_store;
 mod launch;
 mod leases;
 mod load;
+mod mass_delete;
 mod memory;
 mod paging;
 mod resources;
@@ -29,11 +31,12 @@ const HELP: &str = "modes:
   speed            puts and linearizable gets: rate, latency and CPU per operation (default)
   memory           a million keys, sequential and random: memory and restart time
   large-store      gigabytes of 6 kB values: memory, disk space, restart, catch-up, a delete of all keys
+  mass-delete      a million keys in one request: longest put, read and keep-alive meanwhile
   footprint        three members: peak memory during puts, bytes written for a put
   paging           a page of a range of 100,000 and 1,000,000 keys, also at an older revision
   kubernetes       the load of Kubernetes: highest rate with p99 under 25 ms; snapshot, restart, catch-up
   soak             that load at one rate: memory, disk space and descriptors each minute
-  maintenance      that load while a snapshot is saved or a learner catches up: latency
+  maintenance      that load during a snapshot, a catch-up and a backup: latency, memory; restart, restore
   failover         three members, the leader killed, frozen, stopped or slow: failed requests, longest wait
   crash            three members, all killed under load many times: acknowledged writes survive
   grants           three members, a million leases: rate, CPU per grant, memory per lease, restart time
@@ -42,8 +45,9 @@ const HELP: &str = "modes:
   mass-expiry      three members, 100,000 leases that expire at once: latency of puts
 options:
   --etcd PATH      the etcd program; default: etcd on PATH; `none` measures only etched
+  --etched PATH    another build of Etched, or a script that starts it
   --only NAME      measure only `etched` or `etcd`
-  --nodes N        number of members (speed: default both 1 and 3; grants, keep-alives, mass-expiry, kubernetes, soak)
+  --nodes N        number of members (speed: default both 1 and 3; grants, keep-alives, mass-*, kubernetes, soak)
   --workloads A,B  only these workloads (speed): put-1, put-1000, get-1, get-1000
   --faults A,B     only these faults (failover): killed, frozen, stopped, slow (needs strace)
   --spread TARGET  connect many clients to `all` members (default) or to the `leader` (speed)
@@ -94,8 +98,7 @@ pub struct Options {
 
 fn main() {
     let mut mode = None;
-    let mut etcd = None;
-    let mut only = None;
+    let (mut etched, mut etcd, mut only) = (None, None, None);
     let mut options = Options {
         products: Vec::new(),
         nodes: None,
@@ -120,6 +123,7 @@ fn main() {
             || arguments.next().unwrap_or_else(|| exit_with_help(&format!("{argument} needs a value")));
         match argument.as_str() {
             "--etcd" => etcd = Some(value()),
+            "--etched" => etched = Some(value()),
             "--only" => only = Some(value()),
             "--nodes" => options.nodes = Some(number(&value())),
             "--workloads" => options.workloads = value().split(',').map(str::to_owned).collect(),
@@ -143,7 +147,7 @@ fn main() {
             _ => exit_with_help(&format!("{argument}: no such option")),
         }
     }
-    options.products = Product::find(etcd.as_deref(), only.as_deref());
+    options.products = Product::find(etched.as_deref(), etcd.as_deref(), only.as_deref());
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
     runtime.block_on(run(mode.as_deref().unwrap_or("speed"), &options));
 }
@@ -153,6 +157,7 @@ async fn run(mode: &str, options: &Options) {
         "speed" => speed::run(options).await,
         "memory" => memory::run(options).await,
         "large-store" => large_store::run(options).await,
+        "mass-delete" => mass_delete::run(options).await,
         "footprint" => footprint::run(options).await,
         "paging" => paging::run(options).await,
         "kubernetes" => kubernetes::run(options).await,

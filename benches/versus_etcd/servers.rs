@@ -21,15 +21,16 @@ use crate::launch::{Process, free_address, initial_cluster, member_flags};
 pub struct Product {
     /// The name in result tables.
     pub name: &'static str,
-    path: PathBuf,
+    /// The binary.
+    pub path: PathBuf,
     /// The version that the program prints.
     pub version: String,
 }
 
 impl Product {
-    /// Etched as built by cargo, and etcd at the path `etcd` or on PATH. Only the program `only`, if given.
-    pub fn find(etcd: Option<&str>, only: Option<&str>) -> Vec<Product> {
-        let etched = Product::at("etched", Path::new(env!("CARGO_BIN_EXE_etched")));
+    /// The programs at these paths, or else as built by cargo and on PATH. Only the program `only`, if given.
+    pub fn find(etched: Option<&str>, etcd: Option<&str>, only: Option<&str>) -> Vec<Product> {
+        let etched = Product::at("etched", Path::new(etched.unwrap_or(env!("CARGO_BIN_EXE_etched"))));
         let etcd = Product::at("etcd", Path::new(etcd.unwrap_or("etcd")));
         let both = etched.into_iter().chain(etcd);
         let wanted: Vec<Product> = both.filter(|one| only.is_none_or(|only| only == one.name)).collect();
@@ -99,6 +100,11 @@ impl Cluster {
         let initial = initial_cluster(self.members.iter().map(|member| member.peer.clone()));
         let (member, mut command) = (&mut self.members[n], Command::new(&self.product.path));
         member.child = Some(Process::start_logged(command.args(&member.arguments).arg(initial), &member.log));
+    }
+
+    /// Gives member `n` another flag from its next start on.
+    pub fn add_flag(&mut self, n: usize, flag: String) {
+        self.members[n].arguments.push(flag);
     }
 
     /// Waits until each member serves a linearizable read.

@@ -48,16 +48,8 @@ pub struct ApiServers {
 impl ApiServers {
     /// Connects over TLS, and creates `pods` pods and the leases of the nodes.
     pub async fn start(cluster: &Cluster, pods: u64) -> Arc<ApiServers> {
-        let net = SecureNet::<OsRuntime>::new(OsNet, any_server()).expect("no files are read");
-        let mut channels = vec![Vec::new(); cluster.size()];
-        for (member, channels) in channels.iter_mut().enumerate() {
-            for _ in Resource::ALL {
-                let channel = GrpcChannel::connect::<OsRuntime>(&net, cluster.secure_address(member)).await;
-                channels.push(channel.expect("a connection"));
-            }
-        }
         let servers = ApiServers {
-            channels,
+            channels: connect(cluster).await,
             filler: filler(),
             versions: [pods, NODES].map(|count| (0..count).map(|_| AtomicI64::new(0)).collect()),
             newest_revision: AtomicI64::new(0),
@@ -73,6 +65,12 @@ impl ApiServers {
         }
         servers.grant_lease().await.expect("a lease");
         Arc::new(servers)
+    }
+
+    /// Connects again after a restart. The background tasks must have ended.
+    pub async fn reconnect(&mut self, cluster: &Cluster) {
+        (self.channels, self.puts, self.events) = (connect(cluster).await, 0.into(), 0.into());
+        self.grant_lease().await.expect("a lease");
     }
 
     async fn create(&self, member: u64, resource: Resource, numbers: std::ops::Range<u64>) {
@@ -208,6 +206,18 @@ impl ApiServers {
             self.events.fetch_add(puts.count() as u64, Relaxed);
         }
     }
+}
+
+async fn connect(cluster: &Cluster) -> Vec<Vec<GrpcChannel>> {
+    let net = SecureNet::<OsRuntime>::new(OsNet, any_server()).expect("no files are read");
+    let mut channels = vec![Vec::new(); cluster.size()];
+    for (member, channels) in channels.iter_mut().enumerate() {
+        for _ in Resource::ALL {
+            let channel = GrpcChannel::connect::<OsRuntime>(&net, cluster.secure_address(member)).await;
+            channels.push(channel.expect("a connection"));
+        }
+    }
+    channels
 }
 
 fn get(key: Bytes) -> pb::RangeRequest {

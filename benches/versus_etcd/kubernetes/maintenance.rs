@@ -1,6 +1,7 @@
-//! Latency while a member sends all its data: as a snapshot to a client, and to a new learner.
+//! Latency while a member sends all its data: as a snapshot to a client, to a new learner, and to a backup.
 
 use std::cell::Cell;
+use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,28 +14,68 @@ use super::apiserver::{ApiServers, COMPACTION_INTERVAL};
 use super::offer::offer;
 use super::recovery::snapshot;
 use super::{Options, Run, SOAK_RATE};
-use crate::servers::Cluster;
+use crate::figures::{sampled, seconds};
+use crate::launch::Process;
+use crate::resources::anonymous_bytes;
+use crate::servers::{Cluster, Product};
 
 /// The load ends after this time, even if the work goes on.
 const MAX_SECONDS: u64 = 600;
 
 pub async fn run(options: &Options) {
-    println!(
-        "| MB | server | meanwhile | seconds | p50 ms | p99 ms | failed |\n|---|---|---|---|---|---|---|"
-    );
+    println!("| MB | server | meanwhile | seconds | p50 ms | p99 ms | failed | peak anonymous MiB |");
+    println!("|---|---|---|---|---|---|---|---|");
     for megabytes in options.megabytes.clone().unwrap_or(vec![1000]) {
         for product in &options.products {
             let mut run = Run::start(options, product, megabytes).await;
-            let _background = run.servers.run_background();
+            let background = run.servers.run_background();
             let rate = options.rate.unwrap_or(SOAK_RATE);
             run.offer(rate, 2 * COMPACTION_INTERVAL).await;
             let Run { label, mut cluster, servers, requests } = run;
-            let mut load = Load { label, servers, requests, rate };
+            let mut load = Load { label, servers, requests, rate, process: cluster.process_id(0) };
             load.beside("nothing", OsRuntime::sleep(COMPACTION_INTERVAL)).await;
             load.beside("a snapshot", snapshot(&cluster, 0)).await;
             load.beside("a learner catches up", add_learner(&mut cluster)).await;
+            drop(background);
+            cluster.remove_member(cluster.size() - 1).await;
+            if product.name == "etched" && cluster.size() == 1 {
+                back_up(product, cluster, load).await;
+            }
         }
     }
+}
+
+/// Restarts the member with a continuous backup, which etcd lacks, and restores that.
+async fn back_up(product: &Product, mut cluster: Cluster, mut load: Load) {
+    let url = format!("file://{}", cluster.dir().join("backup").display());
+    cluster.kill(0);
+    cluster.add_flag(0, format!("--backup-url={url}"));
+    cluster.launch(0);
+    println!("{} a restart | {:.1} | | | | |", load.label, seconds(cluster.ready()).await);
+    Arc::get_mut(&mut load.servers).expect("no task is left").reconnect(&cluster).await;
+    load.process = cluster.process_id(0);
+    let background = load.servers.run_background();
+    let util = async |arguments: &[&str]| {
+        let mut command = Command::new(&product.path);
+        let mut process = Process::start_logged(
+            command.args(["util", "backup"]).args(arguments),
+            &cluster.dir().join("util.log"),
+        );
+        loop {
+            OsRuntime::sleep(Duration::from_millis(500)).await;
+            if let Some(status) = process.exit_status() {
+                return status.success();
+            }
+        }
+    };
+    load.beside("a backup", async { while !util(&["status", &url]).await {} }).await;
+    drop(background);
+    cluster.signal(0, "KILL");
+    let target = format!("--data-dir={}", cluster.dir().join("restored").display());
+    std::fs::remove_dir_all(cluster.data_dir(0).join("member/checkpoint")).expect("its space is freed");
+    let took =
+        seconds(async { assert!(util(&["restore", &url, &target]).await, "the backup restores") }).await;
+    println!("{} its restore | {took:.1} | | | | |", load.label);
 }
 
 struct Load {
@@ -43,14 +84,17 @@ struct Load {
     /// Number of the next request.
     requests: u64,
     rate: u64,
+    /// The member whose memory is reported.
+    process: u32,
 }
 
 impl Load {
     /// Runs for as long as `work` takes, and prints a row.
     async fn beside(&mut self, name: &str, work: impl Future) {
         let (began, took) = (OsRuntime::now(), Cell::new(None));
+        let memory = Cell::new(0);
         let timed = async {
-            work.await;
+            sampled(&memory, || anonymous_bytes(self.process), work).await;
             took.set(Some(OsRuntime::now() - began));
         };
         let numbers = self.requests..self.requests + self.rate * MAX_SECONDS;
@@ -59,7 +103,12 @@ impl Load {
             join(timed, offer(&self.servers, numbers, self.rate, || took.get().is_some())).await;
         let seconds = took.get().unwrap_or_default().as_secs_f64();
         let (p50, p99) = (outcome.percentile_ms(0.5), outcome.percentile_ms(0.99));
-        println!("{} {name} | {seconds:.1} | {p50:.1} | {p99:.1} | {} |", self.label, outcome.errors);
+        println!(
+            "{} {name} | {seconds:.1} | {p50:.1} | {p99:.1} | {} | {} |",
+            self.label,
+            outcome.errors,
+            memory.get() >> 20
+        );
     }
 }
 
