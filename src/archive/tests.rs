@@ -513,5 +513,6 @@ fn large_values_stay_in_the_backup_until_they_are_needed() {
         assert_eq!(records.iter().filter(|record| record.cached().is_some()).count(), 2);
         values.fill(&source.archive, &records).await.expect("the backup has them");
         assert!(source.state.view().records().eq(records));
-    });
+    })
+    .expect("no crash");
 }
