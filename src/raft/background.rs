@@ -51,7 +51,7 @@ impl<R: Runtime> RaftMember<R> {
         if self.must_purge_first_entry() {
             upto = upto.max(durable.min(known).min(1));
         }
-        if let Some(needed) = self.transfers.oldest::<R>()
+        if let Some(needed) = self.transfers.oldest::<R>(|member| self.peers.roster.is_removed(member))
             && self.wal.bytes_from(needed) < MAX_KEPT_BYTES
         {
             sometimes!("the log is kept for a member that receives a snapshot", needed < upto);

@@ -177,6 +177,7 @@ impl<R: Runtime> PeerClient<R> {
     /// Notes that the peer has the log up to `index`. Fails if it is too far behind for more entries.
     fn acknowledged(&self, index: u64) -> Result<(), RpcError<R>> {
         self.peers.acknowledged(self.target, index + 1);
+        self.transfers.acknowledged(self.target, index);
         if self.purpose == Purpose::Appends && self.transfers.is_due(index) {
             sometimes!("a slow member gets a snapshot instead of more entries");
             return Err(unexpected(&Reply::Failed("the member is too far behind".to_owned())));
@@ -311,7 +312,8 @@ impl<R: Runtime> RaftNetworkV2<TypeConfig<R>> for PeerClient<R> {
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         _option: RPCOption,
     ) -> Result<SnapshotResponse<TypeConfig<R>>, StreamingError<TypeConfig<R>>> {
-        let _log_is_kept = self.transfers.begin(snapshot.meta.last_log_id.as_ref().map_or(0, |at| at.index));
+        let _log_is_kept =
+            self.transfers.begin(self.target, snapshot.meta.last_log_id.as_ref().map_or(0, |at| at.index));
         let transfer = self.peers.roster.traffic.of(self.target).sent_snapshots.begin::<R>();
         match select(cancel, self.send_snapshot(vote, snapshot)).await {
             Either::First(closed) => {

@@ -24,6 +24,8 @@ struct State {
 }
 
 struct Transfer {
+    to: u64,
+    /// The end of the snapshot, then of what the receiver has acknowledged.
     index: u64,
     /// Dropped at the end of the transfer.
     running: std::sync::Weak<()>,
@@ -36,12 +38,21 @@ impl SnapshotTransfers {
     }
 
     /// Notes the transfer of a snapshot up to `index`. It ends when the returned value is dropped.
-    pub fn begin(&self, index: u64) -> Arc<()> {
+    pub fn begin(&self, to: u64, index: u64) -> Arc<()> {
         let (mut state, running) = (self.lock(), Arc::new(()));
         let number = state.next;
         state.next += 1;
-        state.transfers.insert(number, Transfer { index, running: Arc::downgrade(&running), ended: None });
+        state
+            .transfers
+            .insert(number, Transfer { to, index, running: Arc::downgrade(&running), ended: None });
         running
+    }
+
+    /// Notes that member `to` has the log up to `index`.
+    pub fn acknowledged(&self, to: u64, index: u64) {
+        for transfer in self.lock().transfers.values_mut().filter(|transfer| transfer.to == to) {
+            transfer.index = transfer.index.max(index);
+        }
     }
 
     /// Gives up sending the entries below `index`. openraft purges no entry that it is sending, so a member that is
@@ -56,14 +67,14 @@ impl SnapshotTransfers {
     }
 
     /// The oldest log index that a receiver may still need.
-    pub fn oldest<R: Runtime>(&self) -> Option<u64> {
+    pub fn oldest<R: Runtime>(&self, is_removed: impl Fn(u64) -> bool) -> Option<u64> {
         let now = R::now();
         let mut state = self.lock();
         state.transfers.retain(|_, transfer| {
             if transfer.running.strong_count() == 0 {
                 transfer.ended.get_or_insert(now);
             }
-            transfer.ended.is_none_or(|ended| now - ended < GRACE)
+            !is_removed(transfer.to) && transfer.ended.is_none_or(|ended| now - ended < GRACE)
         });
         state.transfers.values().map(|transfer| transfer.index).min()
     }
@@ -77,10 +88,13 @@ mod tests {
     #[test]
     fn the_log_is_kept_for_the_oldest_transfer() {
         let transfers = SnapshotTransfers::default();
-        assert_eq!(transfers.oldest::<OsRuntime>(), None);
-        let (first, _second) = (transfers.begin(5), transfers.begin(9));
-        assert_eq!(transfers.oldest::<OsRuntime>(), Some(5));
+        assert_eq!(transfers.oldest::<OsRuntime>(|_| false), None);
+        let (first, _second) = (transfers.begin(1, 5), transfers.begin(2, 9));
+        assert_eq!(transfers.oldest::<OsRuntime>(|_| false), Some(5));
         drop(first);
-        assert_eq!(transfers.oldest::<OsRuntime>(), Some(5), "its receiver may still need the log");
+        assert_eq!(transfers.oldest::<OsRuntime>(|_| false), Some(5), "its receiver may still need the log");
+        transfers.acknowledged(1, 7);
+        assert_eq!(transfers.oldest::<OsRuntime>(|_| false), Some(7));
+        assert_eq!(transfers.oldest::<OsRuntime>(|member| member == 1), Some(9));
     }
 }
