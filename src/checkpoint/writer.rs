@@ -123,9 +123,13 @@ impl<R: Runtime> TableWriter<R> {
             open.sync()?;
             self.unsynced_bytes = 0;
         }
-        open.file
-            .write_all_at(table.length + block_bytes - bytes, &self.buffer)
-            .map_err(|error| open.failed(error))?;
+        let end = table.length + block_bytes;
+        open.file.write_all_at(end - bytes, &self.buffer).map_err(|error| open.failed(error))?;
+        // The disk then works while the next records are encoded. Whole steps, so that no page is written twice.
+        let [from, to] = [end - bytes, end].map(|offset| offset - offset % SMALL_STEP_BYTES);
+        if from < to && self.step_bytes > SMALL_STEP_BYTES {
+            open.file.start_writeback(from, to - from);
+        }
         self.unsynced_bytes += bytes;
         self.buffer.clear();
         Ok(())

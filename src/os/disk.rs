@@ -274,6 +274,10 @@ impl BlockFile for OsBlockFile {
         Ok(self.0.raw.metadata()?.len())
     }
 
+    fn start_writeback(&self, offset: u64, length: u64) {
+        platform::start_writeback(&self.0.raw, offset, length);
+    }
+
     fn drop_cache(&self) {
         platform::drop_cache(&self.0.raw);
     }

@@ -53,6 +53,8 @@ pub trait BlockFile: std::fmt::Debug + Send + Sync + 'static {
     fn len(&self) -> io::Result<u64>;
     /// Gives up what the operating system has cached of the synced content, so that reads come from the disk.
     fn drop_cache(&self) {}
+    /// Starts to write these bytes to the disk, so that the next sync is shorter. Makes nothing durable.
+    fn start_writeback(&self, _offset: u64, _length: u64) {}
 }
 
 /// Whether an operation failed because the disk is full. If it was no sync, it may be repeated later.

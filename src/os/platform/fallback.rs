@@ -17,6 +17,8 @@ pub fn disable_copy_on_write(_: &RawFile) {}
 
 pub fn disable_read_ahead(_: &RawFile) {}
 
+pub fn start_writeback(_: &RawFile, _: u64, _: u64) {}
+
 pub fn drop_cache(_: &RawFile) {}
 
 pub fn populate(_: &MmapRaw, _: Range<usize>) {}

@@ -23,7 +23,7 @@ use crate::state::View;
 use crate::types::Revision;
 
 /// Maximum chunks without a reply: the receiver decodes one while others are on their way.
-const MAX_UNANSWERED: usize = 4;
+const MAX_UNANSWERED: usize = 8;
 /// Pause before each question for the outcome of a snapshot.
 const QUESTION_PAUSE: Duration = Duration::from_millis(100);
 

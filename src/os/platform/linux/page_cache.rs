@@ -1,6 +1,7 @@
 //! Hints to the page cache and the file system. A hint that fails only costs time.
 
 use std::ops::Range;
+use std::os::fd::AsRawFd;
 
 use memmap2::MmapRaw;
 use rustix::fs::{Advice, IFlags, fadvise, ioctl_getflags, ioctl_setflags};
@@ -22,6 +23,19 @@ pub fn disable_read_ahead(file: &RawFile) {
 /// Makes the next reads go to the disk.
 pub fn drop_cache(file: &RawFile) {
     let _ = fadvise(file, 0, None, Advice::DontNeed);
+}
+
+/// Does not wait, so it leaves any error to the next fsync.
+#[expect(unsafe_code, reason = "the call takes no pointer, and the descriptor is open")]
+pub fn start_writeback(file: &RawFile, offset: u64, length: u64) {
+    unsafe {
+        libc::sync_file_range(
+            file.as_raw_fd(),
+            offset.cast_signed(),
+            length.cast_signed(),
+            libc::SYNC_FILE_RANGE_WRITE,
+        )
+    };
 }
 
 /// With copy on write, space that was allocated for a file would not last. Only btrfs has this flag, for empty files.
