@@ -14,7 +14,7 @@ use super::published::Published;
 use super::space::Space;
 use crate::raft::{AppliedEntry, ApplySink};
 use crate::runtime::{Observation, Runtime};
-use crate::state::{Applied, State, View};
+use crate::state::{Applied, MANY_KEYS, State, View};
 use crate::types::{Command, Digest};
 
 /// The node's implementation of [`ApplySink`].
@@ -56,7 +56,9 @@ impl<R: Runtime> ApplySink for NodeApplySink<R> {
     }
 
     fn applied(&self, mut batch: Vec<AppliedEntry>, view: View) {
-        let mut events = Vec::with_capacity(batch.iter().map(|entry| entry.applied.events.len()).sum());
+        let mut events =
+            batch.first_mut().map_or_else(Vec::new, |first| std::mem::take(&mut first.applied.events));
+        events.reserve_exact(batch.iter().map(|entry| entry.applied.events.len()).sum());
         batch.iter_mut().for_each(|entry| events.extend(std::mem::take(&mut entry.applied.events)));
         if let Some((backlog, last)) = self.backlog.as_ref().zip(batch.last()) {
             backlog.applied::<R>(last.position.index, &view);
@@ -68,6 +70,9 @@ impl<R: Runtime> ApplySink for NodeApplySink<R> {
         let touched = self.published.hub().publish_within(view, &events, &take_memory);
         R::observe(Observation::Published { revision });
         self.published.notify(&touched);
+        if events.len() >= MANY_KEYS {
+            R::spawn_blocking("free", move || drop(events)).detach();
+        }
         let mut pending = self.published.pending();
         for entry in batch {
             pending.complete(entry.request_id, entry.applied);

@@ -39,6 +39,15 @@ impl<R: Runtime> Reader<'_, R> {
         self.0.read_barrier(context)
     }
 
+    /// See [`Node::read_slowly`].
+    pub fn read_slowly<T: Send + 'static>(
+        self,
+        context: RequestContext,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> impl Future<Output = Result<T, Error>> {
+        self.0.read_slowly(context, work)
+    }
+
     /// Waits until this member has applied the log entry at `index`.
     pub fn applied(self, index: u64, context: RequestContext) -> impl Future<Output = Result<(), CallError>> {
         self.0.inner.consensus.wait_applied(index, self.deadline(context))

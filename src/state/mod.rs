@@ -41,7 +41,7 @@ pub(crate) use growth::Growth;
 pub use mutants::{Tamper, state_behind};
 pub(crate) use preview::{Preview, ReadSet};
 pub use range_walk::RangeWalk;
-pub(crate) use resolve::{Resolved, reads_values};
+pub(crate) use resolve::{MANY_KEYS, Resolved, reads_values};
 pub use restore::RestoreError;
 pub use view::View;
 

@@ -11,7 +11,7 @@ use crate::types::{
 
 /// A command that deletes this many keys takes too long for the Raft thread. Few in tests and simulations, whose stores
 /// are small.
-const MANY_KEYS: usize = if cfg!(any(test, mutants)) { 64 } else { 8192 };
+pub(crate) const MANY_KEYS: usize = if cfg!(any(test, mutants)) { 64 } else { 8192 };
 
 /// Valid for one command and the state that it was resolved in.
 #[derive(Clone, Debug, Default)]
@@ -129,6 +129,10 @@ impl State {
 }
 
 impl View {
+    pub(crate) fn may_delete_many(&self, command: &Command) -> bool {
+        self.0.may_delete_many(command)
+    }
+
     /// Reads the values that `command` needs if it is applied to this state, unless `login` may not send it.
     pub(crate) fn read_values_for(
         &self,

@@ -14,6 +14,8 @@ pub(super) type TakeMemory<'a> = &'a dyn Fn(u64) -> bool;
 pub(super) const LARGE_BYTES: u64 = 1024 * 1024;
 /// A shared event with its encoding, besides keys and values.
 const EVENT_BYTES: u64 = 256;
+/// This many events are large, whatever their size.
+const LARGE_EVENTS: usize = (LARGE_BYTES / EVENT_BYTES) as usize;
 /// What each watcher adds to that.
 const WATCHER_BYTES: u64 = 128;
 /// Streams copy smaller events into their buffers.
@@ -40,13 +42,15 @@ pub(super) fn memory_for_one(event: &Event, prev_kv: bool) -> u64 {
 }
 
 impl<H: History> Hub<H> {
-    /// The numbers of the synced watchers of a revision, if there is no memory to queue it for all of them.
+    /// The numbers of the synced watchers of a large revision, if it has none or there is no memory to queue it for all.
     pub(super) fn watchers_without_memory(
         &self,
         revision: &[Event],
         take_memory: TakeMemory<'_>,
     ) -> Option<BTreeSet<usize>> {
-        let is_large = || revision.iter().map(|it| shared_bytes(it, true)).sum::<u64>() >= LARGE_BYTES;
+        let is_large = || {
+            revision.iter().take(LARGE_EVENTS).map(|it| shared_bytes(it, true)).sum::<u64>() >= LARGE_BYTES
+        };
         if revision.len() == 1 || !is_large() {
             return None;
         }
@@ -62,6 +66,6 @@ impl<H: History> Hub<H> {
                 };
             });
         }
-        (bytes > 0 && !take_memory(bytes)).then_some(watchers)
+        (bytes == 0 || !take_memory(bytes)).then_some(watchers)
     }
 }

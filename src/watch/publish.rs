@@ -30,7 +30,7 @@ impl<H: History> Hub<H> {
         let mut touched = Vec::new();
         let mut matches = Vec::new();
         let mut published = self.history.revision();
-        for revision in events.chunk_by(|a, b| a.kv.fields().mod_revision == b.kv.fields().mod_revision) {
+        for revision in revisions(events) {
             let before = std::mem::replace(&mut published, revision[0].kv.fields().mod_revision);
             assert!(before < published, "revisions are published once, in order");
             match self.watchers_without_memory(revision, take_memory) {
@@ -211,4 +211,14 @@ impl<H: History> Hub<H> {
             }
         }
     }
+}
+
+/// The events of each revision. A search finds the end of a large one, because each look at a record misses the cache.
+fn revisions(mut events: &[Event]) -> impl Iterator<Item = &[Event]> {
+    std::iter::from_fn(move || {
+        let main = events.first()?.kv.revision().main;
+        let is_same = |event: &Event| event.kv.revision().main == main;
+        let length = if events.get(1).is_some_and(is_same) { events.partition_point(is_same) } else { 1 };
+        events.split_off(..length)
+    })
 }
