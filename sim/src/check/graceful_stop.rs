@@ -18,6 +18,8 @@ pub struct WitnessedCall {
     pub sent_ns: u64,
     pub took_ns: u64,
     pub outcome: Outcome,
+    /// Whether its member installed a snapshot meanwhile.
+    pub met_snapshot: bool,
 }
 
 /// A call of Lock or Campaign that was behind another key in its queue.
@@ -50,8 +52,6 @@ pub struct WitnessedStop {
     pub watch_end: Status,
     /// Whether a watch of the health service went from SERVING to NOT_SERVING.
     pub reported_not_serving: bool,
-    /// When the member last installed a snapshot.
-    pub snapshot_ns: u64,
 }
 
 /// Whether a call ended so that client libraries turn to another member.
@@ -92,9 +92,7 @@ impl WitnessedStop {
             // Only proposals are drained. A read is safe to repeat elsewhere.
             Outcome::Failure(failure) if is_here && !call.is_write && failure.text == STOPPED => return None,
             // A snapshot does not tell the outcomes of the writes in it.
-            Outcome::Failure(failure)
-                if is_here && self.snapshot_ns > call.sent_ns && failure.text == TIMEOUT =>
-            {
+            Outcome::Failure(failure) if call.is_write && call.met_snapshot && failure.text == TIMEOUT => {
                 return None;
             }
             Outcome::Failure(failure) => format!("failed: {}", failure.text),
@@ -133,8 +131,14 @@ mod tests {
     #[test]
     fn each_broken_promise_is_a_violation() {
         let stopped = Status::unavailable(STOPPED);
-        let refused =
-            WitnessedCall { member: 1, is_write: true, sent_ns: 9, took_ns: 1, outcome: Outcome::Unknown };
+        let refused = WitnessedCall {
+            member: 1,
+            is_write: true,
+            sent_ns: 9,
+            took_ns: 1,
+            outcome: Outcome::Unknown,
+            met_snapshot: false,
+        };
         let good = WitnessedStop {
             member: 1,
             signal_ns: 5,
@@ -144,7 +148,6 @@ mod tests {
             waiters: vec![Waiter { key: "a/1".to_owned(), end: Err(stopped.clone()), is_queued: false }],
             watch_end: stopped,
             reported_not_serving: true,
-            snapshot_ns: 0,
         };
         assert_eq!(good.check(Timing::default()), Ok(()));
         let changes: [fn(&mut WitnessedStop); 8] = [

@@ -158,7 +158,6 @@ impl Drill {
             Waiter { key, end, is_queued }
         };
         let now = run.circumstances();
-        let snapshot_ns = now.id_of(node.0).and_then(|id| now.life(id)).map_or(0, |life| life.snapshot_ns);
         let led_at_exit = |id| now.life(id).is_some_and(|life| now.has_led_since(id, life.exited_ns));
         let kept_leadership = run.members.len() > 1 && now.id_of(node.0).is_some_and(led_at_exit);
         let (calls, waiters) = (calls.concat(), ends.into_iter().map(waiter).collect());
@@ -172,7 +171,6 @@ impl Drill {
                 waiters,
                 watch_end,
                 reported_not_serving,
-                snapshot_ns,
             },
             revision,
         ))
@@ -262,7 +260,12 @@ async fn witness_calls(
         let outcome =
             session.call(if is_write { put(key.clone()) } else { read() }).await.unwrap_or(Outcome::Unknown);
         let has_failed = !matches!(outcome, Outcome::Response(_));
+        let met_snapshot = has_failed && {
+            let now = run.circumstances();
+            now.id_of(member).and_then(|id| now.life(id)).is_some_and(|life| life.snapshot_ns > sent_ns)
+        };
         calls.push(WitnessedCall {
+            met_snapshot,
             member,
             is_write,
             sent_ns,
