@@ -18,13 +18,14 @@ const CONNECTIONS: u64 = 10;
 /// Each of these rounds overwrites a twentieth of the keys and compacts.
 const UPDATE_ROUNDS: u64 = 20;
 
-const FIGURES: [&str; 6] = [
+const FIGURES: [&str; 7] = [
     "filling it, s",
     "disk space per byte of data",
     "restart after kill -9, s",
     "a new learner has all data, s",
+    "peak anonymous memory so far, MiB",
     "disk space per byte under updates, at most",
-    "peak anonymous memory until here, MiB",
+    "peak anonymous memory under updates, MiB",
 ];
 
 pub async fn run(options: &Options) {
@@ -51,6 +52,7 @@ async fn measure(options: &Options, product: &Product, bytes: u64) -> Vec<f64> {
     });
     let (restart, process) = (restart.await, cluster.process_id(0));
     let learner = sampled(&memory, || anonymous_bytes(process), seconds(add_learner(&mut cluster))).await;
+    let first_mib = (memory.take() >> 20) as f64;
     cluster.remove_member(1).await;
     let updates = async {
         for round in 0..UPDATE_ROUNDS {
@@ -61,7 +63,8 @@ async fn measure(options: &Options, product: &Product, bytes: u64) -> Vec<f64> {
     };
     sampled(&memory, || anonymous_bytes(process), sampled(&disk, || disk_bytes(&directory), updates)).await;
     let (updated, mib) = (disk.get() as f64 / bytes as f64, (memory.get() >> 20) as f64);
-    [vec![fill, filled, restart, learner, updated, mib], mass_delete::delete_all(&cluster).await].concat()
+    [vec![fill, filled, restart, learner, first_mib, updated, mib], mass_delete::delete_all(&cluster).await]
+        .concat()
 }
 
 /// Puts the keys with these numbers.
