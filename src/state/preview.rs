@@ -1,8 +1,8 @@
 //! A copy of the state that runs ahead of a large delete, so that reads and keep-alives need not wait for it.
 //!
 //! It deletes only the first keys, which advances the revision as the whole delete does, and skips the rest. It is exact
-//! for all other keys, and takes later commands until one depends on a skipped key. Its digest and size are wrong, so
-//! it is never saved or published.
+//! for all other keys, and takes later commands until one depends on a skipped key. Its digest, size and sub-revisions
+//! are wrong, so it is never saved or published.
 
 use bytes::Bytes;
 

@@ -82,6 +82,8 @@ fn linearizable_reads_and_keep_alives_overtake_a_large_delete() {
         for number in 0..100 {
             nodes[0].put(put(&format!("key{number}"), "v"), context).await.expect("a put");
         }
+        // A new cluster first logs its members and its version, which would end the preview.
+        TestRuntime::sleep(SLOW).await;
         let (revision, all) = (nodes[0].view().revision(), KeyRange::new("key", "kez"));
         let delete = DeleteRangeRequest { range: all.clone(), prev_kv: false };
         BLOCKING_TIME.set(SLOW);

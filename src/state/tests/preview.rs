@@ -6,7 +6,10 @@ use super::random::command;
 use super::*;
 use crate::state::{Preview, ReadSet};
 use crate::types::limits::MAX_TICK_EXPIRED_KEYS;
-use crate::types::{Compare, CompareResult, CompareTarget, LeaseTick, Reads, RequestOp, TxnRequest};
+use crate::types::{
+    Compare, CompareResult, CompareTarget, KeyValueFields, LeaseTick, RangeResponse, Reads, RequestOp,
+    ResponseOp, TxnRequest, TxnResponse,
+};
 
 const KEYS: [&str; 5] = ["a", "b", "c", "d", "e"];
 
@@ -38,6 +41,19 @@ fn any_command() -> impl Strategy<Value = Command> {
     ]
 }
 
+/// What a client sees. Sub-revisions are not part of that, and differ after an abridged delete.
+fn shown(range: Result<RangeResponse, Error>) -> Result<String, Error> {
+    let RangeResponse { kvs, count, more, .. } = range?;
+    let fields: Vec<_> =
+        kvs.iter().map(|kv| KeyValueFields { sub: 0, previous_sub: 0, ..kv.fields() }).collect();
+    Ok(format!("{} {fields:?} {count} {more}", show(&kvs)))
+}
+
+fn shown_txn(mut txn: TxnResponse) -> Option<Result<String, Error>> {
+    let ResponseOp::Range(_, range) = txn.responses.pop()? else { panic!("it has only a range") };
+    Some(shown(Ok(range)))
+}
+
 fn assert_exact((preview, previewed): &(Preview, Applied), state: &State, applied: &Applied) {
     assert_eq!(preview.revision(), state.revision());
     assert_eq!(previewed.response.as_ref().err(), applied.response.as_ref().err());
@@ -48,12 +64,12 @@ fn assert_exact((preview, previewed): &(Preview, Applied), state: &State, applie
         for revision in [0, state.revision() - 1] {
             let request = RangeRequest { revision, limit: 1, ..read(key, end) };
             if let Some(view) = preview.view_for(ReadSet::Range(&request)) {
-                assert_eq!(view.range(&request), state.view().range(&request), "{request:?}");
+                assert_eq!(shown(view.range(&request)), shown(state.view().range(&request)), "{request:?}");
             }
         }
         let txn = if_exists(key, end, RequestOp::Range(read("d", "")));
         if let Some(view) = preview.view_for(ReadSet::Txn(&txn)) {
-            assert_eq!(view.txn(&txn), state.view().txn(&txn), "{txn:?}");
+            assert_eq!(view.txn(&txn).map(shown_txn), state.view().txn(&txn).map(shown_txn), "{txn:?}");
         }
     }
 }
