@@ -1,21 +1,21 @@
 //! A checkpoint that the member cannot run on, and that its next start replaces.
 
 use super::folder::Folder;
-use super::format_2::remove;
 use super::incoming::Incoming;
 use super::layout::Layout;
 use super::leases::SavedLeases;
 use super::tables::Tables;
-use super::{CheckpointError, DIRECTORY};
+use super::{CheckpointError, DIRECTORY, MANIFEST};
 use crate::codec::CodecError;
 use crate::runtime::{Disk, Runtime, replace_file};
 
-/// An empty file. A start reads no values, so it would not find by itself that one is gone.
-const MARK: &str = "corrupt";
+/// An empty file. A start reads no values, so it would not find by itself that one is gone. Opening removes it.
+pub(super) const MARK: &str = "corrupt";
 
 /// Errors: the checkpoint of the data directory `disk` is [marked](Tables::mark_corrupt).
 pub(crate) async fn check_unmarked(disk: &impl Disk) -> Result<(), CheckpointError> {
-    if !disk.list(DIRECTORY).await.is_ok_and(|names| names.iter().any(|name| name == MARK)) {
+    let names = disk.list(DIRECTORY).await.unwrap_or_default();
+    if ![MARK, MANIFEST].iter().all(|wanted| names.iter().any(|name| name == wanted)) {
         return Ok(());
     }
     let reason = "a log entry needs it, and the other members have compacted it".to_owned();
@@ -27,10 +27,6 @@ impl<R: Runtime> Tables<R> {
         replace_file(&self.folder.disk, MARK, Vec::new())
             .await
             .map_err(|error| CheckpointError::io(MARK, error))
-    }
-
-    pub async fn clear_corrupt_mark(&self) -> Result<(), CheckpointError> {
-        remove(&self.folder.disk, MARK).await
     }
 
     /// An empty checkpoint in the folder of a corrupt one, and what an earlier attempt has received for it. The old files

@@ -9,7 +9,7 @@ use super::incoming::{self, Incoming};
 use super::layout::{Layout, Table};
 use super::leases::SavedLeases;
 use super::tables::{Tables, temporary};
-use super::{CheckpointError, DIRECTORY, FILE, Loaded, MANIFEST, convert, reader};
+use super::{CheckpointError, DIRECTORY, FILE, Loaded, MANIFEST, convert, corrupt, reader};
 use crate::runtime::{BlockFile, Disk, OpenMode, Runtime};
 
 /// An open checkpoint.
@@ -45,6 +45,10 @@ impl<R: Runtime> Tables<R> {
                 sometimes!("a start removes an unfinished checkpoint");
                 remove(&files, name).await?;
             }
+        }
+        if has(corrupt::MARK) {
+            remove(&files, corrupt::MARK).await?;
+            files.sync_dir("").await.map_err(failed)?;
         }
         let folder = Folder::<R>::new(files, &names, table_bytes);
         if has(FILE) {

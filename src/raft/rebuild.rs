@@ -32,7 +32,7 @@ pub(crate) async fn rebuild<R: Runtime>(
         sometimes!("a rebuilt checkpoint lacks only its manifest");
         tables.install(&state.view(), meta.applied, meta.membership, &staged).await?;
         R::observe(Observation::SnapshotInstalled { position: meta.applied, digest: state.digest() });
-        Ok(tables.clear_corrupt_mark().await?)
+        Ok(())
     };
     let rebuilt = match rebuilt.await {
         Ok(()) => Ok(Ok(())),
