@@ -56,6 +56,9 @@ impl<H: History> Hub<H> {
         }
         let main = revision[0].kv.fields().mod_revision;
         let (mut bytes, mut watchers) = (0, BTreeSet::new());
+        if self.watchers.iter().all(Option::is_none) {
+            return Some(watchers);
+        }
         for event in revision {
             let mut is_encoded = [false; 2];
             self.visit_synced(event, main, |number, spec| {

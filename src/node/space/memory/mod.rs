@@ -164,7 +164,7 @@ impl Memory {
         if is_removing && at_most != Some(Growth::default()) && self.removes_first() {
             return false;
         }
-        let is_taken = at_most.is_some_and(|growth| {
+        let is_taken = at_most.or_else(|| state.growth_bound(&envelope.command)).is_some_and(|growth| {
             (growth.deletes == 0 || !state.is_out_of_space()) && self.ledger().take_if_ample(growth)
         });
         is_taken || {
