@@ -60,7 +60,11 @@ impl<R: Runtime> Node<R> {
                     Err(LoadError::Lost(text)) => {
                         return Err(ValueError { error: Error::Corrupt, advice: Some(text) });
                     }
-                    Err(LoadError::Unavailable(_) | LoadError::Compacted(_)) => R::sleep(REPAIR_PAUSE).await,
+                    // No copy will come, but the client's retry gets a newer view.
+                    Err(LoadError::Compacted(_)) => {
+                        return Err(ValueError { error: Error::Timeout, advice: None });
+                    }
+                    Err(LoadError::Unavailable(_)) => R::sleep(REPAIR_PAUSE).await,
                 }
             }
         };
