@@ -110,14 +110,18 @@ fn exercises(drill: Drill) -> Vec<Exercise> {
             "auth:permissions-enforced": lagging_reads::permissions;
         },
         Drill::Startup => startup_exercises(),
-        Drill::Storage => exercises! {
-            "cluster:damage-found": tables::repairs, tables::lost_value;
-            "cluster:bounded-log": tables::garbage;
-            "raft:peer-protocol": tables::resumed_snapshot;
-            "cluster:runbook": tables::downgrade;
-            "cluster:runbook": rebuilds::corrupt_files, rebuilds::without_quorum, rebuilds::compacted_value;
-        },
+        Drill::Storage => storage_exercises(),
         Drill::Memory => exercises! { "cluster:memory-limit": memory::large_values, memory::small_values; },
+    }
+}
+
+fn storage_exercises() -> Vec<Exercise> {
+    exercises! {
+        "cluster:damage-found": tables::repairs, tables::lost_value;
+        "cluster:bounded-log": tables::garbage;
+        "raft:peer-protocol": tables::resumed_snapshot;
+        "cluster:runbook": tables::downgrade;
+        "cluster:runbook": rebuilds::corrupt_files, rebuilds::without_quorum, rebuilds::compacted_value;
     }
 }
 
