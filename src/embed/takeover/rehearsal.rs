@@ -24,7 +24,7 @@ const LAG_INTERVAL: Duration = Duration::from_secs(1);
 /// The write pause without data, the rate at which large values add to it, and its ratio to the time of the import,
 /// which is the first of three passes (docs/operate/move-from-etcd.md).
 const PAUSE_SECONDS: f64 = 2.0;
-const PAUSE_BYTES_PER_SECOND: f64 = 36e6;
+const PAUSE_BYTES_PER_SECOND: f64 = 90e6;
 const PAUSE_PER_IMPORT: f64 = 4.5;
 
 /// The findings of a rehearsal that has passed.
