@@ -92,8 +92,8 @@ fn a_core_that_waits_for_an_idle_state_machine_is_stuck_until_that_resumes() {
         let (resume, resumed) = oneshot::channel::<()>();
         let hold = raft.external_state_machine_request(|_| Box::pin(async { resumed.await.unwrap_or(()) }));
         hold.await.expect("a state machine");
-        // This fills the state machine's queue, which takes 1024 commands.
-        for _ in 0..1024 {
+        // This fills the state machine's queue.
+        for _ in 0..raft.config().state_machine_channel_size.expect("a size") {
             raft.external_state_machine_request(|_| Box::pin(async {})).await.expect("a state machine");
         }
         let unapplied = consensus.propose(proposal(2), soon());
@@ -119,7 +119,7 @@ fn a_core_that_waits_for_memory_is_not_stuck() {
         let propose =
             |n| timeout::<TestRuntime, _>(Duration::from_secs(2), consensus.propose(proposal(n), soon()));
         assert_eq!(propose(2).await, None);
-        for _ in 0..1024 {
+        for _ in 0..raft.config().state_machine_channel_size.expect("a size") {
             raft.external_state_machine_request(|_| Box::pin(async {})).await.expect("a state machine");
         }
         assert_eq!(propose(3).await, None);

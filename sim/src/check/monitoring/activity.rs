@@ -73,6 +73,8 @@ impl Moment {
 #[derive(Debug, Default)]
 pub struct Activity {
     processes: BTreeMap<u32, Process>,
+    /// The process before the last observation, if that was the outcome of a lease command.
+    before_outcome: Option<Process>,
     unsettled_ns: u64,
     /// Numbers of log entries up to the last compaction, and to the last change of what alarms refuse.
     pub last_compaction: u64,
@@ -82,7 +84,12 @@ pub struct Activity {
 impl Activity {
     pub fn observe(&mut self, time_ns: u64, node: u32, observation: &Observation) {
         let process = self.processes.entry(node).or_default();
+        let is_outcome =
+            matches!(observation, Observation::LeaseGranted { .. } | Observation::LeaseTicked { .. });
+        let before_outcome = std::mem::replace(&mut self.before_outcome, is_outcome.then_some(*process));
         match observation {
+            // The outcome is reported again, and counts, when its entry is applied.
+            Observation::Previewed { .. } => *process = before_outcome.unwrap_or(*process),
             Observation::Recovered { member, applied, .. } => {
                 process.id = *member;
                 process.applied = process.applied.max(applied.map_or(0, |position| position.index + 1));
