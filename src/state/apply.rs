@@ -1,5 +1,6 @@
 //! Applying one command.
 
+use super::client_table::ClientKey;
 use super::digest;
 use super::resolve::Resolved;
 use super::{Applied, State};
@@ -32,23 +33,10 @@ impl State {
 
     /// The same without any read.
     pub(crate) fn apply_resolved(&mut self, envelope: &Envelope, resolved: &Resolved) -> Applied {
-        if let Err(error) = self.permit(envelope) {
-            return self.refused(error);
-        }
-        let user = match self.is_numbered_in_format_1(envelope) {
-            true => super::format_1::ANY_USER,
-            false => envelope.caller.map_or(0, |caller| caller.user),
-        };
-        mutant!(RetryIgnoresUser if envelope.client.is_some() => let user = 0);
-        if let Some((client, sequence)) = envelope.client
-            && let Some(applied) = self.repeated_write((user, client), sequence, &envelope.command)
-        {
+        if let Some(applied) = self.unexecuted(envelope) {
             return applied;
         }
-        if let Err(error) = self.refuse_by_alarm(&envelope.command) {
-            return self.refused(error);
-        }
-        let mut events = Vec::new();
+        let (numbered, mut events) = (self.number_of(envelope), Vec::new());
         let mut write = match &envelope.command {
             Command::Txn(request) if request.has_ranges() => Write::deferring(),
             _ => Write::default(),
@@ -59,10 +47,32 @@ impl State {
         let committed = self.commit(write);
         assert!(events.is_empty() || committed.is_empty(), "a command commits by itself or not at all");
         let events = if events.is_empty() { committed } else { events };
-        if let (Some((client, sequence)), Ok(response)) = (envelope.client, &response) {
-            self.store_outcome((user, client), sequence, response);
+        if let (Some((client, sequence)), Ok(response)) = (numbered, &response) {
+            self.store_outcome(client, sequence, response);
         }
         Applied { response, revision: self.revision(), events, ranges }
+    }
+
+    /// The outcome of a command that is not executed: it is not permitted, is a repetition, or an alarm refuses it.
+    pub(super) fn unexecuted(&self, envelope: &Envelope) -> Option<Applied> {
+        if let Err(error) = self.permit(envelope) {
+            return Some(self.refused(error));
+        }
+        let repeated = self
+            .number_of(envelope)
+            .and_then(|(client, sequence)| self.repeated_write(client, sequence, &envelope.command));
+        repeated.or_else(|| self.refuse_by_alarm(&envelope.command).err().map(|error| self.refused(error)))
+    }
+
+    /// The client and the sequence number of a numbered write.
+    fn number_of(&self, envelope: &Envelope) -> Option<(ClientKey, u64)> {
+        let (client, sequence) = envelope.client?;
+        let user = match self.is_numbered_in_format_1(envelope) {
+            true => super::format_1::ANY_USER,
+            false => envelope.caller.map_or(0, |caller| caller.user),
+        };
+        mutant!(RetryIgnoresUser => let user = 0);
+        Some(((user, client), sequence))
     }
 
     fn refused(&self, error: Error) -> Applied {

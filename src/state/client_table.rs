@@ -16,7 +16,7 @@ use crate::types::{
 };
 
 /// A client: its user and the id that it chose.
-type ClientKey = (UserId, u64);
+pub(super) type ClientKey = (UserId, u64);
 
 /// The last numbered write of each client. A clone copies a few pointers.
 #[derive(Clone, Debug, Default)]

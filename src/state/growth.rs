@@ -99,7 +99,9 @@ impl Estimate<'_> {
         mutant!(PutsOutrunReadings => return);
         let kept = put.ignore_value.then(|| self.state.store.get(&put.key)).flatten();
         let value = kept.map_or(put.value.len(), |record| record.value_len());
-        self.growth.puts += records_bytes(1, (put.key.len() + value) as u64);
+        // A value that is read from the disk is in memory beside its copy until the command ends.
+        let loaded = kept.and_then(KeyValue::summary).map_or(0, |summary| summary.length as usize);
+        self.growth.puts += records_bytes(1, (put.key.len() + value + loaded) as u64);
     }
 
     fn txn(&mut self, txn: &TxnRequest) {

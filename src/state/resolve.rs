@@ -2,11 +2,12 @@
 //! values that its puts keep. It is found before anything changes, so a command never fails halfway for want of a value.
 
 use std::cmp::Ordering;
+use std::collections::BTreeMap;
 
 use super::{State, View};
 use crate::types::{
     Command, Compare, CompareResult, CompareTarget, Envelope, KeyRange, KeyValue, KeyValueFields, Login,
-    PutRequest, Reads, RequestOp, TxnRequest, Unread, Value, limits,
+    PutRequest, Reads, RequestOp, Revision, TxnRequest, Unread, Value, limits,
 };
 
 /// A command that deletes this many keys takes too long for the Raft thread. Few in tests and simulations, whose stores
@@ -19,36 +20,31 @@ pub(crate) struct Resolved {
     /// For a transaction and its nested ones, in the order of execution: whether the compares held.
     pub(super) branches: Vec<bool>,
     /// Loaded copies of the records whose values are kept.
-    kept: Vec<KeyValue>,
+    kept: BTreeMap<Revision, KeyValue>,
 }
 
 impl Resolved {
     /// The bytes that the command copies from stored values.
     pub(crate) fn kept_bytes(&self) -> u64 {
-        self.kept.iter().map(|record| record.value_len() as u64).sum()
+        self.kept.values().map(|record| record.value_len() as u64).sum()
     }
 
     /// The value of a record that a put with `ignore_value` replaces.
     pub(super) fn kept_value<'a>(&'a self, record: &'a KeyValue) -> Value<'a> {
-        let loaded = self.kept.iter().find(|loaded| loaded.revision() == record.revision());
+        let loaded = self.kept.get(&record.revision());
         loaded.unwrap_or(record).cached().expect("it was resolved, or written by the same transaction")
     }
 }
 
 impl State {
-    /// Resolves `envelope` for [`State::apply_resolved`]. One that is not permitted reads nothing.
+    /// Resolves `envelope` for [`State::apply_resolved`]. One that is not executed examines no key and reads nothing.
     pub(crate) fn resolve(&self, envelope: &Envelope, reads: Reads) -> Result<Resolved, Unread> {
-        if reads_values(&envelope.command) && self.permit(envelope).is_err() {
-            return Ok(Resolved::default());
-        }
-        self.resolve_command(&envelope.command, reads)
-    }
-
-    fn resolve_command(&self, command: &Command, reads: Reads) -> Result<Resolved, Unread> {
-        let mut resolved = Resolved::default();
-        match command {
-            Command::Put(put) => self.resolve_put(put, reads, &mut resolved)?,
-            Command::Txn(txn) => return self.resolve_txn(txn, reads),
+        let (mut resolved, is_executed) = (Resolved::default(), || self.unexecuted(envelope).is_none());
+        match &envelope.command {
+            Command::Put(put) if put.ignore_value && is_executed() => {
+                self.resolve_put(put, reads, &mut resolved)?
+            }
+            Command::Txn(txn) if is_executed() => return self.resolve_txn(txn, reads),
             _ => {}
         }
         Ok(resolved)
@@ -75,7 +71,7 @@ impl State {
 
     fn resolve_put(&self, put: &PutRequest, reads: Reads, resolved: &mut Resolved) -> Result<(), Unread> {
         if let Some(record) = put.ignore_value.then(|| self.store.get(&put.key)).flatten() {
-            resolved.kept.push(record.load(reads)?);
+            resolved.kept.insert(record.revision(), record.load(reads)?);
         }
         Ok(())
     }
@@ -101,8 +97,8 @@ impl State {
     /// Whether `command` may delete so many keys that it should be applied on another thread.
     pub(crate) fn may_delete_many(&self, command: &Command) -> bool {
         match command {
-            Command::DeleteRange(delete) => self.keys_to_delete(&delete.range) == MANY_KEYS,
-            Command::Txn(txn) => self.keys_to_delete_in(txn) >= MANY_KEYS,
+            Command::DeleteRange(delete) => self.keys_to_delete(&delete.range, MANY_KEYS) == MANY_KEYS,
+            Command::Txn(txn) => self.keys_to_delete_in(txn, MANY_KEYS) == MANY_KEYS,
             Command::LeaseRevoke { id } => {
                 self.leases.get(*id).is_some_and(|lease| lease.keys().nth(MANY_KEYS).is_some())
             }
@@ -114,17 +110,17 @@ impl State {
         }
     }
 
-    fn keys_to_delete(&self, range: &KeyRange) -> usize {
-        if range.is_single() { 1 } else { self.store.count_keys(range, MANY_KEYS) }
+    fn keys_to_delete(&self, range: &KeyRange, max_keys: usize) -> usize {
+        if range.is_single() { max_keys.min(1) } else { self.store.count_keys(range, max_keys) }
     }
 
-    fn keys_to_delete_in(&self, txn: &TxnRequest) -> usize {
-        let keys = |op: &RequestOp| match op {
-            RequestOp::DeleteRange(delete) => self.keys_to_delete(&delete.range),
-            RequestOp::Txn(nested) => self.keys_to_delete_in(nested),
-            RequestOp::Put(_) | RequestOp::Range(_) => 0,
-        };
-        txn.ops().map(keys).sum()
+    /// Examines at most `max_keys` in all, however many ranges there are.
+    fn keys_to_delete_in(&self, txn: &TxnRequest, max_keys: usize) -> usize {
+        txn.ops().fold(0, |keys, op| match op {
+            RequestOp::DeleteRange(delete) => keys + self.keys_to_delete(&delete.range, max_keys - keys),
+            RequestOp::Txn(nested) => keys + self.keys_to_delete_in(nested, max_keys - keys),
+            RequestOp::Put(_) | RequestOp::Range(_) => keys,
+        })
     }
 }
 

@@ -4,7 +4,7 @@ use super::{apply, delete_request, put, put_request, range_of};
 use crate::state::{Growth, State};
 use crate::types::{
     Alarm, AlarmCause, AlarmChange, AlarmKind, Command, Compare, CompareResult, CompareTarget, Envelope,
-    LeaseTick, PutRequest, RequestId, RequestOp, TxnRequest,
+    LeaseTick, PutRequest, Reads, RequestId, RequestOp, TxnRequest,
 };
 
 /// The estimate for the tombstone of a key of four bytes.
@@ -77,7 +77,7 @@ fn a_put_that_keeps_its_value_copies_it() {
     put(&mut state, "k", &"v".repeat(100_000));
     let command = Command::Put(PutRequest { ignore_value: true, ..put_request("k", "") });
     assert_eq!(Growth::at_most(&command), None);
-    assert!(state.growth(&envelope(command)).puts > 100_000);
+    assert!(state.growth(&envelope(command)).puts > 200_000, "the copy, and the value that is read for it");
 }
 
 #[test]
@@ -90,4 +90,25 @@ fn refused_and_repeated_commands_take_nothing() {
     let alarm = Alarm { kind: AlarmKind::NO_SPACE, member: 1, cause: AlarmCause::Operator };
     apply(&mut state, Command::Alarm(AlarmChange::Raise(alarm)));
     assert_eq!(state.growth(&envelope(numbered.command)), Growth::default());
+}
+
+#[test]
+fn refused_and_repeated_commands_read_nothing() {
+    let mut state = State::new();
+    put(&mut state, "k", &"v".repeat(1000));
+    let keep = PutRequest { ignore_value: true, ..put_request("k", "") };
+    let txn = Command::Txn(TxnRequest { success: vec![RequestOp::Put(keep.clone())], ..Default::default() });
+    let kept_bytes = |state: &State, envelope: &Envelope| {
+        state.resolve(envelope, Reads::Cached).expect("all is in memory").kept_bytes()
+    };
+    for (sequence, command) in [(1, Command::Put(keep)), (2, txn.clone())] {
+        let numbered = Envelope { client: Some((1, sequence)), ..envelope(command) };
+        assert_eq!(kept_bytes(&state, &numbered), 1000);
+        state.apply(&numbered);
+        assert_eq!(kept_bytes(&state, &numbered), 0);
+    }
+    let alarm = Alarm { kind: AlarmKind::CORRUPT, member: 1, cause: AlarmCause::Operator };
+    apply(&mut state, Command::Alarm(AlarmChange::Raise(alarm)));
+    let plain = Command::Txn(TxnRequest { success: vec![deleting("k", "")], ..Default::default() });
+    assert!(state.resolve(&envelope(plain), Reads::Cached).expect("no read").branches.is_empty());
 }
