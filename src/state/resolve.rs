@@ -129,35 +129,60 @@ impl View {
         self.0.may_delete_many(command)
     }
 
-    /// Reads the values that `command` needs if it is applied to this state, unless `login` may not send it.
-    pub(crate) fn read_values_for(
-        &self,
-        command: &Command,
+    /// The records whose values are only on the disk, and that `command` may need. All compares and branches count,
+    /// because earlier entries can change its path. None if `login` may not send it.
+    pub(crate) fn cold_values_for<'a>(
+        &'a self,
+        command: &'a Command,
         login: Option<Login>,
-        reads: Reads,
-    ) -> Result<(), Unread> {
-        match self.caller(login).and_then(|caller| self.0.permit_command(caller, command)) {
-            Ok(()) => self.0.resolve_command(command, reads).map(drop),
-            Err(_) => Ok(()),
+    ) -> impl Iterator<Item = &'a KeyValue> + Send {
+        let is_permitted =
+            self.caller(login).and_then(|caller| self.0.permit_command(caller, command)).is_ok();
+        let (uses, store) = (if is_permitted { value_uses(command) } else { Vec::new() }, &self.0.store);
+        uses.into_iter().flat_map(move |used| {
+            let (kept, compare) = match used {
+                ValueUse::Kept(put) => (store.get(&put.key), None),
+                ValueUse::Compared(compare) => (None, Some(compare)),
+            };
+            let compared = compare.into_iter().flat_map(move |compare| {
+                store.live(&compare.range).filter(move |it| it.is_cold() && !differs_by_checksum(compare, it))
+            });
+            kept.filter(|record| record.is_cold()).into_iter().chain(compared)
+        })
+    }
+}
+
+/// A part of a command that depends on stored values.
+enum ValueUse<'a> {
+    Kept(&'a PutRequest),
+    Compared(&'a Compare),
+}
+
+/// Those of all branches.
+fn value_uses(command: &Command) -> Vec<ValueUse<'_>> {
+    fn in_txn<'a>(txn: &'a TxnRequest, uses: &mut Vec<ValueUse<'a>>) {
+        let by_value = txn.compare.iter().filter(|compare| matches!(compare.target, CompareTarget::Value(_)));
+        uses.extend(by_value.map(ValueUse::Compared));
+        for op in txn.ops() {
+            match op {
+                RequestOp::Put(put) if put.ignore_value => uses.push(ValueUse::Kept(put)),
+                RequestOp::Txn(nested) => in_txn(nested, uses),
+                RequestOp::Put(_) | RequestOp::Range(_) | RequestOp::DeleteRange(_) => {}
+            }
         }
     }
+    let mut uses = Vec::new();
+    match command {
+        Command::Put(put) if put.ignore_value => uses.push(ValueUse::Kept(put)),
+        Command::Txn(txn) if is_within_depth(txn, limits::MAX_TXN_DEPTH) => in_txn(txn, &mut uses),
+        _ => {}
+    }
+    uses
 }
 
 /// Whether `command` may depend on stored values.
 pub(crate) fn reads_values(command: &Command) -> bool {
-    fn in_txn(txn: &TxnRequest) -> bool {
-        txn.compare.iter().any(|compare| matches!(compare.target, CompareTarget::Value(_)))
-            || txn.ops().any(|op| match op {
-                RequestOp::Put(put) => put.ignore_value,
-                RequestOp::Txn(nested) => in_txn(nested),
-                RequestOp::Range(_) | RequestOp::DeleteRange(_) => false,
-            })
-    }
-    match command {
-        Command::Put(put) => put.ignore_value,
-        Command::Txn(txn) => is_within_depth(txn, limits::MAX_TXN_DEPTH) && in_txn(txn),
-        _ => false,
-    }
+    !value_uses(command).is_empty()
 }
 
 pub(super) fn branch(request: &TxnRequest, succeeded: bool) -> &[RequestOp] {
@@ -177,12 +202,17 @@ fn satisfies(compare: &Compare, record: &KeyValue, reads: Reads) -> Result<bool,
         let order = order_by_fields(&compare.target, record.fields());
         return Ok(order.is_some_and(|order| is_wanted(compare.result, order)));
     };
-    // Checksums can prove that two values differ, but not that they are equal.
-    let is_equality = matches!(compare.result, CompareResult::Equal | CompareResult::NotEqual);
-    if is_equality && record.summary().is_some_and(|summary| !summary.matches(given)) {
+    if differs_by_checksum(compare, record) {
         return Ok(compare.result == CompareResult::NotEqual);
     }
     Ok(is_wanted(compare.result, record.fetch(reads)?[..].cmp(given)))
+}
+
+/// Whether a compare of values needs no read. Checksums can prove that two values differ, but not that they are equal.
+fn differs_by_checksum(compare: &Compare, record: &KeyValue) -> bool {
+    let CompareTarget::Value(given) = &compare.target else { return false };
+    matches!(compare.result, CompareResult::Equal | CompareResult::NotEqual)
+        && record.summary().is_some_and(|summary| !summary.matches(given))
 }
 
 /// `None` if the target is the value.

@@ -95,7 +95,13 @@ impl<R: Runtime> Node<R> {
         let is_small = view.count_keys(&request, MAX_DIRECT_KEYS) < MAX_DIRECT_KEYS;
         let response = match is_small.then(|| view.try_txn(&request, usize::MAX, Reads::Cached)) {
             Some(Ok(response)) => response?,
-            _ => {
+            Some(Err(_)) => {
+                let read = self.read_few_values(context, (view.clone(), request), |(view, request)| {
+                    view.try_txn(request, usize::MAX, Reads::Blocking)
+                });
+                Box::pin(read).await??
+            }
+            None => {
                 let subject = (view.clone(), request, self.max_records());
                 let read = self.read_with_values(context, subject, |(view, request, max_records)| {
                     view.try_txn(request, *max_records, Reads::Blocking)

@@ -3,11 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::codec::snapshot::next_batch;
 use crate::node::Node;
 use crate::node::api::RequestContext;
 use crate::raft::{Caching, LoadError};
 use crate::runtime::{Runtime, timeout};
-use crate::types::{Command, Error, KeyValue, Reads, Unread};
+use crate::types::{Command, Error, KeyValue, Unread};
 
 /// Time between attempts to get a copy from another member.
 const REPAIR_PAUSE: Duration = Duration::from_millis(100);
@@ -92,21 +93,39 @@ impl<R: Runtime> Node<R> {
         }
     }
 
-    /// Refuses a write that depends on a value which this member cannot get. Once it is committed, it would stop the
-    /// members that cannot.
+    /// Runs `work`, which reads few values, on another thread. Unlike [`Node::read_with_values`], it waits for no scan.
+    pub(super) async fn read_few_values<S: Send + Sync + 'static, T: Send + 'static>(
+        &self,
+        context: RequestContext,
+        subject: S,
+        work: fn(&S) -> Result<T, Unread>,
+    ) -> Result<T, Error> {
+        let subject = Arc::new(subject);
+        let attempt = || {
+            let subject = subject.clone();
+            self.inner.consensus.values().with(move || work(&subject))
+        };
+        self.until_deadline(context, attempt).await.map_err(|it| it.error)
+    }
+
+    /// Refuses a write that may depend on a value which this member cannot get. Once it is committed, it would stop the
+    /// members that cannot. The write has no memory yet, so each batch goes to the cache or is freed.
     pub(in crate::node) async fn require_values(
         &self,
         command: &Command,
         context: RequestContext,
     ) -> Result<(), Error> {
-        let view = self.view();
-        if view.read_values_for(command, context.login, Reads::Cached).is_err() {
-            let subject = (view, command.clone(), context.login);
-            let read = self.read_with_values(context, subject, |(view, command, login)| {
-                view.read_values_for(command, *login, Reads::Blocking)
-            });
-            read.await?;
-        }
-        Ok(())
+        let (view, values) = (self.view(), self.inner.consensus.values());
+        let attempt = || async {
+            let mut cold = view.cold_values_for(command, context.login).cloned();
+            loop {
+                let batch = next_batch(&mut cold);
+                if batch.is_empty() {
+                    return Ok(());
+                }
+                values.load(&batch, Caching::Fill).await?;
+            }
+        };
+        self.until_deadline(context, attempt).await.map_err(|it| it.error)
     }
 }

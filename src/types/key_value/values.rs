@@ -136,6 +136,11 @@ impl KeyValue {
         self.large().is_none_or(|large| large.kept.get().is_some())
     }
 
+    /// Whether the value is only on the disk at this moment.
+    pub(crate) fn is_cold(&self) -> bool {
+        self.large().is_some_and(|large| large.in_memory().is_none())
+    }
+
     /// Whether `value` is the record's, by its checksum and its hash in the digest.
     pub(crate) fn has_value(&self, value: &[u8]) -> bool {
         let digest = || super::digest(self.fields(), self.key(), value);
