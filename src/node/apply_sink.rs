@@ -51,8 +51,8 @@ impl<R: Runtime> ApplySink for NodeApplySink<R> {
         self.integrity.note(index, digest);
     }
 
-    fn previewed_tick(&self, tick: AppliedEntry) {
-        self.published.pending().complete(tick.request_id, tick.applied);
+    fn previewed(&self, entry: AppliedEntry) {
+        self.published.pending().complete(entry.request_id, entry.applied);
     }
 
     fn applied(&self, mut batch: Vec<AppliedEntry>, view: View) {

@@ -1,6 +1,6 @@
 //! The state that this member's watchers, readers and proposers share.
 //!
-//! Invariant: a client's proposal completes only after its events and the view with its result are published. So a
+//! Invariant: a client's write of keys completes only after its events and the view with its result are published. So a
 //! client that has the response to a write also sees the write in reads and watches on this member.
 
 use std::collections::BTreeMap;

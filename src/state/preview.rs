@@ -60,7 +60,7 @@ pub(crate) struct Preview {
 /// Writes.
 impl Preview {
     /// The preview of a delete that `state` applies next. Of each outcome, only the revision, the error and the response
-    /// to a tick are exact.
+    /// to a tick or a grant are exact.
     pub fn begin(state: State, envelope: &Envelope, resolved: &Resolved) -> Option<(Preview, Applied)> {
         Preview { state, skipped: Vec::new() }.abridge(envelope.clone(), resolved)
     }

@@ -51,7 +51,14 @@ impl<R: Runtime> Node<R> {
         shown > 0 && self.view().revision() < shown && !mutant!(ShownRevisionForgotten)
     }
 
-    /// Waits until it is not, or has stopped.
+    /// Notes the revision of a response that may have come from a preview.
+    pub(in crate::node) fn note_shown(&self, revision: i64) {
+        if revision > self.view().revision() {
+            self.inner.shown.raise(revision);
+        }
+    }
+
+    /// Waits until this member has applied what it has shown, or has stopped.
     pub(in crate::node) async fn catch_up_with_shown(&self) {
         while self.is_behind_shown() && !self.inner.published.is_stopped() {
             R::sleep(POLL).await;

@@ -204,6 +204,7 @@ impl<R: Runtime> Node<R> {
         match timeout::<R, _>(deadline - R::now(), barrier).await {
             Some(Ok(_)) if self.has_diverged() => Err(Error::Stopped),
             Some(Ok(None)) => Ok(self.view()),
+            Some(Ok(Some(preview))) if matches!(read, Some(ReadSet::Nothing)) => Ok(preview),
             Some(Ok(Some(preview))) => Ok(self.show(preview)),
             Some(Err(CallError::Stopped)) => Err(Error::Stopped),
             failed => {

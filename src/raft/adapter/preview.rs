@@ -58,9 +58,10 @@ impl<R: Runtime> Replica<R> {
         #[cfg(mutants)]
         observe::<R>(position, envelope, &applied, preview.revision());
         self.set_preview(Some(Previewed { index: position.index, preview: preview.clone() }));
-        if matches!(envelope.command, Command::LeaseTick(_)) {
-            sometimes!("a tick is answered during a large delete");
-            self.sink.previewed_tick(AppliedEntry { position, request_id: envelope.request_id, applied });
+        // These ticks start the time of a new lease, so its client must not learn of it later.
+        if matches!(envelope.command, Command::LeaseTick(_) | Command::LeaseGrant { .. }) {
+            sometimes!("a tick or a grant is answered during a large delete");
+            self.sink.previewed(AppliedEntry { position, request_id: envelope.request_id, applied });
         }
         preview
     }

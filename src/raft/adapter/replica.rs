@@ -57,9 +57,9 @@ pub trait ApplySink: Send + Sync + 'static {
     fn executed(&self, _command: &Command, _applied: &Applied) {}
     /// The state's digest after the log entry at `index`, where all members note theirs.
     fn noted(&self, _index: u64, _digest: Digest) {}
-    /// A committed lease tick will have this response. Its batch follows after a large delete.
+    /// A committed lease tick or grant will have this response. Its batch follows after a large delete.
     #[doc(hidden)]
-    fn previewed_tick(&self, _tick: AppliedEntry) {}
+    fn previewed(&self, _entry: AppliedEntry) {}
     /// A batch was applied; `view` is the state after it.
     fn applied(&self, batch: Vec<AppliedEntry>, view: View);
     /// A snapshot replaced the state, or removal freed a part of it; `view` is the state after that.
