@@ -90,7 +90,7 @@ impl<R: Runtime> RequestHandler for RaftMember<R> {
     fn read(&self, question: Bytes) -> BoxFuture<'static, Option<Bytes>> {
         if let Some(revisions) = repair::decode_question(&question) {
             let (values, view) = (self.replica.values.clone(), self.replica.lock().state.view());
-            return Box::pin(async move { Some(values.answer(view, revisions).await) });
+            return Box::pin(async move { values.answer(view, revisions).await });
         }
         match self.node_handler.get() {
             Some(handler) => handler.read(question),

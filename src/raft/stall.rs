@@ -1,6 +1,8 @@
-//! Notices a disk that hangs. The others commit without this member, so nothing else would tell.
+//! Notices a disk that hangs, or does not return a value. The others commit without this member, so nothing else would
+//! tell.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use super::RaftMember;
@@ -24,9 +26,15 @@ impl<R: Runtime> RaftMember<R> {
     /// Reports a disk that hangs, and gives leadership away. Runs until its task is dropped.
     pub async fn watch_disk(self: Arc<Self>) {
         let limit = MIN_LIMIT.max(self.leadership.election_timeout * ELECTION_TIMEOUTS);
-        let (mut seen, mut looks) = (None, 0);
+        let (mut seen, mut looks, mut looks_without_value) = (None, 0, 0);
         loop {
             R::sleep(limit / LOOKS).await;
+            let lacks_value = self.replica.lacks_value.load(Ordering::Relaxed);
+            looks_without_value = if lacks_value { looks_without_value % LOOKS_PER_REPORT + 1 } else { 0 };
+            if looks_without_value == LOOKS {
+                // A leader that applies nothing expires no lease and renews none.
+                self.begin_transfer().await;
+            }
             let pending = self.wal.waits_since();
             if std::mem::replace(&mut seen, pending) != pending {
                 if looks >= LOOKS {

@@ -25,7 +25,11 @@ const MAX_READS: usize = 16;
 /// The values that one question asks for, unless there is only one.
 const QUESTION_BYTES: usize = 512 * 1024;
 const QUESTION_RECORDS: usize = 1024;
+/// The time for an answer, besides that for its values on a slow link.
 const QUESTION_TIMEOUT: Duration = Duration::from_secs(2);
+const SLOW_LINK_BYTES_PER_SECOND: f64 = 64_000.0;
+/// Questions of other members that are answered at the same time. Their connections may stall, so they never get all reads.
+const MAX_ANSWERS: usize = MAX_READS / 2;
 /// Lost values that are remembered, and that an error names.
 const MAX_REMEMBERED: usize = 4096;
 const MAX_NAMED: usize = 5;
@@ -72,6 +76,7 @@ pub(crate) struct Values<R: Runtime> {
     activity: Arc<Activity>,
     cache: Arc<Cache>,
     reads: Arc<Semaphore>,
+    answers: Semaphore,
     /// `None` in tests of the state machine alone.
     peers: Option<Arc<Peers<R>>>,
     lost: Mutex<BTreeSet<Revision>>,
@@ -84,7 +89,8 @@ impl<R: Runtime> Values<R> {
     pub(super) fn new(activity: Arc<Activity>, cache: Arc<Cache>, peers: Option<Arc<Peers<R>>>) -> Self {
         let (reads, (lost, has_lost, last_report)) =
             (Arc::new(Semaphore::new(MAX_READS)), Default::default());
-        Values { activity, cache, reads, peers, lost, has_lost, last_report }
+        let answers = Semaphore::new(MAX_ANSWERS);
+        Values { activity, cache, reads, answers, peers, lost, has_lost, last_report }
     }
 
     pub fn cache(&self) -> &Arc<Cache> {
@@ -212,9 +218,11 @@ impl<R: Runtime> Values<R> {
         let mut copies: Vec<_> = unread.iter().map(own).collect();
         let Some(peers) = &self.peers else { return copies };
         let question = repair::encode_question(unread.iter().map(|unread| unread.record.revision()));
+        let bytes: usize = unread.iter().map(|unread| unread.record.value_len()).sum();
+        let limit = QUESTION_TIMEOUT + Duration::from_secs_f64(bytes as f64 / SLOW_LINK_BYTES_PER_SECOND);
         let ask = async |member: u64| {
             let answer = peers.link(member, Purpose::Forward).ok()?.submit(Message::Read(question.clone()));
-            match timeout::<R, _>(QUESTION_TIMEOUT, answer).await? {
+            match timeout::<R, _>(limit, answer).await? {
                 Ok(Ok(Answer::Read(answer))) => Some(answer),
                 _ => None,
             }
@@ -291,8 +299,9 @@ impl<R: Runtime> Values<R> {
         self.has_lost.store(!lost.is_empty(), Ordering::Relaxed);
     }
 
-    /// Answers another member's question for the values at `revisions`.
-    pub(super) async fn answer(&self, view: View, revisions: Vec<Revision>) -> Bytes {
+    /// Answers another member's question for the values at `revisions`. `None` if it must ask again later.
+    pub(super) async fn answer(&self, view: View, revisions: Vec<Revision>) -> Option<Bytes> {
+        let _turn = self.answers.try_acquire().ok()?;
         let answer = move || {
             let mut bytes = 0;
             let records = revisions.iter().take(QUESTION_RECORDS).map(|at| (at.main, view.record_at(*at)));
@@ -313,7 +322,7 @@ impl<R: Runtime> Values<R> {
                 read.iter().map(|read| read.as_ref().map_or_else(|why| *why, |it| Found::Value(it.value()))),
             )
         };
-        self.blocking(answer).await
+        Some(self.blocking(answer).await)
     }
 
     pub(super) fn metrics(&self, page: &mut Page) {

@@ -24,6 +24,7 @@ use crate::os::OsRuntime;
 use crate::runtime::{
     AbortOnDrop, Instant, Machine, MachineMemory, Observation, ProcessUsage, Runtime, Task, WallTime, timeout,
 };
+use crate::types::KeyValue;
 
 /// [`Runtime::now`] at the start of a test.
 const FIRST_INSTANT: Instant = Instant(1_000_000_000);
@@ -50,6 +51,14 @@ pub fn block_on<T>(test: impl Future<Output = T>) -> T {
             .await
             .expect("the test ends in time")
     })
+}
+
+/// Changes a byte of the saved value of `record`.
+pub fn corrupt_value(record: &KeyValue) {
+    let place = record.place().expect("it is saved");
+    let mut bytes = std::fs::read(place.file.path()).expect("a table");
+    bytes[place.offset as usize] ^= 1;
+    std::fs::write(place.file.path(), bytes).expect("a table");
 }
 
 fn started() -> tokio::time::Instant {

@@ -1,11 +1,13 @@
-//! Slow storage work holds up only those who need it.
+//! Slow or failing storage holds up only those who need it.
 
 use futures_util::future::join;
 
 use super::*;
 use crate::runtime::{MachineMemory, timeout};
-use crate::tests::{BLOCKING_TIME, MEMORY};
-use crate::types::DeleteRangeRequest;
+use crate::tests::{BLOCKING_TIME, MEMORY, corrupt_value};
+use crate::types::{
+    Command, Compare, CompareResult, CompareTarget, DeleteRangeRequest, Error, RequestOp, TxnRequest,
+};
 
 const SLOW: Duration = Duration::from_secs(3);
 
@@ -45,8 +47,7 @@ fn a_large_delete_and_a_cold_read_run_beside_reads_and_heartbeats() {
         for number in 0..100 {
             node.put(put(&format!("key{number}"), &large), context).await.expect("a put");
         }
-        node.inner.consensus.values().cache().set_capacity(0, None);
-        node.inner.consensus.defragment().await.expect("a checkpoint");
+        evict_all(node).await;
         assert_eq!(beside(node, get(node, "key7")).await, Some(large.into_bytes()));
         let all = DeleteRangeRequest {
             range: KeyRange { key: "key".into(), range_end: "kez".into() },
@@ -106,5 +107,127 @@ fn linearizable_reads_and_keep_alives_overtake_a_large_delete() {
         };
         let (deleted, _) = join(nodes[0].delete_range(delete, context), join(later_put, meanwhile)).await;
         assert_eq!(deleted.expect("a delete").0.deleted, 100);
+    });
+}
+
+#[test]
+fn a_lease_that_is_granted_during_a_large_delete_lasts_from_its_response() {
+    block_on(async {
+        let (cluster, context) = (Cluster::new("preview-grant", 1), RequestContext::default());
+        let node = cluster.start(0).await;
+        node.lease_grant(7, 60, context).await.expect("a lease");
+        for number in 0..100 {
+            node.put(put(&format!("key{number}"), "v"), context).await.expect("a put");
+        }
+        TestRuntime::sleep(SLOW).await;
+        let delete = DeleteRangeRequest { range: KeyRange::new("key", "kez"), prev_kv: false };
+        BLOCKING_TIME.set(SLOW);
+        let meanwhile = async {
+            TestRuntime::sleep(SLOW / 10).await;
+            node.check_linearizable_reads().await.expect("it is healthy");
+            assert!(!node.is_behind_shown(), "a health check shows no revision");
+            let (_, header) = node.lease_grant(8, 2, context).await.expect("a lease");
+            let read = RangeRequest { serializable: true, ..RangeRequest::newest(KeyRange::single("other")) };
+            assert_eq!(node.range(read, context).await.expect("a read").1.revision, header.revision);
+            TestRuntime::sleep(Duration::from_millis(1900)).await;
+            assert_eq!(node.lease_keep_alive(8, context).await.expect("a keep-alive").0, 2);
+        };
+        join(node.delete_range(delete, context), meanwhile).await.0.expect("a delete");
+    });
+}
+
+/// Leaves the large values of `node` only on its disk.
+pub(super) async fn evict_all(node: &Node<TestRuntime>) {
+    node.inner.consensus.values().cache().set_capacity(0, None);
+    node.inner.consensus.defragment().await.expect("a checkpoint");
+}
+
+pub(super) fn corrupt(node: &Node<TestRuntime>, key: &str) {
+    let request = RangeRequest::newest(KeyRange::single(key.to_owned()));
+    corrupt_value(&node.view().range(&request).expect("a range").kvs[0]);
+}
+
+fn compare(key: &str, result: CompareResult, target: CompareTarget) -> Compare {
+    Compare { range: KeyRange::single(key.to_owned()), result, target }
+}
+
+fn keep_value(key: &str) -> PutRequest {
+    PutRequest { ignore_value: true, ..put(key, "") }
+}
+
+#[test]
+fn a_compare_with_a_cold_value_waits_for_no_scan() {
+    block_on(async {
+        let (mut cluster, large) = (Cluster::new("cold-compare", 1), "v".repeat(1000));
+        cluster.configs[0].slow_reads_at_a_time = 1;
+        let (node, context) = (cluster.start(0).await, RequestContext::default());
+        node.put(put("large", &large), context).await.expect("a put");
+        evict_all(&node).await;
+        let usual = BLOCKING_TIME.replace(20 * SLOW);
+        let compares = async {
+            TestRuntime::sleep(usual).await;
+            BLOCKING_TIME.set(usual);
+            let compare = vec![compare("large", CompareResult::Equal, CompareTarget::Value(large.into()))];
+            for success in [Vec::new(), vec![RequestOp::Put(keep_value("large"))]] {
+                let txn =
+                    node.txn(TxnRequest { compare: compare.clone(), success, failure: Vec::new() }, context);
+                assert!(
+                    timeout::<TestRuntime, _>(SLOW, txn).await.expect("in time").expect("a txn").0.succeeded
+                );
+            }
+        };
+        join(node.read_slowly(context, || ()), compares).await.0.expect("a scan");
+    });
+}
+
+#[test]
+fn a_write_is_refused_if_any_of_its_paths_needs_a_lost_value() {
+    block_on(async {
+        let (cluster, context) = (Cluster::new("lost-paths", 1), RequestContext::default());
+        let node = cluster.start(0).await;
+        node.put(put("lost", &"v".repeat(1000)), context).await.expect("a put");
+        evict_all(&node).await;
+        corrupt(&node, "lost");
+        let has_flag = compare("flag", CompareResult::Greater, CompareTarget::Version(0));
+        let by_value = compare("lost", CompareResult::Less, CompareTarget::Value("w".into()));
+        let paths =
+            [(vec![has_flag.clone()], keep_value("lost")), (vec![has_flag, by_value], put("other", "v"))];
+        for (compare, write) in paths {
+            let txn = TxnRequest { compare, success: vec![RequestOp::Put(write)], failure: Vec::new() };
+            // The put is applied first, but after the transaction is checked.
+            let (flag, txn) = join(node.put(put("flag", "v"), context), node.txn(txn, context)).await;
+            assert_eq!((flag.err(), txn.err()), (None, Some(Error::Corrupt)));
+            let flag = DeleteRangeRequest { range: KeyRange::single("flag"), prev_kv: false };
+            node.delete_range(flag, context).await.expect("a delete");
+        }
+    });
+}
+
+#[test]
+fn a_leader_that_waits_for_a_value_gives_way() {
+    block_on(async {
+        let (cluster, context) = (Cluster::new("lacks-value", 3), RequestContext::default());
+        let mut nodes = three(&cluster).await;
+        nodes[0].put(put("large", &"v".repeat(1000)), context).await.expect("a put");
+        let leader = nodes[0].inspect_status().0.leader;
+        nodes.sort_by_key(|node| node.member_id() != leader);
+        nodes[2].stop().await;
+        for node in &nodes[..2] {
+            node.read_barrier(context).await.expect("a read index");
+            evict_all(node).await;
+            corrupt(node, "large");
+        }
+        let applied = nodes[0].propose_as_leader(Command::Put(keep_value("large")));
+        let replaced = async {
+            while nodes[1].inspect_status().0.leader != nodes[1].member_id() {
+                TestRuntime::sleep(Duration::from_millis(100)).await;
+            }
+        };
+        assert!(
+            join(timeout::<TestRuntime, _>(2 * SLOW, applied), timeout::<TestRuntime, _>(2 * SLOW, replaced))
+                .await
+                .1
+                .is_some()
+        );
     });
 }

@@ -3,6 +3,7 @@
 
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -117,7 +118,9 @@ impl<R: Runtime> Replica<R> {
     async fn resolve(&self, position: LogPosition, envelope: Arc<Envelope>) -> io::Result<Resolved> {
         while !self.applied.is_closed() {
             let (state, envelope) = (self.lock().state.clone(), envelope.clone());
-            match self.values.with(move || state.resolve(&envelope, Reads::Blocking)).await {
+            let resolved = self.values.with(move || state.resolve(&envelope, Reads::Blocking)).await;
+            self.lacks_value.store(resolved.is_err(), Ordering::Relaxed);
+            match resolved {
                 Ok(resolved) => return Ok(resolved),
                 Err(LoadError::Unavailable(_)) => R::sleep(REPAIR_PAUSE).await,
                 // Any outcome would be a guess, and other members may have had the value when they applied the entry.

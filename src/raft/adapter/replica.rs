@@ -176,6 +176,8 @@ pub struct Replica<R: Runtime> {
     pub snapshot_lacked_space: Mutex<Option<Instant>>,
     /// Readings of the memory that have found too little for the next committed entry.
     pub(super) failed_readings: AtomicU32,
+    /// Whether the next committed entry needs a value that neither the disk nor another member has supplied so far.
+    pub lacks_value: AtomicBool,
     /// Seconds that storing such a snapshot takes.
     pub install_seconds: Histogram,
     /// Batches of log entries that took too long to apply.
@@ -224,6 +226,7 @@ impl<R: Runtime> Replica<R> {
             is_installing: AtomicBool::new(false),
             snapshot_lacked_space: Mutex::default(),
             failed_readings: AtomicU32::new(0),
+            lacks_value: AtomicBool::new(false),
             install_seconds: Histogram::doubling(0.1, 10),
             slow_batches: Counter::default(),
             applied,
