@@ -21,7 +21,7 @@ use tonic::body::Body;
 use super::chunk_encoder::ChunkEncoder;
 use super::framing::{MAX_SENT_BYTES, message_prefix, response_too_large};
 use super::response::{encoded_response, grpc_response, ok_trailers, trailers, unary_response};
-use super::status::{status, value_status};
+use super::status::{status, value_status, value_status_after_write};
 use crate::node::api::RequestContext;
 use crate::node::sharing::account::guarded;
 use crate::node::sharing::budget::{Permit, Revoked};
@@ -79,13 +79,32 @@ pub fn chunked_response<R: Runtime>(
     context: RequestContext,
     message: Encoded,
 ) -> Result<Response<Body>, Status> {
+    one_message(node, context, message, value_status)
+}
+
+/// The same for a write that has been applied.
+pub fn write_response<R: Runtime>(
+    node: &Node<R>,
+    context: RequestContext,
+    message: Encoded,
+) -> Result<Response<Body>, Status> {
+    one_message(node, context, message, value_status_after_write)
+}
+
+fn one_message<R: Runtime>(
+    node: &Node<R>,
+    context: RequestContext,
+    message: Encoded,
+    value_status: fn(ValueError) -> Status,
+) -> Result<Response<Body>, Status> {
     if message.length > MAX_SENT_BYTES {
         return Err(response_too_large(message.length));
     }
     let held_bytes =
         message.held_bytes() + message.length.min(MAX_CHUNKED_BYTES + long_chunk_bytes(&message));
     let (permit, revoked) = node.take_read_budget(context.origin(), held_bytes).map_err(status)?;
-    let mut body = ChunkedBody::new(node, context, permit, held_bytes, NoMoreMessages);
+    let mut body =
+        ChunkedBody { value_status, ..ChunkedBody::new(node, context, permit, held_bytes, NoMoreMessages) };
     body.begin(message);
     Ok(revocable(body, revoked))
 }
@@ -162,6 +181,8 @@ struct ChunkedBody<R: Runtime, M> {
     encoder: ChunkEncoder,
     source: M,
     loading: Option<(Purpose, Loading)>,
+    /// The end of the response if that fails.
+    value_status: fn(ValueError) -> Status,
     /// Other tasks run before the next chunk is encoded.
     must_yield: bool,
 }
@@ -186,6 +207,7 @@ impl<R: Runtime, M: MessageSource> ChunkedBody<R, M> {
             encoder: ChunkEncoder::default(),
             source,
             loading: None,
+            value_status,
             must_yield: false,
         }
     }
@@ -208,7 +230,7 @@ impl<R: Runtime, M: MessageSource> ChunkedBody<R, M> {
     fn poll_chunk(&mut self, permit: &Permit, cx: &mut Context<'_>) -> Poll<Result<Next, Status>> {
         loop {
             if let Some((purpose, loading)) = &mut self.loading {
-                let loaded = ready!(loading.as_mut().poll(cx)).map_err(value_status)?;
+                let loaded = ready!(loading.as_mut().poll(cx)).map_err(self.value_status)?;
                 match purpose {
                     Purpose::Encoder => self.encoder.supply(loaded),
                     Purpose::Source => self.source.supply(loaded),

@@ -22,6 +22,12 @@ pub fn value_status(ValueError { error, advice }: ValueError) -> Status {
     advice.map_or_else(|| status(error), |advice| Status::data_loss(format!("{error}: {advice}")))
 }
 
+/// The same for a value that a write returns. The text of [`Error::Corrupt`] would mean that nothing has changed.
+pub fn value_status_after_write(ValueError { error, advice }: ValueError) -> Status {
+    let applied = |advice| Status::data_loss(format!("etcdserver: the request was applied, but {advice}"));
+    advice.map_or_else(|| status(error), applied)
+}
+
 /// The status of an error of a write without puts. etcd never refuses one for space, so no client matches on the text.
 pub fn delete_status(error: Error) -> Status {
     let advice = "a member has too little memory to delete these keys at once; compact, then delete them in \

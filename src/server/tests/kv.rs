@@ -103,3 +103,39 @@ fn canceling_many_requests_at_once_keeps_the_connection() {
         member.stop().await;
     });
 }
+
+#[test]
+fn a_write_that_returns_a_lost_value_says_that_it_was_applied() {
+    block_on(async {
+        let member = Member::start("lost-previous", 1).await;
+        for key in ["a", "b", "c"] {
+            member.kv().await.put(put(key, &"v".repeat(1000))).await.expect("a put");
+        }
+        member.node.defragment_files(Default::default()).await.expect("a checkpoint");
+        let member = member.restart().await;
+        member.node.view().records().for_each(|record| crate::tests::corrupt_value(&record));
+        let mut kv = member.kv().await;
+        let operation = |request| pb::RequestOp { request: Some(request) };
+        let read = operation(pb::request_op::Request::RequestRange(get("c")));
+        let write = operation(pb::request_op::Request::RequestPut(put("d", "v")));
+        let txn = |success| pb::TxnRequest { success, ..Default::default() };
+        let delete = pb::DeleteRangeRequest { key: "b".into(), prev_kv: true, ..Default::default() };
+        let refusals = [
+            (refusal(kv.put(pb::PutRequest { prev_kv: true, ..put("a", "v") }).await), true),
+            (refusal(kv.delete_range(delete).await), true),
+            (refusal(kv.txn(txn(vec![write, read.clone()])).await), true),
+            (refusal(kv.txn(txn(vec![read])).await), false),
+        ];
+        for ((code, text), is_write) in refusals {
+            assert_eq!(
+                (code, text.contains("the request was applied")),
+                (Code::DataLoss, is_write),
+                "{text}"
+            );
+            assert!(text.contains("restore the cluster from a backup"), "{text}");
+        }
+        assert_eq!(member.node.view().revision(), 7);
+        drop(kv);
+        member.stop().await;
+    });
+}

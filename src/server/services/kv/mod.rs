@@ -19,14 +19,15 @@ use crate::node::sharing::budgets::ClientMemory;
 use crate::runtime::Runtime;
 use crate::server::convert::response_encoder;
 use crate::server::convert::{self, response_header, txn_size};
-use crate::server::grpc::chunked_body::{chunked_response, sized_response};
+use crate::server::grpc::chunked_body::{chunked_response, sized_response, write_response};
 use crate::server::grpc::framing::malformed_message;
 use crate::server::grpc::metadata::{anonymous_context, authenticate, client_sequence, token};
 use crate::server::grpc::response::unary_response;
 use crate::server::grpc::status::{delete_status, status, unknown_method};
 use crate::server::grpc::unary_body::UnaryBody;
+use crate::server::http::door::SMALL_BYTES;
 use crate::server::http::request_body::RequestBody;
-use crate::types::{Error, PutResponse, RequestOp, TxnRequest};
+use crate::types::{Error, KeyValue, PutResponse, RequestOp, TxnRequest};
 
 #[derive(Clone, Copy)]
 enum Method {
@@ -110,7 +111,7 @@ pub fn call<R: Runtime>(
                 let request = convert::delete_range(body.read(&node).await?).map_err(status)?;
                 check_retryable(call.context, request.prev_kv)?;
                 let (done, header) = node.delete_range(request, call.context).await.map_err(delete_status)?;
-                chunked_response(&node, call.context, response_encoder::delete_range(&header, done))
+                write_response(&node, call.context, response_encoder::delete_range(&header, done))
             }
             Method::Txn => {
                 let (request, _charge) = decode_txn(&node, &memory, body.read_encoded(&node).await?)?;
@@ -119,8 +120,9 @@ pub fn call<R: Runtime>(
                     request.success.iter().chain(&request.failure).any(returns_records),
                 )?;
                 let status = if request.has_puts() { status } else { delete_status };
+                let respond = if request.is_read_only() { chunked_response } else { write_response };
                 let (response, header) = node.txn(request, call.context).await.map_err(status)?;
-                chunked_response(&node, call.context, response_encoder::txn(&header, response))
+                respond(&node, call.context, response_encoder::txn(&header, response))
             }
             Method::Compact => {
                 let request = convert::compaction(body.read(&node).await?);
@@ -139,9 +141,15 @@ fn put_response<R: Runtime>(
     header: &Header,
     response: PutResponse,
 ) -> Result<Response<Body>, Status> {
-    if response.prev_kv.as_ref().is_some_and(|previous| !previous.is_loaded()) {
-        return chunked_response(node, context, response_encoder::put(header, response));
-    }
+    // A small response from memory takes no read budget, so it cannot fail after the write.
+    let at_hand = |previous: &KeyValue| {
+        previous.cached().filter(|value| value.len() <= SMALL_BYTES).map(|value| previous.loaded(value))
+    };
+    let response = match response.prev_kv.as_ref().filter(|previous| !previous.is_loaded()).map(at_hand) {
+        None => response,
+        Some(None) => return write_response(node, context, response_encoder::put(header, response)),
+        Some(prev_kv) => PutResponse { prev_kv },
+    };
     sized_response(node, context, &convert::put_response(response_header(header), &response))
 }
 
