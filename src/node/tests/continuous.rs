@@ -394,3 +394,33 @@ fn members_with_the_same_name_do_not_share_a_temporary_file() {
     let later = fail(2, "a");
     assert!(later.len() == 2 && !later.contains(&first[0]), "{first:?} is replaced: {later:?}");
 }
+
+#[test]
+fn a_lost_value_stops_the_bases_of_a_backup_but_not_its_log() {
+    block_on(async {
+        let (mut cluster, context) = (Cluster::new("continuous-lost", 1), RequestContext::default());
+        cluster.back_up(None);
+        let node = cluster.start(0).await;
+        let (_, header) = node.put(put("lost", &"v".repeat(1000)), context).await.expect("a put");
+        cluster.restored(header.revision).await;
+        super::storage::evict_all(&node).await;
+        super::storage::corrupt(&node, "lost");
+        write(&node, 0..200).await;
+        let sections = async || {
+            let archive = cluster.archive();
+            let history = archive.histories().await.expect("readable")[0];
+            archive.sections(history).await.expect("readable").len()
+        };
+        let before = sections().await;
+        TestRuntime::sleep(Duration::from_secs(130)).await;
+        let (revision, _) = write(&node, 0..1).await[0];
+        cluster.restored(revision).await;
+        assert_eq!(sections().await, before);
+
+        let (_, header) = node.put(put("lost", "again"), context).await.expect("a put");
+        let compaction = crate::types::CompactionRequest { revision: header.revision, physical: true };
+        node.compact(compaction, context).await.expect("a compaction");
+        write(&node, 0..20).await;
+        assert!(sections().await > before);
+    });
+}

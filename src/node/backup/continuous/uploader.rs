@@ -13,14 +13,16 @@ use crate::codec::log::piece::{self, LogPiece, Mark};
 use crate::codec::meta::Meta;
 use crate::codec::snapshot;
 use crate::node::Node;
-use crate::raft::{AppliedState, Caching, Consensus};
+use crate::raft::{AppliedState, Caching, Consensus, LoadError};
 use crate::runtime::{Instant, Runtime, lock, yield_to_io};
-use crate::types::{KeyValue, LogPosition};
+use crate::types::{KeyValue, LogPosition, Revision};
 
 /// Size of a piece of the log, and of a part of a base.
 const OBJECT_BYTES: usize = 4 * 1024 * 1024;
 /// Time between two attempts to reach the backup.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
+/// Time for which a base waits for another member's copy of a corrupt value.
+const REPAIR_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time between two attempts to confirm the leadership.
 const CONFIRM_PAUSE: Duration = Duration::from_millis(100);
 
@@ -43,6 +45,8 @@ pub(super) struct Uploader<'a, R: Runtime> {
     next_number: u32,
     /// Time of the last upload of the log.
     uploaded: Instant,
+    /// The records at which the last base has failed, because a value could not be read.
+    unreadable: Vec<Revision>,
 }
 
 /// The end of the backup.
@@ -86,6 +90,7 @@ impl<'a, R: Runtime> Uploader<'a, R> {
             place: None,
             next_number: 1,
             uploaded: R::now(),
+            unreadable: Vec::new(),
         }
     }
 
@@ -93,7 +98,7 @@ impl<'a, R: Runtime> Uploader<'a, R> {
     pub async fn run(mut self) {
         self.resume().await;
         loop {
-            if self.is_base_due() && self.save_base().await {
+            if self.is_base_due() && self.can_read_base().await && self.save_base().await {
                 self.remove_old().await;
             }
             self.backlog.verification.set_saved(self.saved(), self.backlog.complete_until::<R>());
@@ -258,6 +263,21 @@ impl<'a, R: Runtime> Uploader<'a, R> {
         }
     }
 
+    /// False while a base would fail where the last one has. Each attempt would leave its parts in the backup.
+    async fn can_read_base(&mut self) -> bool {
+        let Some(applied) = self.consensus.applied_state() else { return false };
+        let left: Vec<KeyValue> =
+            self.unreadable.iter().filter_map(|at| applied.view.record_at(*at)).cloned().collect();
+        drop(applied);
+        let is_readable = self.consensus.values().load(&left, Caching::Bypass).await.is_ok();
+        if is_readable {
+            self.unreadable.clear();
+        } else {
+            self.backlog.failures.increment();
+        }
+        is_readable
+    }
+
     /// Saves the whole state, and begins a section of the log with it. Returns whether the base is complete: it is not
     /// if there was a gap in the log meanwhile.
     async fn save_base(&mut self) -> bool {
@@ -312,15 +332,22 @@ impl<'a, R: Runtime> Uploader<'a, R> {
         true
     }
 
-    /// The records with their values. `None` if there is none for a minute. The log is uploaded meanwhile.
+    /// The records with their values. `None` if one is lost, or missing for a minute. The log is uploaded meanwhile.
     async fn load(&mut self, records: Vec<KeyValue>) -> Option<Vec<KeyValue>> {
-        for _ in 0..60 {
+        let began = R::now();
+        let error = loop {
             match self.consensus.values().load(&records, Caching::Bypass).await {
                 Ok(loaded) => return Some(loaded),
-                Err(error) => self.failed(&io::Error::other(error.to_string())).await,
+                Err(LoadError::Unavailable(_)) if R::now() - began < REPAIR_TIMEOUT => {
+                    R::sleep(RETRY_PAUSE).await
+                }
+                Err(error) => break error,
             }
             self.upload_log_if_due().await;
-        }
+        };
+        self.backlog.failures.increment();
+        tracing::error!(%error, "the backup gets only the log until this value is repaired or compacted");
+        self.unreadable = records.iter().map(KeyValue::revision).collect();
         None
     }
 
