@@ -91,6 +91,10 @@ impl<R: Runtime> SnapshotHandler for SnapshotReceiver<R> {
             answer.map_or_else(|why| Answer::Reply(Reply::Failed(why)), Answer::Read)
         })
     }
+
+    fn give_up(&mut self) {
+        self.transfer = None;
+    }
 }
 
 impl<R: Runtime> SnapshotReceiver<R> {

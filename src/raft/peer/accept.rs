@@ -36,6 +36,9 @@ const HELLO_BYTES: usize = 1024;
 /// Maximum connections of a listener, enough for 16 other members. Beyond it, connections without a handshake
 /// give way to new ones.
 const MAX_CONNECTIONS: usize = 64;
+/// Time without progress after which a snapshot is given up. A former leader keeps its connection, and the transfer would
+/// keep its records in memory and their tables on the disk, even after they are compacted.
+const ABANDONED_AFTER: Duration = Duration::from_secs(30);
 /// Pause after a failed accept.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(10);
 
@@ -63,6 +66,8 @@ pub(in crate::raft) trait SnapshotHandler: Send {
     fn handle(&mut self, request: Request) -> BoxFuture<'_, Reply>;
     /// Answers a question of `codec/resume`.
     fn answer(&mut self, question: Bytes) -> BoxFuture<'_, Answer>;
+    /// Ends the transfer, which its sender has abandoned.
+    fn give_up(&mut self);
 }
 
 /// Accepts connections of other members. Runs until its task is dropped.
@@ -320,13 +325,22 @@ where
 
     /// Serves one request after the other.
     async fn serve_in_turn(&mut self, mut handler: Box<dyn SnapshotHandler>) -> io::Result<()> {
-        let (mut early, mut transfer) = (None, None);
+        let (mut early, mut transfer, mut progress) = (None, None, R::now());
         loop {
             let (number, request) = match early.take() {
                 Some(early) => early,
-                None => request(self.next_frame().await?)?,
+                None if transfer.is_none() => request(self.next_frame().await?)?,
+                None => match select(self.next_frame(), R::sleep_until(progress + ABANDONED_AFTER)).await {
+                    Either::First(frame) => request(frame?)?,
+                    Either::Second(()) => {
+                        handler.give_up();
+                        transfer = None;
+                        continue;
+                    }
+                },
             };
             if self.reply_at_once(number, &request).await? {
+                progress = if request.is_ping() { progress } else { R::now() };
                 continue;
             }
             let request = match request {
@@ -336,6 +350,7 @@ where
                 {
                     let answer = self.while_alive(handler.answer(question), &mut early).await?;
                     self.send(&peer::encode_answer(number, &answer)).await?;
+                    progress = R::now();
                     continue;
                 }
                 _ => {
@@ -355,6 +370,7 @@ where
                 _ => {}
             }
             self.reply(number, &reply).await?;
+            progress = R::now();
         }
     }
 

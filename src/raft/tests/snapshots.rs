@@ -103,3 +103,28 @@ fn a_snapshot_of_entries_in_the_log_commits_them_and_is_confirmed_once_they_are_
         assert_eq!(receiver.handle(begin(2)).await, Reply::PieceTaken);
     });
 }
+
+#[test]
+fn a_transfer_is_given_up_if_its_sender_stays_connected_but_silent() {
+    block_on(async {
+        let cluster = Cluster::new("abandoned", 2);
+        let running = cluster.start_all().await;
+        running[0].consensus.propose(proposal(1), soon()).await.expect("a proposal");
+        let id = leader(&running).await;
+        let from = &running[usize::try_from(id - 1).expect("small")];
+        let link = from.consensus.member.peers.link(3 - id, Purpose::Snapshot).expect("a link");
+        let (vote, last) = (from.wal.vote().expect("a vote"), from.wal.last().expect("entries"));
+        let (vote, last) = (Vote { committed: true, ..vote }, Some(LogPosition { index: 1000, ..last }));
+        let begin =
+            Request::SnapshotBegin { vote, last, membership: encode_stored(&StoredMembership::default()) };
+        for (silence, reason) in [(20, "before its last piece"), (40, "did not begin")] {
+            assert_eq!(
+                link.call::<TestRuntime>(begin.clone(), Duration::from_secs(1)).await,
+                Ok(Reply::PieceTaken)
+            );
+            TestRuntime::sleep(Duration::from_secs(silence)).await;
+            let reply = link.call::<TestRuntime>(Request::SnapshotEnd, Duration::from_secs(1)).await;
+            assert!(matches!(&reply, Ok(Reply::Failed(why)) if why.contains(reason)), "{reply:?}");
+        }
+    });
+}
