@@ -4,6 +4,7 @@ use super::folder::Folder;
 use super::incoming::Incoming;
 use super::layout::Layout;
 use super::leases::SavedLeases;
+use super::reader::read_manifest;
 use super::tables::Tables;
 use super::{CheckpointError, DIRECTORY, MANIFEST};
 use crate::codec::CodecError;
@@ -40,7 +41,10 @@ impl<R: Runtime> Tables<R> {
         let folder = Folder::<R>::new(files, &names, table_bytes);
         let tables = Tables::new(folder.clone(), Layout::default(), SavedLeases::default(), None);
         let resume = move || {
-            let incoming = Incoming::resume(&tables).unwrap_or_else(|| Incoming::new(folder.clone()));
+            let listed = read_manifest(&folder.disk).map_or(Vec::new(), |(manifest, _)| manifest.tables);
+            let installed: Vec<u64> = listed.iter().map(|table| table.number).collect();
+            let incoming =
+                Incoming::resume(&tables, &installed).unwrap_or_else(|| Incoming::new(folder.clone()));
             // A list that does not load may name tables of the old checkpoint.
             folder.spare_unclaimed();
             (tables, incoming)

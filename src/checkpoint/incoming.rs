@@ -37,14 +37,14 @@ impl<R: Runtime> Incoming<R> {
         Incoming { folder, base: 0, records: Vec::new(), earlier: Vec::new(), writer, listed: 0 }
     }
 
-    /// What the last process has left, unless it is corrupt or outdated. Blocks.
-    pub(super) fn resume(own: &Tables<R>) -> Option<Self> {
+    /// What the last process has left, unless it is corrupt or outdated. `installed` are the numbers of the tables in the
+    /// manifest. Blocks.
+    pub(super) fn resume(own: &Tables<R>, installed: &[u64]) -> Option<Self> {
         let folder = &own.folder;
         let bytes = Named(FILE, &folder.disk.block_file(FILE, OpenMode::Read).ok()?).read_all().ok()?;
         let (base, tables) = manifest::decode_incoming(&bytes).ok()?;
         // The process may have ended just after it has installed them.
-        let is_installed = |number| own.layout.tables.iter().any(|table| table.number() == number);
-        if base > own.layout.revision || tables.iter().any(|table| is_installed(table.number)) {
+        if base > own.layout.revision || tables.iter().any(|table| installed.contains(&table.number)) {
             return None;
         }
         let (mut records, listed) = (Vec::new(), tables.len());

@@ -59,6 +59,10 @@ impl<R: Runtime> Tables<R> {
         let (has_manifest, has_incoming) = (has(MANIFEST), has(incoming::FILE));
         let opened = R::spawn_blocking("checkpoint", move || load(folder, has_manifest, has_incoming));
         let opened = opened.await.map_err(|_| CheckpointError::Stopped)??;
+        if has_incoming && opened.incoming.is_empty() {
+            // Without a readable manifest, a rebuild would take the tables in an outdated list for its own.
+            remove(&opened.tables.folder.disk, incoming::FILE).await?;
+        }
         opened.tables.folder.give_up_others(&names);
         // Tables without a manifest may be all that is left of the data. They stay until the log is known to have it.
         if has_manifest {
@@ -82,7 +86,7 @@ fn load<R: Runtime>(
     } else {
         (Tables::new(folder.clone(), Layout::default(), SavedLeases::default(), None), None)
     };
-    let resumed = has_incoming.then(|| Incoming::resume(&tables)).flatten();
+    let resumed = has_incoming.then(|| Incoming::resume(&tables, &tables.numbers())).flatten();
     Ok(Opened { incoming: resumed.unwrap_or_else(|| Incoming::new(folder)), tables, loaded })
 }
 

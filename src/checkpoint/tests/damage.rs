@@ -95,3 +95,27 @@ fn a_damaged_database_of_format_2_is_refused_or_loads_its_state() {
     }
     assert!(refused > 80, "{refused}");
 }
+
+#[test]
+fn a_rebuild_never_takes_installed_tables_for_those_of_an_interrupted_snapshot() {
+    let (disk, mut leader) = (MemoryDisk::default(), Model::default());
+    leader.steps(200, &mut 7);
+    let mut member = Member::new(&disk, SMALL);
+    for record in leader.state.view().physical_records_from(Revision::default()) {
+        member.incoming.add(std::slice::from_ref(record)).unwrap();
+        run(member.incoming.list_full_tables()).unwrap().unwrap();
+    }
+    let (staged, index) = (member.incoming.stage().unwrap(), leader.index);
+    run(member.tables.install(&leader.state.view(), position(index), membership(index), &staged))
+        .unwrap()
+        .unwrap();
+    // The process ends before it removes the list.
+    drop((member, staged));
+    assert!(disk.names().contains(&"checkpoint/incoming".to_owned()));
+    let resumes =
+        || !run(Tables::<Memory>::beside_corrupt(&disk, SMALL.table_bytes)).unwrap().unwrap().1.is_empty();
+    assert!(!resumes());
+    drop(Member::reopen(&disk, SMALL, &leader));
+    flip(&disk, "checkpoint/manifest", 20);
+    assert!(!resumes());
+}
