@@ -126,7 +126,12 @@ impl<R: Runtime> Folder<R> {
 
     /// The size at which a table is full.
     pub fn table_bytes(&self) -> u64 {
-        self.least_table_bytes.max(self.activity.live_and_garbage_bytes().0 / MANY_TABLES)
+        self.table_bytes_after(0)
+    }
+
+    /// The same after `unlisted_bytes` that no manifest has yet, as during a restore or a catch-up.
+    pub fn table_bytes_after(&self, unlisted_bytes: u64) -> u64 {
+        self.least_table_bytes.max((self.activity.live_and_garbage_bytes().0 + unlisted_bytes) / MANY_TABLES)
     }
 
     /// Above the numbers of all files so far.

@@ -39,6 +39,7 @@ pub(super) struct TableWriter<R: Runtime> {
     folder: Arc<Folder<R>>,
     /// Full and synced.
     full: Vec<Table>,
+    full_bytes: u64,
     current: Option<Table>,
     block: OpenBlock,
     /// The end of the block, which is not written yet.
@@ -53,9 +54,20 @@ pub(super) struct TableWriter<R: Runtime> {
 impl<R: Runtime> TableWriter<R> {
     /// A writer that begins with `current` if there is one, which must have been created by this process.
     pub fn new(folder: Arc<Folder<R>>, current: Option<Table>, step_bytes: u64) -> Self {
-        let (full, block, buffer, placed) = Default::default();
+        let (full, full_bytes, block, buffer, unsynced_bytes, placed) = Default::default();
         let last = current.as_ref().map(|table| *table.revisions().end());
-        TableWriter { folder, full, current, block, buffer, unsynced_bytes: 0, step_bytes, last, placed }
+        TableWriter {
+            folder,
+            full,
+            full_bytes,
+            current,
+            block,
+            buffer,
+            unsynced_bytes,
+            step_bytes,
+            last,
+            placed,
+        }
     }
 
     /// The tables that are complete and synced.
@@ -99,7 +111,7 @@ impl<R: Runtime> TableWriter<R> {
         block.revisions.push(record.revision());
         block.weight += weight(record.data_bytes());
         block.live.add(record);
-        let (table_bytes, value_bytes) = (self.folder.table_bytes(), block.value_bytes);
+        let (table_bytes, value_bytes) = (self.folder.table_bytes_after(self.full_bytes), block.value_bytes);
         let is_full = |bytes: u64, part: u64| bytes >= (table_bytes / part).max(MIN_BLOCK_BYTES);
         if is_full(value_bytes, VALUES_PART)
             || is_full(block.index.len() as u64, INDEX_PART)
@@ -163,6 +175,7 @@ impl<R: Runtime> TableWriter<R> {
         if std::mem::take(&mut self.unsynced_bytes) > 0 {
             table.claim.open.sync()?;
         }
+        self.full_bytes += table.length;
         self.full.push(table);
         Ok(())
     }

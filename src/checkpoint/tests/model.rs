@@ -135,3 +135,14 @@ fn saved_values_leave_memory_and_removed_ones_the_disk() {
     assert!((215_000..245_000).contains(&table_bytes(Thoroughness::Usual)));
     assert!((200_000..210_000).contains(&table_bytes(Thoroughness::AllBelow(u64::MAX))));
 }
+
+#[test]
+fn a_large_state_that_is_saved_at_once_gets_larger_tables() {
+    let mut member = Member::new(&MemoryDisk::default(), Sizes { table_bytes: 500, ..SMALL });
+    for number in 0..2000 {
+        let (key, value) = (format!("key-{number}").into(), vec![7; 500].into());
+        member.apply(Command::Put(PutRequest { key, value, ..PutRequest::default() })).unwrap();
+    }
+    run(member.save()).unwrap().unwrap();
+    assert!(member.tables.numbers().len() < 1000, "each takes a file descriptor");
+}
