@@ -24,6 +24,8 @@ pub(crate) struct Cache {
     capacity: AtomicU64,
     /// Whether the member needs the memory for other things.
     is_suspended: AtomicBool,
+    /// See [`Cache::take_saved_bytes`].
+    saved_bytes: AtomicU64,
 }
 
 /// Allocators round sizes up by an eighth on average.
@@ -36,8 +38,8 @@ impl Cache {
     pub(super) fn new(memory: Option<MachineMemory>) -> Cache {
         let capacity =
             memory.map_or(u64::MAX, |memory| memory.total_bytes / MEMORY_PART).min(MAX_DEFAULT_BYTES);
-        let (records, bytes, is_suspended) = Default::default();
-        Cache { records, bytes, capacity: AtomicU64::new(capacity), is_suspended }
+        let (records, bytes, is_suspended, saved_bytes) = Default::default();
+        Cache { records, bytes, capacity: AtomicU64::new(capacity), is_suspended, saved_bytes }
     }
 
     /// It gets at most half of `memory`.
@@ -65,7 +67,18 @@ impl Cache {
         self.is_suspended.load(Ordering::Relaxed)
     }
 
-    /// Takes a saved record whose value has just come into memory, or has just been saved.
+    /// Takes a record that has just been saved.
+    pub(super) fn admit_saved(&self, record: &KeyValue) {
+        self.admit(record);
+        self.saved_bytes.fetch_add(cost(record), Ordering::Relaxed);
+    }
+
+    /// The memory of the values that were saved since the last call. It is now free, or part of the cache.
+    pub fn take_saved_bytes(&self) -> u64 {
+        self.saved_bytes.swap(0, Ordering::Relaxed)
+    }
+
+    /// Takes a saved record whose value has just come into memory.
     pub fn admit(&self, record: &KeyValue) {
         let mut records = lock(&self.records);
         let capacity = if self.is_suspended() { 0 } else { self.capacity.load(Ordering::Relaxed) };

@@ -190,7 +190,7 @@ impl<R: Runtime> Folder<R> {
     pub fn settle(&self, placed: Vec<(KeyValue, Place)>) {
         for (record, place) in placed {
             if record.settle(place) {
-                self.cache.admit(&record);
+                self.cache.admit_saved(&record);
             }
         }
     }

@@ -129,6 +129,11 @@ impl<R: Runtime> Consensus<R> {
         self.member.replica.stranded_bytes()
     }
 
+    /// Starts a checkpoint early if that may free memory for a write that waits.
+    pub(crate) fn save_for_memory(&self) {
+        self.member.replica.save_for_memory();
+    }
+
     /// Waits until another member has refused this one for good.
     pub async fn must_end(&self) -> crate::codec::peer::EndReason {
         self.member.peers.roster.must_end().await

@@ -181,3 +181,21 @@ fn a_compaction_frees_the_records_from_before_an_election() {
         node.stop().await;
     });
 }
+
+#[test]
+fn a_member_without_memory_follows_writes_whose_values_it_can_save() {
+    block_on(async {
+        let (cluster, large) = (Cluster::new("memory-saved", 1), "v".repeat(200_000));
+        let node = filled(&cluster, 0).await;
+        // Between two looks of the keeper, which would raise the alarm.
+        pause().await;
+        set_available(0);
+        node.inner.space.memory.read::<TestRuntime>().await;
+        for _ in 0..12 {
+            let write = node.propose_as_leader(Command::Put(put("large", &large)));
+            let applied = timeout::<TestRuntime, _>(Duration::from_secs(2), write).await.expect("in time");
+            applied.expect("it leads").response.expect("a put");
+        }
+        node.stop().await;
+    });
+}

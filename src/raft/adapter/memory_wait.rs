@@ -63,6 +63,7 @@ impl<R: Runtime> Replica<R> {
                 }
                 continue;
             }
+            self.save_for_memory();
             self.failed_readings.store(readings, Ordering::Relaxed);
             if readings % READINGS_PER_REPORT == PATIENCE {
                 tracing::error!(

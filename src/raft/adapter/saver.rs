@@ -16,6 +16,8 @@ const SLOW_SAVE: Duration = Duration::from_secs(60);
 const FULL_DISK_PAUSE: Duration = Duration::from_secs(5);
 /// While memory is tight, a checkpoint is due at this part of the usual bytes.
 const TIGHT_PART: u64 = 8;
+/// Less unsaved payload is not worth a checkpoint to a write that waits for memory.
+const WORTHWHILE_BYTES: u64 = 512 << 10;
 
 impl<R: Runtime> Replica<R> {
     /// Runs until its task is dropped.
@@ -84,6 +86,13 @@ impl<R: Runtime> Replica<R> {
     /// The payload bytes at which a checkpoint is due.
     pub(super) fn unsaved_limit(&self) -> u64 {
         (self.limits.bytes / if self.values.cache().is_suspended() { TIGHT_PART } else { 1 }).max(1)
+    }
+
+    /// Starts a checkpoint early if that may free memory for a write that waits.
+    pub fn save_for_memory(&self) {
+        if self.lock().bytes_since_checkpoint >= WORTHWHILE_BYTES {
+            self.checkpoint_due.notify_one();
+        }
     }
 
     /// The payload bytes that stay in memory, because the disk is full.

@@ -105,6 +105,7 @@ impl<'a, R: Runtime> SpaceGuard<'a, R> {
                 );
                 return Err(Error::NoSpace);
             }
+            self.consensus.save_for_memory();
             R::sleep(PUT_POLL).await;
         }
     }

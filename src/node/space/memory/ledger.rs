@@ -141,6 +141,11 @@ impl Ledger {
         self.store = store;
     }
 
+    /// Notes that a checkpoint has freed `bytes` of large values, whose size never shows in the store.
+    pub fn saved(&mut self, bytes: u64) {
+        self.overdraft.puts = self.overdraft.puts.saturating_sub(bytes);
+    }
+
     pub fn is_known(&self) -> bool {
         self.reading.is_some()
     }

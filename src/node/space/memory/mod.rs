@@ -131,7 +131,9 @@ impl Memory {
         }
         let taken = self.ledger().taken();
         let memory = R::spawn_blocking("memory", R::memory).await.ok().flatten();
-        self.ledger().read(memory, taken);
+        let mut ledger = self.ledger();
+        ledger.saved(self.cache.take_saved_bytes());
+        ledger.read(memory, taken);
     }
 
     /// Promises memory to a command that needs no closer look.
