@@ -14,6 +14,7 @@ use crate::faults::housekeeping::site::Site;
 use crate::world::{BadWrite, NodeId};
 
 pub const VALUE_BYTES: usize = 20_000;
+const REPAIRED_TABLES: &str = "etched_storage_repaired_tables_total";
 
 /// A put whose value is `byte` throughout, so that it can be found in a file.
 pub fn filled(key: &str, byte: u8, bytes: usize) -> pb::PutRequest {
@@ -55,6 +56,7 @@ pub async fn repairs(it: &mut Examiner) -> Checked {
     let (node, world) = (it.member(), it.run.world.clone());
     let disk = world.disk(node);
     for (byte, is_read) in (0xa0..0xa8).zip([true, false].into_iter().cycle()) {
+        let mut repaired = it.scrape().await?.sum(REPAIRED_TABLES);
         match byte / 2 % 4 {
             0 => disk.spoil_write(BadWrite::Lost),
             1 => disk.spoil_write(BadWrite::Misdirected(it.random.word())),
@@ -64,6 +66,7 @@ pub async fn repairs(it: &mut Examiner) -> Checked {
         defragment(it).await?;
         if byte / 2 % 4 >= 2 {
             empty_cache(it).await?;
+            repaired = 0.0;
             let (path, offset) = find_value(it, node, byte)?;
             let at = offset + it.random.below(VALUE_BYTES as u64);
             if byte / 2 % 4 == 2 {
@@ -79,9 +82,12 @@ pub async fn repairs(it: &mut Examiner) -> Checked {
         pause(SCRUB_INTERVAL_MS + 500).await;
         it.expect("the member's process", world.incarnation(node), incarnation)?;
         (0xa0..=byte).try_for_each(|byte| find_value(it, node, byte).map(drop))?;
-        if byte / 2 % 4 != 1 {
+        // The scrub may have repaired a bad write even before the defragmentation has ended.
+        if byte / 2 % 4 >= 2 {
             it.expect("whether a table was replaced", disk.tables() != before, true)?;
-            it.expect_metric("etched_storage_repaired_tables_total", 1.0..).await?;
+        }
+        if byte / 2 % 4 != 1 {
+            it.expect_metric(REPAIRED_TABLES, repaired + 1.0..).await?;
         }
     }
     restart(it).await?;
