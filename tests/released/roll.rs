@@ -86,10 +86,15 @@ fn downgrade(members: &[Member], action: DowngradeAction, storage: &str) {
     println!("downgrade {}: all members report storage {storage}", action.as_str_name().to_lowercase());
 }
 
+/// Some values are large enough for the current build to keep them on disk.
+fn value_of(key: &str) -> String {
+    key.repeat(if key.ends_with('0') { 100 } else { 1 })
+}
+
 /// Writers that put new keys. They number their writes, and retry each one until it is acknowledged.
 #[derive(Default)]
 struct Load {
-    /// Revisions by key. The value is the key.
+    /// Revisions by key.
     acknowledged: Mutex<BTreeMap<String, i64>>,
     is_over: AtomicBool,
 }
@@ -104,7 +109,8 @@ impl Load {
                 let response: pb::PutResponse = eventually("a write", || {
                     let login = || Client::login(addresses.next().expect("a cycle"), "app");
                     let mut client = connected.take().map_or_else(login, Ok)?;
-                    let response = client.numbered((1000 + writer, sequence), "KV/Put", put(&key, &key));
+                    let response =
+                        client.numbered((1000 + writer, sequence), "KV/Put", put(&key, &value_of(&key)));
                     connected = response.is_ok().then_some(client);
                     response
                 });
@@ -138,7 +144,7 @@ impl Load {
             for (key, revision) in &acknowledged {
                 assert_eq!(
                     stored.get(key.as_bytes()),
-                    Some(&(key.as_bytes(), *revision, 1)),
+                    Some(&(value_of(key).as_bytes(), *revision, 1)),
                     "{key} in {}",
                     member.data_dir
                 );

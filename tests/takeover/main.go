@@ -24,6 +24,9 @@ var (
 	seed      = flag.Int64("seed", 0, "of the first round with kill -9; it chooses the steps, not their timing")
 )
 
+// The imported values are then read from the disk.
+const smallCache = "--value-cache-bytes=1000000"
+
 func require(holds bool, format string, arguments ...any) {
 	if !holds {
 		panic(fmt.Sprintf(format, arguments...))
@@ -62,9 +65,9 @@ func (r *round) stop(m *member) {
 
 func (r *round) startEtched(m *member) {
 	if len(r.members) == 1 {
-		r.start(m, *etched)
+		r.start(m, *etched, smallCache)
 	} else {
-		r.start(m, *etched, "--take-over-etcd")
+		r.start(m, *etched, smallCache, "--take-over-etcd")
 	}
 }
 
