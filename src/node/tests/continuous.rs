@@ -398,7 +398,7 @@ fn members_with_the_same_name_do_not_share_a_temporary_file() {
 #[test]
 fn a_lost_value_stops_the_bases_of_a_backup_but_not_its_log() {
     block_on(async {
-        let (mut cluster, context) = (Cluster::new("continuous-lost", 1), RequestContext::default());
+        let (mut cluster, context) = (Cluster::new("continuous-corrupt", 1), RequestContext::default());
         cluster.back_up(None);
         let node = cluster.start(0).await;
         let (_, header) = node.put(put("lost", &"v".repeat(1000)), context).await.expect("a put");

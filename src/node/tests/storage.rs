@@ -223,11 +223,10 @@ fn a_leader_that_waits_for_a_value_gives_way() {
                 TestRuntime::sleep(Duration::from_millis(100)).await;
             }
         };
-        assert!(
+        let (applied, replaced) =
             join(timeout::<TestRuntime, _>(2 * SLOW, applied), timeout::<TestRuntime, _>(2 * SLOW, replaced))
-                .await
-                .1
-                .is_some()
-        );
+                .await;
+        assert!(!matches!(applied, Some(Ok(_))), "no running member has the value");
+        assert!(replaced.is_some(), "the other member leads");
     });
 }
