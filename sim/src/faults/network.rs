@@ -173,7 +173,7 @@ fn reset(nemesis: &Nemesis, a: NodeId, b: NodeId) -> usize {
     lock(&nemesis.last_resets).extend([a, b].map(|member| (member, world.now_ns())));
     let refused = [(a, b), (b, a)].into_iter().filter(|(from, to)| world.net().is_refused(*from, *to));
     let links: Vec<_> = refused.collect();
-    if !links.is_empty() {
+    if !links.is_empty() && !etched::mutants::in_simulator("reset-keeps-contact") {
         nemesis.change_links_until(links, Link::Impaired, world.now_ns() + 1, |_| ());
     }
     world.net().reset_connections(a, b)

@@ -9,6 +9,8 @@ mutants! {
     ExitedLeaderCounts => "exited-leader-counts", "leader-refuses-to-start", ["raft:pre-vote"];
     /// The check of pre-votes demands one from the successor of a stopping leader.
     HandoverNeedsPreVote => "handover-needs-pre-vote", "handover-without-pre-vote", ["raft:pre-vote"];
+    /// The check of pre-votes assumes contact with a leader whose port is closed when its connections are reset.
+    ResetKeepsContact => "reset-keeps-contact", "reset-at-a-closed-port", ["raft:pre-vote"];
     /// The check of permissions judges a request that waits for a restart by what the previous process had applied.
     RestartKeepsUsers => "restart-keeps-users", "request-waits-for-a-restart", ["auth:permissions-enforced"];
 }
