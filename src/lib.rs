@@ -15,7 +15,7 @@
 //! - `tls`: encrypted connections on any network
 //! - `pages`: HTTP outside the client API
 //! - `codec`: encodings of the log, the checkpoint and messages between members
-//! - `mvcc`, `lease`, `members`, `auth`, `state`: the replicated state, without I/O or time
+//! - `mvcc`, `lease`, `members`, `auth`, `v2`, `state`: the replicated state, without I/O or time
 //! - `bbolt`: the file format of etcd's storage
 //! - `archive`: continuous backups
 //! - `backup`: snapshot files that etcd's tools read and write
@@ -64,6 +64,7 @@ pub mod state;
 mod tests;
 pub mod tls;
 pub mod types;
+mod v2;
 pub mod wal;
 pub mod watch;
 

@@ -15,6 +15,7 @@ use crate::codec::log::piece::{LogPiece, Mark};
 use crate::codec::snapshot::{self, Receiver, Snapshot};
 use crate::state::{State, StateMeta};
 use crate::types::KeyValue;
+use crate::v2;
 
 /// Memory that a record or a lease takes in the indexes of a state while they are built.
 const INDEX_BYTES: u64 = 128;
@@ -47,11 +48,14 @@ pub(super) async fn read_base<P: Pace>(
         base.values.enter(section, part);
         base = pace.run(step, move || base.receive(section, &content)).await?;
     }
-    let Base { records, values, snapshot, .. } = base;
+    let Base { records, values, snapshot, mut receiver } = base;
+    let v2 = receiver.take_v2().map_err(|error| damaged(section, &error))?;
     let snapshot = Snapshot { records, ..snapshot.ok_or_else(|| damaged(section, &"it is truncated"))? };
     let extra_bytes = (snapshot.records.len() + snapshot.leases.len()) as u64 * INDEX_BYTES;
-    pace.run(Step { read_bytes: 0, extra_bytes }, move || assemble(section, &head, snapshot, goal, values))
-        .await
+    pace.run(Step { read_bytes: 0, extra_bytes }, move || {
+        assemble(section, &head, (snapshot, v2), goal, values)
+    })
+    .await
 }
 
 /// The parts so far.
@@ -81,14 +85,15 @@ impl Base {
 fn assemble(
     section: Section,
     head: &LogPiece,
-    snapshot: Snapshot,
+    (snapshot, v2): (Snapshot, v2::Store),
     goal: Goal,
     values: ArchivedValues,
 ) -> Result<Replay, Failure> {
     let mark = head.marks.first().copied().ok_or_else(|| damaged(section, &"it records no log position"))?;
     let position = snapshot.meta.applied;
     let state = State::restore(snapshot.meta.state, snapshot.leases, snapshot.records.into_iter())
-        .map_err(|error| damaged(section, &error))?;
+        .map_err(|error| damaged(section, &error))?
+        .with_v2(v2);
     let found = Mark { index: position.index, revision: state.revision(), digest: state.digest(), ..mark };
     if found != mark || position != head.previous || snapshot.digest != mark.digest {
         return Err(damaged(section, &"it does not match the member's state"));

@@ -13,10 +13,10 @@ use super::objects::Archive;
 use super::pace::{Failure, Pace, Step};
 use super::timeline::time;
 use super::values::ArchivedValues;
-use crate::codec::command_of;
 use crate::codec::log::piece::{LogPiece, Mark};
-use crate::state::State;
-use crate::types::{Envelope, KeyValue, LogEntry, LogPosition, Payload, Reads};
+use crate::codec::logged_in;
+use crate::state::{Logged, State};
+use crate::types::{KeyValue, LogEntry, LogPosition, Payload, Reads};
 
 /// Records that one step of a compaction removes.
 const REMOVAL_RECORDS: usize = 100_000;
@@ -197,7 +197,7 @@ impl Replay {
 
     /// `marked` is the revision of the next mark.
     fn apply(&mut self, entry: &LogEntry, marked: Option<i64>) -> Result<Option<KeyValue>, Failure> {
-        let command = command_of(&entry.payload).map_err(|error| {
+        let command = logged_in(&entry.payload).map_err(|error| {
             Failure::Damaged(format!("log entry {} cannot be applied: {error}", entry.position.index))
         })?;
         // The state of a revision is found entry by entry, but only where it is near.
@@ -207,7 +207,7 @@ impl Replay {
             }
             _ => None,
         };
-        if let Some(Err(lacking)) = command.map(|envelope| self.execute(&envelope)) {
+        if let Some(Err(lacking)) = command.map(|command| self.execute(&command)) {
             return Ok(Some(lacking));
         }
         self.position = entry.position;
@@ -219,7 +219,14 @@ impl Replay {
     }
 
     /// Errors: the record whose value must be downloaded first.
-    fn execute(&mut self, envelope: &Envelope) -> Result<(), KeyValue> {
+    fn execute(&mut self, command: &Logged) -> Result<(), KeyValue> {
+        let envelope = match command {
+            Logged::V3(envelope) => envelope,
+            Logged::V2(_, command) => {
+                let _ = self.state.apply_v2(command);
+                return Ok(());
+            }
+        };
         let resolved = loop {
             match self.state.resolve(envelope, Reads::Cached) {
                 Ok(resolved) => break resolved,

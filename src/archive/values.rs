@@ -11,7 +11,8 @@ use super::names::{History, Object, Section};
 use super::objects::Archive;
 use super::pace::{Failure, Pace, Step, Unpaced};
 use crate::codec::log::piece;
-use crate::codec::{command_of, snapshot};
+use crate::codec::{logged_in, snapshot};
+use crate::state::Logged;
 use crate::state::reads_values;
 use crate::types::{
     Command, CompareTarget, Event, KeyValue, Place, Reads, RequestOp, TxnRequest, Value, ValueFile,
@@ -161,8 +162,9 @@ fn candidates_in(object: Object, content: Bytes) -> Option<Candidates> {
         }
         Object::Log { .. } => {
             for entry in piece::decode(&content).ok()?.entries {
-                command_of(&entry.payload)
+                logged_in(&entry.payload)
                     .ok()?
+                    .and_then(Logged::v3)
                     .iter()
                     .flat_map(|it| values_in(&it.command))
                     .for_each(|it| add(it));

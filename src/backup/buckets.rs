@@ -28,6 +28,8 @@ pub(super) const STORAGE_VERSION: &str = "storageVersion";
 /// Revision of the last compaction, and of the last one whose records are all removed.
 pub(super) const SCHEDULED_COMPACTION: &str = "scheduledCompactRev";
 pub(super) const FINISHED_COMPACTION: &str = "finishedCompactRev";
+/// The chunks of the v2 store by number. etcd ignores this bucket.
+pub(super) const V2: &str = "v2";
 
 /// The records of a small bucket, in order.
 pub(super) type Records = Vec<(Vec<u8>, Vec<u8>)>;

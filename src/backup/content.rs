@@ -10,17 +10,19 @@ use super::etcd_hash::Originals;
 use super::messages::Lease;
 use super::{auth, buckets, record};
 use crate::bbolt::{Bucket, FileError, Reader, Source};
+use crate::codec::v2::Assembler;
 use crate::state::{RestoreError, State, StateMeta, View};
 use crate::types::limits::LEASE_GRACE_MS;
 use crate::types::{
     AuthRecord, ByKey, KeyValue, KeyValueFields, LeaseId, LeaseRecord, Member, Place, Reads, Revision,
     ValueFile,
 };
+use crate::v2;
 
 /// Leaves space for all changes to come.
 const MAX_AUTH_REVISION: u64 = u64::MAX / 4;
 
-/// The data of a cluster.
+/// The data of a cluster, without that of the v2 API.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Content {
     /// The newest revision.
@@ -104,6 +106,18 @@ impl Content {
         number_users(&mut self.auth);
         self
     }
+}
+
+/// The v2 store that a new cluster takes from a state.
+pub(crate) fn v2_of(view: &View) -> v2::Store {
+    view.v2().paused_at(view.leases().clock())
+}
+
+/// The same from a file without its hash.
+pub(crate) fn read_v2<S: Source + ?Sized>(file: &S) -> Result<v2::Store, FileError> {
+    let (damaged, mut store) = (|error| FileError::Damaged(format!("{error}")), Assembler::default());
+    File::open(file)?.for_each(buckets::V2, |_, chunk| store.frames(chunk).map_err(damaged))?;
+    store.finish().map_err(damaged)
 }
 
 /// A user's id is the revision that added it. The file does not have that.

@@ -78,7 +78,7 @@ impl EtcdCluster {
     }
 }
 
-fn change_in(entry: &EtcdEntry) -> Result<MemberChange, FileError> {
+pub(crate) fn change_in(entry: &EtcdEntry) -> Result<MemberChange, FileError> {
     let read = || {
         let ConfChange { kind, id, context } = ConfChange::decode(entry.data.clone()).ok()?;
         Some(match kind {

@@ -27,6 +27,24 @@ pub(crate) struct V2Request {
     pub path: Vec<u8>,
     #[prost(bytes = "vec", tag = "4")]
     pub value: Vec<u8>,
+    #[prost(bool, tag = "5")]
+    pub is_directory: bool,
+    #[prost(bytes = "vec", tag = "6")]
+    pub prev_value: Vec<u8>,
+    #[prost(uint64, tag = "7")]
+    pub prev_index: u64,
+    #[prost(bool, optional, tag = "8")]
+    pub prev_exist: Option<bool>,
+    /// Unix time in nanoseconds; 0 without a TTL.
+    #[prost(int64, tag = "9")]
+    pub expiration: i64,
+    #[prost(bool, tag = "12")]
+    pub is_recursive: bool,
+    /// The leader's time in a `SYNC`, which expires keys.
+    #[prost(int64, tag = "15")]
+    pub time: i64,
+    #[prost(bool, tag = "17")]
+    pub is_refresh: bool,
 }
 
 #[derive(Clone, Debug, Default)]

@@ -2,13 +2,16 @@
 
 use std::collections::VecDeque;
 
+use bytes::Bytes;
 use etched_proto::etcdserverpb::AlarmMember;
 use prost::Message;
 
 use super::buckets::{self, Records};
+use super::content::v2_of;
 use super::messages;
 use super::{auth, members, record};
 use crate::bbolt::Writer;
+use crate::codec::v2;
 use crate::lease::{Lease, Leases};
 use crate::state::View;
 use crate::types::limits::STORAGE_VERSION;
@@ -49,6 +52,24 @@ enum Part {
     History(Revision),
     /// The leases from this id on. As keys, negative ids come last. `None` at the end.
     Leases(Option<u64>),
+    V2(Box<dyn Chunks>),
+}
+
+/// The numbered chunks of the v2 store. A copy measures the file first.
+trait Chunks: Iterator<Item = (u64, Bytes)> + Send + Sync {
+    fn boxed_clone(&self) -> Box<dyn Chunks>;
+}
+
+impl<I: Iterator<Item = (u64, Bytes)> + Clone + Send + Sync + 'static> Chunks for I {
+    fn boxed_clone(&self) -> Box<dyn Chunks> {
+        Box::new(self.clone())
+    }
+}
+
+impl Clone for Box<dyn Chunks> {
+    fn clone(&self) -> Self {
+        (**self).boxed_clone()
+    }
 }
 
 impl Export {
@@ -67,12 +88,17 @@ impl Export {
             (buckets::REMOVED_MEMBERS, small(members::removed(&meta.removed_members))),
             (buckets::META, small(positions(&view, origin))),
         ];
-        Export { view, buckets: buckets.into(), has_remaining_ttls: true, supplied: None }
+        let v2 = (!view.v2().is_unused())
+            .then(|| (buckets::V2, Part::V2(Box::new((0..).zip(v2::chunks(&v2_of(&view)))))));
+        let buckets = buckets.into_iter().chain(v2).collect();
+        Export { view, buckets, has_remaining_ttls: true, supplied: None }
     }
 
     /// Leaves out the versions, so that the file is one of etcd 3.5, which later ones upgrade. Also the alarms, which
     /// etcd would never end, and the remaining TTLs: by default etcd renews a lease that has one to no more than that.
+    /// And the v2 store, which etcd would keep without serving it.
     pub fn portable(mut self) -> Export {
+        self.buckets.retain(|(name, _)| *name != buckets::V2);
         for (name, part) in &mut self.buckets {
             if let Part::Small(records) = part {
                 let is_left_out = |key: &[u8]| match *name {
@@ -116,6 +142,10 @@ impl Export {
                     .and_then(|from| put_leases(self.view.leases(), from, self.has_remaining_ttls, writer));
                 next.is_some()
             }
+            Part::V2(chunks) => chunks.next().is_some_and(|(number, chunk)| {
+                writer.put(&number.to_be_bytes(), chunk.len(), |into| into.extend_from_slice(&chunk));
+                true
+            }),
         };
         if !has_more {
             writer.end_bucket(name.as_bytes());

@@ -37,7 +37,7 @@ pub(crate) fn json_of(member: &Member) -> Value {
     json
 }
 
-pub(super) fn parse(json: &[u8]) -> Option<Member> {
+pub(crate) fn parse(json: &[u8]) -> Option<Member> {
     from_json(&serde_json::from_slice(json).ok()?)
 }
 

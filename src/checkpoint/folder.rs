@@ -21,17 +21,20 @@ const MANY_TABLES: u64 = 256;
 pub(super) enum Kind {
     Table,
     Leases,
+    V2,
 }
+
+const EXTENSIONS: [&str; 3] = ["table", "leases", "v2"];
 
 impl Kind {
     pub fn name(self, number: u64) -> String {
-        format!("{number:016x}.{}", if self == Kind::Table { "table" } else { "leases" })
+        format!("{number:016x}.{}", EXTENSIONS[self as usize])
     }
 }
 
-/// The number in the name of a file of either kind.
+/// The number in the name of a file of any kind.
 pub(super) fn number_in(name: &str) -> Option<u64> {
-    let stem = name.strip_suffix(".table").or_else(|| name.strip_suffix(".leases"))?;
+    let (stem, _) = name.rsplit_once('.').filter(|(_, extension)| EXTENSIONS.contains(extension))?;
     u64::from_str_radix(stem, 16).ok()
 }
 

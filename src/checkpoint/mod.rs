@@ -32,6 +32,7 @@ mod released;
 mod rewrite;
 mod scrub;
 mod tables;
+mod v2;
 mod writer;
 
 pub(crate) use activity::Activity;
@@ -43,6 +44,7 @@ pub use format_2::read_rows;
 pub(crate) use incoming::Incoming;
 pub(crate) use open::Opened;
 pub(crate) use peek::{peek_manifest, peek_meta, peek_state};
+pub(crate) use reader::has_v2;
 pub(crate) use reader::read_manifest_rows;
 pub use released::Checkpoint;
 #[cfg(mutants)]

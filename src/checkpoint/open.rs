@@ -80,9 +80,11 @@ fn load<R: Runtime>(
 ) -> Result<Opened<R>, CheckpointError> {
     let (tables, loaded) = if has_manifest {
         let (manifest, checksum) = reader::read_manifest(&folder.disk)?;
-        let (loaded, layout, leases) = reader::load(&folder, manifest)?;
+        let (loaded, layout, leases, v2) = reader::load(&folder, manifest)?;
         layout.tables.iter().try_for_each(|table| cut_tail(&folder, table))?;
-        (Tables::new(folder.clone(), layout, leases, Some(checksum)), Some(loaded))
+        let mut tables = Tables::new(folder.clone(), layout, leases, Some(checksum));
+        tables.v2 = v2;
+        (tables, Some(loaded))
     } else {
         (Tables::new(folder.clone(), Layout::default(), SavedLeases::default(), None), None)
     };

@@ -9,13 +9,16 @@ use super::error::CheckpointError;
 use super::folder::{Folder, Kind, missing, require_length};
 use super::layout::{Block, Layout, Live, Table, weight};
 use super::leases::SavedLeases;
-use super::{Loaded, MANIFEST, Row};
-use crate::codec::CodecError;
+use super::v2::SavedV2;
+use super::{DIRECTORY, Loaded, MANIFEST, Row};
 use crate::codec::manifest::{self, BlockRef, LeaseFileRef, Manifest, TableRef};
 use crate::codec::table::{Entry, Revisions, decode_entry};
+use crate::codec::v2::Assembler;
+use crate::codec::{CodecError, frame};
 use crate::runtime::{BlockFile, Disk, OpenMode, Runtime};
 use crate::state::State;
 use crate::types::{KeyValue, LeaseRecord, Place, Revision};
+use crate::v2;
 
 /// A file with its name.
 #[derive(Clone, Copy)]
@@ -57,6 +60,33 @@ impl Named<'_> {
     pub fn read_leases(self, stored: LeaseFileRef) -> Result<Vec<LeaseRecord>, CheckpointError> {
         let bytes = self.read_checked("lease file", 0, stored.length, stored.checksum)?;
         manifest::decode_leases(&bytes).map_err(|error| CheckpointError::corrupt(self.0, error))
+    }
+
+    /// Verifies a file of leases or of the v2 store, a part at a time.
+    pub fn verify(self, stored: LeaseFileRef) -> Result<(), CheckpointError> {
+        const PART_BYTES: u64 = 1 << 20;
+        let mut computed = 0;
+        for offset in (0..stored.length).step_by(PART_BYTES as usize) {
+            computed =
+                crc32c::crc32c_append(computed, &self.read(offset, PART_BYTES.min(stored.length - offset))?);
+        }
+        let differs = CodecError::Checksum { subject: "file", stored: stored.checksum, computed };
+        if computed == stored.checksum { Ok(()) } else { Err(CheckpointError::corrupt(self.0, differs)) }
+    }
+
+    /// A frame at a time, because the store alone may fill the memory.
+    fn read_v2(self, stored: LeaseFileRef) -> Result<v2::Store, CheckpointError> {
+        self.verify(stored)?;
+        let corrupt = |error| CheckpointError::corrupt(self.0, error);
+        let (mut store, mut offset) = (Assembler::default(), 0);
+        while offset < stored.length {
+            let read = |length: usize| self.read(offset, (length as u64).min(stored.length - offset));
+            let head = frame::head(&read(frame::HEAD_BYTES)?).map_err(corrupt)?;
+            let whole = read(frame::HEAD_BYTES + head.length)?;
+            store.frames(&whole).map_err(corrupt)?;
+            offset += whole.len() as u64;
+        }
+        store.finish().map_err(corrupt)
     }
 
     /// The large value of `entry`, which is at `offset`, or its inline value.
@@ -119,9 +149,11 @@ pub(super) fn verify_indexes(folder: &impl Disk, manifest: &Manifest) -> Result<
         let file = open(&name, table.length)?;
         table.blocks.iter().try_for_each(|block| Named(&name, &file).read_index(block).map(drop))?;
     }
-    let Some(stored) = manifest.lease_file else { return Ok(()) };
-    let name = Kind::Leases.name(stored.number);
-    Named(&name, &open(&name, stored.length)?).read_leases(stored).map(drop)
+    for (kind, stored) in [(Kind::Leases, manifest.lease_file), (Kind::V2, manifest.v2_file)] {
+        let Some((name, stored)) = stored.map(|stored| (kind.name(stored.number), stored)) else { continue };
+        Named(&name, &open(&name, stored.length)?).verify(stored)?;
+    }
+    Ok(())
 }
 
 /// Opens tables, and appends their live records to `records`. Large values stay on the disk.
@@ -168,8 +200,14 @@ fn all_leases(in_file: Vec<LeaseRecord>, changed: &BTreeMap<i64, Option<LeaseRec
 pub(super) fn load<R: Runtime>(
     folder: &Folder<R>,
     manifest: Manifest,
-) -> Result<(Loaded, Layout, SavedLeases), CheckpointError> {
-    let Manifest { meta, tables, lease_file, changed_leases: changed } = manifest;
+) -> Result<(Loaded, Layout, SavedLeases, SavedV2), CheckpointError> {
+    let Manifest { meta, tables, lease_file, changed_leases: changed, v2_file } = manifest;
+    let (mut saved_v2, mut store) = (SavedV2::default(), v2::Store::default());
+    if let Some(stored) = v2_file {
+        let claim = folder.open(Kind::V2, stored.number, stored.length)?;
+        store = Named(&claim.open.name, &*claim.open.file).read_v2(stored)?;
+        saved_v2 = SavedV2 { file: Some((stored, claim)), digest: store.digest() };
+    }
     let (mut file, mut in_file, mut records) = (None, Vec::new(), Vec::new());
     if let Some(stored) = lease_file {
         let claim = folder.open(Kind::Leases, stored.number, stored.length)?;
@@ -182,11 +220,11 @@ pub(super) fn load<R: Runtime>(
     }
     let state = State::restore(meta.state, all_leases(in_file, &changed), records.into_iter());
     let loaded = Loaded {
-        state: state.map_err(CheckpointError::State)?,
+        state: state.map_err(CheckpointError::State)?.with_v2(store),
         applied: meta.applied,
         membership: meta.membership,
     };
-    Ok((loaded, layout, SavedLeases { file, changed }))
+    Ok((loaded, layout, SavedLeases { file, changed }, saved_v2))
 }
 
 /// Calls `visit` for every row of the checkpoint whose files `open` opens, even if it is damaged. Reads all values.
@@ -194,7 +232,7 @@ pub(crate) fn read_manifest_rows<F: BlockFile>(
     open: impl Fn(&str) -> io::Result<F>,
     mut visit: impl FnMut(Row),
 ) -> Result<(), CheckpointError> {
-    let (Manifest { meta, tables, lease_file, changed_leases }, _) =
+    let (Manifest { meta, tables, lease_file, changed_leases, v2_file }, _) =
         decode_manifest(&open_listed(&open, MANIFEST, 0)?)?;
     visit(Row::Meta(Box::new(meta)));
     let in_file = lease_file.map_or(Ok(Vec::new()), |stored| {
@@ -203,6 +241,11 @@ pub(crate) fn read_manifest_rows<F: BlockFile>(
     });
     let in_file = in_file.map_err(|error| visit(Row::Damaged(error))).unwrap_or_default();
     all_leases(in_file, &changed_leases).into_iter().map(Row::Lease).for_each(&mut visit);
+    if let Some((name, stored)) = v2_file.map(|stored| (Kind::V2.name(stored.number), stored)) {
+        let read =
+            open_listed(&open, &name, stored.length).and_then(|file| Named(&name, &file).read_v2(stored));
+        read.err().into_iter().map(Row::Damaged).for_each(&mut visit);
+    }
     for table in tables {
         let name = Kind::Table.name(table.number);
         match open_listed(&open, &name, table.length) {
@@ -235,4 +278,11 @@ fn read_block_rows(file: Named<'_>, block: &BlockRef, visit: &mut impl FnMut(Row
         });
     });
     read.unwrap_or_else(|error| visit(Row::Damaged(error)));
+}
+
+/// Whether the checkpoint in the data directory `disk` has a v2 store.
+pub(crate) async fn has_v2<R: Runtime>(disk: &R::Disk) -> bool {
+    let folder = disk.subdirectory(DIRECTORY);
+    let read = R::spawn_blocking("checkpoint", move || read_manifest(&folder)).await;
+    read.is_ok_and(|read| read.is_ok_and(|(manifest, _)| manifest.v2_file.is_some()))
 }

@@ -88,17 +88,16 @@ impl<R: Runtime> Tables<R> {
         Some(TableScrub { folder, claim, length: table.length, blocks, file: None })
     }
 
-    /// Whether the manifest or the leases are corrupt on the disk. The next save then writes them anew.
+    /// Whether the manifest, the leases or the v2 store are corrupt on the disk. The next save then writes them anew.
     pub async fn needs_save_to_repair(&self) -> bool {
         let Some(checksum) = self.manifest_checksum else { return false };
-        let (disk, leases) = (self.folder.disk.clone(), self.leases.file.clone());
+        let (disk, files) = (self.folder.disk.clone(), [self.leases.file.clone(), self.v2.file.clone()]);
         let verified = R::spawn_blocking("scrub", move || {
-            let has_corrupt_leases = leases.is_some_and(|(stored, Claim { open, .. })| {
+            let corrupt_files = files.into_iter().flatten().filter(|(stored, Claim { open, .. })| {
                 let file = open_afresh(&disk, &open.name, stored.length);
-                let is_corrupt =
-                    is_corrupt(&file.and_then(|file| Named(&open.name, &file).read_leases(stored)));
-                is_corrupt.then(|| open.note_damage()).is_some()
+                is_corrupt(&file.and_then(|file| Named(&open.name, &file).verify(*stored)))
             });
+            let has_corrupt_file = corrupt_files.map(|(_, claim)| claim.open.note_damage()).count() > 0;
             let read = open_afresh(&disk, MANIFEST, 0).and_then(|file| Named(MANIFEST, &file).read_all());
             let has_corrupt_manifest =
                 is_corrupt(&read) || read.is_ok_and(|bytes| crc32c::crc32c(&bytes) != checksum);
@@ -106,7 +105,7 @@ impl<R: Runtime> Tables<R> {
                 sometimes!("a scrub finds a corrupt manifest");
                 tracing::error!(file = MANIFEST, "{}", CheckpointError::WRITTEN_ANEW);
             }
-            has_corrupt_leases || has_corrupt_manifest
+            has_corrupt_file || has_corrupt_manifest
         });
         verified.await.unwrap_or(false)
     }

@@ -12,6 +12,7 @@ use super::error::CheckpointError;
 use super::folder::{Folder, unrepeatable};
 use super::layout::{Layout, Table};
 use super::leases::SavedLeases;
+use super::v2::SavedV2;
 use super::writer::{LARGE_STEP_BYTES, SMALL_STEP_BYTES, TableWriter};
 use super::{Changes, MANIFEST};
 use crate::codec::manifest::{self, Manifest};
@@ -30,6 +31,7 @@ pub(crate) struct Tables<R: Runtime> {
     /// What the durable manifest lists.
     pub(super) layout: Layout,
     pub(super) leases: SavedLeases,
+    pub(super) v2: SavedV2,
     /// The checksum of the durable manifest; `None` before the first save.
     pub(super) manifest_checksum: Option<u32>,
     /// The table that the next save continues. Never one from before the start, whose end may not be durable.
@@ -68,6 +70,7 @@ struct Target {
 struct Prepared {
     layout: Layout,
     leases: SavedLeases,
+    v2: SavedV2,
     placed: Vec<(KeyValue, Place)>,
     /// The table that has taken the last record.
     appended: Option<u64>,
@@ -84,6 +87,7 @@ impl<R: Runtime> Tables<R> {
             folder,
             layout,
             leases,
+            v2: SavedV2::default(),
             manifest_checksum,
             appendable: None,
             rewritten: None,
@@ -176,6 +180,7 @@ impl<R: Runtime> Tables<R> {
             Ok(Prepared {
                 layout,
                 leases: SavedLeases::of(folder, view)?,
+                v2: SavedV2::default(),
                 placed: Vec::new(),
                 appended: None,
             })
@@ -239,9 +244,10 @@ impl<R: Runtime> Tables<R> {
         if std::mem::replace(&mut self.is_failed, true) {
             return Err(CheckpointError::Stopped);
         }
-        let (folder, began) = (self.folder.clone(), R::now());
+        let (folder, v2, began) = (self.folder.clone(), self.v2.clone(), R::now());
         let written = R::spawn_blocking("checkpoint", move || {
-            let prepared = prepare(&folder, &target.view)?;
+            let mut prepared = prepare(&folder, &target.view)?;
+            prepared.v2 = v2.updated(&folder, target.view.v2())?;
             prepared.layout.assert_holds(&target.view);
             if buggify!("full disk inside a checkpoint") {
                 return Err(CheckpointError::io(MANIFEST, io::ErrorKind::StorageFull.into()));
@@ -258,9 +264,9 @@ impl<R: Runtime> Tables<R> {
             drop(prepared);
             return Err(if error.is_disk_full() { self.give_space_back(error).await } else { error });
         }
-        let Prepared { layout, leases, placed, appended } = prepared;
+        let Prepared { layout, leases, v2, placed, appended } = prepared;
         self.count_rewrite();
-        (self.layout, self.leases, self.manifest_checksum) = (layout, leases, Some(checksum));
+        (self.layout, self.leases, self.v2, self.manifest_checksum) = (layout, leases, v2, Some(checksum));
         (self.appendable, self.is_failed) = (appended.or(self.appendable), false);
         self.folder.activity.commit_seconds.observe_time(R::now() - began);
         self.report();
@@ -276,12 +282,12 @@ impl<R: Runtime> Tables<R> {
     }
 
     async fn switch_manifest(&self, prepared: &Prepared) -> Result<(), CheckpointError> {
-        let (disk, listed) = (&self.folder.disk, numbers(&self.layout, &self.leases));
+        let (disk, listed) = (&self.folder.disk, numbers(&self.layout, &self.leases, &self.v2));
         let sync = async || {
             disk.sync_dir("").await.map_err(|error| CheckpointError::io(MANIFEST, unrepeatable(error)))
         };
         // A power cut may keep any of the unsynced names, so those of new files go first.
-        if numbers(&prepared.layout, &prepared.leases)
+        if numbers(&prepared.layout, &prepared.leases, &prepared.v2)
             .iter()
             .any(|number| listed.binary_search(number).is_err())
         {
@@ -349,6 +355,7 @@ fn append<R: Runtime>(
     Ok(Prepared {
         layout,
         leases: SavedLeases::default(),
+        v2: SavedV2::default(),
         placed: std::mem::take(&mut writer.placed),
         appended,
     })
@@ -361,15 +368,15 @@ fn distinct(mut leases: Vec<LeaseId>) -> Vec<LeaseId> {
 }
 
 /// The numbers of all files, in order.
-fn numbers(layout: &Layout, leases: &SavedLeases) -> Vec<u64> {
+fn numbers(layout: &Layout, leases: &SavedLeases, v2: &SavedV2) -> Vec<u64> {
     let mut numbers: Vec<u64> = layout.tables.iter().map(Table::number).collect();
-    numbers.extend(leases.file.as_ref().map(|(stored, _)| stored.number));
+    numbers.extend(leases.file.iter().chain(&v2.file).map(|(stored, _)| stored.number));
     numbers.sort_unstable();
     numbers
 }
 
 fn manifest_of(
-    Prepared { layout, leases, .. }: &Prepared,
+    Prepared { layout, leases, v2, .. }: &Prepared,
     Target { view, applied, membership }: Target,
 ) -> Manifest {
     Manifest {
@@ -377,6 +384,7 @@ fn manifest_of(
         tables: layout.tables.iter().map(Table::to_ref).collect(),
         lease_file: leases.file.as_ref().map(|(stored, _)| *stored),
         changed_leases: leases.changed.clone(),
+        v2_file: v2.file.as_ref().map(|(stored, _)| *stored),
     }
 }
 

@@ -20,6 +20,8 @@ use super::{CodecError, decode_exact, encode_into};
 use crate::types::{LeaseId, LeaseRecord};
 
 const SUBJECT: &str = "manifest";
+/// The only optional section.
+const V2: &str = "v2";
 const MAGIC: [u8; 4] = *b"Etc3";
 
 /// A block of a [table](super::table).
@@ -49,7 +51,7 @@ pub(crate) struct TableRef {
     pub blocks: Vec<BlockRef>,
 }
 
-/// A file with all leases at one time.
+/// A file with all leases, or with the v2 store, at one time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct LeaseFileRef {
     pub number: u64,
@@ -65,6 +67,8 @@ pub(crate) struct Manifest {
     pub lease_file: Option<LeaseFileRef>,
     /// The leases that differ from those in the file; `None` for one that has ended.
     pub changed_leases: BTreeMap<LeaseId, Option<LeaseRecord>>,
+    /// `None` while the v2 store is unused.
+    pub v2_file: Option<LeaseFileRef>,
 }
 
 /// Number, length, and the fields of each block.
@@ -74,18 +78,27 @@ type LeasesV1 = (Option<LeaseFileRef>, Vec<(LeaseId, Option<LeaseV1>)>);
 pub(crate) fn encode(manifest: &Manifest) -> Vec<u8> {
     let changed = manifest.changed_leases.iter().map(|(id, lease)| (*id, lease.map(LeaseV1::from)));
     let leases: LeasesV1 = (manifest.lease_file, changed.collect());
-    seal(&[
+    let mut sections = vec![
         ("meta", meta::encode(&manifest.meta)),
         ("tables", encode_tables(&manifest.tables)),
         ("leases", encoded(&leases)),
-    ])
+    ];
+    sections.extend(manifest.v2_file.map(|file| (V2, encoded(&file))));
+    seal(&sections)
 }
 
 pub(crate) fn decode(bytes: &[u8]) -> Result<Manifest, CodecError> {
-    let [meta, tables, leases] = unseal(bytes, ["meta", "tables", "leases"])?;
+    let [meta, tables, leases, v2] = unseal(bytes, ["meta", "tables", "leases", V2])?;
+    let v2_file = (!v2.is_empty()).then(|| decode_exact(SUBJECT, v2)).transpose()?;
     let (lease_file, changed): LeasesV1 = decode_exact(SUBJECT, leases)?;
     let changed_leases = changed.into_iter().map(|(id, lease)| (id, lease.map(Into::into))).collect();
-    Ok(Manifest { meta: meta::decode(meta)?, tables: decode_tables(tables)?, lease_file, changed_leases })
+    Ok(Manifest {
+        meta: meta::decode(meta)?,
+        tables: decode_tables(tables)?,
+        lease_file,
+        changed_leases,
+        v2_file,
+    })
 }
 
 /// The list of the tables of an unfinished snapshot, which continue the checkpoint's records up to main revision `base`.
@@ -155,7 +168,7 @@ fn seal(sections: &[(&str, Vec<u8>)]) -> Vec<u8> {
     [&MAGIC[..], &crc32c::crc32c(&body).to_le_bytes(), &body].concat()
 }
 
-/// The contents of the sections `names`, which must be all.
+/// The contents of the sections `names`, which must be all. A missing optional one is empty.
 fn unseal<'a, const N: usize>(bytes: &'a [u8], names: [&str; N]) -> Result<[&'a [u8]; N], CodecError> {
     let Some(([magic, stored], body)) = bytes
         .split_at_checked(8)
@@ -176,7 +189,7 @@ fn unseal<'a, const N: usize>(bytes: &'a [u8], names: [&str; N]) -> Result<[&'a 
         let unknown = CodecError::Kind { subject: "section of the manifest", found: at as u16, version: 3 };
         contents[names.iter().position(|known| *known == name).ok_or(unknown)?] = Some(content.0);
     }
-    match contents.iter().position(Option::is_none) {
+    match (0..N).find(|at| contents[*at].is_none() && names[*at] != V2) {
         Some(missing) => Err(malformed(format!("it has no section {:?}", names[missing]))),
         None => Ok(contents.map(Option::unwrap_or_default)),
     }
@@ -201,6 +214,7 @@ mod tests {
             tables: vec![TableRef { number: 3, length: 645, blocks: vec![block] }],
             lease_file: Some(LeaseFileRef { number: 2, length: 11, checksum: 8 }),
             changed_leases: [(4, Some(lease)), (5, None)].into(),
+            v2_file: None,
         }
     }
 
@@ -223,7 +237,7 @@ mod tests {
 
     #[test]
     fn an_unknown_section_means_a_newer_build() {
-        assert!(decode(&seal(&[("v2 keys", Vec::new())])).is_err_and(|error| error.is_newer_format()));
+        assert!(decode(&seal(&[("v4 keys", Vec::new())])).is_err_and(|error| error.is_newer_format()));
     }
 
     #[test]

@@ -28,24 +28,43 @@ pub mod row;
 pub mod snapshot;
 pub(crate) mod table;
 pub(crate) mod takeover;
+pub(crate) mod v2;
 mod wire_types;
 
 pub use command::envelope;
 pub(crate) use command::read;
 pub use error::CodecError;
 
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use crate::state::Logged;
 use crate::types::{Envelope, Payload};
 
-/// The command in a log entry, if the entry has one.
+/// The command in a log entry, if the entry has one. One of the v2 API is an error.
 pub fn command_of(payload: &Payload) -> Result<Option<Envelope>, CodecError> {
+    encoded_command(payload)?.map(|command| envelope::decode(&command)).transpose()
+}
+
+/// The command of either API in a log entry, if the entry has one.
+pub(crate) fn logged_in(payload: &Payload) -> Result<Option<Logged>, CodecError> {
+    encoded_command(payload)?.map(|command| decode_logged(&command)).transpose()
+}
+
+pub(crate) fn decode_logged(command: &Bytes) -> Result<Logged, CodecError> {
+    match v2::decode_command(command) {
+        Some(decoded) => decoded.map(|(request_id, command)| Logged::V2(request_id, command)),
+        None => envelope::decode(command).map(Logged::V3),
+    }
+}
+
+fn encoded_command(payload: &Payload) -> Result<Option<Bytes>, CodecError> {
     let command = match payload {
         Payload::Blank => return Ok(None),
         Payload::Command(command) => command.clone(),
         Payload::Membership(encoded) => membership::decode(encoded)?.command,
     };
-    if command.is_empty() { Ok(None) } else { envelope::decode(&command).map(Some) }
+    Ok(Some(command).filter(|command| !command.is_empty()))
 }
 
 /// Size limit of one decode. Requests are far smaller, see `types::limits`.

@@ -1,4 +1,4 @@
-//! The snapshot stream: one chunk with the meta, chunks of leases, chunks of rows, and an end chunk. Each
+//! The snapshot stream: one chunk with the meta, chunks of leases, of the v2 store and of rows, and an end chunk. Each
 //! chunk is a frame.
 //!
 //! In a chunk of rows, each row follows its length (four bytes, little-endian). The end chunk has the number
@@ -10,7 +10,8 @@ use serde::{Deserialize, Serialize};
 use super::frame::{self, Kind};
 use super::lease::LeaseV1;
 use super::meta::{Meta, MetaKinds, decode_payload, encode_as};
-use super::{CodecError, decode_exact, encode_into, row};
+use super::{CodecError, decode_exact, encode_into, row, v2};
+use crate::state::View;
 use crate::types::{Digest, KeyValue, LeaseRecord};
 
 const SUBJECT: &str = "snapshot stream";
@@ -45,11 +46,15 @@ pub fn chunks(
         }
         (!std::mem::replace(&mut ended, true)).then(|| end_chunk(rows, digest))
     });
-    head_chunks(meta, leases).chain(rest)
+    meta_and_leases(meta, leases).chain(rest)
 }
 
 /// The chunks before the rows.
-pub(crate) fn head_chunks<L: Iterator<Item = LeaseRecord>>(
+pub(crate) fn head_chunks<'a>(meta: &Meta, view: &'a View) -> impl Iterator<Item = Bytes> + use<'a> {
+    meta_and_leases(meta, view.lease_records()).chain(v2::chunks(view.v2()))
+}
+
+fn meta_and_leases<L: Iterator<Item = LeaseRecord>>(
     meta: &Meta,
     leases: L,
 ) -> impl Iterator<Item = Bytes> + use<L> {
@@ -140,6 +145,7 @@ pub struct Receiver {
     /// Number of rows so far.
     rows: u64,
     digest: Option<Digest>,
+    v2: v2::Assembler,
 }
 
 fn malformed(reason: &str) -> CodecError {
@@ -161,6 +167,7 @@ impl Receiver {
                 self.meta = Some(decode_payload(SUBJECT, META_KINDS, kind, payload)?);
                 Ok(None)
             }
+            (Kind::SnapshotLeases, Some(_)) if v2::is_chunk(payload) => self.v2.chunk(payload).map(|()| None),
             (Kind::SnapshotLeases, Some(_)) => {
                 let leases: Vec<LeaseV1> = decode_exact(SUBJECT, payload)?;
                 self.leases.extend(leases.into_iter().map(LeaseRecord::from));
@@ -175,6 +182,21 @@ impl Receiver {
     /// Number of leases that have arrived.
     pub(crate) fn lease_count(&self) -> usize {
         self.leases.len()
+    }
+
+    /// The v2 store of the next chunks shares its values with that of `own`.
+    pub(crate) fn build_v2_on(&mut self, own: &View) {
+        self.v2.own = Some(own.v2().clone());
+    }
+
+    /// The memory that the v2 store has taken so far.
+    pub(crate) fn v2_bytes(&self) -> u64 {
+        self.v2.new_bytes
+    }
+
+    /// Takes the v2 store, after the last chunk.
+    pub(crate) fn take_v2(&mut self) -> Result<crate::v2::Store, CodecError> {
+        std::mem::take(&mut self.v2).finish()
     }
 
     /// Takes the records that have arrived. The snapshot then lacks them.

@@ -14,4 +14,5 @@ pub mod spans;
 pub mod takeover;
 pub mod tls;
 pub mod urls;
+pub(crate) mod v2;
 pub mod values;

@@ -4,6 +4,7 @@ use super::{Error, Host};
 use crate::config::discovery::Discovery;
 use crate::config::options::{self, Options};
 use crate::config::takeover::{self, TakeoverMode};
+use crate::config::v2::V2Options;
 use crate::config::values::{FlagValues, Problems};
 use crate::config::{arguments, config_file, member_list, spans, urls};
 use crate::jwt::Jwt;
@@ -23,6 +24,7 @@ pub struct Config<H = OsHost> {
     pub(super) intended: Vec<InitialMember>,
     pub(super) spans: Option<SpanSettings>,
     pub(super) takeover: TakeoverMode,
+    pub(crate) v2: V2Options,
     /// `None` leaves it to the memory limit.
     pub(super) value_cache_bytes: Option<u64>,
 }
@@ -53,6 +55,7 @@ impl<H: Host> Config<H> {
             intended: member_list::intended(values),
             spans,
             takeover: takeover::mode(values),
+            v2: V2Options::of(values),
             value_cache_bytes: values.text("value-cache-bytes").parse().ok(),
         })
     }

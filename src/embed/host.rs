@@ -8,6 +8,7 @@ use futures_util::future::BoxFuture;
 
 use crate::config::options::Options;
 use crate::config::takeover::TakeoverMode;
+use crate::config::v2::V2Options;
 use crate::node::{Imported, InitialMember};
 use crate::pages::Pages;
 use crate::runtime::channel::watch;
@@ -59,6 +60,7 @@ pub struct Takeover<'a, R: Runtime> {
     pub(super) options: &'a Options,
     pub(super) intended: &'a [InitialMember],
     pub(super) mode: TakeoverMode,
+    pub(super) v2: V2Options,
     /// The ports for clients.
     pub(super) listeners: &'a mut [SecureListener<R>],
     /// For each of them.

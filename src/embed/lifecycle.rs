@@ -124,7 +124,7 @@ pub(super) async fn run<H: Host>(
 
 /// Takes the data directory over if it is etcd's.
 async fn take_over<H: Host>(
-    Config { options, host, intended, takeover: mode, .. }: &Config<H>,
+    Config { options, host, intended, takeover: mode, v2, .. }: &Config<H>,
     directory: &mut H::Directory,
     listeners: &mut Listeners<H>,
     control: &Control<H::Runtime>,
@@ -137,14 +137,22 @@ async fn take_over<H: Host>(
     };
     let Listeners { waiting, limits, early_pages: pages, .. } = listeners;
     let (max_connections, mode, on_forwarding) = (limits.max_connections, *mode, &on_forwarding);
-    let start =
-        Takeover { options, intended, mode, listeners: waiting, max_connections, pages, on_forwarding };
+    let start = Takeover {
+        options,
+        intended,
+        mode,
+        v2: *v2,
+        listeners: waiting,
+        max_connections,
+        pages,
+        on_forwarding,
+    };
     host.take_over(directory, start).await
 }
 
 /// Opens the member once nothing speaks against it. `None` if it has to start again with an emptied directory.
 async fn open<H: Host>(
-    Config { options, host, intended, value_cache_bytes, .. }: &mut Config<H>,
+    Config { options, host, intended, value_cache_bytes, v2, .. }: &mut Config<H>,
     directory: &mut H::Directory,
     imported: Option<Imported<H::Runtime>>,
 ) -> Result<Option<Node<H::Runtime>>, String> {
@@ -180,9 +188,10 @@ async fn open<H: Host>(
             .await
             .map_err(|error| error.to_string())?;
     }
-    let node = Node::open_with(config, host.net(), disk.clone(), imported, *value_cache_bytes)
-        .await
-        .map_err(|error| error.to_string())?;
+    let node =
+        Node::open_with(config, host.net(), disk.clone(), imported, (*value_cache_bytes, v2.is_enabled))
+            .await
+            .map_err(|error| error.to_string())?;
     directory.keep();
     takeover::announce(&node, &disk).await;
     Ok(Some(node))

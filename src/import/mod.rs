@@ -11,6 +11,7 @@ mod request;
 mod tests;
 mod trial;
 mod v2;
+mod v2_json;
 
 pub(crate) use input_file::InputFile;
 pub(crate) use trial::Trial;
@@ -22,7 +23,9 @@ use input_file::Frozen;
 use release::Release;
 use replay::Replay;
 
-use crate::backup::{Content, EtcdCluster, EtcdDatabase, EtcdEntry, EtcdLog, Originals, RaftSnapshot};
+use crate::backup::{
+    Content, EtcdCluster, EtcdDatabase, EtcdEntry, EtcdLog, Originals, RaftSnapshot, read_v2,
+};
 use crate::bbolt::FileError;
 use crate::codec::takeover::{LogEnd, Sample};
 use crate::members::id::etcd_cluster_mark;
@@ -30,11 +33,12 @@ use crate::node::NodeConfig;
 use crate::runtime::FileSystem;
 use crate::state::{State, StateMeta};
 use crate::types::Member;
+use crate::v2::Store;
 
 /// The database in `member/snap`.
 pub(crate) const DATABASE: &str = "db";
-/// Keys that a message names.
-const NAMED_KEYS: usize = 10;
+/// Roles that a message names.
+const NAMED_ROLES: usize = 10;
 /// Attempts to copy pages between two commits of a running etcd.
 const FREEZE_ATTEMPTS: usize = 100;
 
@@ -66,8 +70,8 @@ pub(crate) struct EtcdMember {
     pub end: LogEnd,
     pub sample: Sample,
     pub cluster: EtcdCluster,
-    /// The keys of the v2 API, for which Etched has no place.
-    v2_keys: Vec<String>,
+    /// The store of the v2 API, or why it cannot be read.
+    v2: Result<Store, String>,
     pub database_path: PathBuf,
     database: EtcdDatabase,
     frozen: Frozen,
@@ -168,7 +172,10 @@ impl EtcdMember {
         let commit = state.commit.max(database.applied);
         let cluster = EtcdCluster::of(&database, snapshot.as_ref(), &entries, commit)
             .map_err(|error| ImportError::Log(format!("etcd's log in {}: {error}", wal.display())))?;
-        let v2_keys = v2::keys(&v2_store, entries.iter().filter(|entry| entry.index > index));
+        // etcdutl restores a snapshot of Etched with its v2 store, which is outdated once etcd has run.
+        let restored = (end.term == 1).then(|| with_frozen(host, &database_path, &frozen, read_v2));
+        let restored = restored.filter(|restored| !restored.as_ref().is_ok_and(Store::is_unused));
+        let v2 = restored.unwrap_or_else(|| v2::rebuild(&v2_store, index, &entries));
         let (member_id, cluster_id, term) = (owner.member_id, owner.cluster_id, state.term.max(end.term));
         Ok(EtcdMember {
             member_id,
@@ -178,7 +185,7 @@ impl EtcdMember {
             end,
             sample,
             cluster,
-            v2_keys,
+            v2,
             database_path,
             database,
             frozen,
@@ -199,7 +206,8 @@ impl EtcdMember {
         let (member_id, cluster_id) = (log.owner.member_id, log.owner.cluster_id);
         let cluster = EtcdCluster::of(&database, None, &log.into_entries(), commit);
         let cluster = cluster.map_err(|error| format!("etcd's log in {}: {error}", wal.display()))?;
-        let (end, v2_keys, tail) = (LogEnd { term: database.term, index: commit }, Vec::new(), Vec::new());
+        let (end, v2, tail) =
+            (LogEnd { term: database.term, index: commit }, Ok(Store::default()), Vec::new());
         Ok(EtcdMember {
             member_id,
             cluster_id,
@@ -208,7 +216,7 @@ impl EtcdMember {
             end,
             sample: Sample::default(),
             cluster,
-            v2_keys,
+            v2,
             database_path,
             database,
             frozen: Frozen::default(),
@@ -223,15 +231,20 @@ impl EtcdMember {
 
     /// Names what is not imported.
     pub fn left_behind(&self) -> Option<String> {
-        let (count, first) = (self.v2_keys.len(), &self.v2_keys[..self.v2_keys.len().min(NAMED_KEYS)]);
-        let keys = (count > 0).then(|| {
-            format!("{count} v2 API keys remain in etcd's files and are not imported, including {first:?}")
-        });
-        let roles = &self.database.inert_roles[..self.database.inert_roles.len().min(NAMED_KEYS)];
-        let permissions = (!roles.is_empty()).then(|| {
+        let roles = &self.database.inert_roles[..self.database.inert_roles.len().min(NAMED_ROLES)];
+        (!roles.is_empty()).then(|| {
             format!("permissions with an empty key grant nothing in etcd and are not imported, as in the roles {roles:?}")
-        });
-        keys.into_iter().chain(permissions).reduce(|keys, permissions| format!("{keys}; {permissions}"))
+        })
+    }
+
+    /// The store of the v2 API, which is imported with the rest. Errors: why it cannot be read.
+    pub fn v2(&self) -> Result<&Store, String> {
+        self.v2.as_ref().map_err(Clone::clone)
+    }
+
+    /// Leaves the store of the v2 API out of the import.
+    pub fn discard_v2(&mut self) {
+        self.v2 = Ok(Store::default());
     }
 
     /// The state after the whole log, with etcd's cluster id, members and alarms. Blocks.
@@ -308,7 +321,7 @@ impl EtcdMember {
                 committed_revision = replay.state.revision();
             }
         }
-        Ok((replay.state, committed_revision))
+        Ok((replay.state.with_v2(self.v2()?.clone()), committed_revision))
     }
 }
 

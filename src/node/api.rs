@@ -2,7 +2,7 @@
 
 use super::sharing::Origin;
 use crate::runtime::Instant;
-use crate::types::{KeyRange, Login};
+use crate::types::{KeyRange, Login, Response};
 pub use crate::watch::{SharedEvent, WatchEvents, WatchOutput};
 
 /// Properties of a request besides its content.
@@ -100,3 +100,9 @@ pub struct WatchCreate {
 #[doc(hidden)]
 #[deprecated(note = "use `SharedEvent`")]
 pub type Announced = SharedEvent;
+
+/// Panics, because a command and its response always match.
+pub(super) fn unexpected<T>(response: &Response) -> T {
+    let kind = std::mem::discriminant(response);
+    panic!("the response does not match the command: {kind:?}")
+}

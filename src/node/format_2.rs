@@ -17,6 +17,12 @@ pub(crate) async fn downgrade<R: Runtime>(disk: &R::Disk) -> Result<(), OpenErro
         return Err(OpenError::Config(format!("{path} has format 1; it needs no downgrade")));
     }
     identity::read(disk).await?;
+    if checkpoint::has_v2::<R>(disk).await {
+        return Err(OpenError::Config(format!(
+            "{path} has used the v2 API, which earlier releases lack; delete its keys, users and roles, and run \
+             'etcdctl downgrade enable 3.6' before you stop the members"
+        )));
+    }
     checkpoint::downgrade::<R>(disk, identity::unfence(disk)).await.map_err(|error| match error.is_disk_full() {
         true => OpenError::Disk(format!(
             "cannot convert {path}: {error}; no data is lost: free twice the space of its checkpoint, and repeat this"

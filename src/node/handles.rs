@@ -78,4 +78,12 @@ impl<R: Runtime> Proposer<'_, R> {
     pub fn propose_as_leader(self, command: Command) -> impl Future<Output = Result<Applied, Error>> {
         self.0.propose_as_leader(command)
     }
+
+    /// See [`Node::propose_v2_as_leader`].
+    pub fn propose_v2_as_leader(
+        self,
+        command: crate::v2::Command,
+    ) -> impl Future<Output = Result<(), Error>> {
+        self.0.propose_v2_as_leader(command)
+    }
 }

@@ -24,6 +24,12 @@ impl<R: Runtime> Node<R> {
         self.view().resident_bytes()
     }
 
+    /// The size of its v2 data, counted afresh.
+    #[cfg(mutants)]
+    pub fn inspect_v2_bytes(&self) -> u64 {
+        self.view().v2().rebuilt().expect("the v2 store is valid").bytes()
+    }
+
     /// What [`Node::status`] returns.
     pub fn inspect_status(&self) -> (Status, Header) {
         self.local_status()

@@ -41,6 +41,7 @@ mod status;
 mod storage;
 #[cfg(test)]
 mod tests;
+pub(crate) mod v2;
 mod watch;
 
 pub(crate) use advice::shell_word;
@@ -117,6 +118,8 @@ struct Inner<R: Runtime> {
     logins: Arc<Logins<R>>,
     lessor: Arc<lease::Lessor>,
     space: Arc<Space>,
+    /// `None` unless the member serves the v2 API.
+    v2: Option<Arc<v2::Hub<R>>>,
     integrity: Arc<Integrity>,
     slow_requests: SlowLog,
     budgets: Budgets,

@@ -16,7 +16,7 @@ use super::sharing::budgets::{Budgets, Sizes};
 use super::sharing::slots::WorkSlots;
 use super::space::{self, Space};
 use super::storage::{Imported, Storage};
-use super::{Inner, Node, NodeConfig, auto_compaction, backup, peer_requests};
+use super::{Inner, Node, NodeConfig, auto_compaction, backup, peer_requests, v2};
 use crate::codec::identity::Identity;
 use crate::codec::peer::DataDirectory;
 use crate::jwt::Jwt;
@@ -35,16 +35,17 @@ impl<R: Runtime> Node<R> {
     /// Opens the member in the data directory `disk`, or creates it, and starts it. The node accepts requests
     /// at once; they wait for a leader.
     pub async fn open(config: NodeConfig, net: R::Net, disk: R::Disk) -> Result<Node<R>, OpenError> {
-        Node::open_with(config, net, disk, None, None).await
+        Node::open_with(config, net, disk, None, (None, false)).await
     }
 
-    /// The same, with the checkpoint that a takeover from etcd has just written, and the capacity of the cache.
+    /// The same, with the checkpoint that a takeover from etcd has just written, the capacity of the cache, and whether
+    /// to serve the v2 API.
     pub(crate) async fn open_with(
         config: NodeConfig,
         net: R::Net,
         disk: R::Disk,
         imported: Option<Imported<R>>,
-        cache_bytes: Option<u64>,
+        (cache_bytes, serves_v2): (Option<u64>, bool),
     ) -> Result<Node<R>, OpenError> {
         let net = peer_net::<R>(&config, net)?;
         let jwt = config.jwt.clone().map(Jwt::open).transpose().map_err(OpenError::Config)?;
@@ -55,7 +56,9 @@ impl<R: Runtime> Node<R> {
         let consensus_config = consensus_config(&config, &identity, &storage, &disk)?;
         let sink = Arc::new(new_sink(&config, &identity, &storage, jwt, cache_bytes));
         let storage = storage.for_consensus(&disk);
-        let opened = Consensus::open_with(consensus_config, net.clone(), listeners, storage, sink.clone());
+        let v2 = serves_v2.then(|| Arc::new(v2::Hub::new(&sink.published.view())));
+        let sinks = (sink.clone() as _, v2.clone().map(|hub| hub as _));
+        let opened = Consensus::open_with(consensus_config, net.clone(), listeners, storage, sinks);
         let consensus = opened.await.map_err(OpenError::from)?;
         let node = Node {
             user_name: None,
@@ -72,6 +75,7 @@ impl<R: Runtime> Node<R> {
                 logins: sink.logins.clone(),
                 lessor: sink.lessor.clone(),
                 space: sink.space.clone(),
+                v2,
                 integrity: sink.integrity.clone(),
                 slow_requests: slow_requests(&config),
                 budgets: budgets::<R>(&config),
@@ -151,6 +155,9 @@ fn start_tasks<R: Runtime>(node: &Node<R>) {
     R::spawn("integrity", integrity::run(node.clone())).detach();
     peer_requests::install(node);
     lease::start(node);
+    if node.serves_v2() {
+        R::spawn("v2 level", v2::follow_members(node.clone())).detach();
+    }
 }
 
 fn budgets<R: Runtime>(config: &NodeConfig) -> Budgets {

@@ -7,10 +7,12 @@ use bytes::Bytes;
 use futures_util::future;
 
 use super::Node;
-use super::api::{Header, RequestContext};
+use super::api::{Header, RequestContext, unexpected};
 use super::pending::SMALL_PROPOSAL_BYTES;
 use super::sharing::abandoned::TrackedWrite;
-use crate::codec::envelope;
+use super::space::Promise;
+use super::v2::Hub;
+use crate::codec::{self, envelope};
 use crate::raft::{CallError, ProposalError};
 use crate::runtime::channel::oneshot;
 use crate::runtime::{Either, Instant, Observation, Runtime, select, timeout};
@@ -19,6 +21,7 @@ use crate::types::{
     AuthCommand, Caller, Command, CompactionRequest, DeleteRangeRequest, DeleteRangeResponse, Envelope,
     Error, LogPosition, PutRequest, PutResponse, RequestId, Response, TxnRequest, TxnResponse,
 };
+use crate::v2;
 
 impl<R: Runtime> Node<R> {
     /// KV.Put through the log.
@@ -96,13 +99,42 @@ impl<R: Runtime> Node<R> {
         if reads_values(&command) {
             Box::pin(self.require_values(&command, context)).await?;
         }
-        let _memory = match self.inner.space.memory.promise(&command) {
+        let memory = match self.inner.space.memory.promise(&command) {
             Some(promise) => promise,
             None => self.space_guard().admit_to_memory(&command, context).await?,
         };
-        let deadline = self.deadline(context);
         let name = name(&command);
-        let (pending, bytes, mut outcome) = self.register(command, context)?;
+        let (pending, bytes, outcome) = self.register(command, context)?;
+        let applied = self.commit(name, (&pending, bytes, outcome), &memory, context).await?;
+        self.respond(applied, pending.request_id, context).await
+    }
+
+    /// The same for a command of the v2 API, whose outcome `hub` gets. Apply checks the caller's permission.
+    pub(super) async fn propose_v2(
+        &self,
+        command: v2::Command,
+        hub: &Hub<R>,
+        context: RequestContext,
+    ) -> v2::Outcome {
+        let memory = self.space_guard().admit_v2(&command, context).await?;
+        let (pending, bytes, outcome) = self.register_encoded(true, context, |request_id| {
+            Ok(codec::v2::encode_command(request_id, &command))
+        })?;
+        drop(command);
+        let awaited = hub.await_outcome(pending.request_id);
+        self.commit("v2 write", (&pending, bytes, outcome), &memory, context).await?;
+        awaited.take()
+    }
+
+    /// Passes a proposal that has its memory to the log, and waits until this member has applied it.
+    async fn commit(
+        &self,
+        name: &'static str,
+        (pending, bytes, mut outcome): (&PendingRequest<'_, R>, Bytes, oneshot::Receiver<Applied>),
+        _memory: &Promise<'_>,
+        context: RequestContext,
+    ) -> Result<Applied, Error> {
+        let deadline = self.deadline(context);
         if buggify!("slow proposal") {
             R::sleep(Duration::from_millis(20)).await;
         }
@@ -137,8 +169,7 @@ impl<R: Runtime> Node<R> {
             Some(at) => self.note_time(name, is_success, begin, &[("commit", at), ("apply", R::now())]),
             None => self.note_time(name, is_success, begin, &[("commit and apply", R::now())]),
         }
-        let applied = in_time.unwrap_or_else(|| Err(self.timed_out(context)))?;
-        self.respond(applied, pending.request_id, context).await
+        in_time.unwrap_or_else(|| Err(self.timed_out(context)))
     }
 
     /// The error of a proposal whose outcome will never come: the member has stopped, or a snapshot has covered it.
@@ -188,13 +219,24 @@ impl<R: Runtime> Node<R> {
         context: RequestContext,
     ) -> Result<Registered<'_, R>, Error> {
         mutant!(RequestMistranslated => let command = super::mutants::mistranslate(command));
+        // The state copies keys and values, but may keep a slice of another command for good.
+        let is_freed = matches!(command, Command::Put(_) | Command::DeleteRange(_) | Command::Txn(_));
+        self.register_encoded(is_freed, context, |request_id| {
+            let caller = self.caller(&command, context)?;
+            Ok(envelope::encode(&Envelope { request_id, caller, client: context.client, command }))
+        })
+    }
+
+    fn register_encoded(
+        &self,
+        is_freed: bool,
+        context: RequestContext,
+        encode: impl FnOnce(RequestId) -> Result<Bytes, Error>,
+    ) -> Result<Registered<'_, R>, Error> {
         let (request_id, outcome) = self.inner.published.pending().register()?;
         let mut pending = PendingRequest { node: self, request_id, is_proposal: false, write: None };
         R::observe(Observation::Proposed { request_id, trace: context.trace });
-        let caller = self.caller(&command, context)?;
-        // The state copies keys and values, but may keep a slice of another command for good.
-        let is_freed = matches!(command, Command::Put(_) | Command::DeleteRange(_) | Command::Txn(_));
-        let mut bytes = envelope::encode(&Envelope { request_id, caller, client: context.client, command });
+        let mut bytes = encode(request_id)?;
         if bytes.len() > self.inner.config.max_request_bytes && !mutant!(LargeWriteAccepted) {
             return Err(Error::RequestTooLarge);
         }
@@ -221,10 +263,22 @@ impl<R: Runtime> Node<R> {
     /// Proposes a command that only the leader may propose, and never forwards it. Errors: NotLeader, after
     /// which the outcome is unknown; Stopped.
     pub(super) async fn propose_as_leader(&self, command: Command) -> Result<Applied, Error> {
+        self.propose_own(|request_id| {
+            envelope::encode(&Envelope { request_id, caller: None, client: None, command })
+        })
+        .await
+    }
+
+    /// The same for a command of the v2 API.
+    pub(super) async fn propose_v2_as_leader(&self, command: v2::Command) -> Result<(), Error> {
+        self.propose_own(|request_id| codec::v2::encode_command(request_id, &command)).await.map(drop)
+    }
+
+    async fn propose_own(&self, encode: impl FnOnce(RequestId) -> Bytes) -> Result<Applied, Error> {
         let (request_id, mut outcome) = self.inner.published.pending().register_own();
         let _pending = PendingRequest { node: self, request_id, is_proposal: false, write: None };
         R::observe(Observation::Proposed { request_id, trace: None });
-        let bytes = envelope::encode(&Envelope { request_id, caller: None, client: None, command });
+        let bytes = encode(request_id);
         let proposed = async {
             mutant!(DeposedLeaderTicks => return super::mutants::forward_tick(self, bytes).await);
             self.inner.consensus.propose_here(bytes).await.map_err(|_| Error::NotLeader)
@@ -313,10 +367,4 @@ fn name(command: &Command) -> &'static str {
         Command::Downgrade(_) => "downgrade",
         _ => "change of members",
     }
-}
-
-/// Panics, because a command and its response always match.
-pub(super) fn unexpected<T>(response: &Response) -> T {
-    let kind = std::mem::discriminant(response);
-    panic!("the response does not match the command: {kind:?}")
 }

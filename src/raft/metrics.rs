@@ -1,6 +1,6 @@
-//! The consensus in `/metrics`.
+//! The consensus in `/metrics` and `/v2/stats`.
 
-use super::Consensus;
+use super::{Consensus, LinkStatistics};
 use crate::metrics::Page;
 use crate::runtime::Runtime;
 
@@ -25,5 +25,14 @@ impl<R: Runtime> Consensus<R> {
         member.peers.metrics(page);
         member.replica.metrics(page);
         member.wal.metrics(page);
+    }
+
+    pub(crate) fn link_statistics(&self, member: u64) -> LinkStatistics {
+        self.member.peers.roster.traffic.of(member).statistics()
+    }
+
+    /// The requests with entries that this member has received since its start.
+    pub(crate) fn received_appends(&self) -> u64 {
+        self.member.peers.received_appends.get()
     }
 }

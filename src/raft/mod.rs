@@ -44,6 +44,7 @@ mod values;
 use std::sync::{Arc, Mutex, OnceLock};
 
 pub use adapter::replica::{AppliedEntry, ApplySink};
+pub(crate) use adapter::v2_sink::{V2Batch, V2Sink};
 pub use background::RemovalPace;
 pub use committed_log::AppliedState;
 pub(crate) use leader_call::ProposalError;
@@ -53,7 +54,7 @@ pub use membership::ChangeRules;
 pub use membership::first_entry::Start;
 pub(crate) use open::OpenStorage;
 pub use open::{ConsensusConfig, ConsensusError, ConsensusStorage};
-pub(crate) use peer::PeerLimits;
+pub(crate) use peer::{LinkStatistics, PeerLimits};
 pub use peer_service::NodeRequestHandler;
 pub(crate) use rebuild::rebuild;
 pub use status::ConsensusStatus;

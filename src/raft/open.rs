@@ -11,6 +11,7 @@ use super::adapter::network::Network;
 use super::adapter::replica::{ApplySink, CheckpointLimits, Replica, ReplicaState};
 use super::adapter::state_machine::StateMachine;
 use super::adapter::type_config::{self, SnapshotMeta, StoredMembership};
+use super::adapter::v2_sink::V2Sink;
 use super::background::RemovalPace;
 use super::core_watchdog::CoreStatus;
 use super::failover::Failover;
@@ -147,7 +148,8 @@ impl<R: Runtime> Consensus<R> {
         // Its records are not those of the tables.
         drop(loaded);
         let checkpoint = checkpoint.open_tables().await.map_err(cannot_start)?;
-        Consensus::open_with(config, net, listeners, OpenStorage { disk, wal, checkpoint }, sink).await
+        Consensus::open_with(config, net, listeners, OpenStorage { disk, wal, checkpoint }, (sink, None))
+            .await
     }
 
     pub(crate) async fn open_with(
@@ -155,7 +157,7 @@ impl<R: Runtime> Consensus<R> {
         net: SecureNet<R>,
         listeners: Vec<SecureListener<R>>,
         OpenStorage { disk, wal, checkpoint: Opened { tables, loaded, incoming } }: OpenStorage<R>,
-        sink: Arc<dyn ApplySink>,
+        sinks: (Arc<dyn ApplySink>, Option<Arc<dyn V2Sink>>),
     ) -> Result<Consensus<R>, ConsensusError> {
         let election_ms = election_ms(config.election_ms, wal.measure_sync().await.map_err(failed)?);
         let election_timeout = Duration::from_millis(election_ms);
@@ -165,7 +167,7 @@ impl<R: Runtime> Consensus<R> {
         let roster = open_roster(&config, disk, &wal, &state).await.map_err(failed)?;
         let (peers, transfers) = (Peers::new(local, net, roster.clone()), Arc::default());
         let limits = config.checkpoint_limits::<R>();
-        let replica = Replica::new(state, sink, (tables, incoming), Some(peers.clone()), limits);
+        let replica = Replica::new(state, sinks, (tables, incoming), Some(peers.clone()), limits);
         // The replay of a long log needs it.
         let saver = R::spawn("checkpoints", replica.clone().save_checkpoints());
         let log = LogStore::new(wal.clone(), config.member_id, replica.durable.subscribe(), roster.clone());
@@ -345,6 +347,7 @@ pub(super) fn recover(loaded: Option<Loaded>) -> Result<ReplicaState, ConsensusE
     let loaded =
         SnapshotMeta { last_log_id: applied.map(type_config::log_id), last_membership: membership.clone() };
     Ok(ReplicaState {
+        v2_batch: Default::default(),
         state,
         applied,
         membership,

@@ -14,7 +14,7 @@ use super::peer::{PeerLimits, RequestHandler, SharedLimits, SnapshotHandler};
 use super::snapshot_receiver::SnapshotReceiver;
 use super::{Consensus, RaftMember};
 use crate::codec::peer::{Message, Reply, Request, Ticket};
-use crate::codec::{envelope, join, repair};
+use crate::codec::{decode_logged, join, repair};
 use crate::runtime::{Observation, Runtime};
 use crate::types::{LogEntry, LogPosition, Vote};
 
@@ -141,6 +141,7 @@ impl<R: Runtime> RaftMember<R> {
             return Reply::Failed("the term is too high".to_owned());
         }
         self.failover.heard(vote.term, R::now());
+        self.peers.received_appends.add(u64::from(!entries.is_empty()));
         if !entries.is_empty() && self.replica.refuses_entries() {
             drop(entries);
             return no_memory::<R>().await;
@@ -228,7 +229,7 @@ impl<R: Runtime> RaftMember<R> {
     /// proposals are forwarded by one hop only.
     async fn propose_forwarded(self: Arc<Self>, envelopes: Vec<Bytes>, ticket: Ticket) -> Reply {
         // A committed entry that does not decode would crash every member.
-        if let Some(error) = envelopes.iter().find_map(|bytes| envelope::decode(bytes).err()) {
+        if let Some(error) = envelopes.iter().find_map(|bytes| decode_logged(bytes).err()) {
             return Reply::Failed(format!("a forwarded proposal does not decode: {error}"));
         }
         // openraft rejects writes between the expiry of its lease and the next acknowledgement. On a slow link, every

@@ -64,7 +64,10 @@ impl Pieces {
             self.keep(kept.map_err(|error| error.to_string())?, incoming, own)?;
             return Ok(Vec::new());
         }
+        self.receiver.build_v2_on(own);
+        let v2_bytes = self.receiver.v2_bytes();
         let snapshot = self.receiver.chunk(piece).map_err(|error| error.to_string())?;
+        self.resident_bytes += self.receiver.v2_bytes() - v2_bytes;
         self.snapshot = snapshot.or(self.snapshot.take());
         Ok(self.receiver.take_records())
     }
@@ -109,7 +112,8 @@ impl Pieces {
         }
         let (records, digest) = (std::mem::take(&mut self.records), snapshot.digest);
         let state = State::restore(snapshot.meta.state, snapshot.leases, records.into_iter())
-            .map_err(|error| Failure::Differs(error.to_string()))?;
+            .map_err(|error| Failure::Differs(error.to_string()))?
+            .with_v2(self.receiver.take_v2().map_err(|error| error.to_string())?);
         if state.digest() != digest && !mutant!(SnapshotDigestIgnored) {
             return Err(Failure::Differs(format!(
                 "the snapshot has digest {:032x}, not {digest:032x}",

@@ -9,6 +9,7 @@
 //! - `grpc`: metadata, message framing, deadlines and statuses. Knows no service.
 //! - `services`: one module for each service.
 //! - `gateway`: requests in JSON as gRPC requests.
+//! - `v2`: etcd's v2 API.
 //! - `router`: finds the service of a request.
 //! - `plain_http`: what only concerns HTTP requests other than gRPC.
 //! - `listener`: accepts connections.
@@ -28,6 +29,7 @@ mod services;
 mod spans;
 #[cfg(test)]
 mod tests;
+mod v2;
 
 use std::time::Duration;
 

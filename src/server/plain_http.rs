@@ -1,5 +1,5 @@
 //! HTTP requests other than gRPC: the host that they name (`--host-whitelist`), access for scripts of other web sites
-//! (`--cors`), the JSON gateway and CPU profiles. The rest goes to the router, like gRPC requests.
+//! (`--cors`), the JSON gateway, the v2 API and CPU profiles. The rest goes to the router, like gRPC requests.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -16,6 +16,7 @@ use super::http::handler::Handler;
 use super::http::request_body::RequestBody;
 use super::router::is_grpc;
 use super::services::profile;
+use super::v2;
 use crate::node::Node;
 use crate::runtime::Runtime;
 use crate::types::Url;
@@ -65,6 +66,9 @@ impl<R: Runtime, H: Handler> PlainHttp<R, H> {
             }
             None if self.shared.options.has_profiles && request.uri().path() == profile::PATH => {
                 profile::serve::<R>(&request).await.map(Body::new).map(EitherBody::Right)
+            }
+            None if self.shared.node.serves_v2() && request.uri().path().starts_with("/v2/") => {
+                v2::serve(&self.shared.node, request).await.map(EitherBody::Right)
             }
             None => self.calls.handle(request).await.map(EitherBody::Left),
             Some(_) if self.shared.node.has_certificate_user() => {

@@ -1,6 +1,7 @@
 //! Downgrades: the cluster goes back to a level that members of the older version support (etcd:MA13).
 
 use super::{State, digest};
+use crate::types::limits::V2_LEVEL;
 use crate::types::{Downgrade, DowngradeStep, Error, Response};
 
 impl State {
@@ -22,13 +23,24 @@ impl State {
         }
     }
 
-    /// Errors: DowngradeInProgress.
+    /// Errors: DowngradeInProgress; InvalidDowngradeTarget, if it would lose v2 data.
     pub(super) fn step_downgrade(&mut self, step: DowngradeStep) -> Result<Response, Error> {
         let next = match (step, self.downgrade) {
             (DowngradeStep::Enable(_), Some(_)) => return Err(Error::DowngradeInProgress),
+            (DowngradeStep::Enable(_), None) if self.downgrade_loses_v2() => {
+                return Err(Error::InvalidDowngradeTarget);
+            }
             (DowngradeStep::Enable(target), None) => Some(Downgrade { target, newer_level: self.level }),
             (DowngradeStep::LowerLevel, downgrade) => {
                 self.level = self.usable_level();
+                if self.level < V2_LEVEL {
+                    assert_eq!(
+                        self.v2.summary(),
+                        None,
+                        "a downgrade drops only the index and the history of v2"
+                    );
+                    self.v2 = Default::default();
+                }
                 downgrade
             }
             (DowngradeStep::End, _) => None,

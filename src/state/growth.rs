@@ -43,6 +43,12 @@ impl Growth {
         Some(growth)
     }
 
+    /// The most that a command of the v2 API can take. Its deletes leave no tombstones.
+    pub fn of_v2(command: &crate::v2::Command) -> Growth {
+        let bytes = command.space_bytes() as u64;
+        Growth { puts: records_bytes(bytes.min(1), bytes), ..Growth::default() }
+    }
+
     /// Puts and deletes together.
     pub fn bytes(self) -> u64 {
         self.puts + self.deletes

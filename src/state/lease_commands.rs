@@ -33,6 +33,7 @@ impl State {
     pub(super) fn tick(&mut self, tick: &LeaseTick, events: &mut Vec<Event>) -> Result<Response, Error> {
         let before = self.leases.clock();
         self.leases.advance(tick.term, tick.clock_ms)?;
+        self.tick_v2();
         let pending = self.leases.take_pending();
         for id in &pending {
             self.renew(*id, before);

@@ -27,6 +27,7 @@ mod range_walk;
 mod resolve;
 mod restore;
 mod txn;
+mod v2_commands;
 mod view;
 
 #[cfg(test)]
@@ -43,7 +44,10 @@ pub(crate) use preview::{Preview, ReadSet};
 pub use range_walk::RangeWalk;
 pub(crate) use resolve::{MANY_KEYS, Resolved, reads_values};
 pub use restore::RestoreError;
+pub(crate) use v2_commands::Logged;
 pub use view::View;
+
+use std::sync::Arc;
 
 use client_table::ClientTable;
 use digest::Accumulators;
@@ -54,6 +58,7 @@ use crate::mvcc::{DeferredRange, Store};
 use crate::types::{
     Alarm, AuthRecord, Digest, Downgrade, Error, Event, LeaseId, Member, Response, RetryRecord, limits,
 };
+use crate::v2;
 
 /// The whole replicated state. A clone copies a few pointers. While no clone exists, `apply` changes
 /// the state in place.
@@ -72,10 +77,14 @@ pub struct State {
     level: u32,
     /// The downgrade in progress.
     downgrade: Option<Downgrade>,
-    /// Invariant: the sum covers all other fields. Each change of a field updates it.
+    /// Invariant: the sum covers all fields above. Each change of a field updates it.
     accumulators: Accumulators,
     /// See [`State::take_touched_leases`].
     touched_leases: Vec<LeaseId>,
+    /// Has a digest of its own. Invariant: it is unused below `limits::V2_LEVEL`.
+    v2: Arc<v2::Store>,
+    /// See [`State::take_v2_changes`].
+    v2_changes: Vec<v2::Change>,
 }
 
 /// The result of one command.
@@ -143,6 +152,8 @@ impl State {
             downgrade: None,
             accumulators: Accumulators::default(),
             touched_leases: Vec::new(),
+            v2: Arc::default(),
+            v2_changes: Vec::new(),
         }
     }
 

@@ -6,7 +6,7 @@
 
 use bytes::Bytes;
 
-use super::resolve::Resolved;
+use super::resolve::{MANY_KEYS, Resolved};
 use super::{Applied, State, View};
 use crate::mvcc::Store;
 use crate::types::limits::MAX_TICK_EXPIRED_KEYS;
@@ -57,17 +57,25 @@ pub(crate) struct Preview {
     skipped: Vec<Skipped>,
 }
 
+/// A preview would take as long for this as the state.
+fn expires_many_v2(state: &State, command: &Command) -> bool {
+    matches!(command, Command::LeaseTick(tick) if state.v2.expires_many(tick.clock_ms, MANY_KEYS))
+}
+
 /// Writes.
 impl Preview {
     /// The preview of a delete that `state` applies next. Of each outcome, only the revision, the error and the response
     /// to a tick or a grant are exact.
     pub fn begin(state: State, envelope: &Envelope, resolved: &Resolved) -> Option<(Preview, Applied)> {
+        if expires_many_v2(&state, &envelope.command) {
+            return None;
+        }
         Preview { state, skipped: Vec::new() }.abridge(envelope.clone(), resolved)
     }
 
     /// Applies the next command. `None` if only the real state can.
     pub fn then(mut self, envelope: &Envelope) -> Option<(Preview, Applied)> {
-        if !self.is_independent(&envelope.command) {
+        if !self.is_independent(&envelope.command) || expires_many_v2(&self.state, &envelope.command) {
             return None;
         }
         let resolved = self.state.resolve(envelope, Reads::Cached).ok()?;

@@ -105,6 +105,7 @@ impl State {
             Command::LeaseTick(tick) => {
                 self.leases.attached().keys >= MANY_KEYS as u64
                     && self.leases.next_check().is_some_and(|at| at <= tick.clock_ms)
+                    || self.v2.expires_many(tick.clock_ms.max(self.leases.clock()), MANY_KEYS)
             }
             _ => false,
         }

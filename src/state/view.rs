@@ -171,14 +171,15 @@ impl View {
         self.0.meta()
     }
 
-    /// Logical size of live records, readable history and leases (etcd:CC5). The same on all members.
+    /// Logical size of live records, readable history, leases and v2 data (etcd:CC5). The same on all members.
     pub fn size_bytes(&self) -> u64 {
-        self.0.store.size_bytes() + self.0.leases.len() as u64 * RECORD_OVERHEAD_BYTES
+        self.0.store.size_bytes() + self.0.leases.len() as u64 * RECORD_OVERHEAD_BYTES + self.0.v2.bytes()
     }
 
     /// The memory of the state without large values.
     pub(crate) fn resident_bytes(&self) -> u64 {
-        self.0.store.resident_bytes() + self.0.leases.len() as u64 * RECORD_OVERHEAD_BYTES
+        let leases = self.0.leases.len() as u64 * RECORD_OVERHEAD_BYTES;
+        self.0.store.resident_bytes() + leases + self.0.v2.resident_bytes()
     }
 
     /// Number of [physical records](View::physical_records).

@@ -25,6 +25,11 @@ pub(crate) enum Subject {
     RemovedMember = 11,
     Alarm = 12,
     Downgrade = 13,
+    V2Node = 14,
+    V2Event = 15,
+    V2User = 16,
+    V2Role = 17,
+    V2Store = 18,
 }
 
 /// Hashes a sequence of numbers and byte strings.

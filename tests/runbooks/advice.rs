@@ -52,6 +52,7 @@ const ADVICE: &[(&str, usize, &[&str])] = &[
             "the_data_outlives_its_identity",
         ],
     ),
+    ("node/format_2.rs", 1, &["a_member_that_has_served_v2_is_downgraded_as_advised"]),
     ("node/members/join.rs", 1, &["a_member_that_was_not_added_is_told_how"]),
     (
         "node/migration/directory.rs",

@@ -9,4 +9,5 @@ mod members;
 mod recovery;
 mod site;
 mod takeover;
+mod v2;
 mod wal_dir;

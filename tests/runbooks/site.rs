@@ -191,20 +191,22 @@ impl Site {
     }
 
     fn try_call(&self, member: usize, path: &str, request: &Value) -> Result<Value, String> {
+        self.request(member, &format!("POST /v3/{path}"), &request.to_string())
+    }
+
+    /// `line` is the method and the target. Errors: any response but a successful one with JSON.
+    pub fn request(&self, member: usize, line: &str, body: &str) -> Result<Value, String> {
         let exchange = || {
-            let (mut stream, body) =
-                (TcpStream::connect(("127.0.0.1", self.client_ports[member]))?, request.to_string());
+            let mut stream = TcpStream::connect(("127.0.0.1", self.client_ports[member]))?;
             stream.set_read_timeout(Some(Duration::from_secs(10)))?;
-            write!(
-                stream,
-                "POST /v3/{path} HTTP/1.0\r\nhost: x\r\ncontent-length: {}\r\n\r\n{body}",
-                body.len()
-            )?;
+            write!(stream, "{line} HTTP/1.0\r\nhost: x\r\ncontent-length: {}\r\n\r\n{body}", body.len())?;
             let mut response = String::new();
             stream.read_to_string(&mut response).map(|_| response)
         };
         let response = exchange().map_err(|error: std::io::Error| error.to_string())?;
-        let body = response.split_once("\r\n\r\n").filter(|(head, _)| head.contains(" 200 "));
+        let body = response
+            .split_once("\r\n\r\n")
+            .filter(|(head, _)| head.contains(" 200 ") || head.contains(" 201 "));
         body.and_then(|(_, body)| serde_json::from_str(body).ok()).ok_or(response)
     }
 
@@ -262,6 +264,13 @@ impl Site {
             ["etcdctl", "put", key, value] => {
                 let [key, value] = [key, value].map(|text| BASE64_STANDARD.encode(text));
                 self.call(member, "kv/put", &json!({ "key": key, "value": value }));
+            }
+            ["etcdctl", "downgrade", "enable", version] => {
+                self.call(
+                    member,
+                    "maintenance/downgrade",
+                    &json!({ "action": "ENABLE", "version": version }),
+                );
             }
             ["etcdctl", "member", "remove", id] => {
                 let id = u64::from_str_radix(id, 16).expect("an id").to_string();

@@ -38,15 +38,22 @@ fn assert_answers(site: &Site, has_etcds_ids: bool) {
 fn a_killed_etcd_loses_nothing() {
     for version in ["3.4", "3.5", "3.6", "3.7"] {
         let mut site = killed(version);
-        let note = site.sh("cp -a d0 original; etched util migrate d0 --data-dir=migrated");
-        site.start(0, &["--data-dir=migrated"]);
+        let has_v2 = version < "3.6";
+        let assert_v2 = |site: &Site| {
+            let found = site.request(0, "GET /v2/keys/flannel/config", "");
+            assert_eq!(found.is_ok(), has_v2, "{found:?}");
+        };
+        site.sh("cp -a d0 original; etched util migrate d0 --data-dir=migrated");
+        site.start(0, &["--data-dir=migrated", "--enable-v2"]);
         assert_answers(&site, false);
+        assert_v2(&site);
         site.kill(0);
-        site.start(0, &[]);
-        assert_answers(&site, true);
-        for text in [note, site.log(0)] {
-            assert_eq!(text.contains("/flannel/config"), version < "3.6", "{text}");
+        if has_v2 {
+            assert!(site.refused(0, &[], "/flannel/config").contains("--enable-v2"));
         }
+        site.start(0, &["--enable-v2"]);
+        assert_answers(&site, true);
+        assert_v2(&site);
         site.sh("diff -r original d0/member/etcd; rm -r d0/member/etcd");
         site.kill(0);
         site.start(0, &[]);

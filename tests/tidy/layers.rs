@@ -12,19 +12,20 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("tls", &["types", "runtime"]),
     ("pages", &["types", "runtime"]),
     ("jwt", &["runtime", "tls"]),
-    ("codec", &["types", "runtime", "state"]),
+    ("codec", &["types", "runtime", "v2", "state"]),
     ("mvcc", &["types"]),
     ("lease", &["types"]),
     ("members", &["types"]),
     ("auth", &["types"]),
-    ("state", &["types", "mvcc", "lease", "members", "auth"]),
+    ("v2", &["types"]),
+    ("state", &["types", "mvcc", "lease", "members", "auth", "v2"]),
     ("bbolt", &[]),
-    ("backup", &["types", "lease", "state", "bbolt"]),
-    ("archive", &["types", "runtime", "codec", "state"]),
+    ("backup", &["types", "codec", "lease", "v2", "state", "bbolt"]),
+    ("archive", &["types", "runtime", "codec", "v2", "state"]),
     ("watch", &["types"]),
     ("wal", &["types", "metrics", "runtime", "codec"]),
-    ("checkpoint", &["types", "metrics", "runtime", "codec", "state"]),
-    ("raft", &["types", "metrics", "runtime", "tls", "pages", "codec", "state", "wal", "checkpoint"]),
+    ("checkpoint", &["types", "metrics", "runtime", "codec", "v2", "state"]),
+    ("raft", &["types", "metrics", "runtime", "tls", "pages", "codec", "v2", "state", "wal", "checkpoint"]),
     (
         "node",
         &[
@@ -37,6 +38,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "lease",
             "members",
             "auth",
+            "v2",
             "state",
             "backup",
             "archive",
@@ -46,10 +48,10 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "raft",
         ],
     ),
-    ("server", &["types", "metrics", "runtime", "pages", "node"]),
+    ("server", &["types", "metrics", "runtime", "pages", "v2", "node"]),
     (
         "import",
-        &["types", "runtime", "codec", "members", "auth", "state", "bbolt", "backup", "node", "server"],
+        &["types", "runtime", "codec", "members", "auth", "v2", "state", "bbolt", "backup", "node", "server"],
     ),
     ("grpc_client", &["types", "runtime", "server"]),
     ("s3", &["types", "runtime", "tls", "archive", "server"]),
@@ -112,7 +114,7 @@ const NAMED_IN: &[(&str, &[&str])] = &[
     ("framehop", &["os"]),
     ("object", &["os"]),
     ("rustc_demangle", &["os"]),
-    ("im", &["mvcc", "members", "lease", "auth", "state"]),
+    ("im", &["mvcc", "members", "lease", "auth", "v2", "state"]),
     ("bcrypt", &["node"]),
     ("rustls", &["tls"]),
     ("tokio_rustls", &["tls"]),
@@ -133,7 +135,7 @@ const NAMED_IN: &[(&str, &[&str])] = &[
 
 /// Modules without async, time or I/O.
 const PURE: &[&str] =
-    &["types", "mvcc", "lease", "members", "auth", "state", "watch", "codec", "bbolt", "backup"];
+    &["types", "mvcc", "lease", "members", "auth", "v2", "state", "watch", "codec", "bbolt", "backup"];
 
 /// Where clippy's bans (clippy.toml) and `unsafe` may be excepted. Tests and benches measure real time
 /// and files.

@@ -12,7 +12,7 @@ const API: &str = "sim/data/api.md";
 const REFERENCE: &str = "docs/reference";
 
 /// Areas of invariants: the part of a name before the colon.
-const AREAS: [&str; 8] = ["raft", "kv", "watch", "lease", "lock", "election", "auth", "cluster"];
+const AREAS: [&str; 9] = ["v2", "raft", "kv", "watch", "lease", "lock", "election", "auth", "cluster"];
 
 /// Names in the first column of the tables of a page, or of a folder's pages: rows that begin with "| `area:name` |".
 fn defined(document: &str) -> BTreeSet<String> {

@@ -44,6 +44,8 @@ pub mod runtime;
 pub mod state;
 #[path = "../product/types/mod.rs"]
 pub mod types;
+#[path = "../product/v2/mod.rs"]
+mod v2;
 #[path = "../product/wal/mod.rs"]
 pub mod wal;
 #[path = "../product/watch/mod.rs"]

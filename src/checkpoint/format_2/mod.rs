@@ -75,6 +75,9 @@ pub(super) async fn replace<R: Runtime>(
     view: View,
     meta: Meta,
 ) -> Result<(), CheckpointError> {
+    if !view.v2().is_unused() {
+        return Err(CheckpointError::io(FILE, ErrorKind::Unsupported.into()));
+    }
     remove(folder, NEXT_FILE).await?;
     if let Err(error) = write::<R>(folder.clone(), NEXT_FILE.to_owned(), view, meta).await {
         // Gives the space back. If this fails as well, the next attempt removes the file.

@@ -5,7 +5,7 @@ use super::flags::{Given, Takes};
 use super::host::UtilHost;
 use super::new_directory;
 use crate::archive::{Archive, Audit, RESIDENT_BYTES, Span, Target, audit, restore_with_doubts, status};
-use crate::backup::{Content, DEFAULT_BUMP};
+use crate::backup::{Content, DEFAULT_BUMP, v2_of};
 use crate::config::backup::{BackupUrl, read_key, without_secrets};
 use crate::runtime::WallTime;
 
@@ -87,7 +87,7 @@ pub(super) async fn run_restore(host: &impl UtilHost, arguments: &[&str]) -> Res
         text += "The backup has a newer part, which cannot be restored because its first base snapshot is \
                  not complete.\n";
     }
-    let content = Content::of(&restored.view);
+    let content = (Content::of(&restored.view), v2_of(&restored.view));
     drop(restored);
     Ok(text + &new_directory::write_from(host, content, Some((&archive, values)), bump, &options).await?)
 }

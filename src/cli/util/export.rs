@@ -7,6 +7,7 @@ use super::flags::{Given, Takes};
 use super::host::UtilHost;
 use super::survivors::read_all;
 use crate::backup::{SnapshotStream, StreamStep};
+use crate::config::v2::DISCARD_FLAG;
 use crate::types::Reads;
 
 const OUTPUT: &str = "output";
@@ -15,7 +16,7 @@ const PRIVATE: u32 = 0o600;
 
 /// The text to print. Errors: one line with the remedy.
 pub(super) async fn run(host: &impl UtilHost, arguments: &[&str]) -> Result<String, String> {
-    let given = Given::read(arguments, &[(OUTPUT, Takes::Value)])?;
+    let given = Given::read(arguments, &[(OUTPUT, Takes::Value), (DISCARD_FLAG, Takes::Switch)])?;
     let Some(output) = given.text(OUTPUT).filter(|_| !given.paths.is_empty()) else {
         return Err(format!(
             "specify the directories of stopped members: etched util export DIR... --{OUTPUT}=FILE"
@@ -25,6 +26,11 @@ pub(super) async fn run(host: &impl UtilHost, arguments: &[&str]) -> Result<Stri
         return Err(format!("--{OUTPUT}: {output} already exists; specify a new file"));
     }
     let survivors = read_all(host, &given.paths).await?;
+    if let (Some(summary), false) = (survivors.newest().v2().summary(), given.is_on(DISCARD_FLAG)?) {
+        return Err(format!(
+            "etcd cannot restore the data of the v2 API: {summary}; add --{DISCARD_FLAG} to leave it behind"
+        ));
+    }
     write(host, Path::new(output), survivors.newest().snapshot_for_etcd())
         .map_err(|error| format!("cannot write {output}: {error}"))?;
     let verdict = match survivors.are_quorum() {

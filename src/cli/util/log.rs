@@ -11,10 +11,11 @@ use super::host::UtilHost;
 use super::to_json::command::envelope;
 use super::to_json::{self, bytes, position, vote};
 use super::{DumpError, Lines, folder};
-use crate::codec::envelope as envelopes;
 use crate::codec::log::sector::file_offset;
 use crate::codec::log::{EntryRef, PayloadKind, Record, SegmentImage};
 use crate::codec::{CodecError, membership};
+use crate::codec::{decode_logged, envelope as envelopes};
+use crate::state::Logged;
 use crate::wal::{DIRECTORY, Replay, WalError, is_started, parse_segment_name, segment_name};
 
 /// Writes one line for each record, and lines for gaps, torn batches and damage. `directory` is a data directory or
@@ -135,8 +136,9 @@ fn entry_line(entry: &EntryRef<'_>) -> Value {
         PayloadKind::Blank => line["kind"] = "blank".into(),
         PayloadKind::Command => {
             line["kind"] = "command".into();
-            match envelopes::decode(&entry.payload.to_vec().into()) {
-                Ok(decoded) => envelope(&mut line, &decoded),
+            match decode_logged(&entry.payload.to_vec().into()) {
+                Ok(Logged::V3(decoded)) => envelope(&mut line, &decoded),
+                Ok(Logged::V2(id, command)) => to_json::v2::command(&mut line, id, &command),
                 Err(error) => undecodable(&mut line, &error, entry.payload),
             }
         }

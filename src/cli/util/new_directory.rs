@@ -5,9 +5,11 @@ use super::host::UtilHost;
 use crate::archive::{Archive, ArchivedValues};
 use crate::backup::Content;
 use crate::config::options::{self, Options};
+use crate::config::v2::ENABLE_FLAG;
 use crate::config::{arguments, member_list};
 use crate::embed::{DataDirectory, directories};
 use crate::node::{Restored, restore_from};
+use crate::v2;
 
 /// The flag that names the directory.
 pub(super) const DATA_DIR: &str = "data-dir";
@@ -60,7 +62,7 @@ pub(super) fn bump(given: &Given, default: u64) -> Result<u64, String> {
 /// Raises the revision by `bump`, writes the data directory, and returns the text to print.
 pub(super) async fn write(
     host: &impl UtilHost,
-    content: Content,
+    content: (Content, v2::Store),
     bump: u64,
     options: &Options,
 ) -> Result<String, String> {
@@ -70,7 +72,7 @@ pub(super) async fn write(
 /// The same for content whose large values may be in a continuous backup.
 pub(super) async fn write_from<H: UtilHost>(
     host: &H,
-    mut content: Content,
+    (mut content, mut v2): (Content, v2::Store),
     backup: Option<(&Archive, ArchivedValues)>,
     bump: u64,
     options: &Options,
@@ -78,14 +80,18 @@ pub(super) async fn write_from<H: UtilHost>(
     let found = content.revision;
     if bump > 0 {
         content.raise_revision(bump)?;
+        v2.raise_index(bump);
     }
+    let v2_note = v2
+        .summary()
+        .map_or(String::new(), |it| format!("The v2 API has {it}; serve them with --{ENABLE_FLAG}.\n"));
     let (revision, path) = (content.revision, options.data_dir.display());
     let mut claim = host.claim(options).await?;
     // Another process may have used the directory while the data was read.
     if directories::has_member(host, &options.data_dir) {
         return Err(not_empty(options));
     }
-    let restored = restore_from::<H::Runtime>(&claim.arrange()?, &options.node, content, backup).await;
+    let restored = restore_from::<H::Runtime>(&claim.arrange()?, &options.node, (content, v2), backup).await;
     let Restored { member_id, cluster_id } = restored.map_err(|error| error.to_string())?;
     claim.keep();
     let members: Vec<String> = options.node.initial_cluster.iter().map(member_list::write).collect();
@@ -105,6 +111,6 @@ pub(super) async fn write_from<H: UtilHost>(
         format!("The revision is {revision}, as before.")
     };
     Ok(format!(
-        "{path} holds the data for member {name} ({member_id:x}) of the new cluster {cluster_id:x}.\n{raised}\n{next}\n"
+        "{path} holds the data for member {name} ({member_id:x}) of the new cluster {cluster_id:x}.\n{raised}\n{v2_note}{next}\n"
     ))
 }

@@ -6,12 +6,12 @@ use std::time::Duration;
 use super::host::UtilHost;
 use crate::config::options::Options;
 use crate::embed::Config;
-use crate::embed::takeover::peer_tls;
 use crate::embed::takeover::peers::{Answer, ask};
 use crate::embed::takeover::readiness::as_client;
 use crate::embed::takeover::rehearsal::{Passed, describe_pause, rehearse};
 use crate::embed::takeover::resources::{MB, Needs};
 use crate::embed::takeover::route::targets;
+use crate::embed::takeover::{choose_v2, peer_tls};
 use crate::import::EtcdMember;
 use crate::pages;
 use crate::runtime::{Runtime, timeout};
@@ -64,8 +64,13 @@ async fn check<H: UtilHost>(host: &H, arguments: &[&str], report: &mut Report) -
     config.check().map_err(|error| error.to_string())?;
     let member = options.data_dir.join("member");
     let log = options.wal_dir.clone().unwrap_or_else(|| member.join("wal"));
-    let read = || read_running(host, &member.join("snap"), &log);
-    let etcd = read()?;
+    let read = || {
+        let mut etcd = read_running(host, &member.join("snap"), &log)?;
+        choose_v2(&mut etcd, config.v2).map(|note| (etcd, note))
+    };
+    let (etcd, v2_note) = read()?;
+    let read = || read().map(|(etcd, _)| etcd);
+    v2_note.iter().for_each(|note| report.add("differs", note));
     etcd.left_behind().iter().for_each(|note| report.add("differs", note));
     report.add("differs", DIFFERENCES);
     let secure =

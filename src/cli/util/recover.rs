@@ -87,7 +87,9 @@ async fn begin_anew(host: &impl UtilHost, given: &Given, paths: &[String]) -> Re
     // Clients that have seen a lost revision must not see its number again with other data. No directory proves
     // that it is not an old copy.
     let bump = new_directory::bump(given, DEFAULT_BUMP)?;
-    let written = new_directory::write(host, survivors.newest().content(), bump, &options).await?;
+    let written =
+        new_directory::write(host, (survivors.newest().content(), survivors.newest().v2()), bump, &options)
+            .await?;
     Ok(format!("Data of {}. {}\n{written}", survivors.found[0].0, survivors.loss()))
 }
 

@@ -5,7 +5,7 @@ use std::path::Path;
 use super::flags::{Given, Takes};
 use super::host::UtilHost;
 use super::new_directory;
-use crate::backup::{Content, DEFAULT_BUMP, Data};
+use crate::backup::{Content, DEFAULT_BUMP, Data, read_v2};
 use crate::import::InputFile;
 
 const SKIP_HASH_CHECK: &str = "skip-hash-check";
@@ -30,7 +30,8 @@ pub(super) async fn run(host: &impl UtilHost, arguments: &[&str]) -> Result<Stri
             )
         })?;
     }
-    let (content, _) = Content::read_with_originals(&data, Some(file.values()))
+    let content = Content::read_with_originals(&data, Some(file.values()))
+        .and_then(|(content, _)| Ok((content, read_v2(&data)?)))
         .map_err(|error| format!("{path} cannot be restored: {error}"))?;
     new_directory::write(host, content, bump, &options).await
 }

@@ -47,9 +47,10 @@ pub const IGNORED: &[(&str, &[Flag])] = &[
     ("the member exits if it cannot discover the other members", &[
         other("discovery-fallback", OneOf(&["exit", "proxy"])),
     ]),
-    ("the etcd v2 API is not supported", &[
-        other("enable-v2", Switch),
+    ("v2 keys are not mapped to v3 keys; --enable-v2 serves them separately", &[
         other("experimental-enable-v2v3", Text),
+    ]),
+    ("the v2 proxy is not supported", &[
         other("proxy", OneOf(&["off"])),
         other("proxy-dial-timeout", COUNT),
         other("proxy-failure-wait", COUNT),

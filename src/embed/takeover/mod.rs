@@ -19,6 +19,9 @@ pub(crate) mod resources;
 pub(crate) mod route;
 mod rules;
 mod status_pages;
+mod v2;
+
+pub(crate) use v2::choose_v2;
 
 use std::collections::BTreeSet;
 
@@ -92,7 +95,7 @@ async fn examine<H: FileSystem>(
 ) -> Result<(EtcdMember, Status), String> {
     let (found, top, config) = (files.clone(), files.top.display(), &start.options.node);
     let read = H::Runtime::spawn_blocking("etcd's log", move || read(&found));
-    let (etcd, restored) = read.await.map_err(|error| error.to_string())??;
+    let (mut etcd, restored) = read.await.map_err(|error| error.to_string())??;
     check_member(&etcd, start).map_err(|fault| format!("data directory {top} {fault}"))?;
     let (member_id, voters) = (etcd.member_id, etcd.cluster.voters.clone());
     let is_alone = voters.iter().all(|voters| voters.iter().eq([&member_id]));
@@ -110,6 +113,7 @@ async fn examine<H: FileSystem>(
     if start.mode != TakeoverMode::Abort {
         // After the decision there is no way back for a member that cannot start.
         config.jwt.clone().map(Jwt::<H::Runtime>::open).transpose()?;
+        choose_v2(&mut etcd, start.v2)?.iter().for_each(|note| tracing::warn!("{note}"));
         resources::check(files, &etcd, config).await?;
         etcd.left_behind().iter().for_each(|note| tracing::warn!("{note}"));
     }

@@ -12,9 +12,8 @@ use super::password::{self, MAX_CLIENT_COST};
 use super::tokens::{self, Tokens};
 use crate::jwt::{Claims, Jwt};
 use crate::node::NodeConfig;
-use crate::node::api::RequestContext;
+use crate::node::api::{RequestContext, unexpected};
 use crate::node::handles::{Proposer, Reader};
-use crate::node::propose::unexpected;
 use crate::node::sharing::Requester;
 use crate::node::sharing::slots::WorkSlots;
 use crate::raft::{AppliedEntry, CallError};
@@ -166,9 +165,8 @@ impl<R: Runtime> Logins<R> {
             if user.no_password {
                 return Err(Error::NoPasswordUser);
             }
-            let (auth_revision, hash, given) =
-                (auth.revision(), user.password_hash.clone(), password.clone());
-            if !self.hashing(state, &name, context, move || password::verify(&given, &hash)).await? {
+            let auth_revision = auth.revision();
+            if !self.verify(state, &name, password.clone(), user.password_hash.clone(), context).await? {
                 tracing::warn!(user = name, "login with a wrong password");
                 return Err(Error::AuthFailed);
             }
@@ -195,6 +193,18 @@ impl<R: Runtime> Logins<R> {
                 Ok((other, _)) => unexpected(&other),
             }
         }
+    }
+
+    /// Whether `hash` is that of `password`. Errors as those of [`Logins::hashing`].
+    pub async fn verify(
+        &self,
+        state: Reader<'_, R>,
+        user: &str,
+        password: String,
+        hash: Vec<u8>,
+        context: RequestContext,
+    ) -> Result<bool, Error> {
+        self.hashing(state, user, context, move || password::verify(&password, &hash)).await
     }
 
     /// Runs `work`, which hashes a password of `user`, within the limits of `WorkSlots` and the deadline.

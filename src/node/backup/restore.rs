@@ -17,6 +17,7 @@ use crate::node::{NodeConfig, OpenError};
 use crate::runtime::{Disk, Runtime};
 use crate::state::View;
 use crate::types::LogPosition;
+use crate::v2;
 use crate::wal::{Wal, WalOptions};
 
 /// The member of a restored data directory.
@@ -34,14 +35,14 @@ pub async fn restore<R: Runtime>(
     config: &NodeConfig,
     content: Content,
 ) -> Result<Restored, OpenError> {
-    restore_from::<R>(disk, config, content, None).await
+    restore_from::<R>(disk, config, (content, v2::Store::default()), None).await
 }
 
-/// The same for content whose large values may be in a continuous backup.
+/// The same with a v2 store, and for content whose large values may be in a continuous backup.
 pub(crate) async fn restore_from<R: Runtime>(
     disk: &R::Disk,
     config: &NodeConfig,
-    content: Content,
+    (content, v2): (Content, v2::Store),
     backup: Option<(&Archive, ArchivedValues)>,
 ) -> Result<Restored, OpenError> {
     let path = disk.display();
@@ -51,7 +52,8 @@ pub(crate) async fn restore_from<R: Runtime>(
     let mut identity = identity::bootstrap(config)?;
     let state = content
         .into_state(identity.members.clone())
-        .map_err(|error| OpenError::Damaged(format!("the snapshot cannot be restored: {error}")))?;
+        .map_err(|error| OpenError::Damaged(format!("the snapshot cannot be restored: {error}")))?
+        .with_v2(v2);
     let ids: Vec<u64> = identity.members.iter().map(|member| member.id).collect();
     identity.cluster_id = id::restored_cluster_id(&ids, state.digest());
     mutant!(RestoredIdIgnoresData => identity.cluster_id = id::restored_cluster_id(&ids, 0));

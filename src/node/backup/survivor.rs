@@ -1,17 +1,17 @@
 //! The state in the data directory of a stopped member, for a new cluster after the loss of a quorum.
 
-use crate::backup::{Content, Origin, SnapshotStream};
+use crate::backup::{Content, Origin, SnapshotStream, v2_of};
 use crate::checkpoint::peek_state;
-use crate::codec::command_of;
+use crate::codec::logged_in;
 use crate::node::OpenError;
 use crate::node::advice::Damage;
 use crate::node::members::identity;
 use crate::node::migration::{Whole, read_whole};
 use crate::node::storage::read_log;
 use crate::runtime::{Disk, Runtime};
-use crate::state::State;
+use crate::state::{Logged, State};
 use crate::types::{LogPosition, Member};
-use crate::wal;
+use crate::{v2, wal};
 
 /// What a stopped member has left: its state after the whole log, also after entries that were never committed.
 #[derive(Debug)]
@@ -44,12 +44,16 @@ impl Survivor {
         let mut state = loaded.map_or_else(State::new, |loaded| loaded.state);
         for entry in &log.entries {
             let index = entry.position.index;
-            let command = command_of(&entry.payload).map_err(|error| {
+            let command = logged_in(&entry.payload).map_err(|error| {
                 OpenError::Damaged(format!("log entry {index} in {path} cannot be applied: {error}"))
             })?;
-            command.map(|command| state.try_apply(&command)).transpose().map_err(|unread| {
-                OpenError::Damaged(format!("log entry {index} in {path} cannot be applied: {unread}"))
-            })?;
+            match command {
+                Some(Logged::V3(envelope)) => drop(state.try_apply(&envelope).map_err(|unread| {
+                    OpenError::Damaged(format!("log entry {index} in {path} cannot be applied: {unread}"))
+                })?),
+                Some(Logged::V2(_, command)) => drop(state.apply_v2(&command)),
+                None => {}
+            }
         }
         let (member_id, cluster_id) = identity.map_or((0, 0), |it| (it.member_id, it.cluster_id));
         Ok(Survivor { member_id, cluster_id, last: log.recovered.last.max(applied), state })
@@ -71,7 +75,12 @@ impl Survivor {
         SnapshotStream::portable(self.state.view(), &Origin { applied_index: index + 1, term: term.max(1) })
     }
 
-    /// The data for a new cluster.
+    /// The v2 store for a new cluster.
+    pub(crate) fn v2(&self) -> v2::Store {
+        v2_of(&self.state.view())
+    }
+
+    /// The other data for a new cluster.
     pub fn content(&self) -> Content {
         Content::of(&self.state.view())
     }

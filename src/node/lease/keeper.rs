@@ -9,7 +9,7 @@
 //! - within [`SOON`] of a grant, and when a lease expires or must be moved in the list of deadlines;
 //! - every [`BUSY`] while other entries are logged, every [`IDLE`] otherwise. A new leader loses the time
 //!   since the last tick, which lengthens leases;
-//! - never without leases.
+//! - never without leases. v2 keys with a TTL count as leases here.
 //!
 //! A new leader first applies all entries committed before its term, then continues the clock from the last
 //! tick. The clock stands still while there is no leader, so no lease is shortened.
@@ -23,14 +23,15 @@ use std::time::Duration;
 use super::super::api::RequestContext;
 use super::super::handles::{Proposer, Reader};
 use super::clock::LeaseClock;
-use super::leader::{KeepAlives, Lessor, respond};
+use super::leader::{KeepAlives, Lessor, has_unsettled, respond};
 use crate::codec::peer::Refusal;
-use crate::lease::Leases;
 use crate::raft::Consensus;
 use crate::runtime::channel::batch_queue::respond_to_all;
 use crate::runtime::{Either, Instant, Runtime, select};
+use crate::state::View;
 use crate::types::limits::MAX_TICK_RENEWALS;
 use crate::types::{Command, Error, LeaseId, LeaseTick, Response};
+use crate::v2::{self, Timer};
 
 /// Interval of ticks while other entries are logged.
 const BUSY: Duration = Duration::from_millis(250);
@@ -95,11 +96,12 @@ impl<R: Runtime> Keeper<'_, R> {
         #[cfg(mutants)]
         let wall_start = R::wall_time();
         loop {
+            self.start_imported().await;
             let keep_alives = self.gather(expected).await;
             let (now, view, applied) = (R::now(), self.state.view(), consensus.status().applied_index);
-            let next = schedule.next(view.leases(), applied, now);
+            let next = schedule.next(&view, applied, now);
             let is_due = next.is_some_and(|next| next.due <= now);
-            let has_unsettled = view.leases().has_pending();
+            let has_unsettled = has_unsettled(&view);
             // Without leases the wait has no end, and a view keeps compacted records in memory.
             drop(view);
             if keep_alives.is_empty() && !is_due {
@@ -135,6 +137,15 @@ impl<R: Runtime> Keeper<'_, R> {
             // Clients that renew continuously send the next keep-alive right after the response.
             expected = count + queues.keep_alives.len();
             schedule.applied = consensus.status().applied_index;
+        }
+    }
+
+    /// Tells v2 keys that were imported with a time of day how long they have left.
+    async fn start_imported(&self) {
+        if self.state.view().v2().first_timer() == Some(Timer::Imported) {
+            let now_ns = i64::try_from(R::wall_time().0).unwrap_or(0);
+            // The next round repeats it.
+            let _ = self.log.propose_v2_as_leader(v2::Command::StartImported { now_ns }).await;
         }
     }
 
@@ -202,8 +213,9 @@ struct NextTick {
 
 impl Schedule {
     /// `None` without leases.
-    fn next(&self, leases: &Leases, applied: Option<u64>, now: Instant) -> Option<NextTick> {
-        if leases.is_empty() {
+    fn next(&self, view: &View, applied: Option<u64>, now: Instant) -> Option<NextTick> {
+        let leases = view.leases();
+        if leases.is_empty() && view.v2().first_timer().is_none() {
             return None;
         }
         let Some(last) = self.last else { return Some(NextTick { due: now, check: now }) };
@@ -215,10 +227,10 @@ impl Schedule {
         let interval = if is_busy { BUSY } else { IDLE };
         mutant!(NoIdleTicks => let interval = Duration::from_secs(3600));
         let mut due = last + interval;
-        if leases.has_pending() {
+        if has_unsettled(view) {
             due = due.min(last + SOON);
         }
-        match leases.next_check() {
+        match leases.next_check().into_iter().chain(view.v2().next_deadline()).min() {
             Some(at) if at <= leases.clock() => due = now,
             Some(at) => due = due.min(self.clock.when(at).max(last + SOON)),
             None => {}

@@ -18,6 +18,7 @@ use crate::runtime::{Instant, Runtime, lock, timeout};
 use crate::state::View;
 use crate::types::limits::MAX_TICK_RENEWALS;
 use crate::types::{Gauges, LeaseId};
+use crate::v2::Timer;
 
 /// Outcome of a keep-alive: the granted TTL in seconds, 0 for an unknown lease.
 pub(super) type KeepAliveOutcome = Result<i64, Refusal>;
@@ -54,7 +55,7 @@ impl Lessor {
 
     /// Notes a published state.
     pub fn published(&self, view: &View) {
-        if view.leases().has_pending() && !mutant!(GrantWakesNobody) {
+        if has_unsettled(view) && !mutant!(GrantWakesNobody) {
             self.granted.notify_one();
         }
     }
@@ -241,4 +242,10 @@ pub(super) fn respond(keep_alives: KeepAlives, ttls: &[i64]) {
         // Sending fails if the client gave up at its deadline.
         let _ = queued.response.send(Ok(*ttl));
     }
+}
+
+/// Whether a TTL waits for the tick that starts it.
+pub(super) fn has_unsettled(view: &View) -> bool {
+    view.leases().has_pending()
+        || matches!(view.v2().first_timer(), Some(Timer::Imported | Timer::Pending { .. }))
 }

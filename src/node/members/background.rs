@@ -44,7 +44,9 @@ async fn publish<R: Runtime>(node: Node<R>) {
         if node.view().members().iter().any(is_listed) {
             return;
         }
-        if node.propose(Command::Publish(member.clone()), RequestContext::default()).await.is_ok() {
+        if node.offer_v2_level().await.is_ok()
+            && node.propose(Command::Publish(member.clone()), RequestContext::default()).await.is_ok()
+        {
             return;
         }
         sometimes!("a member publishes its URLs again after a failure");
@@ -85,6 +87,9 @@ async fn report_leader<R: Runtime>(node: Node<R>) {
     let mut known = None;
     while !node.is_stopping() {
         let leader = node.inner.consensus.status().leader;
+        if known != leader {
+            node.inner.v2.iter().for_each(|hub| hub.note_leader(leader));
+        }
         match (known, leader) {
             (Some(lost), None) => {
                 let last_leader = format!("{lost:x}");

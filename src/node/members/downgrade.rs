@@ -60,6 +60,12 @@ impl<R: Runtime> Node<R> {
         if view.downgrade().is_some() {
             return Err(Error::DowngradeInProgress);
         }
+        if view.downgrade_loses_v2() {
+            tracing::warn!(
+                "rejected a downgrade, because earlier releases have no v2 API; delete its keys, users and roles"
+            );
+            return Err(Error::InvalidDowngradeTarget);
+        }
         Ok((cluster_version(&view), self.header(view.revision())))
     }
 

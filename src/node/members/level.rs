@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::node::Node;
 use crate::runtime::{Runtime, select};
-use crate::types::limits::{COMMON_LEVEL, request_timeout_ms};
+use crate::types::limits::{COMMON_LEVEL, V2_LEVEL, request_timeout_ms};
 use crate::types::{Command, Downgrade, DowngradeStep};
 
 /// Time between looks at the levels that the members support.
@@ -17,7 +17,7 @@ const SHORT_INTERVAL: Duration = Duration::from_millis(100);
 pub async fn follow_members<R: Runtime>(node: Node<R>) {
     let mut downgrade_seen = None;
     while !node.is_stopping() {
-        let is_newest = node.view().level() >= node.config().newest_level;
+        let is_newest = next_level(&node) > node.config().newest_level;
         select(node.stopping(), R::sleep(if is_newest { INTERVAL } else { SHORT_INTERVAL })).await;
         let downgrade = node.view().downgrade().filter(|_| node.leads());
         let Some(downgrade) = downgrade else {
@@ -35,8 +35,14 @@ pub async fn follow_members<R: Runtime>(node: Node<R>) {
     }
 }
 
-async fn raise<R: Runtime>(node: &Node<R>) {
+/// The level of the v2 API is no reason to lock earlier releases out (`node/v2/level`).
+fn next_level<R: Runtime>(node: &Node<R>) -> u32 {
     let next = node.view().level() + 1;
+    next + u32::from(next == V2_LEVEL)
+}
+
+async fn raise<R: Runtime>(node: &Node<R>) {
+    let next = next_level(node);
     let is_supported = next <= COMMON_LEVEL
         || node.inner.consensus.newest_levels().is_some_and(|(lowest, _)| lowest >= next);
     mutant!(LevelRaisedEarly => let is_supported = next <= crate::types::limits::MAX_LEVEL);

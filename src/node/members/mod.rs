@@ -16,8 +16,7 @@ use std::time::Duration;
 use crate::codec::peer;
 use crate::members::id;
 use crate::node::Node;
-use crate::node::api::{Header, RequestContext};
-use crate::node::propose::unexpected;
+use crate::node::api::{Header, RequestContext, unexpected};
 use crate::runtime::{Either, Observation, Runtime, select, timeout};
 use crate::types::limits::request_timeout_ms;
 use crate::types::{Command, Error, Member, MemberChange, Response, Url, stored_url};
@@ -179,6 +178,7 @@ impl<R: Runtime> Node<R> {
         if self.inner.config.checks_data_first {
             self.confirm_data().await;
         }
+        self.warn_if_v2_is_open();
         R::observe(Observation::Serving);
     }
 

@@ -23,6 +23,7 @@ impl<R: Runtime> Node<R> {
         if self.inner.config.backup.is_some() {
             self.inner.backlog.metrics::<R>(&mut page);
         }
+        self.inner.v2.iter().for_each(|hub| hub.metrics(&mut page));
         self.add_server(&mut page, &view, &gauges);
         add_store(&mut page, &view, &gauges);
         add_own(&mut page, &view, &gauges);

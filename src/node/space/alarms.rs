@@ -1,8 +1,7 @@
 //! Requests of operators for the alarms of the cluster.
 
 use crate::node::Node;
-use crate::node::api::{Header, RequestContext};
-use crate::node::propose::unexpected;
+use crate::node::api::{Header, RequestContext, unexpected};
 use crate::runtime::Runtime;
 use crate::types::{Alarm, AlarmChange, AlarmKind, Command, Error, Response};
 

@@ -15,6 +15,7 @@ use std::sync::Arc;
 use guard::SpaceGuard;
 use keeper::Keeper;
 use memory::Memory;
+pub(super) use memory::Promise;
 
 use super::Node;
 use crate::checkpoint::Cache;

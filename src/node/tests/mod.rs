@@ -12,6 +12,7 @@ mod memory;
 mod new_cluster;
 mod side_jobs;
 mod storage;
+mod v2;
 
 use std::time::Duration;
 

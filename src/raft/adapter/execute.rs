@@ -8,20 +8,28 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use super::execute_v2;
 use super::replica::{AppliedEntry, Replica, ReplicaState};
 use super::type_config::{self, Entry, EntryPayload, StoredMembership};
-use crate::codec::envelope;
+use crate::codec::decode_logged;
 use crate::raft::values::LoadError;
 use crate::runtime::{Either, Observation, Runtime, catch, select};
-use crate::state::{Applied, Resolved, State};
-use crate::types::{AlarmKind, Command, Envelope, LogPosition, Reads};
+use crate::state::{Applied, Logged, Resolved, State};
+use crate::types::{AlarmKind, Command, Envelope, LogPosition, Reads, RequestId};
+use crate::v2;
 use crate::wal::Wal;
 
 /// Time between attempts to get a value that a committed entry needs.
 const REPAIR_PAUSE: Duration = Duration::from_millis(200);
 
 /// A command that can be executed at once, in the state that it was prepared in.
-pub(super) struct Prepared {
+pub(super) enum Prepared {
+    V3(PreparedV3),
+    /// Perhaps with a copy of the state that has it applied.
+    V2(RequestId, v2::Command, Option<Box<(State, v2::Outcome)>>),
+}
+
+pub(super) struct PreparedV3 {
     envelope: Envelope,
     resolved: Resolved,
     /// A copy of the state that has it applied.
@@ -30,7 +38,7 @@ pub(super) struct Prepared {
 
 /// A command that needs [`Replica::prepare_apart`].
 pub(super) struct Slow {
-    envelope: Envelope,
+    command: Logged,
     deletes_many: bool,
 }
 
@@ -47,10 +55,9 @@ fn command_of(entry: &Entry) -> Option<&Bytes> {
 }
 
 /// Crashes the member if `work` panics: the state is unknown then, and nothing of the batch may be published.
-fn or_crash<R: Runtime, T>(position: LogPosition, envelope: &Envelope, work: impl FnOnce() -> T) -> T {
-    catch(work).unwrap_or_else(|_| {
-        R::crash(&format!("applying {} panicked ({:?})", name(position), envelope.request_id))
-    })
+fn or_crash<R: Runtime, T>(position: LogPosition, request_id: RequestId, work: impl FnOnce() -> T) -> T {
+    catch(work)
+        .unwrap_or_else(|_| R::crash(&format!("applying {} panicked ({request_id:?})", name(position))))
 }
 
 /// `None` if the entry has no command.
@@ -60,8 +67,14 @@ pub(super) fn prepare<R: Runtime>(
 ) -> Result<Option<Prepared>, Box<Slow>> {
     let Some(encoded) = command_of(entry) else { return Ok(None) };
     let position = type_config::position(&entry.log_id);
-    let envelope = envelope::decode(encoded)
-        .unwrap_or_else(|error| R::crash(&format!("{} cannot be applied: {error}", name(position))));
+    let envelope = match decode_logged(encoded) {
+        Ok(Logged::V3(envelope)) => envelope,
+        Ok(Logged::V2(id, command)) if !replica.state.v2_removes_many(&command) && !is_slowed(position) => {
+            return Ok(Some(Prepared::V2(id, command, None)));
+        }
+        Ok(command) => return Err(Box::new(Slow { command, deletes_many: true })),
+        Err(error) => R::crash(&format!("{} cannot be applied: {error}", name(position))),
+    };
     #[cfg(mutants)]
     let envelope = crate::raft::mutants::tamper(replica, position.index, envelope);
     let state = &replica.state;
@@ -69,9 +82,9 @@ pub(super) fn prepare<R: Runtime>(
         matches!(envelope.command, Command::DeleteRange(_) | Command::Txn(_) | Command::LeaseRevoke { .. });
     let deletes_many = state.may_delete_many(&envelope.command) || may_delete && is_slowed(position);
     let resolve = || state.resolve(&envelope, Reads::Cached).ok().filter(|_| !deletes_many);
-    match or_crash::<R, _>(position, &envelope, resolve) {
-        Some(resolved) => Ok(Some(Prepared { envelope, resolved, executed: None })),
-        None => Err(Box::new(Slow { envelope, deletes_many })),
+    match or_crash::<R, _>(position, envelope.request_id, resolve) {
+        Some(resolved) => Ok(Some(Prepared::V3(PreparedV3 { envelope, resolved, executed: None }))),
+        None => Err(Box::new(Slow { command: Logged::V3(envelope), deletes_many })),
     }
 }
 
@@ -86,19 +99,41 @@ impl<R: Runtime> Replica<R> {
         &self,
         wal: &Wal<R>,
         position: LogPosition,
-        Slow { envelope, deletes_many }: Slow,
+        Slow { command, deletes_many }: Slow,
     ) -> io::Result<Prepared> {
+        match command {
+            Logged::V3(envelope) => {
+                self.prepare_v3(wal, position, envelope, deletes_many).await.map(Prepared::V3)
+            }
+            Logged::V2(id, command) => match execute_v2::apart::<R>(self.copy_state(), command.clone()).await
+            {
+                None => R::crash(&format!("applying {} panicked", name(position))),
+                executed => Ok(Prepared::V2(id, command, executed)),
+            },
+        }
+    }
+
+    /// A copy that is going to replace the state.
+    fn copy_state(&self) -> State {
+        let mut replica = self.lock();
+        replica.is_copied = true;
+        replica.state.clone()
+    }
+
+    async fn prepare_v3(
+        &self,
+        wal: &Wal<R>,
+        position: LogPosition,
+        envelope: Envelope,
+        deletes_many: bool,
+    ) -> io::Result<PreparedV3> {
         let resolved = self.resolve(position, Arc::new(envelope.clone())).await?;
         if !deletes_many {
             sometimes!("a committed entry waits for a value on the disk");
-            return Ok(Prepared { envelope, resolved, executed: None });
+            return Ok(PreparedV3 { envelope, resolved, executed: None });
         }
         sometimes!("a large delete is applied on another thread");
-        let before = {
-            let mut replica = self.lock();
-            replica.is_copied = true;
-            replica.state.clone()
-        };
+        let before = self.copy_state();
         let (mut state, copy) = (before.clone(), (envelope.clone(), resolved.clone()));
         let executed = R::spawn_blocking("apply", move || {
             let applied = state.apply_resolved(&copy.0, &copy.1);
@@ -112,7 +147,7 @@ impl<R: Runtime> Replica<R> {
         self.set_preview(None);
         let executed =
             executed.unwrap_or_else(|_| R::crash(&format!("applying {} panicked", name(position))));
-        Ok(Prepared { envelope, resolved, executed: Some(executed) })
+        Ok(PreparedV3 { envelope, resolved, executed: Some(executed) })
     }
 
     async fn resolve(&self, position: LogPosition, envelope: Arc<Envelope>) -> io::Result<Resolved> {
@@ -158,16 +193,43 @@ pub(super) fn apply<R: Runtime>(
     if let EntryPayload::Membership(membership, _) = entry.payload {
         replica.membership = StoredMembership::new(Some(entry.log_id), membership);
     }
-    let applied_entry = command.map(|command| apply_command(replica, position, command, shared, replaced));
+    let applied_entry = command.map(|command| match command {
+        Prepared::V3(command) => apply_command(replica, position, command, shared, replaced),
+        Prepared::V2(id, command, executed) => {
+            let outcome = adopt(replica, executed, replaced)
+                .unwrap_or_else(|| or_crash::<R, _>(position, id, || replica.state.apply_v2(&command)));
+            shared.executed_v2(replica, (position, id), (command, outcome))
+        }
+    });
+    let changes = replica.state.take_v2_changes();
+    if shared.v2_sink.is_some() {
+        replica.v2_batch.changes.extend(changes);
+    }
     replica.applied = Some(position);
     replica.entries_since_checkpoint += 1;
     (position, applied_entry)
 }
 
+/// Replaces the state by the copy that has a command applied, if there is one, and returns the outcome.
+fn adopt<T>(
+    replica: &mut ReplicaState,
+    executed: Option<Box<(State, T)>>,
+    replaced: &mut Option<State>,
+) -> Option<T> {
+    assert_eq!(
+        std::mem::take(&mut replica.is_copied),
+        executed.is_some(),
+        "a copy replaces the state that it is of"
+    );
+    let (state, outcome) = *executed?;
+    *replaced = Some(std::mem::replace(&mut replica.state, state));
+    Some(outcome)
+}
+
 fn apply_command<R: Runtime>(
     replica: &mut ReplicaState,
     position: LogPosition,
-    Prepared { envelope, resolved, executed }: Prepared,
+    PreparedV3 { envelope, resolved, executed }: PreparedV3,
     shared: &Replica<R>,
     replaced: &mut Option<State>,
 ) -> AppliedEntry {
@@ -177,19 +239,10 @@ fn apply_command<R: Runtime>(
         // As after a lowered level, the older version needs a checkpoint that has this entry.
         replica.lowered_at = Some(position.index);
     }
-    assert_eq!(
-        std::mem::take(&mut replica.is_copied),
-        executed.is_some(),
-        "a copy replaces the state that it is of"
-    );
     let (sink, began) = (&shared.sink, R::now());
-    let applied = match executed.map(|executed| *executed) {
-        Some((state, applied)) => {
-            *replaced = Some(std::mem::replace(&mut replica.state, state));
-            applied
-        }
-        None => or_crash::<R, _>(position, &envelope, || replica.state.apply_resolved(&envelope, &resolved)),
-    };
+    let applied = adopt(replica, executed, replaced).unwrap_or_else(|| {
+        or_crash::<R, _>(position, envelope.request_id, || replica.state.apply_resolved(&envelope, &resolved))
+    });
     shared.apply_times.observe(&envelope.command, applied.response.is_ok(), R::now() - began);
     if replica.state.compact_revision() != compact_revision {
         let revision = replica.state.compact_revision();

@@ -240,11 +240,12 @@ impl<R: Runtime> RaftNetworkV2<TypeConfig<R>> for PeerClient<R> {
         Box::pin(async move {
             let link = self.append_link().map_err(link_error).inspect_err(|_| self.count_failure())?;
             let inflight = InflightAppends::new();
-            let sent = inflight.clone();
+            let (sent, traffic) = (inflight.clone(), self.peers.roster.traffic.of(self.target));
             let replies = input.map(move |rpc| {
                 let previous = rpc.prev_log_id;
                 let last = rpc.entries.last().map(|entry| entry.log_id).or(previous);
                 sent.sent(last);
+                traffic.sent_appends.add(u64::from(!rpc.entries.is_empty()));
                 let size = rpc.entries.iter().map(entry_bytes).sum();
                 let receiver = link.submit(append_request(rpc));
                 let reply = async move {

@@ -11,6 +11,7 @@ use futures_util::future::BoxFuture;
 use super::apply_times::ApplyTimes;
 use super::inbox::Inbox;
 use super::type_config::{self, SnapshotMeta, StoredMembership};
+use super::v2_sink::{V2Batch, V2Sink};
 use crate::checkpoint::{Activity, Changes, Incoming, Tables};
 use crate::metrics::{Counter, Histogram, Page};
 use crate::raft::applied_index::AppliedIndex;
@@ -114,6 +115,8 @@ pub struct ReplicaState {
     /// The checkpoint that was loaded, until openraft runs. During recovery openraft applies entries
     /// again; the checkpoint does not hold them, so they must not count as a snapshot, nor be purged.
     pub loaded: Option<SnapshotMeta>,
+    /// What the `V2Sink` has yet to receive.
+    pub(in crate::raft) v2_batch: V2Batch,
     /// A fault that waits for a suitable entry.
     #[cfg(mutants)]
     pub tamper: Option<crate::state::Tamper>,
@@ -147,6 +150,8 @@ pub struct Replica<R: Runtime> {
     /// receives an older view after a newer one.
     publishing: Mutex<()>,
     pub sink: Arc<dyn ApplySink>,
+    /// `None` unless the member serves the v2 API.
+    pub(super) v2_sink: Option<Arc<dyn V2Sink>>,
     /// Locked for the duration of a save: there is one writer at a time.
     pub checkpoint: tokio::sync::Mutex<Tables<R>>,
     pub inbox: Arc<tokio::sync::Mutex<Inbox<R>>>,
@@ -193,9 +198,15 @@ pub struct Replica<R: Runtime> {
 }
 
 impl<R: Runtime> Replica<R> {
+    /// Passes the state of an installed snapshot to the sinks.
+    pub(super) fn publish_snapshot(&self, view: View) {
+        self.v2_sink.iter().for_each(|sink| sink.publish(view.v2(), view.leases().clock(), None));
+        self.sink.installed(view);
+    }
+
     pub(in crate::raft) fn new(
         state: ReplicaState,
-        sink: Arc<dyn ApplySink>,
+        (sink, v2_sink): (Arc<dyn ApplySink>, Option<Arc<dyn V2Sink>>),
         (checkpoint, incoming): (Tables<R>, Incoming<R>),
         peers: Option<Arc<Peers<R>>>,
         limits: CheckpointLimits,
@@ -208,6 +219,7 @@ impl<R: Runtime> Replica<R> {
             milestones: watch::channel(Milestones::default()).0,
             preview: watch::channel(None).0,
             sink,
+            v2_sink,
             inbox: Arc::new(tokio::sync::Mutex::new(Inbox::new(incoming))),
             activity: checkpoint.activity(),
             values: Arc::new(Values::new(checkpoint.activity(), checkpoint.cache(), peers)),

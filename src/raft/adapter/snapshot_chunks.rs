@@ -30,7 +30,7 @@ pub async fn send_chunks<R: Runtime, S: ChunkSink>(
 ) -> Result<(), S::Error> {
     // What the receiver holds of a newer snapshot may lack records of this one.
     let held = held.filter(|held| held.main <= view.revision());
-    for chunk in snapshot::head_chunks(&meta, view.lease_records()) {
+    for chunk in snapshot::head_chunks(&meta, &view) {
         sink.send(chunk).await?;
     }
     let (mut records, mut rows) = (view.records().peekable(), 0);

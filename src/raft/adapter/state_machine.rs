@@ -158,6 +158,10 @@ impl<R: Runtime> StateMachine<R> {
         let touched = replica.state.take_touched_leases();
         replica.changes.leases.extend(touched);
         self.replica.notify_tasks(replica);
+        if let Some(sink) = &self.replica.v2_sink {
+            let batch = std::mem::take(&mut replica.v2_batch);
+            sink.publish(replica.state.v2(), replica.state.leases().clock(), Some(batch));
+        }
         replica.state.view()
     }
 
@@ -281,7 +285,7 @@ impl<R: Runtime> RaftStateMachine<TypeConfig<R>> for StateMachine<R> {
             std::mem::replace(&mut replica.state, state)
         };
         R::observe(Observation::SnapshotInstalled { position, digest });
-        self.replica.sink.installed(view);
+        self.replica.publish_snapshot(view);
         self.replica.sink.skipped(position.index);
         self.replica.milestones.send_if_modified(|last| {
             *last = Milestones { term: position.term, snapshot: Some(position) };

@@ -133,6 +133,11 @@ impl<R: Runtime> Consensus<R> {
     pub fn newest_levels(&self) -> Option<(u32, u32)> {
         self.member.peers.newest_levels()
     }
+
+    /// The newest level that one member supports. `None` unless it is this one, or connected.
+    pub(crate) fn newest_level_of(&self, member: u64) -> Option<u32> {
+        self.member.peers.newest_level_of(member)
+    }
 }
 
 impl<R: Runtime> RaftMember<R> {

@@ -30,6 +30,7 @@ pub(super) use link::{Connected, Link};
 pub(super) use pull::{PULL_TIMEOUT, Pull};
 pub(super) use replies::{LinkError, reply_of, reply_within};
 pub(super) use roster::{Refused, Roster};
+pub(crate) use traffic::LinkStatistics;
 
 use std::collections::BTreeMap;
 use std::io;
@@ -118,13 +119,15 @@ pub(super) struct Peers<R: Runtime> {
     links: Mutex<Links>,
     /// Heartbeats that were not sent, or whose connection broke.
     pub failed_heartbeats: Counter,
+    /// Requests with entries.
+    pub received_appends: Counter,
     quorum: Mutex<quorum::Quorum>,
 }
 
 impl<R: Runtime> Peers<R> {
     pub fn new(local: LocalMember, net: SecureNet<R>, roster: Arc<Roster<R>>) -> Arc<Self> {
-        let (links, failed_heartbeats, quorum) = Default::default();
-        Arc::new(Peers { local, net, roster, links, failed_heartbeats, quorum })
+        let (links, failed_heartbeats, received_appends, quorum) = Default::default();
+        Arc::new(Peers { local, net, roster, links, failed_heartbeats, received_appends, quorum })
     }
 
     /// The link to `member` for `purpose`. Errors when no address is known.
@@ -199,6 +202,11 @@ impl<R: Runtime> Peers<R> {
             let newest = other?.newest_level;
             Some((lowest.min(newest), highest.max(newest)))
         })
+    }
+
+    pub fn newest_level_of(&self, member: u64) -> Option<u32> {
+        let own = (member == self.local.member_id).then_some(self.local.newest_level);
+        own.or_else(|| Some(self.connected(member)?.newest_level))
     }
 
     fn connected(&self, member: u64) -> Option<Connected> {

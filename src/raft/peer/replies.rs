@@ -125,7 +125,7 @@ pub(super) async fn read_replies<R: Runtime>(
         let mut unanswered = lock(&unanswered);
         unanswered.last_reply = R::now();
         if let Some((_, sent)) = unanswered.ping.take_if(|(ping, _)| *ping == number) {
-            traffic.round_trips.observe_time(unanswered.last_reply - sent);
+            traffic.note_round_trip(unanswered.last_reply - sent);
         }
         match unanswered.replies.remove(&number) {
             Some((_, sender)) => sender.send(Ok(reply)),

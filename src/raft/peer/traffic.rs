@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use crate::metrics::{Counter, Histogram, Page};
 use crate::runtime::{Instant, Runtime, lock};
@@ -20,9 +21,31 @@ pub(in crate::raft) struct Traffic {
     pub failed_receives: Counter,
     pub disconnects: Counter,
     /// Seconds between a ping and its reply.
-    pub round_trips: Histogram,
+    round_trips: Histogram,
+    latency: Mutex<Latency>,
+    /// Requests with entries.
+    pub sent_appends: Counter,
     pub sent_snapshots: Arc<SnapshotCounts>,
     pub received_snapshots: Arc<SnapshotCounts>,
+}
+
+/// The round trips of pings, in milliseconds.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Latency {
+    pub count: u64,
+    pub last: f64,
+    pub least: f64,
+    pub most: f64,
+    pub sum: f64,
+    pub sum_of_squares: f64,
+}
+
+/// What `/v2/stats` shows of the traffic with one member.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct LinkStatistics {
+    pub latency: Latency,
+    pub sent_appends: u64,
+    pub failed_sends: u64,
 }
 
 /// Snapshots in one direction.
@@ -99,6 +122,8 @@ impl Default for Traffic {
             failed_receives: Counter::default(),
             disconnects: Counter::default(),
             round_trips: Histogram::doubling(0.0001, 16),
+            latency: Mutex::default(),
+            sent_appends: Counter::default(),
             sent_snapshots: SnapshotCounts::new(),
             received_snapshots: SnapshotCounts::new(),
         }
@@ -106,6 +131,19 @@ impl Default for Traffic {
 }
 
 impl Traffic {
+    pub fn note_round_trip(&self, time: Duration) {
+        self.round_trips.observe_time(time);
+        let (mut it, last) = (lock(&self.latency), time.as_secs_f64() * 1000.0);
+        let least = if it.count == 0 { last } else { it.least.min(last) };
+        let (sum, sum_of_squares) = (it.sum + last, it.sum_of_squares + last * last);
+        *it = Latency { count: it.count + 1, last, least, most: it.most.max(last), sum, sum_of_squares };
+    }
+
+    pub fn statistics(&self) -> LinkStatistics {
+        let (sent_appends, failed_sends) = (self.sent_appends.get(), self.failed_sends.get());
+        LinkStatistics { latency: *lock(&self.latency), sent_appends, failed_sends }
+    }
+
     fn metrics(&self, page: &mut Page, member: &str) {
         let (to, from) = ([("To", member)], [("From", member)]);
         let sent = page.counter("etcd_network_peer_sent_bytes_total", "Bytes sent to the member.");

@@ -133,7 +133,7 @@ impl StoreBuilder<TypeConfig<TestRuntime>, LogStore<TestRuntime>, WithoutGaps> f
             Tables::open(&disk, 1 << 20, async { Ok(()) }).await.expect("a checkpoint");
         let limits = CheckpointLimits { entries: u64::MAX, bytes: u64::MAX };
         let state = recover(loaded).expect("a state");
-        let replica = Replica::new(state, Arc::new(NoSink), (tables, incoming), None, limits);
+        let replica = Replica::new(state, (Arc::new(NoSink), None), (tables, incoming), None, limits);
         // The suite purges entries without a checkpoint.
         replica.set_durable(LogPosition { term: 0, leader: 0, index: u64::MAX });
         replica.set_started();

@@ -15,6 +15,7 @@ mod maintenance;
 mod minority;
 mod monitoring;
 mod ranges;
+mod v2;
 mod watch;
 
 use std::path::PathBuf;

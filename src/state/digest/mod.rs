@@ -1,11 +1,12 @@
 //! The digest of the replicated state. All members that have applied the same log have the same one,
 //! whatever the progress of their physical compaction.
 //!
-//! It combines three parts:
+//! It combines four parts:
 //! - a sum (mod 2^128) of hashes of live records, leases, members, clients, users, roles, alarms and the downgrade in
 //!   progress. Each change updates it in constant time;
 //! - a chain: a running hash over all events and compactions since the cluster was created;
-//! - a hash of the scalars: revision, compact revision, level, lease clock and its term.
+//! - a hash of the scalars: revision, compact revision, level, lease clock and its term;
+//! - the digest of the v2 store.
 
 pub(super) mod format_1;
 mod hash;
@@ -76,14 +77,15 @@ impl State {
     pub fn digest(&self) -> Digest {
         #[cfg(mutants)]
         super::mutants::digested(self);
-        self.accumulators.digest(&self.scalars())
+        self.accumulators.digest(&self.scalars()).wrapping_add(self.v2.digest())
     }
 
     /// Computes the digest from scratch, except for the chain, which no other data determines.
     pub fn recompute_digest(&self) -> Digest {
         let sum = self.store.all_live().map(record).fold(self.sum_without_records(), Digest::wrapping_add);
         let chain = self.accumulators.chain;
-        Accumulators { sum, chain }.digest(&self.scalars())
+        let v2 = self.v2.rebuilt().map_or(0, |store| store.digest());
+        Accumulators { sum, chain }.digest(&self.scalars()).wrapping_add(v2)
     }
 
     /// Makes the state differ from that of other members, as if it had applied another history. For tests.

@@ -8,14 +8,13 @@ use crate::types::{
     KeyRange, LeaseTick, MemberChange, PutRequest, RangeRequest, RequestOp, TxnRequest,
 };
 
+pub fn request_id(id: crate::types::RequestId) -> Value {
+    json!({ "member": format!("{:x}", id.member), "incarnation": id.incarnation, "sequence": id.sequence })
+}
+
 /// Adds request id, client and command to the JSON object of an entry.
 pub fn envelope(line: &mut Value, envelope: &Envelope) {
-    let id = envelope.request_id;
-    line["request_id"] = json!({
-        "member": format!("{:x}", id.member),
-        "incarnation": id.incarnation,
-        "sequence": id.sequence,
-    });
+    line["request_id"] = request_id(envelope.request_id);
     if let Some(caller) = envelope.caller {
         line["caller"] = json!({ "user": caller.user, "auth_revision": caller.auth_revision });
     }

@@ -3,6 +3,7 @@
 
 pub mod auth;
 pub mod command;
+pub mod v2;
 
 use std::collections::BTreeSet;
 

@@ -293,7 +293,7 @@ impl<'a, R: Runtime> Uploader<'a, R> {
         self.place = Some(Place { own: Some(mark), ..Place::new::<R>(history, section, position) });
         sometimes!("a base of the backup has its head and nothing else");
         let meta = Meta { applied: position, membership, state: view.meta(), rows: 0 };
-        let (mut head, mut records) = (snapshot::head_chunks(&meta, view.lease_records()), view.records());
+        let (mut head, mut records) = (snapshot::head_chunks(&meta, &view), view.records());
         let (mut content, mut part, mut rows, mut is_last) = (Vec::new(), 0, 0, false);
         while !is_last {
             let chunk = match head.next() {

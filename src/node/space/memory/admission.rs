@@ -45,6 +45,22 @@ impl<'a, R: Runtime> SpaceGuard<'a, R> {
         })
     }
 
+    /// Finds space within the quota, and memory, for a command of the v2 API. Errors as those of
+    /// [`SpaceGuard::admit`] and [`SpaceGuard::admit_to_memory`].
+    pub async fn admit_v2(
+        self,
+        command: &crate::v2::Command,
+        context: RequestContext,
+    ) -> Result<Promise<'a>, Error> {
+        let bytes = command.space_bytes();
+        if bytes > 0 && !self.space.has_space(bytes) {
+            self.admit(bytes, context).await?;
+        }
+        let left = self.state.deadline(context) - R::now();
+        let promise = timeout::<R, _>(left, self.wait_for_puts(Growth::of_v2(command).puts, context)).await;
+        promise.unwrap_or_else(|| Err(self.state.timed_out(context)))
+    }
+
     async fn find_memory(self, command: &Command, context: RequestContext) -> Result<Promise<'a>, Error> {
         let memory = &self.space.memory;
         // A member that lags does not know how many keys a range has. Those of a lease have their memory anyway.

@@ -17,11 +17,11 @@ use ledger::{Ledger, Store};
 use reports::Reports;
 
 use crate::checkpoint::Cache;
-use crate::codec::envelope;
+use crate::codec::decode_logged;
 use crate::runtime::channel::Notify;
 use crate::runtime::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use crate::runtime::{Instant, MachineMemory, Runtime, lock};
-use crate::state::{Growth, State, View};
+use crate::state::{Growth, Logged, State, View};
 use crate::types::Command;
 
 /// Minimum time between two requests to the allocator to return memory, unless entries arrive fast.
@@ -160,8 +160,13 @@ impl Memory {
         if self.ledger().is_outdated() {
             return false;
         }
-        // Applying it reports the error.
-        let Ok(envelope) = envelope::decode(encoded) else { return true };
+        let envelope = match decode_logged(encoded) {
+            Ok(Logged::V3(envelope)) => envelope,
+            Ok(Logged::V2(..)) if state.is_out_of_space() => return true,
+            Ok(Logged::V2(_, command)) => return self.ledger().take(Growth::of_v2(&command)),
+            // Applying it reports the error.
+            Err(_) => return true,
+        };
         let at_most = Growth::at_most(&envelope.command);
         if is_removing && at_most != Some(Growth::default()) && self.removes_first() {
             return false;

@@ -1,0 +1,47 @@
+//! The store of the v2 API in a checkpoint: one file, which a save replaces if the store has changed.
+
+use super::error::CheckpointError;
+use super::folder::{Claim, Folder, Kind};
+use crate::codec::manifest::LeaseFileRef;
+use crate::codec::v2;
+use crate::runtime::Runtime;
+use crate::types::Digest;
+use crate::v2::Store;
+
+/// Unsynced bytes hold up the log's syncs.
+const STEP_BYTES: u64 = 8 << 20;
+
+#[derive(Clone, Default)]
+pub(super) struct SavedV2 {
+    /// `None` for an unused store.
+    pub file: Option<(LeaseFileRef, Claim)>,
+    pub digest: Digest,
+}
+
+impl SavedV2 {
+    /// Blocks.
+    pub fn updated<R: Runtime>(self, folder: &Folder<R>, store: &Store) -> Result<SavedV2, CheckpointError> {
+        if store.is_unused() {
+            return Ok(SavedV2::default());
+        } else if self.digest == store.digest()
+            && self.file.as_ref().is_some_and(|(_, it)| !it.open.is_damaged())
+        {
+            return Ok(self);
+        }
+        let claim = folder.create(Kind::V2)?;
+        let (open, mut stored) =
+            (&claim.open, LeaseFileRef { number: claim.open.number, length: 0, checksum: 0 });
+        let mut synced = 0;
+        for chunk in v2::chunks(store) {
+            open.file.write_all_at(stored.length, &chunk).map_err(|error| open.failed(error))?;
+            stored.length += chunk.len() as u64;
+            stored.checksum = crc32c::crc32c_append(stored.checksum, &chunk);
+            if stored.length - synced >= STEP_BYTES {
+                open.sync()?;
+                synced = stored.length;
+            }
+        }
+        open.sync()?;
+        Ok(SavedV2 { file: Some((stored, claim)), digest: store.digest() })
+    }
+}

@@ -1,0 +1,171 @@
+//! The v2 API of whole members: its version, its limits, and its way into checkpoints and snapshots.
+
+use super::members::{NONE, wait_until};
+use super::*;
+use crate::node::sharing::budgets::Budgets;
+use crate::node::v2::{Credentials, V2Session, Watch};
+use crate::types::limits::{COMMON_LEVEL, V2_LEVEL};
+use crate::types::{Error, Member};
+use crate::v2::tests::{add_user, delete, lasting, put};
+use crate::v2::{Action, AuthChange, Path, Read, Refusal, Write};
+
+/// With the versions of the product.
+fn cluster(name: &str, size: usize) -> Cluster {
+    let mut cluster = Cluster::new(name, size);
+    cluster.configs.iter_mut().for_each(|config| config.newest_level = V2_LEVEL);
+    cluster
+}
+
+async fn serving(cluster: &Cluster, n: usize) -> Node<TestRuntime> {
+    let disk = TestDisk::at(&cluster.root.join(format!("n{n}")));
+    Node::open_with(cluster.configs[n].clone(), TestNet, disk, None, (None, true))
+        .await
+        .expect("the node opens")
+}
+
+async fn stop(node: Node<TestRuntime>) {
+    node.stop().await;
+    drop(node);
+    TestRuntime::sleep(Duration::from_millis(50)).await;
+}
+
+fn guest(node: &Node<TestRuntime>) -> V2Session<TestRuntime> {
+    node.v2(Credentials::None, NONE).expect("it serves the v2 API")
+}
+
+fn read(key: &str) -> Read {
+    Read { path: Path::clean(key.as_bytes()), has_final_slash: false, is_recursive: true }
+}
+
+#[test]
+fn the_version_is_raised_only_for_a_member_that_serves_v2_and_only_if_all_support_it() {
+    block_on(async {
+        let mut cluster = cluster("v2-level", 3);
+        cluster.configs[2].newest_level = COMMON_LEVEL;
+        let (first, second, old) =
+            (cluster.start(0).await, serving(&cluster, 1).await, cluster.start(2).await);
+        old.ready().await;
+        assert_eq!(guest(&second).write(put("/k", "v")).await, Err(Refusal::Unsupported));
+        stop(second).await;
+        stop(old).await;
+        cluster.configs[2].newest_level = V2_LEVEL;
+        let (second, third) = (cluster.start(1).await, cluster.start(2).await);
+        TestRuntime::sleep(Duration::from_secs(5)).await;
+        assert_eq!(first.view().level(), COMMON_LEVEL);
+        stop(second).await;
+        let second = serving(&cluster, 1).await;
+        guest(&second).write(put("/k", "v")).await.expect("a write");
+        let view = third.read_barrier(NONE).await.expect("a read");
+        assert_eq!((view.level(), view.revision()), (V2_LEVEL, 1));
+        assert!(view.v2().get(&read("/k").path).is_ok(), "a member without the flag has the data");
+    });
+}
+
+#[test]
+fn a_new_cluster_has_the_version_before_any_member_counts_as_started() {
+    block_on(async {
+        let cluster = cluster("v2-new", 3);
+        let nodes = [serving(&cluster, 0).await, serving(&cluster, 1).await, serving(&cluster, 2).await];
+        while !nodes[0].view().members().iter().any(Member::is_started) {
+            TestRuntime::sleep(Duration::from_millis(1)).await;
+        }
+        assert_eq!(nodes[0].view().level(), V2_LEVEL);
+    });
+}
+
+#[test]
+fn a_downgrade_waits_until_the_data_is_deleted() {
+    block_on(async {
+        let cluster = cluster("v2-downgrade", 1);
+        let node = serving(&cluster, 0).await;
+        guest(&node).write(put("/k", "v")).await.expect("a write");
+        assert_eq!(node.enable_downgrade("3.6", NONE).await.err(), Some(Error::InvalidDowngradeTarget));
+        guest(&node).write(delete("/k")).await.expect("a delete");
+        node.enable_downgrade("3.6", NONE).await.expect("a downgrade");
+        assert_eq!(guest(&node).write(put("/k", "v")).await, Err(Refusal::Unsupported));
+        TestRuntime::sleep(Duration::from_secs(8)).await;
+        wait_until("the lower level", || node.view().level() == COMMON_LEVEL).await;
+        assert!(node.view().v2().is_unused());
+    });
+}
+
+#[test]
+fn a_full_store_takes_refreshes_and_deletes_only() {
+    block_on(async {
+        let mut cluster = cluster("v2-quota", 1);
+        cluster.configs[0].quota_bytes = 100_000;
+        let node = serving(&cluster, 0).await;
+        let (session, value) = (guest(&node), "v".repeat(1000));
+        let mut count = 0;
+        while session.write(put(&format!("/d/{count}"), &value)).await.is_ok() {
+            count += 1;
+        }
+        assert!((60..100).contains(&count) && node.view().is_out_of_space());
+        assert_eq!(node.put(super::put("k", "v"), NONE).await.err(), Some(Error::NoSpace));
+        session
+            .write(lasting(60_000, Write { is_refresh: true, ..put("/d/0", "") }))
+            .await
+            .expect("a refresh");
+        session.write(delete("/d")).await.expect("a large delete");
+        wait_until("the end of the alarm", || !node.view().is_out_of_space()).await;
+        assert_eq!(
+            session.write(put(&"/d".repeat(1000), "")).await,
+            Err(Error::NoSpace.into()),
+            "its directories count"
+        );
+    });
+}
+
+#[test]
+fn a_member_catches_up_by_a_snapshot_and_restarts_from_its_checkpoint() {
+    block_on(async {
+        let mut cluster = cluster("v2-snapshot", 3);
+        cluster.configs.iter_mut().for_each(|it| (it.snapshot_count, it.catchup_entries) = (10, 1));
+        let (first, _second) = (serving(&cluster, 0).await, cluster.start(1).await);
+        guest(&first).write(lasting(30_000, put("/lock", "v"))).await.expect("a write");
+        for count in 0..100 {
+            guest(&first).write(put(&format!("/d/{count}"), "v")).await.expect("a write");
+        }
+        let third = serving(&cluster, 2).await;
+        let (_, caught_up) = guest(&third).get(&read("/d/99"), true).await.expect("a read");
+        stop(third).await;
+        let third = serving(&cluster, 2).await;
+        assert_eq!(third.view().v2().index(), caught_up.store.index());
+        let memory = Budgets::smallest().admit(1).expect("memory");
+        let watch = Watch { since: 1, is_stream: true };
+        let (mut watcher, _) = guest(&third).watch(&read("/lock"), watch, &memory).await.expect("a watch");
+        assert_eq!(watcher.next().await.map(|event| event.action), Some(Action::Set));
+        assert_eq!(watcher.next().await.map(|event| event.action), Some(Action::Expire));
+    });
+}
+
+#[test]
+fn a_watch_ends_rather_than_skip_an_event_or_outlast_its_permission() {
+    block_on(async {
+        let cluster = cluster("v2-watch", 1);
+        let node = serving(&cluster, 0).await;
+        let (session, memory) = (guest(&node), Budgets::smallest().admit(1).expect("memory"));
+        let watch = async || {
+            session.watch(&read("/k"), Watch { since: 0, is_stream: true }, &memory).await.expect("a watch")
+        };
+        let (mut stalled, mut last) = watch().await;
+        for _ in 0..8 {
+            session.write(put("/k", &"v".repeat(500_000))).await.expect("a write");
+        }
+        while let Some(event) = stalled.next().await {
+            assert_eq!(event.index(), std::mem::replace(&mut last, event.index()) + 1);
+        }
+        let (mut open, index) = watch().await;
+        assert!(last < index);
+        session.change_auth(add_user("root", &[]), Some("secret".to_owned())).await.expect("a user");
+        session.change_auth(AuthChange::Enable(true), None).await.expect("enabled");
+        let root = |password: &str| {
+            node.v2(Credentials::Basic { name: "root".to_owned(), password: password.to_owned() }, NONE)
+                .expect("served")
+        };
+        assert_eq!(root("wrong").write(put("/k", "")).await, Err(Refusal::Denied));
+        root("secret").change_auth(AuthChange::DeleteRole("guest".to_owned()), None).await.expect("a change");
+        root("secret").write(put("/k", "secret")).await.expect("a write");
+        assert!(open.next().await.is_none());
+    });
+}

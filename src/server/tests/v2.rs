@@ -1,0 +1,91 @@
+//! The v2 API over HTTP.
+
+use super::*;
+
+async fn start(name: &str, flags: &[&str]) -> Member {
+    let data_dir = std::env::temp_dir().join(format!("etched-server-{}-{name}", std::process::id()));
+    let _ = std::fs::remove_dir_all(&data_dir);
+    let own = [
+        format!("--data-dir={}", data_dir.display()),
+        "--listen-client-urls=http://127.0.0.1:0".to_owned(),
+        format!("--listen-peer-urls=http://127.0.0.1:{}", TestNet::free_port()),
+    ];
+    let flags = own.into_iter().chain(flags.iter().map(ToString::to_string)).collect();
+    let running = embed::Member::start(Config::read(TestHost, flags, Vec::new()).expect("valid flags"));
+    let address = running.ready().await.expect("the member starts").remove(0);
+    Member { node: running.node().await.expect("it runs"), address, running, data_dir }
+}
+
+/// Takes "METHOD PATH [FORM]", and returns "STATUS INDEX BODY".
+async fn call(member: &Member, request: &str) -> String {
+    let words: Vec<&str> = request.split(' ').collect();
+    let (method, path, form) = (words[0], words[1], words.get(2).unwrap_or(&""));
+    let (mut reader, mut writer) =
+        tokio::io::split(TestNet.dial(&member.address).await.expect("a connection"));
+    // HTTP/1.0 has no chunks.
+    let head = format!("{method} {path} HTTP/1.0\r\ncontent-type: application/x-www-form-urlencoded\r\n");
+    let request = format!("{head}content-length: {}\r\n\r\n{form}", form.len());
+    let mut response = String::new();
+    // A member may respond and close the connection before it has read the request.
+    let _ = futures_util::join!(writer.write_all(request.as_bytes()), reader.read_to_string(&mut response));
+    let (head, body) = response.split_once("\r\n\r\n").expect("a response");
+    let head = head.to_ascii_lowercase();
+    let index = head.lines().find_map(|line| line.strip_prefix("x-etcd-index: ")).unwrap_or("-");
+    format!("{} {index} {}", head.split(' ').nth(1).expect("a status"), body.trim_end())
+}
+
+#[test]
+fn responses_are_those_of_etcd() {
+    block_on(async {
+        let member = start("v2-transcript", &["--enable-v2"]).await;
+        let transcript = include_str!("../../../tests/data/v2.transcript");
+        for exchange in transcript.split("\n> ").skip(1) {
+            let (request, expected) = exchange.split_once('\n').expect("a response");
+            assert_eq!(call(&member, request).await, expected.trim_end(), "{request}");
+        }
+        assert_eq!(member.node.view().revision(), 1);
+        member.stop().await;
+    });
+}
+
+#[test]
+fn a_long_poll_on_a_missing_key_sees_it_come_and_expire() {
+    block_on(async {
+        let member = start("v2-poll", &["--enable-v2"]).await;
+        let create = async {
+            TestRuntime::sleep(Duration::from_secs(100)).await;
+            (TestRuntime::now(), call(&member, "PUT /v2/keys/lock value=a&ttl=3").await)
+        };
+        let (seen, (sent, created)) =
+            futures_util::join!(call(&member, "GET /v2/keys/lock?wait=true"), create);
+        assert!(created.starts_with("201 4 ") && seen.starts_with(r#"200 3 {"action":"set""#), "{seen}");
+        let expired = call(&member, "GET /v2/keys/lock?wait=true&waitIndex=5").await;
+        assert!(expired.starts_with(r#"200 4 {"action":"expire""#), "{expired}");
+        assert!((3000..3500).contains(&(TestRuntime::now() - sent).as_millis()));
+        member.stop().await;
+    });
+}
+
+#[test]
+fn the_limits_of_all_requests_apply() {
+    block_on(async {
+        let member = start("v2-limits", &["--enable-v2", "--max-request-bytes=1000"]).await;
+        let put =
+            async |bytes: usize| call(&member, &format!("PUT /v2/keys/k value={}", "v".repeat(bytes))).await;
+        assert!(put(900).await.starts_with("201 4 "));
+        assert!(put(1000).await.contains("request is too large"));
+        assert!(call(&member, "GET /v2/keys/k").await.starts_with("200 4 "));
+        member.stop().await;
+    });
+}
+
+#[test]
+fn nothing_is_served_without_the_flag() {
+    block_on(async {
+        let member = start("v2-off", &[]).await;
+        for request in ["PUT /v2/keys/k value=v", "GET /v2/members", "GET /v2/stats/self"] {
+            assert_eq!(call(&member, request).await, "404 - 404 page not found");
+        }
+        member.stop().await;
+    });
+}

@@ -1,0 +1,105 @@
+//! The nodes by path, with their timers, size and digest.
+
+use std::ops::Bound::{Excluded, Unbounded};
+
+use im::{OrdMap, OrdSet};
+
+use super::event::Code;
+use super::node::{Expiry, Node, Timer};
+use super::path::Path;
+use crate::types::Digest;
+
+/// All nodes but the root. A clone copies a few pointers.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Tree {
+    /// Invariant: the parent of each is a directory.
+    nodes: OrdMap<Path, Node>,
+    /// Invariant: these three follow from `nodes`.
+    timers: OrdSet<(Timer, Path)>,
+    pub bytes: u64,
+    pub digest: Digest,
+}
+
+impl Tree {
+    pub fn get(&self, path: &Path) -> Option<&Node> {
+        const ROOT: &Node = &Node { value: None, created: 0, modified: 0, expiry: None };
+        if path.is_root() { Some(ROOT) } else { self.nodes.get(path) }
+    }
+
+    /// Errors: with the first part of `path` that is missing, or that is a key instead of a directory.
+    pub fn find(&self, path: &Path) -> Result<&Node, (Code, Path)> {
+        if let Some(node) = self.get(path) {
+            return Ok(node);
+        }
+        for ancestor in path.ancestors() {
+            match self.get(&ancestor) {
+                None => return Err((Code::KeyNotFound, ancestor)),
+                Some(node) if !node.is_directory() => return Err((Code::NotADirectory, ancestor)),
+                Some(_) => {}
+            }
+        }
+        Err((Code::KeyNotFound, path.clone()))
+    }
+
+    /// The nodes after `path`, with parents before their entries.
+    pub fn after(&self, path: &Path) -> impl Iterator<Item = (&Path, &Node)> + use<'_> {
+        self.nodes.range((Excluded(path.clone()), Unbounded))
+    }
+
+    /// All that is inside `directory`.
+    pub fn below<'a>(&'a self, directory: &'a Path) -> impl Iterator<Item = &'a Path> {
+        let [own, deeper] = directory.runs_below();
+        let paths = |bound: &Path| self.after(bound).map(|(path, _)| path);
+        let entries = paths(&own).take_while(|path| path.directory() == directory.as_bytes());
+        entries.chain(paths(&deeper).take_while(|path| path.below(directory).is_some()))
+    }
+
+    /// The timers from `first` on, in order.
+    pub fn timers_from(&self, first: Timer) -> impl Iterator<Item = &(Timer, Path)> {
+        self.timers.range((first, Path::root())..)
+    }
+
+    pub fn len(&self) -> usize {
+        self.nodes.len()
+    }
+
+    /// Adds or replaces a node.
+    pub fn insert(&mut self, path: &Path, node: Node) {
+        assert!(!path.is_root(), "the root is read-only");
+        assert!(self.get(&path.parent()).is_some_and(Node::is_directory), "{path:?} is in a directory");
+        if let Some(old) = self.nodes.get(path).cloned() {
+            assert!(node.is_directory() || !old.is_directory(), "no key replaces the directory {path:?}");
+            self.forget(path, &old);
+        }
+        self.timers.extend(node.expiry.map(|expiry| (expiry.timer, path.clone())));
+        self.bytes += node.bytes(path);
+        self.digest = self.digest.wrapping_add(node.digest(path));
+        self.nodes.insert(path.clone(), node);
+    }
+
+    /// Removes a node with all that is inside, and returns the paths of the latter.
+    pub fn remove(&mut self, path: &Path) -> Vec<Path> {
+        let inside: Vec<Path> = self.below(path).cloned().collect();
+        for path in inside.iter().chain([path]) {
+            let node = self.nodes.remove(path).expect("only a node that exists is removed");
+            self.forget(path, &node);
+        }
+        inside
+    }
+
+    fn forget(&mut self, path: &Path, node: &Node) {
+        if let Some(expiry) = node.expiry {
+            assert!(self.timers.remove(&(expiry.timer, path.clone())).is_some(), "{path:?} has its timer");
+        }
+        self.bytes -= node.bytes(path);
+        self.digest = self.digest.wrapping_sub(node.digest(path));
+    }
+
+    /// Replaces the timer of a node that has one.
+    pub fn set_timer(&mut self, path: &Path, timer: impl FnOnce(Expiry) -> Timer) {
+        let mut node = self.nodes[path].clone();
+        let expiry = node.expiry.as_mut().expect("it is among the timers");
+        expiry.timer = timer(*expiry);
+        self.insert(path, node);
+    }
+}
