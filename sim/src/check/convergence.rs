@@ -20,7 +20,7 @@ pub struct EndState {
     pub bytes: usize,
     /// The compact revision to which `size` belongs. A later compaction may follow before the run ends.
     pub compact_revision: i64,
-    /// Size of the store as the member counts it for the quota.
+    /// Size of the store as the member counts it for the quota, less a recount of its v2 data.
     pub size: u64,
 }
 

@@ -36,6 +36,7 @@ mod silence;
 mod space;
 pub(crate) mod state_difference;
 mod timing;
+pub(crate) mod v2;
 pub(crate) mod versions;
 mod violation;
 mod watch;

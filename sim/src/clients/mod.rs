@@ -18,6 +18,7 @@ mod service_response;
 pub(crate) mod session;
 mod space_filler;
 pub(crate) mod transport;
+mod v2;
 pub(crate) mod watcher;
 
 use operator::{backup, downgrader, maintenance, member_replacer, stop_drill};
@@ -95,6 +96,9 @@ fn start_workloads(start: &mut Start<'_>, cluster: &Cluster, scenario: &Scenario
     let has_named_clients = cluster.flag(cluster.members[0], "client-cert-auth").is_some();
     if (scenario.gateway || varies(Variation::Gateway)) && !has_named_clients {
         start.move_to_gateway();
+    }
+    if scenario.v2_clients > 0 {
+        start.client(|run, node, _| v2::run(run, node, scenario.v2_clients, scenario.rate));
     }
     if varies(Variation::BulkWriter) {
         start.client(|run, node, number| bulk_writer::run(run, node, number, plan.cluster.max_request_bytes));

@@ -66,7 +66,7 @@ impl Inject for RotCheckpoint {
         let (node, world) = (NodeId(self.member), &nemesis.run.world);
         let disk = world.disk(node);
         let mut paths = disk.files();
-        paths.retain(|path| ["/manifest", ".table", ".leases"].iter().any(|end| path.ends_with(end)));
+        paths.retain(|path| ["/manifest", ".table", ".leases", ".v2"].iter().any(|end| path.ends_with(end)));
         if paths.is_empty() || nemesis.cluster.node(node).is_none() {
             return None;
         }

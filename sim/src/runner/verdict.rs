@@ -108,7 +108,7 @@ impl Verdict {
 }
 
 fn code_of(invariant: &str) -> i32 {
-    const CLIENT_VISIBLE: [&str; 5] = ["kv:", "watch:", "lease:", "lock:", "election:"];
+    const CLIENT_VISIBLE: [&str; 6] = ["kv:", "watch:", "lease:", "lock:", "election:", "v2:"];
     match invariant {
         "cluster:no-panic" => PANIC,
         "cluster:liveness" => LIVENESS,

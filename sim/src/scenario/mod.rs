@@ -205,6 +205,9 @@ pub struct Scenario {
     /// The scenario's share of the CPU time of `fuzz`.
     #[serde(default = "default_fuzz_weight")]
     pub fuzz_weight: u32,
+    /// Clients that write and read keys of the v2 API. Two more watch them. Needs the flag `enable-v2`.
+    #[serde(default)]
+    pub v2_clients: u32,
 }
 
 impl Default for Scenario {
@@ -360,6 +363,7 @@ fn check_limits(scenario: &Scenario) -> Result<(), String> {
             scenario.client_faults.iter().flatten().map(|(_, ms)| *ms).max(),
             0..=1000 * DAY_MS,
         ),
+        ("v2_clients", Some(scenario.v2_clients.into()), 0..=100),
         ("fuzz_weight", Some(scenario.fuzz_weight.into()), 0..=1000),
         ("the sum of workload", workload.map(sum), 1..=1_000_000),
         ("the sum of lease_fates", fates.map(sum), 1..=1_000_000),

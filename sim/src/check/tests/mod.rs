@@ -9,6 +9,7 @@ mod raft;
 mod repeats;
 mod retention;
 mod silence;
+mod v2;
 mod watch;
 mod wgl;
 
