@@ -77,3 +77,14 @@ def pip(package: str, version: str = "") -> Path:
     if not folder.exists():
         show(sys.executable, "-m", "pip", "install", "--quiet", "--target", folder, package + version)
     return folder
+
+
+def debian_etcd() -> Path:
+    """etcd 3.4 from Debian 12. It is unpacked, because installing it starts a service."""
+    folder = BUILD / "etcd-debian"
+    if not (folder / "usr/bin/etcd").exists():
+        folder.mkdir(parents=True, exist_ok=True)
+        show(find("apt-get"), "download", "-qq", "etcd-server", "etcd-client", cwd=folder)
+        for package in folder.glob("*.deb"):
+            run("dpkg-deb", "--extract", package, folder)
+    return folder / "usr/bin/etcd"
