@@ -75,10 +75,12 @@ impl Operator {
             .entry(0, request("POST", "/1/posted"))
             .entry(0, request("QGET", "/1/read"))
             .entry(0, request("PUT", "/0/version"));
-        let leaves =
-            ["/0/members/1", "/1/deleted", "/1/folder/kept", "/2/users/u"].map(|it| json!({ "Path": it }));
-        let folder = json!({ "Path": "/1/folder", "Children": { "kept": leaves[2] } });
-        let store = json!({ "Root": { "Children": { "0": leaves[0], "1": leaves[1], "2": folder, "3": leaves[3] } } });
+        let key = |path: &str| json!({ "Path": path, "Value": "{}" });
+        let folder = |path: &str, entries| json!({ "Path": path, "Children": entries });
+        let kept = folder("/1/folder", json!({ "kept": key("/1/folder/kept") }));
+        let keys = folder("/1", json!({ "deleted": key("/1/deleted"), "folder": kept }));
+        let users = folder("/2", json!({ "users": folder("/2/users", json!({ "u": key("/2/users/u") })) }));
+        let store = json!({ "CurrentIndex": 9, "Root": folder("/", json!({ "1": keys, "2": users })) });
         let metadata = message(&[], (1, raft_members(&[1], &[])));
         let snapshot = [message(&[], (1, store.to_string().into())), message(&[], (2, metadata))].concat();
         let mut files = directory.files();
@@ -88,7 +90,8 @@ impl Operator {
         );
         let output = self.succeed(&self.migrate_command(""), &files).await?;
         output.expect("It is the only member (a=http://m1.invalid:2380)")?;
-        output.expect("4 v2 API keys")?;
-        output.expect(r#"["/folder/kept", "/posted", "/put", "user u"]"#)
+        let output = self.succeed(&self.migrate_command("--discard-v2"), &files).await?;
+        output.expect("1 users, 0 roles and 5 keys and directories")?;
+        output.expect(r#"["/folder", "/posted", "/put", "/folder/kept", "/posted/0"#)
     }
 }
