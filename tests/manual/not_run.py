@@ -10,7 +10,6 @@ NOT_RUN = {
     },
     "monitor": {
         "go tool pprof": "needs Go and a browser",
-        "perf record": "needs perf and privileges",
     },
     "move-from-etcd": {
         "etched util preflight": "needs a running etcd",
