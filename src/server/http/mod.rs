@@ -3,6 +3,7 @@
 
 pub(super) mod authority;
 pub(super) mod connection;
+mod delayed_ack;
 pub(super) mod door;
 mod frame_parser;
 mod h2_connection;

@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
+use super::delayed_ack::DelayedAck;
 use super::door::REQUEST_BYTES;
 use super::frame_parser::{FrameHeader, FrameKind, FrameParser};
 use super::keepalive::LastReceived;
@@ -37,6 +38,7 @@ pub struct PingEnforcer<R: Runtime, S> {
     inbound: FrameParser,
     outbound: FrameParser,
     policy: PingPolicy,
+    ack: DelayedAck<R>,
     streams: Charge,
     /// Frames received since other tasks had their turn.
     turn_frames: usize,
@@ -64,6 +66,7 @@ impl<R: Runtime, S> PingEnforcer<R, S> {
             inbound: FrameParser::with_preface(),
             outbound: FrameParser::default(),
             policy,
+            ack: DelayedAck::new(),
             streams,
             turn_frames: 0,
             turn: Turn::unlimited(),
@@ -85,6 +88,9 @@ impl<R: Runtime, S> PingEnforcer<R, S> {
                 is_allowed &= policy.allow_ping(R::now());
             } else {
                 policy.on_received(frame);
+            }
+            if frame.kind == FrameKind::Headers {
+                self.ack.on_request();
             }
         });
         self.charge_streams();
@@ -126,6 +132,7 @@ impl<R: Runtime, S: AsyncRead + AsyncWrite + Unpin> PingEnforcer<R, S> {
                     self.state = State::Lingering(Box::pin(R::sleep(LINGER)));
                 }
                 State::SendingGoAway(unsent) => {
+                    ready!(self.ack.poll_finish(&mut self.stream, cx))?;
                     let written = ready!(Pin::new(&mut self.stream).poll_write(cx, unsent))?;
                     *unsent = &unsent[written..];
                 }
@@ -202,6 +209,11 @@ impl<R: Runtime, S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for PingEnforcer<
                 return Poll::Ready(Ok(buffers.iter().map(|buffer| buffer.len()).sum()));
             }
         }
+        if let Some(length) = this.outbound.is_between_frames().then(|| this.ack.delay(buffers)).flatten() {
+            return Poll::Ready(Ok(length));
+        }
+        ready!(this.ack.poll_finish(&mut this.stream, cx))?;
+        this.ack.on_write();
         let written = ready!(Pin::new(&mut this.stream).poll_write_vectored(cx, buffers))?;
         let mut left = written;
         for buffer in buffers {
@@ -213,7 +225,11 @@ impl<R: Runtime, S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for PingEnforcer<
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_flush(cx)
+        let this = &mut *self;
+        if matches!(this.state, State::Open) && this.outbound.is_between_frames() {
+            ready!(this.ack.poll_send(&mut this.stream, cx))?;
+        }
+        Pin::new(&mut this.stream).poll_flush(cx)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
@@ -232,6 +248,7 @@ mod tests {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
     use super::*;
+    use crate::runtime::timeout;
     use crate::tests::TestRuntime;
     use crate::tests::block_on;
 
@@ -269,6 +286,56 @@ mod tests {
             let bytes = read_in_turn.await;
             assert!((FRAMES_A_TURN * 9..FRAMES_A_TURN * 9 + 1800).contains(&bytes), "{bytes}");
         });
+    }
+
+    /// The types of the frames that a client receives after a ping, each with its time in milliseconds. With
+    /// `response_ms`, the ping comes with a request whose response takes that long.
+    fn frames_after_ping(response_ms: Option<u64>, socket_bytes: usize) -> Vec<(u8, u128)> {
+        const PING: &[u8] = b"\0\0\x08\x06\0\0\0\0\x0012345678";
+        /// `GET /` on stream 1.
+        const REQUEST: &[u8] = b"\0\0\x03\x01\x05\0\0\0\x01\x82\x86\x84";
+        block_on(async {
+            let ((from_client, mut to_server), (mut from_server, to_client)) =
+                (tokio::io::simplex(4096), tokio::io::simplex(socket_bytes));
+            let (near, policy) = (tokio::io::join(from_client, to_client), PingPolicy::new(Duration::ZERO));
+            let stream = PingEnforcer::<TestRuntime, _>::new(near, policy, LastReceived::new(), streams());
+            let _server = TestRuntime::spawn("server", async move {
+                let mut connection = h2::server::handshake(stream).await.expect("a handshake");
+                while let Some(Ok((_, mut respond))) = connection.accept().await {
+                    TestRuntime::spawn_detached("request", async move {
+                        TestRuntime::sleep(Duration::from_millis(response_ms.unwrap_or(0))).await;
+                        respond.send_response(http::Response::new(()), true).expect("the stream is open");
+                    });
+                }
+            });
+            let mut next_type = async || {
+                let mut header = [0; 9];
+                from_server.read_exact(&mut header).await.expect("a header");
+                let mut payload = vec![0; header[2].into()];
+                from_server.read_exact(&mut payload).await.expect("a payload");
+                assert!(header[3] != 6 || payload == b"12345678", "the payload of the ping returns");
+                header[3]
+            };
+            let preface = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
+            to_server.write_all(preface).await.expect("the preface");
+            assert_eq!([next_type().await, next_type().await], [4, 4]);
+            let (request, began) = (response_ms.map_or(&[][..], |_| REQUEST), TestRuntime::now());
+            to_server.write_all(&[PING, request].concat()).await.expect("the frames");
+            let mut frames = Vec::new();
+            while let Some(kind) = timeout::<TestRuntime, _>(Duration::from_secs(1), next_type()).await {
+                frames.push((kind, (TestRuntime::now() - began).as_millis()));
+            }
+            frames
+        })
+    }
+
+    #[test]
+    fn a_ping_with_a_request_is_acknowledged_behind_an_early_response() {
+        for socket_bytes in [1, 7, 4096] {
+            assert_eq!(frames_after_ping(None, socket_bytes), [(6, 0)]);
+            assert_eq!(frames_after_ping(Some(3), socket_bytes), [(1, 3), (6, 3)]);
+            assert_eq!(frames_after_ping(Some(50), socket_bytes), [(6, 10), (1, 50)]);
+        }
     }
 
     #[test]
