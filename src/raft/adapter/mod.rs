@@ -11,6 +11,7 @@
 
 pub(super) mod apply_times;
 mod channels;
+mod commit_notices;
 pub(super) mod election_pause;
 mod execute;
 mod execute_v2;

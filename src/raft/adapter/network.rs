@@ -14,6 +14,7 @@ use openraft::raft::{
 };
 use openraft::{AnyError, OptionalSend, RaftNetworkFactory, RaftNetworkV2};
 
+use super::commit_notices::{CommitNotices, Outgoing};
 use super::election_pause::{ElectionPause, MAX_PAUSE};
 use super::inflight_appends::InflightAppends;
 use super::pipeline::Pipeline;
@@ -21,7 +22,7 @@ use super::runtime::without_timeout;
 use super::snapshot::{Snapshot, SnapshotData};
 use super::snapshot_sender;
 use super::snapshot_transfers::SnapshotTransfers;
-use super::type_config::{self, Entry, EntryPayload, RaftVote, TypeConfig};
+use super::type_config::{self, Entry, EntryPayload, LogId, RaftVote, TypeConfig};
 use crate::codec::peer::{Purpose, Reply, Request};
 use crate::raft::peer::{self, Link, LinkError, Peers};
 use crate::raft::values::Values;
@@ -125,6 +126,10 @@ pub(super) fn entry_bytes(entry: &Entry) -> usize {
     }
 }
 
+fn last_position<R: Runtime>(rpc: &AppendEntriesRequest<TypeConfig<R>>) -> Option<LogId> {
+    rpc.entries.last().map(|entry| entry.log_id).or(rpc.prev_log_id)
+}
+
 fn append_request<R: Runtime>(rpc: AppendEntriesRequest<TypeConfig<R>>) -> Request {
     Request::Append {
         vote: type_config::vote(&rpc.vote),
@@ -145,6 +150,20 @@ fn append_response<R: Runtime>(reply: Reply) -> Result<AppendEntriesResponse<Typ
         },
         other => return Err(unexpected(&other)),
     })
+}
+
+/// The outcome of an append of the entries after `previous` up to `last`, and whether only some were accepted.
+fn append_outcome<R: Runtime>(
+    reply: Reply,
+    previous: Option<LogId>,
+    last: Option<LogId>,
+) -> Result<(StreamAppendResult<TypeConfig<R>>, bool), RpcError<R>> {
+    let response = append_response::<R>(reply)?;
+    if response.is_conflict() && previous.is_none() {
+        return Err(unexpected(&Reply::Conflict));
+    }
+    let partial = matches!(&response, AppendEntriesResponse::PartialSuccess(upto) if *upto != last);
+    Ok((response.into_stream_result(previous, last), partial))
 }
 
 impl<R: Runtime> PeerClient<R> {
@@ -241,23 +260,20 @@ impl<R: Runtime> RaftNetworkV2<TypeConfig<R>> for PeerClient<R> {
             let link = self.append_link().map_err(link_error).inspect_err(|_| self.count_failure())?;
             let inflight = InflightAppends::new();
             let (sent, traffic) = (inflight.clone(), self.peers.roster.traffic.of(self.target));
-            let replies = input.map(move |rpc| {
-                let previous = rpc.prev_log_id;
-                let last = rpc.entries.last().map(|entry| entry.log_id).or(previous);
-                sent.sent(last);
+            // openraft takes an append for sent from here on, even if it waits or is superseded.
+            let input = input.inspect(move |rpc| sent.sent(last_position(rpc)));
+            let replies = CommitNotices::new(input, traffic.clone()).map(move |outgoing| {
+                let (Outgoing::Send(rpc) | Outgoing::Superseded(rpc)) = &outgoing;
+                let (previous, last) = (rpc.prev_log_id, last_position(rpc));
                 traffic.sent_appends.add(u64::from(!rpc.entries.is_empty()));
                 let size = rpc.entries.iter().map(entry_bytes).sum();
-                let receiver = link.submit(append_request(rpc));
+                let receiver = match outgoing {
+                    Outgoing::Send(rpc) => Some(link.submit(append_request(rpc))),
+                    Outgoing::Superseded(_) => None,
+                };
                 let reply = async move {
-                    let reply =
-                        peer::reply_within::<R>(receiver, APPEND_TIMEOUT).await.map_err(link_error)?;
-                    let response = append_response::<R>(reply)?;
-                    if response.is_conflict() && previous.is_none() {
-                        return Err(unexpected(&Reply::Conflict));
-                    }
-                    let partial =
-                        matches!(&response, AppendEntriesResponse::PartialSuccess(upto) if *upto != last);
-                    Ok((response.into_stream_result(previous, last), partial))
+                    let reply = peer::reply_within::<R>(receiver?, APPEND_TIMEOUT).await;
+                    Some(reply.map_err(link_error).and_then(|reply| append_outcome(reply, previous, last)))
                 };
                 (size, reply)
             });
@@ -267,8 +283,11 @@ impl<R: Runtime> RaftNetworkV2<TypeConfig<R>> for PeerClient<R> {
             let stream = futures_util::stream::unfold(Some((replies, inflight)), move |state| async move {
                 let (mut replies, inflight) = state?;
                 loop {
-                    let item: Result<(StreamAppendResult<TypeConfig<R>>, bool), RpcError<R>> =
-                        replies.next().await?.inspect_err(|_| client.count_failure());
+                    let Some(item) = replies.next().await? else {
+                        inflight.replied(None);
+                        continue;
+                    };
+                    let item = item.inspect_err(|_| client.count_failure());
                     let matched = item.as_ref().ok().and_then(|(result, _)| result.as_ref().ok());
                     if let Some(Some(matched)) = matched
                         && let Err(error) = client.acknowledged(matched.index)

@@ -272,9 +272,9 @@ where
     async fn serve(&mut self, purpose: Purpose, handler: Arc<dyn RequestHandler>) -> io::Result<()> {
         match purpose {
             Purpose::Snapshot => self.serve_in_turn(handler.snapshot()).await,
-            Purpose::Appends => self.serve_concurrently(FuturesOrdered::new(), &handler).await,
+            Purpose::Appends => self.serve_concurrently(FuturesOrdered::new(), purpose, &handler).await,
             Purpose::Control | Purpose::Forward => {
-                self.serve_concurrently(FuturesUnordered::new(), &handler).await
+                self.serve_concurrently(FuturesUnordered::new(), purpose, &handler).await
             }
         }
     }
@@ -283,6 +283,7 @@ where
     async fn serve_concurrently<Q: InFlight>(
         &mut self,
         mut in_flight: Q,
+        purpose: Purpose,
         handler: &Arc<dyn RequestHandler>,
     ) -> io::Result<()> {
         loop {
@@ -304,6 +305,9 @@ where
                     let (bytes, (number, request)) = (frame.1.len(), request(frame)?);
                     if self.reply_at_once(number, &request).await? {
                         continue;
+                    }
+                    if purpose == Purpose::Forward {
+                        self.traffic.note_forward(R::now());
                     }
                     self.holdings.serving_bytes += bytes;
                     if let Message::Read(question) = request {

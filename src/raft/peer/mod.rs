@@ -31,6 +31,7 @@ pub(super) use pull::{PULL_TIMEOUT, Pull};
 pub(super) use replies::{LinkError, reply_of, reply_within};
 pub(super) use roster::{Refused, Roster};
 pub(crate) use traffic::LinkStatistics;
+pub(super) use traffic::Traffic;
 
 use std::collections::BTreeMap;
 use std::io;

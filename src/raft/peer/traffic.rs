@@ -1,4 +1,4 @@
-//! Traffic between this member and each other one, for metrics.
+//! Traffic between this member and each other one, mostly for metrics.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -27,6 +27,8 @@ pub(in crate::raft) struct Traffic {
     pub sent_appends: Counter,
     pub sent_snapshots: Arc<SnapshotCounts>,
     pub received_snapshots: Arc<SnapshotCounts>,
+    /// When the member last forwarded a request to this one.
+    last_forward: Mutex<Option<Instant>>,
 }
 
 /// The round trips of pings, in milliseconds.
@@ -126,11 +128,20 @@ impl Default for Traffic {
             sent_appends: Counter::default(),
             sent_snapshots: SnapshotCounts::new(),
             received_snapshots: SnapshotCounts::new(),
+            last_forward: Mutex::default(),
         }
     }
 }
 
 impl Traffic {
+    pub fn note_forward(&self, now: Instant) {
+        *lock(&self.last_forward) = Some(now);
+    }
+
+    pub fn last_forward(&self) -> Option<Instant> {
+        *lock(&self.last_forward)
+    }
+
     pub fn note_round_trip(&self, time: Duration) {
         self.round_trips.observe_time(time);
         let (mut it, last) = (lock(&self.latency), time.as_secs_f64() * 1000.0);
