@@ -4,7 +4,7 @@
 use std::io;
 use std::ops::Range;
 use std::path::{Component, Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::sync::{Arc, Mutex};
 
@@ -18,6 +18,8 @@ type Work = Box<dyn FnOnce() + Send>;
 const QUEUE_LENGTH: usize = 1024;
 /// Zeros written ahead of the data in an allocated file, see [`OpenFile::write`].
 const ZEROS_BYTES: usize = 1024 * 1024;
+/// Writes of this size on average get no zeros ahead. Zeros double the bytes, and save about this much for each sync.
+const LARGE_WRITE_BYTES: usize = 8 * 1024;
 static ZEROS: [u8; ZEROS_BYTES] = [0; ZEROS_BYTES];
 
 /// A directory and its I/O thread. Clones share both.
@@ -52,6 +54,8 @@ impl OsDisk {
         let (thread, queue) = sync_channel::<Work>(QUEUE_LENGTH);
         #[expect(clippy::disallowed_methods, reason = "this thread owns the directory's files")]
         std::thread::spawn(move || {
+            // A sync wakes this thread several times, each for a few microseconds of work.
+            platform::prefer_short_slices();
             for work in queue {
                 work();
             }
@@ -142,20 +146,27 @@ struct OpenFile {
     sync: bool,
     /// The allocated range of the file without data. It reads as zeros.
     unwritten: Mutex<Range<u64>>,
+    /// A moving average of the sizes of writes.
+    typical_bytes: AtomicUsize,
 }
 
 impl OpenFile {
     fn new(raw: RawFile, sync: bool) -> Self {
-        OpenFile { raw, resized: AtomicBool::new(true), sync, unwritten: Mutex::new(0..0) }
+        let (resized, typical_bytes) = (AtomicBool::new(true), AtomicUsize::new(0));
+        OpenFile { raw, resized, sync, unwritten: Mutex::new(0..0), typical_bytes }
     }
 
     /// Writes `data`, and zeros after it once every [`ZEROS_BYTES`]. The first write to an allocated block
     /// changes the file's metadata, which the next sync has to write as well. Writing zeros ahead makes
-    /// such syncs rare.
+    /// such syncs rare. Under load, large batches do that.
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
         let end = offset + data.len() as u64;
         let mut unwritten = lock(&self.unwritten);
-        if unwritten.contains(&end) {
+        let typical_bytes = (self.typical_bytes.load(Ordering::Relaxed) * 63 + data.len()) / 64;
+        self.typical_bytes.store(typical_bytes.min(4 * LARGE_WRITE_BYTES), Ordering::Relaxed);
+        if unwritten.contains(&end) && typical_bytes >= LARGE_WRITE_BYTES {
+            unwritten.start = end;
+        } else if unwritten.contains(&end) {
             let zeros_end = unwritten.end.min(end + ZEROS_BYTES as u64);
             unwritten.start = zeros_end;
             write_pages(&self.raw, end, &ZEROS[..usize::try_from(zeros_end - end).unwrap_or(0)])?;
@@ -366,6 +377,26 @@ mod tests {
     use super::*;
 
     #[test]
+    fn only_small_writes_get_zeros_ahead() {
+        let path = std::env::temp_dir().join(format!("etched-os-{}-zeros-ahead", std::process::id()));
+        let file = OpenFile::new(open(&path, OpenMode::Create).expect("a file"), false);
+        file.set_len(32 * ZEROS_BYTES as u64).expect("space");
+        let mut end = 0;
+        let mut zeros_after = |count: usize, bytes: usize| {
+            for _ in 0..count {
+                file.write(end, &vec![1; bytes]).expect("written");
+                end += bytes as u64;
+            }
+            lock(&file.unwritten).start - end
+        };
+        assert_eq!(zeros_after(1, 512), ZEROS_BYTES as u64);
+        assert_eq!(zeros_after(200, 4 * LARGE_WRITE_BYTES), 0);
+        assert_eq!(zeros_after(1, 512), 0, "one small write among large ones");
+        assert!(zeros_after(200, 512) > 0);
+        std::fs::remove_file(path).expect("removed");
+    }
+
+    #[test]
     fn a_small_write_is_charged_one_page() {
         let charged = || {
             let io = std::fs::read_to_string("/proc/thread-self/io").expect("the kernel counts I/O");
@@ -379,6 +410,8 @@ mod tests {
         };
         file.set_len(8 * ZEROS_BYTES as u64).expect("space");
         write(0, 2 * ZEROS_BYTES);
+        file.typical_bytes.store(0, Ordering::Relaxed);
+        write(2 * ZEROS_BYTES, 512);
         // Into the data, as in a reused segment, and into the zeros behind it.
         for start in [ZEROS_BYTES, 2 * ZEROS_BYTES] {
             let before = charged();

@@ -13,6 +13,8 @@ use crate::runtime::CpuProfile;
 
 pub fn defer_huge_pages() {}
 
+pub fn prefer_short_slices() {}
+
 pub fn disable_copy_on_write(_: &RawFile) {}
 
 pub fn disable_read_ahead(_: &RawFile) {}

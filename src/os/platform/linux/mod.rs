@@ -8,6 +8,7 @@ mod process;
 #[cfg(any(target_arch = "x86_64", target_arch = "aarch64"))]
 mod profile;
 mod resolver;
+mod scheduler;
 
 pub use huge_pages::defer_huge_pages;
 pub use memory::memory;
@@ -19,6 +20,7 @@ pub use process::usage as process_usage;
 #[cfg(any(target_arch = "x86_64", target_arch = "aarch64"))]
 pub use profile::record as profile_cpu;
 pub use resolver::{resolver_file, resolver_settings};
+pub use scheduler::prefer_short_slices;
 
 /// The ID of the machine's current boot; 0 without `/proc`.
 pub fn boot_id() -> u128 {
