@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::codec::log::sector::{
-    SECTOR_DATA_BYTES, capacity, file_bytes, file_range, offset_in_sector, stamped,
+    SECTOR_BYTES, SECTOR_DATA_BYTES, capacity, file_bytes, file_range, offset_in_sector, stamped_after,
 };
 use crate::codec::log::{BatchBuilder, HEAD_BYTES, Record, SegmentEnd, SegmentStart};
 use crate::runtime::{Disk, Either, File, Observation, OpenMode, Runtime, is_disk_full, select};
@@ -88,11 +88,12 @@ impl<R: Runtime> ActiveSegment<R> {
     async fn write_sync(&mut self, bytes: Vec<u8>) -> io::Result<()> {
         assert_eq!(self.partial_sector.len(), offset_in_sector(self.tail.end));
         let offset = file_range(self.tail.end..self.tail.end).start;
-        self.partial_sector.extend_from_slice(&bytes);
-        let sectors = stamped(self.tail.generation, &self.partial_sector);
-        let full_sectors = self.partial_sector.len() / SECTOR_DATA_BYTES * SECTOR_DATA_BYTES;
-        self.partial_sector.drain(..full_sectors);
-        self.partial_sector.shrink_to(SECTOR_DATA_BYTES);
+        let sectors = stamped_after(self.tail.generation, &self.partial_sector, &bytes);
+        let partial_bytes = (self.partial_sector.len() + bytes.len()) % SECTOR_DATA_BYTES;
+        let last_sector = &sectors[sectors.len() - SECTOR_BYTES..];
+        self.partial_sector.clear();
+        self.partial_sector.extend_from_slice(&last_sector[..partial_bytes]);
+        drop(bytes);
         self.file.write_sync(offset, sectors).await
     }
 }
@@ -175,6 +176,7 @@ impl<R: Runtime> Writer<R> {
     /// Moves pending operations into a batch of at most `max_bytes`.
     fn next_batch(&mut self, tail: &Tail, max_bytes: usize) -> WriteBatch {
         let mut batch = WriteBatch::new(tail, self.durable);
+        batch.builder.reserve(self.pending.iter().map(encoded_bytes).sum::<usize>().min(max_bytes));
         while let Some(operation) = self.pending.pop_front_if(|next| batch.len_with(next) <= max_bytes) {
             batch.push(operation);
         }

@@ -64,7 +64,7 @@ impl BatchBuilder {
     /// An empty batch for `offset` in the segment of `generation`. The parameters are those of the head.
     pub fn new(generation: u64, offset: u32, durable: u32, previous: u32) -> Self {
         debug_assert!(durable <= offset, "only bytes before a batch can be durable");
-        let mut buffer = Vec::with_capacity(4096);
+        let mut buffer = Vec::with_capacity(HEAD_BYTES);
         buffer.extend_from_slice(&MAGIC);
         buffer.extend_from_slice(&[VERSION, 0, 0, 0]);
         buffer.extend_from_slice(&generation.to_le_bytes());
@@ -75,6 +75,11 @@ impl BatchBuilder {
         buffer.extend_from_slice(&[0; 8]);
         debug_assert_eq!(buffer.len(), HEAD_BYTES);
         BatchBuilder { buffer, offset }
+    }
+
+    /// Makes space for records of `bytes` in all, so that none is copied again.
+    pub(crate) fn reserve(&mut self, bytes: usize) {
+        self.buffer.reserve(bytes + ALIGN_BYTES);
     }
 
     /// Adds a record. Returns the extent of its body in the segment.

@@ -125,11 +125,21 @@ pub fn file_bytes(data: u64) -> u64 {
 /// Sectors with `data`, stamped for the segment of `generation`. `data` begins with a sector. Zeros fill the last
 /// one.
 pub fn stamped(generation: u64, data: &[u8]) -> Vec<u8> {
-    let stamp = stamp(generation);
-    let mut sectors = Vec::with_capacity(file_bytes(data.len() as u64) as usize);
-    for part in data.chunks(SECTOR_DATA_BYTES) {
+    stamped_after(generation, &[], data)
+}
+
+/// The same for `data` behind `begun`, the start of a sector.
+pub(crate) fn stamped_after(generation: u64, begun: &[u8], data: &[u8]) -> Vec<u8> {
+    assert!(begun.len() < SECTOR_DATA_BYTES, "the first sector is not full");
+    let (stamp, length) = (stamp(generation), file_bytes((begun.len() + data.len()) as u64) as usize);
+    let (mut sectors, mut rest) = (Vec::with_capacity(length), data);
+    sectors.extend_from_slice(begun);
+    for start in (0..length).step_by(SECTOR_BYTES) {
+        let end = start + SECTOR_DATA_BYTES;
+        let part;
+        (part, rest) = rest.split_at(rest.len().min(end - sectors.len()));
         sectors.extend_from_slice(part);
-        sectors.resize(sectors.len() + SECTOR_DATA_BYTES - part.len(), 0);
+        sectors.resize(end, 0);
         sectors.extend_from_slice(&stamp);
     }
     sectors
@@ -169,6 +179,17 @@ mod tests {
         let image = SegmentImage::new(file);
         assert_eq!(image.bytes[..1200], data);
         assert_eq!((image.bytes.len(), image.stamps), (1512, vec![Stamp::Written(7); 3]));
+    }
+
+    #[test]
+    fn data_continues_a_begun_sector() {
+        let data: Vec<u8> = (1..=1100u32).map(|byte| byte as u8).collect();
+        for (begun, end) in [(1, 1), (1, 504), (503, 504), (503, 505), (200, 1008), (200, 1100)] {
+            let image = SegmentImage::new(stamped_after(7, &data[..begun], &data[begun..end]));
+            let padding = vec![0; end.next_multiple_of(SECTOR_DATA_BYTES) - end];
+            assert_eq!(image.bytes, [&data[..end], &padding].concat(), "{begun}, {end}");
+            assert_eq!(image.stamps, vec![Stamp::Written(7); end.div_ceil(SECTOR_DATA_BYTES)]);
+        }
     }
 
     #[test]
