@@ -15,7 +15,7 @@ use super::space::Space;
 use crate::raft::{AppliedEntry, ApplySink};
 use crate::runtime::{Observation, Runtime};
 use crate::state::{Applied, MANY_KEYS, State, View};
-use crate::types::{Command, Digest};
+use crate::types::{Command, Digest, Envelope};
 
 /// The node's implementation of [`ApplySink`].
 pub(super) struct NodeApplySink<R: Runtime> {
@@ -32,6 +32,10 @@ pub(super) struct NodeApplySink<R: Runtime> {
 impl<R: Runtime> ApplySink for NodeApplySink<R> {
     fn take_memory(&self, state: &State, envelope: &Bytes, is_removing: bool) -> bool {
         self.space.memory.take(state, envelope, is_removing)
+    }
+
+    fn take_memory_for(&self, state: &State, envelope: &Envelope, _: &Bytes, is_removing: bool) -> bool {
+        self.space.memory.take_for(state, envelope, is_removing)
     }
 
     fn fits_snapshot(&self, held_bytes: u64, more_bytes: u64) -> bool {

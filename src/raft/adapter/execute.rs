@@ -22,6 +22,13 @@ use crate::wal::Wal;
 /// Time between attempts to get a value that a committed entry needs.
 const REPAIR_PAUSE: Duration = Duration::from_millis(200);
 
+/// What has been made of an entry that has its memory.
+pub(super) enum Stage {
+    Encoded,
+    Decoded(Envelope),
+    Prepared(Box<Prepared>),
+}
+
 /// A command that can be executed at once, in the state that it was prepared in.
 pub(super) enum Prepared {
     V3(PreparedV3),
@@ -64,10 +71,16 @@ fn or_crash<R: Runtime, T>(position: LogPosition, request_id: RequestId, work: i
 pub(super) fn prepare<R: Runtime>(
     replica: &mut ReplicaState,
     entry: &Entry,
+    stage: Stage,
 ) -> Result<Option<Prepared>, Box<Slow>> {
     let Some(encoded) = command_of(entry) else { return Ok(None) };
     let position = type_config::position(&entry.log_id);
-    let envelope = match decode_logged(encoded) {
+    let decoded = match stage {
+        Stage::Encoded => decode_logged(encoded),
+        Stage::Decoded(envelope) => Ok(Logged::V3(envelope)),
+        Stage::Prepared(prepared) => return Ok(Some(*prepared)),
+    };
+    let envelope = match decoded {
         Ok(Logged::V3(envelope)) => envelope,
         Ok(Logged::V2(id, command)) if !replica.state.v2_removes_many(&command) && !is_slowed(position) => {
             return Ok(Some(Prepared::V2(id, command, None)));

@@ -4,10 +4,13 @@ use std::io;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use super::execute::Stage;
 use super::replica::{Replica, ReplicaState};
-use super::type_config::{Entry, EntryPayload};
+use super::type_config::{Entry, EntryPayload, Proposal};
+use crate::codec::decode_logged;
 use crate::codec::peer::Reply;
 use crate::runtime::{Runtime, yield_now};
+use crate::state::Logged;
 
 /// Time between two readings of the memory.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -36,13 +39,24 @@ impl<R: Runtime> Replica<R> {
     }
 
     /// Takes memory for the entry that is applied next. False if the entry must wait.
-    pub(super) fn take_memory(&self, replica: &ReplicaState, entry: &Entry) -> bool {
+    fn take_memory(&self, replica: &ReplicaState, entry: &Entry) -> bool {
         match &entry.payload {
             EntryPayload::Normal(proposal) => {
                 self.sink.take_memory(&replica.state, &proposal.0, replica.is_removing)
             }
             EntryPayload::Blank | EntryPayload::Membership(..) => true,
         }
+    }
+
+    /// The same, but keeps the envelope that it decodes. `None` if the entry must wait.
+    pub(super) fn admit(&self, replica: &ReplicaState, entry: &Entry) -> Option<Stage> {
+        if let EntryPayload::Normal(Proposal(encoded)) = &entry.payload
+            && let Ok(Logged::V3(envelope)) = decode_logged(encoded)
+        {
+            let fits = self.sink.take_memory_for(&replica.state, &envelope, encoded, replica.is_removing);
+            return fits.then_some(Stage::Decoded(envelope));
+        }
+        self.take_memory(replica, entry).then_some(Stage::Encoded)
     }
 
     /// Waits until [`Replica::take_memory`] succeeds. Errors: the member has stopped.

@@ -20,7 +20,7 @@ use crate::raft::values::Values;
 use crate::runtime::channel::{Notify, oneshot, watch};
 use crate::runtime::{Instant, Runtime, WallTime, lock};
 use crate::state::{Applied, Preview, State, View};
-use crate::types::{Command, Digest, Gauges, LogPosition, RequestId};
+use crate::types::{Command, Digest, Envelope, Gauges, LogPosition, RequestId};
 
 /// One applied command.
 #[derive(Debug)]
@@ -45,6 +45,11 @@ pub trait ApplySink: Send + Sync + 'static {
     /// reading, or until compacted records are removed, if `is_removing`.
     fn take_memory(&self, _state: &State, _envelope: &Bytes, _is_removing: bool) -> bool {
         true
+    }
+    /// The same if the envelope is decoded already.
+    #[doc(hidden)]
+    fn take_memory_for(&self, state: &State, _: &Envelope, encoded: &Bytes, is_removing: bool) -> bool {
+        self.take_memory(state, encoded, is_removing)
     }
     /// Whether a snapshot, of which `held_bytes` are in memory, can take `more_bytes` by the last reading.
     fn fits_snapshot(&self, _held_bytes: u64, _more_bytes: u64) -> bool {

@@ -10,7 +10,7 @@ use futures_util::{Stream, StreamExt, TryStreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{OptionalSend, RaftLogReader};
 
-use super::execute::{self, Prepared, Slow};
+use super::execute::{self, Slow, Stage};
 use super::log_store::LogStore;
 use super::network::entry_bytes;
 use super::replica::{AppliedEntry, Milestones, Replica, ReplicaState};
@@ -82,11 +82,12 @@ impl<R: Runtime> StateMachine<R> {
         while let Some((first, _)) = entries.as_mut_slice().first_mut() {
             self.replica.wait_for_save().await;
             self.replica.wait_for_memory(first).await?;
-            let mut slow = self.apply_batch(entries.next().map(|entry| (entry, None)), &mut entries);
+            let mut slow =
+                self.apply_batch(entries.next().map(|entry| (entry, Stage::Encoded)), &mut entries);
             while let Some((entry, command)) = slow {
                 let position = type_config::position(&entry.0.log_id);
                 let prepared = Box::pin(self.replica.prepare_apart(&self.wal, position, *command)).await?;
-                slow = self.apply_batch(Some((entry, Some(prepared))), &mut entries);
+                slow = self.apply_batch(Some((entry, Stage::Prepared(Box::new(prepared)))), &mut entries);
             }
         }
         Ok(())
@@ -96,7 +97,7 @@ impl<R: Runtime> StateMachine<R> {
     /// Returns the next entry if it must be prepared on another thread.
     fn apply_batch(
         &self,
-        mut next: Option<Next<R, Option<Prepared>>>,
+        mut next: Option<Next<R, Stage>>,
         rest: &mut vec::IntoIter<EntryResponder<TypeConfig<R>>>,
     ) -> Option<Next<R, Box<Slow>>> {
         let begin = R::now();
@@ -106,10 +107,8 @@ impl<R: Runtime> StateMachine<R> {
         let (mut observed, mut slow, mut replaced) = (Vec::new(), None, None);
         let mut replica = self.replica.lock();
         let (compact_revision, before) = (replica.state.compact_revision(), replica.applied);
-        while let Some(((entry, responder), prepared)) = next.take() {
-            let command = match prepared
-                .map_or_else(|| execute::prepare::<R>(&mut replica, &entry), |it| Ok(Some(it)))
-            {
+        while let Some(((entry, responder), stage)) = next.take() {
+            let command = match execute::prepare::<R>(&mut replica, &entry, stage) {
                 Ok(command) => command,
                 Err(command) => {
                     slow = Some(((entry, responder), command));
@@ -126,11 +125,9 @@ impl<R: Runtime> StateMachine<R> {
             }
             applied_entries.extend(applied);
             replica.is_removing |= replica.state.compact_revision() != compact_revision;
-            let goes_on = |(entry, _): &EntryResponder<TypeConfig<R>>| {
-                !self.replica.has_too_much_unsaved(&replica) && self.replica.take_memory(&replica, entry)
-            };
-            if rest.as_slice().first().is_some_and(goes_on) {
-                next = rest.next().map(|entry| (entry, None));
+            let following = rest.as_slice().first().filter(|_| !self.replica.has_too_much_unsaved(&replica));
+            if let Some(stage) = following.and_then(|(entry, _)| self.replica.admit(&replica, entry)) {
+                next = rest.next().map(|entry| (entry, stage));
             }
         }
         let Some(last) = replica.applied.filter(|_| replica.applied != before) else { return slow };

@@ -22,7 +22,7 @@ use crate::runtime::channel::Notify;
 use crate::runtime::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use crate::runtime::{Instant, MachineMemory, Runtime, lock};
 use crate::state::{Growth, Logged, State, View};
-use crate::types::Command;
+use crate::types::{Command, Envelope};
 
 /// Minimum time between two requests to the allocator to return memory, unless entries arrive fast.
 const RELEASE_INTERVAL: Duration = Duration::from_millis(50);
@@ -154,19 +154,27 @@ impl Memory {
     /// Takes memory for the entry that `state` applies next. False if the entry must wait: for memory, for a reading,
     /// or for the removal of compacted records.
     pub fn take(&self, state: &State, encoded: &Bytes, is_removing: bool) -> bool {
-        if !self.ledger().is_known() {
-            return true;
-        }
-        if self.ledger().is_outdated() {
-            return false;
-        }
-        let envelope = match decode_logged(encoded) {
-            Ok(Logged::V3(envelope)) => envelope,
-            Ok(Logged::V2(..)) if state.is_out_of_space() => return true,
-            Ok(Logged::V2(_, command)) => return self.ledger().take(Growth::of_v2(&command)),
+        match decode_logged(encoded) {
+            Ok(Logged::V3(envelope)) => self.take_for(state, &envelope, is_removing),
+            Ok(Logged::V2(_, command)) => self
+                .verdict_for_all()
+                .unwrap_or_else(|| state.is_out_of_space() || self.ledger().take(Growth::of_v2(&command))),
             // Applying it reports the error.
-            Err(_) => return true,
-        };
+            Err(_) => true,
+        }
+    }
+
+    /// Every entry fits if the memory is unknown, and none until an outdated reading is renewed.
+    fn verdict_for_all(&self) -> Option<bool> {
+        let ledger = self.ledger();
+        if ledger.is_known() { ledger.is_outdated().then_some(false) } else { Some(true) }
+    }
+
+    /// [`Memory::take`] for a decoded entry.
+    pub fn take_for(&self, state: &State, envelope: &Envelope, is_removing: bool) -> bool {
+        if let Some(verdict) = self.verdict_for_all() {
+            return verdict;
+        }
         let at_most = Growth::at_most(&envelope.command);
         if is_removing && at_most != Some(Growth::default()) && self.removes_first() {
             return false;
@@ -175,7 +183,7 @@ impl Memory {
             (growth.deletes == 0 || !state.is_out_of_space()) && self.ledger().take_if_ample(growth)
         });
         is_taken || {
-            let growth = state.growth(&envelope);
+            let growth = state.growth(envelope);
             self.ledger().take(growth)
         }
     }
