@@ -25,7 +25,7 @@ use super::grpc::framing::PREFIX_BYTES;
 use super::grpc::gzip::decompressed;
 use super::grpc::status::{max_message_bytes, status, with_grpc_go_error};
 use super::grpc::unary_body::UnaryBody;
-use super::http::handler::Handler;
+use super::http::handler::{Handler, boxed};
 use super::http::request_body::RequestBody;
 use super::services::auth::Auth;
 use super::services::cluster::Cluster;
@@ -153,8 +153,6 @@ impl<R: Runtime> Handler for Router<R> {
         Router::new(&self.0.node.for_user(user_name), self.0.spans.clone())
     }
 
-    /// Only the future of the hot KV service is stored in place. The others are larger and boxed, so that a
-    /// KV request does not pay for their size.
     fn handle(
         self,
         request: Request<RequestBody>,
@@ -171,7 +169,7 @@ impl<R: Runtime> Handler for Router<R> {
                     .map(|response| CountedBody::respond(call, response.unwrap_or_else(Status::into_http))),
             );
         }
-        Either::Right(Box::pin(async move {
+        Either::Right(boxed(move || async move {
             let response = if let Some(error) = refusal {
                 status(error).into_http()
             } else if !is_grpc {

@@ -92,7 +92,7 @@ impl Metrics {
         page.counter("etcd_server_proposals_failed_total", failed).value(self.failed_proposals.get());
         let failed = "Linearizable reads that found no leader.";
         page.counter("etcd_server_read_indexes_failed_total", failed).value(self.failed_read_indexes.get());
-        let late = "Linearizable reads that were not confirmed in time.";
+        let late = "Linearizable reads for which this member did not catch up in time.";
         page.counter("etcd_server_slow_read_indexes_total", late).value(self.late_read_indexes.get());
         page.counter("etcd_server_learner_promote_successes", "Learners promoted through this member.")
             .value(self.promotions.get());

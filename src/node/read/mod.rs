@@ -10,8 +10,9 @@ use futures_util::future::BoxFuture;
 
 use super::Node;
 use super::api::{Header, RequestContext};
+use crate::metrics::Counter;
 use crate::raft::{Caching, CallError};
-use crate::runtime::{Either, Instant, Runtime, select, timeout};
+use crate::runtime::{Either, Instant, Runtime, select};
 use crate::state::{Applied, ReadSet, View};
 use crate::types::limits::request_timeout_ms;
 use crate::types::{Error, KeyValue, RangeRequest, RangeResponse, Reads, RequestOp, TxnRequest, TxnResponse};
@@ -180,42 +181,40 @@ impl<R: Runtime> Node<R> {
 
     /// The same. With `read`, the view may be a preview that serves only that read.
     async fn barrier_for(&self, read: Option<ReadSet<'_>>, context: RequestContext) -> Result<View, Error> {
-        let deadline = self.deadline(context);
-        let barrier = async {
-            let consensus = &self.inner.consensus;
-            loop {
-                let term = consensus.applied_term();
-                let index = consensus.read_index(deadline).await?;
-                if buggify!("slow read") {
-                    R::sleep(Duration::from_millis(50)).await;
-                }
-                let Some(index) = index else { return Ok(None) };
-                let previewed = async {
-                    let Some(read) = read else { return std::future::pending().await };
-                    consensus.previewed(index, read).await
-                };
-                match select(consensus.reaches(index, term, deadline), previewed).await {
-                    Either::First(Ok(false)) => {}
-                    Either::First(reached) => return reached.map(|_| None),
-                    Either::Second(preview) => return Ok(Some(preview)),
-                }
+        let (consensus, metrics, deadline) =
+            (&self.inner.consensus, &self.inner.metrics, self.deadline(context));
+        let fail = |error, timeouts: &Counter| {
+            if error != CallError::Stopped {
+                sometimes!("a linearizable read finds no leader in time");
+                timeouts.increment();
+            }
+            self.call_error(error, context)
+        };
+        // Each wait ends at the deadline by itself, so that most reads need only one timer.
+        let preview = loop {
+            let term = consensus.applied_term();
+            let index = consensus.read_index(deadline).await;
+            let index = index.map_err(|error| fail(error, &metrics.failed_read_indexes))?;
+            if buggify!("slow read") {
+                R::sleep_until(deadline.min(R::now() + Duration::from_millis(50))).await;
+            }
+            let Some(index) = index else { break None };
+            let previewed = async {
+                let Some(read) = read else { return std::future::pending().await };
+                consensus.previewed(index, read).await
+            };
+            match select(consensus.reaches(index, term, deadline), previewed).await {
+                Either::First(Ok(false)) => {}
+                Either::First(Ok(true)) => break None,
+                Either::First(Err(error)) => return Err(fail(error, &metrics.late_read_indexes)),
+                Either::Second(preview) => break Some(preview),
             }
         };
-        match timeout::<R, _>(deadline - R::now(), barrier).await {
-            Some(Ok(_)) if self.has_diverged() => Err(Error::Stopped),
-            Some(Ok(None)) => Ok(self.view()),
-            Some(Ok(Some(preview))) if matches!(read, Some(ReadSet::Nothing)) => Ok(preview),
-            Some(Ok(Some(preview))) => Ok(self.show(preview)),
-            Some(Err(CallError::Stopped)) => Err(Error::Stopped),
-            failed => {
-                let metrics = &self.inner.metrics;
-                match failed {
-                    None => metrics.late_read_indexes.increment(),
-                    Some(_) => metrics.failed_read_indexes.increment(),
-                }
-                sometimes!("a linearizable read finds no leader in time");
-                Err(self.timed_out(context))
-            }
+        match preview {
+            _ if self.has_diverged() => Err(Error::Stopped),
+            None => Ok(self.view()),
+            Some(preview) if matches!(read, Some(ReadSet::Nothing)) => Ok(preview),
+            Some(preview) => Ok(self.show(preview)),
         }
     }
 

@@ -14,6 +14,7 @@ use tonic::Status;
 
 use super::framing::{PREFIX_BYTES, message_prefix};
 use super::message_reader::MessageReader;
+use super::metadata::optional_header;
 use super::request_buffer::RequestBuffer;
 use super::status::{max_message_bytes, status};
 use crate::node::Node;
@@ -31,7 +32,7 @@ const DIRECT_BYTES: usize = 16 * 1024;
 
 /// `request` with plain messages.
 pub fn decompressed<R: Runtime>(node: &Node<R>, request: Request<RequestBody>) -> Request<RequestBody> {
-    if request.headers().get(&ENCODING).is_none_or(|encoding| encoding != "gzip") {
+    if optional_header(request.headers(), &ENCODING).is_none_or(|encoding| encoding != "gzip") {
         return request;
     }
     let (mut parts, body) = request.into_parts();

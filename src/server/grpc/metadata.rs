@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use http::{HeaderName, HeaderValue, header};
+use http::{HeaderMap, HeaderName, HeaderValue, header};
 use tonic::metadata::MetadataMap;
 use tonic::{Code, Status};
 
@@ -23,7 +23,12 @@ static CLIENT_SEQUENCE: HeaderName = HeaderName::from_static("etched-client-sequ
 static HAS_LEADER: HeaderName = HeaderName::from_static("hasleader");
 
 fn get<'a>(metadata: &'a MetadataMap, name: &HeaderName) -> Option<&'a HeaderValue> {
-    metadata.as_ref().get(name)
+    optional_header(metadata.as_ref(), name)
+}
+
+/// A header that most requests lack. They have few, so a scan is faster than hashing the name.
+pub(super) fn optional_header<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Option<&'a HeaderValue> {
+    headers.keys().any(|key| key == name).then(|| headers.get(name))?
 }
 
 /// Reads a unary request's metadata and authenticates its token, if it has one.

@@ -28,6 +28,8 @@ where
     B: http_body::Body<Data = Bytes, Error = Infallible> + Send + 'static,
 {
     let mut response = Response::new(Body::new(body));
+    // The default capacity takes 600 bytes.
+    *response.headers_mut() = HeaderMap::with_capacity(1);
     response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
     response
 }

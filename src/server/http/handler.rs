@@ -2,6 +2,7 @@
 
 use std::error::Error;
 use std::future::Future;
+use std::pin::Pin;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -36,4 +37,11 @@ pub trait Handler: Clone + Send + Unpin + 'static {
         self,
         request: Request<RequestBody>,
     ) -> impl Future<Output = Response<Self::ResponseBody>> + Send + 'static;
+}
+
+/// Builds a handler's future in its box. Most of its kilobytes are never used, but a task is copied whole several times
+/// when it starts and ends, and so is the argument of `Box::pin`.
+#[inline(always)]
+pub fn boxed<F: Future>(make: impl FnOnce() -> F) -> Pin<Box<F>> {
+    Box::into_pin(Box::write(Box::new_uninit(), make()))
 }

@@ -26,6 +26,7 @@ use crate::server::grpc::response::unary_response;
 use crate::server::grpc::status::{delete_status, status, unknown_method};
 use crate::server::grpc::unary_body::UnaryBody;
 use crate::server::http::door::SMALL_BYTES;
+use crate::server::http::handler::boxed;
 use crate::server::http::request_body::RequestBody;
 use crate::types::{Error, KeyValue, PutResponse, RequestOp, TxnRequest};
 
@@ -85,7 +86,7 @@ pub fn call<R: Runtime>(
         Ok(call) => call,
         Err(refused) => return Either::Left(ready(Err(refused))),
     };
-    Either::Right(async move {
+    Either::Right(boxed(move || async move {
         if let Some(token) = call.token.take() {
             call.context = Box::pin(authenticate(&node, call.context, &token)).await?;
         }
@@ -132,7 +133,7 @@ pub fn call<R: Runtime>(
                 Ok(unary_response(&convert::compaction_response(response_header(&header))))
             }
         }
-    })
+    }))
 }
 
 fn put_response<R: Runtime>(
