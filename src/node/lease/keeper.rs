@@ -3,7 +3,7 @@
 //! A tick is a log entry with the leader's clock and the keep-alives queued since the last tick. Applying
 //! it settles new grants, renews leases, and ends expired ones. One tick is in flight at a time. Ticks are
 //! proposed:
-//! - for queued keep-alives: once as many are queued as the last tick renewed, plus those already queued
+//! - for queued keep-alives: once half as many are queued as the last tick renewed, plus those already queued
 //!   when it was applied; at the latest after [`GATHER`]. The response follows when the tick is committed, so
 //!   acknowledged renewals are durable;
 //! - within [`SOON`] of a grant, and when a lease expires or must be moved in the list of deadlines;
@@ -134,8 +134,9 @@ impl<R: Runtime> Keeper<'_, R> {
                     R::sleep(RETRY).await;
                 }
             }
-            // Clients that renew continuously send the next keep-alive right after the response.
-            expected = count + queues.keep_alives.len();
+            // Clients that renew continuously send the next keep-alive right after the response. The disk works for one
+            // half of them while the other half gets its responses.
+            expected = (count + queues.keep_alives.len()).div_ceil(2);
             schedule.applied = consensus.status().applied_index;
         }
     }

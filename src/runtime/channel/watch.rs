@@ -19,9 +19,16 @@ struct Shared<T> {
 
 struct WaitList {
     senders: usize,
-    /// Waiting receivers by id, in order of waiting. Invariant: no id appears twice.
+    /// Waiting receivers. Invariant: their tickets ascend.
     waiters: VecDeque<(u64, Waker)>,
-    next_receiver: u64,
+    last_ticket: u64,
+}
+
+impl WaitList {
+    /// A search, because every open stream of a member waits for its stop.
+    fn position(&self, ticket: u64) -> Option<usize> {
+        self.waiters.binary_search_by_key(&ticket, |(ticket, _)| *ticket).ok()
+    }
 }
 
 impl<T> Shared<T> {
@@ -46,10 +53,12 @@ impl<T> Shared<T> {
             }
             self.version.fetch_add(1, Ordering::Release);
         }
-        let waiters = std::mem::take(&mut self.lock().waiters);
-        for (_, waker) in waiters {
-            waker.wake();
-        }
+        let mut waiting = self.lock();
+        // Most channels have one receiver, whose next wait then needs no allocation.
+        let first = waiting.waiters.pop_front();
+        let others = (!waiting.waiters.is_empty()).then(|| std::mem::take(&mut waiting.waiters));
+        drop(waiting);
+        first.into_iter().chain(others.into_iter().flatten()).for_each(|(_, waker)| waker.wake());
         true
     }
 }
@@ -60,7 +69,8 @@ pub struct Sender<T>(Arc<Shared<T>>);
 /// The receiving half.
 pub struct Receiver<T> {
     shared: Arc<Shared<T>>,
-    id: u64,
+    /// Of its last wait; 0 before the first.
+    ticket: u64,
     seen: u64,
 }
 
@@ -74,9 +84,9 @@ pub fn channel<T>(value: T) -> (Sender<T>, Receiver<T>) {
         value: RwLock::new(value),
         version: AtomicU64::new(0),
         receivers: AtomicUsize::new(1),
-        wait_list: Mutex::new(WaitList { senders: 1, waiters: VecDeque::new(), next_receiver: 1 }),
+        wait_list: Mutex::new(WaitList { senders: 1, waiters: VecDeque::new(), last_ticket: 0 }),
     });
-    (Sender(shared.clone()), Receiver { shared, id: 0, seen: 0 })
+    (Sender(shared.clone()), Receiver { shared, ticket: 0, seen: 0 })
 }
 
 impl<T> Sender<T> {
@@ -142,18 +152,14 @@ impl<T> std::ops::Deref for Ref<'_, T> {
 
 impl<T> Receiver<T> {
     fn join(shared: &Arc<Shared<T>>, seen: Option<u64>) -> Self {
-        let mut waiting = shared.lock();
-        let id = waiting.next_receiver;
-        waiting.next_receiver += 1;
-        drop(waiting);
         shared.receivers.fetch_add(1, Ordering::AcqRel);
         let seen = seen.unwrap_or_else(|| shared.version());
-        Receiver { shared: shared.clone(), id, seen }
+        Receiver { shared: shared.clone(), ticket: 0, seen }
     }
 
     /// Waits for a new value and marks it as seen. Fails if there is none and all senders are gone.
     pub async fn changed(&mut self) -> Result<(), Closed> {
-        let Receiver { shared, id, seen } = self;
+        let Receiver { shared, ticket, seen } = self;
         poll_fn(move |cx| {
             // Locked during the check, so that a concurrent send cannot miss this receiver.
             let mut waiting = shared.lock();
@@ -165,9 +171,12 @@ impl<T> Receiver<T> {
             if waiting.senders == 0 {
                 return Poll::Ready(Err(Closed));
             }
-            match waiting.waiters.iter_mut().find(|(waiter, _)| waiter == id) {
-                Some((_, waker)) => waker.clone_from(cx.waker()),
-                None => waiting.waiters.push_back((*id, cx.waker().clone())),
+            if let Some(at) = waiting.position(*ticket) {
+                waiting.waiters[at].1.clone_from(cx.waker());
+            } else {
+                waiting.last_ticket += 1;
+                *ticket = waiting.last_ticket;
+                waiting.waiters.push_back((*ticket, cx.waker().clone()));
             }
             Poll::Pending
         })
@@ -206,6 +215,44 @@ impl<T> Clone for Receiver<T> {
 impl<T> Drop for Receiver<T> {
     fn drop(&mut self) {
         self.shared.receivers.fetch_sub(1, Ordering::AcqRel);
-        self.shared.lock().waiters.retain(|(waiter, _)| *waiter != self.id);
+        if self.ticket != 0 {
+            let mut waiting = self.shared.lock();
+            waiting.position(self.ticket).map(|at| waiting.waiters.remove(at));
+        }
+    }
+}
+
+#[cfg(all(test, not(threads)))]
+mod tests {
+    use std::pin::pin;
+    use std::task::{Context, Wake};
+
+    use super::*;
+
+    struct Numbered(usize, Arc<Mutex<Vec<usize>>>);
+
+    impl Wake for Numbered {
+        fn wake(self: Arc<Self>) {
+            lock(&self.1).push(self.0);
+        }
+    }
+
+    #[test]
+    fn the_remaining_receivers_wake_once_in_the_order_of_their_waits() {
+        let ((sender, _first), woken) = (channel(0), Arc::new(Mutex::new(Vec::new())));
+        let mut receivers: Vec<_> = (0..5).map(|_| Some(sender.subscribe())).collect();
+        for (order, dropped, expected) in
+            [(&[3, 0, 4, 3, 2][..], 4, &[3, 0, 2][..]), (&[2, 1, 0], 3, &[2, 1, 0])]
+        {
+            for number in order {
+                let waker = Waker::from(Arc::new(Numbered(*number, woken.clone())));
+                let receiver = receivers[*number].as_mut().expect("not dropped");
+                receiver.borrow_and_update();
+                assert!(pin!(receiver.changed()).poll(&mut Context::from_waker(&waker)).is_pending());
+            }
+            receivers[dropped] = None;
+            sender.send(1).expect("a receiver");
+            assert_eq!(std::mem::take(&mut *lock(&woken)), expected);
+        }
     }
 }
