@@ -1,5 +1,6 @@
 //! Revisions and the records of the store.
 
+mod extra;
 #[cfg(any(test, mutants))]
 mod inspect;
 mod large;
@@ -18,6 +19,7 @@ use std::hash::Hash;
 use triomphe::ThinArc;
 
 use super::{Digest, Hasher, Subject};
+use extra::{ExtraFields, Layout};
 use large::Large;
 
 /// The position of a change in the store's history.
@@ -56,80 +58,14 @@ const STACK_BYTES: usize = 512;
 /// Values below this size are part of their record, and always in memory. Larger ones can be left on the disk.
 const INLINE_BYTES: u16 = 512;
 
-/// The fixed part of a record, followed in memory by [`ExtraFields`] if `has_extra`, the key, and an inline value.
+/// The fixed part of a record, followed in memory by its [`ExtraFields`], the key, and an inline value.
 /// `checksum` covers all of that, and the summary of a large value.
 enum Header {
-    Inline { has_extra: bool, value_length: u16, checksum: u32, mod_revision: i64 },
-    Large { has_extra: bool, checksum: u32, large: Box<Large> },
+    Inline { layout: Layout, value_length: u16, checksum: u32, mod_revision: i64 },
+    Large { layout: Layout, checksum: u32, large: Box<Large> },
 }
 
 const _: () = assert!(size_of::<Header>() == 16);
-
-/// Fields that are stored only if they differ from those of a key's first put without a lease, which
-/// is the most frequent kind of record.
-#[derive(Clone, Copy, PartialEq, Eq)]
-struct ExtraFields {
-    create_revision: i64,
-    version: i64,
-    lease: i64,
-    previous: i64,
-    sub: u32,
-    previous_sub: u32,
-}
-
-impl ExtraFields {
-    const BYTES: usize = 40;
-
-    fn of(fields: KeyValueFields) -> ExtraFields {
-        let KeyValueFields { create_revision, mod_revision: _, sub, version, lease, previous, previous_sub } =
-            fields;
-        ExtraFields { create_revision, version, lease, previous, sub, previous_sub }
-    }
-
-    /// The fields of a key's first put at `mod_revision`, without a lease.
-    fn of_first_put(mod_revision: i64) -> ExtraFields {
-        ExtraFields {
-            create_revision: mod_revision,
-            version: 1,
-            lease: 0,
-            previous: 0,
-            sub: 0,
-            previous_sub: 0,
-        }
-    }
-
-    fn to_bytes(self) -> [u8; ExtraFields::BYTES] {
-        let mut bytes = [0; ExtraFields::BYTES];
-        let words = [self.create_revision, self.version, self.lease, self.previous];
-        for (word, bytes) in words.iter().zip(bytes.chunks_exact_mut(8)) {
-            bytes.copy_from_slice(&word.to_ne_bytes());
-        }
-        bytes[32..36].copy_from_slice(&self.sub.to_ne_bytes());
-        bytes[36..].copy_from_slice(&self.previous_sub.to_ne_bytes());
-        bytes
-    }
-
-    fn from_bytes(bytes: &[u8; ExtraFields::BYTES]) -> ExtraFields {
-        let read_i64 = |at: usize| {
-            let mut word = [0; 8];
-            word.copy_from_slice(&bytes[at..at + 8]);
-            i64::from_ne_bytes(word)
-        };
-        let read_u32 = |at: usize| {
-            let mut half = [0; 4];
-            half.copy_from_slice(&bytes[at..at + 4]);
-            u32::from_ne_bytes(half)
-        };
-        ExtraFields {
-            create_revision: read_i64(0),
-            version: read_i64(8),
-            lease: read_i64(16),
-            previous: read_i64(24),
-            sub: read_u32(32),
-            previous_sub: read_u32(36),
-        }
-    }
-}
 
 /// One record: a put or a tombstone. Immutable and reference-counted: index, history, readers and
 /// watchers share one allocation, and a clone copies a pointer.
@@ -142,12 +78,12 @@ fn checksum(mod_revision: i64, shape: u32, slice: &[u8]) -> u32 {
     crc32c::crc32c_append(revision as u32 ^ (revision >> 32) as u32 ^ shape, slice)
 }
 
-fn inline_shape(has_extra: bool, value_length: u16) -> u32 {
-    u32::from(value_length) | u32::from(has_extra) << 31
+fn inline_shape(layout: Layout, value_length: u16) -> u32 {
+    u32::from(value_length) | (layout as u32) << 24
 }
 
-fn large_shape(has_extra: bool, summary: Summary) -> u32 {
-    summary.checksum_of_itself() ^ u32::from(has_extra) << 31
+fn large_shape(layout: Layout, summary: Summary) -> u32 {
+    summary.checksum_of_itself() ^ (layout as u32) << 24
 }
 
 /// The hash of a record in the state's digest.
@@ -182,9 +118,9 @@ impl KeyValue {
             inspect::remember(summary, value);
             return KeyValue::with_large(fields, key, Large::unsaved(mod_revision, summary, value));
         };
-        KeyValue::assemble(fields, key, value, |has_extra, slice| {
-            let checksum = checksum(mod_revision, inline_shape(has_extra, value_length), slice);
-            Header::Inline { has_extra, value_length, checksum, mod_revision }
+        KeyValue::assemble(fields, key, value, |layout, slice| {
+            let checksum = checksum(mod_revision, inline_shape(layout, value_length), slice);
+            Header::Inline { layout, value_length, checksum, mod_revision }
         })
     }
 
@@ -194,35 +130,33 @@ impl KeyValue {
     }
 
     fn with_large(fields: KeyValueFields, key: &[u8], large: Large) -> Self {
-        KeyValue::assemble(fields, key, &[], |has_extra, slice| {
-            let checksum = checksum(fields.mod_revision, large_shape(has_extra, large.summary), slice);
-            Header::Large { has_extra, checksum, large: Box::new(large) }
+        KeyValue::assemble(fields, key, &[], |layout, slice| {
+            let checksum = checksum(fields.mod_revision, large_shape(layout, large.summary), slice);
+            Header::Large { layout, checksum, large: Box::new(large) }
         })
     }
 
-    /// `header` gets whether there are extra fields, and the bytes that follow it.
+    /// `header` gets the layout of the extra fields, and the bytes that follow it.
     fn assemble(
         fields: KeyValueFields,
         key: &[u8],
         inline: &[u8],
-        header: impl FnOnce(bool, &[u8]) -> Header,
+        header: impl FnOnce(Layout, &[u8]) -> Header,
     ) -> Self {
-        let extra = ExtraFields::of(fields);
-        let has_extra = extra != ExtraFields::of_first_put(fields.mod_revision);
-        let extra_bytes = extra.to_bytes();
-        let extra = if has_extra { &extra_bytes[..] } else { &[] };
+        let (layout, extra_bytes) = ExtraFields::of(fields).encode(fields.mod_revision);
+        let extra = &extra_bytes[..layout as usize];
         // `ThinArc` copies one contiguous slice.
         let mut stack = [0; STACK_BYTES];
         let length = extra.len() + key.len() + inline.len();
         let Some(joined) = stack.get_mut(..length) else {
             let joined = [extra, key, inline].concat();
-            return KeyValue(ThinArc::from_header_and_slice(header(has_extra, &joined), &joined));
+            return KeyValue(ThinArc::from_header_and_slice(header(layout, &joined), &joined));
         };
         let (first, rest) = joined.split_at_mut(extra.len());
         first.copy_from_slice(extra);
         rest[..key.len()].copy_from_slice(key);
         rest[key.len()..].copy_from_slice(inline);
-        KeyValue(ThinArc::from_header_and_slice(header(has_extra, joined), joined))
+        KeyValue(ThinArc::from_header_and_slice(header(layout, joined), joined))
     }
 
     /// Whether what is in memory of the record is as it was created.
@@ -234,12 +168,10 @@ impl KeyValue {
     /// The same without a large value.
     fn has_intact_head(&self) -> bool {
         let (shape, stored) = match &self.0.header.header {
-            Header::Inline { has_extra, value_length, checksum, .. } => {
-                (inline_shape(*has_extra, *value_length), *checksum)
+            Header::Inline { layout, value_length, checksum, .. } => {
+                (inline_shape(*layout, *value_length), *checksum)
             }
-            Header::Large { has_extra, checksum, large } => {
-                (large_shape(*has_extra, large.summary), *checksum)
-            }
+            Header::Large { layout, checksum, large } => (large_shape(*layout, large.summary), *checksum),
         };
         stored == checksum(self.mod_revision(), shape, &self.0.slice)
     }
@@ -292,21 +224,18 @@ impl KeyValue {
         }
     }
 
-    fn has_extra(&self) -> bool {
-        let (Header::Inline { has_extra, .. } | Header::Large { has_extra, .. }) = &self.0.header.header;
-        *has_extra
+    fn layout(&self) -> Layout {
+        let (Header::Inline { layout, .. } | Header::Large { layout, .. }) = &self.0.header.header;
+        *layout
     }
 
     fn extra(&self) -> ExtraFields {
-        match self.0.slice.first_chunk() {
-            Some(bytes) if self.has_extra() => ExtraFields::from_bytes(bytes),
-            _ => ExtraFields::of_first_put(self.mod_revision()),
-        }
+        ExtraFields::decode(self.layout(), &self.0.slice, self.mod_revision())
     }
 
     /// The key and an inline value.
     fn data(&self) -> (&[u8], &[u8]) {
-        let data = &self.0.slice[if self.has_extra() { ExtraFields::BYTES } else { 0 }..];
+        let data = &self.0.slice[self.layout() as usize..];
         match &self.0.header.header {
             Header::Inline { value_length, .. } => data.split_at(data.len() - usize::from(*value_length)),
             Header::Large { .. } => (data, &[]),

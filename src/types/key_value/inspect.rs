@@ -66,14 +66,14 @@ impl KeyValue {
             *byte ^= 1 << (bit % 8);
         }
         let header = match self.0.header.header {
-            Header::Inline { has_extra, value_length, checksum, mod_revision } => {
-                Header::Inline { has_extra, value_length, checksum, mod_revision }
+            Header::Inline { layout, value_length, checksum, mod_revision } => {
+                Header::Inline { layout, value_length, checksum, mod_revision }
             }
-            Header::Large { has_extra, checksum, ref large } => {
+            Header::Large { layout, checksum, ref large } => {
                 let value = (!value.is_empty()).then(|| SharedBytes::new(value.into()));
                 let slot = Slot { value, ..large.slot().clone() };
                 Header::Large {
-                    has_extra,
+                    layout,
                     checksum,
                     large: Box::new(Large::new(large.mod_revision, large.summary, slot)),
                 }

@@ -151,9 +151,9 @@ impl KeyValue {
     /// with the copy.
     pub(crate) fn loaded(&self, value: Value<'_>) -> KeyValue {
         assert_eq!(value.len(), self.value_len(), "a record is loaded with its own value");
-        let Header::Large { has_extra, checksum, large } = &self.0.header.header else { return self.clone() };
+        let Header::Large { layout, checksum, large } = &self.0.header.header else { return self.clone() };
         let large = Box::new(large.loaded(value.into_shared()));
-        let header = Header::Large { has_extra: *has_extra, checksum: *checksum, large };
+        let header = Header::Large { layout: *layout, checksum: *checksum, large };
         KeyValue(ThinArc::from_header_and_slice(header, &self.0.slice))
     }
 
