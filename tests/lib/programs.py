@@ -64,6 +64,15 @@ def etcd_tool(name: str, release: str = ETCD_RELEASE) -> Path:
     return tool
 
 
+def etcd_benchmark() -> Path:
+    """etcd's benchmark client."""
+    tool, module = etcd_folder() / "benchmark", "go.etcd.io/etcd/v3"
+    if not tool.exists():
+        tool.parent.mkdir(parents=True, exist_ok=True)
+        go_build(f"benchmark-{ETCD_RELEASE}", [f"{module}@{ETCD_RELEASE}"], {}, f"{module}/tools/benchmark").rename(tool)
+    return tool
+
+
 def conda(program: str, *packages: str) -> Path:
     prefix = BUILD / program
     if not (prefix / "bin" / program).exists():

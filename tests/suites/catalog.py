@@ -39,7 +39,7 @@ KUBERNETES: Needs = {"Kubernetes' server binaries": needs.kubernetes}
 ARM64 = cross("aarch64-unknown-linux-musl") | apt("qemu-aarch64-static", "qemu-user-static")
 WINDOWS = cross("x86_64-pc-windows-gnu") | apt("wine", "wine", "wine64")
 RELEASE_FILES: Needs = {"root on x86-64 Debian": needs.namespaces, **cross("x86_64-unknown-linux-musl"), **ARM64}
-RELEASE_FILES |= GO | KUBERNETES | {"podman and Compose": needs.containers}
+RELEASE_FILES |= GO | KUBERNETES | {"podman and Compose": needs.containers, "llvm-profdata": needs.llvm_profdata}
 
 SUITES = [
     Suite("page", 20, ["env SIMULATOR={sim} PICTURE={target}/page/failure.png tests/page/run"], {"a browser": needs.browser}),

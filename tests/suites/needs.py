@@ -50,6 +50,11 @@ def llvm_tools() -> None:
         show(programs.find("rustup"), "component", "add", "llvm-tools")
 
 
+def llvm_profdata() -> None:
+    if not (Path(run("rustc", "--print=target-libdir").strip()).parent / "bin/llvm-profdata").exists():
+        show(programs.find("rustup"), "component", "add", "llvm-tools")
+
+
 def zigbuild() -> None:
     if not shutil.which("cargo-zigbuild"):
         # This brings zig as a Python module.
