@@ -145,6 +145,12 @@ fn table_bytes(it: &Examiner) -> usize {
     disk.tables().iter().filter_map(|path| disk.synced_image(path)).map(|image| image.len()).sum()
 }
 
+fn log_bytes(it: &Examiner) -> usize {
+    let disk = it.run.world.disk(it.member());
+    let segments = disk.files().into_iter().filter(|path| path.ends_with(".log"));
+    segments.filter_map(|path| disk.synced_image(&path)).map(|image| image.len()).sum()
+}
+
 /// The space of old versions returns by itself, and the rest with a defragmentation.
 pub async fn garbage(it: &mut Examiner) -> Checked {
     clear(it).await?;
@@ -176,6 +182,11 @@ pub async fn resumed_snapshot(it: &mut Examiner) -> Checked {
     it.use_member(leader);
     write_values(it, 50..250).await?;
     defragment(it).await?;
+    // If an earlier exercise has ended with a snapshot, the leader keeps the log for its receiver for 30 s.
+    if log_bytes(it) > 200 * VALUE_BYTES {
+        pause(30_000).await;
+        defragment(it).await?;
+    }
     it.use_member(node);
     world.boot(node);
     let half = async {
