@@ -9,10 +9,11 @@ use etched_proto::etcdserverpb as pb;
 use etched_proto::etcdserverpb::kv_client::KvClient;
 use etched_proto::etcdserverpb::request_op::Request as Op;
 
+use super::figure::figure;
 use super::quantile_ms;
 use super::server::Server;
 
-const REVISIONS: usize = 1_000_000;
+const RECORDS: usize = 1_000_000;
 const KEYS: usize = 50_000;
 const CLIENTS: usize = 16;
 
@@ -21,23 +22,16 @@ fn put(n: usize) -> pb::PutRequest {
     pb::PutRequest { key, value: vec![b'v'; 128].into(), ..Default::default() }
 }
 
-/// Writes a million revisions. Returns the newest.
+/// Writes a million records. Returns the newest revision.
 async fn load(server: &Server) -> i64 {
-    let channel = server.channel().await;
-    let clients = (0..64).map(|client| {
-        let mut kv = KvClient::new(channel.clone());
-        async move {
-            for n in (client..REVISIONS).step_by(64) {
-                kv.put(put(n)).await.expect("a put");
-            }
-        }
-    });
-    futures_util::future::join_all(clients).await;
-    let success = vec![pb::RequestOp { request: Some(Op::RequestPut(put(0))) }];
-    let mut kv = KvClient::new(channel);
-    let response =
-        kv.txn(pb::TxnRequest { success, ..Default::default() }).await.expect("a put").into_inner();
-    response.header.expect("a header").revision
+    let (mut kv, mut revision) = (KvClient::new(server.channel().await), 0);
+    for first in (0..RECORDS).step_by(100) {
+        let op = |n| pb::RequestOp { request: Some(Op::RequestPut(put(n))) };
+        let request =
+            pb::TxnRequest { success: (first..first + 100).map(op).collect(), ..Default::default() };
+        revision = kv.txn(request).await.expect("puts").into_inner().header.expect("a header").revision;
+    }
+    revision
 }
 
 /// Sends puts until `end` completes. Returns their latencies, sorted.
@@ -70,37 +64,17 @@ async fn puts(server: &Server, end: impl Future<Output = ()>) -> Vec<Duration> {
     delays
 }
 
-/// Measures puts before, during and after a compaction of a million revisions.
 pub async fn run(server: &Server) {
-    let newest = load(server).await;
+    let mut revision = load(server).await;
     OsRuntime::sleep(Duration::from_secs(3)).await;
-    let show = |name: &str, delays: &[Duration], seconds: f64| {
-        println!(
-            "{name:>28}: {} puts in {seconds:.1} s, p50 {:.2} ms, p99 {:.2} ms, max {:.2} ms",
-            delays.len(),
-            quantile_ms(delays, 0.5),
-            quantile_ms(delays, 0.99),
-            quantile_ms(delays, 1.0)
-        );
-    };
-    for round in 0..2 {
-        let alone = puts(server, OsRuntime::sleep(Duration::from_secs(10))).await;
-        show(if round == 0 { "before" } else { "after" }, &alone, 10.0);
-        if round == 0 {
-            let (begin, cpu) = (OsRuntime::now(), server.cpu());
-            let compaction = async {
-                let mut kv = KvClient::new(server.channel().await);
-                // A physical compaction returns when all records are removed, or fails with a timeout. After
-                // a timeout, a compaction at the next revision waits for the rest.
-                let mut revision = newest;
-                while kv.compact(pb::CompactionRequest { revision, physical: true }).await.is_err() {
-                    revision += 1;
-                }
-            };
-            let during = puts(server, compaction).await;
-            let seconds = (OsRuntime::now() - begin).as_secs_f64();
-            show("during the compaction", &during, seconds);
-            println!("{:.2} s server CPU during the compaction", (server.cpu() - cpu).as_secs_f64());
+    let compaction = async {
+        let mut kv = KvClient::new(server.channel().await);
+        // A physical compaction returns when all records are removed, or fails with a timeout. After a timeout, a
+        // compaction at the next revision waits for the rest.
+        while kv.compact(pb::CompactionRequest { revision, physical: true }).await.is_err() {
+            revision += 1;
         }
-    }
+    };
+    let delays = puts(server, compaction).await;
+    figure("Put p99 while a million records are compacted, ms", quantile_ms(&delays, 0.99));
 }

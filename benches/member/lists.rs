@@ -1,4 +1,4 @@
-//! Large range reads: their memory and CPU, and the delay of watch events while they run. The clients count
+//! Large range reads: their memory, and the delay of watch events while they run. The clients count
 //! the bytes of the responses without decoding them.
 
 use std::sync::Arc;
@@ -17,11 +17,12 @@ use http_body_util::BodyExt;
 use prost::Message;
 use tower::Service;
 
+use super::figure::figure;
 use super::quantile_ms;
 use super::server::{MIB, Server};
 
 /// Lists all keys with `prefix`. Returns the size of the response, `None` if it is incomplete.
-async fn list(mut channel: GrpcChannel, method: &str, prefix: &str) -> Option<usize> {
+async fn list(mut channel: GrpcChannel, prefix: &str) -> Option<usize> {
     let mut range_end = prefix.as_bytes().to_vec();
     *range_end.last_mut().expect("a prefix") += 1;
     let request =
@@ -29,7 +30,7 @@ async fn list(mut channel: GrpcChannel, method: &str, prefix: &str) -> Option<us
     let message = request.encode_to_vec();
     let framed = [&[0, 0, 0, 0, message.len() as u8], message.as_slice()].concat();
     let body = tonic::body::Body::new(http_body_util::Full::new(bytes::Bytes::from(framed)));
-    let request = http::Request::post(format!("/etcdserverpb.KV/{method}"))
+    let request = http::Request::post("/etcdserverpb.KV/Range")
         .header("content-type", "application/grpc")
         .body(body)
         .expect("a request");
@@ -43,31 +44,19 @@ async fn list(mut channel: GrpcChannel, method: &str, prefix: &str) -> Option<us
     ended.then_some(bytes)
 }
 
-/// Four clients list 256 MiB of keys at once, with Range and with RangeStream.
+/// Four clients list 256 MiB of keys at once.
 pub async fn memory(server: &Server, value_bytes: usize) {
-    println!("256 MiB of keys with values of {value_bytes} B, 4 clients at once");
     server.fill("big/", 256 * MIB, value_bytes).await;
     OsRuntime::sleep(Duration::from_secs(2)).await;
-    for method in ["Range", "RangeStream"] {
-        std::fs::write(server.process.proc_path("clear_refs"), "5").expect("the peak is reset");
-        let (before, cpu, begin) = (server.status_mib("VmRSS"), server.cpu(), OsRuntime::now());
-        let mut clients = Vec::new();
-        for _ in 0..4 {
-            clients.push(list(server.channel().await, method, "big/"));
-        }
-        let sizes = futures_util::future::join_all(clients).await;
-        let Some(bytes) = sizes.into_iter().sum::<Option<usize>>() else {
-            println!("{method:>12}: incomplete response");
-            continue;
-        };
-        println!(
-            "{method:>12}: {} MiB sent in {:.2} s, memory rose by {} MiB (from {before}), {:.2} s server CPU",
-            bytes / MIB,
-            (OsRuntime::now() - begin).as_secs_f64(),
-            server.status_mib("VmHWM").saturating_sub(before),
-            (server.cpu() - cpu).as_secs_f64(),
-        );
+    std::fs::write(server.process.proc_path("clear_refs"), "5").expect("the peak is reset");
+    let (before, mut clients) = (server.status_mib("VmRSS"), Vec::new());
+    for _ in 0..4 {
+        clients.push(list(server.channel().await, "big/"));
     }
+    let sizes = futures_util::future::join_all(clients).await;
+    assert!(sizes.iter().all(|bytes| *bytes > Some(256 * MIB)), "all responses are complete");
+    let extra_mib = server.status_mib("VmHWM").saturating_sub(before);
+    figure("Extra memory while four clients list 256 MiB, MiB", extra_mib as f64);
 }
 
 /// Stops its readers when dropped.
@@ -87,7 +76,7 @@ fn read(address: &str, channel: Option<&GrpcChannel>, readers: usize) -> Readers
         let (channel, ended) = (channel.clone(), ended.clone());
         async move {
             // The server may stop first.
-            while !ended.load(Ordering::Relaxed) && list(channel.clone(), "Range", "five/").await.is_some() {}
+            while !ended.load(Ordering::Relaxed) && list(channel.clone(), "five/").await.is_some() {}
         }
     };
     if let Some(channel) = channel {
@@ -152,20 +141,11 @@ async fn delays(server: &Server, same: bool, readers: usize, seconds: u64) -> (V
 /// another one.
 pub async fn watch(server: &Server, seconds: u64) {
     server.fill("five/", 5_000_000, 1000).await;
-    for (name, same, readers) in [
-        ("alone", false, 0),
-        ("10 readers, same connection", true, 10),
-        ("10 readers, other connection", false, 10),
-    ] {
-        let cpu = server.cpu();
-        let (delays, puts) = delays(server, same, readers, seconds).await;
+    for (name, same) in
+        [("Watch p99 beside ten 5 MB lists, ms", false), ("The same on their connection, ms", true)]
+    {
+        let (delays, puts) = delays(server, same, 10, seconds).await;
         assert_eq!(delays.len(), puts, "each put has an event");
-        println!(
-            "{name:>28}: {puts} events, from put to event p50 {:.2} ms, p99 {:.2} ms, max {:.2} ms; {:.1} s server CPU",
-            quantile_ms(&delays, 0.5),
-            quantile_ms(&delays, 0.99),
-            quantile_ms(&delays, 1.0),
-            (server.cpu() - cpu).as_secs_f64()
-        );
+        figure(name, quantile_ms(&delays, 0.99));
     }
 }

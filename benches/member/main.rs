@@ -4,6 +4,8 @@
 //! PATH]`
 
 mod compaction;
+#[path = "../shared/figure.rs"]
+mod figure;
 #[path = "../../tests/launch.rs"]
 mod launch;
 mod lists;

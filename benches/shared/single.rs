@@ -51,10 +51,6 @@ impl Server {
     pub async fn channel(&self) -> GrpcChannel {
         GrpcChannel::connect::<OsRuntime>(&OsNet, &self.address).await.expect("a connection")
     }
-
-    pub fn cpu(&self) -> Duration {
-        self.process.cpu()
-    }
 }
 
 impl Drop for Server {

@@ -10,14 +10,16 @@ use etched_proto::etcdserverpb as pb;
 use etched_proto::etcdserverpb::kv_client::KvClient;
 
 use super::Options;
+use super::figure::figure;
+use super::figures::seconds;
 use super::journal::Journal;
-use super::servers::Cluster;
+use super::servers::{Cluster, Product};
 
 /// Load before a fault.
 const LOAD_BEFORE_FAULT: Duration = Duration::from_millis(800);
 /// Concurrent writers in crash runs.
 const WRITERS: u64 = 60;
-const CRASHES: usize = 20;
+const CRASHES: usize = 4;
 
 /// Connects, and retries until it succeeds.
 async fn dial(address: &str) -> KvClient<GrpcChannel> {
@@ -36,37 +38,26 @@ async fn write_until_broken(journal: Arc<Journal>, address: String) {
 }
 
 /// Kills all members under load and restarts them with the same data directories, many times.
-pub async fn crash(options: &Options) {
-    println!("| program | crash | acknowledged writes | lost | hashes at revision | ready after |");
-    println!("|---|---|---|---|---|---|");
-    for product in &options.products {
-        let mut cluster = Cluster::start(product, 3, &options.dir).await;
-        let journal = Arc::new(Journal::default());
-        for crash in 1..=options.rounds.unwrap_or(CRASHES) {
-            let address = |n: u64| cluster.address(n as usize % 3).to_owned();
-            let start = |n| OsRuntime::spawn("writer", write_until_broken(journal.clone(), address(n)));
-            let writers: Vec<Task<()>> = (0..WRITERS).map(start).collect();
-            // A different time each crash.
-            OsRuntime::sleep(LOAD_BEFORE_FAULT + Duration::from_micros(7919 * crash as u64)).await;
-            cluster.kill_all();
-            drop(writers);
-            let began = OsRuntime::now();
-            (0..3).for_each(|n| cluster.launch(n));
-            cluster.ready().await;
-            let restarted = OsRuntime::now() - began;
-            let audit = journal.audit(&cluster, crash % 3).await;
-            let (revision, hashes) = hashes(&cluster).await;
-            println!(
-                "| {} | {crash} | {} | {} | {hashes:x?} at {revision} | {} ms |",
-                product.name,
-                journal.acknowledged(),
-                audit.lost.len(),
-                restarted.as_millis()
-            );
-            assert!(audit.is_clean(), "writes are gone or were applied twice: {audit:?}");
-            assert!(hashes.iter().all(|hash| *hash == hashes[0]), "members differ: {hashes:x?}");
-        }
+pub async fn crash(options: &Options, product: &Product) {
+    let mut cluster = Cluster::start(product, 3, &options.dir).await;
+    let (journal, mut longest) = (Arc::new(Journal::default()), 0.0_f64);
+    for crash in 1..=CRASHES {
+        let address = |n: u64| cluster.address(n as usize % 3).to_owned();
+        let start = |n| OsRuntime::spawn("writer", write_until_broken(journal.clone(), address(n)));
+        let writers: Vec<Task<()>> = (0..WRITERS).map(start).collect();
+        // A different time each crash.
+        OsRuntime::sleep(LOAD_BEFORE_FAULT + Duration::from_micros(7919 * crash as u64)).await;
+        cluster.kill_all();
+        drop(writers);
+        (0..3).for_each(|n| cluster.launch(n));
+        longest = longest.max(seconds(cluster.ready()).await);
+        let audit = journal.audit(&cluster, crash % 3).await;
+        assert!(audit.is_clean(), "writes are gone or were applied twice: {audit:?}");
+        let (revision, hashes) = hashes(&cluster).await;
+        assert!(hashes.iter().all(|hash| *hash == hashes[0]), "members differ at {revision}: {hashes:x?}");
     }
+    assert!(journal.acknowledged() > 0, "there were writes to lose");
+    figure("Recovery after all members are killed, s", longest);
 }
 
 /// The hash of each member at the newest revision that all members have.

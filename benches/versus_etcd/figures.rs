@@ -1,36 +1,10 @@
-//! Times and peaks of one run, and their table.
+//! Times and peaks of one run.
 
 use std::cell::Cell;
 use std::time::Duration;
 
 use etched::os::OsRuntime;
 use etched::runtime::{Either, Runtime, select};
-
-use super::Options;
-use super::servers::Product;
-
-/// Prints a row for each of `figures`, with the ratio of the first product to the last.
-pub async fn compare(
-    options: &Options,
-    title: &str,
-    figures: &[&str],
-    measure: impl AsyncFn(&Product) -> Vec<f64>,
-) {
-    let mut columns = Vec::new();
-    for product in &options.products {
-        columns.push(measure(product).await);
-    }
-    let names: Vec<&str> = options.products.iter().map(|product| product.name).collect();
-    println!("| {title} | {} | ratio |\n|---|{}---|", names.join(" | "), "---|".repeat(names.len()));
-    for (row, figure) in figures.iter().enumerate() {
-        let cells: Vec<String> = columns.iter().map(|column| format!("{:.2}", column[row])).collect();
-        println!(
-            "| {figure} | {} | {:.2} |",
-            cells.join(" | "),
-            columns[0][row] / columns[columns.len() - 1][row]
-        );
-    }
-}
 
 pub async fn seconds(work: impl Future) -> f64 {
     let began = OsRuntime::now();

@@ -6,6 +6,7 @@ use etched::os::OsRuntime;
 use etched::runtime::Runtime;
 
 use super::Options;
+use super::figure::figure;
 use super::load::{self, KEYS};
 use super::resources::{device_bytes, write_bytes};
 use super::servers::{Cluster, Product};
@@ -14,18 +15,11 @@ const MEMBERS: usize = 3;
 /// Enough for the log to prepare space ahead of its end a few times.
 const SINGLE_PUTS: u64 = 10_000;
 
-/// Measures each product on new clusters.
-pub async fn run(options: &Options) {
-    println!("| server | peak MiB, 1,000 clients | write_bytes a put, 1 client | device bytes a put |");
-    println!("|---|---|---|---|");
-    for _ in 0..options.rounds.unwrap_or(1) {
-        for product in &options.products {
-            let peak_mib = peak_mib(options, product).await;
-            let (charged, device) = written(options, product).await;
-            let device = device.map_or("unknown".to_owned(), |bytes| bytes.to_string());
-            println!("| {} | {peak_mib} | {charged} | {device} |", product.name);
-        }
-    }
+pub async fn run(options: &Options, product: &Product) {
+    figure("Peak memory, 1,000 clients, MiB", peak_mib(options, product).await as f64);
+    let (charged, device) = written(options, product).await;
+    figure("Bytes written per put, 1 client", charged as f64);
+    device.into_iter().for_each(|bytes| figure("The same at the device", bytes as f64));
 }
 
 async fn peak_mib(options: &Options, product: &Product) -> u64 {

@@ -5,7 +5,8 @@ use std::cell::{Cell, RefCell};
 use etched_proto::etcdserverpb as pb;
 use futures_util::future::join_all;
 
-use super::figures::{compare, sampled, seconds};
+use super::figure::figure;
+use super::figures::{sampled, seconds};
 use super::kubernetes::maintenance::add_learner;
 use super::load::{key, scatter};
 use super::resources::{anonymous_bytes, disk_bytes};
@@ -18,41 +19,25 @@ const CONNECTIONS: u64 = 10;
 /// Each of these rounds overwrites a twentieth of the keys and compacts.
 const UPDATE_ROUNDS: u64 = 20;
 
-const FIGURES: [&str; 7] = [
-    "filling it, s",
-    "disk space per byte of data",
-    "restart after kill -9, s",
-    "a new learner has all data, s",
-    "peak anonymous memory so far, MiB",
-    "disk space per byte under updates, at most",
-    "peak anonymous memory under updates, MiB",
-];
-
-pub async fn run(options: &Options) {
-    let figures = [&FIGURES[..], &mass_delete::FIGURES].concat();
-    for megabytes in options.megabytes.clone().unwrap_or(vec![4000]) {
-        let measure = async |product: &Product| measure(options, product, megabytes * 1_000_000).await;
-        compare(options, &format!("{megabytes} MB"), &figures, measure).await;
-    }
-}
-
-/// The [`FIGURES`] of one product.
-async fn measure(options: &Options, product: &Product, bytes: u64) -> Vec<f64> {
+pub async fn run(options: &Options, product: &Product) {
+    let bytes = options.megabytes.unwrap_or(4000) * 1_000_000;
     let mut cluster = Cluster::start(product, 1, &options.dir).await;
     let (keys, memory, disk) = (bytes / VALUE_BYTES as u64, Cell::new(0), Cell::new(0));
     let (directory, process) = (cluster.data_dir(0), cluster.process_id(0));
     let filling = seconds(put_all(&cluster, 0..keys));
-    let fill = sampled(&memory, || anonymous_bytes(process), filling).await;
-    let filled = disk_bytes(&directory) as f64 / bytes as f64;
+    figure("Filling it, s", sampled(&memory, || anonymous_bytes(process), filling).await);
+    figure("Disk space per byte", disk_bytes(&directory) as f64 / bytes as f64);
     cluster.kill(0);
     let restart = seconds(async {
         cluster.launch(0);
         let process = cluster.process_id(0);
         sampled(&memory, || anonymous_bytes(process), cluster.ready_one(0)).await;
     });
-    let (restart, process) = (restart.await, cluster.process_id(0));
+    figure("Restart after `kill -9`, s", restart.await);
+    let process = cluster.process_id(0);
     let learner = sampled(&memory, || anonymous_bytes(process), seconds(add_learner(&mut cluster))).await;
-    let first_mib = (memory.take() >> 20) as f64;
+    figure("A new learner has all data, s", learner);
+    figure("Peak anonymous memory, MiB", (memory.take() >> 20) as f64);
     cluster.remove_member(1).await;
     let updates = async {
         for round in 0..UPDATE_ROUNDS {
@@ -62,9 +47,9 @@ async fn measure(options: &Options, product: &Product, bytes: u64) -> Vec<f64> {
         }
     };
     sampled(&memory, || anonymous_bytes(process), sampled(&disk, || disk_bytes(&directory), updates)).await;
-    let (updated, mib) = (disk.get() as f64 / bytes as f64, (memory.get() >> 20) as f64);
-    [vec![fill, filled, restart, learner, first_mib, updated, mib], mass_delete::delete_all(&cluster).await]
-        .concat()
+    figure("The same under updates, MiB", (memory.get() >> 20) as f64);
+    figure("Peak disk space per byte under updates", disk.get() as f64 / bytes as f64);
+    mass_delete::delete_all(&cluster).await;
 }
 
 /// Puts the keys with these numbers.

@@ -1,10 +1,12 @@
-//! Compares Etched with etcd on this machine: speed, memory, restart, failover, crashes and leases. Only
-//! results of the same run are comparable, because the speed of a machine changes.
+//! Measures Etched and etcd on this machine: large stores, Kubernetes' load, failover, crashes and leases. `benches/all`
+//! repeats the modes and compares the results.
 //!
-//! `cargo bench --bench versus_etcd -- MODE [--etcd PATH|none] [--rounds N] [--seconds N] [--dir DIR]`
+//! `cargo bench --bench versus_etcd -- MODE [OPTION...]`
 
 mod failover;
 mod faults;
+#[path = "../shared/figure.rs"]
+mod figure;
 mod figures;
 mod footprint;
 mod http2;
@@ -16,7 +18,7 @@ mod launch;
 mod leases;
 mod load;
 mod mass_delete;
-mod memory;
+mod million_keys;
 mod paging;
 mod resources;
 mod servers;
@@ -28,34 +30,32 @@ use failover::fault::Fault;
 use servers::Product;
 
 const HELP: &str = "modes:
-  speed            puts and linearizable gets: rate, latency and CPU per operation (default)
-  memory           a million keys, sequential and random: memory and restart time
-  large-store      gigabytes of 6 kB values: memory, disk space, restart, catch-up, a delete of all keys
-  mass-delete      a million keys in one request: longest put, read and keep-alive meanwhile
+  speed            puts and linearizable gets: rate, latency and CPU per request (default)
   footprint        three members: peak memory during puts, bytes written for a put
-  paging           a page of a range of 100,000 and 1,000,000 keys, also at an older revision
-  kubernetes       the load of Kubernetes: highest rate with p99 under 25 ms; snapshot, restart, catch-up
+  million-keys     memory, restart, a page of a range, a delete of all keys; also named memory and paging
+  large-store      gigabytes of 6 kB values: memory, disk space, restart, catch-up, a delete of all keys
+  kubernetes       the load of Kubernetes: highest rate with p99 under 25 ms
   soak             that load at one rate: memory, disk space and descriptors each minute
   maintenance      that load during a snapshot, a catch-up and a backup: latency, memory; restart, restore
   failover         three members, the leader killed, frozen, stopped or slow: failed requests, longest wait
   crash            three members, all killed under load many times: acknowledged writes survive
-  grants           three members, a million leases: rate, CPU per grant, memory per lease, restart time
-  keep-alives      one member: rate, latency and CPU per keep-alive
+  grants           three members: rate, CPU per grant, memory per lease, restart time
+  keep-alives      one member, streams that stay open: rate and CPU per keep-alive
   expiry           three members, 1,000 leases with and without loss of the leader: delay of the expiry
   mass-expiry      three members, 100,000 leases that expire at once: latency of puts
 options:
   --etcd PATH      the etcd program; default: etcd on PATH; `none` measures only etched
   --etched PATH    another build of Etched, or a script that starts it
   --only NAME      measure only `etched` or `etcd`
-  --nodes N        number of members (speed: default both 1 and 3; grants, keep-alives, mass-*, kubernetes, soak)
+  --nodes N        number of members (speed: default both 1 and 3; grants, keep-alives, mass-expiry, kubernetes, soak)
   --workloads A,B  only these workloads (speed): put-1, put-1000, get-1, get-1000
-  --faults A,B     only these faults (failover): killed, frozen, stopped, slow (needs strace)
   --spread TARGET  connect many clients to `all` members (default) or to the `leader` (speed)
   --tls            encrypted connections of the clients (speed)
+  --faults A,B     only these faults (failover): killed, frozen, stopped, slow (needs strace)
   --clients N      number of clients, each with one request in flight (grants, keep-alives)
   --connections N  number of connections (grants, keep-alives)
   --leases N       number of leases (grants, mass-expiry)
-  --megabytes A,B  sizes of the data (kubernetes: default 400,4000; soak: 400; maintenance: 1000; large-store: 4000)
+  --megabytes A,B  sizes of the data (kubernetes, soak: default 400; maintenance: 1000; large-store: 4000)
   --rate N         requests a second (kubernetes: the first step, default 250; soak, maintenance: 500)
   --minutes N      duration (soak); default 60
   --rounds N       repetitions
@@ -64,8 +64,6 @@ options:
 
 /// The command line.
 pub struct Options {
-    /// Programs to measure.
-    pub products: Vec<Product>,
     /// Number of members of a cluster.
     pub nodes: Option<usize>,
     /// Names of workloads. Empty means all.
@@ -82,14 +80,12 @@ pub struct Options {
     pub connections: Option<usize>,
     /// Number of leases.
     pub leases: Option<usize>,
-    /// Sizes of the data.
-    pub megabytes: Option<Vec<u64>>,
+    /// Size of the data.
+    pub megabytes: Option<u64>,
     /// Requests a second.
     pub rate: Option<u64>,
     /// Duration of a long run.
     pub minutes: usize,
-    /// Repetitions.
-    pub rounds: Option<usize>,
     /// Duration of a measurement.
     pub seconds: u64,
     /// Parent of the data directories.
@@ -97,10 +93,9 @@ pub struct Options {
 }
 
 fn main() {
-    let mut mode = None;
+    let (mut mode, mut rounds, mut sizes) = (None, 1, vec![None]);
     let (mut etched, mut etcd, mut only) = (None, None, None);
     let mut options = Options {
-        products: Vec::new(),
         nodes: None,
         workloads: Vec::new(),
         faults: Fault::ALL.to_vec(),
@@ -112,7 +107,6 @@ fn main() {
         megabytes: None,
         rate: None,
         minutes: 60,
-        rounds: None,
         seconds: 5,
         dir: std::env::temp_dir(),
     };
@@ -126,17 +120,17 @@ fn main() {
             "--etched" => etched = Some(value()),
             "--only" => only = Some(value()),
             "--nodes" => options.nodes = Some(number(&value())),
-            "--workloads" => options.workloads = value().split(',').map(str::to_owned).collect(),
             "--faults" => options.faults = value().split(',').map(fault).collect(),
+            "--workloads" => options.workloads = value().split(',').map(str::to_owned).collect(),
             "--spread" => options.spread = value() == "all",
             "--tls" => options.tls = true,
             "--clients" => options.clients = Some(number(&value())),
             "--connections" => options.connections = Some(number(&value())),
             "--leases" => options.leases = Some(number(&value())),
-            "--megabytes" => options.megabytes = Some(value().split(',').map(positive).collect()),
+            "--megabytes" => sizes = value().split(',').map(positive).map(Some).collect(),
             "--rate" => options.rate = Some(positive(&value())),
             "--minutes" => options.minutes = number(&value()),
-            "--rounds" => options.rounds = Some(number(&value())),
+            "--rounds" => rounds = number(&value()),
             "--seconds" => options.seconds = number(&value()) as u64,
             "--dir" => options.dir = PathBuf::from(value()),
             "--help" => {
@@ -147,28 +141,40 @@ fn main() {
             _ => exit_with_help(&format!("{argument}: no such option")),
         }
     }
-    options.products = Product::find(etched.as_deref(), etcd.as_deref(), only.as_deref());
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
-    runtime.block_on(run(mode.as_deref().unwrap_or("speed"), &options));
+    let products = Product::find(etched.as_deref(), etcd.as_deref(), only.as_deref());
+    for megabytes in sizes {
+        options.megabytes = megabytes;
+        repeat(mode.as_deref().unwrap_or("speed"), &options, &products, rounds);
+    }
 }
 
-async fn run(mode: &str, options: &Options) {
+fn repeat(mode: &str, options: &Options, products: &[Product], rounds: usize) {
+    if products.is_empty() {
+        exit_with_help("no server was found");
+    }
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
+    for product in products.iter().cycle().take(rounds * products.len()) {
+        let size = options.megabytes.map(|megabytes| format!(", {megabytes} MB")).unwrap_or_default();
+        println!("{} {}{size}", product.name, product.version);
+        runtime.block_on(run(mode, options, product));
+    }
+}
+
+async fn run(mode: &str, options: &Options, product: &Product) {
     match mode {
-        "speed" => speed::run(options).await,
-        "memory" => memory::run(options).await,
-        "large-store" => large_store::run(options).await,
-        "mass-delete" => mass_delete::run(options).await,
-        "footprint" => footprint::run(options).await,
-        "paging" => paging::run(options).await,
-        "kubernetes" => kubernetes::run(options).await,
-        "soak" => kubernetes::soak(options).await,
-        "maintenance" => kubernetes::maintenance::run(options).await,
-        "failover" => failover::run(options).await,
-        "crash" => faults::crash(options).await,
-        "grants" => leases::cost::grants(options).await,
-        "keep-alives" => leases::cost::keep_alives(options).await,
-        "expiry" => leases::expiry::run(options).await,
-        "mass-expiry" => leases::mass_expiry::run(options).await,
+        "speed" => speed::run(options, product).await,
+        "footprint" => footprint::run(options, product).await,
+        "million-keys" | "memory" | "paging" => million_keys::run(options, product).await,
+        "large-store" => large_store::run(options, product).await,
+        "kubernetes" => kubernetes::run(options, product).await,
+        "soak" => kubernetes::soak(options, product).await,
+        "maintenance" => kubernetes::maintenance::run(options, product).await,
+        "failover" => failover::run(options, product).await,
+        "crash" => faults::crash(options, product).await,
+        "grants" => leases::cost::grants(options, product).await,
+        "keep-alives" => leases::cost::keep_alives(options, product).await,
+        "expiry" => leases::expiry::run(options, product).await,
+        "mass-expiry" => leases::mass_expiry::run(options, product).await,
         other => exit_with_help(&format!("{other}: no such mode")),
     }
 }

@@ -9,21 +9,10 @@ use etched_proto::etcdserverpb as pb;
 use futures_util::future::{join, join_all};
 use futures_util::stream;
 
-use super::Options;
-use super::figures::{compare, seconds};
-use super::load::{key, scatter};
+use super::figure::figure;
+use super::figures::seconds;
+use super::load::key;
 use super::servers::Cluster;
-
-const KEYS: u64 = 1_000_000;
-const TXN_KEYS: u64 = 100;
-
-pub const FIGURES: [&str; 5] = [
-    "deleting all keys, s",
-    "longest put meanwhile, s",
-    "longest linearizable read, s",
-    "longest serializable read, s",
-    "longest keep-alive, s",
-];
 
 #[derive(Clone, Copy, PartialEq)]
 enum Probe {
@@ -32,41 +21,20 @@ enum Probe {
     KeepAlive,
 }
 
-pub async fn run(options: &Options) {
-    compare(options, "a million keys", &FIGURES, async |product| {
-        let cluster = Cluster::start(product, options.nodes.unwrap_or(1), &options.dir).await;
-        let mut kv = cluster.kv(0).await.expect("a connection");
-        for first in (0..KEYS).step_by(TXN_KEYS as usize) {
-            let put = |number| {
-                let put = pb::PutRequest {
-                    key: key(scatter(number)),
-                    value: vec![7; 256].into(),
-                    ..Default::default()
-                };
-                pb::RequestOp { request: Some(pb::request_op::Request::RequestPut(put)) }
-            };
-            let success = (first..first + TXN_KEYS).map(put).collect();
-            kv.txn(pb::TxnRequest { success, ..Default::default() }).await.expect("puts");
-        }
-        delete_all(&cluster).await
-    })
-    .await;
-}
-
-/// The [`FIGURES`]. A request that times out counts with its time.
-pub async fn delete_all(cluster: &Cluster) -> Vec<f64> {
+/// A request that times out counts with its time.
+pub async fn delete_all(cluster: &Cluster) {
     let (is_over, range_end) = (Cell::new(false), bytes::Bytes::from("kez"));
     let delete = async {
         let mut kv = cluster.kv(0).await.expect("a connection");
         OsRuntime::sleep(Duration::from_secs(1)).await;
         let all = pb::DeleteRangeRequest { key: key(0), range_end: range_end.clone(), prev_kv: false };
-        let took = seconds(kv.delete_range(all)).await;
+        // etcd may time out, and delete the keys nevertheless.
+        let _ = kv.delete_range(all).await;
         OsRuntime::sleep(Duration::from_secs(3)).await;
         is_over.set(true);
         cluster.ready().await;
         let left = pb::RangeRequest { key: key(0), range_end, count_only: true, ..Default::default() };
         assert_eq!(kv.range(left).await.expect("a read").into_inner().count, 0, "all keys are deleted");
-        took
     };
     let probes = [
         Probe::Put,
@@ -74,9 +42,11 @@ pub async fn delete_all(cluster: &Cluster) -> Vec<f64> {
         Probe::Read { serializable: true },
         Probe::KeepAlive,
     ];
-    let (took, waits) =
+    let ((), waits) =
         join(delete, join_all(probes.map(|probe| longest_wait(cluster, probe, &is_over)))).await;
-    [vec![took], waits].concat()
+    figure("Longest put while all keys are deleted, s", waits[0]);
+    figure("Longest read meanwhile, s", waits[1].max(waits[2]));
+    figure("Longest keep-alive meanwhile, s", waits[3]);
 }
 
 async fn longest_wait(cluster: &Cluster, probe: Probe, is_over: &Cell<bool>) -> f64 {

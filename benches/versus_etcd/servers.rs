@@ -13,8 +13,7 @@ use etched_proto::etcdserverpb::kv_client::KvClient;
 use etched_proto::etcdserverpb::lease_client::LeaseClient;
 use etched_proto::etcdserverpb::maintenance_client::MaintenanceClient;
 
-pub use crate::launch::cpu;
-use crate::launch::{Process, free_address, initial_cluster, member_flags};
+use crate::launch::{Process, cpu, free_address, initial_cluster, member_flags};
 
 /// A server program with etcd's API and flags.
 #[derive(Clone, Debug)]
@@ -33,11 +32,7 @@ impl Product {
         let etched = Product::at("etched", Path::new(etched.unwrap_or(env!("CARGO_BIN_EXE_etched"))));
         let etcd = Product::at("etcd", Path::new(etcd.unwrap_or("etcd")));
         let both = etched.into_iter().chain(etcd);
-        let wanted: Vec<Product> = both.filter(|one| only.is_none_or(|only| only == one.name)).collect();
-        for product in &wanted {
-            println!("{}: {}", product.name, product.version);
-        }
-        wanted
+        both.filter(|one| only.is_none_or(|only| only == one.name)).collect()
     }
 
     fn at(name: &'static str, path: &Path) -> Option<Product> {

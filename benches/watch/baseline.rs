@@ -83,7 +83,7 @@ pub async fn measure(spread: bool, burst: u64) {
         }));
     }
     OsRuntime::sleep(Duration::from_secs(1)).await;
-    let (cpu, begin, mut buffer) = (server.cpu(), OsRuntime::now(), vec![0; 64 * 1024]);
+    let (cpu, begin, mut buffer) = (server.process.cpu(), OsRuntime::now(), vec![0; 64 * 1024]);
     for number in 0..PUTS / burst {
         let due = Duration::from_millis(number * burst);
         OsRuntime::sleep(due.saturating_sub(OsRuntime::now() - begin)).await;
@@ -93,6 +93,6 @@ pub async fn measure(spread: bool, burst: u64) {
     println!(
         "baseline server, 1,000 puts/s in bursts of {burst}, each with ten events on {}: {:.2} µs CPU per event",
         if spread { "ten connections" } else { "one connection" },
-        (server.cpu() - cpu).as_secs_f64() * 1e6 / (PUTS * 10) as f64,
+        (server.process.cpu() - cpu).as_secs_f64() * 1e6 / (PUTS * 10) as f64,
     );
 }

@@ -7,6 +7,8 @@
 
 mod arguments;
 mod baseline;
+#[path = "../shared/figure.rs"]
+mod figure;
 #[path = "../../tests/launch.rs"]
 mod launch;
 mod load;
@@ -32,14 +34,13 @@ fn main() {
             return;
         }
         if wanted("many") {
-            watchers::many_watchers(&program, true, 1).await;
             watchers::many_watchers(&program, false, 1).await;
-            watchers::many_watchers(&program, true, 10).await;
         }
         if wanted("many") || wanted("bursts") {
             watchers::many_watchers(&program, false, 10).await;
+            watchers::many_watchers(&program, true, 10).await;
         }
-        if wanted("baseline") {
+        if only.as_deref() == Some("baseline") {
             baseline::measure(true, 1).await;
             baseline::measure(false, 1).await;
             baseline::measure(true, 10).await;
@@ -49,8 +50,7 @@ fn main() {
             watchers::one_key(&program).await;
         }
         if wanted("slow") {
-            watchers::slow_readers(&program, 0).await;
-            watchers::slow_readers(&program, 100).await;
+            watchers::slow_readers(&program).await;
         }
     });
 }

@@ -27,7 +27,7 @@ pub async fn measure(programs: [&str; 2], watched: bool) {
             readers.extend(streams.into_iter().map(|stream| delays.follow(stream)));
         }
     }
-    let (begin, cpu) = (OsRuntime::now(), [servers[0].cpu(), servers[1].cpu()]);
+    let (begin, cpu) = (OsRuntime::now(), [servers[0].process.cpu(), servers[1].process.cpu()]);
     for burst in 0..BURSTS {
         let due = Duration::from_millis(5 * burst);
         OsRuntime::sleep(due.saturating_sub(OsRuntime::now() - begin)).await;
@@ -38,7 +38,7 @@ pub async fn measure(programs: [&str; 2], watched: bool) {
     if watched {
         delays.wait_for(BURSTS * 100).await;
     }
-    let each = |at: usize| (servers[at].cpu() - cpu[at]).as_secs_f64() * 1e6 / (BURSTS as f64 * 5.0);
+    let each = |at: usize| (servers[at].process.cpu() - cpu[at]).as_secs_f64() * 1e6 / (BURSTS as f64 * 5.0);
     let (first, second) = (each(0), each(1));
     println!(
         "alternating bursts of ten puts {}: {first:.1} and {second:.1} µs server CPU per put, ratio {:.3}",

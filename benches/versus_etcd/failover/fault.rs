@@ -54,12 +54,11 @@ impl Fault {
 
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let name = self.name();
         match self {
-            Fault::Killed => write!(f, "{name} (SIGKILL)"),
-            Fault::Frozen => write!(f, "{name} (SIGSTOP)"),
-            Fault::Stopped => write!(f, "{name} (SIGTERM)"),
-            Fault::Slow => write!(f, "{name} ({} ms for each sync)", DELAY.as_millis()),
+            Fault::Killed => write!(f, "SIGKILL"),
+            Fault::Frozen => write!(f, "SIGSTOP"),
+            Fault::Stopped => write!(f, "SIGTERM"),
+            Fault::Slow => write!(f, "{} ms per fsync", DELAY.as_millis()),
         }
     }
 }

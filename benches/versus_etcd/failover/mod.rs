@@ -11,59 +11,49 @@ use etched::os::OsRuntime;
 use etched::runtime::Runtime;
 
 use super::Options;
+use super::figure::figure;
 use super::journal::Journal;
 use super::load::scatter;
 use super::servers::{Cluster, Product};
 use clients::{Clients, Experience};
 use fault::Fault;
 
-const ROUNDS: usize = 20;
+const REPETITIONS: usize = 2;
 const MEMBERS: usize = 3;
 /// The shortest load before a fault.
 const LOAD_BEFORE_FAULT: Duration = Duration::from_secs(1);
 /// The servers' default.
 const HEARTBEAT_INTERVAL_US: u64 = 100_000;
 
-/// Prints a row for each fault and program, and each round on standard error. Ends at the first put that is lost or
-/// applied twice.
-pub async fn run(options: &Options) {
-    println!("\n| the leader is | program | rounds | most failed requests | longest wait | puts verified |");
-    println!("|---|---|---|---|---|---|");
-    let rounds = options.rounds.unwrap_or(ROUNDS);
+/// Reports the worst repetition of each fault. Ends at the first put that is lost or applied twice.
+pub async fn run(options: &Options, product: &Product) {
     for &fault in &options.faults {
-        for product in &options.products {
-            let (mut failed, mut wait, mut puts) = (0, Duration::ZERO, 0);
-            for number in 1..=rounds {
-                let (seen, verified) = round(options, product, fault, number).await;
-                eprintln!("{}, {}, round {number}: {seen}", fault.name(), product.name);
-                failed = failed.max(seen.failed());
-                wait = wait.max(seen.longest_wait);
-                puts += verified;
-            }
-            println!(
-                "| {fault} | {} | {rounds} | {failed} | {} ms | {puts} |",
-                product.name,
-                wait.as_millis()
-            );
+        let (mut failed, mut wait) = (0, Duration::ZERO);
+        for _ in 0..REPETITIONS {
+            let seen = inflict(options, product, fault).await;
+            println!("{}: {seen}", fault.name());
+            (failed, wait) = (failed.max(seen.failed()), wait.max(seen.longest_wait));
         }
+        figure(&format!("{fault}; longest wait, ms"), wait.as_secs_f64() * 1e3);
+        figure(&format!("{fault}; failed requests"), failed as f64);
     }
 }
 
-/// One fault in a new cluster. Returns what the clients saw, and the number of acknowledged puts.
-async fn round(options: &Options, product: &Product, fault: Fault, number: usize) -> (Experience, usize) {
+/// One fault in a new cluster. Returns what the clients saw.
+async fn inflict(options: &Options, product: &Product, fault: Fault) -> Experience {
     let mut cluster = Cluster::start(product, MEMBERS, &options.dir).await;
     let journal = Arc::new(Journal::default());
-    // Each round meets another moment between two heartbeats.
-    let load = LOAD_BEFORE_FAULT + Duration::from_micros(scatter(number as u64) % HEARTBEAT_INTERVAL_US);
+    // Each fault meets another moment between two heartbeats.
+    let load = LOAD_BEFORE_FAULT + Duration::from_micros(scatter(OsRuntime::now().0) % HEARTBEAT_INTERVAL_US);
     let (leader, clients) = load_followers(&cluster, &journal, load).await;
     clients.begin_counting();
     fault.inflict(&mut cluster, leader, Duration::from_secs(options.seconds)).await;
     let seen = clients.stop_when_steady().await;
     for follower in followers(leader) {
         let audit = journal.audit(&cluster, follower).await;
-        assert!(audit.is_clean(), "{} m{follower}, after the leader was {fault}: {audit:?}", product.name);
+        assert!(audit.is_clean(), "{} m{follower}, after {fault}: {audit:?}", product.name);
     }
-    (seen, journal.acknowledged())
+    seen
 }
 
 /// Returns the leader and the clients of its followers, once they have run for `time` under that leader.

@@ -12,8 +12,8 @@ use futures_util::future::join;
 
 use super::apiserver::{ApiServers, COMPACTION_INTERVAL};
 use super::offer::offer;
-use super::recovery::snapshot;
 use super::{Options, Run, SOAK_RATE};
+use crate::figure::figure;
 use crate::figures::{sampled, seconds};
 use crate::launch::Process;
 use crate::resources::anonymous_bytes;
@@ -22,27 +22,28 @@ use crate::servers::{Cluster, Product};
 /// The load ends after this time, even if the work goes on.
 const MAX_SECONDS: u64 = 600;
 
-pub async fn run(options: &Options) {
-    println!("| MB | server | meanwhile | seconds | p50 ms | p99 ms | failed | peak anonymous MiB |");
-    println!("|---|---|---|---|---|---|---|---|");
-    for megabytes in options.megabytes.clone().unwrap_or(vec![1000]) {
-        for product in &options.products {
-            let mut run = Run::start(options, product, megabytes).await;
-            let background = run.servers.run_background();
-            let rate = options.rate.unwrap_or(SOAK_RATE);
-            run.offer(rate, 2 * COMPACTION_INTERVAL).await;
-            let Run { label, mut cluster, servers, requests } = run;
-            let mut load = Load { label, servers, requests, rate, process: cluster.process_id(0) };
-            load.beside("nothing", OsRuntime::sleep(COMPACTION_INTERVAL)).await;
-            load.beside("a snapshot", snapshot(&cluster, 0)).await;
-            load.beside("a learner catches up", add_learner(&mut cluster)).await;
-            drop(background);
-            cluster.remove_member(cluster.size() - 1).await;
-            if product.name == "etched" && cluster.size() == 1 {
-                back_up(product, cluster, load).await;
-            }
-        }
+pub async fn run(options: &Options, product: &Product) {
+    let mut run = Run::start(options, product, options.megabytes.unwrap_or(1000)).await;
+    let background = run.servers.run_background();
+    let rate = options.rate.unwrap_or(SOAK_RATE);
+    run.offer(rate, 2 * COMPACTION_INTERVAL).await;
+    let Run { mut cluster, servers, requests } = run;
+    let mut load = Load { servers, requests, rate, process: cluster.process_id(0) };
+    load.beside("Nothing", OsRuntime::sleep(COMPACTION_INTERVAL)).await;
+    load.beside("Snapshot", snapshot(&cluster)).await;
+    load.beside("Catch-up", add_learner(&mut cluster)).await;
+    drop(background);
+    cluster.remove_member(cluster.size() - 1).await;
+    if product.name == "etched" && cluster.size() == 1 {
+        back_up(product, cluster, load).await;
     }
+}
+
+/// Receives a snapshot and discards it.
+async fn snapshot(cluster: &Cluster) {
+    let mut client = cluster.maintenance(0).await.expect("a connection");
+    let mut pieces = client.snapshot(pb::SnapshotRequest {}).await.expect("a snapshot").into_inner();
+    while pieces.message().await.expect("a piece").is_some() {}
 }
 
 /// Restarts the member with a continuous backup, which etcd lacks, and restores that.
@@ -51,7 +52,7 @@ async fn back_up(product: &Product, mut cluster: Cluster, mut load: Load) {
     cluster.kill(0);
     cluster.add_flag(0, format!("--backup-url={url}"));
     cluster.launch(0);
-    println!("{} a restart | {:.1} | | | | |", load.label, seconds(cluster.ready()).await);
+    figure("Restart; seconds", seconds(cluster.ready()).await);
     Arc::get_mut(&mut load.servers).expect("no task is left").reconnect(&cluster).await;
     load.process = cluster.process_id(0);
     let background = load.servers.run_background();
@@ -68,18 +69,17 @@ async fn back_up(product: &Product, mut cluster: Cluster, mut load: Load) {
             }
         }
     };
-    load.beside("a backup", async { while !util(&["status", &url]).await {} }).await;
+    load.beside("Backup", async { while !util(&["status", &url]).await {} }).await;
     drop(background);
     cluster.signal(0, "KILL");
     let target = format!("--data-dir={}", cluster.dir().join("restored").display());
     std::fs::remove_dir_all(cluster.data_dir(0).join("member/checkpoint")).expect("its space is freed");
     let took =
         seconds(async { assert!(util(&["restore", &url, &target]).await, "the backup restores") }).await;
-    println!("{} its restore | {took:.1} | | | | |", load.label);
+    figure("Restore; seconds", took);
 }
 
 struct Load {
-    label: String,
     servers: Arc<ApiServers>,
     /// Number of the next request.
     requests: u64,
@@ -89,7 +89,7 @@ struct Load {
 }
 
 impl Load {
-    /// Runs for as long as `work` takes, and prints a row.
+    /// Runs for as long as `work` takes, and reports a row.
     async fn beside(&mut self, name: &str, work: impl Future) {
         let (began, took) = (OsRuntime::now(), Cell::new(None));
         let memory = Cell::new(0);
@@ -101,14 +101,10 @@ impl Load {
         self.requests = numbers.end;
         let ((), outcome) =
             join(timed, offer(&self.servers, numbers, self.rate, || took.get().is_some())).await;
-        let seconds = took.get().unwrap_or_default().as_secs_f64();
-        let (p50, p99) = (outcome.percentile_ms(0.5), outcome.percentile_ms(0.99));
-        println!(
-            "{} {name} | {seconds:.1} | {p50:.1} | {p99:.1} | {} | {} |",
-            self.label,
-            outcome.errors,
-            memory.get() >> 20
-        );
+        figure(&format!("{name}; seconds"), took.get().unwrap_or_default().as_secs_f64());
+        figure(&format!("{name}; p99, ms"), outcome.percentile_ms(0.99));
+        figure(&format!("{name}; failed requests"), outcome.errors as f64);
+        figure(&format!("{name}; peak anonymous MiB"), (memory.get() >> 20) as f64);
     }
 }
 

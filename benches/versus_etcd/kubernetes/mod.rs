@@ -9,7 +9,6 @@ mod apiserver;
 pub mod maintenance;
 mod objects;
 mod offer;
-mod recovery;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,12 +17,15 @@ use apiserver::{ApiServers, COMPACTION_INTERVAL};
 use offer::offer;
 
 use super::Options;
+use super::figure::figure;
 use super::resources::{descriptors, disk_bytes};
-use super::servers::{Cluster, Product, cpu};
+use super::servers::{Cluster, Product};
 
 /// A rate is sustained if no request fails and p99 stays below this.
 const P99_LIMIT_MS: f64 = 25.0;
 const FIRST_RATE: u64 = 250;
+/// The second step, which nearly every search has.
+const REPORTED_RATE: u64 = 2 * FIRST_RATE;
 /// Steps between the highest sustained rate and twice that rate.
 const BISECTIONS: usize = 2;
 const SOAK_RATE: u64 = 500;
@@ -31,61 +33,42 @@ const SOAK_SAMPLE: Duration = Duration::from_secs(60);
 
 /// A cluster with its data and its API servers.
 struct Run {
-    /// The first cells of each printed row.
-    label: String,
     cluster: Cluster,
     servers: Arc<ApiServers>,
     /// Number of requests so far.
     requests: u64,
 }
 
-/// Finds the highest sustained rate of each product for each size of the data.
-pub async fn run(options: &Options) {
-    println!("| MB | server | offered /s | p50 ms | p99 ms | failed | server CPU µs/op | client CPU µs/op |");
-    println!("|---|---|---|---|---|---|---|---|");
-    let mut summary = Vec::new();
-    for megabytes in options.megabytes.clone().unwrap_or(vec![400, 4000]) {
-        for product in &options.products {
-            let mut run = Run::start(options, product, megabytes).await;
-            let background = run.servers.run_background();
-            let rate = run.highest_rate(options.rate.unwrap_or(FIRST_RATE)).await;
-            drop(background);
-            let peak_mib = run.cluster.usage().peak_mib;
-            let times = recovery::measure(&mut run.cluster).await;
-            let times = [times.snapshot, times.restart, times.catch_up];
-            let times = times.map(|time| format!("{:.1}", time.as_secs_f64())).join(" | ");
-            summary.push(format!("{} {rate} | {peak_mib} | {times} |", run.label));
-        }
-    }
-    println!("\n| MB | server | sustained /s | peak MiB | snapshot s | restart s | catch-up s |");
-    println!("|---|---|---|---|---|---|---|\n{}", summary.join("\n"));
+/// Finds the highest sustained rate.
+pub async fn run(options: &Options, product: &Product) {
+    let mut run = Run::start(options, product, options.megabytes.unwrap_or(400)).await;
+    let _background = run.servers.run_background();
+    let rate = run.highest_rate(options.rate.unwrap_or(FIRST_RATE)).await;
+    figure("Sustained requests/s", rate as f64);
 }
 
 /// Offers one rate for a long time, and prints the largest use of resources among the members each minute.
-pub async fn soak(options: &Options) {
-    println!("| MB | server | minute | p99 ms | failed | resident MiB | disk MiB | descriptors |");
-    println!("|---|---|---|---|---|---|---|---|");
-    for megabytes in options.megabytes.clone().unwrap_or(vec![400]) {
-        for product in &options.products {
-            let mut run = Run::start(options, product, megabytes).await;
-            let _background = run.servers.run_background();
-            for minute in 1..=options.minutes {
-                let outcome = run.offer(options.rate.unwrap_or(SOAK_RATE), SOAK_SAMPLE).await;
-                let (cluster, members) = (&run.cluster, 0..run.cluster.size());
-                let disk_mib = members.clone().map(|n| disk_bytes(&cluster.data_dir(n)) >> 20).max();
-                let open = members.map(|n| descriptors(cluster.process_id(n))).max();
-                println!(
-                    "{} {minute} | {:.1} | {} | {} | {} | {} |",
-                    run.label,
-                    outcome.percentile_ms(0.99),
-                    outcome.errors,
-                    cluster.usage().resident_mib,
-                    disk_mib.unwrap_or(0),
-                    open.unwrap_or(0)
-                );
-            }
-        }
+pub async fn soak(options: &Options, product: &Product) {
+    println!(
+        "| minute | p99 ms | failed | resident MiB | disk MiB | descriptors |\n|---|---|---|---|---|---|"
+    );
+    let mut run = Run::start(options, product, options.megabytes.unwrap_or(400)).await;
+    let _background = run.servers.run_background();
+    for minute in 1..=options.minutes {
+        let outcome = run.offer(options.rate.unwrap_or(SOAK_RATE), SOAK_SAMPLE).await;
+        let (cluster, members) = (&run.cluster, 0..run.cluster.size());
+        let disk_mib = members.clone().map(|n| disk_bytes(&cluster.data_dir(n)) >> 20).max();
+        let open = members.map(|n| descriptors(cluster.process_id(n))).max();
+        println!(
+            "| {minute} | {:.1} | {} | {} | {} | {} |",
+            outcome.percentile_ms(0.99),
+            outcome.errors,
+            cluster.usage().resident_mib,
+            disk_mib.unwrap_or(0),
+            open.unwrap_or(0)
+        );
     }
+    figure("Peak memory, MiB", run.cluster.usage().peak_mib as f64);
 }
 
 impl Run {
@@ -93,7 +76,7 @@ impl Run {
         let cluster = Cluster::start(product, options.nodes.unwrap_or(1), &options.dir).await;
         let servers = ApiServers::start(&cluster, objects::pods_in(megabytes)).await;
         cluster.ready().await;
-        Run { label: format!("| {megabytes} | {} |", product.name), cluster, servers, requests: 0 }
+        Run { cluster, servers, requests: 0 }
     }
 
     async fn offer(&mut self, rate: u64, duration: Duration) -> crate::load::Outcome {
@@ -131,15 +114,12 @@ impl Run {
 
     /// Offers `rate` for as long as it takes to include a compaction, and prints the result.
     async fn step(&mut self, rate: u64) -> Verdict {
-        let (server, client) = (self.cluster.usage().cpu, cpu("/proc/self/stat"));
         let outcome = self.offer(rate, COMPACTION_INTERVAL).await;
-        let used = [self.cluster.usage().cpu - server, cpu("/proc/self/stat") - client];
-        let [server_us, client_us] = used.map(|cpu| cpu.as_secs_f64() * 1e6 / outcome.latencies.len() as f64);
         let (p50, p99, failed) = (outcome.percentile_ms(0.5), outcome.percentile_ms(0.99), outcome.errors);
-        println!(
-            "{} {rate} | {p50:.1} | {p99:.1} | {failed} | {server_us:.0} | {client_us:.0} |",
-            self.label
-        );
+        println!("{rate} requests/s: p50 {p50:.1} ms, p99 {p99:.1} ms, {failed} failed");
+        if rate == REPORTED_RATE {
+            figure(&format!("p99 at {rate} requests/s, ms"), p99);
+        }
         match (failed, p99 < P99_LIMIT_MS) {
             (0, true) => Verdict::Sustained,
             (0, false) if p50 < P99_LIMIT_MS => Verdict::Slow,

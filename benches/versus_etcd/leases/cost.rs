@@ -1,4 +1,4 @@
-//! CPU, memory and latency of grants and keep-alives.
+//! Rate, CPU and memory of grants and keep-alives.
 
 use std::time::Duration;
 
@@ -7,10 +7,12 @@ use etched::runtime::Runtime;
 use etched_proto::etcdserverpb as pb;
 
 use super::super::Options;
-use super::super::load::{Load, Outcome, Span, Work};
-use super::super::servers::{Cluster, Product, cpu};
+use super::super::figure::figure;
+use super::super::figures::seconds;
+use super::super::load::{Load, Span, Work};
+use super::super::servers::{Cluster, Product};
 
-const LEASES: u64 = 1_000_000;
+const LEASES: u64 = 100_000;
 const GRANT_CLIENTS: u64 = 64;
 const KEEP_ALIVE_CLIENTS: u64 = 100;
 /// TTL of leases that do not expire during a run.
@@ -26,56 +28,30 @@ fn clients_and_connections(options: &Options, clients: u64) -> (u64, u64) {
 }
 
 /// Grants many leases through all members, then kills and restarts all members.
-pub async fn grants(options: &Options) {
+pub async fn grants(options: &Options, product: &Product) {
     let (clients, connections) = clients_and_connections(options, GRANT_CLIENTS);
-    println!("grants by {clients} clients on {connections} connections");
-    println!(
-        "| members | program | leases | grants /s | p50 ms | p99 ms | server CPU µs/grant | client CPU µs/grant \
-         | B per lease and member | leases on each member | after a restart | restart time |"
-    );
-    println!("|---|---|---|---|---|---|---|---|---|---|---|---|");
-    for _ in 0..options.rounds.unwrap_or(1) {
-        for product in &options.products {
-            grant_all(options, product, clients, connections).await;
-        }
-    }
-}
-
-async fn grant_all(options: &Options, product: &Product, clients: u64, connections: u64) {
     let mut cluster = Cluster::start(product, options.nodes.unwrap_or(3), &options.dir).await;
     let leases = options.leases.map_or(LEASES, |leases| leases as u64);
     let all: Vec<&str> = (0..cluster.size()).map(|n| cluster.address(n)).collect();
     OsRuntime::sleep(Duration::from_secs(1)).await;
-    let (before, client) = (cluster.usage(), cpu("/proc/self/stat"));
+    let before = cluster.usage();
     let began = OsRuntime::now();
     let work = Work::Grant { end: began + LONG_TTL };
     let span = Span { from: began, to: began + LONG_TTL, requests: leases };
     let outcome = Load::start(work, &all, connections, clients, span).await.outcome().await;
     let took = (OsRuntime::now() - began).as_secs_f64();
-    let (after, client) = (cluster.usage(), cpu("/proc/self/stat") - client);
+    let after = cluster.usage();
     assert_eq!(outcome.errors, 0, "all grants succeed");
     OsRuntime::sleep(SETTLE_TIME).await;
     let each = leases as f64;
     let bytes = (cluster.usage().resident_kib.saturating_sub(before.resident_kib) * 1024) as f64 / each;
-    let counts = counts(&cluster).await;
+    figure("Grants/s", each / took);
+    figure("CPU per grant, µs", (after.cpu - before.cpu).as_secs_f64() * 1e6 / each);
+    figure("Bytes per lease", bytes / cluster.size() as f64);
     cluster.kill_all();
-    let began = OsRuntime::now();
     (0..cluster.size()).for_each(|n| cluster.launch(n));
-    cluster.ready().await;
-    let restarted = OsRuntime::now() - began;
-    println!(
-        "| {} | {} | {leases} | {:.0} | {:.2} | {:.2} | {:.1} | {:.1} | {:.0} | {counts:?} | {:?} | {:.2} s |",
-        cluster.size(),
-        product.name,
-        each / took,
-        outcome.percentile_ms(0.5),
-        outcome.percentile_ms(0.99),
-        (after.cpu - before.cpu).as_secs_f64() * 1e6 / each,
-        client.as_secs_f64() * 1e6 / each,
-        bytes / cluster.size() as f64,
-        self::counts(&cluster).await,
-        restarted.as_secs_f64()
-    );
+    figure("Restart with those leases, s", seconds(cluster.ready()).await);
+    assert_eq!(counts(&cluster).await, vec![leases as usize; cluster.size()], "all leases survive");
 }
 
 /// The number of leases that each member reports.
@@ -90,39 +66,9 @@ async fn counts(cluster: &Cluster) -> Vec<usize> {
 }
 
 /// Each client renews one lease, with the next keep-alive right after the response.
-pub async fn keep_alives(options: &Options) {
+pub async fn keep_alives(options: &Options, product: &Product) {
     let (clients, connections) = clients_and_connections(options, KEEP_ALIVE_CLIENTS);
-    println!("keep-alives by {clients} clients, a stream each, on {connections} connections");
-    println!(
-        "| members | program | keep-alives /s | p50 ms | p99 ms | server CPU µs/keep-alive | client CPU µs/keep-alive |"
-    );
-    println!("|---|---|---|---|---|---|---|");
-    for _ in 0..options.rounds.unwrap_or(1) {
-        for product in &options.products {
-            let cluster = Cluster::start(product, options.nodes.unwrap_or(1), &options.dir).await;
-            let (outcome, server, client) = keep_all(options, &cluster, clients, connections).await;
-            let each = outcome.latencies.len() as f64;
-            println!(
-                "| {} | {} | {:.0} | {:.2} | {:.2} | {:.1} | {:.1} |",
-                cluster.size(),
-                product.name,
-                each / options.seconds as f64,
-                outcome.percentile_ms(0.5),
-                outcome.percentile_ms(0.99),
-                server.as_secs_f64() * 1e6 / each,
-                client.as_secs_f64() * 1e6 / each
-            );
-        }
-    }
-}
-
-/// Returns the outcome, and the CPU time of the servers and of the client.
-async fn keep_all(
-    options: &Options,
-    cluster: &Cluster,
-    clients: u64,
-    connections: u64,
-) -> (Outcome, Duration, Duration) {
+    let cluster = Cluster::start(product, options.nodes.unwrap_or(1), &options.dir).await;
     let all: Vec<&str> = (0..cluster.size()).map(|n| cluster.address(n)).collect();
     let now = OsRuntime::now();
     let span = Span { from: now, to: now + LONG_TTL, requests: clients };
@@ -133,10 +79,12 @@ async fn keep_all(
     let span = Span { from, to: from + Duration::from_secs(options.seconds), requests: u64::MAX };
     let load = Load::start(Work::KeepAlive { leases: clients }, &all, connections, clients, span).await;
     OsRuntime::sleep_until(span.from).await;
-    let (server, client) = (cluster.usage().cpu, cpu("/proc/self/stat"));
+    let before = cluster.usage().cpu;
     OsRuntime::sleep_until(span.to).await;
-    let (server, client) = (cluster.usage().cpu - server, cpu("/proc/self/stat") - client);
+    let used = cluster.usage().cpu - before;
     let outcome = load.outcome().await;
     assert_eq!(outcome.errors, 0, "all keep-alives succeed");
-    (outcome, server, client)
+    let each = outcome.latencies.len() as f64;
+    figure(&format!("Keep-alives/s on {clients} open streams"), each / options.seconds as f64);
+    figure("CPU per keep-alive, µs", used.as_secs_f64() * 1e6 / each);
 }

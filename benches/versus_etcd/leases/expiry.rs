@@ -15,6 +15,7 @@ use etched_proto::etcdserverpb::watch_request::RequestUnion;
 use futures_util::stream::{self, StreamExt};
 
 use super::super::Options;
+use super::super::figure::figure;
 use super::super::load::{LEASE_KEY_PREFIX, lease};
 use super::super::servers::{Cluster, Product};
 
@@ -25,22 +26,13 @@ const BEFORE_FAULT: Duration = Duration::from_secs(2);
 /// Timeout for the expiry of all leases.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Measures each program without a fault and with the loss of the leader.
-pub async fn run(options: &Options) {
-    println!(
-        "| leader | program | time without a leader | expired early | delay: min | p50 | p99 | max | max minus time without a leader |"
-    );
-    println!("|---|---|---|---|---|---|---|---|---|");
-    for product in &options.products {
-        for lost in [false, true] {
-            for _ in 0..options.rounds.unwrap_or(3) {
-                measure(options, product, lost).await;
-            }
-        }
-    }
+pub async fn run(options: &Options, product: &Product) {
+    figure("Longest expiry delay, s", longest_delay(options, product, false).await);
+    figure("The same after a failover, s", longest_delay(options, product, true).await);
 }
 
-async fn measure(options: &Options, product: &Product, lost: bool) {
+/// In seconds, without the time for which there is no leader if the leader is `lost`.
+async fn longest_delay(options: &Options, product: &Product, lost: bool) -> f64 {
     let mut cluster = Cluster::start(product, 3, &options.dir).await;
     OsRuntime::sleep(Duration::from_secs(1)).await;
     let leader = cluster.leader().await;
@@ -58,21 +50,9 @@ async fn measure(options: &Options, product: &Product, lost: bool) {
     let seconds = |from: Instant, to: Instant| {
         if to >= from { (to - from).as_secs_f64() } else { -(from - to).as_secs_f64() }
     };
-    let mut late: Vec<f64> = (0..LEASES).map(|n| seconds(granted[n] + TTL, ended[n])).collect();
-    late.sort_by(f64::total_cmp);
-    let at = |part: f64| late[((LEASES - 1) as f64 * part) as usize];
-    println!(
-        "| {} | {} | {:.2} s | {} | {:.2} s | {:.2} s | {:.2} s | {:.2} s | {:.2} s |",
-        if lost { "lost" } else { "stays" },
-        product.name,
-        gap.as_secs_f64(),
-        late.iter().filter(|late| **late < 0.0).count(),
-        at(0.0),
-        at(0.5),
-        at(0.99),
-        at(1.0),
-        at(1.0) - gap.as_secs_f64()
-    );
+    let delays = (0..LEASES).map(|n| seconds(granted[n] + TTL, ended[n]));
+    println!("{} leases have expired early", delays.clone().filter(|delay| *delay < 0.0).count());
+    delays.fold(f64::MIN, f64::max) - gap.as_secs_f64()
 }
 
 /// Watches the keys of all leases. Returns the times of their deletion.

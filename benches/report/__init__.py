@@ -1,0 +1,1 @@
+"""What benches/all runs, and how it presents the results."""

@@ -1,0 +1,56 @@
+"""The commands of each section. Each measures one server once, and prints figures (tests/lib/figures.py)."""
+
+from dataclasses import dataclass
+
+SERVERS = ("etched", "etcd")
+
+
+@dataclass(frozen=True)
+class Section:
+    commands: list[str]
+    servers: tuple[str, ...] = SERVERS
+
+
+SPEED = "benches/speed/run {server} "
+VERSUS = "{versus_etcd} --only {name} --{name} {server} "
+ATTACKS = "benches/attacks/run {flag} {server} --seconds 4 "
+LONE_PUTS = SPEED + "--workloads put-1 "
+
+SECTIONS: dict[str, Section] = {
+    "speed": Section([SPEED + "--idle 3", SPEED + "--tls --members 1 --workloads put-1000 get-1000 --scale 0.5"]),
+    "threads": Section(["env ETCD_CONNECTION_THREADS=1 " + VERSUS + "speed --nodes 1 --workloads put-1000,get-1000"], ("etched",)),
+    "busy": Section([
+        LONE_PUTS + "--beside spinners --scale 0.5",
+        LONE_PUTS + "--beside compilers --scale 0.5",
+        LONE_PUTS + "--beside writers --scale 0.1",
+        LONE_PUTS + "--cores 0.5",
+        SPEED + "--workloads put-1000 --members 1 --cores 0.5 --scale 0.3",
+    ]),
+    "kubernetes": Section([VERSUS + "kubernetes"]),
+    "million-keys": Section([VERSUS + "million-keys"]),
+    "large-store": Section([VERSUS + "large-store"]),
+    "beyond-memory": Section(
+        ["env ETCHED={server} {versus_etcd} --only etched --etched benches/in-500-mb maintenance --megabytes 4000"],
+        ("etched",),
+    ),
+    "backups": Section(["tests/backups/run {server}"], ("etched",)),
+    "failover": Section([VERSUS + "failover", VERSUS + "crash"]),
+    "leases": Section([VERSUS + mode for mode in ["grants", "keep-alives", "expiry", "mass-expiry"]]),
+    "watches": Section(["{watch} {server}", "{member} --server {server} --seconds 5"]),
+    "attacks": Section([ATTACKS, ATTACKS + "--tls --only reconnect", ATTACKS + "--peer --only garbage"]),
+}
+# These run only on request, and are not on the page.
+EXTRAS: dict[str, Section] = {
+    "footprint": Section([VERSUS + "footprint"]),
+    "maintenance": Section([VERSUS + "maintenance"]),
+    "soak": Section([VERSUS + "soak"], ("etched",)),
+}
+# Deprecated names, with the sections that have their figures.
+ALIASES = {"tls": "speed", "paging": "million-keys", "memory": "million-keys", "crash": "failover", "lists": "watches"}
+# Each program once.
+SMOKE: dict[str, Section] = {
+    "speed": Section([SPEED + "--members 1 --scale 0.02"]),
+    "leases": Section([VERSUS + "keep-alives --seconds 1"]),
+    "watches": Section(["{watch} {server} --only one-key", "{member} watch --server {server} --seconds 1"]),
+    "attacks": Section([ATTACKS + "--only garbage --seconds 1"]),
+}

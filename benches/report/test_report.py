@@ -1,0 +1,53 @@
+"""PYTHONPATH=tests python3 -m unittest discover -s benches/report -t benches"""
+
+import contextlib
+import io
+import tempfile
+import unittest
+from pathlib import Path
+
+from . import page
+from .results import Figure, Results, median_and_range
+from .rounds import run_rounds
+from .sections import Section
+
+
+class Rounds(unittest.TestCase):
+    def test_servers_alternate_and_only_failed_runs_are_repeated(self):
+        with tempfile.TemporaryDirectory() as folder, contextlib.redirect_stdout(io.StringIO()):
+            log, results = Path(folder, "log"), Results(Path(folder, "results"))
+            # The third run fails after it has printed its figure.
+            script = f"echo {{name}} >> {log}; echo figure: rate = {{server}}; test $(wc -l < {log}) != 3"
+            run = lambda: run_rounds({"s": Section([f"sh -c '{script}'"])}, 3, results, {"etched": "6", "etcd": "2"})
+            self.assertEqual(run(), ["s.0.etcd.1"])
+            self.assertEqual(results.section("s"), {"rate": Figure({0: 6, 1: 6, 2: 6}, {0: 2, 2: 2})})
+            self.assertEqual(run(), [])
+            self.assertEqual(log.read_text().split(), "etched etcd etcd etched etched etcd etcd".split())
+            self.assertEqual(results.section("s")["rate"].ratios(), [3, 3, 3])
+
+    def test_nothing_is_published_without_all_rounds(self):
+        with tempfile.TemporaryDirectory() as folder, self.assertRaisesRegex(SystemExit, "lacks some of its 5 rounds"):
+            page.publish(Results(Path(folder)))
+
+
+class Tables(unittest.TestCase):
+    def test_digits_follow_the_spread(self):
+        for values, text in [
+            ([40176, 37100, 44900], "40,000 (37,000–45,000)"),
+            ([40176, 40101, 40290], "40,200 (40,100–40,300)"),
+            ([0.143, 0.121, 0.187], "0.14 (0.12–0.19)"),
+            ([5.5, 0.31, 191.0], "6 (0.3–190)"),
+            ([0, 0, 8], "0 (0–8)"),
+            ([8, 8, 8], "8"),
+            ([], ""),
+        ]:
+            self.assertEqual(median_and_range(values), text)
+
+    def test_tables_replace_those_of_their_section_only(self):
+        figure = Figure({0: 30, 1: 10}, {0: 10, 1: 10})
+        new = page.tables({"Size": figure, "put; rate": figure})
+        row = "| 20 (10–30) | 10 | 2 |\n"
+        rule = "|---|---|---|---|\n"
+        self.assertEqual(new, f"|  | Etched, rate | etcd | Ratio |\n{rule}| put {row}\n|  | Etched | etcd | Ratio |\n{rule}| Size {row}")
+        text = "`benches/all a`: x\n\n{}\nProse.\n\n`benches/all b`\n\n| 3 |\n"
+        self.assertEqual(page.with_tables(text.format("| 1 |\n\n| 2 |\n"), "a", new), text.format(new))
