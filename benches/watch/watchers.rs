@@ -113,5 +113,20 @@ pub async fn slow_readers(program: &str) {
     }
     delays.wait_for(PUTS).await;
     let growth = most.max(server.resident() - before);
+    let mut caught_up = slow.pop().expect("a slow stream");
+    let mut events = 0;
+    while events < PUTS {
+        events += caught_up.next().await.expect("a response").events.len() as u64;
+    }
+    let compaction = pb::CompactionRequest { revision: PUTS as i64, physical: false };
+    kv.clone().compact(compaction).await.expect("a compaction");
+    for mut stream in slow {
+        while let Some(response) = stream.next().await {
+            if response.canceled {
+                assert_eq!(response.compact_revision, PUTS as i64);
+                break;
+            }
+        }
+    }
     figure("Memory for 100 unread streams, MiB", (growth >> 20) as f64);
 }

@@ -18,7 +18,8 @@ type Work = Box<dyn FnOnce() + Send>;
 const QUEUE_LENGTH: usize = 1024;
 /// Zeros written ahead of the data in an allocated file, see [`OpenFile::write`].
 const ZEROS_BYTES: usize = 1024 * 1024;
-/// Writes of this size on average get no zeros ahead. Zeros double the bytes, and save about this much for each sync.
+/// No zeros are written ahead once the average write reaches this size. Zeros double the bytes written, while the
+/// metadata update that they avoid costs about this many bytes per sync.
 const LARGE_WRITE_BYTES: usize = 8 * 1024;
 static ZEROS: [u8; ZEROS_BYTES] = [0; ZEROS_BYTES];
 
@@ -158,7 +159,7 @@ impl OpenFile {
 
     /// Writes `data`, and zeros after it once every [`ZEROS_BYTES`]. The first write to an allocated block
     /// changes the file's metadata, which the next sync has to write as well. Writing zeros ahead makes
-    /// such syncs rare. Under load, large batches do that.
+    /// such syncs rare. Large writes skip the zeros, see [`LARGE_WRITE_BYTES`].
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
         let end = offset + data.len() as u64;
         let mut unwritten = lock(&self.unwritten);

@@ -18,7 +18,7 @@ use super::servers::{Cluster, Product};
 use clients::{Clients, Experience};
 use fault::Fault;
 
-const REPETITIONS: usize = 2;
+const REPETITIONS: usize = 4;
 const MEMBERS: usize = 3;
 /// The shortest load before a fault.
 const LOAD_BEFORE_FAULT: Duration = Duration::from_secs(1);

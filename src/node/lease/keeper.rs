@@ -3,9 +3,9 @@
 //! A tick is a log entry with the leader's clock and the keep-alives queued since the last tick. Applying
 //! it settles new grants, renews leases, and ends expired ones. One tick is in flight at a time. Ticks are
 //! proposed:
-//! - for queued keep-alives: once half as many are queued as the last tick renewed, plus those already queued
-//!   when it was applied; at the latest after [`GATHER`]. The response follows when the tick is committed, so
-//!   acknowledged renewals are durable;
+//! - for queued keep-alives: once half of the expected number is queued, at the latest after [`GATHER`]. The
+//!   expected number is the renewals of the last tick plus the keep-alives queued when it was applied. The response
+//!   follows when the tick is committed, so acknowledged renewals are durable;
 //! - within [`SOON`] of a grant, and when a lease expires or must be moved in the list of deadlines;
 //! - every [`BUSY`] while other entries are logged, every [`IDLE`] otherwise. A new leader loses the time
 //!   since the last tick, which lengthens leases;
