@@ -1,6 +1,8 @@
 //! What Linux does not share with macOS.
 
 mod huge_pages;
+#[cfg(test)]
+mod memcmp;
 mod memory;
 mod notify;
 mod page_cache;
