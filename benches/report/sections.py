@@ -35,7 +35,7 @@ SECTIONS: dict[str, Section] = {
     ),
     "backups": Section(["tests/backups/run {server}"], ("etched",)),
     "failover": Section([VERSUS + "failover", VERSUS + "crash"]),
-    "leases": Section([VERSUS + mode for mode in ["grants", "keep-alives", "expiry", "mass-expiry"]]),
+    "leases": Section([VERSUS + mode for mode in ["grants", "keep-alives", "expiry", "mass-expiry --leases 25000"]]),
     "watches": Section(["{watch} {server}", "{member} --server {server} --seconds 5"]),
     "attacks": Section([ATTACKS, ATTACKS + "--tls --only reconnect", ATTACKS + "--peer --only garbage"]),
 }

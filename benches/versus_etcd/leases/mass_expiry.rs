@@ -12,8 +12,9 @@ use super::super::load::{KEYS, LEASE_KEY_PREFIX, Load, Outcome, Span, Work};
 use super::super::servers::{Cluster, Product};
 
 const LEASES: u64 = 100_000;
-/// Time from the first grant to the expiry of all leases.
-const TTL: Duration = Duration::from_secs(90);
+/// The time from the first grant to the expiry of all leases is this much for each, and at least [`MIN_TTL`].
+const TTL_PER_LEASE: Duration = Duration::from_micros(900);
+const MIN_TTL: Duration = Duration::from_secs(10);
 /// Duration of one load of puts.
 const WINDOW: Duration = Duration::from_secs(1);
 const PUT: Work = Work::Put { key: |count| count % KEYS };
@@ -24,7 +25,7 @@ pub async fn run(options: &Options, product: &Product) {
     let cluster = Cluster::start(product, options.nodes.unwrap_or(3), &options.dir).await;
     let leases = options.leases.map_or(LEASES, |leases| leases as u64);
     let all: Vec<&str> = (0..cluster.size()).map(|n| cluster.address(n)).collect();
-    let end = OsRuntime::now() + TTL;
+    let end = OsRuntime::now() + (TTL_PER_LEASE * leases as u32).max(MIN_TTL);
     for work in [Work::Grant { end }, Work::Attach] {
         let span = Span { from: OsRuntime::now(), to: end, requests: leases };
         let outcome = Load::start(work, &all, 12, 600, span).await.outcome().await;
@@ -41,7 +42,7 @@ pub async fn run(options: &Options, product: &Product) {
         during.latencies.extend(outcome.latencies);
     }
     during.latencies.sort_unstable();
-    figure("Expiry of all at once, s", (expired.unwrap_or(began) - began).as_secs_f64());
+    figure(&format!("Expiry of {leases} at once, s"), (expired.unwrap_or(began) - began).as_secs_f64());
     figure("Put p99 meanwhile, ms", during.percentile_ms(0.99));
 }
 
