@@ -37,6 +37,8 @@ impl Store {
 }
 
 pub(super) fn append(hash: u32, record: &KeyValue) -> u32 {
+    // Another hash would make the operator replace a member that only needs a restart.
+    record.verify_head();
     let fields = record.fields();
     let mut head = [0; 52];
     head[0..8].copy_from_slice(&fields.mod_revision.to_le_bytes());
@@ -47,4 +49,15 @@ pub(super) fn append(hash: u32, record: &KeyValue) -> u32 {
     head[36..44].copy_from_slice(&(record.key().len() as u64).to_le_bytes());
     head[44..52].copy_from_slice(&(record.value_len() as u64).to_le_bytes());
     record.append_value_to(crc32c::crc32c_append(crc32c::crc32c_append(hash, &head), record.key()))
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::types::{KeyValue, KeyValueFields};
+
+    #[test]
+    #[should_panic(expected = "corrupted in memory")]
+    fn a_corrupt_record_is_not_hashed() {
+        super::append(0, &KeyValue::new(KeyValueFields::default(), b"key", b"value").with_flipped_bit(0));
+    }
 }
