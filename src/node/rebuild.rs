@@ -38,8 +38,12 @@ impl Rebuild {
                 }
                 Ok(Err(reason)) => tracing::warn!(from, reason, "that member has not sent its state"),
                 Err(error) if error.is_disk_full() => {
-                    tracing::error!(%error, "the disk has no space for a second checkpoint; free some space on it");
-                    break;
+                    sometimes!("a rebuild finds the disk full");
+                    return Err(OpenError::Disk(format!(
+                        "the checkpoint in data directory {} is corrupt, and the disk has no space for another \
+                         member's copy: {error}; free some space on it and restart",
+                        disk.display()
+                    )));
                 }
                 Err(error) => return Err(Damage::of(disk.display()).io("the checkpoint", &error)),
             }

@@ -8,7 +8,7 @@ use super::examiner::*;
 use super::tables::{VALUE_BYTES, all_keys, defragment, filled, find_value, write_values};
 use crate::check::Checked;
 use crate::faults::housekeeping::site::Site;
-use crate::world::NodeId;
+use crate::world::{DiskFaults, NodeId};
 
 fn stop(it: &mut Examiner, node: NodeId) -> Site {
     it.set_healthy(node, false);
@@ -32,7 +32,7 @@ async fn expect_recovery(it: &mut Examiner, sites: &[Site]) -> Checked {
     Ok(())
 }
 
-/// Whichever file is corrupt, and however often the rebuild is interrupted.
+/// Whichever file is corrupt, and however often a full disk or a power cut interrupts the rebuild.
 pub async fn corrupt_files(it: &mut Examiner) -> Checked {
     clear(it).await?;
     write_values(it, 0..12).await?;
@@ -50,6 +50,9 @@ pub async fn corrupt_files(it: &mut Examiner) -> Checked {
         it.use_member(leader);
         write_values(it, 0..3).await?;
         compact(it, "").await?;
+        let capacity_bytes = Some(disk.used_bytes() + VALUE_BYTES as u64);
+        site.start_disturbed(|disk| disk.set_faults(DiskFaults { capacity_bytes, ..DiskFaults::default() }))
+            .await?;
         for _ in 0..4 {
             let operations = it.random.below(150);
             site.start_disturbed(|disk| disk.cut_after(operations)).await?;
