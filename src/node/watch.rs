@@ -103,7 +103,7 @@ impl<R: Runtime> WatchSession<R> {
     pub async fn next(&mut self, max_bytes: usize) -> Option<Vec<WatchOutput>> {
         loop {
             if buggify!("slow catch-up") {
-                R::sleep(Duration::from_millis(300)).await;
+                select(R::sleep(Duration::from_millis(300)), self.node.stops_serving()).await;
             }
             if self.node.inner.published.is_stopped() {
                 return None;
