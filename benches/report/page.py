@@ -1,5 +1,6 @@
-"""Writes the tables into the performance page, and the headlines into the README."""
+"""Writes the tables into the performance page, every round beside it, and the headlines into the README."""
 
+import csv
 import re
 import shutil
 import sys
@@ -7,7 +8,7 @@ import sys
 from lib.commands import ROOT
 
 from .results import MIN_ROUNDS, Figure, Results, median, median_and_range
-from .sections import SECTIONS
+from .sections import SECTIONS, Section
 
 PAGE = ROOT / "docs/reference/performance.md"
 # The rows of the README's table, each with its section and figure.
@@ -24,26 +25,41 @@ def line(cells: list[str]) -> str:
     return "| " + " | ".join(cells) + " |\n"
 
 
-def cells(figure: Figure, has_etcd: bool) -> list[str]:
-    own = [median_and_range(list(figure.etched.values()))]
-    return own + [median_and_range(list(figure.etcd.values())), median(figure.ratios())] * has_etcd
+def cells(name: str, figure: Figure, section: Section) -> list[str]:
+    other = median_and_range(figure.ratios() if section.shows_ratios else list(figure.etcd.values()))
+    return [median_and_range(list(figure.etched.values())), f"**{other}**" if figure.etcd_wins(name) else other]
 
 
-def table(rows: dict[str, dict[str, Figure]], has_etcd: bool) -> str:
-    columns = list(dict.fromkeys(column for row in rows.values() for column in row))
-    head = ["", *(cell for it in columns for cell in [f"Etched, {it}" if it else "Etched", *["etcd", "Ratio"] * has_etcd])]
-    body = [[name, *(cell for it in columns for cell in cells(row.get(it, Figure()), has_etcd))] for name, row in rows.items()]
-    return line(head) + "|" + "---|" * len(head) + "\n" + "".join(map(line, body))
+def table(names: list[str], figures: dict[str, Figure], section: Section) -> str:
+    """Has the rows and the columns of the figures `names`."""
+    rows, columns = (list(dict.fromkeys(name.partition("; ")[at] for name in names)) for at in (0, 2))
+    head, body, width = [""], {row: [row] for row in rows}, len(section.servers)
+    for column in columns:
+        own = ", ".join(filter(None, ["Etched" * (width > 1 or not column), column]))
+        head += [own, "Ratio" if section.shows_ratios else "etcd"][:width]
+        for row in rows:
+            name = f"{row}; {column}" if column else row
+            body[row] += cells(name, figures.get(name, Figure()), section)[:width]
+    return line(head) + "|" + "---|" * len(head) + "\n" + "".join(map(line, body.values()))
 
 
-def tables(figures: dict[str, Figure]) -> str:
+def tables(figures: dict[str, Figure], section: Section) -> str:
     """One table for the figures named `ROW; COLUMN`, and one for the others."""
-    groups: dict[bool, dict[str, dict[str, Figure]]] = {}
-    for name, figure in figures.items():
-        row, _, column = name.partition("; ")
-        groups.setdefault(not column, {}).setdefault(row, {})[column] = figure
-    has_etcd = any(figure.etcd for figure in figures.values())
-    return "\n".join(table(groups[is_plain], has_etcd) for is_plain in sorted(groups))
+    shown = [name for name, it in figures.items() if it.etcd_wins(name) or not (section.minor and re.search(section.minor, name))]
+    groups = [name for name in shown if "; " in name], [name for name in shown if "; " not in name]
+    return "\n".join(table(names, figures, section) for names in groups if names)
+
+
+def write_rounds(results: Results) -> None:
+    with PAGE.with_suffix(".csv").open("w", newline="") as file:
+        writer = csv.writer(file, lineterminator="\n")
+        writer.writerow(["section", "figure", "server", *(f"round {it + 1}" for it in range(MIN_ROUNDS))])
+        for name, section in SECTIONS.items():
+            for title, figure in results.section(name).items():
+                for server in section.servers:
+                    values = getattr(figure, server)
+                    rounds = range(max(values, default=-1) + 1)
+                    writer.writerow([name, title, server, *(f"{values[it]:g}" if it in values else "" for it in rounds)])
 
 
 def with_tables(page: str, section: str, new: str) -> str:
@@ -60,12 +76,13 @@ def publish(results: Results) -> None:
         runs = [(step, server) for step in range(len(section.commands)) for server in section.servers]
         if not all(results.file(name, *run, number).exists() for run in runs for number in range(MIN_ROUNDS)):
             sys.exit(f"the section {name} lacks some of its {MIN_ROUNDS} rounds; run 'benches/all {name}'")
-        page = with_tables(page, name, tables(results.section(name)))
+        page = with_tables(page, name, tables(results.section(name), section))
     for title, (section, name) in HEADLINES.items():
         figure = results.section(section)[name]
         row = line([title, median(list(figure.etched.values())), median(list(figure.etcd.values()))])
         readme, count = re.subn(rf"^\| {re.escape(title)} \|.*\n", row, readme, flags=re.MULTILINE)
         assert count == 1, f"the README needs one row {title!r}"
     PAGE.write_text(page)
+    write_rounds(results)
     (ROOT / "README.md").write_text(readme)
     shutil.copy(results.folder / "plot.svg", PAGE.with_suffix(".svg"))

@@ -21,6 +21,11 @@ class Figure:
         """Within each round, because the speed of the machine drifts."""
         return [value / self.etcd[number] for number, value in self.etched.items() if self.etcd.get(number)]
 
+    def etcd_wins(self, name: str) -> bool:
+        """More is better for rates, and less for everything else."""
+        excess = [value - self.etcd[number] for number, value in self.etched.items() if number in self.etcd]
+        return bool(excess) and statistics.median(excess) * (-1 if "/s" in name else 1) > 0
+
 
 class Results:
     def __init__(self, folder: Path) -> None:

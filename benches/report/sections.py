@@ -9,6 +9,10 @@ SERVERS = ("etched", "etcd")
 class Section:
     commands: list[str]
     servers: tuple[str, ...] = SERVERS
+    # A regular expression for the figures that the page shows only if etcd wins them.
+    minor: str | None = None
+    # Whether the page shows the ratio to etcd instead of etcd's value.
+    shows_ratios: bool = False
 
 
 SPEED = "benches/speed/run {server} "
@@ -17,27 +21,49 @@ ATTACKS = "benches/attacks/run {flag} {server} --seconds 4 "
 LONE_PUTS = SPEED + "--workloads put-1 "
 
 SECTIONS: dict[str, Section] = {
-    "speed": Section([SPEED + "--idle 3", SPEED + "--tls --members 1 --workloads put-1000 get-1000 --scale 0.5"]),
-    "threads": Section(["env ETCD_CONNECTION_THREADS=1 " + VERSUS + "speed --nodes 1 --workloads put-1000,get-1000"], ("etched",)),
-    "busy": Section([
-        LONE_PUTS + "--beside spinners --scale 0.5",
-        LONE_PUTS + "--beside compilers --scale 0.5",
-        LONE_PUTS + "--beside writers --scale 0.1",
-        LONE_PUTS + "--cores 0.5",
-        SPEED + "--workloads put-1000 --members 1 --cores 0.5 --scale 0.3",
-    ]),
+    "speed": Section(
+        [SPEED + "--idle 3", SPEED + "--tls --members 1 --workloads put-1000 get-1000 --scale 0.5"],
+        minor="get, 1 client|get.*TLS|1 client: |^3.*: ",
+        shows_ratios=True,
+    ),
+    "threads": Section(
+        ["env ETCD_CONNECTION_THREADS=1 " + VERSUS + "speed --nodes 1 --workloads put-1000,get-1000"],
+        ("etched",),
+        minor="requests/s|CPU",
+    ),
+    "busy": Section(
+        [
+            LONE_PUTS + "--beside spinners --scale 0.5",
+            LONE_PUTS + "--beside compilers --scale 0.5",
+            LONE_PUTS + "--beside writers --scale 0.1",
+            LONE_PUTS + "--cores 0.5",
+            SPEED + "--workloads put-1000 --members 1 --cores 0.5 --scale 0.3",
+        ],
+        minor="CPU",
+        shows_ratios=True,
+    ),
     "kubernetes": Section([VERSUS + "kubernetes"]),
-    "million-keys": Section([VERSUS + "million-keys"]),
-    "large-store": Section([VERSUS + "large-store"]),
+    "million-keys": Section([VERSUS + "million-keys"], minor="from before|meanwhile"),
+    "large-store": Section([VERSUS + "large-store"], minor="under updates|keep-alive"),
     "beyond-memory": Section(
         ["env ETCHED={server} {versus_etcd} --only etched --etched benches/in-500-mb maintenance --megabytes 4000"],
         ("etched",),
+        minor="anonymous|^Rest",
     ),
     "backups": Section(["tests/backups/run {server}"], ("etched",)),
     "failover": Section([VERSUS + "failover", VERSUS + "crash"]),
-    "leases": Section([VERSUS + mode for mode in ["grants", "keep-alives", "expiry", "mass-expiry --leases 25000"]]),
-    "watches": Section(["{watch} {server}", "{member} --server {server} --seconds 5"]),
-    "attacks": Section([ATTACKS, ATTACKS + "--tls --only reconnect", ATTACKS + "--peer --only garbage"]),
+    "leases": Section(
+        [VERSUS + mode for mode in ["grants", "keep-alives", "expiry", "mass-expiry --leases 25000"]],
+        minor="Restart|[Kk]eep-alive",
+    ),
+    "watches": Section(
+        ["{watch} {server}", "{member} --server {server} --seconds 5"],
+        minor="The same|that load|compacted|idle",
+    ),
+    "attacks": Section(
+        [ATTACKS, ATTACKS + "--tls --only reconnect", ATTACKS + "--peer --only garbage"],
+        minor="^`(?!none|unread|large_transaction)",
+    ),
 }
 # These run only on request, and are not on the page.
 EXTRAS: dict[str, Section] = {

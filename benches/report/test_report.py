@@ -45,9 +45,15 @@ class Tables(unittest.TestCase):
 
     def test_tables_replace_those_of_their_section_only(self):
         figure = Figure({0: 30, 1: 10}, {0: 10, 1: 10})
-        new = page.tables({"Size": figure, "put; rate": figure})
-        row = "| 20 (10–30) | 10 | 2 |\n"
-        rule = "|---|---|---|---|\n"
-        self.assertEqual(new, f"|  | Etched, rate | etcd | Ratio |\n{rule}| put {row}\n|  | Etched | etcd | Ratio |\n{rule}| Size {row}")
+        new = page.tables({"Size": figure, "put; requests/s": figure}, Section([]))
+        rule = "|---|---|---|\n"
+        rates = f"|  | Etched, requests/s | etcd |\n{rule}| put | 20 (10–30) | 10 |\n"
+        self.assertEqual(new, f"{rates}\n|  | Etched | etcd |\n{rule}| Size | 20 (10–30) | **10** |\n")
         text = "`benches/all a`: x\n\n{}\nProse.\n\n`benches/all b`\n\n| 3 |\n"
         self.assertEqual(page.with_tables(text.format("| 1 |\n\n| 2 |\n"), "a", new), text.format(new))
+
+    def test_a_minor_figure_is_shown_only_if_etcd_wins_it(self):
+        more, less, tie = Figure({0: 4}, {0: 2}), Figure({0: 1}, {0: 2}), Figure({0: 2}, {0: 2})
+        figures = {"a/s": more, "b/s": less, "c, ms": more, "d, ms": less, "e, ms": tie}
+        rows = page.tables(figures, Section([], minor=".", shows_ratios=True)).splitlines()[2:]
+        self.assertEqual(rows, ["| b/s | 1 | **0.500** |", "| c, ms | 4 | **2** |"])

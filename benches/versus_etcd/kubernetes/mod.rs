@@ -118,7 +118,7 @@ impl Run {
         let (p50, p99, failed) = (outcome.percentile_ms(0.5), outcome.percentile_ms(0.99), outcome.errors);
         println!("{rate} requests/s: p50 {p50:.1} ms, p99 {p99:.1} ms, {failed} failed");
         if rate == REPORTED_RATE {
-            figure(&format!("p99 at {rate} requests/s, ms"), p99);
+            figure(&format!("p99 at {rate} a second, ms"), p99);
         }
         match (failed, p99 < P99_LIMIT_MS) {
             (0, true) => Verdict::Sustained,
