@@ -136,6 +136,8 @@ struct Inner<R: Runtime> {
     stopping: follow::Sender<bool>,
     /// Each client in the queue of a lock or election holds a clone, which the shutdown waits for.
     queued_clients: Arc<()>,
+    /// Likewise for each server of clients.
+    servers: Arc<()>,
 }
 
 impl<R: Runtime> Node<R> {

@@ -88,6 +88,7 @@ impl<R: Runtime> Node<R> {
                 client_nets: Default::default(),
                 stopping: follow::channel(false).0,
                 queued_clients: Arc::new(()),
+                servers: Arc::new(()),
             }),
         };
         start_tasks(&node);

@@ -37,7 +37,7 @@ pub struct Published {
     /// Wakes the watch stream when it has output, or when the member stops.
     notifiers: Mutex<BTreeMap<SessionId, Arc<Notify>>>,
     pending: Mutex<PendingProposals>,
-    is_stopped: AtomicBool,
+    have_watches_ended: AtomicBool,
 }
 
 impl Published {
@@ -46,7 +46,7 @@ impl Published {
             hub: Mutex::new(Hub::new(view)),
             notifiers: Mutex::new(BTreeMap::new()),
             pending: Mutex::new(pending),
-            is_stopped: AtomicBool::new(false),
+            have_watches_ended: AtomicBool::new(false),
         }
     }
 
@@ -88,7 +88,12 @@ impl Published {
     /// Ends all proposals and watch streams.
     pub fn stop(&self) {
         self.pending().close();
-        self.is_stopped.store(true, Ordering::Release);
+        self.end_watches();
+    }
+
+    /// Ends present and future watch streams.
+    pub fn end_watches(&self) {
+        self.have_watches_ended.store(true, Ordering::Release);
         mutant!(StopWakesNoWatch if !lock(&self.notifiers).is_empty() => return);
         for notifier in lock(&self.notifiers).values() {
             notifier.notify_one();
@@ -97,7 +102,11 @@ impl Published {
 
     /// Whether [`Published::stop`] was called.
     pub fn is_stopped(&self) -> bool {
-        self.is_stopped.load(Ordering::Acquire)
+        self.pending().is_closed()
+    }
+
+    pub fn have_watches_ended(&self) -> bool {
+        self.have_watches_ended.load(Ordering::Acquire)
     }
 
     /// Wakes watch streams.

@@ -1,15 +1,17 @@
-//! Graceful stop (docs/operate/configure.md). When it begins, the API layer rejects new streams. Then the node
-//! transfers leadership, drains proposals and the queues of locks and elections, ends watches, and stops
-//! Raft, which syncs the log. The data directory is unlocked when the node is dropped.
+//! Graceful stop (docs/operate/configure.md). When it begins, the API layer tells its clients to go away. Then the node
+//! transfers leadership, drains proposals and the queues of locks and elections, ends watches, serves the requests that
+//! were on their way, and stops Raft, which syncs the log. The data directory is unlocked when the node is dropped.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::Node;
-use crate::runtime::{Runtime, timeout};
+use crate::runtime::{Instant, Runtime, timeout};
 
 /// Maximum time for draining proposals and queues.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
+/// Maximum part of that time for clients to close their connections.
+const DISCONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum time for a transfer of leadership.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 /// Time between checks whether everything is drained.
@@ -28,6 +30,11 @@ impl<R: Runtime> Node<R> {
         let _ = stopping.wait_for(|stopping| *stopping).await;
     }
 
+    /// A stop waits until this is dropped. A server holds it as long as it has connections.
+    pub(crate) fn delay_stop(&self) -> impl Send + use<R> {
+        Arc::clone(&self.inner.servers)
+    }
+
     /// Whether no proposal is pending and no client is in the queue of a lock or election.
     fn is_drained(&self) -> bool {
         self.inner.published.pending().len() == 0 && Arc::strong_count(&self.inner.queued_clients) == 1
@@ -44,16 +51,34 @@ impl<R: Runtime> Node<R> {
         }
     }
 
+    /// Clients send requests until GOAWAY reaches them, and cannot repeat a write that fails. So the member serves
+    /// until they have disconnected, which they do once their watches have ended.
+    async fn drain(&self) {
+        let deadline = R::now() + DRAIN_TIMEOUT;
+        wait_until::<R>(deadline, || self.is_drained()).await;
+        self.inner.published.end_watches();
+        mutant!(LateWriteFails => return);
+        mutant!(LateWriteOutlastsStop => return);
+        let is_disconnected = || Arc::strong_count(&self.inner.servers) == 1;
+        wait_until::<R>(deadline.min(R::now() + DISCONNECT_TIMEOUT), is_disconnected).await;
+        wait_until::<R>(deadline, || self.is_drained()).await;
+    }
+
     /// Stops the member. Later requests fail with Stopped. A second call returns at once.
     pub async fn stop(&self) {
         if self.inner.stopping.send_if_modified(|stopping| !std::mem::replace(stopping, true)) {
             let _ = timeout::<R, _>(TRANSFER_TIMEOUT, self.hand_over()).await;
-            let deadline = R::now() + DRAIN_TIMEOUT;
-            while !self.is_drained() && R::now() < deadline && !mutant!(StopSkipsDrain) {
-                R::sleep(DRAIN_POLL).await;
+            if !mutant!(StopSkipsDrain) {
+                self.drain().await;
             }
             self.inner.published.stop();
             self.inner.consensus.stop().await;
         }
+    }
+}
+
+async fn wait_until<R: Runtime>(deadline: Instant, is_done: impl Fn() -> bool) {
+    while !is_done() && R::now() < deadline {
+        R::sleep(DRAIN_POLL).await;
     }
 }

@@ -105,7 +105,7 @@ impl<R: Runtime> WatchSession<R> {
             if buggify!("slow catch-up") {
                 select(R::sleep(Duration::from_millis(300)), self.node.stops_serving()).await;
             }
-            if self.node.inner.published.is_stopped() {
+            if self.node.inner.published.have_watches_ended() {
                 return None;
             }
             self.tick_progress();

@@ -37,6 +37,7 @@ pub(crate) async fn serve_traced<R: Runtime, L: Listener>(
     options: ServerOptions,
     spans: Option<Spans>,
 ) {
+    let _serving = node.delay_stop();
     let handler = PlainHttp::new(Router::new(&node, spans), &node, &options);
     let number = || node.number_connection();
     serve_with::<R, _, _>(handler, node.budgets(), number, node.stopping(), listener, options).await;

@@ -88,9 +88,9 @@ impl WitnessedStop {
                 "was still accepted".to_owned()
             }
             Outcome::Response(_) => return None,
+            // A late request may only be refused by HTTP/2, because then the client can repeat it.
+            Outcome::Failure(failure) if failure.text == STOPPED => format!("failed: {STOPPED}"),
             _ if is_here && !had_arrived => return None,
-            // Only proposals are drained. A read is safe to repeat elsewhere.
-            Outcome::Failure(failure) if is_here && !call.is_write && failure.text == STOPPED => return None,
             // A snapshot does not tell the outcomes of the writes in it.
             Outcome::Failure(failure) if call.is_write && call.met_snapshot && failure.text == TIMEOUT => {
                 return None;
@@ -126,6 +126,8 @@ impl WitnessedStop {
 
 #[cfg(test)]
 mod tests {
+    use etched_testkit::Failure;
+
     use super::*;
 
     #[test]
@@ -150,11 +152,12 @@ mod tests {
             reported_not_serving: true,
         };
         assert_eq!(good.check(Timing::default()), Ok(()));
-        let changes: [fn(&mut WitnessedStop); 8] = [
+        let changes: [fn(&mut WitnessedStop); 9] = [
             |stop| stop.kept_leadership = true,
             |stop| stop.exit_ns = Some(500 * MS),
             |stop| stop.calls[0].member = 2,
             |stop| stop.calls[0].sent_ns = 1,
+            |stop| stop.calls[0].outcome = Outcome::Failure(Failure::new(Code::Unavailable, STOPPED)),
             |stop| stop.calls[0].took_ns = 500 * MS,
             |stop| stop.waiters[0].is_queued = true,
             |stop| stop.watch_end = Status::cancelled(STOPPED),

@@ -92,6 +92,8 @@ mutants! {
     StopWakesNoWatch => "stop-wakes-no-watch", "everything", ["cluster:graceful-stop"];
     /// A write that arrives just after a stopping member has drained its proposals waits for its timeout.
     LateWriteOutlastsStop => "late-write-outlasts-stop", "graceful-stops", ["cluster:graceful-stop"];
+    /// A stopping member fails the requests that its clients have sent before they learn of the stop.
+    LateWriteFails => "late-write-fails", "graceful-stops", ["cluster:graceful-stop"];
     /// A stopping member does not wait for its pending proposals.
     StopSkipsDrain => "stop-skips-drain", "graceful-stops", ["cluster:graceful-stop"];
     /// A stopping member leaves the keys of its waiting clients in the queues of locks.
