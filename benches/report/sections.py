@@ -22,7 +22,7 @@ LONE_PUTS = SPEED + "--workloads put-1 "
 
 SECTIONS: dict[str, Section] = {
     "speed": Section(
-        [SPEED + "--idle 3", SPEED + "--tls --members 1 --workloads put-1000 get-1000 --scale 0.5"],
+        [SPEED + "--idle 3", SPEED + "--tls --members 1 --workloads put-1000 get-1000"],
         minor="get, 1 client|get.*TLS|1 client: |^3.*: ",
         shows_ratios=True,
     ),
