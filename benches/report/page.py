@@ -64,7 +64,7 @@ def write_rounds(results: Results) -> None:
 
 def with_tables(page: str, section: str, new: str) -> str:
     """Replaces the tables below the paragraph that begins with the section's command."""
-    pattern = rf"(^`benches/all {section}`(?:.+\n)+)(?:\n(?:\|.*\n)+)*"
+    pattern = rf"(^`benches/all {section}`.*\n(?:.+\n)*)(?:\n(?:\|.*\n)+)*"
     page, count = re.subn(pattern, lambda found: f"{found[1]}\n{new}", page, flags=re.MULTILINE)
     assert count == 1, f"{PAGE} needs one paragraph that begins with `benches/all {section}`"
     return page

@@ -6,10 +6,12 @@ import tempfile
 import unittest
 from pathlib import Path
 
+from lib.commands import ROOT
+
 from . import page
 from .results import Figure, Results, median_and_range
 from .rounds import run_rounds
-from .sections import Section
+from .sections import SECTIONS, Section
 
 
 class Rounds(unittest.TestCase):
@@ -57,3 +59,10 @@ class Tables(unittest.TestCase):
         figures = {"a/s": more, "b/s": less, "c, ms": more, "d, ms": less, "e, ms": tie}
         rows = page.tables(figures, Section([], minor=".", shows_ratios=True)).splitlines()[2:]
         self.assertEqual(rows, ["| b/s | 1 | **0.500** |", "| c, ms | 4 | **2** |"])
+
+    def test_the_page_and_the_readme_have_a_place_for_everything(self):
+        for name in SECTIONS:
+            with self.subTest(name):
+                self.assertIn("| new |", page.with_tables(page.PAGE.read_text(), name, "| new |\n"))
+        rows = [line.split(" | ")[0] for line in (ROOT / "README.md").read_text().splitlines()]
+        self.assertEqual([title for title in page.HEADLINES if f"| {title}" not in rows], [])

@@ -37,7 +37,7 @@ impl Store {
 }
 
 pub(super) fn append(hash: u32, record: &KeyValue) -> u32 {
-    // Another hash would make the operator replace a member that only needs a restart.
+    // The hash of a corrupt record would make the operator replace a member that only needs a restart.
     record.verify_head();
     let fields = record.fields();
     let mut head = [0; 52];
