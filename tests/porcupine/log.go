@@ -108,7 +108,10 @@ func (s *searcher) step(before state, input, output any) (bool, state) {
 	default:
 		isLegal = after.CompactRevision > before.CompactRevision
 	}
-	return isLegal && (!wrote || s.sightings == nil || s.sightings.allow(before.EtcdState, after)), state{EtcdState: after}
+	if isLegal && wrote && s.sightings != nil {
+		isLegal = s.sightings.allow(before.EtcdState, after, response.Error == "")
+	}
+	return isLegal, state{EtcdState: after}
 }
 
 // Sightings are what watches and reads show of single revisions. Several logs may explain the responses, and etcd's
@@ -117,10 +120,13 @@ type sightings struct {
 	// The record that each revision wrote, and the one that it replaced. A tombstone has version 0.
 	written, replaced map[int64]model.KeyValue
 	watches           []*watch
+	// The keys that any request puts.
+	keys []string
 }
 
 func collectSightings(h *history) *sightings {
-	s := &sightings{map[int64]model.KeyValue{}, map[int64]model.KeyValue{}, h.watches}
+	keys := writtenKeys(slices.Concat(h.answered, h.unknown))
+	s := &sightings{map[int64]model.KeyValue{}, map[int64]model.KeyValue{}, h.watches, keys}
 	for _, operation := range h.answered {
 		if read := operation.Output.(model.MaybeEtcdResponse).Range; read != nil {
 			for _, record := range read.KVs {
@@ -145,7 +151,7 @@ func record(kv *mvccpb.KeyValue) model.KeyValue {
 }
 
 // allow tells whether a write fits what the clients saw of its revision.
-func (s *sightings) allow(before, after model.EtcdState) bool {
+func (s *sightings) allow(before, after model.EtcdState, isAnswered bool) bool {
 	revision, changed := after.Revision, 0
 	for before.KeyValues[changed] == after.KeyValues[changed] {
 		changed++
@@ -162,7 +168,13 @@ func (s *sightings) allow(before, after model.EtcdState) bool {
 	if seen, ok := s.written[revision]; ok {
 		return seen == recordIn(after)
 	}
-	return !slices.ContainsFunc(s.watches, func(w *watch) bool {
-		return w.isExpressible && w.Request.Revision <= revision && revision <= w.reached && w.contains(after.Keys[changed])
-	})
+	// A silent watch rules out its keys. If that leaves no choice, the watch has missed an event in every log. etcd's
+	// validation reports that, whereas the search would first try every subset of the unknown writes.
+	isRuledOut := func(key string) bool {
+		return slices.ContainsFunc(s.watches, func(w *watch) bool {
+			return w.isExpressible && w.Request.Revision <= revision && revision <= w.reached && w.contains(key)
+		})
+	}
+	isPossible := func(key string) bool { return !isRuledOut(key) }
+	return isAnswered || isPossible(after.Keys[changed]) || !slices.ContainsFunc(s.keys, isPossible)
 }
