@@ -80,6 +80,13 @@ impl<R: Runtime> Node<R> {
         self.inner.consensus.status().leader.is_some()
     }
 
+    /// Whether to admit a request that requires a leader (etcd:M1). A dead leader is replaced just as its clients
+    /// reconnect. In etcd they get through, because followers name it for another election timeout.
+    pub(crate) fn admits_leader_requests(&self) -> bool {
+        mutant!(FailoverRefusesClients => return self.has_leader());
+        self.inner.consensus.was_led_recently()
+    }
+
     /// Whether the log waits for a disk that hangs, so that this member is no part of any quorum.
     pub(crate) fn is_stalled(&self) -> bool {
         self.inner.consensus.is_stalled()

@@ -119,6 +119,12 @@ impl<R: Runtime> Leadership<R> {
         last_contact.filter(|at| R::now() - *at < self.election_timeout).map(|_| leader)
     }
 
+    /// Whether a leader was active within the last election timeout, even if its successor is being elected.
+    pub(super) fn was_led_recently(&self) -> bool {
+        let is_recent = |at: Instant| R::now() - at < self.election_timeout;
+        self.active_leader().is_some() || lock(&self.last_contact).is_some_and(is_recent)
+    }
+
     /// If this member leads in `term` and its lease has expired, waits up to an election timeout for a quorum to renew it.
     pub(super) async fn lease_renewed(&self, term: u64) {
         let lease = self.election_timeout * LEASE_PERCENT / 100;

@@ -46,6 +46,11 @@ impl<R: Runtime> Consensus<R> {
         ConsensusStatus { term, role, leader, last_index, committed_index, applied_index }
     }
 
+    /// Whether a leader was active within the last election timeout, even if its successor is being elected.
+    pub(crate) fn was_led_recently(&self) -> bool {
+        self.member.leadership.was_led_recently()
+    }
+
     /// Whether this member has a connection to another one.
     pub fn is_connected(&self, member: u64) -> bool {
         self.member.peers.connected_since(member).is_some()

@@ -223,7 +223,7 @@ impl Session {
     /// Checks the cause of an error that the member in use has just returned.
     fn judge_refusal(&self, refusal: &Refusal<'_>, sent: &Moment) {
         let received = self.run.moment(self.member());
-        let judged = self.run.checks().on_refusal(refusal, sent, &received);
+        let judged = self.run.checks().on_refusal(self.run.world.now_ns(), refusal, sent, &received);
         self.run.count(Counter::RefusalsJudged, u64::from(judged == Ok(true)));
         self.run.judge(judged.map(drop));
     }

@@ -94,6 +94,8 @@ mutants! {
     LateWriteOutlastsStop => "late-write-outlasts-stop", "graceful-stops", ["cluster:graceful-stop"];
     /// A stopping member fails the requests that its clients have sent before they learn of the stop.
     LateWriteFails => "late-write-fails", "graceful-stops", ["cluster:graceful-stop"];
+    /// A client that requires a leader is refused while a killed leader's successor is elected.
+    FailoverRefusesClients => "failover-refuses-clients", "leader-required-during-failover", ["cluster:failover"];
     /// A stopping member does not wait for its pending proposals.
     StopSkipsDrain => "stop-skips-drain", "graceful-stops", ["cluster:graceful-stop"];
     /// A stopping member leaves the keys of its waiting clients in the queues of locks.

@@ -75,7 +75,7 @@ pub fn token(metadata: &MetadataMap) -> Option<String> {
 
 /// Reads a request's metadata, except for the token. The user is that of the client's certificate, if it has one.
 ///
-/// Errors: NoLeader if the client requires a leader and none is known (etcd:M1), InvalidClientApiVersion
+/// Errors: NoLeader if the client requires a leader and none is active (etcd:M1), InvalidClientApiVersion
 /// (etcd:M2), DeadlineExceeded for a deadline that has passed, Internal for a malformed one (etcd:M11).
 pub fn anonymous_context<R: Runtime>(
     node: &Node<R>,
@@ -86,7 +86,7 @@ pub fn anonymous_context<R: Runtime>(
     {
         return Err(status(Error::InvalidClientApiVersion));
     }
-    if requires_leader(metadata) && !node.has_leader() {
+    if requires_leader(metadata) && !node.admits_leader_requests() {
         return Err(status(Error::NoLeader));
     }
     let deadline = match get(metadata, &TIMEOUT) {

@@ -12,6 +12,7 @@ use crate::server::grpc::metadata::{anonymous_context, requires_leader};
 use crate::server::grpc::response::ResponseStream;
 use crate::server::grpc::status::status;
 use crate::server::grpc::stream_deadline::StreamDeadline;
+use crate::types::Error;
 
 /// The health service of one member.
 pub struct Health<R: Runtime>(pub Node<R>);
@@ -52,6 +53,10 @@ impl<R: Runtime> pb::health_server::Health for Health<R> {
     ) -> Result<Response<pb::HealthCheckResponse>, Status> {
         if !mutant!(HealthIgnoresRequiredLeader) {
             anonymous_context(&self.0, request.metadata())?;
+            // Other requests wait for the end of a failover. This one reports the present.
+            if requires_leader(request.metadata()) && !self.0.has_leader() {
+                return Err(status(Error::NoLeader));
+            }
         }
         if !request.into_inner().service.is_empty() {
             return Err(Status::not_found("unknown service"));

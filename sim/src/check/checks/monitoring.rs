@@ -31,10 +31,14 @@ impl Checks {
     /// A request to the store failed. Returns whether the cause of the error was judged here.
     pub(crate) fn on_refusal(
         &self,
+        time_ns: u64,
         refusal: &Refusal<'_>,
         sent: &Moment,
         received: &Moment,
     ) -> Result<bool, Violation> {
+        if refusal.failure.text == "etcdserver: no leader" {
+            self.failover.check_refusal(&self.faults, &self.availability.topology, time_ns, sent.node)?;
+        }
         refusal.check(&self.history, &self.activity, sent, received)
     }
 }

@@ -1,5 +1,5 @@
 //! `cluster:failover`: if the leader's process is killed in a quiet cluster of three, the others elect a successor
-//! without waiting for an election timeout.
+//! without waiting for an election timeout, and meanwhile refuse no client for lack of a leader.
 
 use super::ActiveFaults;
 use super::majority::Topology;
@@ -27,6 +27,30 @@ impl Failover {
     /// Something else has happened: an election, or another fault.
     pub fn end(&mut self) {
         self.0 = None;
+    }
+
+    /// `node` has refused a request for lack of a leader.
+    pub fn check_refusal(
+        &self,
+        faults: &ActiveFaults,
+        topology: &Topology,
+        time_ns: u64,
+        node: u32,
+    ) -> Checked {
+        let timing = faults.timing();
+        // The last heartbeat may precede the kill by a fifth of the election timeout. Another fifth is for clock drift.
+        let is_early = |kill: &Kill| time_ns + timing.delay_ns() < kill.time_ns + 3 * timing.election_ns / 5;
+        let Some(kill) = self.0.filter(is_early) else { return Ok(()) };
+        let majorities = topology.majorities(faults);
+        if majorities.iter().any(|it| it.members.contains(&node) && it.since_ns < kill.time_ns) {
+            violation!(
+                "cluster:failover",
+                "n{node} refused a request for lack of a leader only {} ms after the leader n{} was killed",
+                (time_ns - kill.time_ns) / 1_000_000,
+                kill.node
+            );
+        }
+        Ok(())
     }
 
     /// True time is now `time_ns`.
