@@ -15,7 +15,7 @@ use super::snapshot_receiver::SnapshotReceiver;
 use super::{Consensus, RaftMember};
 use crate::codec::peer::{Message, Reply, Request, Ticket};
 use crate::codec::{decode_logged, join, repair};
-use crate::runtime::{Observation, Runtime};
+use crate::runtime::{Instant, Observation, Runtime};
 use crate::types::{LogEntry, LogPosition, Vote};
 
 /// Serves requests of other members that the consensus does not know. Implemented by the node.
@@ -137,10 +137,22 @@ impl<R: Runtime> RaftMember<R> {
         entries: Vec<LogEntry>,
         commit: Option<LogPosition>,
     ) -> Reply {
+        self.append_arrived(R::now(), vote, previous, entries, commit).await
+    }
+
+    /// The leader was alive when its message `arrived`, which may be long ago.
+    pub(super) async fn append_arrived(
+        &self,
+        arrived: Instant,
+        vote: Vote,
+        previous: Option<LogPosition>,
+        entries: Vec<LogEntry>,
+        commit: Option<LogPosition>,
+    ) -> Reply {
         if !self.is_possible(vote.term) {
             return Reply::Failed("the term is too high".to_owned());
         }
-        self.failover.heard(vote.term, R::now());
+        self.failover.heard(vote.term, arrived);
         self.peers.received_appends.add(u64::from(!entries.is_empty()));
         if !entries.is_empty() && self.replica.refuses_entries() {
             drop(entries);

@@ -18,7 +18,7 @@ use super::snapshot_memory::SnapshotMemory;
 use super::snapshot_pieces::{Failure, Pieces};
 use crate::codec::peer::{Answer, Reply, Request};
 use crate::codec::resume;
-use crate::runtime::{Runtime, timeout};
+use crate::runtime::{Instant, Runtime, timeout};
 use crate::types::{LogPosition, Vote};
 
 /// Delay of the refusal of a member whose disk is full. The leader tries again at once.
@@ -109,6 +109,7 @@ impl<R: Runtime> SnapshotReceiver<R> {
         last: Option<LogPosition>,
         membership: &[u8],
     ) -> Result<Reply, String> {
+        let arrived = R::now();
         if !self.member.is_possible(vote.term) {
             return Err("the term is too high".to_owned());
         }
@@ -120,7 +121,7 @@ impl<R: Runtime> SnapshotReceiver<R> {
         self.transfer = None;
         let appended = timeout::<R, _>(BEGIN_TIMEOUT, async {
             drop(self.member.installation.lock().await);
-            self.commit_if_held(vote, last).await
+            self.commit_if_held(arrived, vote, last).await
         });
         match appended.await.ok_or("the member is waiting for its disk")? {
             Reply::Appended => return Ok(Reply::Installed(vote)),
@@ -139,8 +140,8 @@ impl<R: Runtime> SnapshotReceiver<R> {
     /// [`Reply::Appended`] if this member follows the leader with `vote` and durably holds the entries up to `last`, which
     /// it then commits. openraft would confirm such a snapshot before those entries are durable, or install it beneath
     /// entries that it is about to apply. Returns only after openraft has finished installing any earlier snapshot.
-    async fn commit_if_held(&self, vote: Vote, last: Option<LogPosition>) -> Reply {
-        self.member.append(vote, last, Vec::new(), last).await
+    async fn commit_if_held(&self, arrived: Instant, vote: Vote, last: Option<LogPosition>) -> Reply {
+        self.member.append_arrived(arrived, vote, last, Vec::new(), last).await
     }
 
     /// The transfer ends unless it is put back.
@@ -240,7 +241,7 @@ impl<R: Runtime> SnapshotReceiver<R> {
         };
         let Transfer { vote, last, membership, .. } = *step.transfer;
         let raft_vote = type_config::raft_vote(vote).ok_or("a vote without a candidate")?;
-        if self.commit_if_held(vote, last).await == Reply::Appended {
+        if self.commit_if_held(arrived, vote, last).await == Reply::Appended {
             drop(data);
             step.inbox.discard().await;
             return Ok(Reply::Installed(vote));

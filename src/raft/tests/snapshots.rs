@@ -128,3 +128,24 @@ fn a_transfer_is_given_up_if_its_sender_stays_connected_but_silent() {
         }
     });
 }
+
+#[test]
+fn a_snapshot_that_waited_does_not_revive_its_dead_leader() {
+    block_on(async {
+        let (_cluster, [leader, behind, third]) = with_a_member_behind("dead-sender").await;
+        let member = &behind.consensus.member;
+        let slow_disk = member.replica.checkpoint.lock().await;
+        wait_until("the snapshot", || member.replica.is_installing.load(Ordering::Relaxed)).await;
+        let vote = member.leadership.current().expect("a leader").vote();
+        let membership = encode_stored(&StoredMembership::default());
+        let mut receiver = member.clone().snapshot();
+        let mut retry = receiver.handle(Request::SnapshotBegin { vote, last: leader.wal.last(), membership });
+        assert_eq!(timeout::<TestRuntime, _>(Duration::from_millis(1), &mut retry).await, None);
+        third.consensus.stop().await;
+        leader.consensus.stop().await;
+        TestRuntime::sleep(Duration::from_secs(3)).await;
+        drop(slow_disk);
+        assert_eq!(retry.await, Reply::Installed(vote));
+        assert_eq!(behind.consensus.status().leader, None);
+    });
+}
