@@ -54,6 +54,9 @@ def rounded(value: float, values: list[float]) -> str:
     if value == 0:
         return "0"
     magnitude, spread = math.floor(math.log10(abs(value))), (max(values) - min(values)) / 2
+    # A value that most rounds give exactly is a step of the method, and has no noise to round away.
+    if 2 * values.count(value) > len(values):
+        spread = 0
     last = min(max(math.floor(math.log10(spread)) if spread else -math.inf, magnitude - 2), magnitude)
     if all(it == int(it) for it in values):
         last = max(last, 0)

@@ -42,7 +42,7 @@ SECTIONS: dict[str, Section] = {
         minor="CPU",
         shows_ratios=True,
     ),
-    "kubernetes": Section([VERSUS + "kubernetes"]),
+    "kubernetes": Section([VERSUS + "kubernetes"], minor="p99"),
     "million-keys": Section([VERSUS + "million-keys"], minor="from before|meanwhile"),
     "large-store": Section([VERSUS + "large-store"], minor="under updates|keep-alive"),
     "beyond-memory": Section(
