@@ -81,7 +81,7 @@ impl<R: Runtime> Node<R> {
     }
 
     /// Whether to admit a request that requires a leader (etcd:M1). A dead leader is replaced just as its clients
-    /// reconnect. In etcd they get through, because followers name it for another election timeout.
+    /// reconnect. etcd admits those clients, because its followers report the dead leader for another election timeout.
     pub(crate) fn admits_leader_requests(&self) -> bool {
         mutant!(FailoverRefusesClients => return self.has_leader());
         self.inner.consensus.was_led_recently()

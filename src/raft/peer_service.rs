@@ -140,7 +140,7 @@ impl<R: Runtime> RaftMember<R> {
         self.append_arrived(R::now(), vote, previous, entries, commit).await
     }
 
-    /// The leader was alive when its message `arrived`, which may be long ago.
+    /// Like [`Self::append`], for a message that has waited: the leader counts as alive only at `arrived`.
     pub(super) async fn append_arrived(
         &self,
         arrived: Instant,

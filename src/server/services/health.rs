@@ -53,7 +53,7 @@ impl<R: Runtime> pb::health_server::Health for Health<R> {
     ) -> Result<Response<pb::HealthCheckResponse>, Status> {
         if !mutant!(HealthIgnoresRequiredLeader) {
             anonymous_context(&self.0, request.metadata())?;
-            // Other requests wait for the end of a failover. This one reports the present.
+            // Other requests are admitted during a failover, but a health check reports the current state.
             if requires_leader(request.metadata()) && !self.0.has_leader() {
                 return Err(status(Error::NoLeader));
             }
