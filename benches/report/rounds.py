@@ -10,10 +10,12 @@ from lib.commands import ROOT
 
 from .results import Results
 from .sections import Section
+from .settle import settle
 
 
 def measure(command: str, output: Path) -> bool:
     """Saves what `command` prints if it succeeds with figures."""
+    settle()
     began = time.monotonic()
     print(f"== {output.stem}: {command}", flush=True)
     done = subprocess.run(shlex.split(command), cwd=ROOT, stdout=subprocess.PIPE, text=True)

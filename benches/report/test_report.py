@@ -2,9 +2,11 @@
 
 import contextlib
 import io
+import itertools
 import tempfile
 import unittest
 from pathlib import Path
+from unittest import mock
 
 from lib.commands import ROOT
 
@@ -12,10 +14,12 @@ from . import page
 from .results import Figure, Results, median_and_range
 from .rounds import run_rounds
 from .sections import SECTIONS, Section
+from .settle import wait_for_quiet
 
 
 class Rounds(unittest.TestCase):
-    def test_servers_alternate_and_only_failed_runs_are_repeated(self):
+    @mock.patch("report.rounds.settle")
+    def test_servers_alternate_and_only_failed_runs_are_repeated(self, settle):
         with tempfile.TemporaryDirectory() as folder, contextlib.redirect_stdout(io.StringIO()):
             log, results = Path(folder, "log"), Results(Path(folder, "results"))
             # The third run fails after it has printed its figure.
@@ -26,6 +30,14 @@ class Rounds(unittest.TestCase):
             self.assertEqual(run(), [])
             self.assertEqual(log.read_text().split(), "etched etcd etcd etched etched etcd etcd".split())
             self.assertEqual(results.section("s")["rate"].ratios(), [3, 3, 3])
+            self.assertEqual(settle.call_count, 7)
+
+    def test_a_run_waits_for_a_quiet_disk_but_not_forever(self):
+        for stalls, last in [([], 3), (range(2, 21, 2), 24), (range(1000), 120)]:
+            seconds = itertools.count()
+            with contextlib.redirect_stdout(io.StringIO()):
+                wait_for_quiet((at, at + 0.25 * (at in stalls)) for at in seconds)
+            self.assertEqual(next(seconds) - 1, last)
 
     def test_nothing_is_published_without_all_rounds(self):
         with tempfile.TemporaryDirectory() as folder, self.assertRaisesRegex(SystemExit, "lacks some of its 5 rounds"):
