@@ -54,11 +54,11 @@ SECTIONS: dict[str, Section] = {
     "failover": Section([VERSUS + "failover", VERSUS + "crash"]),
     "leases": Section(
         [VERSUS + mode for mode in ["grants", "keep-alives", "expiry", "mass-expiry --leases 25000"]],
-        minor="Restart|[Kk]eep-alive",
+        minor="Restart|[Kk]eep-alive|Bytes|The same|p99|CPU|at once",
     ),
     "watches": Section(
         ["{watch} {server}", "{member} --server {server} --seconds 5"],
-        minor="The same|that load|compacted|idle",
+        minor="The same|that load|compacted|idle|one key|unread|single",
     ),
     "attacks": Section(
         [ATTACKS, ATTACKS + "--tls --only reconnect", ATTACKS + "--peer --only garbage"],
