@@ -10,7 +10,7 @@ use rand_chacha::rand_core::Rng;
 use super::Node;
 use super::api::{RequestContext, WatchCreate, WatchFilter, WatchOutput};
 use crate::runtime::channel::Notify;
-use crate::runtime::{Instant, Runtime, select, yield_now};
+use crate::runtime::{Instant, Runtime, select, yield_to_io};
 use crate::types::limits::MIN_PROGRESS_INTERVAL_MS;
 use crate::types::{Error, KeyRange};
 use crate::watch::{Filters, SessionId, WatcherSpec};
@@ -117,7 +117,7 @@ impl<R: Runtime> WatchSession<R> {
             // The events of a step are taken without a pause, so that the caller charges them before other streams
             // read theirs.
             if std::mem::take(&mut self.must_yield) {
-                yield_now().await;
+                yield_to_io::<R>().await;
             } else if self.catch_up() {
                 self.must_yield = true;
             } else {

@@ -212,7 +212,8 @@ pub async fn yield_to_io<R: Runtime>() {
     .await
 }
 
-/// Lets other ready tasks run first.
+/// Lets other ready tasks run first. Sockets and timers may wait for dozens of such turns, so long work uses
+/// [`yield_to_io`].
 pub async fn yield_now() {
     let mut yielded = false;
     std::future::poll_fn(move |cx| {

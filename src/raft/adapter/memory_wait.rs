@@ -9,7 +9,7 @@ use super::replica::{Replica, ReplicaState};
 use super::type_config::{Entry, EntryPayload, Proposal};
 use crate::codec::decode_logged;
 use crate::codec::peer::Reply;
-use crate::runtime::{Runtime, yield_now};
+use crate::runtime::{Runtime, yield_to_io};
 use crate::state::Logged;
 
 /// Time between two readings of the memory.
@@ -73,7 +73,7 @@ impl<R: Runtime> Replica<R> {
             }
             if self.lock().is_removing {
                 while self.remove_compacted(REMOVAL_STEP) {
-                    yield_now().await;
+                    yield_to_io::<R>().await;
                 }
                 continue;
             }

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use crate::codec::meta::Meta;
 use crate::codec::{resume, snapshot};
 use crate::raft::values::{Caching, LoadError, Values};
-use crate::runtime::{Runtime, yield_now};
+use crate::runtime::{Runtime, yield_to_io};
 use crate::state::View;
 use crate::types::{KeyValue, Revision};
 
@@ -42,7 +42,7 @@ pub async fn send_chunks<R: Runtime, S: ChunkSink>(
             break;
         }
         sink.send(resume::encode_kept(&kept)).await?;
-        yield_now().await;
+        yield_to_io::<R>().await;
     }
     while records.peek().is_some() {
         let batch = match values.load(&snapshot::next_batch(&mut records), Caching::Bypass).await {

@@ -19,7 +19,7 @@ use super::type_config::{self, Entry, LogId, NoResponse, SnapshotMeta, StoredMem
 use crate::checkpoint::Changes;
 use crate::codec::log::fingerprint;
 use crate::raft::peer::Roster;
-use crate::runtime::{Observation, Runtime, SlowLog, lock, yield_now};
+use crate::runtime::{Observation, Runtime, SlowLog, lock, yield_to_io};
 use crate::state::{State, View};
 use crate::types::{LogPosition, RequestId};
 use crate::wal::Wal;
@@ -222,7 +222,7 @@ impl<R: Runtime> RaftStateMachine<TypeConfig<R>> for StateMachine<R> {
                 bytes = 0;
                 self.apply_all(std::mem::take(&mut batch)).await?;
                 // Other tasks must run while a member applies a long log.
-                yield_now().await;
+                yield_to_io::<R>().await;
             }
         }
         self.apply_all(batch).await

@@ -174,7 +174,7 @@ impl<R: Runtime, S: AsyncRead + AsyncWrite + Unpin> AsyncRead for PingEnforcer<R
         ready!(this.poll_open(cx))?;
         if this.turn_frames >= FRAMES_A_TURN || this.turn.is_over() {
             this.turn_frames = 0;
-            cx.waker().wake_by_ref();
+            R::yield_to_io(cx);
             return Poll::Pending;
         }
         let old_length = buffer.filled().len();
@@ -244,11 +244,13 @@ impl<R: Runtime, S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for PingEnforcer<
 #[cfg(test)]
 mod tests {
     use std::future::poll_fn;
+    use std::sync::Arc;
+    use std::sync::atomic::{AtomicUsize, Ordering};
 
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
     use super::*;
-    use crate::runtime::timeout;
+    use crate::runtime::{timeout, yield_to_io};
     use crate::tests::TestRuntime;
     use crate::tests::block_on;
 
@@ -285,6 +287,28 @@ mod tests {
             });
             let bytes = read_in_turn.await;
             assert!((FRAMES_A_TURN * 9..FRAMES_A_TURN * 9 + 1800).contains(&bytes), "{bytes}");
+        });
+    }
+
+    #[test]
+    fn the_network_is_polled_between_the_turns_of_a_flood() {
+        block_on(async {
+            let (near, mut far) = tokio::io::duplex(1 << 20);
+            let policy = PingPolicy::new(Duration::from_secs(5));
+            let mut stream =
+                PingEnforcer::<TestRuntime, _>::new(near, policy, LastReceived::new(), streams());
+            far.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n").await.expect("the preface");
+            far.write_all(&b"\0\0\0\x04\0\0\0\0\0".repeat(100 * FRAMES_A_TURN)).await.expect("settings");
+            let reads = Arc::new(AtomicUsize::new(0));
+            let counter = reads.clone();
+            let _connection = TestRuntime::spawn("connection", async move {
+                while stream.read(&mut [0; 2 * FRAMES_A_TURN * 9]).await.expect("open") > 0 {
+                    counter.fetch_add(1, Ordering::Relaxed);
+                }
+            });
+            // Ends with the next poll of the network.
+            yield_to_io::<TestRuntime>().await;
+            assert_eq!(reads.load(Ordering::Relaxed), 1);
         });
     }
 
