@@ -44,7 +44,7 @@ SECTIONS: dict[str, Section] = {
     ),
     "kubernetes": Section([VERSUS + "kubernetes"], minor="p99"),
     "million-keys": Section([VERSUS + "million-keys"], minor="from before|meanwhile"),
-    "large-store": Section([VERSUS + "large-store"], minor="under updates|keep-alive"),
+    "large-store": Section([VERSUS + "large-store"], minor="under updates|meanwhile"),
     "beyond-memory": Section(
         ["env ETCHED={server} {versus_etcd} --only etched --etched benches/in-500-mb maintenance --megabytes 4000"],
         ("etched",),
