@@ -139,6 +139,8 @@ mutants! {
     StatusOfUncommitted => "status-of-uncommitted", "partitions", ["cluster:status"];
     /// The quota does not limit the store.
     QuotaIgnored => "quota-ignored", "quota", ["kv:quota"];
+    /// A lagging member refuses a write for which a compaction has already freed space.
+    StaleSizeRefusesWrite => "stale-size-refuses-write", "put-after-compaction-on-lagging-member", ["kv:correct-response"];
     /// A member never ends the alarm that it raised because of its quota.
     AlarmNeverEnds => "alarm-never-ends", "quota", ["kv:space-released", "cluster:liveness"];
     /// Members do not compare the digests of their states.

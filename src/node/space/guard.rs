@@ -23,14 +23,18 @@ impl<'a, R: Runtime> SpaceGuard<'a, R> {
     /// refuses the write, unless the store has space and only this write is too large.
     ///
     /// The future has a box, so that other writes do not pay for its size. Errors: NoSpace, Corrupt; Timeout and
-    /// DeadlineExceeded, if writes were refused and no quorum confirms that they still are.
+    /// DeadlineExceeded, if no quorum confirms the state that would refuse the write.
     pub fn admit(self, bytes: usize, context: RequestContext) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async move {
-            let mut view = self.state.view();
-            if view.is_out_of_space() {
-                // The client may know that the alarm has ended.
+            let (space, mut view) = (self.space, self.state.view());
+            let had_alarm = view.is_out_of_space();
+            if had_alarm || !(space.fits(view.size_bytes(), bytes) || mutant!(StaleSizeRefusesWrite)) {
+                // The client may know that the alarm has ended, or that a compaction has freed space.
                 view = self.state.barrier(context).await?;
-                sometimes!("a member learns that writes are allowed again", !view.is_out_of_space());
+                sometimes!(
+                    "a member learns that writes are allowed again",
+                    had_alarm && !view.is_out_of_space()
+                );
                 if view.alarms().has(AlarmKind::CORRUPT) && !mutant!(NoSpaceHidesCorrupt) {
                     return Err(Error::Corrupt);
                 }
@@ -38,12 +42,12 @@ impl<'a, R: Runtime> SpaceGuard<'a, R> {
                     return Err(Error::NoSpace);
                 }
             }
-            let (space, used) = (self.space, view.size_bytes());
+            let used = view.size_bytes();
             if space.fits(used, bytes) {
                 return Ok(());
             }
             if !space.is_released(used) {
-                // Without a quorum the alarm has to wait, but the write is refused nevertheless.
+                // If the quorum is lost now, the alarm has to wait, but the write is refused nevertheless.
                 let left = self.state.deadline(context) - R::now();
                 let _ = timeout::<R, _>(left, self.raise_alarm(Shortage::Quota)).await;
             }
