@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::disk::DiskWatch;
 use super::guard::{Shortage, SpaceGuard};
 use crate::node::NodeConfig;
+use crate::node::api::RequestContext;
 use crate::node::sharing::budgets::Budgets;
 use crate::runtime::sync::atomic::Ordering;
 use crate::runtime::{Disk, Instant, Runtime, select, timeout};
@@ -68,14 +69,14 @@ impl<R: Runtime> Keeper<'_, R> {
 
     /// Raises this member's alarm, changes its cause, or ends it.
     async fn keep_alarm(&self, shortage: Option<Shortage>) {
+        let has_exceeded = self.has_exceeded_quota().await;
         let (view, space) = (self.guard.state.view(), self.guard.space);
         let active =
             view.alarms().get(AlarmKind::NO_SPACE, self.guard.space.member_id).map(|alarm| alarm.cause);
-        let has_exceeded = space.has_exceeded.swap(false, Ordering::Relaxed);
         // An operator may have ended the alarm. Then the store has to grow before it is raised again.
         let is_over_quota = match active {
             Some(AlarmCause::Quota) => !space.is_released(view.size_bytes()),
-            _ => has_exceeded && !space.is_released(view.size_bytes()),
+            _ => has_exceeded,
         };
         mutant!(AlarmNeverEnds if active == Some(AlarmCause::Quota) => return);
         let needed = if is_over_quota { Some(Shortage::Quota) } else { shortage };
@@ -86,6 +87,18 @@ impl<R: Runtime> Keeper<'_, R> {
             (_, Some(needed)) if active != Some(needed.cause()) => self.guard.raise_alarm(needed).await,
             _ => {}
         }
+    }
+
+    /// Whether the store has grown beyond the quota since the last call, and is still beyond it.
+    async fn has_exceeded_quota(&self) -> bool {
+        let space = self.guard.space;
+        if !space.has_exceeded.swap(false, Ordering::Relaxed) {
+            return false;
+        }
+        // A member that catches up passes sizes that a compaction has since reduced. If no quorum answers, the next
+        // write raises the alarm.
+        let newest = self.guard.state.barrier(RequestContext::default()).await;
+        newest.is_ok_and(|view| view.size_bytes() > space.quota)
     }
 
     /// Ends the alarms of members that this leader has not reached for [`LOST`]. `silent` has the time since when.

@@ -10,6 +10,7 @@ mod leases;
 mod members;
 mod memory;
 mod new_cluster;
+mod quota;
 mod side_jobs;
 mod storage;
 mod v2;
