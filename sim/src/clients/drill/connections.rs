@@ -117,7 +117,11 @@ pub async fn pings_during_response(it: &mut Examiner) -> Checked {
     wire.send(&frame(WINDOW_UPDATE, 0, 0, &window)).await;
     wire.call(1, RANGE).await;
     wire.send(&frame(DATA, END_STREAM, 1, &framed(&all))).await;
-    // The response fills the socket, because the client does not read.
+    // The seed chooses where the socket fills. Near the end of a frame, the member's write buffer takes the rest.
+    for _ in 0..it.random.below(6) {
+        it.wait("a part of the response", wire.next(&[DATA])).await?;
+    }
+    // The response fills the socket, because the client stops reading.
     pause(SLACK_MS).await;
     wire.send(&frame(PING, 0, 0, &[0; 8]).repeat(12)).await;
     pause(SLACK_MS).await;
