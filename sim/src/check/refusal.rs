@@ -51,7 +51,10 @@ impl Refusal<'_> {
             }
             "context deadline exceeded" => self.deadline.is_some_and(|deadline| waited >= deadline),
             "request is too large" => history.limits().0.is_none_or(|limit| logged > limit),
-            "too many requests" => sent.has_buggify && logged > SMALL_PROPOSAL_BYTES,
+            "too many requests" => {
+                let may_wait = sent.may_wait_for_memory || received.may_wait_for_memory;
+                sent.has_buggify && logged > SMALL_PROPOSAL_BYTES || may_wait && cost(self.request) > 0
+            }
             "mvcc: database space exceeded" => {
                 // A member that has restarted may have gone back.
                 let seen = if sent.is_same_process(received) { sent.process.published } else { 0 };
@@ -75,12 +78,7 @@ impl Refusal<'_> {
 
     /// Whether space may have been short in some state from `seen` log entries on.
     fn may_lack_space(&self, history: &History, activity: &Activity, seen: u64) -> bool {
-        let needed = match self.request {
-            Request::Put(put) => put_cost(put),
-            Request::Txn(txn) => txn_cost(txn),
-            Request::LeaseGrant(_) => 64,
-            _ => 0,
-        };
+        let needed = cost(self.request);
         let model = history.model();
         let is_full = |quota| {
             activity.last_compaction > seen
@@ -90,6 +88,16 @@ impl Refusal<'_> {
             && (model.alarms().no_space
                 || activity.last_alarm > seen
                 || history.limits().1.is_some_and(is_full))
+    }
+}
+
+/// What the request needs of the quota.
+fn cost(request: &Request) -> u64 {
+    match request {
+        Request::Put(put) => put_cost(put),
+        Request::Txn(txn) => txn_cost(txn),
+        Request::LeaseGrant(_) => 64,
+        _ => 0,
     }
 }
 

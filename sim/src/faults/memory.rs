@@ -24,6 +24,7 @@ impl Inject for ShortMemory {
         let node = NodeId(self.member);
         let memory = MachineMemory { total_bytes: TOTAL_BYTES, available_bytes: 0 };
         nemesis.run.world.set_memory(node, Some(memory));
+        nemesis.run.checks().on_short_memory(node.0, until_ns);
         nemesis.impair_until(node, until_ns, move |world| world.set_memory(node, None));
         Some(Effect::Struck)
     }

@@ -23,6 +23,7 @@ impl Checks {
             local_ns,
             is_steady,
             has_buggify,
+            may_wait_for_memory: self.faults.may_wait_for_memory(time_ns, node),
             request_timeout: Duration::from_nanos(timing.request_ns()),
             process: self.activity.process(node),
         }

@@ -70,6 +70,11 @@ impl Checks {
         self.availability.topology.clock(node, ppm);
     }
 
+    /// A fault leaves no free memory on the machine of `node` until `until_ns`.
+    pub(crate) fn on_short_memory(&mut self, node: u32, until_ns: u64) {
+        self.faults.short_memory(node, until_ns);
+    }
+
     /// Whether a write with this outcome was served. One that an active alarm refuses was.
     fn is_served(&self, outcome: &Outcome) -> bool {
         let alarms = self.history.model().alarms();

@@ -48,6 +48,7 @@ pub struct Moment {
     /// Whether the cluster is calm, with a leader that the member must know.
     pub is_steady: bool,
     pub has_buggify: bool,
+    pub may_wait_for_memory: bool,
     /// Its time limit for a request (etcd:N5).
     pub request_timeout: Duration,
     pub process: Process,

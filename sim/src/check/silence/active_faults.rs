@@ -22,6 +22,8 @@ pub struct ActiveFaults {
     node_changes: BTreeMap<u32, u64>,
     /// Running members that have begun a graceful stop.
     stopping: BTreeSet<u32>,
+    /// The end of the last shortage of memory on each node.
+    short_memory_ends: BTreeMap<u32, u64>,
     /// Term and node of the newest leader.
     leader: (u64, u32),
     /// The last time at which a fault of a link began or ended, connections were reset or a clock jumped.
@@ -84,6 +86,18 @@ impl ActiveFaults {
         if count(&mut self.nodes, node, is_healthy) {
             self.node_changed(time_ns, node);
         }
+    }
+
+    /// The machine of `node` has no free memory from now until `until_ns`.
+    pub fn short_memory(&mut self, node: u32, until_ns: u64) {
+        let end_ns = self.short_memory_ends.entry(node).or_default();
+        *end_ns = until_ns.max(*end_ns);
+    }
+
+    /// Whether puts may be waiting for memory on `node`. None waits for longer than the time limit of a request.
+    pub fn may_wait_for_memory(&self, time_ns: u64, node: u32) -> bool {
+        let end_ns = self.short_memory_ends.get(&node);
+        end_ns.is_some_and(|end_ns| time_ns.saturating_sub(*end_ns) <= self.timing.request_ns())
     }
 
     /// A fault of a link began, or ended.
@@ -225,5 +239,21 @@ impl ActiveFaults {
     /// Whether the member of `node` runs and has not ended since `time_ns`.
     pub fn has_lived_since(&self, node: u32, time_ns: u64) -> bool {
         self.running.contains(&node) && self.exits.get(&node).is_none_or(|exit| *exit < time_ns)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn puts_wait_for_memory_only_on_the_short_member_and_until_they_time_out() {
+        let mut faults = ActiveFaults::new(&[1, 2], false);
+        assert!(!faults.may_wait_for_memory(0, 1));
+        faults.short_memory(1, 900);
+        faults.short_memory(1, 500);
+        let last_ns = 900 + faults.timing().request_ns();
+        assert!(faults.may_wait_for_memory(100, 1) && faults.may_wait_for_memory(last_ns, 1));
+        assert!(!faults.may_wait_for_memory(100, 2) && !faults.may_wait_for_memory(last_ns + 1, 1));
     }
 }
