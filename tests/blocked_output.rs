@@ -125,3 +125,15 @@ fn a_service_manager_that_reads_nothing_does_not_hold_up_the_stop() {
     put(&member);
     assert_eq!(member.stop_unread().and_then(|status| status.code()), Some(0));
 }
+
+#[test]
+fn a_closed_output_does_not_change_the_exit_code() {
+    for (arguments, code) in [("--help", 0), ("--version", 0), ("--no-such-flag", 2), ("util nothing", 2)] {
+        let (closed, _) = UnixStream::pair().expect("sockets");
+        closed.shutdown(Shutdown::Write).expect("a socket");
+        let output = || OwnedFd::from(closed.try_clone().expect("a socket"));
+        let mut command = Command::new(env!("CARGO_BIN_EXE_etched"));
+        let status = command.args(arguments.split(' ')).stdout(output()).stderr(output()).status();
+        assert_eq!(status.expect("it starts").code(), Some(code), "{arguments}");
+    }
+}

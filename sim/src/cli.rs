@@ -1,6 +1,7 @@
 //! The command line of `cargo sim`.
 
 use std::hash::{BuildHasher, RandomState};
+use std::io::ErrorKind;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -21,10 +22,12 @@ use crate::runner::{
     sweep,
 };
 use crate::scenario::files::{self, ScenarioFile};
-use crate::{chaos, names, recorded};
+use crate::{chaos, names, recorded, stdout};
 
 /// Exit code of `check` and `chaos` if something is violated.
 const VIOLATED: i32 = 1;
+/// What a shell reports for SIGPIPE. It is not 0, because the remaining seeds have not run.
+const CLOSED_PIPE: u8 = 141;
 
 const USAGE: &str = "\
 cargo sim runs an Etched cluster and its clients in a simulation, and injects faults: partitions, crashes,
@@ -81,7 +84,7 @@ Options:
 SCENARIO is a built-in name (default: `everything`) or the path of a scenario file; see docs/simulate/scenarios.md.
 A failed seed leaves a directory in failures/ with its scenario, plan, commit, verdict and trace.
 Exit codes: 10 a member broke an invariant, 11 a wrong response, 12 no recovery after the faults,
-13 two runs of one seed differed, 14 too few events to prove much, 101 a panic.";
+13 two runs of one seed differed, 14 too few events to prove much, 101 a panic, 141 a closed pipe.";
 
 const COMMANDS: [&str; 16] = [
     "run", "replay", "explain", "shrink", "promote", "fresh", "campaign", "corpus", "mutants", "coverage",
@@ -156,7 +159,16 @@ struct Arguments {
 
 /// The program. Its exit code is that of the worst failure.
 pub fn main() -> ExitCode {
-    let words: Vec<String> = std::env::args().skip(1).collect();
+    stdout::until_write_fails(|| run(std::env::args().skip(1).collect())).unwrap_or_else(|error| {
+        if error.kind() == ErrorKind::BrokenPipe {
+            return ExitCode::from(CLOSED_PIPE);
+        }
+        eprintln!("{}: cannot write the output: {error}", program());
+        ExitCode::from(COMMAND_ERROR as u8)
+    })
+}
+
+fn run(words: Vec<String>) -> ExitCode {
     // What follows `--` belongs to another program.
     let own = words.split(|word| word == "--").next().unwrap_or_default();
     if words.is_empty() || own.iter().any(|word| matches!(word.as_str(), "--help" | "-h" | "help")) {

@@ -7,6 +7,9 @@ compile_error!(
      without RUSTFLAGS, where .cargo/config.toml sets it"
 );
 
+#[macro_use]
+mod stdout;
+
 mod build_info;
 mod chaos;
 #[doc(hidden)]

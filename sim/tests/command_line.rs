@@ -1,5 +1,8 @@
 //! The simulator's command line.
 
+use std::net::Shutdown;
+use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixStream;
 use std::process::Command;
 
 #[test]
@@ -11,5 +14,19 @@ fn unknown_commands_and_scenarios_are_answered_with_the_known_ones() {
             !output.status.success() && String::from_utf8_lossy(&output.stderr).contains(expected),
             "{output:?}"
         );
+    }
+}
+
+#[test]
+fn a_closed_pipe_ends_a_command_quietly() {
+    for arguments in ["--help", "list", "run --seeds 1 --json"] {
+        // A pipe would stay open in a process that another test is forking.
+        let (closed, _) = UnixStream::pair().expect("sockets");
+        closed.shutdown(Shutdown::Write).expect("a socket");
+        let mut command = Command::new(env!("CARGO_BIN_EXE_etched-sim"));
+        let output =
+            command.args(arguments.split(' ')).stdout(OwnedFd::from(closed)).output().expect("it runs");
+        assert_eq!(output.status.code(), Some(141), "{arguments}: {output:?}");
+        assert!(!String::from_utf8_lossy(&output.stderr).contains("panicked"), "{arguments}: {output:?}");
     }
 }

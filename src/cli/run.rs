@@ -1,5 +1,6 @@
 //! The program from the command line to the end of the process.
 
+use std::io::{self, Write};
 use std::process::ExitCode;
 
 use futures_util::Stream;
@@ -35,14 +36,22 @@ pub fn main() -> ExitCode {
             print_error(&format!("etched: {error}"));
             ExitCode::FAILURE
         }
-        Err(Printed { code, out, errors }) => {
-            eprint!("{errors}");
-            print!("{out}");
-            ExitCode::from(code)
-        }
+        Err(printed) => print(&printed),
     };
     flush_outputs();
     code
+}
+
+fn print(Printed { code, out, errors }: &Printed) -> ExitCode {
+    let _ = io::stderr().write_all(errors.as_bytes());
+    match io::stdout().write_all(out.as_bytes()) {
+        // A reader may close the pipe early, as `head` does.
+        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
+            print_error(&format!("etched: cannot write the output: {error}"));
+            ExitCode::FAILURE
+        }
+        _ => ExitCode::from(*code),
+    }
 }
 
 #[cfg_attr(mutants, inline)]

@@ -92,7 +92,7 @@ pub(super) fn run(arguments: &[String]) -> ExitCode {
         Err(error) => (1, Some(format!("cannot start the async runtime: {error}"))),
     };
     if let Some(error) = error {
-        eprintln!("etched util: {error}");
+        let _ = writeln!(io::stderr(), "etched util: {error}");
     }
     ExitCode::from(code)
 }
