@@ -1,4 +1,4 @@
-//! Standard output. The `println!` of std panics if a write fails, as it does once `head` has closed the pipe.
+//! Printing. The macros of std panic if a write fails, as it does once `head` has closed the pipe.
 
 use std::fmt::Arguments;
 use std::io::{self, Write};
@@ -8,6 +8,14 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 macro_rules! println {
     () => { $crate::stdout::print_line(format_args!("")) };
     ($($text:tt)*) => { $crate::stdout::print_line(format_args!($($text)*)) };
+}
+
+/// With `2>&1`, standard error is the same pipe. A lost diagnostic must not change the exit code.
+macro_rules! eprintln {
+    ($($text:tt)*) => {{
+        use std::io::Write as _;
+        let _ = writeln!(std::io::stderr(), $($text)*);
+    }};
 }
 
 struct WriteFailed(io::Error);
