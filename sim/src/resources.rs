@@ -35,6 +35,10 @@ const TASKS: usize = 43;
 const TIMERS: usize = 26;
 /// Further tasks, and timers, of a leader for each other member.
 const LEADER_TASKS: usize = 2;
+/// Descriptors of tables in an idle member of any size: those that it caches, and one of the scrub.
+const OPEN_TABLES: usize = 8 + 1;
+/// The most that a table needs for a record, besides its key and value.
+const ENTRY_BYTES: usize = 64;
 
 /// The gauges of a running member.
 fn gauges(run: &RunContext, cluster: &Cluster, node: NodeId) -> Option<Gauges> {
@@ -80,7 +84,20 @@ fn gauges_with_storage(run: &RunContext, cluster: &Cluster, node: NodeId) -> Res
     gauges.add("state.compacted_records", removable);
     // Depends on the size of the values. Only its growth is checked.
     gauges.add("disk.bytes", run.world.disk(node).used_bytes() as usize).idle_limit(usize::MAX);
+    add_tables(&mut gauges, run, cluster, node);
     Ok(gauges)
+}
+
+/// What the kernel charges for the tables, against the data that the member stores. The manual allows an eighth of the
+/// data for garbage, or an eighth of a table.
+fn add_tables(gauges: &mut Gauges, run: &RunContext, cluster: &Cluster, node: NodeId) {
+    let (Some(member), disk) = (cluster.node(node), run.world.disk(node)) else { return };
+    let data_bytes: usize = member.inspect().records().map(|record| ENTRY_BYTES + record.data_bytes()).sum();
+    let garbage_bytes = data_bytes.max(member.config().segment_bytes as usize) / 8;
+    let (sizes, descriptors): (Vec<u64>, Vec<usize>) = disk.table_usage().into_iter().unzip();
+    gauges.add("disk.deleted_bytes", disk.deleted_bytes() as usize);
+    gauges.add("disk.table_bytes", sizes.iter().sum::<u64>() as usize).idle_limit(data_bytes + garbage_bytes);
+    gauges.add("disk.excess_descriptors", descriptors.iter().sum::<usize>().saturating_sub(OPEN_TABLES));
 }
 
 /// Checks the limits that hold at any time.
@@ -93,9 +110,14 @@ pub fn check_running(run: &RunContext, cluster: &Cluster) {
 }
 
 /// Waits until the members have released the resources that clients and faults have left. In some seeds an
-/// idle period follows, in which no resource may grow.
-pub async fn check_recovered(run: &RunContext, cluster: &Cluster) -> Checked {
-    wait_until_idle(run, cluster).await?;
+/// idle period follows, in which no resource may grow. Disk space must return even while the `frozen` client is
+/// connected.
+pub async fn check_recovered(run: &RunContext, cluster: &Cluster, frozen: Option<NodeId>) -> Checked {
+    if let Some(frozen) = frozen {
+        wait_until(run, || check_all_tables(run, cluster)).await?;
+        run.world.kill(frozen);
+    }
+    wait_until(run, || check_all_idle(run, cluster)).await?;
     if run.world.stream("idle period", 0).below(IDLE_SEEDS) == 0 {
         check_idle_period(run, cluster).await?;
     }
@@ -103,18 +125,27 @@ pub async fn check_recovered(run: &RunContext, cluster: &Cluster) -> Checked {
 }
 
 /// Heartbeats go on in idle members, so one of many checks has to succeed.
-async fn wait_until_idle(run: &RunContext, cluster: &Cluster) -> Checked {
+async fn wait_until(run: &RunContext, check: impl Fn() -> Checked) -> Checked {
     let deadline_ns = run.world.now_ns() + IDLE_TIMEOUT.as_nanos() as u64;
-    while let Err(violation) = check_all_idle(run, cluster) {
+    while let Err(violation) = check() {
         if run.is_broken() {
             return Ok(());
         }
         if run.world.now_ns() >= deadline_ns {
             return Err(violation);
         }
-        run.world.sleep(IDLE_POLL).await;
+        // Garbage goes with the next checkpoint, which can be half a minute away, and each check walks all records.
+        run.world.sleep(IDLE_POLL * if violation.checker == "cluster:bounded-log" { 9 } else { 1 }).await;
     }
     Ok(())
+}
+
+fn check_all_tables(run: &RunContext, cluster: &Cluster) -> Checked {
+    cluster.usable().into_iter().try_for_each(|node| {
+        let mut gauges = Gauges::default();
+        add_tables(&mut gauges, run, cluster, node);
+        check_idle(node.0, &gauges)
+    })
 }
 
 fn check_all_idle(run: &RunContext, cluster: &Cluster) -> Checked {
@@ -129,7 +160,7 @@ async fn check_idle_period(run: &RunContext, cluster: &Cluster) -> Checked {
     let leader = cluster.leader();
     let earlier = samples(run, cluster).await?;
     run.world.sleep(IDLE_PERIOD).await;
-    wait_until_idle(run, cluster).await?;
+    wait_until(run, || check_all_idle(run, cluster)).await?;
     let later = samples(run, cluster).await?;
     if cluster.leader() != leader {
         return Ok(());

@@ -8,6 +8,7 @@ mod dependent;
 mod drill;
 mod election_observer;
 mod exchange;
+mod frozen_watcher;
 mod greedy;
 mod kv;
 mod lease_holder;
@@ -39,6 +40,8 @@ pub struct Clients {
     pub writers: Vec<NodeId>,
     /// Clients with streams, which stay open until all events had time to arrive.
     pub readers: Vec<NodeId>,
+    /// A client that never ends by itself.
+    pub frozen: Option<NodeId>,
 }
 
 /// Starts all clients, each on a machine of its own.
@@ -50,7 +53,12 @@ pub fn start_clients(run: &RunContext, cluster: &Cluster, scenario: &Scenario, p
                 drill::run(run, node, number, cluster.clone(), plan.cluster.clone(), drill)
             });
         }
-        None => start_workloads(&mut start, cluster, scenario, plan),
+        None => {
+            start_workloads(&mut start, cluster, scenario, plan);
+            if plan.variations.contains(&Variation::FrozenWatcher) {
+                start.clients.frozen = Some(start.start(|run, node, _| frozen_watcher::run(run, node)).1);
+            }
+        }
     }
     start.clients
 }

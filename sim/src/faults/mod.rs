@@ -42,7 +42,7 @@ use hung_disk::HungDisk;
 use lost_data::{DamagedTail, OldCopy, Wipe};
 use memory::ShortMemory;
 use network::{ClosedPort, Isolate, Lag, NarrowLink, OneWay, Partition, Reset, ResetAll, SlowLink};
-use processes::{Kill, KillLeader, Pause, PowerCut, PowerCutAll};
+use processes::{Kill, KillFollowers, KillLeader, Pause, PauseAll, PowerCut, PowerCutAll};
 use split_data::SplitData;
 use stops::{RollingRestart, Stop};
 use wrong_data::{FlipBit, RotCheckpoint};
@@ -220,6 +220,8 @@ faults! {
     "hung_disk": HungDisk Timed,
     "bad_block": BadBlock Instant,
     "lag": Lag Timed,
+    "kill_followers": KillFollowers Timed,
+    "pause_all": PauseAll Timed,
 }
 
 #[cfg(test)]

@@ -117,7 +117,7 @@ pub struct Lag {
 
 impl Inject for Lag {
     fn draw(draw: &mut Draw<'_>) -> Self {
-        Lag { member: draw.member(), delay_ms: draw.random.log_uniform(8, 500) as u32 }
+        Lag { member: draw.member(), delay_ms: draw.random.log_uniform(8, 1000) as u32 }
     }
 
     fn inject(&self, nemesis: &Nemesis, until_ns: u64) -> Option<Effect> {

@@ -43,6 +43,22 @@ impl Inject for KillLeader {
     }
 }
 
+/// Kills the processes of all members but the leader, which keeps its term without a quorum.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct KillFollowers {}
+
+impl Inject for KillFollowers {
+    fn draw(_: &mut Draw<'_>) -> Self {
+        KillFollowers {}
+    }
+
+    fn inject(&self, nemesis: &Nemesis, until_ns: u64) -> Option<Effect> {
+        let leader = nemesis.member(LEADER)?;
+        let followers = nemesis.cluster.members.iter().filter(|node| **node != leader);
+        followers.map(|node| kill(nemesis, node.0, until_ns)).fold(None, Option::or)
+    }
+}
+
 /// Cuts the power of a member's machine.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct PowerCut {
@@ -102,5 +118,20 @@ impl Inject for Pause {
         nemesis.run.world.pause(node);
         nemesis.impair_until(node, until_ns, move |world| world.resume(node));
         nemesis.run.world.is_alive(node).then_some(Effect::Struck)
+    }
+}
+
+/// Stops all members' processes together, as when their host is suspended.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct PauseAll {}
+
+impl Inject for PauseAll {
+    fn draw(_: &mut Draw<'_>) -> Self {
+        PauseAll {}
+    }
+
+    fn inject(&self, nemesis: &Nemesis, until_ns: u64) -> Option<Effect> {
+        let pause = |node: &NodeId| Pause { member: node.0 }.inject(nemesis, until_ns);
+        nemesis.cluster.members.iter().map(pause).fold(None, Option::or)
     }
 }

@@ -6,10 +6,10 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use crate::check::{Demand, JudgedTime, Timing};
-use crate::scenario::Scenario;
 use crate::scenario::exemptions::Exemption;
 use crate::scenario::plan::Plan;
 use crate::scenario::variation::Variation;
+use crate::scenario::{Scenario, routes};
 use crate::world::rng::Latency;
 
 const MS: u64 = 1_000_000;
@@ -36,7 +36,7 @@ pub fn timing(scenario: &Scenario, plan: &Plan, sync: Latency) -> Timing {
     Timing {
         election_ns: election_ms.map_or(Timing::default().election_ns, |ms| u64::from(ms) * MS),
         sync_ns: slow_ns(sync),
-        latency_ns: slow_ns(plan.network.latency()),
+        latency_ns: slow_ns(plan.network.latency()) + routes::longest_delay_ns(&plan.routes),
         backlog_ns: scenario.link_bytes_per_second.map_or(0, |rate| backlog_bytes * 1000 / rate.max(1) * MS),
     }
 }

@@ -26,10 +26,10 @@ use crate::history_file::ExportedHistory;
 use crate::names::name_members;
 use crate::resources;
 use crate::run_context::{RunContext, lock};
-use crate::scenario::Scenario;
 use crate::scenario::exemptions::Exemption;
 use crate::scenario::plan::{self, Plan, Reseed};
 use crate::scenario::variation::Variation;
+use crate::scenario::{Scenario, routes};
 use crate::timeline::{Event, Timeline};
 use crate::world::rng::{Latency, RandomStream};
 use crate::world::watchdog;
@@ -270,7 +270,9 @@ fn connect_checks(context: &RunContext, cluster: &Cluster) {
 /// Reports an observation to the checks.
 fn observe(run: &RunContext, cluster: &Cluster, seen: &Seen) {
     match seen.observation {
-        Observation::Proposed { trace: None, .. } | Observation::RoleChanged { .. } => {
+        Observation::Proposed { trace: None, .. }
+        | Observation::RoleChanged { .. }
+        | Observation::LeaseTicked { .. } => {
             let local_ns = run.world.clock(seen.node).now_ns();
             run.checks().on_local_clock(seen.node.0, local_ns);
         }
@@ -311,6 +313,7 @@ async fn simulate(
     start_members(run, cluster, scenario)?;
     let _keep_alive = SimRuntime::spawn("keep alive", cluster.clone().keep_alive());
     limit_links(run, *usual_links);
+    routes::schedule(world, &cluster.members, &plan.routes);
     script.start(nemesis, &plan.steps);
     prepare_ambushes(nemesis, &plan.faults);
     let _nemesis = SimRuntime::spawn("nemesis", nemesis.clone().run(plan.faults.clone()));
@@ -331,6 +334,7 @@ async fn simulate(
         run.check(|checks| checks.on_time(world.now_ns()));
         resources::check_running(run, cluster);
         check_leader_reports(run, cluster);
+        report_outages(run, cluster);
         inspections.poll(run, cluster);
     }
     run.violation().map_or(Ok(()), Err)?;
@@ -344,7 +348,7 @@ async fn simulate(
     run.checks().on_heal(world.now_ns());
     heal(run, cluster, *usual_links);
     let end_states = recover(run, cluster, scenario, &clients).await?;
-    resources::check_recovered(run, cluster).await?;
+    resources::check_recovered(run, cluster, clients.frozen).await?;
     era.handover().map_or(Ok(()), |handover| handover.check_end(run, cluster))?;
     check_final_backup(run, cluster).await?;
     check_all_ready(cluster)?;
@@ -361,6 +365,14 @@ fn check_leader_reports(run: &RunContext, cluster: &Cluster) {
         let has_leader = run.world.look(*node, || open.has_leader());
         let timeout_ns = open.inspect_election_timeout().as_nanos() as u64;
         run.check(|checks| checks.on_leader_report(run.world.now_ns(), node.0, has_leader, timeout_ns));
+    }
+}
+
+/// Tells the checks which members are paused, so that they know who lacks a quorum.
+fn report_outages(run: &RunContext, cluster: &Cluster) {
+    for node in &cluster.members {
+        let local_ns = run.world.clock(*node).now_ns();
+        run.checks().on_quorum_sample(node.0, local_ns, |other| run.world.is_paused(NodeId(other)));
     }
 }
 

@@ -5,6 +5,7 @@ pub(crate) mod drill;
 pub(crate) mod exemptions;
 pub(crate) mod files;
 pub(crate) mod plan;
+pub(crate) mod routes;
 pub(crate) mod runbook;
 pub(crate) mod script;
 pub(crate) mod shape;

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::client_fault::TimedClientFault;
+use super::routes::{self, Route};
 use super::script::PlannedStep;
 use super::variation::{self, Variation};
 use super::{Scenario, shape};
@@ -38,6 +39,9 @@ pub struct Plan {
     pub users: bool,
     #[serde(default)]
     pub network: NetworkProfile,
+    /// The members that are far apart.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub routes: Vec<Route>,
     /// Chance that a read from a connection returns fewer bytes than have arrived.
     #[serde(default)]
     pub short_reads_ppm: u32,
@@ -142,6 +146,7 @@ pub fn draw(scenario: &Scenario, seed: u64) -> Plan {
     let (network, short_reads_ppm) = draw_network(scenario, salted("plan.weather"));
     Plan {
         without,
+        routes: routes::draw(scenario, cluster.members, salted("plan.routes")),
         cluster,
         variations: variation::draw(scenario, salted("plan.variations"))
             .into_iter()

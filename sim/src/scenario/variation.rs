@@ -50,6 +50,8 @@ pub enum Variation {
     /// Clients that give up early and try the same member again, so that entries pile up at a leader that is cut
     /// off. With `replaces_members`, its client abandons changes instead. No seed draws this.
     Impatient,
+    /// A client that watches all keys and never reads.
+    FrozenWatcher,
 }
 
 /// Each variation with its chance in percent.
@@ -80,5 +82,6 @@ pub fn draw(scenario: &Scenario, mut random: RandomStream) -> BTreeSet<Variation
     let has_users = scenario.auth_users > 0 && !scenario.auth_stays_disabled;
     drawn.extend((has_users && random.below(4) == 0).then_some(Variation::Encrypted));
     drawn.extend((random.below(4) == 0).then_some(Variation::Hopping));
+    drawn.extend((random.below(6) == 0).then_some(Variation::FrozenWatcher));
     if scenario.varied { drawn } else { BTreeSet::new() }
 }

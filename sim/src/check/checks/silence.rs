@@ -203,6 +203,12 @@ impl Checks {
         self.record(checked)
     }
 
+    /// Notes whether the member of `node`, whose own clock shows `local_ns`, could commit an entry now.
+    pub(crate) fn on_quorum_sample(&mut self, node: u32, local_ns: u64, is_paused: impl Fn(u32) -> bool) {
+        let has_quorum = self.availability.topology.has_quorum(&self.faults, node, is_paused);
+        self.leases.outages.sample(node, local_ns, has_quorum);
+    }
+
     /// True time is now `time_ns`. Nothing that clients wait for may be overdue.
     pub fn on_time(&mut self, time_ns: u64) -> Checked {
         let checked = self.check_time(time_ns);

@@ -3,12 +3,20 @@
 //! Time counts while a leader ticks the lease clock. Between two ticks of one leader, exactly the time on
 //! its own clock has passed. Between the last tick of a leader and the first tick of its successor, no time
 //! has passed at least, and at most the time on the successor's clock since it became leader.
+//!
+//! A leader that was held up cannot know whether renewals were possible. For that interval and a second after it, as
+//! little may have passed as its ticks say.
 
 use std::collections::BTreeMap;
 
 use etched::types::RequestId;
 
 use super::Tick;
+
+/// A leader is held up by a tick that takes longer than this to apply.
+const PROMPT_NS: u64 = 240_000_000;
+/// Time after that in which the lease clock may still stand.
+const GRACE_NS: u64 = 1_000_000_000;
 
 /// Time since the start of the cluster, in nanoseconds.
 #[derive(Clone, Copy, Debug, Default)]
@@ -23,10 +31,10 @@ pub(super) struct TimedTick {
     pub term: u64,
     /// The replicated lease clock after the tick.
     pub clock_ms: u64,
-    node: u32,
+    pub node: u32,
     incarnation: u64,
     /// The leader's own clock at the proposal.
-    local_ns: u64,
+    pub local_ns: u64,
     /// True time at the proposal.
     pub proposed_ns: u64,
 }
@@ -37,6 +45,8 @@ pub(super) struct Interval {
     pub last: TimedTick,
     pub tick: TimedTick,
     pub at_most_ns: u64,
+    /// The longest that one of the few ticks before `last` took to apply.
+    pub commit_ns: u64,
 }
 
 #[derive(Debug, Default)]
@@ -47,6 +57,14 @@ pub(super) struct Clock {
     leaders: BTreeMap<u64, (u32, u64)>,
     /// Proposals of members' own requests: node, its own clock, and true time.
     proposed: BTreeMap<RequestId, (u32, u64, u64)>,
+    /// Each node's own clock when it last applied a tick to a lease clock, by node and lease clock.
+    applied: BTreeMap<(u32, u64), u64>,
+    /// The times that the last ticks took to apply on their leader.
+    commits_ns: [u64; 3],
+    /// True time at which a fault of each node last began or ended.
+    disturbed_ns: BTreeMap<u32, u64>,
+    /// The term of the last leader that was held up, and its own clock at the end of [`GRACE_NS`].
+    held_up_until: (u64, u64),
 }
 
 impl Clock {
@@ -73,6 +91,14 @@ impl Clock {
         self.proposed.insert(request_id, (node, local_ns, time_ns));
     }
 
+    pub fn applied_by(&mut self, node: u32, clock_ms: u64, local_ns: u64) {
+        self.applied.insert((node, clock_ms), local_ns);
+    }
+
+    pub fn disturbed(&mut self, time_ns: u64, node: u32) {
+        self.disturbed_ns.insert(node, time_ns);
+    }
+
     /// The request was applied and needs no record any more.
     pub fn forget(&mut self, request_id: Option<RequestId>) {
         if let Some(request_id) = request_id {
@@ -93,10 +119,31 @@ impl Clock {
         let incarnation = request_id.incarnation;
         let tick = TimedTick { term, clock_ms, node, incarnation, local_ns, proposed_ns };
         let last = self.last.replace(tick)?;
-        let (at_least_ns, at_most_ns) = self.between(&last, &tick);
+        let (mut at_least_ns, at_most_ns) = self.between(&last, &tick);
+        let applied_ns = self.applied.get(&(last.node, last.clock_ms)).unwrap_or(&tick.local_ns);
+        let took_ns = applied_ns.saturating_sub(last.local_ns);
+        if took_ns > PROMPT_NS || self.was_held_up(&last, &tick) {
+            self.held_up_until = (term, local_ns + GRACE_NS);
+        }
+        if (last.term, last.local_ns) < self.held_up_until {
+            // Both readings are rounded down.
+            at_least_ns = at_least_ns.min(clock_ms.saturating_sub(last.clock_ms + 1) * 1_000_000);
+        }
+        let [oldest, older, old] = self.commits_ns;
+        self.commits_ns = [older, old, took_ns];
         self.elapsed.at_least += at_least_ns;
         self.elapsed.at_most += at_most_ns;
-        Some(Interval { last, tick, at_most_ns })
+        Some(Interval { last, tick, at_most_ns, commit_ns: oldest.max(older).max(old) })
+    }
+
+    /// Whether a fault has hit the leader between two ticks, or a proposal of its own has failed then or just before.
+    fn was_held_up(&self, last: &TimedTick, tick: &TimedTick) -> bool {
+        let around = last.local_ns.saturating_sub(PROMPT_NS)..tick.local_ns;
+        self.disturbed_ns.get(&tick.node).is_some_and(|at_ns| *at_ns >= last.proposed_ns)
+            || self
+                .proposed
+                .values()
+                .any(|(node, local_ns, _)| *node == tick.node && around.contains(local_ns))
     }
 
     /// The time between two consecutive ticks, at least and at most.

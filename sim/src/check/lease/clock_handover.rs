@@ -6,7 +6,7 @@ use crate::check::violation::{Checked, violation};
 
 /// The ticks are in the order of their leaders' terms, and the replicated lease clock advances by no more
 /// than the time that has passed, which may be wrong by `slack_ns`. Within a term the latter is `lease:no-early-expiry`.
-pub(super) fn check(Interval { last, tick, at_most_ns }: &Interval, slack_ns: u64) -> Checked {
+pub(super) fn check(Interval { last, tick, at_most_ns, .. }: &Interval, slack_ns: u64) -> Checked {
     if tick.term < last.term {
         violation!(
             "lease:clock-handover",

@@ -10,6 +10,7 @@ mod clock_handover;
 mod inherit;
 mod list_order;
 mod no_early_expiry;
+mod outage;
 mod queries;
 mod quiet_period;
 mod stays_alive;
@@ -82,6 +83,7 @@ pub struct LeaseCounts {
 pub struct Leases {
     clock: Clock,
     quiet: QuietPeriod,
+    pub(super) outages: outage::Outages,
     /// By id, oldest first.
     by_id: BTreeMap<i64, Vec<Lease>>,
     /// Ids of the leases that have not ended.
@@ -120,10 +122,12 @@ impl Leases {
     /// All faults have ended, and clients send no keep-alives any more.
     pub fn healed(&mut self, time_ns: u64) {
         self.healed_ns = Some(time_ns);
+        self.quiet.unhealthy_nodes.iter().for_each(|node| self.clock.disturbed(time_ns, *node));
     }
 
     /// A node became healthy or unhealthy.
     pub fn node(&mut self, time_ns: u64, node: u32, is_healthy: bool) {
+        self.clock.disturbed(time_ns, node);
         self.quiet.set_node_health(time_ns, node, is_healthy);
     }
 
@@ -134,6 +138,9 @@ impl Leases {
 
     /// An observation of a member whose own clock shows `local_ns`.
     pub fn observe(&mut self, time_ns: u64, node: u32, local_ns: u64, observation: &Observation) {
+        if let Observation::LeaseTicked { clock_ms, .. } = observation {
+            self.clock.applied_by(node, *clock_ms, local_ns);
+        }
         match observation {
             Observation::Proposed { request_id, trace: None } => {
                 self.clock.proposed(*request_id, node, local_ns, time_ns);
@@ -213,6 +220,9 @@ impl Leases {
         if let Some(interval) = self.clock.tick(tick, request_id) {
             clock_handover::check(&interval, self.slack_ns)?;
             steady_clock::check(&self.quiet, &interval)?;
+            if self.live.iter().any(|id| self.last(*id).is_some_and(|lease| lease.start.is_some())) {
+                self.outages.check(&interval)?;
+            }
         }
         let now = self.clock.elapsed();
         for id in self.live.clone() {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 #[derive(Debug, Default)]
 pub(super) struct QuietPeriod {
-    unhealthy_nodes: BTreeSet<u32>,
+    pub unhealthy_nodes: BTreeSet<u32>,
     unhealthy_links: BTreeSet<(u32, u32)>,
     /// Last report about a node or link. Each report restarts the period.
     changed_ns: u64,

@@ -129,14 +129,20 @@ impl Topology {
         (1..1_u32 << healthy.len()).filter_map(majority).collect()
     }
 
+    /// Whether `node` runs, and exchanges messages with a quorum of members that run.
+    pub fn has_quorum(&self, faults: &ActiveFaults, node: u32, is_paused: impl Fn(u32) -> bool) -> bool {
+        let answers = |other| {
+            faults.faults_of(other).is_some()
+                && !is_paused(other)
+                && self.links_between(node, other).iter().all(|(link, _)| *link != Link::Cut)
+        };
+        answers(node) && self.is_quorum(node, answers)
+    }
+
     /// Whether the leader has a quorum, but only with a faulty member or a slow link in it.
     pub fn has_half_failed_leader(&self, faults: &ActiveFaults) -> bool {
         let leader = faults.leader();
-        let answers = |node| {
-            faults.faults_of(node).is_some()
-                && self.links_between(leader, node).iter().all(|(link, _)| *link != Link::Cut)
-        };
         let is_prompt = |node| self.is_healthy(faults, node) && self.good_since(leader, node).is_some();
-        answers(leader) && self.is_quorum(leader, answers) && !self.is_quorum(leader, is_prompt)
+        self.has_quorum(faults, leader, |_| false) && !self.is_quorum(leader, is_prompt)
     }
 }

@@ -140,6 +140,31 @@ impl DiskControl {
         self.edit(|tree| tree.used_bytes())
     }
 
+    /// Bytes of the files that are deleted, but still open.
+    pub(crate) fn deleted_bytes(&self) -> u64 {
+        self.edit(|tree| tree.deleted_bytes())
+    }
+
+    /// The size of each table in the folders that have an open one, and the number of its open descriptors. Other
+    /// folders are copies that an operator has left.
+    pub(crate) fn table_usage(&self) -> Vec<(u64, usize)> {
+        self.edit(|tree| {
+            let descriptors = |inode: Inode| tree.open_files().filter(|open| *open == inode).count();
+            let mut folders: BTreeMap<String, Vec<(u64, usize)>> = BTreeMap::new();
+            for (path, inode) in tree.paths(false) {
+                if let Some((folder, _)) = path.rsplit_once('/').filter(|_| path.ends_with(".table")) {
+                    let usage = (tree.content(inode).length(), descriptors(inode));
+                    folders.entry(folder.to_owned()).or_default().push(usage);
+                }
+            }
+            folders
+                .into_values()
+                .filter(|tables| tables.iter().any(|(_, open)| *open > 0))
+                .flatten()
+                .collect()
+        })
+    }
+
     /// The durable files and their durable bytes.
     pub fn copy(&self) -> DiskCopy {
         DiskCopy(self.durable_files())

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use etched::runtime::{BlockFile, Disk, File, OpenMode};
 
-use super::{BadWrite, DiskNode, Holder, Kind, SyncEvent};
+use super::{BadWrite, DiskNode, Holder, Inode, Kind, SyncEvent};
 use crate::world::blocking::{self, add_delay};
 use crate::world::process_id::{ProcessId, current_process};
 use crate::world::{Activity, Fact, NodeId, WorldState};
@@ -33,6 +33,7 @@ pub(super) struct OpenFile {
     /// The process that opened the file; `None` if the runner did. Operations fail once it has ended.
     owner: Option<ProcessId>,
     id: usize,
+    _descriptor: Arc<Inode>,
     path: Arc<str>,
     /// Whether the storage engine has it open as one of its tables.
     is_table: bool,
@@ -72,7 +73,15 @@ impl SimDisk {
             (found, _) => found?,
         };
         let (world, disk) = (self.world.clone(), self.disk.clone());
-        Ok(OpenFile { world, disk, owner: self.owner, id, path: path.into(), is_table: false })
+        Ok(OpenFile {
+            world,
+            disk,
+            owner: self.owner,
+            id,
+            _descriptor: medium.tree.open(id),
+            path: path.into(),
+            is_table: false,
+        })
     }
 }
 

@@ -155,6 +155,7 @@ impl DiskNode {
 
     pub fn node_died(&self, power_cut: bool, now_ns: u64) {
         let mut medium = self.medium();
+        medium.tree.close_all();
         if power_cut {
             let lost = match medium.lose() {
                 Loss::All => "all",

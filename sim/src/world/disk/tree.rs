@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
+use std::sync::{Arc, Weak};
 
 use super::content::{Content, Loss};
 use crate::world::rng::RandomStream;
@@ -49,6 +50,8 @@ pub struct Tree {
     mount_point: String,
     /// By inode. Nothing is freed, because open files refer to their inodes.
     objects: Vec<(Kind, Content)>,
+    /// The descriptors that the node's process has opened. Each lasts as long as its token.
+    descriptors: Vec<Weak<Inode>>,
     now: Entries,
     durable: Entries,
     pending: Vec<Change>,
@@ -67,7 +70,14 @@ fn children(entries: &Entries, folder: Inode) -> impl Iterator<Item = (&String, 
 impl Tree {
     pub(super) fn new(mount_point: String) -> Tree {
         let (objects, none) = (vec![(Kind::Folder, Content::default())], Entries::new());
-        Tree { mount_point, objects, now: none.clone(), durable: none, pending: Vec::new() }
+        Tree {
+            mount_point,
+            objects,
+            descriptors: Vec::new(),
+            now: none.clone(),
+            durable: none,
+            pending: Vec::new(),
+        }
     }
 
     pub fn kind(&self, inode: Inode) -> &Kind {
@@ -268,8 +278,34 @@ impl Tree {
         (self.now, self.durable, self.pending) = Default::default();
     }
 
+    /// Opens a descriptor, which closes with the last clone of the result.
+    pub(super) fn open(&mut self, inode: Inode) -> Arc<Inode> {
+        let descriptor = Arc::new(inode);
+        self.descriptors.retain(|other| other.strong_count() > 0);
+        self.descriptors.push(Arc::downgrade(&descriptor));
+        descriptor
+    }
+
+    /// The process has ended.
+    pub(super) fn close_all(&mut self) {
+        self.descriptors.clear();
+    }
+
+    /// The file of each open descriptor.
+    pub(super) fn open_files(&self) -> impl Iterator<Item = Inode> {
+        self.descriptors.iter().filter_map(|descriptor| descriptor.upgrade().map(|inode| *inode))
+    }
+
+    /// The space of the files that have no name any more, but are still open.
+    pub(super) fn deleted_bytes(&self) -> u64 {
+        let mut open: BTreeSet<Inode> = self.open_files().collect();
+        self.now.values().for_each(|inode| _ = open.remove(inode));
+        open.into_iter().map(|inode| self.content(inode).length()).sum()
+    }
+
+    /// The space in use, as `df` shows it.
     pub(super) fn used_bytes(&self) -> u64 {
-        self.now.values().map(|inode| self.content(*inode).length()).sum()
+        self.now.values().map(|inode| self.content(*inode).length()).sum::<u64>() + self.deleted_bytes()
     }
 
     /// All paths that there are now, or all durable ones.

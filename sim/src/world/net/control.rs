@@ -114,6 +114,15 @@ impl NetControl {
         self.fault("latency", &[&[from], &[to]], |net| net.link(from.0, to.0).latency = latency);
     }
 
+    /// Makes the route between two machines longer by `round_trip_ms`, also for open connections.
+    pub(crate) fn set_distance(&self, a: NodeId, b: NodeId, round_trip_ms: u32) {
+        self.fault("distance", &[&[a], &[b]], |net| {
+            for (from, to) in [(a, b), (b, a)] {
+                net.link(from.0, to.0).distance_ns = u64::from(round_trip_ms) * 500_000;
+            }
+        });
+    }
+
     /// Sets the delay of every link but the loop-backs, also for machines added later.
     pub fn set_latency_all(&self, latency: Latency) {
         self.fault("latency", &[], |net| {

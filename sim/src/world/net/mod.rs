@@ -1,16 +1,17 @@
 //! The simulated network: TCP connections over links that may be slow or cut, in one direction or both.
 //!
 //! Modelled of TCP:
-//! - A writer waits when 64 KiB are unacknowledged. Acknowledgements need an open link back.
+//! - A writer waits when 64 KiB are unacknowledged, or 4 MiB on a long route. Acknowledgements need an open link back.
 //! - A cut link delays data until it is opened again. It loses no data, but it loses resets.
 //! - A connect over a cut link or to a machine without power retries like SYNs and times out after about
 //!   two minutes. A connect to a port without a listener is refused.
 //! - The end of a process closes its connections. If the link is cut, the peer gets a reset in response
 //!   to its next data.
 //! - Closing a connection with unread data resets it.
-//! - A link may have a limited bandwidth, which its connections share.
+//! - A link may have a limited bandwidth, which its connections share. Congestion control bounds what each of them has
+//!   in the link's queue; the rest waits in its socket.
 //!
-//! Not modelled: retransmission time-outs of established connections, window scaling, congestion.
+//! Not modelled: retransmission time-outs of established connections, slow start.
 
 mod control;
 mod dial;
@@ -211,19 +212,28 @@ impl NetState {
     /// Sends a payload from `side`, behind everything that it has sent before.
     fn send(&mut self, slot: usize, side: usize, payload: Payload, now: u64, effects: &mut Effects) {
         let Some(conn) = self.conns[slot].as_deref_mut() else { return };
+        conn.pipes[side].write(payload);
+        self.transmit(slot, side, now, effects);
+    }
+
+    /// Puts what waits in the socket of `side` on the link, as far as the congestion window allows.
+    fn transmit(&mut self, slot: usize, side: usize, now: u64, effects: &mut Effects) {
+        let Some(conn) = self.conns[slot].as_deref_mut() else { return };
         let (from, to) = (conn.ends[side].node, conn.ends[1 - side].node);
         let link = &mut self.links[from as usize][to as usize];
-        let pipe = &mut conn.pipes[side];
-        if let Payload::Data(data) = &payload
-            && link.bytes_per_second.is_none()
-            && pipe.extend_last(data, now)
-        {
-            return;
-        }
-        let at = link.arrival_of(now, payload.len());
-        let generation = conn.generation;
-        if let Some(at) = pipe.push(payload, now, at) {
-            effects.schedule.push((at, PipeId { slot, generation, side }));
+        let (pipe, generation) = (&mut conn.pipes[side], conn.generation);
+        pipe.is_scaled = link.distance_ns > 0;
+        while let Some(payload) = pipe.take_unsent(link.congestion_window()) {
+            if let Payload::Data(data) = &payload
+                && link.bytes_per_second.is_none()
+                && pipe.extend_last(data, now)
+            {
+                continue;
+            }
+            let at = link.arrival_of(now, payload.len());
+            if let Some(at) = pipe.push(payload, now, at) {
+                effects.schedule.push((at, PipeId { slot, generation, side }));
+            }
         }
     }
 
@@ -308,6 +318,7 @@ impl NetState {
         if let Some(at) = conn.pipes[side].arm() {
             effects.schedule.push((at, id));
         }
+        self.transmit(slot, side, now, effects);
         if reply_with_reset {
             self.send_reset(slot, 1 - side, now, effects);
         }

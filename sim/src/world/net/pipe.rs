@@ -6,7 +6,9 @@ use std::task::Waker;
 use crate::world::{Facts, Message, NodeId};
 
 /// Bytes that may be written and not yet acknowledged.
-pub(super) const WINDOW_BYTES: usize = 64 * 1024;
+const WINDOW_BYTES: usize = 64 * 1024;
+/// The same on a long route, where Linux lets a socket's buffer grow this far.
+const SCALED_WINDOW_BYTES: usize = 4 * 1024 * 1024;
 
 /// The content of a segment.
 #[derive(Debug)]
@@ -40,6 +42,8 @@ pub(super) struct Pipe {
     connection: u64,
     from: u32,
     to: u32,
+    /// Written, and waiting for the congestion window.
+    unsent: VecDeque<Payload>,
     queue: VecDeque<Segment>,
     inbox: VecDeque<Vec<u8>>,
     /// Bytes of the first inbox element that were read already.
@@ -51,6 +55,8 @@ pub(super) struct Pipe {
     last_push_ns: u64,
     /// Whether the agenda has an entry for the first segment.
     pub(super) armed: bool,
+    /// Whether the window is [`SCALED_WINDOW_BYTES`].
+    pub(super) is_scaled: bool,
     pub(super) finish_sent: bool,
     pub(super) finish_received: bool,
     pub(super) reset_queued: bool,
@@ -66,7 +72,36 @@ impl Pipe {
 
     /// Number of bytes that the writer may add now.
     pub(super) fn space(&self) -> usize {
-        WINDOW_BYTES.saturating_sub(self.used)
+        (if self.is_scaled { SCALED_WINDOW_BYTES } else { WINDOW_BYTES }).saturating_sub(self.used)
+    }
+
+    /// Adds a payload to the socket's buffer.
+    pub(super) fn write(&mut self, payload: Payload) {
+        self.used += payload.len();
+        match payload {
+            Payload::Data(_) => {}
+            Payload::Finish => self.finish_sent = true,
+            Payload::Reset => {
+                self.reset_queued = true;
+                self.unsent.clear();
+            }
+        }
+        self.unsent.push_back(payload);
+    }
+
+    /// Takes the next segment out of that buffer, unless `congestion_window` bytes are on their way.
+    pub(super) fn take_unsent(&mut self, congestion_window: Option<usize>) -> Option<Payload> {
+        if let (Some(window), Payload::Data(data)) = (congestion_window, self.unsent.front_mut()?) {
+            // With two segments to a window, one is sent while the other is acknowledged.
+            let bytes = data.len().min(window / 2);
+            if self.queue.iter().map(|segment| segment.payload.len()).sum::<usize>() + bytes > window {
+                return None;
+            }
+            if bytes < data.len() {
+                return Some(Payload::Data(data.drain(..bytes).collect()));
+            }
+        }
+        self.unsent.pop_front()
     }
 
     /// Adds to the last segment when that was written at the same instant.
@@ -75,7 +110,6 @@ impl Pipe {
             Some(Segment { payload: Payload::Data(last), message, .. }) if self.last_push_ns == now => {
                 self.facts.update(*message, |message| message.data.extend_from_slice(data));
                 last.extend_from_slice(data);
-                self.used += data.len();
                 true
             }
             _ => false,
@@ -86,12 +120,9 @@ impl Pipe {
     /// delivery if the agenda needs an entry for it.
     pub(super) fn push(&mut self, payload: Payload, now: u64, at: u64) -> Option<u64> {
         let at = self.queue.back().map_or(at, |last| last.at.max(at));
-        self.used += payload.len();
         let message = self.record(&payload, now, at);
-        match payload {
-            Payload::Data(_) => self.last_push_ns = now,
-            Payload::Finish => self.finish_sent = true,
-            Payload::Reset => self.reset_queued = true,
+        if matches!(payload, Payload::Data(_)) {
+            self.last_push_ns = now;
         }
         self.queue.push_back(Segment { at, payload, message });
         self.arm_if(self.queue.len() == 1)
@@ -158,6 +189,7 @@ impl Pipe {
 
     /// Drops all segments on their way.
     pub(super) fn purge(&mut self) {
+        self.unsent.clear();
         self.queue.clear();
         self.reset_queued = false;
         self.used = 0;
