@@ -6,10 +6,12 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 /// The release with format 1. It has neither snapshots nor backups.
 pub const FORMAT_1: &str = "2f8634b";
+/// The releases with format 2.
+pub const FORMAT_2: [&str; 2] = ["fc9b338", "83d205d"];
 /// The folder of the sample of format 3.
 pub const FORMAT_3: &str = "format-3";
 /// All releases, oldest first.
-pub const RELEASES: [&str; 3] = [FORMAT_1, "fc9b338", "83d205d"];
+pub const RELEASES: [&str; 4] = [FORMAT_1, FORMAT_2[0], FORMAT_2[1], "7a111ee"];
 
 /// The commit and the binary that `run` was given.
 pub fn given_release() -> (String, String) {

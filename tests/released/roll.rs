@@ -11,7 +11,7 @@ use etched_proto::etcdserverpb::downgrade_request::DowngradeAction;
 
 use super::client::{Client, eventually, put};
 use super::contents::write_round;
-use super::fixture::{FORMAT_1, Folder, given_release, succeed};
+use super::fixture::{FORMAT_1, FORMAT_2, Folder, given_release, succeed};
 use super::member::{CURRENT, Member, assert_equal_digests};
 use crate::launch::free_address;
 
@@ -47,11 +47,14 @@ fn roll() {
         members[0].flags.pop();
         members[0].start(current);
         load.step(&members, &format!("{commit} refuses a migrated directory"));
-    } else {
+    } else if FORMAT_2.contains(&commit.as_str()) {
         one_at_a_time(&mut members, current, &load, None);
         downgrade(&members, DowngradeAction::Enable, "3.6.0");
         one_at_a_time(&mut members, &released, &load, Some(current));
         downgrade(&members, DowngradeAction::Cancel, "3.7.0");
+    } else {
+        one_at_a_time(&mut members, current, &load, None);
+        one_at_a_time(&mut members, &released, &load, None);
     }
     load.is_over.store(true, Ordering::Relaxed);
     writers.into_iter().for_each(|writer| writer.join().expect("no writer gives up"));
@@ -61,7 +64,6 @@ fn roll() {
 
 /// `newer` converts the directories first.
 fn one_at_a_time(members: &mut [Member], binary: &str, load: &Load, newer: Option<&str>) {
-    let outcome = if newer.is_some() { "downgraded" } else { "upgraded" };
     for number in 0..members.len() {
         members[number].stop();
         load.await_progress();
@@ -70,7 +72,7 @@ fn one_at_a_time(members: &mut [Member], binary: &str, load: &Load, newer: Optio
             succeed(Command::new(newer).args(["util", "downgrade", &members[number].data_dir]));
         }
         members[number].start(binary);
-        load.step(members, &format!("m{number} is {outcome}"));
+        load.step(members, &format!("m{number} runs {binary}"));
     }
 }
 
