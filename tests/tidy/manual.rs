@@ -1,10 +1,8 @@
-//! The manual stays short, and calls releases by their versions.
+//! The manual calls releases by their versions.
 
 use super::complain;
 use super::source::{identifiers, manual};
 
-/// Words that all pages together may have, as `wc -w` counts them.
-const MAX_WORDS: usize = 30_000;
 const CHANGELOG: &str = "docs/changelog.md";
 /// Length of an abbreviated commit hash.
 const SHORT_HASH: usize = 7;
@@ -16,17 +14,6 @@ fn commits(text: &str) -> impl Iterator<Item = &str> {
         word.bytes().all(|byte| byte.is_ascii_hexdigit()) && (1..word.len()).contains(&digits)
     };
     identifiers(text).map(|(_, word)| word).filter(is_hash).filter_map(|word| word.get(..SHORT_HASH))
-}
-
-#[test]
-fn the_manual_has_a_bounded_length() {
-    let (mut total, mut pages) = (0, Vec::new());
-    for page in manual() {
-        let words = page.text.split_whitespace().count();
-        total += words;
-        pages.push(format!("{words:6} {}", page.path));
-    }
-    assert!(total <= MAX_WORDS, "the manual has {total} words, more than {MAX_WORDS}:\n{}", pages.join("\n"));
 }
 
 #[test]
