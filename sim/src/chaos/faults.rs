@@ -38,9 +38,11 @@ pub fn is_possible(fault: &Fault, members: u32) -> bool {
             | Lag
             | Kill
             | KillLeader
+            | KillFollowers
             | PowerCut
             | PowerCutAll
             | Pause
+            | PauseAll
             | Stop
             | RollingRestart
             | Wipe
@@ -113,6 +115,11 @@ async fn inject(
         FaultKind::Kill | FaultKind::KillLeader | FaultKind::PowerCut => {
             kill(run, member.into_iter().collect(), duration).await;
         }
+        FaultKind::KillFollowers => {
+            let followers = all.into_iter().filter(|other| member.is_some_and(|leader| *other != leader));
+            kill(run, followers.collect(), duration).await;
+        }
+        FaultKind::PauseAll => drop(join_all(all.into_iter().map(|it| pause(run, Some(it), duration))).await),
         FaultKind::Pause => pause(run, member, duration).await,
         FaultKind::Stop => restart(run, member.into_iter().collect()).await?,
         FaultKind::RollingRestart => restart(run, all).await?,

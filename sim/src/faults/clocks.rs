@@ -100,7 +100,7 @@ impl Inject for ClockJump {
         let clock = nemesis.run.world.clock(NodeId(self.member));
         clock.jump_forward(Duration::from_millis(self.forward_ms));
         clock.jump_wall(self.wall_clock_ms * 1_000_000);
-        nemesis.run.checks().on_disturbance(nemesis.run.world.now_ns());
+        nemesis.run.checks().on_clock_jump(nemesis.run.world.now_ns(), self.member);
         Some(Effect::Struck)
     }
 }

@@ -1,6 +1,8 @@
 //! The mutants of the node.
 
 mutants! {
+    /// The lease clock runs on while its leader has no quorum or is paused. Etched had this bug.
+    OutageCounts => "outage-counts", "lease-without-a-quorum", ["lease:outage"];
     /// Puts take no memory in the account, so they outrun its readings. Etched had this bug.
     PutsOutrunReadings => "puts-outrun-readings", "memory", ["cluster:memory-limit"];
     /// Deletes take no memory in the account, although their tombstones do. Etched had this bug.

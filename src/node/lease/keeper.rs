@@ -12,7 +12,8 @@
 //! - never without leases. v2 keys with a TTL count as leases here.
 //!
 //! A new leader first applies all entries committed before its term, then continues the clock from the last
-//! tick. The clock stands still while there is no leader, so no lease is shortened.
+//! tick. The clock stands still while there is no leader, so no lease is shortened. It also stops when a tick takes much
+//! longer than the last ones, or the keeper wakes late.
 //!
 //! No revoke is proposed for an expired lease (etcd bug #10686), and a deposed leader's ticks are rejected (etcd bug
 //! #15247). The mutants `renewal-loses-timer` and `deposed-leader-ticks` reproduce those symptoms by other means.
@@ -43,6 +44,8 @@ const SOON: Duration = Duration::from_millis(100);
 const GATHER: Duration = Duration::from_millis(2);
 /// Pause after a failed proposal or read.
 const RETRY: Duration = Duration::from_millis(10);
+/// Time by which a tick or a wait may be late before the clock stops.
+const LATE: Duration = Duration::from_millis(250);
 
 /// The lease keeper of one member.
 pub(super) struct Keeper<'a, R: Runtime> {
@@ -89,8 +92,7 @@ impl<R: Runtime> Keeper<'_, R> {
     /// Proposes ticks. The caller drops this future when this member does not lead `term` any more.
     async fn run_as_leader(&self, term: u64) -> Infallible {
         let (consensus, queues) = (self.consensus, self.lessor);
-        let mut schedule =
-            Schedule { clock: self.continue_clock(term).await, last: None, applied: None, answered_ms: 0 };
+        let mut schedule = Schedule::new(self.continue_clock(term).await);
         let mut expected = 1;
         queues.set_clock(Some(schedule.clock));
         #[cfg(mutants)]
@@ -105,10 +107,13 @@ impl<R: Runtime> Keeper<'_, R> {
             // Without leases the wait has no end, and a view keeps compacted records in memory.
             drop(view);
             if keep_alives.is_empty() && !is_due {
+                self.run_clock(&mut schedule, next.map(|next| next.check + LATE));
                 self.wait(next.map(|next| next.check), has_unsettled).await;
                 continue;
             }
-            schedule.last = Some(now);
+            let expected_by = now + schedule.commit_limit();
+            self.run_clock(&mut schedule, Some(expected_by));
+            (schedule.last, schedule.is_unanswered) = (Some(now), true);
             let renewed: Vec<LeaseId> = keep_alives.iter().map(|queued| queued.request).collect();
             mutant!(NewLeaderRenewsAll =>
                 let renewed = super::super::mutants::renew_all(&self.state.view(), renewed, schedule.applied));
@@ -124,7 +129,7 @@ impl<R: Runtime> Keeper<'_, R> {
                 .and_then(|applied| applied.response)
             {
                 Ok(Response::LeaseTick(response)) => {
-                    schedule.answered_ms = clock_ms;
+                    schedule.answered(clock_ms, R::now() - now);
                     respond(keep_alives, &response.ttls);
                 }
                 Ok(_) | Err(Error::Stopped) => respond_to_all(keep_alives, &Err(Refusal::Stopped)),
@@ -138,6 +143,14 @@ impl<R: Runtime> Keeper<'_, R> {
             // half of them while the other half gets its responses.
             expected = (count + queues.keep_alives.len()).div_ceil(2);
             schedule.applied = consensus.status().applied_index;
+        }
+    }
+
+    /// Lets the clock run until `until`, unless the last tick has failed: only a commit shows that an outage is over.
+    fn run_clock(&self, schedule: &mut Schedule, until: Option<Instant>) {
+        if !schedule.is_unanswered {
+            schedule.clock.run_until(R::now(), until);
+            self.lessor.set_clock(Some(schedule.clock));
         }
     }
 
@@ -166,9 +179,9 @@ impl<R: Runtime> Keeper<'_, R> {
         loop {
             if let Ok(view) = self.state.barrier(RequestContext::default()).await {
                 mutant!(ClockRunsOn => if let Some(old) = self.lessor.clock() {
-                    return LeaseClock { term, ..old };
+                    return LeaseClock::new(term, old.clock_ms, old.when(0));
                 });
-                return LeaseClock { term, clock_ms: view.leases().clock(), started: R::now() };
+                return LeaseClock::new(term, view.leases().clock(), R::now());
             }
             R::sleep(RETRY).await;
         }
@@ -201,6 +214,10 @@ struct Schedule {
     applied: Option<u64>,
     /// The clock of the last tick that has a response.
     answered_ms: u64,
+    /// Whether a later tick has none.
+    is_unanswered: bool,
+    /// The times that the last two responses have taken.
+    commit_times: [Duration; 2],
 }
 
 /// The next tick, if there are no keep-alives.
@@ -213,6 +230,22 @@ struct NextTick {
 }
 
 impl Schedule {
+    fn new(clock: LeaseClock) -> Self {
+        let commit_times = [Duration::ZERO; 2];
+        Schedule { clock, last: None, applied: None, answered_ms: 0, is_unanswered: false, commit_times }
+    }
+
+    fn answered(&mut self, clock_ms: u64, commit_time: Duration) {
+        (self.answered_ms, self.is_unanswered) = (clock_ms, false);
+        self.commit_times = [self.commit_times[1], commit_time];
+    }
+
+    /// The time after which a tick without a response means an outage. A cluster whose disks or links are always slow
+    /// does renew leases, so they must expire in time there.
+    fn commit_limit(&self) -> Duration {
+        LATE + 2 * self.commit_times[0].min(self.commit_times[1])
+    }
+
     /// `None` without leases.
     fn next(&self, view: &View, applied: Option<u64>, now: Instant) -> Option<NextTick> {
         let leases = view.leases();
@@ -228,7 +261,7 @@ impl Schedule {
         let interval = if is_busy { BUSY } else { IDLE };
         mutant!(NoIdleTicks => let interval = Duration::from_secs(3600));
         let mut due = last + interval;
-        if has_unsettled(view) {
+        if has_unsettled(view) || self.is_unanswered {
             due = due.min(last + SOON);
         }
         match leases.next_check().into_iter().chain(view.v2().next_deadline()).min() {

@@ -5,6 +5,7 @@ use std::future::poll_fn;
 use super::*;
 use crate::node::{KeepAliveResponse, KeepAliveSession};
 use crate::runtime::timeout;
+use crate::tests::SYNC_TIME;
 use crate::types::{Error, LeaseId};
 
 /// The minimum TTL with the election timeout below.
@@ -239,5 +240,41 @@ fn leases_keep_their_remaining_ttl_after_a_restart() {
         assert_eq!(found.keys, ["k"]);
         assert_eq!(node.leases(context).expect("a list").0, [-7]);
         node.stop().await;
+    });
+}
+
+async fn remaining(node: &Node<TestRuntime>) -> i64 {
+    let (found, _) = node.lease_time_to_live(7, false, RequestContext::default()).await.expect("a response");
+    found.expect("the lease exists").ttl
+}
+
+#[test]
+fn time_in_which_all_disks_hang_does_not_count() {
+    block_on(async {
+        let (_cluster, nodes, at) = start_with_lease("lease-hung").await;
+        TestRuntime::sleep(Duration::from_secs(2)).await;
+        let before = remaining(&nodes[at]).await;
+        // Too short for the leader to give up its term.
+        for _ in 0..10 {
+            SYNC_TIME.set(Duration::from_secs(2));
+            nodes[at].lease_keep_alive(8, RequestContext::default()).await.expect("a tick");
+            SYNC_TIME.set(Duration::ZERO);
+            TestRuntime::sleep(Duration::from_secs(4)).await;
+        }
+        let counted = before - remaining(&nodes[at]).await;
+        assert!((20..=40).contains(&counted), "{counted} s of 60 s, of which 20 s were an outage");
+    });
+}
+
+#[test]
+fn time_counts_on_disks_that_are_always_slow() {
+    block_on(async {
+        let (_cluster, nodes, at) = start_with_lease("lease-slow").await;
+        SYNC_TIME.set(Duration::from_secs(1));
+        TestRuntime::sleep(Duration::from_secs(10)).await;
+        let before = remaining(&nodes[at]).await;
+        TestRuntime::sleep(Duration::from_secs(60)).await;
+        let counted = before - remaining(&nodes[at]).await;
+        assert!((59..=61).contains(&counted), "{counted} s of 60 s");
     });
 }

@@ -42,9 +42,10 @@ fn the_version_is_raised_only_for_a_member_that_serves_v2_and_only_if_all_suppor
     block_on(async {
         let mut cluster = cluster("v2-level", 3);
         cluster.configs[2].newest_level = COMMON_LEVEL;
-        let (first, second, old) =
-            (cluster.start(0).await, serving(&cluster, 1).await, cluster.start(2).await);
+        let (first, old) = (cluster.start(0).await, cluster.start(2).await);
+        // A member counts once it has started.
         old.ready().await;
+        let second = serving(&cluster, 1).await;
         assert_eq!(guest(&second).write(put("/k", "v")).await, Err(Refusal::Unsupported));
         stop(second).await;
         stop(old).await;
@@ -167,5 +168,24 @@ fn a_watch_ends_rather_than_skip_an_event_or_outlast_its_permission() {
         root("secret").change_auth(AuthChange::DeleteRole("guest".to_owned()), None).await.expect("a change");
         root("secret").write(put("/k", "secret")).await.expect("a write");
         assert!(open.next().await.is_none());
+    });
+}
+
+#[test]
+fn ttls_outlast_a_lost_quorum() {
+    block_on(async {
+        let cluster = cluster("v2-outage", 2);
+        let mut nodes = vec![serving(&cluster, 0).await, serving(&cluster, 1).await];
+        nodes[0].ready().await;
+        guest(&nodes[0]).write(lasting(5000, put("/lock", "v"))).await.expect("a write");
+        TestRuntime::sleep(Duration::from_secs(1)).await;
+        let follower = usize::from(nodes[0].inner.consensus.leadership().is_leader());
+        stop(nodes.remove(follower)).await;
+        TestRuntime::sleep(Duration::from_secs(14)).await;
+        let _follower = serving(&cluster, follower).await;
+        for (seconds, exists) in [(4, true), (3, false)] {
+            TestRuntime::sleep(Duration::from_secs(seconds)).await;
+            assert_eq!(guest(&nodes[0]).get(&read("/lock"), true).await.is_ok(), exists);
+        }
     });
 }

@@ -54,6 +54,12 @@ impl Checks {
         self.faults.disturbed(time_ns);
     }
 
+    /// The clock of `node` jumped. To its member, that looks like a pause.
+    pub(crate) fn on_clock_jump(&mut self, time_ns: u64, node: u32) {
+        self.on_disturbance(time_ns);
+        self.leases.clock_jumped(time_ns, node);
+    }
+
     /// The timers and delays of the run.
     pub fn timing(&self) -> Timing {
         self.faults.timing()

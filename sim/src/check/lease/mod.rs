@@ -131,6 +131,10 @@ impl Leases {
         self.quiet.set_node_health(time_ns, node, is_healthy);
     }
 
+    pub(crate) fn clock_jumped(&mut self, time_ns: u64, node: u32) {
+        self.clock.disturbed(time_ns, node);
+    }
+
     /// A link became good or faulty.
     pub fn link(&mut self, time_ns: u64, from: u32, to: u32, is_good: bool) {
         self.quiet.set_link_health(time_ns, from, to, is_good);

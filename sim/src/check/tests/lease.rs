@@ -132,6 +132,24 @@ fn a_clean_lease_passes() {
 }
 
 #[test]
+fn an_outage_does_not_count() {
+    for (clock_ms, expired, violated) in [(1900, &[][..], None), (9000, &[7], Some("lease:outage"))] {
+        let mut script = Script::new();
+        script.leases.node(1_500_000_000, 1, false);
+        for (at, has_quorum) in [(1500, false), (8900, false), (8920, true)] {
+            script.leases.outages.sample(1, at * 1_000_000, has_quorum);
+        }
+        assert_eq!(script.tick(1, 1, 9000, clock_ms, &[], expired).err().map(|it| it.checker), violated);
+    }
+}
+
+#[test]
+fn the_clock_does_not_stop_without_a_reason() {
+    let stopped = Script::new().tick(1, 1, 3500, 1900, &[], &[]);
+    assert_eq!(stopped.map_err(|it| it.checker), Err("lease:timely-expiry"));
+}
+
+#[test]
 fn no_early_expiry() {
     let mut script = Script::new();
     assert_eq!(violated(script.tick(1, 1, 2990, 2990, &[], &[7])), "lease:no-early-expiry");
