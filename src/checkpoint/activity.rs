@@ -2,6 +2,7 @@
 
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
+use super::garbage::Garbage;
 use crate::metrics::{Counter, Histogram, Page};
 use crate::runtime::channel::Notify;
 
@@ -9,6 +10,7 @@ use crate::runtime::channel::Notify;
 pub(crate) struct Activity {
     /// Notified when a table may be worth rewriting.
     pub rewrite_due: Notify,
+    pub garbage: Garbage,
     /// The main revision of the last save.
     pub(super) saved_revision: AtomicI64,
     pub(super) tables: AtomicU64,
@@ -30,6 +32,7 @@ impl Default for Activity {
     fn default() -> Self {
         Activity {
             rewrite_due: Notify::new(),
+            garbage: Garbage::default(),
             saved_revision: AtomicI64::new(0),
             tables: AtomicU64::new(0),
             live_bytes: AtomicU64::new(0),
@@ -67,6 +70,7 @@ impl Activity {
         page.gauge("etched_storage_live_bytes", "Bytes of the tables that hold records.").value(live);
         page.gauge("etched_storage_garbage_bytes", "Bytes of the tables that compaction has freed.")
             .value(garbage);
+        self.garbage.metrics(page);
         let counters = [
             ("etched_storage_rewritten_bytes_total", "Bytes copied to new tables.", &self.rewritten_bytes),
             (

@@ -17,7 +17,7 @@ const MAX_DEFAULT_BYTES: u64 = 64 << 20;
 const ENTRY_BYTES: u64 = 48;
 
 pub(crate) struct Cache {
-    /// Invariant: each of these has its value in memory, and a place.
+    /// Invariant: each of these has a place, and its value in memory unless that is released.
     records: Mutex<VecDeque<KeyValue>>,
     /// Invariant: the sum of [`cost`] over `records`. Changes only under their lock.
     bytes: AtomicU64,
@@ -103,7 +103,7 @@ impl Cache {
         }
     }
 
-    /// Drops the records that no state has any more, which would keep their tables open. Blocks.
+    /// Drops the records that no state has any more. Blocks.
     pub(super) fn forget_removed(&self) {
         lock(&self.records).retain(|record| {
             let is_removed = record.is_unshared();

@@ -1,20 +1,22 @@
 //! The numbered files of a checkpoint, from their creation to their removal.
 //!
-//! A file keeps its name while something *claims* it: the durable manifest, or work that a later manifest may list. It
-//! stays open while a record has its value there, so an old view can still read a table that was removed.
+//! A file exists while something *claims* it: the durable manifest, or work that a later manifest may list. After that, a
+//! table stays only while a reader holds it (`garbage`).
 
 use std::io::{self, ErrorKind};
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 
 use super::activity::Activity;
 use super::cache::Cache;
 use super::error::CheckpointError;
+use super::file::{Descriptors, MAX_DESCRIPTORS, OpenFile};
+use super::garbage::Space;
 use crate::codec::CodecError;
 use crate::runtime::{BlockFile, Disk, OpenMode, Runtime, lock};
-use crate::types::{KeyValue, Place, ValueFile};
+use crate::types::{KeyValue, Place, Removed};
 
-/// A large store has larger tables, so that it needs about this many file descriptors.
+/// A large store has larger tables, so that it has about this many.
 const MANY_TABLES: u64 = 256;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,76 +40,38 @@ pub(super) fn number_in(name: &str) -> Option<u64> {
     u64::from_str_radix(stem, 16).ok()
 }
 
-/// An open file.
-pub(super) struct OpenFile {
-    pub number: u64,
-    pub name: String,
-    path: String,
-    pub file: Box<dyn BlockFile>,
-    /// Whether it is corrupt in a way that a rewrite would repair.
-    is_damaged: AtomicBool,
-    activity: Arc<Activity>,
-}
-
-impl OpenFile {
-    pub fn is_damaged(&self) -> bool {
-        self.is_damaged.load(Ordering::Relaxed)
-    }
-
-    pub fn failed(&self, error: io::Error) -> CheckpointError {
-        CheckpointError::io(&self.name, error)
-    }
-
-    pub fn sync(&self) -> Result<(), CheckpointError> {
-        self.file.sync().map_err(|error| self.failed(unrepeatable(error)))
-    }
-}
-
-/// A failed sync must not be repeated, also if the disk was full. The new error hides the kind of the old one.
-pub(super) fn unrepeatable(error: io::Error) -> io::Error {
-    io::Error::other(error)
-}
-
-impl ValueFile for OpenFile {
-    fn path(&self) -> &str {
-        &self.path
-    }
-
-    fn read(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
-        self.file.read_exact_at(offset, buffer)
-    }
-
-    fn note_hit(&self) {
-        self.activity.hits.increment();
-    }
-
-    fn note_damage(&self) {
-        if !self.is_damaged.swap(true, Ordering::Relaxed) {
-            tracing::error!(file = self.path, "{}", CheckpointError::WRITTEN_ANEW);
-        }
-        self.activity.rewrite_due.notify_one();
-    }
-}
-
 /// A file that keeps its name while a clone of this exists.
 #[derive(Clone)]
-pub(super) struct Claim {
-    pub open: Arc<OpenFile>,
+pub(crate) struct Claim {
+    pub(super) open: Arc<OpenFile>,
     _token: Arc<()>,
 }
 
-/// A file that is not closed and removed yet.
+/// A file that is not removed yet.
 struct Tracked {
-    /// `None` once it is removed.
-    name: Option<String>,
+    name: String,
+    /// `None` if nothing can read it.
     open: Option<Arc<OpenFile>>,
     claim: Weak<()>,
+    /// The epoch in which it was first found without a claim.
+    unclaimed_in: Option<u64>,
+}
+
+impl Tracked {
+    /// What a hold must cover to keep this unclaimed file, and its size. `None` if no record refers to it.
+    fn removed(&self) -> Option<(Removed, u64)> {
+        let open = self.open.as_ref().filter(|open| Arc::strong_count(open) > 1)?;
+        let removed =
+            Removed { epoch: self.unclaimed_in?, revision: open.first_revision.load(Ordering::Relaxed) };
+        Some((removed, open.length.load(Ordering::Relaxed)))
+    }
 }
 
 pub(super) struct Folder<R: Runtime> {
     pub disk: R::Disk,
     pub activity: Arc<Activity>,
     pub cache: Arc<Cache>,
+    descriptors: Arc<Descriptors>,
     least_table_bytes: u64,
     next_number: AtomicU64,
     files: Mutex<Vec<Tracked>>,
@@ -116,8 +80,23 @@ pub(super) struct Folder<R: Runtime> {
 impl<R: Runtime> Folder<R> {
     /// `names` are the files that `disk` has.
     pub fn new(disk: R::Disk, names: &[String], table_bytes: u64) -> Arc<Self> {
+        Folder::with_descriptors(disk, names, table_bytes, Some(MAX_DESCRIPTORS))
+    }
+
+    /// A folder that never closes a file, so that records stay readable after it is dropped.
+    pub fn detached(disk: R::Disk) -> Arc<Self> {
+        Folder::with_descriptors(disk, &[], super::TABLE_BYTES, None)
+    }
+
+    fn with_descriptors(
+        disk: R::Disk,
+        names: &[String],
+        table_bytes: u64,
+        descriptors: Option<usize>,
+    ) -> Arc<Self> {
         let last = names.iter().filter_map(|name| number_in(name)).max().unwrap_or(0);
         Arc::new(Folder {
+            descriptors: Descriptors::new(disk.clone(), descriptors),
             disk,
             activity: Arc::default(),
             cache: Arc::new(Cache::new(R::memory())),
@@ -153,24 +132,15 @@ impl<R: Runtime> Folder<R> {
     pub fn open(&self, kind: Kind, number: u64, length: u64) -> Result<Claim, CheckpointError> {
         let name = kind.name(number);
         let claim = self.claim(kind, number, OpenMode::Read).map_err(|error| missing(&name, error))?;
-        require_length(&name, &*claim.open.file, length).map(|()| claim)
+        claim.open.length.store(length, Ordering::Relaxed);
+        require_length(&name, &*claim.open.descriptor()?, length).map(|()| claim)
     }
 
     fn claim(&self, kind: Kind, number: u64, mode: OpenMode) -> io::Result<Claim> {
         let (name, token) = (kind.name(number), Arc::new(()));
-        let open = Arc::new(OpenFile {
-            number,
-            path: format!("{}/{name}", self.disk.display()),
-            file: Box::new(self.disk.block_file(&name, mode)?),
-            name: name.clone(),
-            is_damaged: AtomicBool::new(false),
-            activity: self.activity.clone(),
-        });
-        lock(&self.files).push(Tracked {
-            name: Some(name),
-            open: Some(open.clone()),
-            claim: Arc::downgrade(&token),
-        });
+        let open = self.descriptors.open((number, name.clone()), mode, self.activity.clone())?;
+        let claim = Arc::downgrade(&token);
+        lock(&self.files).push(Tracked { name, open: Some(open.clone()), claim, unclaimed_in: None });
         Ok(Claim { open, _token: token })
     }
 
@@ -178,8 +148,13 @@ impl<R: Runtime> Folder<R> {
     pub fn give_up_others(&self, names: &[String]) {
         let mut files = lock(&self.files);
         for name in names.iter().filter(|name| number_in(name).is_some()) {
-            if !files.iter().any(|file| file.name.as_ref() == Some(name)) {
-                files.push(Tracked { name: Some(name.clone()), open: None, claim: Weak::new() });
+            if !files.iter().any(|file| file.name == *name) {
+                files.push(Tracked {
+                    name: name.clone(),
+                    open: None,
+                    claim: Weak::new(),
+                    unclaimed_in: None,
+                });
             }
         }
     }
@@ -198,35 +173,53 @@ impl<R: Runtime> Folder<R> {
         }
     }
 
-    /// Removes the files that nothing claims, and closes those that nothing reads. Returns whether some are left.
-    pub async fn sweep(self: &Arc<Self>) -> bool {
-        let unclaimed = |file: &&Tracked| file.claim.strong_count() == 0;
-        let names: Vec<String> =
-            lock(&self.files).iter().filter(unclaimed).filter_map(|it| it.name.clone()).collect();
-        for name in names {
+    /// Removes the files that nothing claims or holds.
+    pub async fn sweep(self: &Arc<Self>) {
+        self.activity.garbage.release_values(Vec::new());
+        if lock(&self.files).iter().all(|file| file.claim.strong_count() > 0) {
+            self.activity.garbage.hold_tables(&[], self.space(u64::MAX));
+            return;
+        }
+        let (folder, free_bytes) = (self.clone(), self.disk.free_bytes("").await.unwrap_or(u64::MAX));
+        let released = R::spawn_blocking("checkpoint", move || folder.release_unused(free_bytes));
+        for name in released.await.unwrap_or_default() {
             match self.disk.remove(&name).await {
                 Err(error) if error.kind() != ErrorKind::NotFound => {
                     tracing::warn!(%error, file = name, "an unused file of the checkpoint cannot be removed");
                 }
-                _ => {
-                    lock(&self.files).iter_mut().for_each(|file| drop(file.name.take_if(|own| *own == name)))
-                }
+                _ => lock(&self.files).retain(|file| file.name != name),
             }
         }
-        if !lock(&self.files).iter().any(|file| unclaimed(&file)) {
-            return false;
-        }
-        // Closing a removed file frees its blocks, which takes long on some disks.
-        let folder = self.clone();
-        let closed = R::spawn_blocking("checkpoint", move || {
-            folder.cache.forget_removed();
-            let is_unused = |file: &mut Tracked| {
-                file.name.is_none() && file.open.as_ref().is_none_or(|open| Arc::strong_count(open) == 1)
+    }
+
+    fn space(&self, free_bytes: u64) -> Space {
+        let (live, garbage) = self.activity.live_and_garbage_bytes();
+        Space { store_bytes: live + garbage, table_bytes: self.least_table_bytes, free_bytes }
+    }
+
+    /// Closes the files that nothing claims or holds, and returns their names. Blocks.
+    fn release_unused(&self, free_bytes: u64) -> Vec<String> {
+        self.cache.forget_removed();
+        let (garbage, mut files) = (&self.activity.garbage, lock(&self.files));
+        let (mut unused, mut referred, mut tables) = (Vec::new(), Vec::new(), Vec::new());
+        for file in files.iter_mut().filter(|file| file.claim.strong_count() == 0) {
+            file.unclaimed_in.get_or_insert_with(|| garbage.holds.epoch());
+            let Some(table) = file.removed() else {
+                unused.push(file);
+                continue;
             };
-            let unused: Vec<Tracked> = lock(&folder.files).extract_if(.., is_unused).collect();
-            drop(unused);
-        });
-        closed.await.is_ok() && lock(&self.files).iter().any(|file| unclaimed(&file))
+            mutant!(RecordKeepsTable => continue);
+            tables.push(table);
+            referred.push(file);
+        }
+        let are_held = garbage.hold_tables(&tables, self.space(free_bytes));
+        unused
+            .extend(referred.into_iter().zip(are_held).filter(|(_, is_held)| !is_held).map(|(file, _)| file));
+        let (names, open): (Vec<_>, Vec<_>) =
+            unused.iter().map(|it| (it.name.clone(), it.open.clone())).unzip();
+        drop(files);
+        open.iter().flatten().for_each(|open| open.release());
+        names
     }
 }
 

@@ -31,8 +31,9 @@ impl SavedLeases {
         sometimes!("a checkpoint writes a file of leases");
         let (bytes, claim) = (manifest::encode_leases(view.lease_records()), folder.create(Kind::Leases)?);
         let open = &claim.open;
-        open.file.write_all_at(0, &bytes).map_err(|error| open.failed(error))?;
-        open.sync()?;
+        let file = open.descriptor()?;
+        file.write_all_at(0, &bytes).map_err(|error| open.failed(error))?;
+        open.sync(&file)?;
         let stored = LeaseFileRef {
             number: open.number,
             length: bytes.len() as u64,

@@ -6,6 +6,7 @@
 //!
 //! - `tables`, `layout`, `writer`, `leases`: saving
 //! - `open`, `reader`, `peek`: loading
+//! - `folder`, `file`, `garbage`: how long files exist and stay open
 //! - `cache`: the saved values that are in memory
 //! - `rewrite`, `scrub`: returning space, and finding and replacing corrupt tables
 //! - `incoming`, `corrupt`: the tables of a snapshot that is being received, and a checkpoint that needs one
@@ -19,9 +20,11 @@ mod cache;
 mod convert;
 mod corrupt;
 mod error;
+mod file;
 mod folder;
 pub(crate) mod format_1;
 mod format_2;
+mod garbage;
 mod incoming;
 mod layout;
 mod leases;
@@ -41,6 +44,7 @@ pub(crate) use convert::downgrade;
 pub(crate) use corrupt::check_unmarked;
 pub use error::CheckpointError;
 pub use format_2::read_rows;
+pub(crate) use garbage::Garbage;
 pub(crate) use incoming::Incoming;
 pub(crate) use open::Opened;
 pub(crate) use peek::{peek_manifest, peek_meta, peek_state};

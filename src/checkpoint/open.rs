@@ -21,6 +21,15 @@ pub(crate) struct Opened<R: Runtime> {
     pub incoming: Incoming<R>,
 }
 
+impl<R: Runtime> Opened<R> {
+    pub fn new(tables: Tables<R>, mut loaded: Option<Loaded>, incoming: Incoming<R>) -> Self {
+        if let Some(loaded) = &mut loaded {
+            loaded.state.set_hold(tables.folder.activity.garbage.holds.begin_epoch());
+        }
+        Opened { tables, loaded, incoming }
+    }
+}
+
 impl<R: Runtime> Tables<R> {
     /// Opens the checkpoint in folder [`DIRECTORY`] of the data directory `disk` and loads it. Converts one of format 2.
     ///
@@ -53,7 +62,7 @@ impl<R: Runtime> Tables<R> {
         let folder = Folder::<R>::new(files, &names, table_bytes);
         if has(FILE) {
             let (tables, loaded) = convert::upgrade(folder.clone(), &names, fence).await?;
-            return Ok(Opened { tables, loaded: Some(loaded), incoming: Incoming::new(folder) });
+            return Ok(Opened::new(tables, Some(loaded), Incoming::new(folder)));
         }
         fence.await.map_err(failed)?;
         let (has_manifest, has_incoming) = (has(MANIFEST), has(incoming::FILE));
@@ -89,14 +98,15 @@ fn load<R: Runtime>(
         (Tables::new(folder.clone(), Layout::default(), SavedLeases::default(), None), None)
     };
     let resumed = has_incoming.then(|| Incoming::resume(&tables, &tables.numbers())).flatten();
-    Ok(Opened { incoming: resumed.unwrap_or_else(|| Incoming::new(folder)), tables, loaded })
+    Ok(Opened::new(tables, loaded, resumed.unwrap_or_else(|| Incoming::new(folder))))
 }
 
 /// Removes what an interrupted save has appended to a table. Blocks.
 fn cut_tail<R: Runtime>(folder: &Folder<R>, table: &Table) -> Result<(), CheckpointError> {
     let open = &table.claim.open;
+    let file = open.descriptor()?;
     let cut = || {
-        if open.file.len()? == table.length {
+        if file.len()? == table.length {
             return Ok(());
         }
         sometimes!("a start finds the blocks of an interrupted save");

@@ -1,7 +1,7 @@
 //! Reads the checkpoint of a stopped member, and writes nothing.
 
 use super::folder::Folder;
-use super::{CheckpointError, DIRECTORY, FILE, Loaded, MANIFEST, TABLE_BYTES, format_2, reader};
+use super::{CheckpointError, DIRECTORY, FILE, Loaded, MANIFEST, format_2, reader};
 use crate::codec::meta::{self, Meta};
 use crate::runtime::{Disk, Runtime};
 
@@ -25,7 +25,7 @@ pub(crate) async fn peek_manifest<R: Runtime>(disk: &R::Disk) -> Option<Meta> {
 pub(crate) async fn peek_state<R: Runtime>(disk: &R::Disk) -> Result<Option<Loaded>, CheckpointError> {
     let of_tables = |folder: R::Disk| {
         let (manifest, _) = reader::read_manifest(&folder)?;
-        reader::load(&Folder::<R>::new(folder, &[], TABLE_BYTES), manifest).map(|(loaded, ..)| loaded)
+        reader::load(&Folder::<R>::detached(folder), manifest).map(|(loaded, ..)| loaded)
     };
     peek::<R, _>(disk, |folder| format_2::read(&folder, meta::decode, |_| Ok(())), of_tables).await
 }

@@ -17,7 +17,7 @@ use crate::codec::v2::Assembler;
 use crate::codec::{CodecError, frame};
 use crate::runtime::{BlockFile, Disk, OpenMode, Runtime};
 use crate::state::State;
-use crate::types::{KeyValue, LeaseRecord, Place, Revision};
+use crate::types::{KeyValue, LeaseRecord, Revision};
 use crate::v2;
 
 /// A file with its name.
@@ -168,14 +168,14 @@ pub(super) fn load_tables<R: Runtime>(
         for stored in listed {
             let (open, mut revisions, mut all, mut live) =
                 (&claim.open, Revisions::default(), 0, Live::default());
-            Named(&open.name, &*open.file).for_each_entry(&stored, |entry, offset, is_live| {
+            Named(&open.name, &*open.descriptor()?).for_each_entry(&stored, |entry, offset, is_live| {
                 let Entry { fields, key, inline, large } = entry;
                 revisions.push(Revision { main: fields.mod_revision, sub: fields.sub });
                 all += weight(key.len() + large.map_or(inline.len(), |large| large.length as usize));
                 let record = is_live.then(|| match large {
                     None => KeyValue::new(fields, key, inline),
                     Some(summary) => {
-                        KeyValue::stored(fields, key, summary, Place { file: open.clone(), offset })
+                        KeyValue::stored(fields, key, summary, open.place(fields.mod_revision, offset))
                     }
                 });
                 records.extend(record.inspect(|record| live.add(record)));
@@ -205,13 +205,13 @@ pub(super) fn load<R: Runtime>(
     let (mut saved_v2, mut store) = (SavedV2::default(), v2::Store::default());
     if let Some(stored) = v2_file {
         let claim = folder.open(Kind::V2, stored.number, stored.length)?;
-        store = Named(&claim.open.name, &*claim.open.file).read_v2(stored)?;
+        store = Named(&claim.open.name, &*claim.open.descriptor()?).read_v2(stored)?;
         saved_v2 = SavedV2 { file: Some((stored, claim)), digest: store.digest() };
     }
     let (mut file, mut in_file, mut records) = (None, Vec::new(), Vec::new());
     if let Some(stored) = lease_file {
         let claim = folder.open(Kind::Leases, stored.number, stored.length)?;
-        in_file = Named(&claim.open.name, &*claim.open.file).read_leases(stored)?;
+        in_file = Named(&claim.open.name, &*claim.open.descriptor()?).read_leases(stored)?;
         file = Some((stored, claim));
     }
     let layout = Layout { tables: load_tables(folder, tables, &mut records)?, revision: meta.state.revision };

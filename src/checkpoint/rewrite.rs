@@ -75,7 +75,13 @@ impl<R: Runtime> Tables<R> {
         if self.rewritten.is_some() {
             return None;
         }
-        let sources = &self.layout.tables[self.choose(thoroughness, skipped)?];
+        let spared_revision = self.folder.activity.garbage.spared_revision();
+        let is_spared = |table: &&Table| {
+            table.revisions().start().main <= spared_revision && !table.claim.open.is_damaged()
+        };
+        let spared = self.layout.tables.iter().filter(is_spared).map(Table::number);
+        let skipped: Vec<u64> = spared.chain(skipped.iter().copied()).collect();
+        let sources = &self.layout.tables[self.choose(thoroughness, &skipped)?];
         let (first, last) = sources.first().zip(sources.last())?;
         let (live, garbage) = self.folder.activity.live_and_garbage_bytes();
         let is_urgent = first.claim.open.is_damaged() || garbage > live / 5;

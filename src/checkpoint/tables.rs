@@ -9,7 +9,8 @@ use bytes::Bytes;
 use super::activity::Activity;
 use super::cache::Cache;
 use super::error::CheckpointError;
-use super::folder::{Folder, unrepeatable};
+use super::file::unrepeatable;
+use super::folder::{Claim, Folder};
 use super::layout::{Layout, Table};
 use super::leases::SavedLeases;
 use super::v2::SavedV2;
@@ -143,8 +144,9 @@ impl<R: Runtime> Tables<R> {
             prepared.placed.extend(moved);
             Ok(prepared)
         };
+        let claims = self.claims();
         let placed = self.commit(Target { view: view.clone(), applied, membership }, prepare).await?;
-        self.settle(placed).await?;
+        self.settle(placed, claims).await?;
         observe::<R>(view, applied);
         Ok(())
     }
@@ -206,8 +208,9 @@ impl<R: Runtime> Tables<R> {
             Ok(Prepared { leases: SavedLeases::of(folder, view)?, ..prepared })
         };
         self.forget_state();
+        let claims = self.claims();
         let placed = self.commit(Target { view: view.clone(), applied, membership }, prepare).await?;
-        self.settle(if adopts { placed } else { Vec::new() }).await?;
+        self.settle(if adopts { placed } else { Vec::new() }, claims).await?;
         observe::<R>(view, applied);
         Ok(())
     }
@@ -218,19 +221,31 @@ impl<R: Runtime> Tables<R> {
         self.generation += 1;
     }
 
-    /// Removes and closes the files that are no longer needed. Returns whether a reader still holds one.
-    pub fn sweep(&self) -> impl Future<Output = bool> + use<R> {
+    /// Keeps the present tables, for as long as records of the current state may have their values there.
+    pub fn claims(&self) -> Vec<Claim> {
+        let rewritten = self.rewritten.iter().flat_map(|rewritten| &rewritten.tables);
+        self.layout.tables.iter().chain(rewritten).map(|table| table.claim.clone()).collect()
+    }
+
+    /// Removes the files that are no longer needed.
+    pub fn sweep(&self) -> impl Future<Output = ()> + use<R> {
         let folder = self.folder.clone();
         async move { folder.sweep().await }
     }
 
-    async fn settle(&self, placed: Vec<(KeyValue, Place)>) -> Result<(), CheckpointError> {
+    /// `before` are the tables that the values move away from.
+    async fn settle(
+        &self,
+        placed: Vec<(KeyValue, Place)>,
+        before: Vec<Claim>,
+    ) -> Result<(), CheckpointError> {
         if !placed.is_empty() {
             let folder = self.folder.clone();
             R::spawn_blocking("checkpoint", move || folder.settle(placed))
                 .await
                 .map_err(|_| CheckpointError::Stopped)?;
         }
+        drop(before);
         self.sweep().await;
         Ok(())
     }
@@ -276,6 +291,12 @@ impl<R: Runtime> Tables<R> {
     /// After a save that found the disk full and has changed nothing.
     async fn give_space_back(&mut self, error: CheckpointError) -> CheckpointError {
         sometimes!("a checkpoint waits for space on its disk");
+        if let Some(table) = self.layout.tables.last().filter(|it| Some(it.number()) == self.appendable) {
+            let (open, length) = (table.claim.open.clone(), table.length);
+            // No manifest counts what the save has appended, so no rewrite would free it. After an error, a start does.
+            let cut = move || open.descriptor().map(|file| file.set_len(length));
+            let _ = R::spawn_blocking("checkpoint", cut).await;
+        }
         self.is_failed = false;
         self.sweep().await;
         error
@@ -314,6 +335,7 @@ impl<R: Runtime> Tables<R> {
         activity.tables.store(tables.len() as u64, Ordering::Relaxed);
         activity.live_bytes.store(tables.iter().map(Table::live_bytes).sum(), Ordering::Relaxed);
         activity.garbage_bytes.store(tables.iter().map(Table::garbage_bytes).sum(), Ordering::Relaxed);
+        activity.garbage.note_size(tables.iter().map(|table| table.length).sum());
         activity.rewrite_due.notify_one();
     }
 

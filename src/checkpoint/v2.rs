@@ -31,17 +31,18 @@ impl SavedV2 {
         let claim = folder.create(Kind::V2)?;
         let (open, mut stored) =
             (&claim.open, LeaseFileRef { number: claim.open.number, length: 0, checksum: 0 });
+        let file = open.descriptor()?;
         let mut synced = 0;
         for chunk in v2::chunks(store) {
-            open.file.write_all_at(stored.length, &chunk).map_err(|error| open.failed(error))?;
+            file.write_all_at(stored.length, &chunk).map_err(|error| open.failed(error))?;
             stored.length += chunk.len() as u64;
             stored.checksum = crc32c::crc32c_append(stored.checksum, &chunk);
             if stored.length - synced >= STEP_BYTES {
-                open.sync()?;
+                open.sync(&file)?;
                 synced = stored.length;
             }
         }
-        open.sync()?;
+        open.sync(&file)?;
         Ok(SavedV2 { file: Some((stored, claim)), digest: store.digest() })
     }
 }

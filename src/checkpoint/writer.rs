@@ -1,10 +1,12 @@
 //! Appends records to tables, in bounded memory. Blocking. After an error the writer must be dropped.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 
 use super::error::CheckpointError;
+use super::file::Descriptor;
 use super::folder::{Folder, Kind};
 use super::layout::{Block, Live, Table, weight};
 use crate::codec::manifest::BlockRef;
@@ -41,6 +43,8 @@ pub(super) struct TableWriter<R: Runtime> {
     full: Vec<Table>,
     full_bytes: u64,
     current: Option<Table>,
+    /// Of `current`, once something is written.
+    descriptor: Option<Descriptor>,
     block: OpenBlock,
     /// The end of the block, which is not written yet.
     buffer: Vec<u8>,
@@ -61,6 +65,7 @@ impl<R: Runtime> TableWriter<R> {
             full,
             full_bytes,
             current,
+            descriptor: None,
             block,
             buffer,
             unsynced_bytes,
@@ -102,7 +107,7 @@ impl<R: Runtime> TableWriter<R> {
         };
         let block = &mut self.block;
         if record.summary().is_some() {
-            let place = Place { file: table.claim.open.clone(), offset: table.length + block.value_bytes };
+            let place = table.claim.open.place(record.revision().main, table.length + block.value_bytes);
             block.placed.push((record.clone(), place));
             block.value_bytes += large.len() as u64;
             self.buffer.extend_from_slice(large);
@@ -131,16 +136,21 @@ impl<R: Runtime> TableWriter<R> {
     fn write_buffer(&mut self, block_bytes: u64) -> Result<(), CheckpointError> {
         let table = self.current.as_ref().expect("a block has a table");
         let (open, bytes) = (&table.claim.open, self.buffer.len() as u64);
+        let file = match &mut self.descriptor {
+            Some(file) => file,
+            none => none.insert(open.descriptor()?),
+        };
         if self.unsynced_bytes >= self.step_bytes {
-            open.sync()?;
+            open.sync(file)?;
             self.unsynced_bytes = 0;
         }
         let end = table.length + block_bytes;
-        open.file.write_all_at(end - bytes, &self.buffer).map_err(|error| open.failed(error))?;
+        open.length.store(end, Ordering::Relaxed);
+        file.write_all_at(end - bytes, &self.buffer).map_err(|error| open.failed(error))?;
         // The disk then works while the next records are encoded. Whole steps, so that no page is written twice.
         let [from, to] = [end - bytes, end].map(|offset| offset - offset % SMALL_STEP_BYTES);
         if from < to && self.step_bytes > SMALL_STEP_BYTES {
-            open.file.start_writeback(from, to - from);
+            file.start_writeback(from, to - from);
         }
         self.unsynced_bytes += bytes;
         self.buffer.clear();
@@ -172,8 +182,9 @@ impl<R: Runtime> TableWriter<R> {
 
     fn end_table(&mut self) -> Result<(), CheckpointError> {
         let Some(table) = self.current.take() else { return Ok(()) };
-        if std::mem::take(&mut self.unsynced_bytes) > 0 {
-            table.claim.open.sync()?;
+        if let Some(file) = self.descriptor.take() {
+            table.claim.open.sync(&file)?;
+            self.unsynced_bytes = 0;
         }
         self.full_bytes += table.length;
         self.full.push(table);

@@ -17,9 +17,13 @@ thread_local! {
     static DIGESTED: RefCell<Option<View>> = const { RefCell::new(None) };
 }
 
-/// Notes the state whose digest is being read.
+/// Notes the state whose digest is being read. The checks keep it, so it must hold nothing of the member's.
 pub(super) fn digested(state: &State) {
-    DIGESTED.set((!crate::types::allocations::is_measured()).then(|| state.view()));
+    DIGESTED.set((!crate::types::allocations::is_measured()).then(|| {
+        let mut state = state.clone();
+        state.store.hold = Default::default();
+        View::new(state)
+    }));
 }
 
 /// The state behind the digest that a member has just reported in an observation.

@@ -47,13 +47,25 @@ impl Store {
 
     /// Examines up to `max_records` records and removes dead ones.
     pub fn remove_compacted(&mut self, max_records: usize) -> CompactionStep {
+        self.remove_compacted_into(max_records, drop)
+    }
+
+    /// The same, and passes each removed record that may have a value to `take`.
+    pub(crate) fn remove_compacted_into(
+        &mut self,
+        max_records: usize,
+        mut take: impl FnMut(KeyValue),
+    ) -> CompactionStep {
         let mut unexamined = self.unexamined();
         let examined: Vec<KeyValue> = unexamined.by_ref().take(max_records).cloned().collect();
         let more = unexamined.next().is_some();
         drop(unexamined);
         let mut removed = Vec::new();
         for record in &examined {
-            removed.extend(self.superseded_by(record).filter(|dead| self.history.remove(*dead).is_some()));
+            for dead in self.superseded_by(record).filter_map(|dead| self.history.remove(dead)) {
+                removed.push(dead.revision());
+                take(dead);
+            }
             if self.is_dead_tombstone(record) {
                 self.remove_tombstone(record);
                 removed.push(record.revision());

@@ -6,7 +6,7 @@ use super::index::Index;
 use super::mutant_breaks_history;
 use super::size::Size;
 use crate::types::limits::EMPTY_STORE_BYTES;
-use crate::types::{Event, KeyRange, KeyValue, KeyValueFields, RangeRequest, Revision};
+use crate::types::{Event, Hold, KeyRange, KeyValue, KeyValueFields, RangeRequest, Revision};
 
 /// A change made by a write.
 #[derive(Clone, Debug)]
@@ -60,6 +60,8 @@ pub struct Store {
     pub(super) removal_cursor: Revision,
     pub(super) size: Size,
     pub(super) counts: Counts,
+    /// Keeps the values of these records for all copies of the store. No part of the replicated state.
+    pub(crate) hold: Hold,
 }
 
 impl Default for Store {
@@ -72,6 +74,7 @@ impl Default for Store {
             removal_cursor: Revision::default(),
             size: Size::new(-1),
             counts: Counts::default(),
+            hold: Hold::default(),
         }
     }
 }

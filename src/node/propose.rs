@@ -30,6 +30,18 @@ impl<R: Runtime> Node<R> {
         request: PutRequest,
         context: RequestContext,
     ) -> Result<(PutResponse, Header), Error> {
+        let _hold = self.hold();
+        let (mut response, header) = self.put_unloaded(request, context).await?;
+        self.own_values(response.prev_kv.as_mut_slice(), context).await;
+        Ok((response, header))
+    }
+
+    /// The same, but values may stay on the disk. To read them, the caller needs a hold from before this call.
+    pub(crate) async fn put_unloaded(
+        &self,
+        request: PutRequest,
+        context: RequestContext,
+    ) -> Result<(PutResponse, Header), Error> {
         match self.propose(Command::Put(request), context).await? {
             (Response::Put(response), header) => Ok((response, header)),
             (other, _) => unexpected(&other),
@@ -42,6 +54,18 @@ impl<R: Runtime> Node<R> {
         request: DeleteRangeRequest,
         context: RequestContext,
     ) -> Result<(DeleteRangeResponse, Header), Error> {
+        let _hold = self.hold();
+        let (mut response, header) = self.delete_range_unloaded(request, context).await?;
+        self.own_values(&mut response.prev_kvs, context).await;
+        Ok((response, header))
+    }
+
+    /// The same, but values may stay on the disk. To read them, the caller needs a hold from before this call.
+    pub(crate) async fn delete_range_unloaded(
+        &self,
+        request: DeleteRangeRequest,
+        context: RequestContext,
+    ) -> Result<(DeleteRangeResponse, Header), Error> {
         match self.propose(Command::DeleteRange(request), context).await? {
             (Response::DeleteRange(response), header) => Ok((response, header)),
             (other, _) => unexpected(&other),
@@ -50,6 +74,18 @@ impl<R: Runtime> Node<R> {
 
     /// KV.Txn: through the log if it writes or nests, else as a read (etcd:T8–T10).
     pub async fn txn(
+        &self,
+        request: TxnRequest,
+        context: RequestContext,
+    ) -> Result<(TxnResponse, Header), Error> {
+        let _hold = self.hold();
+        let (mut response, header) = self.txn_unloaded(request, context).await?;
+        self.own_txn_values(&mut response, context).await;
+        Ok((response, header))
+    }
+
+    /// The same, but values may stay on the disk. To read them, the caller needs a hold from before this call.
+    pub(crate) async fn txn_unloaded(
         &self,
         request: TxnRequest,
         context: RequestContext,

@@ -12,7 +12,7 @@ use crate::runtime::lock;
 use crate::runtime::sync::atomic::{AtomicBool, Ordering};
 use crate::runtime::sync::{Mutex, MutexGuard};
 use crate::state::View;
-use crate::types::{Event, Gauges, KeyValue};
+use crate::types::{Event, Gauges, Hold, KeyValue};
 use crate::watch::{History, Hub, SessionId};
 
 impl History for View {
@@ -27,6 +27,9 @@ impl History for View {
     }
     fn event(&self, kv: &KeyValue) -> Event {
         View::event(self, kv)
+    }
+    fn hold(&self) -> Hold {
+        View::hold(self).clone()
     }
 }
 

@@ -12,7 +12,7 @@ use futures_util::stream::FuturesUnordered;
 use tokio::sync::Semaphore;
 
 use super::peer::Peers;
-use crate::checkpoint::{Activity, Cache};
+use crate::checkpoint::{Activity, Cache, Garbage};
 use crate::codec::peer::{Answer, Message, Purpose};
 use crate::codec::repair::{self, Found};
 use crate::metrics::Page;
@@ -52,7 +52,8 @@ pub(crate) enum LoadError {
     Unavailable(Arc<str>),
     /// No member has a good copy.
     Lost(Arc<str>),
-    /// The others have compacted the records, which this member will do when it has caught up.
+    /// The others have compacted the records, which this member will do when it has caught up. Or it has done so,
+    /// and revoked the reader's hold.
     Compacted(Arc<str>),
 }
 
@@ -69,6 +70,12 @@ impl fmt::Display for LoadError {
         let (LoadError::Unavailable(text) | LoadError::Lost(text) | LoadError::Compacted(text)) = self;
         f.write_str(text)
     }
+}
+
+/// A released value is not damaged, so no other member is asked for it.
+fn require_held(unread: &Unread) -> Result<(), LoadError> {
+    sometimes!("a reader misses a compacted value", unread.is_released());
+    if unread.is_released() { Err(LoadError::Compacted(unread.to_string().into())) } else { Ok(()) }
 }
 
 /// The only way from async code to a value on the disk.
@@ -95,6 +102,15 @@ impl<R: Runtime> Values<R> {
 
     pub fn cache(&self) -> &Arc<Cache> {
         &self.cache
+    }
+
+    pub fn garbage(&self) -> &Garbage {
+        &self.activity.garbage
+    }
+
+    /// Has the held tables removed soon if the disk is short of space.
+    pub fn sweep_soon(&self) {
+        self.activity.rewrite_due.notify_one();
     }
 
     /// Runs `work`, which reads values, on another thread.
@@ -144,10 +160,12 @@ impl<R: Runtime> Values<R> {
             self.activity.misses.add_size(read.len());
             self.activity.read_seconds.observe_time(R::now() - began);
         }
-        let unread: Vec<&Unread> = read.iter().filter_map(|read| read.as_ref().err()).collect();
+        let unread: Vec<&Unread> =
+            read.iter().filter_map(|read| read.as_ref().err()).filter(|it| !it.is_released()).collect();
         let mut repaired =
             if unread.is_empty() { Vec::new() } else { Box::pin(self.repair(&unread)).await }.into_iter();
-        read.into_iter().map(|read| read.or_else(|_| repaired.next().expect("one for each"))).collect()
+        let mut repair = |unread| require_held(&unread).and_then(|()| repaired.next().expect("one for each"));
+        read.into_iter().map(|read| read.or_else(&mut repair)).collect()
     }
 
     /// Runs `work` on another thread, and again after each value that it has failed to read is repaired.
@@ -165,8 +183,9 @@ impl<R: Runtime> Values<R> {
         }
     }
 
-    /// Makes the value readable for as long as its record exists.
+    /// Makes the value readable for as long as its record is needed.
     pub async fn recover(&self, unread: &Unread) -> Result<(), LoadError> {
+        require_held(unread)?;
         let loaded = self.repair(&[unread]).await.pop().expect("one for each")?;
         unread.record.keep(&loaded);
         Ok(())

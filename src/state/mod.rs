@@ -56,7 +56,8 @@ use crate::auth::Auth;
 use crate::lease::Leases;
 use crate::mvcc::{DeferredRange, Store};
 use crate::types::{
-    Alarm, AuthRecord, Digest, Downgrade, Error, Event, LeaseId, Member, Response, RetryRecord, limits,
+    Alarm, AuthRecord, Digest, Downgrade, Error, Event, Hold, KeyValue, LeaseId, Member, Response,
+    RetryRecord, limits,
 };
 use crate::v2;
 
@@ -196,6 +197,20 @@ impl State {
     /// One step of physical compaction: examines up to `max_records` records.
     pub fn remove_compacted(&mut self, max_records: usize) -> CompactionStep {
         self.store.remove_compacted(max_records)
+    }
+
+    /// The same, and passes each removed record that may have a value to `take`.
+    pub(crate) fn remove_compacted_into(
+        &mut self,
+        max_records: usize,
+        take: impl FnMut(KeyValue),
+    ) -> CompactionStep {
+        self.store.remove_compacted_into(max_records, take)
+    }
+
+    /// Gives `hold` to the views from now on. Earlier views keep nothing that is written later.
+    pub(crate) fn set_hold(&mut self, hold: Hold) {
+        std::mem::replace(&mut self.store.hold, hold).limit_to(self.revision());
     }
 
     /// The leases that changed since the last call, for the next checkpoint. In order of change, with

@@ -9,7 +9,7 @@ use crate::lease::Leases;
 use crate::mvcc::{HashKv, Write};
 use crate::types::limits::RECORD_OVERHEAD_BYTES;
 use crate::types::{
-    Digest, Downgrade, Error, Event, KeyValue, LeaseRecord, Member, RangeRequest, RangeResponse, Reads,
+    Digest, Downgrade, Error, Event, Hold, KeyValue, LeaseRecord, Member, RangeRequest, RangeResponse, Reads,
     RequestOp, Revision, TxnRequest, TxnResponse, Unread,
 };
 
@@ -21,6 +21,11 @@ pub struct View(pub(super) Arc<State>);
 impl View {
     pub(super) fn new(state: State) -> View {
         View(Arc::new(state))
+    }
+
+    /// Keeps the values of this view's records. Whoever uses records longer than their view needs a clone.
+    pub(crate) fn hold(&self) -> &Hold {
+        &self.0.store.hold
     }
 
     /// The newest revision.

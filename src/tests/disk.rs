@@ -17,6 +17,8 @@ use crate::runtime::{Disk, File, OpenMode, Runtime, yield_now};
 thread_local! {
     /// The time that a write of a log takes.
     pub static SYNC_TIME: Cell<Duration> = const { Cell::new(Duration::ZERO) };
+    /// The free space of all disks.
+    pub static FREE_BYTES: Cell<u64> = const { Cell::new(u64::MAX) };
 }
 
 /// A directory without syncs.
@@ -87,7 +89,7 @@ impl Disk for TestDisk {
         at_once(self.0.lock(path)).await
     }
     async fn free_bytes(&self, _path: &str) -> io::Result<u64> {
-        Ok(u64::MAX)
+        Ok(FREE_BYTES.get())
     }
     fn display(&self) -> String {
         self.0.display()

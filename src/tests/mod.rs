@@ -4,7 +4,7 @@
 mod disk;
 mod net;
 
-pub use disk::{SYNC_TIME, TestDisk};
+pub use disk::{FREE_BYTES, SYNC_TIME, TestDisk};
 pub use net::TestNet;
 
 use std::cell::Cell;

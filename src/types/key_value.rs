@@ -8,7 +8,7 @@ mod values;
 
 #[cfg(any(test, mutants))]
 pub use inspect::set_inline_bytes;
-pub(crate) use large::{Place, Summary, Value, ValueFile};
+pub(crate) use large::{Place, RELEASED, Summary, Value, ValueFile};
 pub(crate) use values::{Reads, Unread};
 
 use std::borrow::Borrow;

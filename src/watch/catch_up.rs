@@ -125,7 +125,7 @@ fn offer<H: History>(watchers: &mut [LaggingWatcher], history: &H, kv: &KeyValue
         if !spec.wants(kv) && !mutant!(CatchUpIgnoresFilters) {
             continue;
         }
-        let event = shared.get_or_insert_with(|| Arc::new(SharedEvent::new(history.event(kv))));
+        let event = shared.get_or_insert_with(|| SharedEvent::of(history, history.event(kv)));
         bytes += event.queued_bytes(spec.prev_kv);
         watcher.events.push(event.clone());
     }

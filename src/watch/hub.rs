@@ -224,6 +224,10 @@ impl<H: History> Hub<H> {
             if is_step_due && session.has_capacity() {
                 return;
             }
+            if session.has_lost_hold() {
+                // Its watchers read the history again, or learn that it is compacted.
+                return self.shed_queue(id.0);
+            }
             let Some((output, bytes)) = session.pop() else { return };
             self.queued_bytes -= bytes;
             taken += output.bytes();

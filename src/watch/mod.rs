@@ -33,7 +33,7 @@ pub use output::WatchOutput;
 pub use shared_event::{SharedEvent, WatchEvents};
 pub use watcher::{Filters, WatcherSpec};
 
-use crate::types::{Event, KeyValue};
+use crate::types::{Event, Hold, KeyValue};
 
 /// The store's history at one revision. Lagging watchers read it. A clone takes constant time.
 pub trait History: Clone {
@@ -45,4 +45,9 @@ pub trait History: Clone {
     fn changes(&self, from: i64) -> impl Iterator<Item = KeyValue> + '_;
     /// The event of a record, with the live record before it unless that is compacted (etcd:W17).
     fn event(&self, kv: &KeyValue) -> Event;
+    /// Keeps the values of these records after a compaction.
+    #[doc(hidden)]
+    fn hold(&self) -> Hold {
+        Hold::default()
+    }
 }

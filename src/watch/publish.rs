@@ -37,7 +37,7 @@ impl<H: History> Hub<H> {
                 Some(watchers) => {
                     watchers.into_iter().for_each(|it| self.queue(it, published, None, &mut touched))
                 }
-                None => self.publish_revision(revision, &mut matches, &mut touched),
+                None => self.publish_revision(&history, revision, &mut matches, &mut touched),
             }
         }
         assert!(published <= history.revision(), "the history has all published revisions");
@@ -93,6 +93,7 @@ impl<H: History> Hub<H> {
     /// memory for pairs of watcher number and index in `revision`.
     fn publish_revision(
         &mut self,
+        history: &H,
         revision: &[Event],
         matches: &mut Vec<(usize, usize)>,
         touched: &mut Vec<SessionId>,
@@ -108,7 +109,7 @@ impl<H: History> Hub<H> {
         let mut shared: Vec<Arc<SharedEvent>> = Vec::new();
         // Only events with a watcher are shared. From here on the index of a match is one in `shared`.
         for of_event in matches.chunk_by_mut(|(_, a), (_, b)| a == b) {
-            shared.push(Arc::new(SharedEvent::new(revision[of_event[0].1].clone())));
+            shared.push(SharedEvent::of(history, revision[of_event[0].1].clone()));
             of_event.iter_mut().for_each(|(_, index)| *index = shared.len() - 1);
         }
         if revision.len() > 1 {
@@ -195,7 +196,18 @@ impl<H: History> Hub<H> {
         }
     }
 
-    fn shed_queue(&mut self, index: usize) {
+    /// Drops the queued events of streams that keep compacted tables on the disk, and have taken no message during
+    /// `looks` of these calls.
+    pub(crate) fn shed_stalled(&mut self, looks: u64) {
+        for index in 0..self.sessions.len() {
+            if self.sessions[index].as_mut().is_some_and(|session| session.is_hoarding(looks)) {
+                sometimes!("a stalled stream loses its compacted events");
+                self.shed_queue(index);
+            }
+        }
+    }
+
+    pub(super) fn shed_queue(&mut self, index: usize) {
         let Some(session) = self.sessions[index].as_mut() else { return };
         let before = session.queued_bytes();
         let first_dropped = session.shed();

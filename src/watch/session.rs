@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::output::{MESSAGE_BYTES, WatchOutput};
 use super::shared_event::WatchEvents;
+use crate::types::Hold;
 
 /// Messages in a stream's queue before its watchers lag.
 const QUEUE_MESSAGES: usize = if cfg!(test) { 256 } else { 8192 };
@@ -30,6 +31,8 @@ pub(super) struct Session {
     /// Invariant: the sum of `bytes` over the queue.
     queued_bytes: usize,
     next_id: i64,
+    /// Calls of [`Session::is_hoarding`] since a message was taken or the queue was empty.
+    stalled_looks: u64,
 }
 
 #[derive(Debug)]
@@ -58,6 +61,17 @@ impl Session {
     /// Size of the queued events.
     pub fn queued_bytes(&self) -> usize {
         self.queued_bytes
+    }
+
+    /// Whether the values of the next message may be gone.
+    pub fn has_lost_hold(&self) -> bool {
+        self.queue.front().is_some_and(|message| message.has_hold(Hold::is_revoked))
+    }
+
+    /// Whether the queue keeps compacted tables, and has not moved during `looks` of these calls.
+    pub fn is_hoarding(&mut self, looks: u64) -> bool {
+        self.stalled_looks = if self.queue.is_empty() { 0 } else { self.stalled_looks + 1 };
+        self.stalled_looks > looks && self.queue.iter().any(|message| message.has_hold(Hold::keeps_tables))
     }
 
     /// The next unused watch id, counted from 0 (etcd:W4).
@@ -105,6 +119,7 @@ impl Session {
         self.queued_bytes -= bytes;
         assert!(self.queued_bytes == 0 || !self.queue.is_empty(), "an empty queue has no bytes");
         self.taken += 1;
+        self.stalled_looks = 0;
         self.shrink();
         Some((output, bytes))
     }
@@ -167,6 +182,11 @@ impl Session {
 }
 
 impl QueuedMessage {
+    fn has_hold(&self, is_wanted: fn(&Hold) -> bool) -> bool {
+        let WatchOutput::Events { events, .. } = &self.output else { return false };
+        events.as_slice().iter().any(|event| is_wanted(&event.hold))
+    }
+
     /// Whether the message has the same single event. Then another message with it needs no further
     /// memory. Watchers of one key on one stream get such messages one after the other.
     fn has_same_event(&self, events: &WatchEvents) -> bool {

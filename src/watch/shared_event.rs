@@ -4,7 +4,7 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 
-use crate::types::{Event, KeyValue};
+use crate::types::{Event, Hold, KeyValue};
 
 /// Size of a queued event besides its keys and values.
 const OVERHEAD_BYTES: usize = 64;
@@ -13,6 +13,8 @@ const OVERHEAD_BYTES: usize = 64;
 #[derive(Debug)]
 pub struct SharedEvent {
     event: Event,
+    /// Keeps its large values.
+    pub(super) hold: Hold,
     /// Encoding without the previous record.
     plain: OnceLock<Bytes>,
     /// Encoding with the previous record.
@@ -22,7 +24,14 @@ pub struct SharedEvent {
 impl SharedEvent {
     /// An event without encodings.
     pub fn new(event: Event) -> Self {
-        SharedEvent { event, plain: OnceLock::new(), with_previous: OnceLock::new() }
+        SharedEvent { event, hold: Hold::default(), plain: OnceLock::new(), with_previous: OnceLock::new() }
+    }
+
+    /// An event of `history`.
+    pub(super) fn of(history: &impl super::History, event: Event) -> Arc<Self> {
+        let is_loaded = event.kv.is_loaded() && event.prev_kv.as_ref().is_none_or(KeyValue::is_loaded);
+        let hold = if is_loaded { Hold::default() } else { history.hold() };
+        Arc::new(SharedEvent { hold, ..SharedEvent::new(event) })
     }
 
     /// The event.

@@ -27,6 +27,30 @@ fn a_failed_save_loses_nothing_and_leaves_nothing() {
 }
 
 #[test]
+fn a_save_that_fills_the_disk_halfway_gives_its_space_back() {
+    let table_bytes = |disk: &MemoryDisk| {
+        let mut bytes = 0;
+        for name in disk.names().iter().filter(|name| !name.ends_with(".tmp")) {
+            disk.damage(name, |content| bytes += content.len());
+        }
+        bytes
+    };
+    for step in 1.. {
+        let disk = MemoryDisk::default();
+        let mut member = Member::new(&disk, Sizes { table_bytes: 100_000, ..SMALL });
+        member.steps(100, &mut 9).unwrap();
+        run(member.save()).unwrap().expect("there is space");
+        member.steps(10, &mut 1).unwrap();
+        let before = table_bytes(&disk);
+        disk.fill_at(disk.operations() + step);
+        if run(member.save()).unwrap().is_ok() {
+            return assert!(step > 2, "no save has failed halfway");
+        }
+        assert_eq!(table_bytes(&disk), before, "at operation {step}");
+    }
+}
+
+#[test]
 fn a_start_on_a_full_disk_finds_the_last_save() {
     let disk = MemoryDisk::default();
     let mut member = saved_member(&disk, 9);

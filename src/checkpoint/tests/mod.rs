@@ -175,6 +175,8 @@ impl Member {
     ) -> Result<bool, CheckpointError> {
         let Some(mut rewrite) = self.tables.begin_rewrite(thoroughness, &[]) else { return Ok(false) };
         let (view, (first, last)) = (self.state.view(), rewrite.revisions.clone().into_inner());
+        // Stands in for the hold that the view has in a real member.
+        let _sources = self.tables.claims();
         meanwhile(self).await?;
         for record in view.physical_records_from(first).take_while(|record| record.revision() <= last) {
             let value = record.fetch(Reads::Blocking).map_err(CheckpointError::unread)?;

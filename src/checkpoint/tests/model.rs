@@ -3,6 +3,7 @@
 use proptest::prelude::*;
 
 use super::*;
+use crate::types::Hold;
 
 #[derive(Clone, Debug)]
 enum Step {
@@ -57,6 +58,36 @@ fn follow(member: &mut Member, count: u64, seed: u64) -> Result<(), CheckpointEr
     })
 }
 
+struct Reader {
+    state: State,
+    model: State,
+    hold: Hold,
+}
+
+impl Reader {
+    fn new(member: &mut Member) -> Reader {
+        let holds = &member.tables.activity().garbage.holds;
+        let hold = holds.begin_epoch();
+        member.state.set_hold(holds.begin_epoch());
+        let mut state = member.state.clone();
+        state.set_hold(hold.clone());
+        Reader { state, model: member.model.state.clone(), hold }
+    }
+
+    /// Only a revoked hold excuses a missing value, and nothing excuses a wrong one.
+    fn finish(self) {
+        if !self.hold.is_revoked() {
+            return assert_same(&self.state, &self.model);
+        }
+        for (record, expected) in self.state.view().records().zip(self.model.view().records()) {
+            match record.fetch(Reads::Blocking) {
+                Ok(value) => assert_eq!(&value[..], expected.value()),
+                Err(unread) => assert!(unread.is_released(), "{unread}"),
+            }
+        }
+    }
+}
+
 async fn check(seed: u64, first: Sizes, steps: Vec<Step>) -> Result<(), CheckpointError> {
     let (disk, mut saved, mut readers) = (MemoryDisk::default(), Model::default(), Vec::new());
     let mut member = Member::open(&disk, first, &[Model::default()]).await?;
@@ -77,7 +108,7 @@ async fn check(seed: u64, first: Sizes, steps: Vec<Step>) -> Result<(), Checkpoi
                 member.rewrite(thoroughness, meanwhile).await?;
             }
             Step::Restart(sizes, cut) => {
-                readers.drain(..).for_each(|(state, model)| assert_same(&state, &model));
+                readers.drain(..).for_each(Reader::finish);
                 drop(member);
                 cut.map_or_else(|| disk.restart(), |seed| disk.cut(Loss::Some(seed)));
                 member = Member::open(&disk, sizes, &[saved.clone()]).await?;
@@ -91,12 +122,12 @@ async fn check(seed: u64, first: Sizes, steps: Vec<Step>) -> Result<(), Checkpoi
                     saved = leader;
                 }
             }
-            Step::Read => readers.push((member.state.clone(), member.model.state.clone())),
+            Step::Read => readers.push(Reader::new(&mut member)),
         }
         assert_same(&member.state, &member.model.state);
         assert!(member.tables.cache().bytes() <= member.sizes.cache_bytes);
     }
-    readers.iter().for_each(|(state, model)| assert_same(state, model));
+    readers.into_iter().for_each(Reader::finish);
     Ok(())
 }
 

@@ -1,6 +1,8 @@
 //! The mutants of the checkpoint.
 
 mutants! {
+    /// Any clone of a compacted record keeps its table on the disk. Etched had this bug.
+    RecordKeepsTable => "record-keeps-table", "tables-of-compacted-records", ["cluster:bounded-log"];
     /// The checkpoint saves the applied index before the data (etcd #13766).
     AppliedIndexApart => "applied-index-apart", "power-cut", [
         "raft:state-machine-safety", "raft:recovery-keeps-acknowledged",

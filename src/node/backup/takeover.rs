@@ -53,7 +53,11 @@ pub(crate) async fn save_state<R: Runtime>(
         .replace(&view, first, membership.clone(), true)
         .await
         .map_err(|error| failed(disk, &error))?;
-    Ok(Imported(Opened { loaded: Some(Loaded { state, applied: first, membership }), ..opened }))
+    Ok(Imported(Opened::new(
+        opened.tables,
+        Some(Loaded { state, applied: first, membership }),
+        opened.incoming,
+    )))
 }
 
 /// Writes the other files of `member_id`, the identity last. Can be repeated after a crash.

@@ -59,7 +59,7 @@ impl<R: Runtime> Node<R> {
     ) -> Result<(bool, Header), Error> {
         let compare = vec![created_at(&leader.key, leader.revision)];
         let txn = TxnRequest { compare, success: vec![op], failure: Vec::new() };
-        let (response, header) = self.txn(txn, context).await?;
+        let (response, header) = self.txn_unloaded(txn, context).await?;
         Ok((response.succeeded, header))
     }
 
@@ -110,11 +110,11 @@ impl<R: Runtime> ElectionObserver<R> {
     pub async fn next(&mut self) -> Result<(KeyValue, Header), Error> {
         if let Some((created, events)) = &mut self.leader {
             if let Some(event) = events.next().await?
-                && event.kv.fields().create_revision == *created
+                && event.kv().fields().create_revision == *created
             {
-                let revision = event.kv.fields().mod_revision;
+                let revision = event.kv().fields().mod_revision;
                 return Ok((
-                    self.node.load_value(&event.kv, self.context).await?,
+                    self.node.load_value(event.kv(), self.context).await?,
                     self.node.header(revision),
                 ));
             }
@@ -133,7 +133,7 @@ impl<R: Runtime> ElectionObserver<R> {
             let mut events =
                 Events::watch(&self.node, queue_range(&self.name), from, self.context.login).await;
             mutant!(ObserverMissesNextLeader => while events.next().await?.is_some() {});
-            while events.next().await?.is_some_and(|event| event.kv.is_tombstone()) {}
+            while events.next().await?.is_some_and(|event| event.kv().is_tombstone()) {}
         }
     }
 }

@@ -84,7 +84,7 @@ impl<R: Runtime> Node<R> {
         let present = RequestOp::Range(RangeRequest::newest(KeyRange::single(key.clone())));
         let compare = vec![created_at(&key, 0)];
         let txn = TxnRequest { compare, success: vec![RequestOp::Put(put)], failure: vec![present] };
-        let (response, header) = self.txn(txn, context).await?;
+        let (response, header) = self.txn_unloaded(txn, context).await?;
         let joined = QueueKey { key, revision: header.revision, lease: request.lease, header };
         let Some(ResponseOp::Range(_, range)) = response.responses.first() else { return Ok(joined) };
         let Some(present) = range.kvs.first() else { return Ok(joined) };
@@ -106,10 +106,10 @@ impl<R: Runtime> Node<R> {
             success: vec![RequestOp::DeleteRange(delete)],
             failure: Vec::new(),
         };
-        let mut left = self.txn(txn.clone(), without_deadline(context)).await;
+        let mut left = self.txn_unloaded(txn.clone(), without_deadline(context)).await;
         while left.as_ref().err() == Some(&Error::AuthOldRevision) {
             sometimes!("users change while a client leaves the queue of a lock");
-            left = self.txn(txn.clone(), without_deadline(context)).await;
+            left = self.txn_unloaded(txn.clone(), without_deadline(context)).await;
         }
         if let Err(error) = left {
             let key = own.key.escape_ascii().to_string();

@@ -1,11 +1,14 @@
 //! Waits for changes of keys.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 
 use crate::node::api::{RequestContext, WatchCreate, WatchOutput};
 use crate::node::{Node, WatchSession};
 use crate::runtime::Runtime;
-use crate::types::{Error, Event, KeyRange, Login, RangeRequest, SortOrder, SortTarget};
+use crate::types::{Error, KeyRange, Login, RangeRequest, SortOrder, SortTarget};
+use crate::watch::SharedEvent;
 
 /// Approximate size of the watch output that is read at once.
 const OUTPUT_BYTES: usize = 16 * 1024;
@@ -14,7 +17,7 @@ const OUTPUT_BYTES: usize = 16 * 1024;
 pub struct Events<R: Runtime> {
     session: WatchSession<R>,
     /// Events that were received and not returned yet.
-    received: std::vec::IntoIter<Event>,
+    received: std::vec::IntoIter<Arc<SharedEvent>>,
     /// Whether the watch was cancelled, so that no more events follow.
     is_canceled: bool,
 }
@@ -38,7 +41,7 @@ impl<R: Runtime> Events<R> {
     }
 
     /// Waits for the next event. `None` if events were compacted before they were received. Errors: Stopped.
-    pub async fn next(&mut self) -> Result<Option<Event>, Error> {
+    pub async fn next(&mut self) -> Result<Option<Arc<SharedEvent>>, Error> {
         loop {
             if let Some(event) = self.received.next() {
                 return Ok(Some(event));
@@ -53,7 +56,7 @@ impl<R: Runtime> Events<R> {
                 match output {
                     WatchOutput::Canceled { .. } | WatchOutput::Refused { .. } => self.is_canceled = true,
                     WatchOutput::Events { events: some, .. } => {
-                        events.extend(some.as_slice().iter().map(|announced| announced.event().clone()));
+                        events.extend_from_slice(some.as_slice());
                     }
                     WatchOutput::Created { .. } | WatchOutput::Progress { .. } => {}
                 }
@@ -97,8 +100,8 @@ impl<R: Runtime> Node<R> {
     ) -> Result<(), Error> {
         let mut events = Events::watch(self, KeyRange::single(key), from, login).await;
         while let Some(event) = events.next().await? {
-            mutant!(LockClientNotWoken => if event.kv.fields().mod_revision % 4 == 0 { continue });
-            if event.kv.is_tombstone() {
+            mutant!(LockClientNotWoken => if event.kv().fields().mod_revision % 4 == 0 { continue });
+            if event.kv().is_tombstone() {
                 break;
             }
         }

@@ -110,6 +110,7 @@ impl<R: Runtime> Node<R> {
     pub(in crate::node) async fn read_for_peer(&self, question: &Bytes) -> Option<Bytes> {
         let (login, request) = read::decode(question).ok()?;
         let context = RequestContext { login, ..Default::default() };
+        let _hold = self.hold();
         // Also a serializable one: a new leader may not have applied what an earlier one has shown.
         let (mut txn, header) = match self.read_txn_here(request, false, context).await {
             Ok(result) => result,

@@ -43,7 +43,7 @@ impl<R: Runtime> Node<R> {
         let header = self.header(view.revision());
         let mut response = match view.try_range(&request, Reads::Cached) {
             Ok(response) => response?,
-            Err(_) => Box::pin(self.sort_slowly(view, request, context)).await?,
+            Err(_) => Box::pin(self.sort_slowly(view.clone(), request, context)).await?,
         };
         if !response.keys_only && !response.kvs.iter().all(KeyValue::is_loaded) {
             response.kvs = Box::pin(self.load_values(&response.kvs, Caching::Fill, context))

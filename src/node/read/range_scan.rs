@@ -8,7 +8,7 @@ use crate::node::sharing::Origin;
 use crate::node::sharing::budget::{Permit, Revoked};
 use crate::runtime::{Runtime, yield_to_io};
 use crate::state::{RangeWalk, ReadSet, View, is_cut};
-use crate::types::{Error, KeyValue, RangeRequest, Reads, SortOrder, SortTarget};
+use crate::types::{Error, Hold, KeyValue, RangeRequest, Reads, SortOrder, SortTarget};
 
 /// Number of keys in a step, which takes some hundred microseconds.
 const STEP_KEYS: usize = 2048;
@@ -19,6 +19,7 @@ const MAX_KEPT: usize = 16_384;
 /// A range read with known count and encoded size, whose records are returned in steps.
 pub struct MeasuredRange {
     source: Source,
+    pub(crate) hold: Hold,
     /// Number of records that are not returned yet.
     left: usize,
     /// Keys in the range (etcd:R10).
@@ -128,7 +129,7 @@ impl<R: Runtime> Node<R> {
         context: RequestContext,
         measure: impl Fn(&KeyValue) -> usize,
     ) -> Result<MeasuredRange, Error> {
-        let mut walk = view.walk(request)?;
+        let (mut walk, hold) = (view.walk(request)?, view.hold().clone());
         walk.step(STEP_KEYS, |_| true);
         let response = match walk.is_done().then(|| view.try_range(request, Reads::Cached)) {
             Some(Ok(response)) => response?,
@@ -144,6 +145,7 @@ impl<R: Runtime> Node<R> {
             }
         }
         Ok(MeasuredRange {
+            hold,
             left: response.kvs.len(),
             source: Source::Kept(response.kvs.into_iter()),
             count: response.count,
@@ -192,6 +194,7 @@ async fn measured<R: Runtime>(
         if left <= MAX_KEPT { Source::Kept(kept.into_iter()) } else { Source::Walk(Box::new(second_pass)) };
     Ok(MeasuredRange {
         source,
+        hold: view.hold().clone(),
         left,
         count: walk.count(),
         more: is_cut(request.limit, found),
@@ -214,6 +217,13 @@ pub enum RangeScan {
 }
 
 impl RangeScan {
+    pub(crate) fn hold(&self) -> Hold {
+        match self {
+            RangeScan::Walk { walk, .. } => walk.view().hold().clone(),
+            RangeScan::Sorted(range) => range.hold.clone(),
+        }
+    }
+
     /// Passes the next records within the limit to `take`, until `take` returns `false` or the step ends.
     pub fn step(&mut self, mut take: impl FnMut(&KeyValue) -> bool) {
         match self {

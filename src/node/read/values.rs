@@ -8,7 +8,7 @@ use crate::node::Node;
 use crate::node::api::RequestContext;
 use crate::raft::{Caching, LoadError};
 use crate::runtime::{Runtime, timeout};
-use crate::types::{Command, Error, KeyValue, Unread};
+use crate::types::{Command, Error, Hold, KeyValue, ResponseOp, TxnResponse, Unread};
 
 /// Time between attempts to get a copy from another member.
 const REPAIR_PAUSE: Duration = Duration::from_millis(100);
@@ -22,6 +22,36 @@ pub(crate) struct ValueError {
 }
 
 impl<R: Runtime> Node<R> {
+    /// Keeps the values of all records that a request gets from now on.
+    pub(crate) fn hold(&self) -> Hold {
+        let current = self.inner.published.hub().history().hold().clone();
+        self.inner.consensus.values().garbage().holds.extend(&current)
+    }
+
+    /// Lets `records` own their values, for a caller that may keep them for any time. A write has taken effect by now,
+    /// so a value that cannot be read is no error.
+    pub(in crate::node) async fn own_values(&self, records: &mut [KeyValue], context: RequestContext) {
+        if !records.iter().all(KeyValue::is_loaded)
+            && let Ok(loaded) = Box::pin(self.load_values(records, Caching::Fill, context)).await
+        {
+            records.clone_from_slice(&loaded);
+        }
+    }
+
+    /// The same for all records in `response`.
+    pub(in crate::node) async fn own_txn_values(&self, response: &mut TxnResponse, context: RequestContext) {
+        let mut ops: Vec<&mut ResponseOp> = response.responses.iter_mut().collect();
+        while let Some(op) = ops.pop() {
+            match op {
+                ResponseOp::Range(_, range) if range.keys_only => {}
+                ResponseOp::Range(_, range) => self.own_values(&mut range.kvs, context).await,
+                ResponseOp::Put(_, put) => self.own_values(put.prev_kv.as_mut_slice(), context).await,
+                ResponseOp::DeleteRange(_, delete) => self.own_values(&mut delete.prev_kvs, context).await,
+                ResponseOp::Txn(_, nested) => ops.extend(&mut nested.responses),
+            }
+        }
+    }
+
     /// Copies of `records` that have their values in memory. The caller bounds and charges their size.
     ///
     /// Errors: Corrupt; Timeout, DeadlineExceeded.

@@ -8,6 +8,7 @@ use super::disk::DiskWatch;
 use super::guard::{Shortage, SpaceGuard};
 use crate::node::NodeConfig;
 use crate::node::api::RequestContext;
+use crate::node::published::Published;
 use crate::node::sharing::budgets::Budgets;
 use crate::runtime::sync::atomic::Ordering;
 use crate::runtime::{Disk, Instant, Runtime, select, timeout};
@@ -30,6 +31,7 @@ pub(super) struct Keeper<'a, R: Runtime> {
     pub disk: &'a R::Disk,
     pub config: &'a NodeConfig,
     pub budgets: &'a Budgets,
+    pub published: &'a Published,
 }
 
 impl<R: Runtime> Keeper<'_, R> {
@@ -38,6 +40,7 @@ impl<R: Runtime> Keeper<'_, R> {
         let mut disk = DiskWatch::default();
         let mut silent = BTreeMap::new();
         loop {
+            self.review_holds();
             let shortage = self.look(&mut disk).await;
             self.guard.space.is_machine_short.store(shortage.is_some(), Ordering::Relaxed);
             self.keep_alarm(shortage).await;
@@ -48,6 +51,16 @@ impl<R: Runtime> Keeper<'_, R> {
                 silent.clear();
             }
             select(R::sleep(INTERVAL), self.guard.space.exceeded.notified()).await;
+        }
+    }
+
+    /// Takes compacted tables from watch streams that do not read, and from all readers before the disk runs short.
+    fn review_holds(&self) {
+        let values = self.guard.consensus.values();
+        if values.garbage().held_table_bytes() > 0 {
+            let looks = self.config.transfer_timeout_ms.div_ceil(INTERVAL.as_millis() as u64);
+            self.published.hub().shed_stalled(looks);
+            values.sweep_soon();
         }
     }
 

@@ -124,6 +124,7 @@ pub(super) async fn run<R: Runtime>(node: Node<R>) {
     let keeper = Keeper {
         guard: node.space_guard(),
         disk: &inner.disk,
+        published: &inner.published,
         config: &inner.config,
         budgets: &inner.budgets,
     };

@@ -5,6 +5,7 @@ mod budgets;
 mod certificates;
 mod continuous;
 mod downgrade;
+mod holds;
 mod integrity;
 mod leases;
 mod members;

@@ -210,12 +210,13 @@ impl<R: Runtime> Replica<R> {
     }
 
     pub(in crate::raft) fn new(
-        state: ReplicaState,
+        mut state: ReplicaState,
         (sink, v2_sink): (Arc<dyn ApplySink>, Option<Arc<dyn V2Sink>>),
         (checkpoint, incoming): (Tables<R>, Incoming<R>),
         peers: Option<Arc<Peers<R>>>,
         limits: CheckpointLimits,
     ) -> Arc<Self> {
+        state.state.set_hold(checkpoint.activity().garbage.holds.begin_epoch());
         let applied = AppliedIndex::new(state.applied.map(|position| position.index));
         let (durable, _) = watch::channel(state.applied);
         Arc::new(Replica {
@@ -309,6 +310,7 @@ impl<R: Runtime> Replica<R> {
         gauges.add("checkpoint.unsaved_entries", entries).idle_limit(due);
         gauges.add("checkpoint.removal_runs", usize::from(replica.is_removing));
         self.values.cache().gauges(gauges);
+        self.activity.garbage.gauges(gauges);
     }
 
     /// Adds the checkpoint to the page of metrics.
@@ -365,13 +367,19 @@ impl<R: Runtime> Replica<R> {
     /// Looks at `records` records for some that compaction left to remove. Returns whether there are more.
     pub fn remove_compacted(&self, records: usize) -> bool {
         let _publishing = self.publishing();
+        let (garbage, mut resident) = (&self.activity.garbage, Vec::new());
         let (view, more) = {
             let mut replica = self.lock();
             if !replica.is_removing || replica.is_copied {
                 return replica.is_removing;
             }
             let began = R::now();
-            let removal = replica.state.remove_compacted(records);
+            let removal = replica
+                .state
+                .remove_compacted_into(records, |it| resident.extend(it.is_resident().then_some(it)));
+            if !removal.removed.is_empty() {
+                replica.state.set_hold(garbage.holds.begin_epoch());
+            }
             self.removal_steps.observe((R::now() - began).as_secs_f64() * 1000.0);
             self.removed_records.add_size(removal.removed.len());
             replica.changes.note_removed(&removal.removed);
@@ -380,6 +388,7 @@ impl<R: Runtime> Replica<R> {
         };
         // Readers of the older view keep the removed records in memory.
         self.sink.installed(view);
+        garbage.release_values(resident);
         more
     }
 }

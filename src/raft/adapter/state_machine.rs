@@ -21,7 +21,7 @@ use crate::codec::log::fingerprint;
 use crate::raft::peer::Roster;
 use crate::runtime::{Observation, Runtime, SlowLog, lock, yield_to_io};
 use crate::state::{State, View};
-use crate::types::{LogPosition, RequestId};
+use crate::types::{Hold, LogPosition, RequestId};
 use crate::wal::Wal;
 
 /// Entries applied before a view is published.
@@ -177,6 +177,36 @@ impl<R: Runtime> StateMachine<R> {
             .send_if_modified(|known| std::mem::replace(&mut known.term, last.term) != last.term);
         self.replica.applied.advance(last.index);
     }
+
+    /// Publishes the state of a snapshot that the checkpoint has stored.
+    fn replace_state(&self, mut state: State, position: LogPosition, membership: &StoredMembership) {
+        let _publishing = self.replica.publishing();
+        state.set_hold(self.replica.activity.garbage.holds.begin_epoch());
+        let (view, digest) = (state.view(), state.digest());
+        let mut replaced = {
+            let mut replica = self.replica.lock();
+            sometimes!("a snapshot is installed while compacted records are removed", replica.is_removing);
+            sometimes!("a snapshot replaces a state with leases", !replica.state.leases().is_empty());
+            self.roster.applied(state.members(), Some(position.index));
+            replica.unreported = None;
+            replica.applied = Some(position);
+            replica.membership = membership.clone();
+            replica.changes = Changes::default();
+            (replica.entries_since_checkpoint, replica.bytes_since_checkpoint) = (0, 0);
+            replica.is_removing = false;
+            std::mem::replace(&mut replica.state, state)
+        };
+        replaced.set_hold(Hold::default());
+        R::observe(Observation::SnapshotInstalled { position, digest });
+        self.replica.publish_snapshot(view);
+        self.replica.sink.skipped(position.index);
+        self.replica.milestones.send_if_modified(|last| {
+            *last = Milestones { term: position.term, snapshot: Some(position) };
+            true
+        });
+        self.replica.applied.advance(position.index);
+        drop_apart::<R>(replaced);
+    }
 }
 
 /// Freeing a large state takes long.
@@ -244,10 +274,12 @@ impl<R: Runtime> RaftStateMachine<TypeConfig<R>> for StateMachine<R> {
             applied.is_none_or(|applied| applied.index < position.index && applied.term <= position.term),
             "a snapshot moves the state forward, but {position:?} does not follow {applied:?}"
         );
-        let (view, digest) = (state.view(), state.digest());
+        let view = state.view();
         let membership = type_config::encode_stored(&meta.last_membership);
         self.replica.is_installing.store(true, Ordering::Relaxed);
         let (mut checkpoint, began) = (self.replica.checkpoint.lock().await, R::now());
+        // Requests read the old state until the new one is published.
+        let _old_tables = checkpoint.claims();
         loop {
             let stored = match &data.staged {
                 Some(staged) => checkpoint.install(&view, position, membership.clone(), staged).await,
@@ -267,29 +299,8 @@ impl<R: Runtime> RaftStateMachine<TypeConfig<R>> for StateMachine<R> {
         self.replica.set_durable(position);
         self.replica.install_seconds.observe_time(R::now() - began);
         self.replica.is_installing.store(false, Ordering::Relaxed);
-        let _publishing = self.replica.publishing();
-        let replaced = {
-            let mut replica = self.replica.lock();
-            sometimes!("a snapshot is installed while compacted records are removed", replica.is_removing);
-            sometimes!("a snapshot replaces a state with leases", !replica.state.leases().is_empty());
-            self.roster.applied(state.members(), Some(position.index));
-            replica.unreported = None;
-            replica.applied = Some(position);
-            replica.membership = meta.last_membership.clone();
-            replica.changes = Changes::default();
-            (replica.entries_since_checkpoint, replica.bytes_since_checkpoint) = (0, 0);
-            replica.is_removing = false;
-            std::mem::replace(&mut replica.state, state)
-        };
-        R::observe(Observation::SnapshotInstalled { position, digest });
-        self.replica.publish_snapshot(view);
-        self.replica.sink.skipped(position.index);
-        self.replica.milestones.send_if_modified(|last| {
-            *last = Milestones { term: position.term, snapshot: Some(position) };
-            true
-        });
-        self.replica.applied.advance(position.index);
-        drop_apart::<R>(replaced);
+        self.replace_state(state, position, &meta.last_membership);
+        self.replica.activity.rewrite_due.notify_one();
         Ok(())
     }
 

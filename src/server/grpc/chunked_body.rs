@@ -31,7 +31,7 @@ use crate::server::convert::response_encoder::{Encoded, Segment};
 use crate::server::http::SEND_BUFFER_BYTES;
 use crate::server::http::door::{Prepaid, SMALL_BYTES};
 use crate::server::http::revocation::Revocation;
-use crate::types::KeyValue;
+use crate::types::{Hold, KeyValue};
 
 /// Target size of a chunk. A record is never split, so a large one makes a larger chunk.
 const CHUNK_BYTES: usize = 32 * 1024;
@@ -64,7 +64,9 @@ pub enum SourceStep {
 }
 
 /// The source of a unary response: its only message is given to [`ChunkedBody::new`].
-struct NoMoreMessages;
+struct NoMoreMessages {
+    _hold: Hold,
+}
 
 impl MessageSource for NoMoreMessages {
     fn step(&mut self) -> SourceStep {
@@ -72,28 +74,31 @@ impl MessageSource for NoMoreMessages {
     }
 }
 
-/// A response with the one message `message`. Errors: ResourceExhausted if the message is too large to send
-/// or the read budget is exhausted.
+/// A response with the one message `message`, whose values `hold` keeps. Errors: ResourceExhausted if the message is
+/// too large to send or the read budget is exhausted.
 pub fn chunked_response<R: Runtime>(
     node: &Node<R>,
     context: RequestContext,
+    hold: Hold,
     message: Encoded,
 ) -> Result<Response<Body>, Status> {
-    one_message(node, context, message, value_status)
+    one_message(node, context, hold, message, value_status)
 }
 
 /// The same for a write that has been applied.
 pub fn write_response<R: Runtime>(
     node: &Node<R>,
     context: RequestContext,
+    hold: Hold,
     message: Encoded,
 ) -> Result<Response<Body>, Status> {
-    one_message(node, context, message, value_status_after_write)
+    one_message(node, context, hold, message, value_status_after_write)
 }
 
 fn one_message<R: Runtime>(
     node: &Node<R>,
     context: RequestContext,
+    hold: Hold,
     message: Encoded,
     value_status: fn(ValueError) -> Status,
 ) -> Result<Response<Body>, Status> {
@@ -103,8 +108,10 @@ fn one_message<R: Runtime>(
     let held_bytes =
         message.held_bytes() + message.length.min(MAX_CHUNKED_BYTES + long_chunk_bytes(&message));
     let (permit, revoked) = node.take_read_budget(context.origin(), held_bytes).map_err(status)?;
-    let mut body =
-        ChunkedBody { value_status, ..ChunkedBody::new(node, context, permit, held_bytes, NoMoreMessages) };
+    let mut body = ChunkedBody {
+        value_status,
+        ..ChunkedBody::new(node, context, permit, held_bytes, NoMoreMessages { _hold: hold })
+    };
     body.begin(message);
     Ok(revocable(body, revoked))
 }
@@ -134,9 +141,12 @@ pub fn bytes_response<R: Runtime>(
 ) -> Result<Response<Body>, Status> {
     match message.len() {
         length @ ..=SMALL_BYTES => Ok(encoded_response([&message_prefix(length), &message[..]].concat())),
-        length => {
-            chunked_response(node, context, Encoded { length, segments: vec![Segment::Bytes(message)] })
-        }
+        length => chunked_response(
+            node,
+            context,
+            Hold::default(),
+            Encoded { length, segments: vec![Segment::Bytes(message)] },
+        ),
     }
 }
 

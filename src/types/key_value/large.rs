@@ -1,7 +1,7 @@
 //! A large value: in memory until it is saved, then on the disk and perhaps in the cache.
 //!
 //! Where the bytes are is no part of the replicated state. All views share a record, so they all follow when its value
-//! moves, and a file stays open for as long as any of them needs it.
+//! moves. After compaction has removed the record, only a hold (`types/hold`) keeps the value.
 
 use std::io;
 use std::ops::Deref;
@@ -12,6 +12,9 @@ use crate::types::Digest;
 /// The box has exactly the value's size. Allocators round sizes up, and values of exactly 8 or 10 KiB are more frequent
 /// than slightly longer ones.
 pub(super) type SharedBytes = triomphe::Arc<Box<[u8]>>;
+
+/// The error of reading a compacted value that no hold has kept.
+pub(crate) const RELEASED: io::ErrorKind = io::ErrorKind::NotFound;
 
 /// The bytes of a value, which stay in memory while this exists.
 #[derive(Clone)]
@@ -40,11 +43,11 @@ impl Deref for Value<'_> {
     }
 }
 
-/// A file with values.
+/// A file with values. A reference to a member's table keeps neither its space nor a descriptor.
 pub(crate) trait ValueFile: Send + Sync {
     /// For messages.
     fn path(&self) -> &str;
-    /// Fills `buffer` from `offset`. Blocks.
+    /// Fills `buffer` from `offset`. Blocks. Errors: [`RELEASED`] if the file was given up.
     fn read(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()>;
     /// One of its values was found in the cache.
     fn note_hit(&self) {}
@@ -99,13 +102,15 @@ pub(super) struct Large {
     slot: Mutex<Slot>,
 }
 
-/// Invariant: has a value or a place, unless [`Large::kept`] is set.
+/// Invariant: has a value or a place, unless [`Large::kept`] is set or the value is released.
 #[derive(Clone, Default)]
 pub(super) struct Slot {
     pub value: Option<SharedBytes>,
     pub place: Option<Place>,
     /// Whether the value was used since the cache last looked.
     pub is_used: bool,
+    /// Whether the value must not be evicted, because its place cannot be read.
+    pub is_pinned: bool,
 }
 
 impl Large {

@@ -1,10 +1,11 @@
 //! The ways to a record's value, which may be on the disk. Each verifies what it returns.
 
+use std::sync::Arc;
 use std::{fmt, io};
 
 use triomphe::ThinArc;
 
-use super::large::{Place, SharedBytes, Summary, Value};
+use super::large::{Place, RELEASED, SharedBytes, Summary, Value};
 use super::{Header, KeyValue};
 
 /// Where values may come from.
@@ -29,6 +30,11 @@ impl Unread {
     pub fn quoted_key(&self) -> String {
         let (shown, rest) = self.record.key().split_at(self.record.key().len().min(200));
         format!("\"{}\"{}", shown.escape_ascii(), if rest.is_empty() { "" } else { "..." })
+    }
+
+    /// Whether the record is compacted, and the reader's hold was revoked.
+    pub fn is_released(&self) -> bool {
+        self.error.kind() == RELEASED
     }
 
     /// Whether another read of the same bytes would fail too.
@@ -57,7 +63,7 @@ impl KeyValue {
     ///
     /// # Panics
     ///
-    /// If that read fails.
+    /// If that read fails. It may if the record is compacted, and the view, scan or event that it came from is dropped.
     pub fn value(&self) -> &[u8] {
         let Some(large) = self.large() else { return self.data().1 };
         large.kept.get_or_init(|| {
@@ -108,9 +114,15 @@ impl KeyValue {
 
     /// What the disk has in place of a saved value. Blocks.
     pub(crate) fn read_unverified(&self) -> io::Result<Box<[u8]>> {
-        let Place { file, offset } = self.place().expect("a value that is not in memory has a place");
         let mut value = vec![0; self.value_len()].into_boxed_slice();
-        file.read(offset, &mut value).map(|()| value)
+        loop {
+            let Place { file, offset } = self.place().ok_or(RELEASED)?;
+            let read = file.read(offset, &mut value);
+            // A rewrite may have moved the value and removed its table in the meantime.
+            if read.is_ok() || self.place().is_none_or(|now| Arc::ptr_eq(&now.file, &file)) {
+                return read.map(|()| value);
+            }
+        }
     }
 
     /// Continues the CRC-32C `crc` over the value, without reading a large one.
@@ -190,10 +202,22 @@ impl KeyValue {
         is_missing
     }
 
-    /// Keeps the value of `loaded`, a loaded copy of this record, in memory for good.
+    /// Keeps the value of `loaded`, a loaded copy of this record, in memory until it is released.
     pub(crate) fn keep(&self, loaded: &KeyValue) {
         let value = self.value_of_copy(loaded);
-        self.large().expect("it has a loaded copy").kept.get_or_init(|| value);
+        let mut slot = self.large().expect("it has a loaded copy").slot();
+        (slot.value, slot.is_pinned) = (Some(value), true);
+    }
+
+    /// Whether a large value is in memory that the cache will never evict.
+    pub(crate) fn is_resident(&self) -> bool {
+        self.large().map(|large| large.slot()).is_some_and(|slot| slot.is_pinned || slot.place.is_none())
+    }
+
+    /// Frees the memory of a large value that nobody needs any more, saved or not.
+    pub(crate) fn release(&self) {
+        let mut slot = self.large().expect("only a large value is released").slot();
+        (slot.value, slot.is_pinned) = (None, false);
     }
 
     fn value_of_copy(&self, loaded: &KeyValue) -> SharedBytes {
@@ -210,7 +234,7 @@ impl KeyValue {
     pub(crate) fn evict(&self) {
         let mut slot = self.large().expect("only a large value is evicted").slot();
         assert!(slot.place.is_some(), "a value is saved before it is evicted");
-        let value = slot.value.take();
+        let value = if slot.is_pinned { None } else { slot.value.take() };
         drop(slot);
         drop(value);
     }

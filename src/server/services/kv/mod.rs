@@ -28,7 +28,7 @@ use crate::server::grpc::unary_body::UnaryBody;
 use crate::server::http::door::SMALL_BYTES;
 use crate::server::http::handler::boxed;
 use crate::server::http::request_body::RequestBody;
-use crate::types::{Error, KeyValue, PutResponse, RequestOp, TxnRequest};
+use crate::types::{Error, Hold, KeyValue, PutResponse, RequestOp, TxnRequest};
 
 #[derive(Clone, Copy)]
 enum Method {
@@ -104,26 +104,26 @@ pub fn call<R: Runtime>(
             }
             Method::Put => {
                 let request = convert::put(body.read(&node).await?).map_err(status)?;
-                check_retryable(call.context, request.prev_kv)?;
-                let (response, header) = node.put(request, call.context).await.map_err(status)?;
-                put_response(&node, call.context, &header, response)
+                let hold = hold_for(&node, call.context, request.prev_kv)?;
+                let (response, header) = node.put_unloaded(request, call.context).await.map_err(status)?;
+                put_response(&node, call.context, up_to(hold, &header), &header, response)
             }
             Method::DeleteRange => {
                 let request = convert::delete_range(body.read(&node).await?).map_err(status)?;
-                check_retryable(call.context, request.prev_kv)?;
-                let (done, header) = node.delete_range(request, call.context).await.map_err(delete_status)?;
-                write_response(&node, call.context, response_encoder::delete_range(&header, done))
+                let hold = hold_for(&node, call.context, request.prev_kv)?;
+                let (done, header) =
+                    node.delete_range_unloaded(request, call.context).await.map_err(delete_status)?;
+                let encoder = response_encoder::delete_range(&header, done);
+                write_response(&node, call.context, up_to(hold, &header), encoder)
             }
             Method::Txn => {
                 let (request, _charge) = decode_txn(&node, &memory, body.read_encoded(&node).await?)?;
-                check_retryable(
-                    call.context,
-                    request.success.iter().chain(&request.failure).any(returns_records),
-                )?;
+                let has_records = request.success.iter().chain(&request.failure).any(returns_records);
+                let hold = hold_for(&node, call.context, has_records)?;
                 let status = if request.has_puts() { status } else { delete_status };
                 let respond = if request.is_read_only() { chunked_response } else { write_response };
-                let (response, header) = node.txn(request, call.context).await.map_err(status)?;
-                respond(&node, call.context, response_encoder::txn(&header, response))
+                let (response, header) = node.txn_unloaded(request, call.context).await.map_err(status)?;
+                respond(&node, call.context, up_to(hold, &header), response_encoder::txn(&header, response))
             }
             Method::Compact => {
                 let request = convert::compaction(body.read(&node).await?);
@@ -139,6 +139,7 @@ pub fn call<R: Runtime>(
 fn put_response<R: Runtime>(
     node: &Node<R>,
     context: RequestContext,
+    hold: Hold,
     header: &Header,
     response: PutResponse,
 ) -> Result<Response<Body>, Status> {
@@ -148,7 +149,7 @@ fn put_response<R: Runtime>(
     };
     let response = match response.prev_kv.as_ref().filter(|previous| !previous.is_loaded()).map(at_hand) {
         None => response,
-        Some(None) => return write_response(node, context, response_encoder::put(header, response)),
+        Some(None) => return write_response(node, context, hold, response_encoder::put(header, response)),
         Some(prev_kv) => PutResponse { prev_kv },
     };
     sized_response(node, context, &convert::put_response(response_header(header), &response))
@@ -167,10 +168,24 @@ fn decode_txn<R: Runtime>(
     Ok((convert::txn(request, max_ops).map_err(status)?, charge))
 }
 
-/// Refuses a numbered write whose response has records: the response that is kept for a retry has none.
-fn check_retryable(context: RequestContext, returns_records: bool) -> Result<(), Status> {
-    let refused = context.client.is_some() && returns_records;
-    if refused { Err(status(Error::RetryWithRecords)) } else { Ok(()) }
+/// The hold for the response to a write. Refuses a numbered write whose response has records: the response that is kept
+/// for a retry has none.
+fn hold_for<R: Runtime>(
+    node: &Node<R>,
+    context: RequestContext,
+    returns_records: bool,
+) -> Result<Hold, Status> {
+    match (returns_records, context.client) {
+        (false, _) => Ok(Hold::default()),
+        (true, None) => Ok(node.hold()),
+        (true, Some(_)) => Err(status(Error::RetryWithRecords)),
+    }
+}
+
+/// A response that its client reads slowly keeps nothing that is written later.
+fn up_to(hold: Hold, header: &Header) -> Hold {
+    hold.limit_to(header.revision);
+    hold
 }
 
 fn returns_records(op: &RequestOp) -> bool {

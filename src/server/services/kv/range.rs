@@ -16,7 +16,7 @@ use crate::server::grpc::framing::message_prefix;
 use crate::server::grpc::response::encoded_response;
 use crate::server::grpc::status::status;
 use crate::server::http::door::SMALL_BYTES;
-use crate::types::{KeyValue, RangeRequest, SortOrder, SortTarget};
+use crate::types::{Hold, KeyValue, RangeRequest, SortOrder, SortTarget};
 
 /// Keys in the first chunk of a stream, few so that it arrives early (etcd:RS2).
 const FIRST_CHUNK_KEYS: usize = 10;
@@ -42,7 +42,7 @@ pub async fn range<R: Runtime>(
     if let Some(bytes) = response_encoder::small_range(&header, fields, &range, SMALL_BYTES, message_prefix) {
         return Ok(encoded_response(bytes));
     }
-    chunked_response(node, context, response_encoder::range(&header, fields, range))
+    chunked_response(node, context, range.hold.clone(), response_encoder::range(&header, fields, range))
 }
 
 /// `HeaderOfReadRevision`: the header with the requested revision.
@@ -63,7 +63,7 @@ pub async fn range_stream<R: Runtime>(
     let target_bytes = node.config().max_request_bytes;
     let chunk = Chunk { max_records: FIRST_CHUNK_KEYS, ..Chunk::new() };
     let held_bytes = scan.held_bytes();
-    let chunks = Chunks { scan: Some(scan), header, fields, target_bytes, chunk };
+    let chunks = Chunks { _hold: scan.hold(), scan: Some(scan), header, fields, target_bytes, chunk };
     streaming_response(node, context, chunks, held_bytes)
 }
 
@@ -110,6 +110,8 @@ impl Chunk {
 
 /// The messages of one stream.
 struct Chunks {
+    /// The last chunk outlives the scan.
+    _hold: Hold,
     /// None after the last chunk.
     scan: Option<RangeScan>,
     header: Header,

@@ -1,0 +1,192 @@
+//! One numbered file of a checkpoint. Only a few have a descriptor at a time; the others are opened when they are read.
+
+use std::collections::VecDeque;
+use std::io::{self, ErrorKind};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, Weak};
+
+use super::activity::Activity;
+use super::error::CheckpointError;
+use crate::runtime::{BlockFile, Disk, OpenMode, lock};
+use crate::types::{Place, RELEASED, ValueFile};
+
+/// The descriptors that a member keeps open. Reads and writes in progress may each have one more.
+pub(super) const MAX_DESCRIPTORS: usize = if cfg!(any(test, mutants)) { 8 } else { 64 };
+
+/// A writer must keep it from its first write to its sync, or an error of the write-back could go unreported.
+pub(super) type Descriptor = Arc<dyn BlockFile>;
+type Opener = Box<dyn Fn(&str, OpenMode) -> io::Result<Descriptor> + Send + Sync>;
+
+/// Opens the files of one folder, and closes the one that was opened first when there are too many.
+pub(super) struct Descriptors {
+    folder: String,
+    opener: Opener,
+    /// `None` if the files stay open for as long as records refer to them.
+    capacity: Option<usize>,
+    open: Mutex<VecDeque<Weak<OpenFile>>>,
+}
+
+impl Descriptors {
+    pub fn new(disk: impl Disk, capacity: Option<usize>) -> Arc<Self> {
+        let folder = disk.display();
+        let opener: Opener = Box::new(move |name, mode| Ok(Arc::new(disk.block_file(name, mode)?)));
+        Arc::new(Descriptors { folder, opener, capacity, open: Mutex::default() })
+    }
+
+    /// Blocks.
+    pub fn open(
+        self: &Arc<Self>,
+        (number, name): (u64, String),
+        mode: OpenMode,
+        activity: Arc<Activity>,
+    ) -> io::Result<Arc<OpenFile>> {
+        let descriptor = (self.opener)(&name, mode)?;
+        let file = Arc::new_cyclic(|this| OpenFile {
+            number,
+            path: format!("{}/{name}", self.folder),
+            name,
+            mode: if mode == OpenMode::Read { mode } else { OpenMode::Write },
+            state: Mutex::new(State::Open(descriptor)),
+            length: AtomicU64::new(0),
+            first_revision: AtomicI64::new(i64::MAX),
+            is_damaged: AtomicBool::new(false),
+            this: this.clone(),
+            descriptors: Arc::downgrade(self),
+            activity,
+        });
+        self.admit(&file);
+        Ok(file)
+    }
+
+    fn admit(&self, file: &OpenFile) {
+        let Some(capacity) = self.capacity else { return };
+        let mut open = lock(&self.open);
+        open.push_back(file.this.clone());
+        let oldest = if open.len() > capacity { open.pop_front() } else { None };
+        drop(open);
+        oldest.iter().for_each(close);
+    }
+}
+
+impl Drop for Descriptors {
+    fn drop(&mut self) {
+        lock(&self.open).iter().for_each(close);
+    }
+}
+
+fn close(file: &Weak<OpenFile>) {
+    let Some(file) = file.upgrade() else { return };
+    let mut state = lock(&file.state);
+    if matches!(*state, State::Open(_)) {
+        *state = State::Closed;
+    }
+}
+
+enum State {
+    Open(Descriptor),
+    Closed,
+    /// For good: the folder removes the file.
+    Released,
+}
+
+/// A file that records can refer to. The folder alone decides how long it exists.
+pub(super) struct OpenFile {
+    pub number: u64,
+    pub name: String,
+    path: String,
+    /// For opening it again.
+    mode: OpenMode,
+    state: Mutex<State>,
+    /// Of a table.
+    pub length: AtomicU64,
+    /// The oldest main revision that has its value here.
+    pub first_revision: AtomicI64,
+    /// Whether it is corrupt in a way that a rewrite would repair.
+    is_damaged: AtomicBool,
+    this: Weak<OpenFile>,
+    /// Weak, because it has the directory and its lock.
+    descriptors: Weak<Descriptors>,
+    activity: Arc<Activity>,
+}
+
+impl OpenFile {
+    pub fn is_damaged(&self) -> bool {
+        self.is_damaged.load(Ordering::Relaxed)
+    }
+
+    pub fn failed(&self, error: io::Error) -> CheckpointError {
+        CheckpointError::io(&self.name, error)
+    }
+
+    /// The place of the value at `offset`, which is from main revision `revision`.
+    pub fn place(self: &Arc<Self>, revision: i64, offset: u64) -> Place {
+        self.first_revision.fetch_min(revision, Ordering::Relaxed);
+        Place { file: self.clone(), offset }
+    }
+
+    /// Blocks.
+    pub fn descriptor(&self) -> Result<Descriptor, CheckpointError> {
+        self.open().map_err(|error| self.failed(error))
+    }
+
+    fn open(&self) -> io::Result<Descriptor> {
+        // Dropped after the lock, because the last reference closes all files.
+        let descriptors = self.descriptors.upgrade();
+        let mut state = lock(&self.state);
+        let descriptors = match &*state {
+            State::Open(descriptor) => return Ok(descriptor.clone()),
+            State::Released => return Err(io::Error::new(RELEASED, "it was removed after a compaction")),
+            State::Closed => {
+                descriptors.as_ref().ok_or_else(|| io::Error::other("the member has stopped"))?
+            }
+        };
+        sometimes!("a table is opened again");
+        let descriptor = (descriptors.opener)(&self.name, self.mode).map_err(|error| match error.kind() {
+            ErrorKind::NotFound => io::Error::new(ErrorKind::InvalidData, "it is missing"),
+            _ => error,
+        })?;
+        *state = State::Open(descriptor.clone());
+        drop(state);
+        descriptors.admit(self);
+        Ok(descriptor)
+    }
+
+    /// Syncs what was written through `descriptor`.
+    pub fn sync(&self, descriptor: &Descriptor) -> Result<(), CheckpointError> {
+        descriptor.sync().map_err(|error| self.failed(unrepeatable(error)))
+    }
+
+    /// Closes the file before its removal. Later reads fail. Blocks.
+    pub fn release(&self) {
+        *lock(&self.state) = State::Released;
+        if let Some(descriptors) = self.descriptors.upgrade() {
+            lock(&descriptors.open).retain(|open| !open.ptr_eq(&self.this));
+        }
+    }
+}
+
+/// A failed sync must not be repeated, also if the disk was full. The new error hides the kind of the old one.
+pub(super) fn unrepeatable(error: io::Error) -> io::Error {
+    io::Error::other(error)
+}
+
+impl ValueFile for OpenFile {
+    fn path(&self) -> &str {
+        &self.path
+    }
+
+    fn read(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
+        self.open()?.read_exact_at(offset, buffer)
+    }
+
+    fn note_hit(&self) {
+        self.activity.hits.increment();
+    }
+
+    fn note_damage(&self) {
+        if !self.is_damaged.swap(true, Ordering::Relaxed) {
+            tracing::error!(file = self.path, "{}", CheckpointError::WRITTEN_ANEW);
+        }
+        self.activity.rewrite_due.notify_one();
+    }
+}
