@@ -141,7 +141,7 @@ fn a_mistake_is_reported_with_file_and_line() {
         ("do = 'kill'", "line 2", "needs `on` or `member`"),
         ("do = 'clock_rate'\non = 'n1'\nppm = 'slow'", "line 2", "`ppm`: invalid type"),
         ("do = 'clock_rate'\non = 'n1'\nppm = -1000000", "line 2", "is not between"),
-        ("mark = 'a link is slow'", "line 2", "a link becomes slow"),
+        ("mark = 'a link has a callback'", "line 2", "a link uses a callback"),
         ("request = 'fetch k'", "line 2", "`fetch` is no request"),
         ("request = 'get k'\ndo = 'kill'", "line 2", "not both"),
         ("after_ms = 5000\nrepeat = 4", "line 2", "raise `duration_ms`"),

@@ -15,6 +15,7 @@ use crate::clients::watcher::WINDOW_BYTES;
 use crate::clients::watcher::stream::{WatchStream, connect};
 use crate::cluster::Cluster;
 use crate::run_context::RunContext;
+use crate::scenario::plan::Plan;
 use crate::world::{NodeId, SimRuntime};
 
 /// Client number of the prober, above all others.
@@ -27,11 +28,20 @@ const WATCH_TIMEOUT: Duration = Duration::from_secs(4);
 /// Longest wait for the watch that is open during the last stop.
 const IDLE_WATCH_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Sends one put and one linearizable read, each until it is answered.
-pub async fn probe_kv(run: &RunContext, node: NodeId) {
+/// The size of the value that must be replicated in time. A long route has as much bandwidth as a short one.
+pub fn probe_bytes(plan: &Plan) -> usize {
+    if plan.routes.is_empty() { 5 } else { (plan.cluster.max_request_bytes * 3 / 4).min(200_000) }
+}
+
+/// Sends one put of `value_bytes` and one linearizable read, each until it is answered.
+pub async fn probe_kv(run: &RunContext, node: NodeId, value_bytes: usize) {
     let mut session = Session::new(run, node, PROBER);
     let key = Bytes::from_static(b"probe");
-    let put = Request::Put(pb::PutRequest { key: key.clone(), value: key.clone(), ..Default::default() });
+    let put = Request::Put(pb::PutRequest {
+        key: key.clone(),
+        value: vec![b'p'; value_bytes].into(),
+        ..Default::default()
+    });
     let range = Request::Range(pb::RangeRequest { key, ..Default::default() });
     // A write may wait for the sync in progress, and then for its own.
     let timeout = Duration::from_secs(2).max(Duration::from_nanos(2 * run.timing.sync_ns));

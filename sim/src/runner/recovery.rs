@@ -7,13 +7,14 @@ use std::time::Duration;
 
 use etched::runtime::Runtime;
 
-use super::probe::{PROGRESS_LIMIT, probe_kv, probe_watches};
+use super::probe::{PROGRESS_LIMIT, probe_bytes, probe_kv, probe_watches};
 use crate::check::state_difference::difference;
 use crate::check::{EndState, SETTLE_NS, Violation};
 use crate::clients::Clients;
 use crate::cluster::Cluster;
 use crate::run_context::RunContext;
 use crate::scenario::Scenario;
+use crate::scenario::plan::Plan;
 use crate::world::{NodeId, SimRuntime};
 
 /// Waits until the cluster has recovered. Returns the states of all members that must be equal.
@@ -21,11 +22,12 @@ pub async fn recover(
     run: &RunContext,
     cluster: &Cluster,
     scenario: &Scenario,
+    plan: &Plan,
     clients: &Clients,
 ) -> Result<Vec<EndState>, Violation> {
     let (healed_ns, limit_ms) = (run.world.now_ns(), recovery_limit_ms(run, scenario));
     let deadline_ns = healed_ns + limit_ms * 1_000_000;
-    let probes = start_prober(run, cluster, progress_limit(scenario, limit_ms));
+    let probes = start_prober(run, cluster, probe_bytes(plan), progress_limit(scenario, limit_ms));
     loop {
         if run.is_broken() {
             return Ok(Vec::new());
@@ -122,7 +124,12 @@ fn progress_limit(scenario: &Scenario, limit_ms: u64) -> Duration {
 
 /// Starts the client that probes the cluster. Returns the number of its steps that are done: first a write and a
 /// read, then watches.
-fn start_prober(run: &RunContext, cluster: &Cluster, progress_limit: Duration) -> Arc<AtomicU32> {
+fn start_prober(
+    run: &RunContext,
+    cluster: &Cluster,
+    value_bytes: usize,
+    progress_limit: Duration,
+) -> Arc<AtomicU32> {
     let node = run.world.add_node("prober");
     let steps: Arc<AtomicU32> = Arc::default();
     let (run, cluster, done) = (run.clone(), cluster.clone(), steps.clone());
@@ -131,7 +138,7 @@ fn start_prober(run: &RunContext, cluster: &Cluster, progress_limit: Duration) -
         while run.checks().permissions().is_enabled() {
             SimRuntime::sleep(Duration::from_millis(50)).await;
         }
-        probe_kv(&run, node).await;
+        probe_kv(&run, node, value_bytes).await;
         done.store(1, Ordering::Relaxed);
         probe_watches(&run, &cluster, node, progress_limit).await;
         done.store(2, Ordering::Relaxed);

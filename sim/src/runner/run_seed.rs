@@ -347,7 +347,7 @@ async fn simulate(
     // Links that stay slow are reported as faults after this.
     run.checks().on_heal(world.now_ns());
     heal(run, cluster, *usual_links);
-    let end_states = recover(run, cluster, scenario, &clients).await?;
+    let end_states = recover(run, cluster, scenario, plan, &clients).await?;
     resources::check_recovered(run, cluster, clients.frozen).await?;
     era.handover().map_or(Ok(()), |handover| handover.check_end(run, cluster))?;
     check_final_backup(run, cluster).await?;

@@ -19,11 +19,15 @@ use super::{CodecError, decode_exact, encode_into, format_1};
 use crate::types::{Digest, LeaseId, LogEntry, LogPosition, Vote};
 
 /// Oldest and newest peer protocol version that this build supports.
-pub const PROTOCOL: (u32, u32) = (1, 3);
+pub const PROTOCOL: (u32, u32) = (1, 4);
 /// The protocol from which on a link carries every [`Message`].
 pub(crate) const ALL_MESSAGES: u32 = 2;
 /// The protocol from which on snapshots can be [resumed](super::resume).
 pub(crate) const RESUMABLE_SNAPSHOTS: u32 = 3;
+/// The protocol from which on a member reports that a long request is still arriving.
+pub(crate) const RECEIPTS: u32 = 4;
+/// The number of such a report, which is a reply without a request.
+pub(crate) const RECEIPT_NUMBER: u64 = u64::MAX;
 
 /// Purpose of a connection. Each purpose has its own connection, so that large messages do not delay votes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -161,7 +165,7 @@ pub enum Request {
     ChangeMembers(Bytes),
     /// Request for the digest of the state after this log index.
     Digest(u64),
-    /// A part of the encoded requests that follow, for a slow link. The reply is sent at once.
+    /// A part of the encoded requests that follow, as protocols before 4 send them on a slow link. The reply is sent at once.
     Part(Bytes),
 }
 

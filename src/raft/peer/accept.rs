@@ -23,7 +23,7 @@ use crate::codec::{join, resume};
 use crate::pages::{self, Page};
 use crate::runtime::channel::oneshot;
 use crate::runtime::connections::{Connections, Usage};
-use crate::runtime::{ConnectionErrors, Either, Listener, Runtime, Stream, select, timeout};
+use crate::runtime::{ConnectionErrors, Either, Instant, Listener, Runtime, Stream, select, timeout};
 use crate::tls::{SecureListener, SecureStream};
 use crate::types::limits;
 
@@ -39,6 +39,8 @@ const MAX_CONNECTIONS: usize = 64;
 /// Time without progress after which a snapshot is given up. A former leader keeps its connection, and the transfer would
 /// keep its records in memory and their tables on the disk, even after they are compacted.
 const ABANDONED_AFTER: Duration = Duration::from_secs(30);
+/// Time between two receipts for a request that is still arriving.
+const RECEIPT_INTERVAL: Duration = Duration::from_secs(1);
 /// Pause after a failed accept.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(10);
 
@@ -149,12 +151,13 @@ pub(super) async fn serve_connection<R: Runtime>(
     writer.flush().await?;
     checked.map_err(refusal)?;
     greeted.begin();
-    serve_requests(&hello, reader, writer, roster, handler).await
+    serve_requests(&hello, protocol, reader, writer, roster, handler).await
 }
 
 /// Serves the requests that follow `hello`.
 async fn serve_requests<R: Runtime>(
     hello: &Hello,
+    protocol: u32,
     reader: FrameReader<ReadHalf<SecureStream<R>>>,
     writer: WriteHalf<SecureStream<R>>,
     roster: Arc<Roster<R>>,
@@ -167,6 +170,8 @@ async fn serve_requests<R: Runtime>(
     let mut connection = Connection {
         reader,
         parts,
+        sends_receipts: protocol >= peer::RECEIPTS,
+        receipt_due: None,
         holdings: Holdings::new(from, handler.limits()),
         writer,
         replaced,
@@ -207,6 +212,9 @@ struct Connection<A, B, R: Runtime> {
     reader: FrameReader<A>,
     /// Requests that arrive in parts, see [`Request::Part`].
     parts: BytesMut,
+    sends_receipts: bool,
+    /// Set while a frame is incomplete.
+    receipt_due: Option<Instant>,
     holdings: Holdings,
     writer: B,
     /// The member at the other end.
@@ -255,8 +263,10 @@ fn at_once<F: Future>(request: F) -> impl Future<Output = F::Output> {
     tokio::task::unconstrained(request)
 }
 
-/// Decodes a request and its number.
-fn request((kind, payload): (Kind, Bytes)) -> io::Result<(u64, Message)> {
+/// A request and its number.
+type Numbered = (u64, Message);
+
+fn request((kind, payload): (Kind, Bytes)) -> io::Result<Numbered> {
     let invalid = |reason: String| io::Error::new(io::ErrorKind::InvalidData, reason);
     if kind != Kind::PeerRequest {
         return Err(invalid(format!("expected a request, received a {kind:?} frame")));
@@ -289,20 +299,19 @@ where
         loop {
             let has_room = self.holdings.charge(self.reader.unread().len() + self.parts.len());
             let step = if in_flight.request_count() == 0 {
-                Either::Second(self.next_frame().await)
+                Either::Second(self.next_request().await)
             } else if in_flight.request_count() >= MAX_IN_FLIGHT || !has_room {
                 Either::First(completed(&mut in_flight).await)
             } else {
-                select(completed(&mut in_flight), self.next_frame()).await
+                select(completed(&mut in_flight), self.next_request()).await
             };
             match step {
                 Either::First(replies) => {
                     self.holdings.serving_bytes -= replies.request_bytes;
                     self.send(&replies.frames).await?;
                 }
-                Either::Second(frame) => {
-                    let frame = frame?;
-                    let (bytes, (number, request)) = (frame.1.len(), request(frame)?);
+                Either::Second(arrived) => {
+                    let ((number, request), bytes) = arrived?;
                     if self.reply_at_once(number, &request).await? {
                         continue;
                     }
@@ -333,9 +342,9 @@ where
         loop {
             let (number, request) = match early.take() {
                 Some(early) => early,
-                None if transfer.is_none() => request(self.next_frame().await?)?,
-                None => match select(self.next_frame(), R::sleep_until(progress + ABANDONED_AFTER)).await {
-                    Either::First(frame) => request(frame?)?,
+                None if transfer.is_none() => self.next_request().await?.0,
+                None => match select(self.next_request(), R::sleep_until(progress + ABANDONED_AFTER)).await {
+                    Either::First(arrived) => arrived?.0,
                     Either::Second(()) => {
                         handler.give_up();
                         transfer = None;
@@ -383,12 +392,12 @@ where
     async fn while_alive<T>(
         &mut self,
         mut handling: BoxFuture<'_, T>,
-        early: &mut Option<(u64, Message)>,
+        early: &mut Option<Numbered>,
     ) -> io::Result<T> {
         while early.is_none() {
-            let arrived = match select(&mut handling, self.next_frame()).await {
+            let arrived = match select(&mut handling, self.next_request()).await {
                 Either::First(reply) => return Ok(reply),
-                Either::Second(frame) => frame.and_then(request),
+                Either::Second(arrived) => arrived.map(|(request, _)| request),
             };
             let replied = match &arrived {
                 Ok((number, request)) => self.reply_at_once(*number, request).await,
@@ -423,11 +432,13 @@ where
         Ok(true)
     }
 
-    /// The next frame. Errors: also if another connection has replaced this one, or the member was removed.
-    async fn next_frame(&mut self) -> io::Result<(Kind, Bytes)> {
+    /// The next request and its size. While one takes long to arrive, an empty part stands in for it now and then, whose
+    /// reply is the receipt. Cancel-safe. Errors: also if another connection has replaced this one, or the member was
+    /// removed.
+    async fn next_request(&mut self) -> io::Result<(Numbered, usize)> {
         let ended = |reason| Err(io::Error::new(io::ErrorKind::ConnectionAborted, reason));
         let limit = self.holdings.max_frame_bytes();
-        let mut frame = frames::take(&mut self.parts, limit)?;
+        let (mut frame, mut has_read) = (frames::take(&mut self.parts, limit)?, false);
         while frame.is_none() {
             frame = self.reader.take(limit)?;
             if let Some((_, payload)) = &frame {
@@ -436,15 +447,31 @@ where
             }
             let partial_bytes = self.reader.unread().len() + self.parts.len();
             self.holdings.charge(partial_bytes);
+            if has_read && self.is_receipt_due() {
+                sometimes!("a member reports that a long request is still arriving");
+                return Ok(((peer::RECEIPT_NUMBER, Request::Part(Bytes::new()).into()), 0));
+            }
             let stall = self.holdings.transfer_timeout().filter(|_| partial_bytes > 0);
             match select(within::<R, _>(stall, self.reader.fill()), &mut self.replaced).await {
                 Either::First(read) => read?,
                 Either::Second(_) => return ended("replaced"),
             }
+            has_read = true;
         }
-        frame
-            .filter(|_| !self.roster.is_removed(self.from))
-            .map_or_else(|| ended("the member was removed"), Ok)
+        self.receipt_due = None;
+        let Some(frame) = frame.filter(|_| !self.roster.is_removed(self.from)) else {
+            return ended("the member was removed");
+        };
+        let bytes = frame.1.len();
+        Ok((request(frame)?, bytes))
+    }
+
+    /// Call this when bytes have arrived that complete no frame.
+    fn is_receipt_due(&mut self) -> bool {
+        let now = R::now();
+        let is_due = self.receipt_due.take_if(|due| *due <= now).is_some();
+        self.receipt_due.get_or_insert(now + RECEIPT_INTERVAL);
+        is_due && self.sends_receipts
     }
 
     async fn reply(&mut self, number: u64, reply: &Reply) -> io::Result<()> {

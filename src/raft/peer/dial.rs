@@ -2,7 +2,6 @@
 
 use std::io;
 use std::sync::Arc;
-use std::time::Duration;
 
 use tokio::io::{AsyncWriteExt, ReadHalf, WriteHalf};
 
@@ -29,8 +28,6 @@ pub(super) struct Route<R: Runtime> {
 pub(super) struct Welcomed<R: Runtime> {
     pub reader: FrameReader<ReadHalf<SecureStream<R>>>,
     pub writer: WriteHalf<SecureStream<R>>,
-    /// Time that the handshake took.
-    pub round_trip: Duration,
     /// Newest level of the state machine that the other member supports.
     pub newest_level: u32,
     pub protocol: u32,
@@ -93,7 +90,6 @@ impl<R: Runtime> Route<R> {
         let (reader, mut writer) = tokio::io::split(stream);
         let (own, theirs) = (self.roster.own_directory(), self.roster.directory(self.to).await);
         let hello = self.local.hello(own, self.to, theirs, self.purpose);
-        let greeted = R::now();
         writer.write_all(&peer::encode_hello(&hello)).await?;
         writer.flush().await?;
         sometimes!("a member sends its hello to a peer");
@@ -122,7 +118,6 @@ impl<R: Runtime> Route<R> {
                 return Err(io::Error::new(io::ErrorKind::PermissionDenied, reason));
             }
         };
-        let round_trip = R::now() - greeted;
-        Ok(Welcomed { reader, writer, round_trip, newest_level, protocol, incarnation })
+        Ok(Welcomed { reader, writer, newest_level, protocol, incarnation })
     }
 }

@@ -1,30 +1,32 @@
 //! The dialing side of a link. One task owns the connection and dials again after it broke.
 
 use std::io;
+use std::pin::pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use bytes::Bytes;
+use futures_util::future::poll_immediate;
 use tokio::io::{AsyncWriteExt, WriteHalf};
 
 use super::dial::{Route, Welcomed};
-use super::pace::{Pace, write_slowly};
 use super::replies::{LinkError, ReplySender, SharedUnanswered, nobody, read_replies, reply_within};
 use super::traffic::Traffic;
 use crate::codec::peer::{self, Answer, Message, Purpose, Reply, Request};
 use crate::runtime::channel::{mpsc, oneshot};
-use crate::runtime::{Either, Instant, Runtime, Task, lock, select};
+use crate::runtime::{Either, Instant, Runtime, Task, lock, select, timeout};
 use crate::tls::SecureStream;
 
 /// Maximum requests that wait to be written.
 const QUEUE: usize = 4096;
 /// Size of a write after which no more requests are added to it.
 const WRITE_BYTES: usize = 1024 * 1024;
+/// Bytes that are handed to the connection at a time.
+const PIECE_BYTES: usize = 16 * 1024;
 /// Requests within this time after a failed dial fail at once.
 const BACKOFF: Duration = Duration::from_millis(50);
 /// A connection with unanswered requests is given up after this time without a reply. The link sends pings
-/// meanwhile, so a request may take longer than this. A peer that rebooted resets the connection when it
-/// receives a ping.
+/// meanwhile, and the peer sends receipts while those wait behind a long request, so a request may take longer than
+/// this. A peer that rebooted resets the connection when it receives a ping.
 const SILENCE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A request that waits to be written.
@@ -127,7 +129,6 @@ struct Connection<R: Runtime> {
     writer: WriteHalf<SecureStream<R>>,
     unanswered: SharedUnanswered,
     traffic: Arc<Traffic>,
-    pace: Pace,
     protocol: u32,
 }
 
@@ -221,8 +222,8 @@ impl<R: Runtime> Dialer<R> {
 
     /// Begins to read the replies of a new connection.
     fn start(&self, welcomed: Welcomed<R>) -> (Connection<R>, Reader) {
-        let Welcomed { reader, writer, round_trip, newest_level, protocol, incarnation } = welcomed;
-        let (pace, unanswered) = (Pace::new(round_trip), SharedUnanswered::default());
+        let Welcomed { reader, writer, newest_level, protocol, incarnation } = welcomed;
+        let unanswered = SharedUnanswered::default();
         lock(&unanswered).last_reply = R::now();
         let connected = Connected { since: R::now(), newest_level, protocol };
         *lock(&self.connected) = Some((connected, unanswered.clone()));
@@ -239,7 +240,7 @@ impl<R: Runtime> Dialer<R> {
                 lock(&waiting).fail("the peer has restarted");
             }
         });
-        (Connection { writer, unanswered, traffic, pace, protocol }, reader)
+        (Connection { writer, unanswered, traffic, protocol }, reader)
     }
 
     /// Fails a request and all queued ones. None was sent.
@@ -302,8 +303,7 @@ impl<R: Runtime> Connection<R> {
         Some(peer::encode_message(number, &request))
     }
 
-    /// Like [`Connection::write`], but fails once `reader` has ended. A write may wait for space or for the reply to a
-    /// part, and would get neither.
+    /// Like [`Connection::write`], but fails once `reader` has ended. A write may wait for space, and would get none.
     async fn write_while_read(
         &mut self,
         first: QueuedRequest,
@@ -334,39 +334,33 @@ impl<R: Runtime> Connection<R> {
             }
             next = if bytes.len() < WRITE_BYTES { queue.try_recv().ok() } else { None };
         }
-        if self.pace.allows(bytes.len()) {
-            let began = R::now();
-            self.send(&bytes).await?;
-            self.pace.sent(R::now() - began);
-            return Ok(());
+        for piece in bytes.chunks(PIECE_BYTES) {
+            while_heard::<R>(&self.unanswered, self.writer.write_all(piece)).await?;
+            self.traffic.sent_bytes.add_size(piece.len());
+            sometimes!("a member sends a part of a request", piece.len() == PIECE_BYTES);
         }
-        self.send_in_parts(Bytes::from(bytes)).await
+        while_heard::<R>(&self.unanswered, self.writer.flush()).await
     }
+}
 
-    /// Sends each part after the previous one has arrived, so that little waits in front of a slow link, which other
-    /// connections use as well.
-    async fn send_in_parts(&mut self, mut bytes: Bytes) -> io::Result<()> {
-        while !bytes.is_empty() {
-            let part = bytes.split_to(self.pace.part_bytes().min(bytes.len()));
-            let (length, began) = (part.len(), R::now());
-            let (sender, receiver) = oneshot::channel();
-            let number = lock(&self.unanswered).add(began, ReplySender { sender, _open: Arc::new(()) });
-            self.send(&peer::encode_request(number, &Request::Part(part))).await?;
-            sometimes!("a member sends a part of a request", !bytes.is_empty());
-            match reply_within::<R>(receiver, SILENCE_TIMEOUT).await {
-                Ok(Reply::PieceTaken) => self.pace.arrived(length, R::now() - began),
-                other => {
-                    return Err(io::Error::other(format!("a part of a request has no reply: {other:?}")));
-                }
-            }
+/// Waits for `write` until the peer has been silent for [`SILENCE_TIMEOUT`].
+async fn while_heard<R: Runtime>(
+    unanswered: &SharedUnanswered,
+    write: impl Future<Output = io::Result<()>>,
+) -> io::Result<()> {
+    let mut write = pin!(write);
+    if let Some(written) = poll_immediate(&mut write).await {
+        return written;
+    }
+    loop {
+        let began = R::now();
+        if let Some(written) = timeout::<R, _>(SILENCE_TIMEOUT, &mut write).await {
+            // Earlier bytes have arrived and made space. A peer without receipts gives no other sign of life.
+            lock(unanswered).last_reply = R::now();
+            return written;
         }
-        Ok(())
-    }
-
-    async fn send(&mut self, bytes: &[u8]) -> io::Result<()> {
-        let note_progress = || lock(&self.unanswered).last_reply = R::now();
-        write_slowly::<R, _>(&mut self.writer, bytes, SILENCE_TIMEOUT, note_progress).await?;
-        self.traffic.sent_bytes.add_size(bytes.len());
-        self.writer.flush().await
+        if lock(unanswered).last_reply <= began {
+            return Err(io::Error::new(io::ErrorKind::TimedOut, "the peer is not accepting data"));
+        }
     }
 }

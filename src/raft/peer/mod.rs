@@ -1,7 +1,9 @@
 //! Links between members: framed requests and replies over byte streams.
 //!
 //! Each purpose has its own connection (votes and heartbeats, appends, snapshots, forwarded requests), so
-//! that none delays another. A connection begins with a handshake that names the cluster, both members and
+//! that none delays another, and TCP shares a slow link among them.
+//!
+//! A connection begins with a handshake that names the cluster, both members and
 //! their data directories, the protocol versions and the levels of the state machine. Each side refuses a
 //! mismatch with a reason, and both members log the reason. So members of different clusters never exchange
 //! votes, and a member that has forgotten its votes is never counted ([`Roster`]).
@@ -15,7 +17,6 @@ mod frames;
 mod holdings;
 mod incarnations;
 mod link;
-mod pace;
 mod probes;
 mod pull;
 mod quorum;

@@ -129,6 +129,7 @@ pub(super) async fn read_replies<R: Runtime>(
         }
         match unanswered.replies.remove(&number) {
             Some((_, sender)) => sender.send(Ok(reply)),
+            None if number == peer::RECEIPT_NUMBER && matches!(reply, Answer::Reply(Reply::PieceTaken)) => {}
             None => {
                 drop(unanswered);
                 break format!("a reply to request {number}, which has none pending");

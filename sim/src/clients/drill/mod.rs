@@ -81,7 +81,7 @@ fn exercises(drill: Drill) -> Vec<Exercise> {
         Drill::Limits => exercises! {
             "cluster:limits": connections::numbers, connections::streams, connections::pings;
             "cluster:limits": connections::pings_during_response, websockets::stalls, gzip::stalls;
-            "cluster:limits": websockets::unread, peer_protocol::stalls;
+            "cluster:limits": websockets::unread, peer_protocol::stalls, peer_protocol::receipts;
             "cluster:limits": connections::silent_clients, budgets::requests, budgets::reads, budgets::transfers;
         },
         Drill::Alarms => exercises! {

@@ -34,7 +34,7 @@ pub async fn hellos(it: &mut Examiner) -> Checked {
     let learner = add_learner(it, PEER_PORT + 1).await?;
     let (valid, level) = (hello(it, learner, Purpose::Appends), it.view()?.level());
     let own = listed(it, valid.to)?.directory;
-    for (protocol, suffix) in [((1, 1), &[][..]), ((1, 2), &[2]), ((2, 9), &[3])] {
+    for (protocol, suffix) in [((1, 1), &[][..]), ((1, 2), &[2]), ((1, 3), &[3]), ((2, 9), &[4])] {
         let (_, welcome, bytes) = greet(it, &Hello { protocol, level: (level, level), ..valid }).await?;
         let is_right =
             matches!(welcome, Welcome::Accepted { level: LEVELS, directory, .. } if directory.id == own);
@@ -49,7 +49,7 @@ pub async fn hellos(it: &mut Examiner) -> Checked {
     let cases = [
         (Hello { cluster_id: valid.cluster_id ^ 1, ..valid }, "cluster id mismatch", None),
         (Hello { to: other.id, ..valid }, "belongs to another member", None),
-        (Hello { protocol: (4, 5), ..valid }, "do not overlap", None),
+        (Hello { protocol: (5, 6), ..valid }, "do not overlap", None),
         (Hello { protocol: (0, 0), ..valid }, "do not overlap", None),
         (Hello { level: (level + 1, level + 2), ..valid }, "the member supports versions", None),
         (Hello { level: (0, level - 1), ..valid }, "the member supports versions", None),
@@ -114,6 +114,30 @@ pub async fn stalls(it: &mut Examiner) -> Checked {
     stalled.wire.closes_within(2 * limit_ms).await;
     it.expect_time("the ms for a frame to arrive", now_ms() - began_ms, limit_ms)?;
     it.expect("the reply on an idle link", idle.call(it, Request::Ping).await?, Reply::Pong)?;
+    remove(it, learner).await
+}
+
+/// A member sends receipts while a request arrives slowly, unless the sender's protocol has none.
+pub async fn receipts(it: &mut Examiner) -> Checked {
+    let learner = add_learner(it, PEER_PORT + 5).await?;
+    for protocol in [3, 4] {
+        let hello = Hello { protocol: (1, protocol), ..hello(it, learner, Purpose::Appends) };
+        let (mut wire, ping) = (greet(it, &hello).await?.0, peer::encode_request(1, &Request::Ping));
+        for byte in ping[..6].chunks(1) {
+            wire.send(byte).await;
+            pause(400).await;
+        }
+        wire.send(&ping[6..]).await;
+        let mut replies = Vec::new();
+        while replies.last() != Some(&(1, Reply::Pong)) {
+            let payload = receive(it, &mut wire, Kind::PeerReply).await?;
+            replies.push(peer::decode_reply(&payload).map_err(|error| it.failure(error.to_string()))?);
+        }
+        replies.dedup();
+        let receipt = (protocol == 4).then_some((u64::MAX, Reply::PieceTaken));
+        let expected = receipt.into_iter().chain([(1, Reply::Pong)]).collect();
+        it.expect(&format!("the replies to a slow request in protocol {protocol}"), replies, expected)?;
+    }
     remove(it, learner).await
 }
 
