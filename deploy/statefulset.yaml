@@ -88,7 +88,7 @@ spec:
               app.kubernetes.io/name: etched
       containers:
         - name: etched
-          image: REGISTRY/etched:0.1.3
+          image: REGISTRY/etched:0.1.4
           env:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}

@@ -16,7 +16,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: etcd
-      image: REGISTRY/etched:0.1.3
+      image: REGISTRY/etched:0.1.4
       command:
         - etcd
         - --name=NODE

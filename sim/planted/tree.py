@@ -51,9 +51,8 @@ def copy_openraft() -> None:
     add_switch(OPENRAFT)
     with (OPENRAFT / "Cargo.toml").open("a") as own:
         own.write("\n[workspace]\n")
-    # The manifest ends with its table of patches.
     with (SOURCE / "Cargo.toml").open("a") as workspace:
-        workspace.write('openraft = { path = "../openraft" }\n')
+        workspace.write('\n[patch.crates-io]\nopenraft = { path = "../openraft" }\n')
 
 
 def cargo(*arguments: str, may_fail: bool = False) -> str:

@@ -30,7 +30,7 @@ const SAMPLE_PAUSE: Duration = Duration::from_millis(137);
 const PEER_CONNECTIONS: usize = 8;
 /// Tasks of an idle member, besides one for each link and for each connection. One of them is the blocking work of the
 /// scrub, which reads the checkpoint now and then.
-const TASKS: usize = 43;
+const TASKS: usize = 44;
 /// Timers of an idle member, besides those of requests to other members.
 const TIMERS: usize = 26;
 /// Further tasks, and timers, of a leader for each other member.

@@ -29,14 +29,12 @@ pub(super) enum CoreStatus {
 }
 
 impl<R: Runtime> RaftMember<R> {
-    /// Keeps `core_status` current, and stops the ticks while the core is blocked. Runs until openraft ends.
+    /// Keeps `core_status` current. Runs until openraft ends.
     pub async fn watch_core(self: Arc<Self>) {
         loop {
             R::sleep(LOOK).await;
             let has_ended = !self.core_responds().await;
-            if self.set_core_status(CoreStatus::Responsive) {
-                self.raft.runtime_config().tick(true);
-            }
+            self.set_core_status(CoreStatus::Responsive);
             if has_ended {
                 return;
             }
@@ -52,10 +50,7 @@ impl<R: Runtime> RaftMember<R> {
                 return response.is_ok();
             }
             looks += 1;
-            if looks == BLOCKED_LOOKS && !mutant!(TicksBlockCore) {
-                sometimes!("the core of a member is blocked");
-                self.raft.runtime_config().tick(false);
-            }
+            sometimes!("the core of a member is blocked", looks == BLOCKED_LOOKS);
             let before = std::mem::replace(&mut applied, self.replica.applied.get());
             let has_reason = applied != before || self.waits_for_disk() || self.replica.refuses_entries();
             idle_looks = if has_reason { 0 } else { idle_looks + 1 };
@@ -75,9 +70,8 @@ impl<R: Runtime> RaftMember<R> {
             || self.replica.is_installing.load(Ordering::Relaxed)
     }
 
-    /// Returns whether that is a change.
-    fn set_core_status(&self, new: CoreStatus) -> bool {
-        self.core_status.send_if_modified(|status| std::mem::replace(status, new) != new)
+    fn set_core_status(&self, new: CoreStatus) {
+        self.core_status.send_if_modified(|status| std::mem::replace(status, new) != new);
     }
 
     pub(super) fn is_core_blocked(&self) -> bool {

@@ -13,6 +13,8 @@ use crate::runtime::{Either, Instant, Runtime, select, timeout};
 
 /// Pause after a refusal.
 const RETRY: Duration = Duration::from_millis(10);
+/// Election timeouts for the leader's reply. A read or a renewal waits for the round in progress and then for its own.
+const REPLY_TIMEOUTS: u32 = 3;
 
 /// A request that only the leader can serve.
 ///
@@ -206,8 +208,8 @@ impl<R: Runtime> RaftMember<R> {
     pub async fn send_to_leader(&self, message: Request) -> Option<Reply> {
         // This member may have become the leader since the request was queued. The next attempt is served here.
         let leader = self.leadership.current().filter(|leader| leader.id != self.local.member_id)?;
-        let call =
-            self.peers.call(leader.id, Purpose::Forward, message.into(), self.leadership.election_timeout);
+        let limit = self.leadership.election_timeout * REPLY_TIMEOUTS;
+        let call = self.peers.call(leader.id, Purpose::Forward, message.into(), limit);
         match select(call, self.leadership.replaced(leader)).await {
             Either::First(reply) => reply.ok(),
             Either::Second(()) => None,

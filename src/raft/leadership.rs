@@ -125,18 +125,25 @@ impl<R: Runtime> Leadership<R> {
         self.active_leader().is_some() || lock(&self.last_contact).is_some_and(is_recent)
     }
 
-    /// If this member leads in `term` and its lease has expired, waits up to an election timeout for a quorum to renew it.
-    pub(super) async fn lease_renewed(&self, term: u64) {
+    /// Whether a quorum has acknowledged this leader so recently that openraft accepts writes.
+    fn has_lease(&self, data: &RaftDataMetrics<TypeConfig<R>>) -> bool {
         let lease = self.election_timeout * LEASE_PERCENT / 100;
-        let is_expired = |data: &RaftDataMetrics<TypeConfig<R>>| {
-            data.last_quorum_acked.as_ref().is_some_and(|at| R::now() - (**at).into_inner() >= lease)
-        };
-        let has_expired = is_expired(&self.data.borrow_watched());
-        if has_expired && !self.is_only_voter() {
-            sometimes!("a forwarded proposal waits for the leader's lease");
-            let mut data = self.data.clone();
-            let renewed = select(data.wait_until(|data| !is_expired(data)), self.deposed(term));
-            timeout::<R, _>(self.election_timeout, Box::pin(renewed)).await;
+        data.last_quorum_acked.as_ref().is_some_and(|at| R::now() - (**at).into_inner() < lease)
+    }
+
+    /// Whether this leader accepts writes now, or at any time within `limit`.
+    pub(super) async fn serves_within(&self, limit: Duration) -> bool {
+        let mut data = self.data.clone();
+        self.is_only_voter()
+            || timeout::<R, _>(limit, data.wait_until(|data| self.has_lease(data))).await.is_some()
+    }
+
+    /// If this member leads in `term` without a lease, waits up to an election timeout for a quorum to renew it.
+    pub(super) async fn lease_renewed(&self, term: u64) {
+        let has_lease = self.has_lease(&self.data.borrow_watched());
+        if !has_lease {
+            sometimes!("a forwarded proposal waits for the leader's lease", self.is_leader());
+            Box::pin(select(self.deposed(term), self.serves_within(self.election_timeout))).await;
         }
     }
 

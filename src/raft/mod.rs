@@ -29,6 +29,7 @@ mod peer_service;
 mod propose;
 mod read_index;
 mod rebuild;
+mod resign;
 mod snapshot_donor;
 mod snapshot_memory;
 mod snapshot_pieces;

@@ -173,13 +173,13 @@ impl<R: Runtime> Consensus<R> {
         let log = LogStore::new(wal.clone(), config.member_id, replica.durable.subscribe(), roster.clone());
         let election_pause = log.election_pause.clone();
         let machine =
-            StateMachine::new(replica.clone(), roster, wal.clone(), config.newest_level, config.slow_apply);
+            StateMachine::new(replica.clone(), roster, log.clone(), config.newest_level, config.slow_apply);
         let raft = Raft::build(
             config.member_id,
             Arc::new(type_config::raft_config(config.heartbeat_ms, election_ms)),
             Network::new(&peers, election_timeout, &transfers, &election_pause, &replica.values),
-            log.clone(),
-            machine.replayed(log).await,
+            log,
+            machine.replayed().await,
         );
         let raft = raft.await.map_err(cannot_start)?;
         replica.set_started();
@@ -268,6 +268,7 @@ impl<R: Runtime> RaftMember<R> {
             R::spawn("scrub", self.replica.clone().scrub()),
             R::spawn("members", self.peers.clone().watch_members(self.clone())),
             R::spawn("disk", self.clone().watch_disk()),
+            R::spawn("resignation", self.clone().watch_own_terms()),
             R::spawn("core watchdog", self.clone().watch_core()),
         ];
         // In tests the previous version leaves elections to openraft's timers, as the releases do.

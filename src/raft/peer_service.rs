@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, VoteRequest};
+use openraft::raft::{AppendEntriesRequest, AppendError, TransferLeaderRequest, VoteRequest};
 
 use super::adapter::memory_wait::no_memory;
 use super::adapter::type_config::{self, TypeConfig};
@@ -177,21 +177,18 @@ impl<R: Runtime> RaftMember<R> {
             leader_commit: commit.map(type_config::log_id),
         };
         match self.raft.append_entries(rpc).await {
-            Ok(AppendEntriesResponse::Success) => {
+            Ok(Ok(_)) => {
                 self.leadership.note_contact(self.failover.last_heard());
                 if let Some(last) = last {
                     R::observe(Observation::AppendAcknowledged(last));
                 }
                 Reply::Appended
             }
-            Ok(AppendEntriesResponse::PartialSuccess(upto)) => {
-                Reply::AppendedUpTo(upto.as_ref().map(type_config::position))
-            }
-            Ok(AppendEntriesResponse::Conflict) => {
+            Ok(Err(AppendError::Conflict { .. })) => {
                 self.leadership.note_contact(self.failover.last_heard());
                 Reply::Conflict
             }
-            Ok(AppendEntriesResponse::HigherVote(vote)) => Reply::HigherVote(type_config::vote(&vote)),
+            Ok(Err(AppendError::HigherVote(vote))) => Reply::HigherVote(type_config::vote(&vote)),
             Err(error) => Reply::Failed(error.to_string()),
         }
     }
@@ -211,8 +208,9 @@ impl<R: Runtime> RaftMember<R> {
             return Reply::Failed(reason);
         }
         let mut rpc = VoteRequest::<TypeConfig<R>>::new(vote, last.map(type_config::log_id));
-        // The lease of a leader that is gone does not count.
-        rpc.leadership_transfer = transfer || self.wal.vote().is_some_and(|own| self.is_for_gone_leader(own));
+        // Neither the lease of a leader that is gone counts, nor that of one that hands over to the next term.
+        let is_released = |own: &Vote| transfer && own.term + 1 == term || self.is_for_gone_leader(*own);
+        rpc.leadership_transfer_from = self.wal.vote().filter(is_released).and_then(type_config::raft_vote);
         let response = match if pre { self.raft.pre_vote(rpc).await } else { self.raft.vote(rpc).await } {
             Ok(response) => response,
             Err(error) => return Reply::Failed(error.to_string()),

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use futures_util::{FutureExt, TryFutureExt};
 use openraft::errors::ClientWriteError;
 use openraft::impls::ProgressResponder;
+use openraft::raft::ClientWriteResult;
 
 use super::adapter::type_config::{self, CommittedLeaderId, Proposal, TypeConfig};
 use super::forward::ForwardedProposal;
@@ -96,11 +97,7 @@ impl<R: Runtime> RaftMember<R> {
         let write = self.raft.write(Proposal(envelope)).responder(responder);
         let accepted = write.with_leader(CommittedLeaderId::new(term)).into_future();
         accepted.await.map_err(|_| Refusal::Stopped)?;
-        Ok(committed.map(|result| match result {
-            Ok(Ok(response)) => Ok(type_config::position(&response.log_id)),
-            Ok(Err(error)) => Err(refusal::<R>(&error)),
-            Err(_) => Err(Refusal::Unknown),
-        }))
+        Ok(committed.map(|result| outcome::<R>(result.ok())))
     }
 
     /// Proposes many envelopes on this member at once, if `ticket` is valid. The outcomes are in their order.
@@ -109,16 +106,28 @@ impl<R: Runtime> RaftMember<R> {
             Ok(admission) => admission,
             Err(refusal) => return vec![Err(refusal); envelopes.len()],
         };
-        let mut submitted = Vec::with_capacity(envelopes.len());
-        for envelope in envelopes {
-            submitted.push(self.submit(envelope, ticket.term).await);
+        let (responders, commits): (Vec<_>, Vec<_>) =
+            envelopes.iter().map(|_| ProgressResponder::complete_only()).unzip();
+        let writes: Vec<_> =
+            envelopes.into_iter().map(Proposal).zip(responders.into_iter().map(Some)).collect();
+        let accepted = self.raft.write_many(writes).with_leader(CommittedLeaderId::new(ticket.term));
+        if self.is_stopped() || accepted.await.is_err() {
+            return vec![Err(Refusal::Stopped); commits.len()];
         }
         drop(admission);
-        let mut outcomes = Vec::with_capacity(submitted.len());
-        for committed in submitted {
-            outcomes.push(async { committed?.await }.await);
+        let mut outcomes = Vec::with_capacity(commits.len());
+        for committed in commits {
+            outcomes.push(outcome::<R>(committed.await.ok()));
         }
         outcomes
+    }
+}
+
+/// `result` is `None` if openraft has ended without one.
+fn outcome<R: Runtime>(result: Option<ClientWriteResult<TypeConfig<R>>>) -> Outcome {
+    match result.ok_or(Refusal::Unknown)? {
+        Ok(response) => Ok(type_config::position(&response.log_id)),
+        Err(error) => Err(refusal::<R>(&error)),
     }
 }
 

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use openraft::ReadPolicy;
+use openraft::raft::linearizable_read::LinearizerOption;
 
 use super::leader_call::{CallError, LeaderRequest};
 use super::{Consensus, RaftMember};
@@ -130,9 +131,12 @@ impl<R: Runtime> RaftMember<R> {
             let reads = self.reads.local.take(usize::MAX).await;
             let policy = ReadPolicy::ReadIndex;
             mutant!(LeaseRead => let policy = ReadPolicy::LeaseRead);
-            let round = self.raft.get_read_log_id(policy);
-            let outcome = match timeout::<R, _>(self.leadership.election_timeout, round).await {
-                Some(Ok((read_log_id, _))) => Ok(Some(read_log_id.index())),
+            // A round waits for the heartbeat in flight and for its own, so it can take two round trips.
+            let limit = self.leadership.election_timeout;
+            let round =
+                self.raft.get_read_linearizer(LinearizerOption::from(policy).with_wait_timeout(limit));
+            let outcome = match timeout::<R, _>(limit, round).await {
+                Some(Ok(linearizer)) => Ok(Some(linearizer.read_log_id().index())),
                 Some(Err(error)) if error.fatal().is_some() => Err(Refusal::Stopped),
                 Some(Err(_)) | None => Err(Refusal::NotLeader),
             };

@@ -18,7 +18,7 @@ use super::snapshot_memory::SnapshotMemory;
 use super::snapshot_pieces::{Failure, Pieces};
 use crate::codec::peer::{Answer, Reply, Request};
 use crate::codec::resume;
-use crate::runtime::{Instant, Runtime, timeout};
+use crate::runtime::{Runtime, timeout};
 use crate::types::{LogPosition, Vote};
 
 /// Delay of the refusal of a member whose disk is full. The leader tries again at once.
@@ -121,7 +121,8 @@ impl<R: Runtime> SnapshotReceiver<R> {
         self.transfer = None;
         let appended = timeout::<R, _>(BEGIN_TIMEOUT, async {
             drop(self.member.installation.lock().await);
-            self.commit_if_held(arrived, vote, last).await
+            // The member may hold all of it, for example if the last connection broke during the installation.
+            self.member.append_arrived(arrived, vote, last, Vec::new(), last).await
         });
         match appended.await.ok_or("the member is waiting for its disk")? {
             Reply::Appended => return Ok(Reply::Installed(vote)),
@@ -135,13 +136,6 @@ impl<R: Runtime> SnapshotReceiver<R> {
         self.transfer =
             Some(Box::new(Transfer { vote, last, membership, number: inbox.owner, pieces, memory }));
         Ok(Reply::PieceTaken)
-    }
-
-    /// [`Reply::Appended`] if this member follows the leader with `vote` and durably holds the entries up to `last`, which
-    /// it then commits. openraft would confirm such a snapshot before those entries are durable, or install it beneath
-    /// entries that it is about to apply. Returns only after openraft has finished installing any earlier snapshot.
-    async fn commit_if_held(&self, arrived: Instant, vote: Vote, last: Option<LogPosition>) -> Reply {
-        self.member.append_arrived(arrived, vote, last, Vec::new(), last).await
     }
 
     /// The transfer ends unless it is put back.
@@ -167,7 +161,7 @@ impl<R: Runtime> SnapshotReceiver<R> {
             }
             Failure::Disk(error) if error.is_disk_full() => {
                 self.member.replica.note_full_disk(&error);
-                // The records hold their files open.
+                // Tables that no record refers to are removed at once.
                 let Step { transfer, mut inbox } = step;
                 drop(transfer);
                 inbox.discard().await;
@@ -241,11 +235,7 @@ impl<R: Runtime> SnapshotReceiver<R> {
         };
         let Transfer { vote, last, membership, .. } = *step.transfer;
         let raft_vote = type_config::raft_vote(vote).ok_or("a vote without a candidate")?;
-        if self.commit_if_held(arrived, vote, last).await == Reply::Appended {
-            drop(data);
-            step.inbox.discard().await;
-            return Ok(Reply::Installed(vote));
-        }
+        member.failover.heard(vote.term, arrived);
         let meta = SnapshotMeta { last_log_id: last.map(type_config::log_id), last_membership: membership };
         let installed = member.raft.install_full_snapshot(raft_vote, Snapshot { meta, snapshot: data }).await;
         member.leadership.note_contact(arrived.max(member.failover.last_heard()));
@@ -255,8 +245,6 @@ impl<R: Runtime> SnapshotReceiver<R> {
             step.inbox.distrusts_own = false;
             step.inbox.discard().await;
         }
-        // openraft skips the snapshot if late appends have just brought its entries, and does not wait for their sync.
-        member.wal.flush().await.map_err(|error| error.to_string())?;
         Ok(Reply::Installed(type_config::vote(&response.vote)))
     }
 }

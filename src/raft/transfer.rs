@@ -1,4 +1,4 @@
-//! Transfers of leadership. openraft cannot take one back: from its beginning the leader refuses writes and sends no
+//! Transfers of leadership. From the beginning of one until the next election, the leader refuses writes and sends no
 //! heartbeats.
 
 use std::time::Duration;

@@ -20,11 +20,6 @@ mutants! {
     HeartbeatsWithoutQuorum => "heartbeats-without-quorum", "leader-without-replies", ["cluster:no-leader"];
     /// Every pre-vote is granted.
     GrantingPreVote => "granting-pre-vote", "partitions", ["raft:pre-vote"];
-    /// The reply to an append also confirms later appends that end at the same entry (openraft
-    /// 0.10.0-alpha.37).
-    AnswerCoversLaterAppends => "answer-covers-later-appends", "stale-read-after-pause", [
-        "kv:no-stale-read", "raft:linearizable-read",
-    ];
     /// Reads rely on the leader's lease, although clocks may differ in speed.
     LeaseRead => "lease-read", "deposed-leaders", ["kv:no-stale-read", "raft:linearizable-read"];
     /// The log is purged before the checkpoint is durable.
@@ -65,10 +60,6 @@ mutants! {
     StopKeepsLeadership => "stop-keeps-leadership", "graceful-stops", ["cluster:graceful-stop"];
     /// A stopping member does not sync its log.
     StopSkipsSync => "stop-skips-sync", "graceful-stops", ["cluster:graceful-stop"];
-    /// A slow link gets all data at once, so that heartbeats wait behind it.
-    SlowLinkFilled => "slow-link-filled", "narrow-links", [
-        "cluster:liveness", "watch:progress", "cluster:availability",
-    ];
     /// A connection of a member that has restarted stays open.
     PeerConnectionStays => "peer-connection-stays", "connections-of-a-lost-machine", ["cluster:no-leak"];
     /// The log is purged after the first checkpoint only.
@@ -97,13 +88,12 @@ mutants! {
     VoidTicketAdmitted => "void-ticket-admitted", "replicas", ["raft:peer-protocol"];
     /// A link waits for the handshake of a process that has been replaced. Etched had this bug.
     HandshakeOutlivesPeer => "handshake-outlives-peer", "power-cut-in-a-handshake", ["cluster:failover"];
-    /// A request in parts waits on the connection to a process that has been replaced. Etched had this bug.
+    /// A long request waits on the connection to a process that has been replaced. Etched had this bug.
     ConnectionOutlivesPeer => "connection-outlives-peer", "power-cut-between-parts", ["cluster:liveness"];
     /// A write goes on waiting after its connection has ended. Etched had this bug.
     WriteOutlivesConnection => "write-outlives-connection", "exit-between-parts", ["cluster:liveness"];
-    /// Ticks fill the queue of a core that waits for its disk, and the core then waits for space in that queue. Etched had
-    /// this bug, with a queue 256 times as long.
-    TicksBlockCore => "ticks-block-core", "vote-on-a-hung-disk", ["cluster:liveness"];
+    /// A leader whose lease always lapses keeps sending heartbeats, so no other is elected. Etched had this bug.
+    UnableLeaderStays => "unable-leader-stays", "leader-with-late-replies", ["cluster:availability"];
     /// A stopping leader hands over to a member that is down.
     LostMemberSucceeds => "lost-member-succeeds", "startup", ["cluster:graceful-stop"];
 }

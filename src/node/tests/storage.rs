@@ -218,11 +218,8 @@ fn a_leader_that_waits_for_a_value_gives_way() {
             corrupt(node, "large");
         }
         let applied = nodes[0].propose_as_leader(Command::Put(keep_value("large")));
-        let replaced = async {
-            while nodes[1].inspect_status().0.leader != nodes[1].member_id() {
-                TestRuntime::sleep(Duration::from_millis(100)).await;
-            }
-        };
+        // It lacks the value too, so it may hand back at once.
+        let replaced = nodes[1].inner.consensus.leadership().elected();
         let (applied, replaced) =
             join(timeout::<TestRuntime, _>(2 * SLOW, applied), timeout::<TestRuntime, _>(2 * SLOW, replaced))
                 .await;

@@ -21,38 +21,29 @@ use crate::runtime::{Instant, Runtime};
 const MAX_DELAY: Duration = Duration::from_millis(2);
 /// Time after a forwarded request for which notices do not wait.
 const FORWARDING: Duration = Duration::from_secs(1);
-/// Notices in a row that may be superseded. openraft sees no reply of a follower whose notices are always ahead of its
-/// replies (`inflight_appends`), and would keep the log for it.
-const MAX_SUPERSEDED: u32 = 31;
 
 type Append<R> = AppendEntriesRequest<TypeConfig<R>>;
 type Timer<R> = Pin<Box<<R as Runtime>::Sleep>>;
-
-/// What becomes of an append.
-pub enum Outgoing<R: Runtime> {
-    Send(Append<R>),
-    /// It is not sent. The next append has the same information.
-    Superseded(Append<R>),
-}
 
 /// The appends for one follower, in their order.
 pub struct CommitNotices<R: Runtime, S> {
     appends: Fuse<S>,
     follower: Arc<Traffic>,
     waiting: Option<(Append<R>, Timer<R>)>,
-    /// The append that has superseded a notice.
-    next: Option<Append<R>>,
     /// The time of the last notice, until the next entries.
     last_notice: Option<Instant>,
     is_back_to_back: bool,
-    superseded: u32,
 }
 
 impl<R: Runtime, S: Stream<Item = Append<R>> + Unpin> CommitNotices<R, S> {
     pub fn new(appends: S, follower: Arc<Traffic>) -> Self {
-        let (waiting, next, last_notice) = (None, None, None);
-        let appends = appends.fuse();
-        CommitNotices { appends, follower, waiting, next, last_notice, is_back_to_back: false, superseded: 0 }
+        CommitNotices {
+            appends: appends.fuse(),
+            follower,
+            waiting: None,
+            last_notice: None,
+            is_back_to_back: false,
+        }
     }
 
     /// Whether `append` is a notice that should wait.
@@ -61,44 +52,34 @@ impl<R: Runtime, S: Stream<Item = Append<R>> + Unpin> CommitNotices<R, S> {
             self.is_back_to_back = self.last_notice.take().is_some_and(|at| R::now() - at < MAX_DELAY);
             return false;
         }
-        // Otherwise the commit of later entries may depend on the replies that a notice holds back.
+        // Other empty appends may be probes, whose replies the replication waits for.
         if append.prev_log_id.is_none() || append.leader_commit != append.prev_log_id {
             return false;
         }
         let now = R::now();
         self.last_notice = Some(now);
-        self.is_back_to_back
-            && self.superseded < MAX_SUPERSEDED
-            && self.follower.last_forward().is_none_or(|at| now - at >= FORWARDING)
+        self.is_back_to_back && self.follower.last_forward().is_none_or(|at| now - at >= FORWARDING)
     }
 
-    fn send_waiting(&mut self) -> Option<Outgoing<R>> {
-        self.superseded = 0;
-        self.waiting.take().map(|(notice, _)| Outgoing::Send(notice))
+    fn send_waiting(&mut self) -> Option<Append<R>> {
+        self.waiting.take().map(|(notice, _)| notice)
     }
 }
 
 impl<R: Runtime, S: Stream<Item = Append<R>> + Unpin> Stream for CommitNotices<R, S> {
-    type Item = Outgoing<R>;
+    type Item = Append<R>;
 
-    fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Outgoing<R>>> {
-        if let Some(append) = self.next.take() {
-            return Poll::Ready(Some(Outgoing::Send(append)));
-        }
+    fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Append<R>>> {
         while let Poll::Ready(append) = self.appends.poll_next_unpin(cx) {
             let Some(append) = append else { return Poll::Ready(self.send_waiting()) };
             let waits = self.note(&append);
             if let Some((notice, _)) = self.waiting.take() {
                 assert!(notice.leader_commit <= append.leader_commit, "the commit index never decreases");
                 sometimes!("an append carries the commit index instead of a notice");
-                (self.next, self.superseded) = (Some(append), self.superseded + 1);
-                return Poll::Ready(Some(Outgoing::Superseded(notice)));
+                return Poll::Ready(Some(append));
             }
             if !waits {
-                if append.entries.is_empty() {
-                    self.superseded = 0;
-                }
-                return Poll::Ready(Some(Outgoing::Send(append)));
+                return Poll::Ready(Some(append));
             }
             self.waiting = Some((append, Box::pin(R::sleep(MAX_DELAY))));
         }
@@ -134,7 +115,7 @@ mod tests {
             Leader { sender, notices: CommitNotices::new(appends as Appends, follower), last: 1 }
         }
 
-        /// What goes out at once: `E` for entries, `N` for a notice, and `-` for a superseded one.
+        /// What goes out at once: `E` for entries, and `N` for a notice.
         fn append(&mut self, has_entry: bool, commit: u64) -> String {
             let id = |index| type_config::log_id(LogPosition { term: 1, leader: 0, index });
             let vote = type_config::raft_vote(Vote { term: 1, voted_for: Some(1), committed: true });
@@ -144,11 +125,7 @@ mod tests {
             let (vote, entries) = (vote.expect("a vote"), entry.into_iter().collect());
             self.sender.try_send(Append { vote, prev_log_id, entries, leader_commit }).expect("space");
             let next = || tokio::task::unconstrained(self.notices.next()).now_or_never().flatten();
-            let letter = |outgoing| match outgoing {
-                Outgoing::Send(Append::<TestRuntime> { entries, .. }) if entries.is_empty() => 'N',
-                Outgoing::Send(_) => 'E',
-                Outgoing::Superseded(_) => '-',
-            };
+            let letter = |append: Append<TestRuntime>| if append.entries.is_empty() { 'N' } else { 'E' };
             std::iter::from_fn(next).map(letter).collect()
         }
 
@@ -162,20 +139,11 @@ mod tests {
     fn only_the_notices_of_back_to_back_writes_wait() {
         block_on(async {
             let mut leader = Leader::new(Arc::default());
-            assert_eq!([(); 4].map(|()| leader.write()), ["EN", "E", "-E", "-E"]);
+            assert_eq!([(); 4].map(|()| leader.write()), ["EN", "E", "E", "E"]);
             let began = TestRuntime::now();
-            assert!(matches!(leader.notices.next().await, Some(Outgoing::Send(_))));
+            assert!(leader.notices.next().await.is_some_and(|notice| notice.entries.is_empty()));
             assert_eq!((TestRuntime::now() - began).as_micros(), MAX_DELAY.as_micros());
             assert_eq!([(); 2].map(|()| leader.write()), ["EN", "E"]);
-        });
-    }
-
-    #[test]
-    fn a_long_run_of_writes_has_some_notices() {
-        block_on(async {
-            let mut leader = Leader::new(Arc::default());
-            let sent: String = (0..=3 * (MAX_SUPERSEDED + 1)).map(|_| leader.write()).collect();
-            assert_eq!((sent.matches('N').count(), sent.matches('-').count()), (4, 3 * 31));
         });
     }
 
@@ -188,7 +156,7 @@ mod tests {
             follower.note_forward(TestRuntime::now());
             assert_eq!([(); 3].map(|()| leader.write()), ["EN"; 3]);
             TestRuntime::sleep(FORWARDING).await;
-            assert_eq!([(); 3].map(|()| leader.write()), ["EN", "E", "-E"]);
+            assert_eq!([(); 3].map(|()| leader.write()), ["EN", "E", "E"]);
         });
     }
 }

@@ -55,6 +55,7 @@ fn name(position: LogPosition) -> String {
 
 fn command_of(entry: &Entry) -> Option<&Bytes> {
     match &entry.payload {
+        EntryPayload::Unread => unreachable!("an entry is read before it is applied"),
         EntryPayload::Blank => None,
         EntryPayload::Normal(proposal) => Some(&proposal.0),
         EntryPayload::Membership(_, command) => command.as_ref().map(|proposal| &proposal.0),

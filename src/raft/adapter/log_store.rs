@@ -23,7 +23,7 @@ const READ_BYTES: usize = 1024 * 1024;
 /// openraft's handle of the write-ahead log. Clones share the log.
 #[derive(Clone)]
 pub struct LogStore<R: Runtime> {
-    wal: Wal<R>,
+    pub(super) wal: Wal<R>,
     #[cfg_attr(not(mutants), expect(dead_code, reason = "only a mutant reads it"))]
     member_id: u64,
     /// The last position in a durable checkpoint.
@@ -62,7 +62,7 @@ impl<R: Runtime> LogStore<R> {
     }
 
     /// The entries from `start` to `end` or the log's end, read in chunks.
-    fn stream(self, start: u64, end: u64) -> impl Stream<Item = io::Result<Entry>> + Send {
+    pub(super) fn stream(self, start: u64, end: u64) -> impl Stream<Item = io::Result<Entry>> + Send {
         let chunks = stream::unfold((self, start), move |(store, start)| async move {
             if start >= end {
                 return None;
@@ -109,12 +109,15 @@ impl<R: Runtime> RaftLogReader<TypeConfig<R>> for LogStore<R> {
         self.clone().stream(start.max(first), end).try_collect().await
     }
 
+    /// openraft collects this stream, a thousand entries or more ahead of the state machine and whatever their size.
+    /// So it carries only positions.
     async fn entries_stream<B: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: B,
     ) -> impl Stream<Item = io::Result<Entry>> + OptionalSend {
         let (start, end) = bounds(&range);
-        Box::pin(self.clone().stream(start, end))
+        let unread = |at| Ok(Entry { log_id: type_config::log_id(at), payload: EntryPayload::Unread });
+        stream::iter((start..end).map_while(|index| self.wal.position(index)).map(unread))
     }
 
     async fn read_vote(&mut self) -> io::Result<Option<RaftVote>> {

@@ -44,7 +44,7 @@ impl<R: Runtime> Replica<R> {
             EntryPayload::Normal(proposal) => {
                 self.sink.take_memory(&replica.state, &proposal.0, replica.is_removing)
             }
-            EntryPayload::Blank | EntryPayload::Membership(..) => true,
+            EntryPayload::Blank | EntryPayload::Membership(..) | EntryPayload::Unread => true,
         }
     }
 

@@ -9,16 +9,14 @@ use futures_util::{Stream, StreamExt};
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::RPCOption;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
+    AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{AnyError, OptionalSend, RaftNetworkFactory, RaftNetworkV2};
 
-use super::commit_notices::{CommitNotices, Outgoing};
+use super::commit_notices::CommitNotices;
 use super::election_pause::{ElectionPause, MAX_PAUSE};
-use super::inflight_appends::InflightAppends;
 use super::pipeline::Pipeline;
-use super::runtime::without_timeout;
 use super::snapshot::{Snapshot, SnapshotData};
 use super::snapshot_sender;
 use super::snapshot_transfers::SnapshotTransfers;
@@ -34,7 +32,7 @@ const APPEND_TIMEOUT: Duration = Duration::from_secs(60);
 /// Makes a client for each peer.
 pub struct Network<R: Runtime> {
     peers: Arc<Peers<R>>,
-    /// Minimum timeout of a heartbeat. A member that is silent for this long does not count towards the quorum.
+    /// Timeout of a heartbeat. A member that is silent for this long does not count towards the quorum.
     heartbeat_timeout: Duration,
     /// Keeps the log that a member needs after its snapshot.
     transfers: Arc<SnapshotTransfers>,
@@ -101,6 +99,7 @@ impl<R: Runtime> Network<R> {
 }
 
 type RpcError<R> = RPCError<TypeConfig<R>>;
+type AppendOutcome<R> = Result<AppendResult<TypeConfig<R>>, RpcError<R>>;
 type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 type BoxStream<'a, T> = Pin<Box<dyn Stream<Item = T> + Send + 'a>>;
 
@@ -122,12 +121,8 @@ fn unexpected<R: Runtime>(reply: &Reply) -> RpcError<R> {
 pub(super) fn entry_bytes(entry: &Entry) -> usize {
     match &entry.payload {
         EntryPayload::Normal(proposal) => proposal.0.len(),
-        EntryPayload::Blank | EntryPayload::Membership(..) => 0,
+        EntryPayload::Blank | EntryPayload::Membership(..) | EntryPayload::Unread => 0,
     }
-}
-
-fn last_position<R: Runtime>(rpc: &AppendEntriesRequest<TypeConfig<R>>) -> Option<LogId> {
-    rpc.entries.last().map(|entry| entry.log_id).or(rpc.prev_log_id)
 }
 
 fn append_request<R: Runtime>(rpc: AppendEntriesRequest<TypeConfig<R>>) -> Request {
@@ -139,31 +134,19 @@ fn append_request<R: Runtime>(rpc: AppendEntriesRequest<TypeConfig<R>>) -> Reque
     }
 }
 
-fn append_response<R: Runtime>(reply: Reply) -> Result<AppendEntriesResponse<TypeConfig<R>>, RpcError<R>> {
-    Ok(match reply {
-        Reply::Appended => AppendEntriesResponse::Success,
-        Reply::AppendedUpTo(last) => AppendEntriesResponse::PartialSuccess(last.map(type_config::log_id)),
-        Reply::Conflict => AppendEntriesResponse::Conflict,
-        Reply::HigherVote(vote) => match type_config::raft_vote(vote) {
-            Some(vote) => AppendEntriesResponse::HigherVote(vote),
-            None => return Err(unexpected(&reply)),
-        },
-        other => return Err(unexpected(&other)),
-    })
-}
-
-/// The outcome of an append of the entries after `previous` up to `last`, and whether only some were accepted.
+/// The outcome of an append of the entries after `previous` up to `last`.
 fn append_outcome<R: Runtime>(
     reply: Reply,
     previous: Option<LogId>,
     last: Option<LogId>,
-) -> Result<(StreamAppendResult<TypeConfig<R>>, bool), RpcError<R>> {
-    let response = append_response::<R>(reply)?;
-    if response.is_conflict() && previous.is_none() {
-        return Err(unexpected(&Reply::Conflict));
-    }
-    let partial = matches!(&response, AppendEntriesResponse::PartialSuccess(upto) if *upto != last);
-    Ok((response.into_stream_result(previous, last), partial))
+) -> AppendOutcome<R> {
+    let outcome = match reply {
+        Reply::Appended => Some(Ok(last)),
+        Reply::Conflict => previous.map(|log_id| Err(AppendError::Conflict { log_id, hint: None })),
+        Reply::HigherVote(vote) => type_config::raft_vote(vote).map(|it| Err(AppendError::HigherVote(it))),
+        _ => None,
+    };
+    outcome.ok_or_else(|| unexpected(&reply))
 }
 
 impl<R: Runtime> PeerClient<R> {
@@ -187,6 +170,28 @@ impl<R: Runtime> PeerClient<R> {
         sometimes!("a leader without a quorum withholds a heartbeat");
         drop(link.submit(Request::Ping));
         Err(LinkError::Unreachable("the leader has lost its quorum".to_owned()))
+    }
+
+    /// Queues an append on `link`. Returns the wait for its outcome.
+    fn submit<'a>(
+        &'a self,
+        link: &Link,
+        rpc: AppendEntriesRequest<TypeConfig<R>>,
+    ) -> impl Future<Output = AppendOutcome<R>> + use<'a, R> {
+        // openraft sends the next heartbeat only after this one has ended.
+        let limit = if self.purpose == Purpose::Control { self.heartbeat_timeout } else { APPEND_TIMEOUT };
+        let (previous, last) = (rpc.prev_log_id, rpc.last_log_id());
+        let receiver = link.submit(append_request(rpc));
+        async move {
+            let reply = peer::reply_within::<R>(receiver, limit).await.map_err(link_error);
+            let outcome = reply.and_then(|reply| append_outcome(reply, previous, last));
+            match &outcome {
+                Ok(Ok(Some(matched))) => self.acknowledged(matched.index)?,
+                Ok(_) => {}
+                Err(_) => self.count_failure(),
+            }
+            outcome
+        }
     }
 
     fn count_failure(&self) {
@@ -213,7 +218,7 @@ impl<R: Runtime> PeerClient<R> {
         let request = Request::Vote {
             vote: type_config::vote(&rpc.vote),
             last: rpc.last_log_id.as_ref().map(type_config::position),
-            transfer: rpc.leadership_transfer,
+            transfer: rpc.leadership_transfer_from.is_some(),
             pre,
         };
         let reply = self.call(Purpose::Control, request, timeout).await?;
@@ -236,71 +241,34 @@ impl<R: Runtime> RaftNetworkV2<TypeConfig<R>> for PeerClient<R> {
     async fn append_entries(
         &mut self,
         rpc: AppendEntriesRequest<TypeConfig<R>>,
-        option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig<R>>, RpcError<R>> {
-        let is_heartbeat = self.purpose == Purpose::Control;
-        let least = if is_heartbeat { self.heartbeat_timeout } else { APPEND_TIMEOUT };
-        let timeout = option.hard_ttl().max(least);
-        let reply = self.call(self.purpose, append_request(rpc), timeout).await?;
-        append_response(reply)
+        _option: RPCOption,
+    ) -> AppendOutcome<R> {
+        let link = self.append_link().map_err(link_error)?;
+        self.submit(&link, rpc).await
     }
 
     fn stream_append<'s, S>(
         &'s mut self,
         input: S,
         _option: RPCOption,
-    ) -> BoxFuture<
-        's,
-        Result<BoxStream<'s, Result<StreamAppendResult<TypeConfig<R>>, RpcError<R>>>, RpcError<R>>,
-    >
+    ) -> BoxFuture<'s, Result<BoxStream<'s, AppendOutcome<R>>, RpcError<R>>>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig<R>>> + OptionalSend + Unpin + 'static,
     {
         Box::pin(async move {
             let link = self.append_link().map_err(link_error).inspect_err(|_| self.count_failure())?;
-            let inflight = InflightAppends::new();
-            let (sent, traffic) = (inflight.clone(), self.peers.roster.traffic.of(self.target));
-            // openraft takes an append for sent from here on, even if it waits or is superseded.
-            let input = input.inspect(move |rpc| sent.sent(last_position(rpc)));
-            let replies = CommitNotices::new(input, traffic.clone()).map(move |outgoing| {
-                let (Outgoing::Send(rpc) | Outgoing::Superseded(rpc)) = &outgoing;
-                let (previous, last) = (rpc.prev_log_id, last_position(rpc));
+            let (client, traffic) = (&*self, self.peers.roster.traffic.of(self.target));
+            let replies = CommitNotices::new(input, traffic.clone()).map(move |rpc| {
                 traffic.sent_appends.add(u64::from(!rpc.entries.is_empty()));
-                let size = rpc.entries.iter().map(entry_bytes).sum();
-                let receiver = match outgoing {
-                    Outgoing::Send(rpc) => Some(link.submit(append_request(rpc))),
-                    Outgoing::Superseded(_) => None,
-                };
-                let reply = async move {
-                    let reply = peer::reply_within::<R>(receiver?, APPEND_TIMEOUT).await;
-                    Some(reply.map_err(link_error).and_then(|reply| append_outcome(reply, previous, last)))
-                };
-                (size, reply)
+                (rpc.entries.iter().map(entry_bytes).sum(), client.submit(&link, rpc))
             });
             // The first failure ends the stream. openraft sends the later appends again.
-            let replies = Box::pin(Pipeline::new(replies));
-            let client = &*self;
-            let stream = futures_util::stream::unfold(Some((replies, inflight)), move |state| async move {
-                let (mut replies, inflight) = state?;
-                loop {
-                    let Some(item) = replies.next().await? else {
-                        inflight.replied(None);
-                        continue;
-                    };
-                    let item = item.inspect_err(|_| client.count_failure());
-                    let matched = item.as_ref().ok().and_then(|(result, _)| result.as_ref().ok());
-                    if let Some(Some(matched)) = matched
-                        && let Err(error) = client.acknowledged(matched.index)
-                    {
-                        return Some((Err(error), None));
-                    }
-                    if inflight.replied(matched) && !mutant!(AnswerCoversLaterAppends) {
-                        sometimes!("the reply to an append covers a later one");
-                        continue;
-                    }
-                    let next = matches!(&item, Ok((Ok(_), false))).then_some((replies, inflight));
-                    return Some((item.map(|(result, _)| result), next));
-                }
+            let replies: BoxStream<'s, AppendOutcome<R>> = Box::pin(Pipeline::new(replies));
+            let stream = futures_util::stream::unfold(Some(replies), |replies| async move {
+                let mut replies = replies?;
+                let outcome = replies.next().await?;
+                let rest = matches!(outcome, Ok(Ok(_))).then_some(replies);
+                Some((outcome, rest))
             });
             Ok(Box::pin(stream) as BoxStream<'s, _>)
         })
@@ -312,7 +280,7 @@ impl<R: Runtime> RaftNetworkV2<TypeConfig<R>> for PeerClient<R> {
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig<R>>, RpcError<R>> {
         // The reply waits for the voter's disk.
-        without_timeout(self.request_vote(rpc, false, option.hard_ttl().max(MAX_PAUSE))).await
+        self.request_vote(rpc, false, option.hard_ttl().max(MAX_PAUSE)).await
     }
 
     async fn pre_vote(

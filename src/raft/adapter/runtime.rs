@@ -1,6 +1,5 @@
 //! openraft's runtime traits on top of [`Runtime`]: tasks, timers, channels and random numbers.
 
-use std::cell::Cell;
 use std::fmt;
 use std::future::Future;
 use std::marker::PhantomData;
@@ -33,22 +32,6 @@ impl<T> Future for JoinHandle<T> {
     }
 }
 
-thread_local! {
-    /// Whether the future that a [`Timeout`] has just polled is [`without_timeout`]. Valid within one poll.
-    static IS_EXEMPT: Cell<bool> = const { Cell::new(false) };
-}
-
-/// Exempts `future` from the [`Timeout`] that openraft puts around it. It needs a time limit of its own.
-pub async fn without_timeout<F: Future>(future: F) -> F::Output {
-    let mut future = pin!(future);
-    let poll = |cx: &mut Context<'_>| {
-        let polled = future.as_mut().poll(cx);
-        IS_EXEMPT.set(polled.is_pending());
-        polled
-    };
-    std::future::poll_fn(poll).await
-}
-
 /// A future with a deadline. The future is polled before the timer.
 pub struct Timeout<S, F> {
     future: Pin<Box<F>>,
@@ -58,12 +41,8 @@ pub struct Timeout<S, F> {
 impl<S: Future<Output = ()>, F: Future> Future for Timeout<S, F> {
     type Output = Result<F::Output, Elapsed>;
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
-        IS_EXEMPT.set(false);
         if let Poll::Ready(value) = self.future.as_mut().poll(cx) {
             return Poll::Ready(Ok(value));
-        }
-        if IS_EXEMPT.take() {
-            return Poll::Pending;
         }
         self.sleep.as_mut().poll(cx).map(|()| Err(Elapsed))
     }
@@ -132,6 +111,16 @@ impl<R> Sub for Instant<R> {
 impl<R: Runtime> openraft_rt::Instant for Instant<R> {
     fn now() -> Self {
         Instant(R::now(), PhantomData)
+    }
+
+    fn checked_add(&self, duration: Duration) -> Option<Self> {
+        let ns = self.0.0.checked_add(duration.as_nanos().try_into().ok()?)?;
+        Some(Instant(runtime::Instant(ns), PhantomData))
+    }
+
+    fn checked_sub(&self, duration: Duration) -> Option<Self> {
+        let ns = self.0.0.checked_sub(duration.as_nanos().try_into().ok()?)?;
+        Some(Instant(runtime::Instant(ns), PhantomData))
     }
 }
 

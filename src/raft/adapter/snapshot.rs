@@ -6,12 +6,12 @@ use std::sync::Arc;
 use openraft::RaftSnapshotBuilder;
 
 use super::replica::Replica;
-use super::type_config::{CommittedLeaderId, SnapshotMeta, TypeConfig};
+use super::type_config::{CommittedLeaderId, Membership, SnapshotMeta, TypeConfig};
 use crate::checkpoint::Staged;
 use crate::runtime::Runtime;
 use crate::state::{State, View};
 
-pub type Snapshot = openraft::Snapshot<CommittedLeaderId, u64, (), Box<SnapshotData>>;
+pub type Snapshot = openraft::Snapshot<CommittedLeaderId, Membership, Box<SnapshotData>>;
 
 /// The content of a snapshot. openraft receives it in a box: it is larger than any other part of
 /// openraft's commands, and each command would be as large.

@@ -7,22 +7,23 @@ use std::time::Duration;
 use std::{io, vec};
 
 use futures_util::{Stream, StreamExt, TryStreamExt};
+use openraft::OptionalSend;
 use openraft::storage::{EntryResponder, RaftStateMachine};
-use openraft::{OptionalSend, RaftLogReader};
 
 use super::execute::{self, Slow, Stage};
 use super::log_store::LogStore;
 use super::network::entry_bytes;
 use super::replica::{AppliedEntry, Milestones, Replica, ReplicaState};
 use super::snapshot::{Snapshot, SnapshotBuilder, SnapshotData};
-use super::type_config::{self, Entry, LogId, NoResponse, SnapshotMeta, StoredMembership, TypeConfig};
+use super::type_config::{
+    self, Entry, EntryPayload, LogId, NoResponse, SnapshotMeta, StoredMembership, TypeConfig,
+};
 use crate::checkpoint::Changes;
 use crate::codec::log::fingerprint;
 use crate::raft::peer::Roster;
 use crate::runtime::{Observation, Runtime, SlowLog, lock, yield_to_io};
 use crate::state::{State, View};
 use crate::types::{Hold, LogPosition, RequestId};
-use crate::wal::Wal;
 
 /// Entries applied before a view is published.
 const BATCH: usize = 1024;
@@ -36,7 +37,7 @@ const FULL_DISK_PAUSE: Duration = Duration::from_secs(1);
 pub struct StateMachine<R: Runtime> {
     replica: Arc<Replica<R>>,
     roster: Arc<Roster<R>>,
-    wal: Wal<R>,
+    log: LogStore<R>,
     /// Newest level of the replicated state that this member supports.
     newest_level: u32,
     slow_batches: SlowLog,
@@ -53,24 +54,24 @@ impl<R: Runtime> StateMachine<R> {
     pub fn new(
         replica: Arc<Replica<R>>,
         roster: Arc<Roster<R>>,
-        wal: Wal<R>,
+        log: LogStore<R>,
         newest_level: u32,
         slow_apply: Duration,
     ) -> Self {
         let slow_batches = SlowLog::new("applying log entries took too long", slow_apply);
-        StateMachine { replica, roster, wal, newest_level, slow_batches }
+        StateMachine { replica, roster, log, newest_level, slow_batches }
     }
 
     /// Applies the committed entries of the log before openraft starts, which would read 64 at a time, of any size.
     /// openraft continues where this ends, and reports what is wrong with the log.
-    pub async fn replayed(mut self, mut log: LogStore<R>) -> Self {
-        let wal = &self.wal;
+    pub async fn replayed(mut self) -> Self {
+        let wal = &self.log.wal;
         let next = self.replica.lock().applied.map_or(0, |at| at.index + 1);
         if let Some(committed) = wal.committed().filter(|at| wal.position(at.index) == Some(*at))
             && next <= committed.index
             && wal.purged().is_none_or(|purged| purged.index < next)
         {
-            let entries = log.entries_stream(next..=committed.index).await;
+            let entries = self.log.clone().stream(next, committed.index + 1);
             let _ = self.apply(pin!(entries.map_ok(|entry| (entry, None)))).await;
         }
         self
@@ -86,7 +87,8 @@ impl<R: Runtime> StateMachine<R> {
                 self.apply_batch(entries.next().map(|entry| (entry, Stage::Encoded)), &mut entries);
             while let Some((entry, command)) = slow {
                 let position = type_config::position(&entry.0.log_id);
-                let prepared = Box::pin(self.replica.prepare_apart(&self.wal, position, *command)).await?;
+                let prepared =
+                    Box::pin(self.replica.prepare_apart(&self.log.wal, position, *command)).await?;
                 slow = self.apply_batch(Some((entry, Stage::Prepared(Box::new(prepared)))), &mut entries);
             }
         }
@@ -244,8 +246,16 @@ impl<R: Runtime> RaftStateMachine<TypeConfig<R>> for StateMachine<R> {
         S: Stream<Item = Result<EntryResponder<TypeConfig<R>>, io::Error>> + Unpin + OptionalSend,
     {
         let (mut batch, mut bytes) = (Vec::new(), 0);
+        let mut stored = None;
         while let Some(entry) = entries.next().await {
-            let entry = entry?;
+            let mut entry = entry?;
+            if let Entry { log_id, payload: EntryPayload::Unread } = entry.0 {
+                let end = entries.size_hint().1.map_or(u64::MAX, |rest| log_id.index + 1 + rest as u64);
+                let stored =
+                    stored.get_or_insert_with(|| Box::pin(self.log.clone().stream(log_id.index, end)));
+                entry.0 = stored.next().await.expect("the log keeps an entry until it is applied")?;
+                assert_eq!(entry.0.log_id, log_id, "a committed entry is never replaced");
+            }
             bytes += entry_bytes(&entry.0);
             batch.push(entry);
             if batch.len() == BATCH || bytes >= BATCH_BYTES {

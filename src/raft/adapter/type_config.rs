@@ -40,12 +40,15 @@ pub enum EntryPayload {
     Normal(Proposal),
     /// A membership, with a command in the same entry.
     Membership(Membership, Option<Proposal>),
+    /// Stands for a committed payload that the state machine has yet to read from the log.
+    Unread,
 }
 
 impl fmt::Display for EntryPayload {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             EntryPayload::Blank => f.write_str("blank"),
+            EntryPayload::Unread => f.write_str("unread"),
             EntryPayload::Normal(proposal) => proposal.fmt(f),
             EntryPayload::Membership(membership, _) => membership.fmt(f),
         }
@@ -54,8 +57,7 @@ impl fmt::Display for EntryPayload {
 
 impl RaftPayload for EntryPayload {
     type D = Proposal;
-    type NodeId = u64;
-    type Node = ();
+    type Membership = Membership;
 
     fn blank() -> Self {
         EntryPayload::Blank
@@ -64,13 +66,15 @@ impl RaftPayload for EntryPayload {
     fn with_normal(self, proposal: Proposal) -> Self {
         match self {
             EntryPayload::Membership(membership, _) => EntryPayload::Membership(membership, Some(proposal)),
-            EntryPayload::Blank | EntryPayload::Normal(_) => EntryPayload::Normal(proposal),
+            EntryPayload::Blank | EntryPayload::Normal(_) | EntryPayload::Unread => {
+                EntryPayload::Normal(proposal)
+            }
         }
     }
 
     fn with_membership(self, membership: Membership) -> Self {
         let command = match self {
-            EntryPayload::Blank => None,
+            EntryPayload::Blank | EntryPayload::Unread => None,
             EntryPayload::Normal(proposal) => Some(proposal),
             EntryPayload::Membership(_, command) => command,
         };
@@ -80,7 +84,7 @@ impl RaftPayload for EntryPayload {
     fn get_membership(&self) -> Option<Membership> {
         match self {
             EntryPayload::Membership(membership, _) => Some(membership.clone()),
-            EntryPayload::Blank | EntryPayload::Normal(_) => None,
+            EntryPayload::Blank | EntryPayload::Normal(_) | EntryPayload::Unread => None,
         }
     }
 }
@@ -101,8 +105,8 @@ pub type LogId = openraft::LogId<CommittedLeaderId>;
 pub type RaftVote = openraft::Vote<LeaderId<u64, u64>>;
 pub type Entry = openraft::Entry<CommittedLeaderId, EntryPayload>;
 pub type Membership = openraft::Membership<u64, ()>;
-pub type SnapshotMeta = openraft::SnapshotMeta<CommittedLeaderId, u64, ()>;
-pub type StoredMembership = openraft::StoredMembership<CommittedLeaderId, u64, ()>;
+pub type SnapshotMeta = openraft::SnapshotMeta<CommittedLeaderId, Membership>;
+pub type StoredMembership = openraft::StoredMembership<CommittedLeaderId, Membership>;
 
 impl<R: Runtime> RaftTypeConfig for TypeConfig<R> {
     type D = Proposal;
@@ -114,6 +118,8 @@ impl<R: Runtime> RaftTypeConfig for TypeConfig<R> {
     /// One leader per term, so the term in response headers identifies a leader.
     type LeaderId = LeaderId<u64, u64>;
     type Vote = RaftVote;
+    type Membership = Membership;
+    type MembershipEdit = openraft::ChangeMembers<u64, ()>;
     type Payload = EntryPayload;
     type Entry = Entry;
     type AsyncRuntime = RaftRuntime<R>;
@@ -130,11 +136,6 @@ impl<R: Runtime> RaftTypeConfig for TypeConfig<R> {
 
 /// openraft's longest election timeout, in percent of Etched's. It is also the length of a leader's lease.
 pub(crate) const LEASE_PERCENT: u32 = 65;
-
-/// Capacity of the queue of notifications to openraft's core, which no sender must ever wait for: the core sends to it
-/// too, and so does the state machine, for which the core waits. Each notification but a tick is the outcome of something
-/// that the core has begun, and `raft/core_watchdog` stops the ticks, so the queue stays short.
-const NOTIFICATIONS: u64 = tokio::sync::Semaphore::MAX_PERMITS as u64;
 
 /// openraft's settings for heartbeats every `heartbeat_ms` and an election timeout T of `election_ms`.
 ///
@@ -154,9 +155,11 @@ pub fn raft_config(heartbeat_ms: u64, election_ms: u64) -> openraft::Config {
         max_in_snapshot_log_to_keep: u64::MAX / 4,
         purge_batch_size: 1,
         replication_lag_threshold: u64::MAX / 4,
-        notification_channel_size: Some(if mutant!(TicksBlockCore) { 256 } else { NOTIFICATIONS }),
         // Each commit takes a place until it is applied, and a full queue stops the heartbeats.
         state_machine_channel_size: Some(32_768),
+        // The default grows to a second, and a member that returns waits for it twice: before its first append, and
+        // before the next one in the pipeline.
+        backoff: Some("200ms 200ms 200ms".to_owned()),
         enable_pre_vote: Some(true),
         // A restarted leader must win an election again: its commit index is not durable.
         enable_leader_restore: Some(false),
@@ -190,6 +193,7 @@ pub fn vote(vote: &RaftVote) -> Vote {
 /// openraft's entry as an entry of the write-ahead log.
 pub fn log_entry(entry: Entry) -> LogEntry {
     let payload = match entry.payload {
+        EntryPayload::Unread => unreachable!("only the state machine gets unread entries"),
         EntryPayload::Blank => Payload::Blank,
         EntryPayload::Normal(proposal) => Payload::Command(proposal.0),
         EntryPayload::Membership(membership, command) => {
@@ -217,7 +221,7 @@ pub fn raft_entry(entry: LogEntry) -> Result<Entry, CodecError> {
 /// Encodes a membership and a command (empty: none) for a log entry.
 pub fn encode_membership(membership: &Membership, command: Bytes) -> Bytes {
     let configs = membership.get_joint_config().clone();
-    let learners = membership.learner_ids().collect();
+    let learners = membership.non_write_voter_ids().collect();
     membership::encode(&MembershipBytes { log: None, configs, learners, command })
 }
 
@@ -225,7 +229,7 @@ pub fn encode_membership(membership: &Membership, command: Bytes) -> Bytes {
 pub fn encode_stored(stored: &StoredMembership) -> Bytes {
     let membership = stored.membership();
     let configs = membership.get_joint_config().clone();
-    let learners = membership.learner_ids().collect();
+    let learners = membership.non_write_voter_ids().collect();
     let log = stored.log_id().as_ref().map(position);
     membership::encode(&MembershipBytes { log, configs, learners, command: Bytes::new() })
 }

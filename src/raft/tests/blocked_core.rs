@@ -11,14 +11,6 @@ use crate::runtime::{Runtime, timeout};
 use crate::tests::{SYNC_TIME, TestRuntime};
 use crate::types::{LogEntry, LogPosition, Payload, Vote};
 
-/// Lets more notifications arrive at a blocked core than fit into openraft's default queue. Ticks stand for all kinds.
-async fn flood(running: &Running) {
-    let member = &running.consensus.member;
-    wait_until("a blocked core", || member.is_core_blocked()).await;
-    member.raft.runtime_config().tick(true);
-    TestRuntime::sleep(Duration::from_secs(140)).await;
-}
-
 /// A member without peers that campaigns while one sync takes `time`.
 async fn saving_a_vote(cluster: &Cluster, time: Duration) -> Running {
     let running = cluster.start(0).await;
@@ -35,10 +27,9 @@ async fn saving_a_vote(cluster: &Cluster, time: Duration) -> Running {
 fn a_core_that_has_waited_for_its_disk_resumes() {
     block_on(async {
         let mut cluster = Cluster::new("hung-vote", 2);
-        // Its members tick every millisecond.
         cluster.heartbeat_ms = 5;
         let running = saving_a_vote(&cluster, Duration::from_secs(150)).await;
-        flood(&running).await;
+        TestRuntime::sleep(Duration::from_secs(143)).await;
         assert!(running.consensus.is_stalled() && !running.consensus.is_stuck(), "a restart would not help");
         wait_until("the core", || !running.consensus.member.is_core_blocked()).await;
         let _other = cluster.start(1).await;

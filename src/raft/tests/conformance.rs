@@ -137,9 +137,14 @@ impl StoreBuilder<TypeConfig<TestRuntime>, LogStore<TestRuntime>, WithoutGaps> f
         // The suite purges entries without a checkpoint.
         replica.set_durable(LogPosition { term: 0, leader: 0, index: u64::MAX });
         replica.set_started();
-        let store = LogStore::new(wal.clone(), 1, replica.durable.subscribe(), roster.clone());
-        let machine =
-            StateMachine::new(replica, roster, wal, crate::types::limits::MAX_LEVEL, Duration::from_secs(1));
+        let store = LogStore::new(wal, 1, replica.durable.subscribe(), roster.clone());
+        let machine = StateMachine::new(
+            replica,
+            roster,
+            store.clone(),
+            crate::types::limits::MAX_LEVEL,
+            Duration::from_secs(1),
+        );
         Ok(((), store, WithoutGaps(machine)))
     }
 }

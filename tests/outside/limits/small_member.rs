@@ -44,7 +44,16 @@ fn flood(leader: &Member) {
 
 #[test]
 fn a_learner_falls_behind_within_its_memory() {
-    let (dir, ports) = (TempDir::new("small-member"), [free_port(), free_port()]);
+    overfill_learner("small-member", false);
+}
+
+#[test]
+fn a_learner_receives_a_backlog_within_its_memory() {
+    overfill_learner("late-member", true);
+}
+
+fn overfill_learner(name: &str, is_paused: bool) {
+    let (dir, ports) = (TempDir::new(name), [free_port(), free_port()]);
     let leader = Member::start(&dir.path("0"), &flags(&ports[..1]).each_ref().map(String::as_str));
     put(&leader);
     let added = format!(r#"{{"peerURLs":["http://127.0.0.1:{}"],"isLearner":true}}"#, ports[1]);
@@ -53,7 +62,11 @@ fn a_learner_falls_behind_within_its_memory() {
     let flags: Vec<&str> =
         flags.iter().map(String::as_str).chain(["--initial-cluster-state=existing"]).collect();
     let learner = Member::start_with_memory(MEMORY_BYTES, &dir.path("1"), &flags);
+    if is_paused {
+        learner.process.signal("STOP");
+    }
     flood(&leader);
+    learner.process.signal("CONT");
     eventually(|| http(leader.client_address, "POST /v3/maintenance/alarm", "{}").contains("NOSPACE"));
     eventually(|| http(learner.client_address, "GET /metrics", "").contains("\netched_waits_for_memory 1"));
     put(&leader);
