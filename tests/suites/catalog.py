@@ -46,6 +46,7 @@ SUITES = [
     Suite("backups", 20, ["tests/backups/run {etched}"], {"MinIO": lambda: programs.conda("minio", "minio-server")}),
     Suite("snapshots", 30, ["tests/snapshots/run {etched}"], ETCD),
     Suite("apiserver", 30, ["tests/kubernetes/apiserver {etched}"], KUBERNETES),
+    Suite("apiserver-distant", 30, ["tests/kubernetes/distant {etched}"], KUBERNETES),
     Suite("apiserver-takeover", 30, ["tests/kubernetes/apiserver {etched} " + ETCDS[-1]], KUBERNETES | ETCD),
     Suite("with-etcd", 45, ["tests/runbooks/with-etcd {etched} " + " ".join(ETCDS)], EVERY_ETCD),
     Suite("clients", 30, ["tests/clients/run {etched}"], GO | pip("etcd3gw")),
