@@ -14,6 +14,9 @@ use crate::runtime::{Runtime, select};
 /// Periods of half an election timeout without service after which a leader hands over. Counting them leaves out the
 /// time for which the process was paused.
 const PERIODS: u32 = 4;
+/// Further periods while the leader's own backlog may be what delays the replies. It drains, because no writes are
+/// accepted, whereas a successor would begin to send it again.
+const BACKLOG_PERIODS: u32 = 60;
 
 impl<R: Runtime> RaftMember<R> {
     /// Watches each term in which this member leads. Runs until its task is dropped.
@@ -25,11 +28,13 @@ impl<R: Runtime> RaftMember<R> {
     }
 
     async fn resign_when_unable(&self) -> Infallible {
-        let (limit, mut periods) = (self.leadership.election_timeout, 0);
+        let (limit, mut periods, mut excused) = (self.leadership.election_timeout, 0, 0);
         loop {
             if self.leadership.serves_within(limit / 2).await {
-                periods = 0;
+                (periods, excused) = (0, 0);
                 R::sleep(limit / 2).await;
+            } else if excused < BACKLOG_PERIODS && self.peers.is_backlogged(limit) {
+                (periods, excused) = (0, excused + 1);
             } else if self.peers.reaches_quorum(limit) {
                 periods += 1;
                 if periods == PERIODS && !mutant!(UnableLeaderStays) {

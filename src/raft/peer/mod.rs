@@ -151,6 +151,13 @@ impl<R: Runtime> Peers<R> {
         Ok(link)
     }
 
+    /// Whether entries or a snapshot take longer than `limit` to reach a member that is receiving them.
+    pub fn is_backlogged(&self, limit: Duration) -> bool {
+        lock(&self.links).iter().any(|((_, purpose), (_, link))| {
+            matches!(purpose, Purpose::Appends | Purpose::Snapshot) && link.is_backlogged(R::now(), limit)
+        })
+    }
+
     /// The ids of the other members.
     pub fn others(&self) -> Vec<u64> {
         self.roster.ids().into_iter().filter(|id| *id != self.local.member_id).collect()
