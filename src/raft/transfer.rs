@@ -65,7 +65,7 @@ impl<R: Runtime> RaftMember<R> {
     }
 
     async fn successor_elected(&self) {
-        while self.leadership.is_leader() || self.leadership.leader().is_none() {
+        while self.leadership.is_leader() || self.leadership.active_leader().is_none() {
             R::sleep(TRANSFER_POLL).await;
         }
     }
