@@ -21,10 +21,10 @@ const IDLE_SEEDS: u64 = 8;
 const SETTLE_TIME: Duration = Duration::from_secs(35);
 /// Length of the idle period after that.
 const IDLE_PERIOD: Duration = Duration::from_secs(60);
-/// Samples at both ends of the idle period, and the time between two of them. They span the second between two probes of
-/// a peer, because the probe of a machine that is down stays unanswered for a good part of it.
-const SAMPLES: u32 = 8;
-const SAMPLE_PAUSE: Duration = Duration::from_millis(137);
+/// The pauses after the samples at both ends of the idle period. They span the second between two probes of a peer,
+/// because the probe of a machine that is down stays unanswered for a good part of it. They differ, so that no
+/// heartbeat interval has all samples in the same phase.
+const SAMPLE_PAUSES_MS: [u64; 8] = [61, 173, 107, 229, 83, 197, 131, 113];
 
 /// Connections between two members: one in each direction for every purpose of a link.
 const PEER_CONNECTIONS: usize = 8;
@@ -173,11 +173,11 @@ async fn check_idle_period(run: &RunContext, cluster: &Cluster) -> Checked {
 async fn samples(run: &RunContext, cluster: &Cluster) -> Result<Vec<Vec<Gauges>>, Violation> {
     let nodes = cluster.usable();
     let mut samples = vec![Vec::new(); nodes.len()];
-    for _ in 0..SAMPLES {
+    for pause_ms in SAMPLE_PAUSES_MS {
         for (samples, node) in samples.iter_mut().zip(&nodes) {
             samples.push(gauges_with_storage(run, cluster, *node)?);
         }
-        run.world.sleep(SAMPLE_PAUSE).await;
+        run.world.sleep(Duration::from_millis(pause_ms)).await;
     }
     Ok(samples)
 }
