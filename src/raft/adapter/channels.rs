@@ -39,6 +39,10 @@ impl Mpsc for Channels {
         let (sender, receiver) = mpsc::channel(buffer);
         (QueueSender(sender), QueueReceiver(receiver))
     }
+
+    fn buffer_size_range() -> std::ops::RangeInclusive<usize> {
+        1..=tokio::sync::Semaphore::MAX_PERMITS
+    }
 }
 
 impl<T: OptionalSend> MpscSender<Channels, T> for QueueSender<T> {
