@@ -107,11 +107,24 @@ impl Member {
 
     /// The observations in the member's trace.
     pub fn trace(&self) -> Vec<Observation> {
-        let file = std::fs::read(format!("{}.trace", self.data_dir)).expect("readable");
+        let file = read_until_zeros(&format!("{}.trace", self.data_dir));
         let mut rest = file.as_slice();
         let observed =
             |event| if let TraceEvent::Observed(observation) = event { Some(observation) } else { None };
         std::iter::from_fn(|| next_record(&mut rest)).filter_map(|record| observed(record.event)).collect()
+    }
+}
+
+/// The written part of a preallocated file. That of a trace is a tiny fraction.
+fn read_until_zeros(path: &str) -> Vec<u8> {
+    const CHUNK_BYTES: u64 = 64 * 1024;
+    let (file, mut bytes) = (std::fs::OpenOptions::new().read(true).open(path).expect("a file"), Vec::new());
+    loop {
+        let start = bytes.len();
+        (&file).take(CHUNK_BYTES).read_to_end(&mut bytes).expect("readable");
+        if bytes[start..].iter().all(|byte| *byte == 0) {
+            return bytes;
+        }
     }
 }
 

@@ -160,7 +160,7 @@ impl Site {
                 open.extend(path.read_dir().expect("a folder").map(|entry| entry.expect("a name").path()));
                 String::new()
             } else {
-                crc32c::crc32c(&std::fs::read(&path).expect("a file")).to_string()
+                checksum(&path).to_string()
             };
             files.insert(path, content);
         }
@@ -330,4 +330,12 @@ impl Site {
         self.put(0, value);
         self.kill(0);
     }
+}
+
+/// Streams the file, because faulting in a buffer for a whole log segment would be most of a test's CPU time.
+fn checksum(path: &Path) -> u32 {
+    let mut file = std::fs::OpenOptions::new().read(true).open(path).expect("a file");
+    let mut sum = crc32c::Crc32cWriter::new(std::io::sink());
+    std::io::copy(&mut file, &mut sum).expect("readable");
+    sum.crc32c()
 }
