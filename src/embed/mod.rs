@@ -12,6 +12,8 @@ mod member;
 mod os_host;
 pub(crate) mod takeover;
 
+pub use crate::config::options::Options;
+#[doc(inline)]
 pub use crate::node::Imported;
 pub use crate::os::OsHost;
 pub use config::Config;
