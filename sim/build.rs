@@ -1,6 +1,6 @@
 //! Compiles in what the simulator needs from the checkout: scenarios, marks, buggify sites and the commit.
 //!
-//! Each run of this script recompiles the simulator, which takes minutes. So development builds run it only when the
+//! Each run of this script recompiles the simulator's tools. So development builds run it only when the
 //! code changes, and read scenarios from the checkout (`src/build_info.rs`).
 //!
 //! `repository/` has links to all files that the simulator uses from outside its directory. `cargo package` follows them.
@@ -13,8 +13,13 @@ use std::path::{Path, PathBuf};
 mod git;
 
 /// The code that determines a run: each path in the repository, and the same from this directory.
-const SOURCES: [(&str, &str); 4] = [
+const SOURCES: [(&str, &str); 9] = [
     ("src", "repository/src"),
+    ("sim/world/src", "repository/world"),
+    ("sim/check/src", "repository/check"),
+    ("sim/member/src", "repository/member"),
+    ("sim/workloads/src", "repository/workloads"),
+    ("sim/drills/src", "repository/drills"),
     ("sim/src", "src"),
     ("sim/testkit/src", "repository/testkit"),
     ("Cargo.lock", "repository/dependencies.lock"),
@@ -26,16 +31,11 @@ fn main() -> io::Result<()> {
     let (root, scenarios_path) = (package.join("..").canonicalize()?, package.join("repository/scenarios"));
     let build = out.ancestors().find(|folder| folder.ends_with("build"));
     let target = build.and_then(Path::parent).unwrap_or(&out).canonicalize()?;
-    if !["sim", "debug", "quick"].iter().any(|profile| target.ends_with(profile)) {
+    if !["sim", "debug", "quick", "checked"].iter().any(|profile| target.ends_with(profile)) {
         watch(&scenarios_path.canonicalize()?);
         for file in ["HEAD", "logs/HEAD"] {
             git::output(&root, &["rev-parse", "--git-path", file]).inspect(|path| watch(&root.join(path)));
         }
-    }
-
-    println!("cargo:rustc-check-cfg=cfg(unoptimised)");
-    if variable("OPT_LEVEL") == Path::new("0") {
-        println!("cargo:rustc-cfg=unoptimised");
     }
 
     let (mut sources, mut scenarios) = (Vec::new(), Vec::new());

@@ -77,3 +77,10 @@ impl fmt::Display for Build {
         write!(f, "commit {} (source hash {})", self.commit, self.source_hash)
     }
 }
+
+#[test]
+fn the_marks_of_events_exist() {
+    for (mark, _) in sim_workloads::faults::EVENT_MARKS {
+        assert!(get().marks.iter().any(|(_, text)| *text == mark), "{mark}");
+    }
+}

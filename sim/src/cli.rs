@@ -8,6 +8,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use etched::mutants::Mutant;
+use sim_workloads::names;
 
 use crate::build_info::{Build, program, shell_word};
 use crate::chaos::ChaosCommand;
@@ -21,8 +22,8 @@ use crate::runner::{
     SweepOptions, corpus, coverage, describe, determinism, explain, failure, fresh, mutants, replay, shrink,
     sweep,
 };
-use crate::scenario::files::{self, ScenarioFile};
-use crate::{chaos, names, recorded, stdout};
+use crate::scenario_files::{self, ScenarioFile};
+use crate::{chaos, recorded, stdout};
 
 /// Exit code of `check` and `chaos` if something is violated.
 const VIOLATED: i32 = 1;
@@ -345,7 +346,7 @@ fn dispatch(arguments: &Arguments) -> Result<i32, String> {
 fn scenarios(arguments: &Arguments, default: &[&str]) -> Result<Vec<String>, String> {
     let mut names = arguments.words[1..].to_vec();
     if arguments.all {
-        names.extend(files::all()?.into_iter().map(|file| file.name));
+        names.extend(scenario_files::all()?.into_iter().map(|file| file.name));
     }
     Ok(if names.is_empty() { default.iter().map(|name| name.to_string()).collect() } else { names })
 }
@@ -402,7 +403,7 @@ fn real_run(command: &str, arguments: &Arguments) -> Result<i32, String> {
 
 fn run_fuzz(arguments: &Arguments, sweep: SweepOptions) -> Result<i32, String> {
     let folder = arguments.words.get(1).ok_or("fuzz needs a directory for its corpus and failures")?;
-    if !Path::new(folder).is_dir() && files::load(folder).is_ok() {
+    if !Path::new(folder).is_dir() && scenario_files::load(folder).is_ok() {
         return Err(format!("{folder} is a scenario; name a directory for the results before it"));
     }
     let options = FuzzOptions {
@@ -440,7 +441,9 @@ fn mutant_options(arguments: &Arguments) -> MutantOptions {
 
 fn list() -> Result<i32, String> {
     let mut subject = String::new();
-    for file in files::all()?.into_iter().chain(files::corpus()?).filter(|file| !file.is_plan()) {
+    for file in
+        scenario_files::all()?.into_iter().chain(scenario_files::corpus()?).filter(|file| !file.is_plan())
+    {
         if file.subject != subject {
             println!("{}{}", if subject.is_empty() { "" } else { "\n" }, file.subject);
             subject.clone_from(&file.subject);

@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use etched_sim::world::Accounting;
+use sim_world::Accounting;
 
 /// The allocator of the product. No run depends on memory addresses.
 #[global_allocator]

@@ -84,7 +84,6 @@ fn cluster() {
 }
 
 #[test]
-#[ignore = "takes minutes without optimisation; .ci/simulate runs it"]
 fn cluster_with_every_fault() {
     smoke("cluster", 2);
 }

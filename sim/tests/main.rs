@@ -1,7 +1,8 @@
-//! Tests that run simulations. As unit tests they would compile the whole server once more.
+//! Tests that run simulations, and those of the layers that have no unit tests.
 
 mod command_line;
 mod deprecated;
 mod fuzz_targets;
 mod page;
 mod scenario_files;
+mod workloads;

@@ -1,5 +1,5 @@
 //! The runtime traits: time, randomness, tasks, network and disk. Production (`os/`, on tokio) and the
-//! simulator (`sim/src/world/`, on madsim) implement them.
+//! simulator (`sim/world/src/`, on madsim) implement them.
 //!
 //! Rules for all code that also runs in the simulator:
 //!

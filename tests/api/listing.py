@@ -49,6 +49,13 @@ def breaks(released: Listing, document: Json) -> list[str]:
     return reports
 
 
+def additions(releases: list[Listing], document: Json) -> Listing:
+    """The facts of the crate with this rustdoc `document` that no release has."""
+    current = Crate(document, {path for release in releases for path in release}).listing()
+    added = {path: facts.difference(*(one.get(path, ()) for one in releases)) for path, facts in current.items()}
+    return {path: facts for path, facts in added.items() if facts}
+
+
 class Crate:
     """An item is known by a public path, a `released` one if it has any, so it may move between private modules."""
 

@@ -55,5 +55,7 @@ def run() -> None:
         for change in BREAKS + COMPATIBLE:
             assert change[0] in SAMPLE, change
             source.write_text(SAMPLE.replace(*change))
-            reports = listing.breaks(released, rustdoc.document(str(source), [], {}))
+            document = rustdoc.document(str(source), [], {})
+            assert ("more" in listing.additions([released], document)) == ("fn more" in change[1]), change
+            reports = listing.breaks(released, document)
             assert bool(reports) == (change in BREAKS), f"the comparison misjudges {change}: {reports}"

@@ -1,4 +1,4 @@
-// Reads the format of sim/src/history_file/.
+// Reads the format of sim/workloads/src/history_file/.
 package main
 
 import (

@@ -18,7 +18,7 @@ import (
 
 var emptyStore = &clientv3.GetResponse{Header: &pb.ResponseHeader{Revision: 1}}
 
-// A member returns these errors before it proposes anything (sim/src/check/operation.rs).
+// A member returns these errors before it proposes anything (sim/check/src/operation.rs).
 var refusals = []string{
 	"etcdserver: request is too large",
 	"etcdserver: too many requests",

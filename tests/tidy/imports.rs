@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::complain;
-use super::source::rust;
+use super::source::{SIM_LAYERS, rust};
 
 type Path = Vec<String>;
 
@@ -154,7 +154,9 @@ fn reachable<'a>(graph: &'a BTreeMap<String, BTreeSet<String>>, from: &'a str) -
 #[test]
 fn sibling_modules_use_each_other_one_way() {
     let mut faults = Vec::new();
-    for folder in ["src", "sim/src", "sim/embed/src", "sim/testkit/src"] {
+    let layers = SIM_LAYERS.map(|layer| format!("{layer}/src"));
+    let others = ["src", "sim/src", "sim/embed/src", "sim/testkit/src"];
+    for folder in layers.iter().map(String::as_str).chain(others) {
         for (parent, graph) in Crate::read(folder).siblings() {
             for (module, used) in &graph {
                 for other in used.iter().filter(|other| reachable(&graph, other).contains(module.as_str())) {

@@ -1,7 +1,7 @@
 //! Which module may use which other, and which crates it may name (docs/internals/architecture.md).
 
 use super::complain;
-use super::source::{Source, all_rust, identifiers, rust};
+use super::source::{SIM_LAYERS, Source, all_rust, identifiers, rust, without_text};
 
 /// Modules of `src/` and the modules they may use. `cli` may use all, so it is not listed.
 const MAY_USE: &[(&str, &[&str])] = &[
@@ -140,7 +140,7 @@ const PURE: &[&str] =
 /// Where clippy's bans (clippy.toml) and `unsafe` may be excepted. Tests and benches measure real time
 /// and files.
 const EXCEPTIONS: &[&str] =
-    &["src/os/", "sim/src/world/", "sim/src/chaos/", "sim/embed/", "tests/", "benches/", "src/raft/tests/"];
+    &["src/os/", "sim/world/src/", "sim/src/chaos/", "sim/embed/", "tests/", "benches/", "src/raft/tests/"];
 
 /// The product's files without its tests.
 fn product() -> Vec<Source> {
@@ -242,6 +242,27 @@ fn exceptions_to_clippys_bans_have_a_place_and_a_reason() {
             if !line.contains("expect(") || !line.contains("reason = \"") {
                 faults.push(format!("{place}: use expect(.., reason = ..)"));
             }
+        }
+    }
+    complain(faults);
+}
+
+/// Any other crate that called one of these would compile the whole server again.
+#[test]
+fn only_one_layer_of_the_simulator_starts_the_server() {
+    const CALLS: [&str; 6] =
+        ["Member::start", "Member::<", "Node::open", "Node::<", "server::serve", "cli::run_"];
+    const IMPORTS: [&str; 4] = ["run_member", "run_util", "serve", "serve_monitoring"];
+    let folders =
+        SIM_LAYERS.into_iter().filter(|layer| *layer != "sim/member").chain(["sim/src", "sim/tests"]);
+    let mut faults = Vec::new();
+    for source in folders.flat_map(rust) {
+        let code = without_text(&source.text);
+        let imports = code.split("use etched::").skip(1).filter_map(|rest| rest.split(';').next());
+        let imported =
+            imports.flat_map(identifiers).map(|(_, name)| name).filter(|name| IMPORTS.contains(name));
+        for name in CALLS.into_iter().filter(|call| code.contains(call)).chain(imported) {
+            faults.push(format!("{}: use an entry point of sim/member instead of {name}", source.path));
         }
     }
     complain(faults);

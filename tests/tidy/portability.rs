@@ -3,10 +3,12 @@
 use std::path::{Component, Path, PathBuf};
 
 use super::complain;
-use super::source::{Source, identifiers, rust};
+use super::source::{SIM_LAYERS, Source, identifiers, rust};
 
 /// The directories of the packages, inner ones first.
-const PACKAGES: [&str; 6] = ["sim/embed", "sim/testkit", "sim/threads", "sim", "proto", ""];
+fn packages() -> impl Iterator<Item = &'static str> {
+    SIM_LAYERS.into_iter().chain(["sim/embed", "sim/testkit", "sim/threads", "sim", "proto", ""])
+}
 
 /// The files of those packages' libraries and binaries, each with its package.
 fn packaged() -> impl Iterator<Item = (&'static str, Source)> {
@@ -14,7 +16,7 @@ fn packaged() -> impl Iterator<Item = (&'static str, Source)> {
         let directory = Path::new(package).join("src").display().to_string();
         rust(&directory).into_iter().map(move |source| (package, source))
     };
-    PACKAGES.into_iter().flat_map(sources).filter(|(_, source)| !source.is_test())
+    packages().flat_map(sources).filter(|(_, source)| !source.is_test())
 }
 
 #[test]
@@ -24,7 +26,7 @@ fn only_the_platform_module_refers_to_an_operating_system() {
     const PATHS: [&str; 5] = ["std::os::", "signal::unix", "signal::windows", "cfg(unix", "cfg(windows"];
     // The simulator needs madsim, which runs only on Unix.
     let is_portable = |(package, source): &(&str, Source)| {
-        *package != "sim" && !source.path.starts_with("src/os/platform/")
+        *package != "sim" && !SIM_LAYERS.contains(package) && !source.path.starts_with("src/os/platform/")
     };
     let mut faults = Vec::new();
     for (_, source) in packaged().filter(is_portable) {
@@ -52,7 +54,7 @@ fn packages_compile_in_only_their_own_files() {
             let is_inside = match package {
                 // `include` in Cargo.toml.
                 "" => path.starts_with("src") || path == Path::new("tests/embed/example.rs"),
-                _ => PACKAGES.into_iter().find(|other| path.starts_with(other)) == Some(package),
+                _ => packages().find(|other| path.starts_with(other)) == Some(package),
             };
             if !is_inside {
                 faults.push(format!("{}: {name} is not in its package; link to it", source.path));

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::complain;
-use super::source::{Source, all_rust, identifiers, rust, without_text};
+use super::source::{SIM_LAYERS, Source, all_rust, identifiers, root, rust, without_text};
 
 /// Lines a function may have.
 const FUNCTION_LINES: usize = 60;
@@ -86,7 +86,12 @@ fn nothing_is_left_for_later() {
 fn every_file_is_in_the_module_tree() {
     let mut faults = Vec::new();
     let crates = [("src", &["lib.rs", "main.rs"][..]), ("sim/src", &["lib.rs", "main.rs"][..])];
-    let libraries = ["sim/embed/src", "sim/testkit/src", "proto/src"].map(|folder| (folder, &["lib.rs"][..]));
+    let layers = SIM_LAYERS.map(|layer| format!("{layer}/src"));
+    let libraries = layers
+        .iter()
+        .map(String::as_str)
+        .chain(["sim/embed/src", "sim/testkit/src", "proto/src"])
+        .map(|folder| (folder, &["lib.rs"][..]));
     // Cargo does not discover these files, so an undeclared test would never run.
     let tests = ["tests", "sim/tests", "sim/embed/tests", "sim/threads/tests"]
         .map(|folder| (folder, &["main.rs"][..]));
@@ -106,6 +111,15 @@ fn every_file_is_in_the_module_tree() {
         faults.extend(dead.map(|source| format!("{}: no module declares it", source.path)));
     }
     complain(faults);
+}
+
+#[test]
+fn no_test_is_in_a_layer_that_runs_none() {
+    let manifest =
+        |layer: &str| std::fs::read_to_string(root().join(layer).join("Cargo.toml")).expect("readable");
+    let untested = SIM_LAYERS.into_iter().filter(|layer| manifest(layer).contains("\ntest = false"));
+    let ignored = untested.flat_map(rust).filter(|source| source.text.contains("#[test]"));
+    complain(ignored.map(|source| format!("{}: move its tests to sim/tests/", source.path)).collect());
 }
 
 /// Paths where the modules that a file declares may lie.

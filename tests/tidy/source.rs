@@ -10,6 +10,9 @@ pub struct Source {
     pub text: String,
 }
 
+/// The packages of the simulator below its tools, lowest first.
+pub const SIM_LAYERS: [&str; 5] = ["sim/world", "sim/check", "sim/member", "sim/workloads", "sim/drills"];
+
 /// The repository's root.
 pub fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))

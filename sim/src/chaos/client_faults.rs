@@ -7,13 +7,13 @@ use etched::runtime::{Runtime, timeout};
 use etched_proto::etcdserverpb as pb;
 use etched_proto::etcdserverpb::kv_client::KvClient;
 use serde_json::json;
+use sim_workloads::history_file::Entry;
+use sim_workloads::scenario::client_fault::{ClientFault, TimedClientFault};
 
 use super::context::ChaosRun;
 use super::owners;
 use super::program::Clients;
 use super::proxy::Proxy;
-use crate::history_file::Entry;
-use crate::scenario::client_fault::{ClientFault, TimedClientFault};
 
 /// The key whose writes move the revision past that of every watch. It is deleted at once.
 const COMPACTION_KEY: &str = "/etched-chaos/compaction";

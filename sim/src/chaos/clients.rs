@@ -6,15 +6,15 @@ use etched::os::OsRuntime;
 use etched::runtime::{Runtime, timeout};
 use etched_testkit::generate::{Generator, Hint, Weights};
 use etched_testkit::{Request, Response};
+use sim_check::Outcome;
+use sim_workloads::clients::session::{CALL_TIMEOUT, Metadata, outcome_of, send};
+use sim_workloads::clients::transport::Channel;
+use sim_workloads::history_file::Entry;
+use sim_workloads::scenario::plan::Workload;
+use sim_world::rng::{RandomStream, chacha};
 use tonic::Code;
 
 use super::context::ChaosRun;
-use crate::check::Outcome;
-use crate::clients::session::{CALL_TIMEOUT, Metadata, outcome_of, send};
-use crate::clients::transport::Channel;
-use crate::history_file::Entry;
-use crate::scenario::plan::Workload;
-use crate::world::rng::{RandomStream, chacha};
 
 /// Sends `rate` requests a second on average, until the run is over.
 pub async fn run(run: ChaosRun, seed: u64, number: u64, rate: u32, workload: Workload) {

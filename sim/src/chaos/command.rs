@@ -5,6 +5,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use serde_json::json;
+use sim_workloads::scenario::plan::Plan;
+use sim_workloads::scenario::{Scenario, client_fault};
 
 use super::faults::is_possible;
 use super::processes::OWN_FLAGS;
@@ -12,11 +14,10 @@ use super::run::{Error, Run};
 use super::shrink::{counted, shrink};
 use crate::build_info::{self, shell_word};
 use crate::recorded;
+use crate::report::RunTitle;
 use crate::runner::entry::Entry;
 use crate::runner::failure::PLAN_FILE;
-use crate::scenario::plan::Plan;
-use crate::scenario::{Scenario, client_fault, files};
-use crate::timeline::RunTitle;
+use crate::scenario_files;
 
 /// The keys of a scenario that mean the same to real processes, or only shape the plan.
 const HONOURED_KEYS: &str = "about members sizes duration_ms liveness_ms swarm varied buggify snapshot_count \
@@ -56,7 +57,7 @@ pub fn chaos(operand: &str, seeds: RangeInclusive<u64>, command: &ChaosCommand<'
             server.display()
         ));
     };
-    if Path::new(operand).is_file() && files::ScenarioFile::open(Path::new(operand))?.is_plan() {
+    if Path::new(operand).is_file() && scenario_files::ScenarioFile::open(Path::new(operand))?.is_plan() {
         let entry = Entry::read(Path::new(operand))?;
         // A run empties its folder, which must not be the one with the plan.
         let plan = Path::new(operand).canonicalize().map_err(|error| format!("{operand}: {error}"))?;
@@ -112,7 +113,11 @@ fn fit(entry: &Entry, command: &ChaosCommand<'_>) -> Result<Scenario, String> {
 }
 
 fn folder_of(entry: &Entry) -> PathBuf {
-    Path::new("failures").join(format!("chaos-{}-{}", files::short_name(&entry.scenario), entry.seed))
+    Path::new("failures").join(format!(
+        "chaos-{}-{}",
+        scenario_files::short_name(&entry.scenario),
+        entry.seed
+    ))
 }
 
 /// One run. Its folder stays if it fails.
@@ -123,7 +128,8 @@ fn one(
     folder: &Path,
     command: &ChaosCommand<'_>,
 ) -> Result<bool, String> {
-    let (name, seed, drawn) = (files::short_name(&entry.scenario), entry.seed, entry.plan.faults.len());
+    let (name, seed, drawn) =
+        (scenario_files::short_name(&entry.scenario), entry.seed, entry.plan.faults.len());
     let members = entry.plan.cluster.members;
     entry.plan.faults.retain(|timed| is_possible(&timed.fault, members));
     let plan = &entry.plan;

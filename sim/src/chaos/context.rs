@@ -11,11 +11,11 @@ use etched::tls::SecureNet;
 use etched_proto::etcdserverpb as pb;
 use etched_proto::etcdserverpb::kv_client::KvClient;
 use etched_proto::etcdserverpb::maintenance_client::MaintenanceClient;
+use sim_workloads::history_file::{Entry, HistoryWriter};
 
 use super::links::Links;
 use super::processes::Processes;
 use super::security;
-use crate::history_file::{Entry, HistoryWriter};
 
 /// Longest wait for a connection and for small requests.
 const CALL_TIMEOUT: Duration = Duration::from_secs(1);

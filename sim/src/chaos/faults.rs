@@ -6,10 +6,10 @@ use etched::os::OsRuntime;
 use etched::runtime::Runtime;
 use futures_util::future::join_all;
 use serde_json::Value;
+use sim_workloads::faults::{Fault, FaultKind, Lasts, TimedFault};
+use sim_workloads::history_file::Entry;
 
 use super::context::ChaosRun;
-use crate::faults::{Fault, FaultKind, Lasts, TimedFault};
-use crate::history_file::Entry;
 
 /// Longest wait for a member that was stopped gracefully, or for its start.
 const STOP_TIMEOUT: Duration = Duration::from_secs(30);

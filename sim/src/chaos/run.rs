@@ -9,6 +9,9 @@ use etched::os::OsRuntime;
 use etched::os::trace::record::next_record;
 use etched::runtime::{Net, Runtime};
 use etched_testkit::free_port;
+use sim_workloads::history_file::HistoryWriter;
+use sim_workloads::scenario::Scenario;
+use sim_workloads::scenario::plan::Plan;
 
 use super::context::ChaosRun;
 use super::links::Links;
@@ -17,10 +20,7 @@ use super::program::Program;
 use super::proxy::Proxy;
 use super::security::Security;
 use super::{client_faults, clients, faults, owners, watcher};
-use crate::history_file::HistoryWriter;
 use crate::recorded::ProgramEnd;
-use crate::scenario::Scenario;
-use crate::scenario::plan::Plan;
 
 /// Longest wait for the first leader.
 const START_TIMEOUT: Duration = Duration::from_secs(60);

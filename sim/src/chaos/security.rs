@@ -8,9 +8,8 @@ use etched::tls::{CertificateFiles, FileFlag, SecureNet, TlsSettings};
 use etched_proto::etcdserverpb as pb;
 use etched_proto::etcdserverpb::auth_client::AuthClient;
 use etched_testkit::certificates::Authority;
+use sim_workloads::scenario::Scenario;
 use tonic::Status;
-
-use crate::scenario::Scenario;
 
 const USER: &str = "root";
 const PASSWORD: &str = "chaos";

@@ -4,10 +4,11 @@
 use std::path::Path;
 use std::time::Duration;
 
+use sim_workloads::scenario::plan::Plan;
+use sim_world::RealDeadline;
+
 use super::run::{Error, Run};
 use crate::runner::shrink::reduce::{Oracle, Reduction};
-use crate::scenario::plan::Plan;
-use crate::world::RealDeadline;
 
 /// Runs trials in `run.folder` for at most `limit`, and moves the last one that failed with `failure` to `kept`.
 /// Returns its plan, or `None` if none did.

@@ -9,10 +9,10 @@ use etched_proto::etcdserverpb as pb;
 use etched_proto::etcdserverpb::watch_client::WatchClient;
 use etched_proto::etcdserverpb::watch_request::RequestUnion;
 use futures_util::stream::poll_fn;
+use sim_workloads::history_file::{Create, Entry};
+use sim_world::rng::RandomStream;
 
 use super::context::ChaosRun;
-use crate::history_file::{Create, Entry};
-use crate::world::rng::RandomStream;
 
 /// Time between two requests for progress.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(300);

@@ -2,12 +2,13 @@
 //!
 //! The same input is the same run.
 
-use crate::faults::{Draw, Fault, FaultKind, TimedFault};
+use sim_workloads::faults::{Draw, Fault, FaultKind, TimedFault};
+use sim_workloads::scenario::Scenario;
+use sim_workloads::scenario::plan::{LeaseFate, Plan, Workload};
+use sim_world::isolated;
+use sim_world::rng::RandomStream;
+
 use crate::runner::run_seed::{self, RunOptions};
-use crate::scenario::Scenario;
-use crate::scenario::plan::{LeaseFate, Plan, Workload};
-use crate::world::isolated;
-use crate::world::rng::RandomStream;
 
 use super::Input;
 

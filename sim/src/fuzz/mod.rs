@@ -19,8 +19,7 @@ mod tables;
 mod wire;
 
 use etched::mutants::{self, Mutant};
-
-use crate::names;
+use sim_workloads::names;
 
 pub use input::Input;
 

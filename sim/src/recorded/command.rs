@@ -2,13 +2,17 @@
 
 use std::path::{Path, PathBuf};
 
+use sim_check::Violation;
+use sim_workloads::history_file::Entry;
+use sim_workloads::timeline::{Recording, Timeline};
+
 use super::input::{Event, Input};
 use super::judge::Judge;
 use super::order::{Ordered, is_one_clock};
 use super::{outsiders, robustness};
-use crate::check::Violation;
-use crate::history_file::Entry;
-use crate::timeline::{Recording, Report, RunTitle, Timeline, page};
+use crate::report::Report;
+use crate::report::RunTitle;
+use crate::report::page;
 
 /// Judges the traces and histories in these files and folders. Returns whether they violate nothing.
 pub fn check(paths: &[PathBuf], html: Option<&Path>) -> Result<bool, String> {

@@ -5,8 +5,7 @@ use std::path::{Path, PathBuf};
 
 use etched::os::trace::record::{TraceEvent, TraceRecord, next_record};
 use etched::runtime::Observation;
-
-use crate::history_file::{self, Entry};
+use sim_workloads::history_file::{self, Entry};
 
 /// One event of a run.
 #[derive(Debug)]
@@ -53,7 +52,7 @@ impl Input {
 
     fn add_folder(&mut self, folder: &Path) -> Result<(), String> {
         for ending in ["trace", "history"] {
-            for file in crate::scenario::files::files_in(folder, ending)? {
+            for file in crate::scenario_files::files_in(folder, ending)? {
                 self.add(&file)?;
             }
         }

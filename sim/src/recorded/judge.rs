@@ -5,13 +5,13 @@ use std::fmt;
 
 use etched::runtime::Observation;
 use etched_proto::etcdserverpb as pb;
+use sim_check::{CheckConfig, Checked, Checks, HeaderRevision, OpId, Outcome, Recipient, Violation};
+use sim_workloads::history_file::{Create, Entry};
+use sim_workloads::timeline::{self, CallEnd, ClientCall, Timeline};
+use sim_world::{Cause, Fact, NodeId};
 use tonic::Status;
 
 use super::input::Event;
-use crate::check::{CheckConfig, Checked, Checks, HeaderRevision, OpId, Outcome, Recipient, Violation};
-use crate::history_file::{Create, Entry};
-use crate::timeline::{self, CallEnd, ClientCall, Timeline};
-use crate::world::{Cause, Fact, NodeId};
 
 /// Machines of clients have numbers from here on.
 const FIRST_CLIENT: u32 = 1000;

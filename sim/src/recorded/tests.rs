@@ -5,12 +5,12 @@ use etched::runtime::{LogFingerprint, Observation, Role};
 use etched::types::{LogPosition, RequestId, Vote};
 use etched_proto::{etcdserverpb as pb, mvccpb};
 use etched_testkit::{Request, Response};
+use sim_check::Outcome;
+use sim_workloads::history_file::{self, Create, Entry};
+use sim_workloads::timeline::Timeline;
 
 use super::command::judge;
 use super::input::Input;
-use crate::check::Outcome;
-use crate::history_file::{self, Create, Entry};
-use crate::timeline::Timeline;
 
 const STREAM: u64 = 9 << 32 | 1;
 

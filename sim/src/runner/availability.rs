@@ -4,13 +4,12 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-
-use crate::check::{Demand, JudgedTime, Timing};
-use crate::scenario::exemptions::Exemption;
-use crate::scenario::plan::Plan;
-use crate::scenario::variation::Variation;
-use crate::scenario::{Scenario, routes};
-use crate::world::rng::Latency;
+use sim_check::{Demand, JudgedTime, Timing};
+use sim_workloads::scenario::exemptions::Exemption;
+use sim_workloads::scenario::plan::Plan;
+use sim_workloads::scenario::variation::Variation;
+use sim_workloads::scenario::{Scenario, routes};
+use sim_world::rng::Latency;
 
 const MS: u64 = 1_000_000;
 /// Bytes that each client may have queued on a link, if its requests are small.

@@ -13,7 +13,7 @@ use super::failure;
 use super::process::SeedProcess;
 use super::verdict::{GOOD, INVARIANT, Verdict};
 use crate::build_info;
-use crate::scenario::files::{self, ScenarioFile};
+use crate::scenario_files::{self, ScenarioFile};
 
 /// The seeds in which a script must hit its bug. A good script hits it in most of them.
 const SEEDS: RangeInclusive<u64> = 0..=7;
@@ -116,7 +116,7 @@ impl Case {
 /// Proves all regressions, or those of one mutant.
 pub fn run(mutant: Option<Mutant>, seeds: Option<RangeInclusive<u64>>) -> Result<i32, String> {
     let (mut worst, mut expected, mut unexpected) = (GOOD, 0, 0);
-    for file in files::corpus()? {
+    for file in scenario_files::corpus()? {
         let case = Case::new(&file, &file.name)?;
         if mutant.is_some() && mutant != case.mutant {
             continue;
@@ -155,7 +155,7 @@ pub fn promote(path: &Path, about: Option<String>) -> Result<i32, String> {
         (Err(refutation), Some(_)) => return Err(format!("{shown} {}", case.describe(&refutation)?)),
         (Err(Refutation { verdict, .. }), None) => {
             let invariant = verdict.checker.rsplit(':').next().unwrap_or_default();
-            format!("{invariant}-{}", files::short_name(&case.scenario))
+            format!("{invariant}-{}", scenario_files::short_name(&case.scenario))
         }
     };
     let promoted;
@@ -175,7 +175,8 @@ pub fn promote(path: &Path, about: Option<String>) -> Result<i32, String> {
 fn free_path(folder: &Path, name: &str, extension: &str) -> PathBuf {
     let name = name.replace('.', "-");
     let numbered = (2..).map(|number| format!("{name}-{number}"));
-    let names = std::iter::once(name.clone()).chain(numbered).filter(|name| files::find(name).is_err());
+    let names =
+        std::iter::once(name.clone()).chain(numbered).filter(|name| scenario_files::find(name).is_err());
     names
         .map(|name| folder.join(name).with_extension(extension))
         .find(|path| !path.exists())
@@ -188,7 +189,7 @@ mod tests {
 
     #[test]
     fn every_regression_is_valid() {
-        for file in files::corpus().expect("readable") {
+        for file in scenario_files::corpus().expect("readable") {
             let case = Case::new(&file, &file.name).expect("valid");
             case.plan.iter().for_each(|entry| drop(entry.load_scenario().expect("its scenario")));
         }

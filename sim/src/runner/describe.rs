@@ -3,11 +3,11 @@
 use std::io::{ErrorKind, Write};
 
 use etched::mutants::Mutant;
+use sim_workloads::names;
 
 use super::verdict::GOOD;
 use crate::build_info::program;
 use crate::invariants::{self, Invariant};
-use crate::names;
 
 /// Names that the error for an unknown name suggests.
 const SUGGESTIONS: usize = 5;

@@ -8,11 +8,11 @@ use etched::mutants::Mutant;
 use super::process::SeedProcess;
 use super::progress::Progress;
 use super::verdict::{DETERMINISM, GOOD};
-use crate::scenario::files;
+use crate::scenario_files;
 
 /// Runs seeds twice. Returns the exit code.
 pub fn run(name: &str, seeds: impl Iterator<Item = u64>, mutant: Option<Mutant>) -> Result<i32, String> {
-    files::load(name)?;
+    scenario_files::load(name)?;
     let (mut pairs, mut differing) = (0, 0);
     let mut progress = Progress::start();
     for seed in seeds {
@@ -38,7 +38,7 @@ pub fn run(name: &str, seeds: impl Iterator<Item = u64>, mutant: Option<Mutant>)
 /// Runs a seed twice more with its trace as text and returns the first line that differs.
 fn first_difference(name: &str, seed: u64, mutant: Option<Mutant>) -> Result<String, String> {
     let folder = std::env::temp_dir();
-    let short = files::short_name(name);
+    let short = scenario_files::short_name(name);
     let paths = ["a", "b"].map(|side| folder.join(format!("etched-{short}-{seed}-{side}.trace")));
     let mut texts = Vec::new();
     let starts = [SeedProcess::start, SeedProcess::start_disturbed];

@@ -4,12 +4,12 @@ use std::path::Path;
 
 use etched::mutants::Mutant;
 use serde::{Deserialize, Serialize};
+use sim_workloads::scenario::Scenario;
+use sim_workloads::scenario::plan::{self, Plan};
 
 use super::process::SeedProcess;
 use crate::build_info::Build;
-use crate::scenario::Scenario;
-use crate::scenario::files::{self, ScenarioFile};
-use crate::scenario::plan::{self, Plan};
+use crate::scenario_files::{self, ScenarioFile};
 
 /// A plan with everything else that its run needs.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -36,7 +36,7 @@ pub struct Entry {
 impl Entry {
     /// The run that a seed draws from the scenario with this name or path.
     pub fn draw(scenario: &str, seed: u64, mutant: Option<Mutant>) -> Result<Entry, String> {
-        let file = files::find(scenario)?;
+        let file = scenario_files::find(scenario)?;
         Ok(Entry {
             about: String::new(),
             scenario: scenario.to_owned(),
@@ -64,7 +64,7 @@ impl Entry {
     pub fn load_scenario(&self) -> Result<Scenario, String> {
         match &self.scenario_text {
             Some(text) => ScenarioFile::new(Path::new(&self.scenario), text.clone()).read(),
-            None => files::load(&self.scenario),
+            None => scenario_files::load(&self.scenario),
         }
     }
 

@@ -1,12 +1,13 @@
 //! The parts of a run. One with a disaster has three, each in a world of its own (`disaster/`).
 
+use sim_drills::disaster::{Handover, last_faults};
+use sim_workloads::cluster::backup::BackupPlan;
+use sim_workloads::faults::FaultKind;
+use sim_workloads::scenario::Scenario;
+use sim_workloads::scenario::plan::{NetworkProfile, Plan};
+use sim_workloads::scenario::variation::Variation;
+
 use super::verdict::Verdict;
-use crate::cluster::backup::BackupPlan;
-use crate::disaster::{Handover, last_faults};
-use crate::faults::FaultKind;
-use crate::scenario::Scenario;
-use crate::scenario::plan::{NetworkProfile, Plan};
-use crate::scenario::variation::Variation;
 
 #[derive(Clone, Copy)]
 pub enum Era<'a> {

@@ -8,13 +8,13 @@ use super::entry::Entry;
 use super::process::SeedProcess;
 use super::verdict::Verdict;
 use crate::build_info::{Build, program, shell_word};
-use crate::scenario::files;
+use crate::scenario_files;
 
 /// The file in a failure's folder that has all of its run.
 pub const PLAN_FILE: &str = "plan.json";
 
 fn path(scenario: &str, seed: u64) -> PathBuf {
-    Path::new("failures").join(format!("{}-{seed}", files::short_name(scenario)))
+    Path::new("failures").join(format!("{}-{seed}", scenario_files::short_name(scenario)))
 }
 
 /// The folder of one run: `failures/SCENARIO-SEED`.

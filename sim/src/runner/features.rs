@@ -11,10 +11,8 @@ use std::sync::{Arc, Mutex};
 use etched::runtime::{Observation, Role};
 use etched::types::LogPosition;
 use serde::{Deserialize, Serialize};
-
-use crate::run_context::lock;
-use crate::world::trace::Hash128;
-use crate::world::{Activity, NodeId, World};
+use sim_world::trace::Hash128;
+use sim_world::{Activity, NodeId, World, lock};
 
 /// A feature, and when a run first reached it, in ms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -3,11 +3,12 @@
 use std::path::Path;
 use std::time::Duration;
 
+use sim_world::RealDeadline;
+
 use super::verdict::GOOD;
 use super::{SweepOptions, sweep};
 use crate::build_info::Build;
 use crate::git;
-use crate::world::RealDeadline;
 
 /// Seeds of one commit. No other commit with another beginning of its hash has one of them.
 const SEEDS_PER_COMMIT: u64 = 10_000;

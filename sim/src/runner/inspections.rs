@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use crate::check::{Checked, violation};
-use crate::cluster::Cluster;
-use crate::run_context::RunContext;
-use crate::world::NodeId;
+use sim_check::{Checked, violation};
+use sim_workloads::cluster::Cluster;
+use sim_workloads::run_context::RunContext;
+use sim_world::NodeId;
 
 const INTERVAL_NS: u64 = 200_000_000;
 

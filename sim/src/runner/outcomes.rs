@@ -36,7 +36,7 @@ const MINIMUMS: [(&str, u64); 28] = [
 ];
 
 /// Sweeps with fewer seeds may miss a rare outcome by chance.
-const MIN_SEEDS: u64 = 50;
+pub const MIN_SEEDS: u64 = 50;
 
 fn in_100_000(histogram: &Histogram, count: u64) -> u64 {
     count * 100_000 / histogram.get("all").max(1)

@@ -8,15 +8,14 @@ use bytes::Bytes;
 use etched::runtime::{Runtime, timeout};
 use etched_proto::etcdserverpb as pb;
 use etched_testkit::Request;
-
-use crate::check::{Outcome, Violation};
-use crate::clients::session::{CallOptions, Session};
-use crate::clients::watcher::WINDOW_BYTES;
-use crate::clients::watcher::stream::{WatchStream, connect};
-use crate::cluster::Cluster;
-use crate::run_context::RunContext;
-use crate::scenario::plan::Plan;
-use crate::world::{NodeId, SimRuntime};
+use sim_check::{Outcome, Violation};
+use sim_workloads::clients::session::{CallOptions, Session};
+use sim_workloads::clients::watcher::WINDOW_BYTES;
+use sim_workloads::clients::watcher::stream::{WatchStream, connect};
+use sim_workloads::cluster::Cluster;
+use sim_workloads::run_context::RunContext;
+use sim_workloads::scenario::plan::Plan;
+use sim_world::{NodeId, SimRuntime};
 
 /// Client number of the prober, above all others.
 const PROBER: u64 = 999;

@@ -6,12 +6,12 @@ use std::ops::ControlFlow;
 use std::process::{Child, Command, Stdio};
 
 use etched::mutants::Mutant;
+use sim_world::SIMULATOR_PANIC;
 
 use super::SweepOptions;
 use super::progress::Progress;
 use super::verdict::{COMMAND_ERROR, PANIC, Verdict};
-use crate::scenario::files;
-use crate::world::SIMULATOR_PANIC;
+use crate::scenario_files;
 
 /// A process that runs one seed with the hidden command `one`.
 pub struct SeedProcess {
@@ -42,7 +42,7 @@ impl SeedProcess {
     ) -> Result<Self, String> {
         let absolute =
             std::path::absolute(scenario).map_err(|error| error.to_string())?.display().to_string();
-        let operand = if files::is_path(scenario) { &absolute } else { scenario };
+        let operand = if scenario_files::is_path(scenario) { &absolute } else { scenario };
         let mut command = command(operand, seed, mutant, arguments)?;
         command.args(["--disturbance", &seed.to_string()]).env_clear().current_dir(std::env::temp_dir());
         command.envs([("LANG", "tr_TR.UTF-8"), ("LC_ALL", "tr_TR.UTF-8"), ("TZ", "Pacific/Chatham")]);

@@ -3,7 +3,7 @@
 use std::io::{IsTerminal, stderr};
 use std::time::Duration;
 
-use crate::world::RealDeadline;
+use sim_world::RealDeadline;
 
 /// A line that is rewritten on a terminal. A log gets a new line every ten seconds, and none from a short command.
 pub struct Progress {

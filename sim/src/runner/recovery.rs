@@ -6,16 +6,16 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use etched::runtime::Runtime;
+use sim_check::state_difference::difference;
+use sim_check::{EndState, SETTLE_NS, Violation};
+use sim_workloads::clients::Clients;
+use sim_workloads::cluster::Cluster;
+use sim_workloads::run_context::RunContext;
+use sim_workloads::scenario::Scenario;
+use sim_workloads::scenario::plan::Plan;
+use sim_world::{NodeId, SimRuntime};
 
 use super::probe::{PROGRESS_LIMIT, probe_bytes, probe_kv, probe_watches};
-use crate::check::state_difference::difference;
-use crate::check::{EndState, SETTLE_NS, Violation};
-use crate::clients::Clients;
-use crate::cluster::Cluster;
-use crate::run_context::RunContext;
-use crate::scenario::Scenario;
-use crate::scenario::plan::Plan;
-use crate::world::{NodeId, SimRuntime};
 
 /// Waits until the cluster has recovered. Returns the states of all members that must be equal.
 pub async fn recover(

@@ -2,15 +2,16 @@
 
 use std::path::Path;
 
+use sim_workloads::faults::TimedFault;
+use sim_workloads::history_file::ExportedHistory;
+use sim_workloads::timeline::Timeline;
+use sim_world::watchdog;
+
 use super::entry::Entry;
 use super::failure;
 use super::run_seed::{self, RunOptions};
 use super::verdict::{PANIC, Verdict};
-use crate::faults::TimedFault;
-use crate::history_file::ExportedHistory;
-use crate::scenario::files;
-use crate::timeline::{self, Timeline};
-use crate::world::watchdog;
+use crate::scenario_files;
 
 fn describe_fault(fault: &TimedFault) -> (u64, String) {
     (fault.at_ms, format!("{} for {} ms", fault.fault, fault.for_ms))
@@ -71,14 +72,14 @@ pub fn one(
 ) -> Result<i32, String> {
     let (scenario, plan) = match plan_file.map(Entry::read).transpose()? {
         Some(entry) => (entry.load_scenario()?, Some(entry.plan)),
-        None => (files::load(name)?, None),
+        None => (scenario_files::load(name)?, None),
     };
     let timeline = picture.map_or_else(Timeline::default, |_| Timeline::recording_for_page());
     let options = RunOptions { plan, timeline: timeline.clone(), ..options };
     watchdog::start(PANIC);
     let verdict: Verdict = run_seed::run(name, &scenario, seed, options);
     if let Some((path, end_ns)) = picture {
-        let picture = timeline::picture(&mut timeline.take(), end_ns).to_string();
+        let picture = crate::report::picture(&mut timeline.take(), end_ns).to_string();
         std::fs::write(path, picture).map_err(|error| format!("cannot write {}: {error}", path.display()))?;
     }
     println!("{}", serde_json::to_string(&verdict).map_err(|error| error.to_string())?);

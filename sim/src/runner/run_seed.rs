@@ -6,6 +6,26 @@ use std::time::Duration;
 use etched::mutants::{self, Mutant};
 use etched::runtime::{Observation, Runtime};
 use etched::types::DAMAGED_RECORD;
+use sim_check::{CheckConfig, Checks, EndState, MisconfiguredMember, Violation};
+use sim_drills::disaster::{Remains, check_final_backup};
+use sim_workloads::clients::start_clients;
+use sim_workloads::cluster::{Cluster, ClusterOptions, backup, discovery, is_refusal, spelling};
+use sim_workloads::counters::{Counter, Counters};
+use sim_workloads::faults::{Impairments, Nemesis, UsualLinks, heal, limit_links, prepare_ambushes};
+use sim_workloads::history_file::ExportedHistory;
+use sim_workloads::names::name_members;
+use sim_workloads::resources;
+use sim_workloads::run_context::RunContext;
+use sim_workloads::scenario::exemptions::Exemption;
+use sim_workloads::scenario::plan::{self, Plan, Reseed};
+use sim_workloads::scenario::variation::Variation;
+use sim_workloads::scenario::{Scenario, routes};
+use sim_workloads::timeline::{Event, Timeline};
+use sim_world::rng::{Latency, RandomStream};
+use sim_world::{
+    Activity, Cause, Death, DiskFaults, NodeId, OUT_OF_MEMORY, Seen, SimRuntime, World, WorldConfig, lock,
+    set_replay_command, watchdog,
+};
 
 use super::availability::{self, AvailabilityReport};
 use super::eras::{self, Era};
@@ -16,27 +36,6 @@ use super::probe::probe_stop;
 use super::recovery::recover;
 use super::script::Script;
 use super::verdict::{REFUSED_FLAG, Verdict};
-use crate::check::{CheckConfig, Checks, EndState, MisconfiguredMember, Violation};
-use crate::clients::start_clients;
-use crate::cluster::{Cluster, ClusterOptions, backup, discovery, is_refusal, spelling};
-use crate::counters::{Counter, Counters};
-use crate::disaster::{Remains, check_final_backup};
-use crate::faults::{Impairments, Nemesis, UsualLinks, heal, limit_links, prepare_ambushes};
-use crate::history_file::ExportedHistory;
-use crate::names::name_members;
-use crate::resources;
-use crate::run_context::{RunContext, lock};
-use crate::scenario::exemptions::Exemption;
-use crate::scenario::plan::{self, Plan, Reseed};
-use crate::scenario::variation::Variation;
-use crate::scenario::{Scenario, routes};
-use crate::timeline::{Event, Timeline};
-use crate::world::rng::{Latency, RandomStream};
-use crate::world::watchdog;
-use crate::world::{
-    Activity, Cause, Death, DiskFaults, NodeId, OUT_OF_MEMORY, Seen, SimRuntime, World, WorldConfig,
-    set_replay_command,
-};
 
 /// Time of good contact after which members must refuse a vote against their leader.
 const PRE_VOTE_SETTLE_NS: u64 = 3_000_000_000;
@@ -320,7 +319,10 @@ async fn simulate(
     for Reseed { at_ms, salt } in plan.reseeds.iter().copied() {
         world.call_at(at_ms * 1_000_000, move |world| world.reseed(salt));
     }
-    let mut clients = start_clients(run, cluster, scenario, plan);
+    let mut clients = match scenario.drill.filter(|drill| drill.fits(&plan.cluster)) {
+        Some(drill) => sim_drills::drill::start(run, cluster, &plan.cluster, drill),
+        None => start_clients(run, cluster, scenario, plan),
+    };
     clients.writers.extend(operator);
     let monitor = backup::monitor(run.clone(), cluster.clone(), scenario.drill.is_none());
     let _backup = SimRuntime::spawn("backup monitor", monitor);

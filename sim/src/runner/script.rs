@@ -6,14 +6,13 @@ use std::time::Duration;
 
 use etched::runtime::channel::oneshot;
 use etched::runtime::{Runtime, timeout};
+use sim_check::Violation;
+use sim_workloads::faults::{Nemesis, TimedFault};
+use sim_workloads::scenario::script::{Cast, PlannedStep, Step};
+use sim_world::{Activity, NodeId, SimRuntime, World, lock};
 
 use super::script_client::ScriptClient;
 use super::verdict::{ScriptedFault, ScriptedRequest, UNFINISHED_SCRIPT};
-use crate::check::Violation;
-use crate::faults::{Nemesis, TimedFault};
-use crate::run_context::lock;
-use crate::scenario::script::{Cast, PlannedStep, Step};
-use crate::world::{Activity, NodeId, SimRuntime, World};
 
 /// Duration of a fault without `for_ms`.
 const DEFAULT_FAULT_MS: u64 = 1000;

@@ -6,13 +6,13 @@ use etched::runtime::channel::{mpsc, oneshot};
 use etched_testkit::Request;
 use futures_util::StreamExt;
 use futures_util::stream::poll_fn;
+use sim_check::Outcome;
+use sim_workloads::clients::session::Session;
+use sim_workloads::run_context::RunContext;
+use sim_workloads::timeline::{CallEnd, ClientCall, SCRIPT_CLIENT};
+use sim_world::{NodeId, lock};
 
 use super::verdict::ScriptedRequest;
-use crate::check::Outcome;
-use crate::clients::session::Session;
-use crate::run_context::{RunContext, lock};
-use crate::timeline::{CallEnd, ClientCall, SCRIPT_CLIENT};
-use crate::world::NodeId;
 
 /// A request on its way from the script's task to the client's machine.
 struct Order {

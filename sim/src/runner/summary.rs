@@ -5,14 +5,14 @@ use std::fmt::Write;
 
 use etched_testkit::histogram::Histogram;
 use serde::{Deserialize, Serialize};
+use sim_workloads::counters::{Counter, Counters};
+use sim_workloads::faults::FaultKind;
+use sim_workloads::scenario::Scenario;
+use sim_workloads::scenario::runbook::Runbook;
 
 use super::availability::AvailabilityReport;
 use super::coverage::Coverage;
 use super::verdict::Verdict;
-use crate::counters::{Counter, Counters};
-use crate::faults::FaultKind;
-use crate::scenario::Scenario;
-use crate::scenario::runbook::Runbook;
 
 /// Sweeps with fewer seeds may miss any event by chance.
 const MIN_SEEDS: u64 = 20;
@@ -198,11 +198,11 @@ fn required(scenario: &Scenario) -> Vec<(Counter, f64)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::scenario::files;
+    use crate::scenario_files;
 
     #[test]
     fn counts_faults_by_seed_and_failures_by_checker() {
-        let scenario = files::load("partitions").expect("committed");
+        let scenario = scenario_files::load("partitions").expect("committed");
         let mut summary = Summary::default();
         summary.add(
             &scenario,
@@ -216,7 +216,7 @@ mod tests {
 
     #[test]
     fn a_sweep_with_too_few_events_is_reported() {
-        let scenario = files::load("leases").expect("committed");
+        let scenario = scenario_files::load("leases").expect("committed");
         let sweep = |counters: &Counters, seeds: u64| {
             let mut summary = Summary::default();
             let verdict = Verdict { counters: counters.clone(), ..Verdict::default() };

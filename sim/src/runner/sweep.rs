@@ -2,12 +2,14 @@
 
 use std::ops::ControlFlow;
 
+use sim_workloads::scenario::{ExpectedFailure, Scenario};
+
 use super::process::{children_cpu_ms, known_length, run_all};
 use super::summary::{Summary, is_expected};
 use super::verdict::{GOOD, VACUOUS};
 use super::{SweepOptions, outcomes};
 use super::{failure, verdict::Verdict};
-use crate::scenario::{ExpectedFailure, Scenario, files};
+use crate::scenario_files;
 
 /// Failed seeds that run a second time to write their traces. The traces of the others come from `replay`.
 const TRACED_FAILURES: usize = 3;
@@ -27,7 +29,7 @@ pub fn run(
     stop: Stop,
     options: SweepOptions,
 ) -> Result<i32, String> {
-    let scenarios = names.iter().map(|name| files::load(name)).collect::<Result<Vec<_>, _>>()?;
+    let scenarios = names.iter().map(|name| scenario_files::load(name)).collect::<Result<Vec<_>, _>>()?;
     for (name, _) in names.iter().zip(&scenarios).filter(|(_, scenario)| scenario.client_faults.is_some()) {
         eprintln!("note: only `chaos -- COMMAND` injects the [client_faults] of {name}");
     }
@@ -101,11 +103,15 @@ impl Sweep<'_> {
         if let Some(expected) = &self.scenario.expected_failure {
             return Ok(self.end_with_expected(name, expected));
         }
+        // The other scenarios have their own mixes of requests.
+        let is_general = name == "everything" && self.options.mutant.is_none();
         let too_rare = self.summary.too_rare(self.scenario).or_else(|| {
-            // The other scenarios have their own mixes of requests.
-            let is_general = name == "everything" && self.options.mutant.is_none();
             outcomes::too_rare(&self.summary.histogram, self.summary.seeds).filter(|_| is_general)
         });
+        if is_general && self.summary.seeds >= outcomes::MIN_SEEDS && too_rare.is_none() && !self.options.json
+        {
+            println!("{name}: every outcome of a request is frequent enough");
+        }
         match too_rare {
             Some(counter) if self.worst == GOOD => {
                 eprintln!("{name}: the sweep proves little: {counter}");

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use etched_testkit::histogram::Histogram;
 use serde::{Deserialize, Serialize};
+use sim_check::Violation;
+use sim_workloads::counters::Counters;
+use sim_workloads::faults::{FaultCounts, TimedFault};
 
 use super::availability::AvailabilityReport;
 use super::features::Feature;
-use crate::check::Violation;
-use crate::counters::Counters;
-use crate::faults::{FaultCounts, TimedFault};
 
 /// Exit codes of `cargo sim`.
 pub const GOOD: i32 = 0;

@@ -1,4 +1,4 @@
-//! Former bugs of the simulator itself, each of which raised a false alarm. Their hooks are in `sim/src/`.
+//! Former bugs of the simulator itself, each of which raised a false alarm. Their hooks are in `sim/`.
 
 mutants! {
     /// The simulator asks a member whether it leads by true time instead of the member's own clock.

@@ -17,7 +17,7 @@ def check_get_started(lab: Lab, page: Page) -> None:
 
 
 def check_replay_a_failure(lab: Lab, page: Page) -> None:
-    explain = page.containing("etched-sim")
+    explain = page.containing("cargo sim")
     if not lab.programs.sim:
         explain.needs = "--sim"
         return

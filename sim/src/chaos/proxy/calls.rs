@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, VecDeque};
 use etched_proto::etcdserverpb as pb;
 use prost_reflect::{DynamicMessage, MessageDescriptor, MethodDescriptor};
 use serde_json::Value;
+use sim_check::OpId;
+use sim_workloads::clients::transport::{json, routes};
 
 use super::wire::{Part, Side};
 use super::{http1, http2, words};
-use crate::check::OpId;
-use crate::clients::transport::{json, routes};
 
 /// Of a longer message, such as a snapshot in JSON, the rest is not read.
 const MAX_MESSAGE_BYTES: usize = 8 << 20;

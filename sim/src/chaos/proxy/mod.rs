@@ -15,6 +15,7 @@ use etched::os::{OsNet, OsRuntime};
 use etched::runtime::{Listener, Net, Runtime, Stream, lock, select};
 use etched::tls::{SecureListener, SecureStream};
 use serde_json::json;
+use sim_workloads::history_file::Entry;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, split};
 
 use self::calls::{Calls, Seen};
@@ -22,7 +23,6 @@ use self::wire::Side;
 use super::context::ChaosRun;
 use super::owners;
 use super::program::Clients;
-use crate::history_file::Entry;
 
 const CHUNK_BYTES: usize = 16 * 1024;
 /// Time after which a connection looks for faults again.

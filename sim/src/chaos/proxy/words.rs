@@ -4,8 +4,7 @@ use etched_proto::etcdserverpb as pb;
 use etched_proto::etcdserverpb::watch_request::RequestUnion;
 use etched_testkit::{Request, Response};
 use prost_reflect::{DynamicMessage, MethodDescriptor};
-
-use crate::timeline::{CallEnd, ClientCall, describe_keys};
+use sim_workloads::timeline::{CallEnd, ClientCall, describe_keys};
 
 /// The text of a request and whether it writes. `None` for one that gets no response of its own.
 pub fn request(method: &MethodDescriptor, message: Option<&DynamicMessage>) -> Option<(String, bool)> {

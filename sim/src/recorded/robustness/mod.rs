@@ -10,12 +10,11 @@ mod tests;
 use std::path::{Path, PathBuf};
 
 use serde::de::DeserializeOwned;
+use sim_check::Violation;
+use sim_workloads::timeline::Timeline;
 
 use format::{Operation, Watch};
 use replay::Replay;
-
-use crate::check::Violation;
-use crate::timeline::Timeline;
 
 /// One client of a report.
 #[derive(Default)]

@@ -6,13 +6,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use etched_proto::etcdserverpb as pb;
 use etched_testkit::Request;
 use pb::request_op::Request as Op;
+use sim_check::{CheckConfig, Checked, Checks, OpId, Outcome, Violation, violation};
+use sim_workloads::timeline::{self, CallEnd, Timeline};
+use sim_world::NodeId;
 
 use super::Client;
 use super::convert::{describe_output, describe_response, event, request, watch_request};
 use super::format::{Operation, Output, Watch, WatchEvent, WatchResponse};
-use crate::check::{CheckConfig, Checked, Checks, OpId, Outcome, Violation, violation};
-use crate::timeline::{self, CallEnd, Timeline};
-use crate::world::NodeId;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Step {

@@ -3,9 +3,9 @@
 use std::path::PathBuf;
 
 use serde_json::{Value, json};
+use sim_workloads::timeline::Timeline;
 
 use super::judge;
-use crate::timeline::Timeline;
 
 /// A put of key `k`, as etcd's tests record it.
 fn put(call: u64, value: &str, revision: i64) -> Value {

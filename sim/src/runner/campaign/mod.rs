@@ -11,6 +11,8 @@ use std::ops::{ControlFlow, RangeInclusive};
 use std::path::Path;
 use std::time::Duration;
 
+use sim_world::RealDeadline;
+
 use self::part::{Failure, Part};
 use super::entry::Entry;
 use super::process::run_seeds;
@@ -18,8 +20,7 @@ use super::summary::is_expected;
 use super::verdict::{GOOD, Verdict};
 use super::{SweepOptions, failure, shrink};
 use crate::build_info::Build;
-use crate::scenario::files;
-use crate::world::RealDeadline;
+use crate::scenario_files;
 
 /// Seeds of one scenario that run between two writes of the part's file.
 const BATCH: u64 = 50;
@@ -71,7 +72,7 @@ fn run_batch(
     seeds: RangeInclusive<u64>,
     options: SweepOptions,
 ) -> Result<(), String> {
-    let scenario = files::load(name)?;
+    let scenario = scenario_files::load(name)?;
     let mut failed = Vec::new();
     let summary = part.summaries.entry(name.to_owned()).or_default();
     run_seeds(name, seeds, options, |verdict| {
@@ -95,7 +96,7 @@ fn shrink(folder: &Path, verdict: &Verdict, options: SweepOptions) -> Result<Opt
     let Verdict { scenario, seed, .. } = verdict;
     shrink::run(Entry::draw(scenario, *seed, options.mutant)?, SHRINK_LIMIT, options)?;
     let entry = Entry::read(&failure::folder(scenario, *seed)?.join("shrunk.json"))?;
-    let name = format!("{}-{seed}.json", files::short_name(scenario));
+    let name = format!("{}-{seed}.json", scenario_files::short_name(scenario));
     entry.write(&folder.join(&name))?;
     Ok(Some(name))
 }

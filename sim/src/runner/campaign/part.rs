@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::CampaignOptions;
 use crate::runner::summary::Summary;
-use crate::scenario::files;
+use crate::scenario_files;
 
 /// A part of a campaign.
 #[derive(Debug, Serialize, Deserialize)]
@@ -47,10 +47,10 @@ impl Part {
         let scenarios = match (&known, options.scenarios.is_empty()) {
             (_, false) => options.scenarios.clone(),
             (Some(known), true) => known.scenarios.clone(),
-            (None, true) => files::all()?.into_iter().map(|file| file.name).collect(),
+            (None, true) => scenario_files::all()?.into_iter().map(|file| file.name).collect(),
         };
         for scenario in &scenarios {
-            files::load(scenario)?;
+            scenario_files::load(scenario)?;
         }
         let new = Part {
             commit: commit.to_owned(),
@@ -112,7 +112,7 @@ fn read(path: &Path) -> Result<Part, String> {
 
 /// All parts in the folder.
 pub(super) fn read_all(folder: &Path) -> Result<Vec<Part>, String> {
-    let files = files::files_in(folder, "json")?;
+    let files = scenario_files::files_in(folder, "json")?;
     let name = |path: &Path| path.file_name().unwrap_or_default().to_string_lossy().into_owned();
     files.iter().filter(|path| name(path).starts_with("part-")).map(|path| read(path)).collect()
 }

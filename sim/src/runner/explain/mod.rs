@@ -8,14 +8,18 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 
 use etched::mutants::Mutant;
+use sim_workloads::timeline::{SCRIPT_CLIENT, Timeline};
+use sim_world::{SIMULATOR_PANIC, panic_text, watchdog};
 
 use self::needed_fault::Trials;
 use super::entry::Entry;
 use super::failure;
 use super::run_seed::{self, RunOptions};
 use super::verdict::{PANIC, Verdict};
-use crate::timeline::{NeededFault, Report, RunTitle, SCRIPT_CLIENT, Timeline, page};
-use crate::world::{SIMULATOR_PANIC, panic_text, watchdog};
+use crate::report::NeededFault;
+use crate::report::Report;
+use crate::report::RunTitle;
+use crate::report::page;
 
 /// Explains a run, which the command line names by `operand`.
 pub fn run(entry: &Entry, operand: &str, html: Option<&Path>) -> Result<i32, String> {

@@ -4,13 +4,13 @@ use std::path::{Path, PathBuf};
 
 use etched::mutants::Mutant;
 use serde_json::Value;
+use sim_workloads::faults::TimedFault;
+use sim_workloads::scenario::plan::Plan;
 
-use crate::faults::TimedFault;
+use crate::report::NeededFault;
 use crate::runner::entry::Entry;
 use crate::runner::process::SeedProcess;
 use crate::runner::verdict::{ScriptedFault, UNFINISHED_SCRIPT};
-use crate::scenario::plan::Plan;
-use crate::timeline::NeededFault;
 
 /// Faults that are left out, one by one, the last one first.
 const MAX_TRIALS: usize = 12;

@@ -6,12 +6,12 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
+use sim_world::rng::{RandomStream, label_hash};
 
 use crate::build_info::Build;
 use crate::runner::entry::Entry;
 use crate::runner::features::Feature;
-use crate::scenario::files;
-use crate::world::rng::{RandomStream, label_hash};
+use crate::scenario_files;
 
 /// A run's file.
 #[derive(Debug, Serialize, Deserialize)]
@@ -59,7 +59,7 @@ impl Corpus {
     /// Reads the files that are new in the directory.
     pub fn merge(&mut self) -> Result<(), String> {
         let current = Build::current().source_hash;
-        for path in files::files_in(&self.folder, "json")? {
+        for path in scenario_files::files_in(&self.folder, "json")? {
             if !self.files.insert(path.clone()) {
                 continue;
             }
@@ -92,8 +92,11 @@ impl Corpus {
         }
         let saved = Saved { run: run.clone(), features, cost };
         let text = serde_json::to_string(&saved).map_err(|error| error.to_string())?;
-        let path =
-            self.folder.join(format!("{}-{:016x}.json", files::short_name(&run.scenario), label_hash(&text)));
+        let path = self.folder.join(format!(
+            "{}-{:016x}.json",
+            scenario_files::short_name(&run.scenario),
+            label_hash(&text)
+        ));
         // Other machines must not see half a file.
         let next = path.with_extension("next");
         let written = std::fs::write(&next, text).and_then(|()| std::fs::rename(&next, &path));

@@ -7,10 +7,11 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
+use sim_world::rng::label_hash;
+
 use crate::runner::entry::Entry;
 use crate::runner::verdict::{GOOD, Verdict};
 use crate::runner::{SweepOptions, failure, shrink};
-use crate::world::rng::label_hash;
 
 /// Words of a message that tell causes apart. Later ones tend to list the members or the data.
 const CAUSE_WORDS: usize = 8;

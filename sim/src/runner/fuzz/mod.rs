@@ -13,6 +13,8 @@ use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use sim_world::RealDeadline;
+
 use self::corpus::Corpus;
 use self::findings::Findings;
 use self::search::{Candidate, Search};
@@ -20,7 +22,6 @@ use super::SweepOptions;
 use super::process::{SeedProcess, children_cpu_ms};
 use super::progress::Progress;
 use super::sweep::Stop;
-use crate::world::RealDeadline;
 
 /// Runs between two looks for files that other machines have added to the corpus.
 const MERGE_INTERVAL: u64 = 200;

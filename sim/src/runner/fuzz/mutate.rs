@@ -1,10 +1,10 @@
 //! Draws and mutates plans. They keep to the kinds of faults that their scenario has, because its clients and checks
 //! expect no others.
 
-use crate::faults::{self, Draw, Event, FaultKind, TimedFault};
-use crate::scenario::Scenario;
-use crate::scenario::plan::{self, Plan, Reseed};
-use crate::world::rng::RandomStream;
+use sim_workloads::faults::{self, Draw, Event, FaultKind, TimedFault};
+use sim_workloads::scenario::Scenario;
+use sim_workloads::scenario::plan::{self, Plan, Reseed};
+use sim_world::rng::RandomStream;
 
 /// A cluster has no leader before this time.
 const FIRST_FAULT_MS: u64 = 500;
@@ -210,11 +210,11 @@ impl Mutator<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::scenario::files;
+    use crate::scenario_files;
 
     #[test]
     fn descendants_keep_to_their_scenario() {
-        for file in files::all().expect("readable") {
+        for file in scenario_files::all().expect("readable") {
             let (scenario, mut random) = (file.read().expect("valid"), RandomStream::new(1, "test", 0, 0, 0));
             let mut mutator = Mutator { scenario: &scenario, random: &mut random };
             let ((mut seed, mut plan), (_, other)) = (mutator.draw(1), mutator.draw(9));

@@ -3,6 +3,8 @@
 use std::path::PathBuf;
 
 use etched::mutants::Mutant;
+use sim_workloads::scenario::Scenario;
+use sim_world::rng::RandomStream;
 
 use super::corpus::Corpus;
 use super::mutate::Mutator;
@@ -10,8 +12,7 @@ use crate::runner::entry::Entry;
 use crate::runner::features::{Feature, feature_id};
 use crate::runner::summary::is_expected;
 use crate::runner::verdict::Verdict;
-use crate::scenario::{Scenario, files};
-use crate::world::rng::RandomStream;
+use crate::scenario_files;
 
 /// The cost of a process and its start, in events of a trace.
 const START_COST: u64 = 2000;
@@ -52,7 +53,7 @@ impl Search {
         corpus: Corpus,
         mutant: Option<Mutant>,
     ) -> Result<Search, String> {
-        let all = || files::all().map(|all| all.into_iter().map(|file| file.name).collect());
+        let all = || scenario_files::all().map(|all| all.into_iter().map(|file| file.name).collect());
         let mut targets = Vec::new();
         for name in if names.is_empty() { all()? } else { names.to_vec() } {
             let template = Entry::draw(&name, 0, mutant)?;

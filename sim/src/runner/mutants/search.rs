@@ -4,12 +4,12 @@ use std::fmt;
 use std::ops::ControlFlow;
 
 use etched::mutants::Mutant;
+use sim_world::RealDeadline;
 
 use super::MutantOptions;
 use crate::runner::SweepOptions;
 use crate::runner::process::{children_cpu_ms, run_seeds};
 use crate::runner::verdict::Verdict;
-use crate::world::RealDeadline;
 
 const PANIC_CHECK: &str = "cluster:no-panic";
 /// Seeds of an unfound mutant that run again without it, to see whether the mutant changed them.

@@ -6,15 +6,16 @@ mod trials;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use sim_workloads::scenario::Scenario;
+use sim_workloads::scenario::plan::Plan;
+use sim_world::RealDeadline;
+
 use self::reduce::Reduction;
 use self::trials::Trials;
 use super::entry::Entry;
 use super::verdict::{GOOD, UNFINISHED_SCRIPT};
 use super::{SweepOptions, failure};
 use crate::build_info::Build;
-use crate::scenario::Scenario;
-use crate::scenario::plan::Plan;
-use crate::world::RealDeadline;
 
 /// Time that a run continues after the violation of the plan before. A simpler plan may fail later.
 const MARGIN_MS: u64 = 3000;

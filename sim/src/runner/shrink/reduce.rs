@@ -1,8 +1,8 @@
 //! Reduction of a failing plan. An oracle decides which simpler plans still fail.
 
-use crate::cluster::ClusterShape;
-use crate::scenario::client_fault::ClientFault;
-use crate::scenario::plan::{NetworkProfile, Plan, Workload};
+use sim_workloads::cluster::ClusterShape;
+use sim_workloads::scenario::client_fault::ClientFault;
+use sim_workloads::scenario::plan::{NetworkProfile, Plan, Workload};
 
 /// A change that makes a plan simpler, or leaves it as it is.
 type Edit = Box<dyn Fn(&mut Plan)>;
@@ -167,12 +167,13 @@ fn round_time(position: usize, step_ms: u64) -> Edit {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::faults::Fault;
-    use crate::scenario::{files, plan};
+    use crate::scenario_files;
+    use sim_workloads::faults::Fault;
+    use sim_workloads::scenario::plan;
 
     /// A long plan with all kinds of clients.
     fn long_plan() -> Plan {
-        let scenario = files::load("everything").expect("a scenario");
+        let scenario = scenario_files::load("everything").expect("a scenario");
         let plans = (0..200).map(|seed| plan::draw(&scenario, seed));
         let plan = plans.filter(|plan| !plan.leases.is_empty() && plan.workload.range > 0);
         plan.max_by_key(|plan| plan.faults.len()).expect("a plan")

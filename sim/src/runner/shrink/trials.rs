@@ -3,14 +3,15 @@
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 
+use sim_workloads::scenario::plan::Plan;
+use sim_world::RealDeadline;
+
 use super::reduce::Oracle;
 use crate::runner::SweepOptions;
 use crate::runner::entry::Entry;
 use crate::runner::process::SeedProcess;
 use crate::runner::progress::Progress;
 use crate::runner::verdict::Verdict;
-use crate::scenario::plan::Plan;
-use crate::world::RealDeadline;
 
 /// Runs plans to find out whether they still violate the same invariant.
 pub struct Trials {

@@ -1,0 +1,101 @@
+//! `cluster:metrics`: the values that are known at any time. The drills judge those that need a quiet cluster.
+
+use std::ops::RangeInclusive;
+
+use super::page::Page;
+use super::truth::Truth;
+use crate::violation::{Checked, violation};
+
+/// A series and the values that it may have.
+type Bound = (String, RangeInclusive<f64>);
+
+fn exactly(series: &str, value: impl Into<f64>) -> Bound {
+    let value = value.into();
+    (series.to_owned(), value..=value)
+}
+
+fn at_least(series: &str, value: impl Into<f64>) -> Bound {
+    (series.to_owned(), value.into()..=f64::MAX)
+}
+
+/// Judges a page of the member.
+pub fn check(truth: &Truth, page: &Page) -> Checked {
+    let (node, condition) = (truth.sent.node, &truth.condition);
+    for (series, allowed) in [of_state(truth), of_process(truth), of_leader(truth)].concat() {
+        let value = page.get(&series);
+        if !value.is_some_and(|value| allowed.contains(&value)) {
+            violation!("cluster:metrics", "n{node} reports {series} as {value:?}; the truth is {allowed:?}");
+        }
+    }
+    let sums = [
+        ("etcd_debugging_server_alarms", condition.alarms.len() as f64),
+        ("grpc_server_handled_total", page.sum("grpc_server_started_total")),
+    ];
+    if let Some((name, most)) = sums.into_iter().find(|(name, most)| page.sum(name) > *most) {
+        violation!(
+            "cluster:metrics",
+            "n{node} reports {} of {name}; there are at most {most}",
+            page.sum(name)
+        );
+    }
+    Ok(())
+}
+
+fn of_state(truth: &Truth) -> Vec<Bound> {
+    let condition = &truth.condition;
+    let mut bounds = vec![
+        exactly("etched_data_differs", condition.is_excluded),
+        exactly("etcd_server_is_learner", condition.is_learner),
+        exactly("etcd_server_quota_backend_bytes", condition.quota_bytes as f64),
+        exactly("etcd_mvcc_db_total_size_in_bytes", condition.size_bytes as f64),
+        exactly("etcd_mvcc_db_total_size_in_use_in_bytes", condition.size_bytes as f64),
+        exactly("etcd_debugging_mvcc_current_revision", condition.revision as f64),
+        exactly("etcd_debugging_mvcc_compact_revision", condition.compact_revision as f64),
+        exactly("etcd_debugging_auth_revision", condition.auth_revision as f64),
+    ];
+    for (name, member) in truth.alarms() {
+        let labels = format!("alarm_type=\"{name}\",server_id=\"{member:x}\"");
+        bounds.push(exactly(&format!("etcd_debugging_server_alarms{{{labels}}}"), 1));
+    }
+    for (flag, expiry) in &condition.certificates {
+        let series = format!("etched_certificate_expiry_timestamp_seconds{{flag=\"{flag}\"}}");
+        bounds.push(exactly(&series, *expiry as f64));
+    }
+    bounds
+}
+
+fn of_process(truth: &Truth) -> Vec<Bound> {
+    let (before, after) = (truth.sent.process, truth.received.process);
+    let between = |series: &str, least: u64, most: u64| (series.to_owned(), least as f64..=most as f64);
+    let mut bounds = vec![
+        exactly(&format!("etcd_server_id{{server_id=\"{:x}\"}}", after.id), 1),
+        exactly("etcd_server_version{server_version=\"3.7.1\"}", 1),
+        exactly("etcd_server_leader_changes_seen_total", after.leader_changes as f64),
+        between("etcd_debugging_lease_granted_total", before.granted_leases, after.granted_leases),
+        between("etcd_debugging_lease_renewed_total", before.renewed_leases, after.renewed_leases),
+        between("etcd_debugging_server_lease_expired_total", before.expired_leases, after.expired_leases),
+        between("etcd_server_proposals_applied_total", before.published, after.applied),
+        at_least("etcd_disk_backend_commit_duration_seconds_count", before.checkpoints > 0),
+    ];
+    let clock_ms = after.lease_clock_ms.filter(|_| before.published == after.applied);
+    bounds.extend(clock_ms.map(|ms| exactly("etched_lease_clock_seconds_total", ms as f64 / 1000.0)));
+    bounds
+}
+
+fn of_leader(truth: &Truth) -> Vec<Bound> {
+    let Some(has_leader) = truth.has_leader else { return Vec::new() };
+    let process = truth.sent.process;
+    let leads = has_leader && process.leader == Some(process.id);
+    let mut bounds =
+        vec![exactly("etcd_server_has_leader", has_leader), exactly("etcd_server_is_leader", leads)];
+    if truth.sent.stays_steady(&truth.received) {
+        if truth.condition.has_backup && !leads {
+            bounds.push(exactly("etched_backup_lag_seconds", 0));
+        }
+        for member in &truth.condition.members {
+            let labels = format!("Local=\"{:x}\",Remote=\"{member:x}\"", process.id);
+            bounds.push(exactly(&format!("etcd_network_known_peers{{{labels}}}"), 1));
+        }
+    }
+    bounds
+}

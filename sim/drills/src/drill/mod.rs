@@ -1,0 +1,201 @@
+//! The client of a drill. It goes through the exercises in a random order. Each sets up a situation, hits a documented
+//! boundary from both sides, and leaves the cluster healthy.
+
+mod alarms;
+mod authority;
+mod bad_disks;
+mod budgets;
+mod compaction;
+mod connections;
+mod counts;
+mod embedded_ports;
+mod examiner;
+mod frames;
+mod gateway_tokens;
+mod grpc;
+mod gzip;
+mod lagging_reads;
+mod large_responses;
+mod membership;
+mod memory;
+mod mock_peer;
+mod outages;
+mod pages;
+mod peer_protocol;
+mod peer_snapshots;
+mod rebuilds;
+mod repairs;
+mod sizes;
+mod spans;
+mod startup;
+mod tables;
+mod transcripts;
+mod users;
+mod web;
+mod websockets;
+
+use std::time::Duration;
+
+use etched::runtime::timeout;
+use futures_util::future::BoxFuture;
+use sim_check::{Checked, Violation};
+use sim_workloads::clients::{Clients, start_only_client};
+use sim_workloads::cluster::{Cluster, ClusterShape};
+use sim_workloads::counters::Counter;
+use sim_workloads::run_context::RunContext;
+use sim_workloads::scenario::drill::Drill;
+use sim_world::{NodeId, SimRuntime};
+
+use examiner::{Examiner, pause};
+
+struct Exercise {
+    name: &'static str,
+    invariant: &'static str,
+    run: fn(&mut Examiner) -> BoxFuture<'_, Checked>,
+}
+
+macro_rules! exercises {
+    ($($invariant:literal: $($run:path),+;)+) => {
+        vec![$($(Exercise { name: stringify!($run), invariant: $invariant, run: |it| Box::pin($run(it)) },)+)+]
+    };
+}
+
+fn exercises(drill: Drill) -> Vec<Exercise> {
+    match drill {
+        Drill::Api => api_exercises(),
+        Drill::Protocol => exercises! {
+            "cluster:protocol": grpc::framing, grpc::heads, grpc::arguments, grpc::numbered_writes;
+            "cluster:protocol": web::paths, web::hosts, web::origins, web::profiles;
+            "cluster:protocol": gzip::messages, authority::invalid, grpc::peer_urls, embedded_ports::serve;
+            "cluster:protocol": pages::redirects, pages::peer_port;
+            "cluster:gateway": websockets::handshakes, websockets::calls, websockets::watches, gateway_tokens::carriers;
+            "cluster:limits": gzip::sizes, websockets::sizes, large_responses::split;
+            "cluster:metrics": pages::formats;
+            "cluster:spans": spans::contents, spans::sampling;
+            "cluster:deadline": grpc::deadlines;
+            "cluster:gateway": web::json_bodies, web::json_streams;
+            "cluster:limits": sizes::messages, sizes::json, sizes::proposals, sizes::transactions, sizes::leases;
+            "cluster:limits": budgets::scrapes;
+            "cluster:limits": users::passwords, users::names, users::root;
+            "cluster:metrics": counts::methods, counts::store, counts::streams, counts::probes, counts::times;
+        },
+        Drill::Limits => exercises! {
+            "cluster:limits": connections::numbers, connections::streams, connections::pings;
+            "cluster:limits": connections::pings_during_response, websockets::stalls, gzip::stalls;
+            "cluster:limits": websockets::unread, peer_protocol::stalls, peer_protocol::receipts;
+            "cluster:limits": connections::silent_clients, budgets::requests, budgets::reads, budgets::transfers;
+        },
+        Drill::Alarms => exercises! {
+            "cluster:alarms": alarms::by_operator, alarms::quota, alarms::runbook, alarms::memory, alarms::disks;
+            "cluster:alarms": alarms::lost_member, alarms::most;
+        },
+        Drill::Outages => exercises! {
+            "cluster:health": outages::isolation, outages::restart;
+            "cluster:metrics": outages::peers, outages::backup;
+            "cluster:limits": outages::pending_proposals;
+        },
+        Drill::Repairs => exercises! {
+            "kv:backup": repairs::backup;
+            "cluster:availability": repairs::full_disk;
+        },
+        Drill::Replicas => exercises! {
+            "cluster:reconfiguration": membership::health, membership::learner, membership::unstarted_voters;
+            "raft:peer-protocol": peer_protocol::hellos, peer_protocol::frames, peer_protocol::requests;
+            "raft:peer-protocol": peer_protocol::older_learner, peer_protocol::tickets, peer_snapshots::defects;
+            "kv:retention": compaction::periodic, compaction::by_revision, compaction::physical;
+            "raft:crash-recovery": bad_disks::restart_when_full, bad_disks::damaged_files;
+            "raft:crash-recovery": bad_disks::full_data_disk;
+            "cluster:alarms": bad_disks::full_log_disk;
+            "cluster:damage-found": bad_disks::unreadable_checkpoint;
+            "cluster:deadline": outages::leases;
+            "auth:permissions-enforced": lagging_reads::permissions;
+        },
+        Drill::Startup => startup_exercises(),
+        Drill::Storage => storage_exercises(),
+        Drill::Memory => exercises! { "cluster:memory-limit": memory::large_values, memory::small_values; },
+    }
+}
+
+fn storage_exercises() -> Vec<Exercise> {
+    exercises! {
+        "cluster:damage-found": tables::repairs, tables::lost_value;
+        "cluster:bounded-log": tables::garbage;
+        "raft:peer-protocol": tables::resumed_snapshot;
+        "cluster:runbook": tables::downgrade;
+        "cluster:runbook": rebuilds::corrupt_files, rebuilds::without_quorum, rebuilds::compacted_value;
+    }
+}
+
+fn api_exercises() -> Vec<Exercise> {
+    use transcripts::{elections, locks, permissions, retries, store, transactions, unions, watches};
+    exercises! {
+        "cluster:transcript": store, transactions, retries, watches, transcripts::large_responses;
+        "cluster:transcript": elections, locks, transcripts::users, permissions, unions;
+    }
+}
+
+fn startup_exercises() -> Vec<Exercise> {
+    use startup::{discovery, embedded, joins, learners, logs, memory, restarts, settings, starts};
+    exercises! {
+        "cluster:configuration": settings::command_lines, settings::recorded_files;
+        "cluster:configuration": starts::identities, starts::names;
+        "cluster:discovery": discovery::registry, discovery::wrong_registrations;
+        "cluster:discovery": discovery::logins, discovery::records;
+        "cluster:mistake-refused": starts::refusals, joins::mistakes, embedded::missing_features;
+        "cluster:runbook": joins::late_flag, embedded::late_flag;
+        "cluster:health": starts::notifications;
+        "cluster:graceful-stop": restarts::handover;
+        "kv:retention": restarts::retention;
+        "watch:reliable": restarts::short_snapshot;
+        "cluster:runbook": restarts::forced_cluster, learners::lost_data;
+        "cluster:mistake-refused": learners::stale_welcome;
+        "cluster:alarms": learners::full_disks, memory::small_member, memory::large_snapshot;
+        "cluster:log": logs::messages, logs::rotation, logs::stalled_output, logs::failing_output;
+    }
+}
+
+/// Starts the client of `drill`, which has the cluster to itself.
+pub fn start(context: &RunContext, cluster: &Cluster, shape: &ClusterShape, drill: Drill) -> Clients {
+    start_only_client(context, |context, node, number| {
+        run(context, node, number, cluster.clone(), shape.clone(), drill)
+    })
+}
+
+/// Runs the drill, or as much of it as fits into the run.
+async fn run(
+    context: RunContext,
+    node: NodeId,
+    number: u64,
+    cluster: Cluster,
+    shape: ClusterShape,
+    drill: Drill,
+) {
+    let mut examiner = Examiner::new(&context, &cluster, shape, node, number);
+    let left = Duration::from_nanos(context.until_ns.saturating_sub(context.world.now_ns()));
+    let ended = timeout::<SimRuntime, _>(left, examine(&mut examiner, exercises(drill))).await;
+    match ended {
+        Some(checked) => context.judge(checked),
+        None => {
+            cluster.backup().inspect(|backup| backup.set_error_ppm(0));
+            pause(500).await;
+            // What cannot be undone keeps the cluster from recovering, and is reported there.
+            while alarms::clear(&mut examiner).await.is_err() {
+                pause(500).await;
+            }
+        }
+    }
+}
+
+async fn examine(it: &mut Examiner, mut exercises: Vec<Exercise>) -> Checked {
+    while !exercises.is_empty() {
+        let Exercise { name, invariant, run } =
+            exercises.swap_remove(it.random.below(exercises.len() as u64) as usize);
+        it.begin(invariant).await?;
+        it.run.world.note(it.node, name);
+        run(it)
+            .await
+            .map_err(|failed| Violation::new(failed.checker, format!("{name}: {}", failed.message)))?;
+    }
+    it.run.count(Counter::DrillsCompleted, 1);
+    Ok(())
+}

@@ -1,0 +1,100 @@
+//! A member whose checkpoint is corrupt when it starts rebuilds it from another member, and keeps its ID.
+
+use etched_proto::etcdserverpb as pb;
+use etched_testkit::Request;
+use sim_check::Checked;
+use sim_workloads::faults::housekeeping::site::Site;
+use sim_world::{DiskFaults, NodeId};
+
+use super::alarms::{clear, compact};
+use super::examiner::*;
+use super::tables::{VALUE_BYTES, all_keys, defragment, filled, find_value, write_values};
+
+fn stop(it: &mut Examiner, node: NodeId) -> Site {
+    it.set_healthy(node, false);
+    it.cluster.hold(node);
+    it.run.world.power_cut(node);
+    let random = it.run.world.stream("rebuild", it.random.word());
+    Site { run: it.run.clone(), cluster: it.cluster.clone(), node, random, top: node.mount_point() }
+}
+
+async fn expect_recovery(it: &mut Examiner, sites: &[Site]) -> Checked {
+    for site in sites {
+        site.start().await?;
+        it.cluster.release(site.node);
+    }
+    it.settle().await?;
+    for site in sites {
+        it.set_healthy(site.node, true);
+        it.use_member(site.node);
+        it.call("a range", Request::Range(all_keys()), "").await?;
+    }
+    Ok(())
+}
+
+/// Whichever file is corrupt, and however often a full disk or a power cut interrupts the rebuild.
+pub async fn corrupt_files(it: &mut Examiner) -> Checked {
+    clear(it).await?;
+    write_values(it, 0..12).await?;
+    for (suffix, is_removed) in [("manifest", false), (".table", false), (".table", true)] {
+        let (leader, node) = (it.use_follower()?, it.member());
+        it.settle().await?;
+        defragment(it).await?;
+        let (site, disk) = (stop(it, node), it.run.world.disk(node));
+        let mut files = disk.durable_files();
+        files.retain(|path, _| !(is_removed && path.ends_with(suffix)));
+        let ends =
+            files.iter_mut().filter(|(path, _)| path.ends_with(suffix)).filter_map(|(_, it)| it.last_mut());
+        ends.for_each(|byte| *byte ^= 1);
+        disk.set_files(&files);
+        it.use_member(leader);
+        write_values(it, 0..3).await?;
+        compact(it, "").await?;
+        let capacity_bytes = Some(disk.used_bytes() + VALUE_BYTES as u64);
+        site.start_disturbed(|disk| disk.set_faults(DiskFaults { capacity_bytes, ..DiskFaults::default() }))
+            .await?;
+        for _ in 0..4 {
+            let operations = it.random.below(150);
+            site.start_disturbed(|disk| disk.cut_after(operations)).await?;
+        }
+        expect_recovery(it, &[site]).await?;
+    }
+    Ok(())
+}
+
+/// Alone it refuses to start and changes nothing. One other member is enough, although that has no quorum.
+pub async fn without_quorum(it: &mut Examiner) -> Checked {
+    write_values(it, 0..3).await?;
+    defragment(it).await?;
+    pause(1500).await;
+    let corrupt = it.member();
+    let mut sites: Vec<Site> = it.run.members.clone().into_iter().map(|node| stop(it, node)).collect();
+    sites.sort_by_key(|site| site.node != corrupt);
+    it.run.world.disk(corrupt).rot("member/checkpoint/manifest", 20, 1);
+    sites[0].refuse("a corrupt checkpoint and no other member", "is not usable").await?;
+    sites.swap(0, 1);
+    expect_recovery(it, &sites).await
+}
+
+/// An entry needs a corrupt value of which the others have no copy any more.
+pub async fn compacted_value(it: &mut Examiner) -> Checked {
+    clear(it).await?;
+    it.call("a put", Request::Put(filled("moved", 0xc0, VALUE_BYTES)), "").await?;
+    // No checkpoint may purge the entries that follow.
+    for node in it.run.members.clone() {
+        it.use_member(node);
+        it.settle().await?;
+        defragment(it).await?;
+    }
+    let (leader, node) = (it.use_follower()?, it.member());
+    let site = stop(it, node);
+    let (path, offset) = find_value(it, node, 0xc0)?;
+    it.run.world.disk(node).rot(&path, offset, 1);
+    it.use_member(leader);
+    it.call("a put", Request::Put(pb::PutRequest { ignore_value: true, ..put("moved", 0) }), "").await?;
+    compact(it, "").await?;
+    it.run.world.boot(node);
+    pause(3000).await;
+    it.expect("whether the member runs without the value", it.run.world.is_alive(node), false)?;
+    expect_recovery(it, &[site]).await
+}

@@ -1,0 +1,74 @@
+//! Members that join and leave a running cluster, with the usual mistakes.
+
+use sim_check::Checked;
+
+use super::super::examiner::{Examined, Examiner, pause};
+use super::program::{Program, READY, STOPPING, found};
+
+/// A cluster of one member, and the flags and the ID of a learner that was added to it. They lack
+/// `--initial-cluster-state=existing`.
+pub async fn added_learner(it: &Examiner) -> Examined<(Program, Program, u64)> {
+    let ([founder], mut new) = (found(it, ["a"]).await?, Program::new(it, "b"));
+    let id = founder.add(it, &new, true).await?;
+    new.set("initial-cluster", &format!("{},{}", founder.entry(), new.entry()));
+    Ok((founder, new, id))
+}
+
+/// A new member that was first started as a founder discards that cluster, and joins.
+pub async fn late_flag(it: &mut Examiner) -> Checked {
+    let (founder, mut new, id) = added_learner(it).await?;
+    if it.random.coin() {
+        new.set("wal-dir", &format!("{}/wal", new.host.node.mount_point()));
+    }
+    new.start();
+    pause(500).await;
+    it.expect("the states of the founder of another cluster", new.states(), String::new())?;
+    new.set("initial-cluster-state", "existing").start().expect_ready(it).await?;
+    it.expect("the level of the discard", new.logged("rejoining")["level"].as_str(), Some("warn"))?;
+    expect_joined(it, &founder, id).await
+}
+
+pub async fn expect_joined(it: &Examiner, founder: &Program, id: u64) -> Checked {
+    let members = founder.members(it).await?.members;
+    let name = members.iter().find(|member| member.id == id).map(|member| member.name.as_str());
+    it.expect("the name of the new member", name, Some("b"))
+}
+
+/// Copied, lost and removed directories, and lists that are not the cluster's.
+pub async fn mistakes(it: &mut Examiner) -> Checked {
+    let [a, b, mut c] = found(it, ["a", "b", "c"]).await?;
+    let (mut new, world) = (Program::new(it, "d"), it.run.world.clone());
+    let (ids, disk) = (c.ids(it).await?, world.disk(c.host.node));
+    // Until the others have acknowledged that `c` has data.
+    pause(500).await;
+    world.disk(new.host.node).set_files(&disk.synced_files());
+    new.expect_refusal(it, "belongs to another member").await?;
+    new.set("name", "b").expect_refusal(it, "belongs to another member").await?;
+    world.disk(new.host.node).wipe();
+    new.set("name", "d").set("initial-cluster-state", "existing");
+    let id = a.add(it, &new, true).await?;
+    let members = [&a, &b, &new].map(Program::entry).join(",");
+    new.set("initial-cluster", &members).expect_refusal(it, "member count is unequal").await?;
+    new.set("initial-cluster", &format!("{members},c=http://{}", c.client_address()));
+    new.expect_refusal(it, "no member of the cluster has the peer URLs").await?;
+    a.remove(it, id).await?;
+
+    c.stop(it).await?;
+    c.kill();
+    let data = disk.synced_files();
+    disk.wipe();
+    c.expect_refusal(it, "has already been bootstrapped").await?;
+    disk.set_files(&data);
+    c.start().expect_ready(it).await?;
+    it.expect("the IDs of a member that has its data again", c.ids(it).await?, ids)?;
+    if it.random.coin() {
+        a.remove(it, ids.0).await?;
+        c.expect_success(it).await?;
+        it.expect("the states of a removed member", c.states(), format!("{READY}{STOPPING}"))?;
+    } else {
+        c.stop(it).await?;
+        a.remove(it, ids.0).await?;
+    }
+    pause(100).await;
+    c.expect_refusal(it, "removed").await
+}

@@ -1,0 +1,136 @@
+//! Faults of disks: slow, failing, full, rotten.
+
+use serde::{Deserialize, Serialize};
+use sim_check::durable_until;
+use sim_world::rng::Latency;
+use sim_world::{DiskFaults, NodeId};
+
+use super::{Draw, Effect, Inject, Nemesis};
+
+const SLOW_SYNC: Latency = Latency::uniform_us(300_000, 700_000);
+
+fn set_disk_faults(nemesis: &Nemesis, member: u32, faults: DiskFaults, until_ns: u64) {
+    let node = NodeId(member);
+    nemesis.run.world.disk(node).set_faults(faults);
+    nemesis.impair_until(node, until_ns, move |world| world.disk(node).end_faults());
+}
+
+/// Makes a member's disk slow, with stalls.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct SlowDisk {
+    member: u32,
+}
+
+impl Inject for SlowDisk {
+    fn draw(draw: &mut Draw<'_>) -> Self {
+        SlowDisk { member: draw.member() }
+    }
+
+    fn inject(&self, nemesis: &Nemesis, until_ns: u64) -> Option<Effect> {
+        let faults = DiskFaults {
+            operation: Latency::Exponential { min_ns: 50_000, mean_ns: 1_000_000 },
+            sync: Latency::Exponential { min_ns: 1_000_000, mean_ns: 30_000_000 },
+            stall_ppm: 5_000,
+            stall_ns: 700_000_000,
+            ..DiskFaults::default()
+        };
+        set_disk_faults(nemesis, self.member, faults, until_ns);
+        Some(Effect::Struck)
+    }
+}
+
+/// Makes each sync of a member's disk take about half a second.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct SlowSync {
+    member: u32,
+}
+
+impl Inject for SlowSync {
+    fn draw(draw: &mut Draw<'_>) -> Self {
+        SlowSync { member: draw.member() }
+    }
+
+    fn inject(&self, nemesis: &Nemesis, until_ns: u64) -> Option<Effect> {
+        let faults = DiskFaults { sync: SLOW_SYNC, ..DiskFaults::default() };
+        set_disk_faults(nemesis, self.member, faults, until_ns);
+        Some(Effect::Struck)
+    }
+}
+
+/// Lets some operations and syncs of a member's disk fail.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct DiskError {
+    member: u32,
+}
+
+impl Inject for DiskError {
+    fn draw(draw: &mut Draw<'_>) -> Self {
+        DiskError { member: draw.member() }
+    }
+
+    fn inject(&self, nemesis: &Nemesis, until_ns: u64) -> Option<Effect> {
+        let faults = DiskFaults { error_ppm: 5_000, sync_error_ppm: 20_000, ..DiskFaults::default() };
+        set_disk_faults(nemesis, self.member, faults, until_ns);
+        Some(Effect::Struck)
+    }
+}
+
+/// Leaves only a few free bytes on a member's disk.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct FullDisk {
+    member: u32,
+    free_bytes: u64,
+}
+
+impl Inject for FullDisk {
+    fn draw(draw: &mut Draw<'_>) -> Self {
+        FullDisk { member: draw.member(), free_bytes: draw.random.below(64 * 1024) }
+    }
+
+    fn inject(&self, nemesis: &Nemesis, until_ns: u64) -> Option<Effect> {
+        let used = nemesis.run.world.disk(NodeId(self.member)).used_bytes();
+        let faults = DiskFaults { capacity_bytes: Some(used + self.free_bytes), ..DiskFaults::default() };
+        set_disk_faults(nemesis, self.member, faults, until_ns);
+        Some(Effect::Struck)
+    }
+}
+
+/// Kills a member and damages durable bytes of one of its files while it is down. Has no effect if a quorum
+/// could lose its data.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct BitRot {
+    member: u32,
+    /// Chooses the file, the offset and the bit.
+    choice: u64,
+}
+
+impl Inject for BitRot {
+    fn draw(draw: &mut Draw<'_>) -> Self {
+        BitRot { member: draw.member(), choice: draw.random.word() }
+    }
+
+    fn inject(&self, nemesis: &Nemesis, until_ns: u64) -> Option<Effect> {
+        let (node, world) = (NodeId(self.member), &nemesis.run.world);
+        if !world.atlas().claim(node) {
+            return None;
+        }
+        // The member may refuse to start, so it stays impaired.
+        nemesis.impair(node);
+        nemesis.cluster.start_at(node, until_ns);
+        world.kill(node);
+        let disk = world.disk(node);
+        // Nobody reads these two.
+        let mut files = disk.files();
+        files.retain(|path| !path.ends_with("/LOCK") && !path.ends_with("/snap"));
+        let path = files.get(self.choice as usize % files.len().max(1));
+        let Some((path, image)) = path.and_then(|path| Some((path, disk.synced_image(path)?))) else {
+            return Some(Effect::Struck);
+        };
+        let end = if path.ends_with(".log") { durable_until(path, &image) } else { image.len() };
+        if let Some(offset) = (self.choice >> 16).checked_rem(end as u64) {
+            world.note(node, &format!("a byte of {path} at {offset} rots"));
+            disk.rot(path, offset, 1 << (self.choice >> 8 & 7));
+        }
+        Some(Effect::Struck)
+    }
+}

@@ -1,0 +1,200 @@
+//! The nemesis injects the faults of a plan. It reports impaired links and members to the checks, which
+//! expect less of them.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use etched::runtime::lock;
+use serde::{Deserialize, Serialize};
+use sim_check::Link;
+use sim_world::rng::Latency;
+use sim_world::{NodeId, World};
+
+use super::lookout::Lookout;
+use super::{Effect, Fault, FaultKind, Impairments, LEADER, Lasts};
+use crate::cluster::Cluster;
+use crate::run_context::RunContext;
+use crate::timeline::Event;
+
+/// One fault of a plan.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct TimedFault {
+    /// True time of its beginning.
+    pub at_ms: u64,
+    /// Its duration.
+    pub for_ms: u64,
+    pub fault: Fault,
+}
+
+/// Links between members without a fault.
+#[derive(Clone, Copy, Debug)]
+pub struct UsualLinks {
+    pub latency: Latency,
+    /// Bandwidth; `None` if it is not limited.
+    pub bytes_per_second: Option<u64>,
+}
+
+/// How often each kind of fault has struck.
+pub type FaultCounts = BTreeMap<FaultKind, u64>;
+
+/// Injects faults into one run.
+#[derive(Clone)]
+pub struct Nemesis {
+    pub run: RunContext,
+    pub cluster: Cluster,
+    pub usual_links: UsualLinks,
+    pub impairments: Impairments,
+    /// Members with wrong data, and until when they must have found it.
+    pub wrong_data: Arc<Mutex<BTreeMap<NodeId, u64>>>,
+    /// Set in runs with ambushes.
+    pub lookout: Arc<Mutex<Option<Lookout>>>,
+    /// When each member's connections to a peer were last reset.
+    pub last_resets: Arc<Mutex<BTreeMap<NodeId, u64>>>,
+    pub struck: Arc<Mutex<FaultCounts>>,
+}
+
+impl Nemesis {
+    /// Injects all faults of a plan, which are in order of time.
+    pub async fn run(self, faults: Vec<TimedFault>) {
+        let world = &self.run.world;
+        for TimedFault { at_ms, for_ms, fault } in faults {
+            let wait_ns = (at_ms * 1_000_000).saturating_sub(world.now_ns());
+            world.sleep(Duration::from_nanos(wait_ns)).await;
+            if self.run.is_over() {
+                return;
+            }
+            self.inject(&fault, for_ms);
+        }
+    }
+
+    /// Begins a fault now.
+    pub fn inject(&self, fault: &Fault, for_ms: u64) {
+        let world = &self.run.world;
+        world.note(NodeId::SUPERVISOR, &format!("{fault} for {for_ms} ms"));
+        let until_ns = world.now_ns() + for_ms * 1_000_000;
+        let end_ns = match fault.kind().lasts() {
+            Lasts::Instant => None,
+            Lasts::Timed => Some(until_ns),
+            Lasts::Open => Some(u64::MAX),
+        };
+        // Before the fault, because it precedes the events that it causes.
+        self.run.record(|| Event::Fault {
+            fault: serde_json::to_value(fault).unwrap_or_default(),
+            until_ns: end_ns,
+        });
+        // An ambush does no harm until it injects another fault.
+        if fault.kind() != FaultKind::Ambush {
+            self.run.checks().on_fault(world.now_ns(), until_ns);
+        }
+        match fault.inject(self, until_ns) {
+            Some(Effect::Struck) => self.count_struck(fault.kind()),
+            Some(Effect::Pending) => {}
+            None => self.run.retract_fault(),
+        }
+    }
+
+    pub(super) fn count_struck(&self, kind: FaultKind) {
+        *lock(&self.struck).entry(kind).or_default() += 1;
+    }
+
+    /// The member with this number, or the leader. `None` if no member leads.
+    pub(super) fn member(&self, number: u32) -> Option<NodeId> {
+        etched::sometimes!(
+            "a fault for the leader finds no leader",
+            number == LEADER && self.cluster.leader().is_none()
+        );
+        if number == LEADER { self.cluster.leader() } else { Some(NodeId(number)) }
+    }
+
+    /// Whether a member may get wrong data, which it must find until `until_ns`. It must not have other wrong data, because a
+    /// start before it has found it fails.
+    pub(super) fn begin_wrong_data(&self, node: NodeId, until_ns: u64) -> bool {
+        let mut known = lock(&self.wrong_data);
+        let is_free = known.get(&node).is_none_or(|end_ns| *end_ns < self.run.world.now_ns());
+        if is_free {
+            known.insert(node, until_ns);
+        }
+        is_free
+    }
+
+    /// Reports a member as impaired for the rest of the run.
+    pub(super) fn impair(&self, node: NodeId) {
+        self.run.checks().on_node_health(self.run.world.now_ns(), node.0, false);
+    }
+
+    /// Reports a member as impaired until `until_ns`, when `end` takes the fault back.
+    pub(super) fn impair_until(
+        &self,
+        node: NodeId,
+        until_ns: u64,
+        end: impl FnOnce(&World) + Send + 'static,
+    ) {
+        self.impairments.begin_of_member(node);
+        let impairments = self.impairments.clone();
+        self.run.world.call_at(until_ns, move |world| {
+            end(world);
+            impairments.end_of_member(node);
+        });
+    }
+
+    /// Reports a member as impaired until `until_ns`, when it restarts. The caller ends its process.
+    pub(super) fn keep_down_until(&self, node: NodeId, until_ns: u64) {
+        self.cluster.start_at(node, until_ns);
+        self.impair_until(node, until_ns, |_| ());
+    }
+
+    /// Reports links as cut or impaired until `until_ns`, when `end` takes the fault back.
+    pub(super) fn change_links_until(
+        &self,
+        links: Vec<(NodeId, NodeId)>,
+        state: Link,
+        until_ns: u64,
+        end: impl FnOnce(&World) + Send + 'static,
+    ) {
+        links.iter().for_each(|(from, to)| self.impairments.begin_of_link(*from, *to, state));
+        let impairments = self.impairments.clone();
+        self.run.world.call_at(until_ns, move |world| {
+            end(world);
+            links.iter().for_each(|(from, to)| impairments.end_of_link(*from, *to));
+        });
+    }
+}
+
+/// Gives all links between members their usual bandwidth. Limited links are impaired for the checks, because
+/// heartbeats may be late.
+pub fn limit_links(run: &RunContext, usual_links: UsualLinks) {
+    for from in &run.members {
+        for to in run.members.iter().filter(|to| *to != from) {
+            run.world.net().set_bandwidth(*from, *to, usual_links.bytes_per_second);
+            if usual_links.bytes_per_second.is_some() {
+                run.checks().on_link_limited(run.world.now_ns(), from.0, to.0);
+            }
+        }
+    }
+}
+
+/// Ends all faults: links, clocks, disks and pauses. The cluster restarts dead members.
+pub fn heal(run: &RunContext, cluster: &Cluster, usual_links: UsualLinks) {
+    let world = &run.world;
+    run.record(|| Event::Healed);
+    world.net().heal();
+    // The scheduled ends of faults that outlast the run come too late for the checks.
+    for from in cluster.members.iter().filter(|_| !etched::mutants::in_simulator("heal-not-reported")) {
+        for to in cluster.members.iter().filter(|to| *to != from) {
+            run.checks().on_link_change(world.now_ns(), from.0, to.0, Link::Good);
+        }
+    }
+    world.net().set_latency_all(usual_links.latency);
+    limit_links(run, usual_links);
+    world.net().set_connect_loss_all_ppm(0);
+    world.set_buggify(false);
+    for node in &cluster.members {
+        world.resume(*node);
+        world.clock(*node).set_rate_ppm(0);
+        world.disk(*node).end_faults();
+        world.set_memory(*node, None);
+        cluster.start_at(*node, 0);
+    }
+}

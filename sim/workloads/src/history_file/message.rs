@@ -1,0 +1,104 @@
+//! Messages of the etcd API in JSON: their protobuf bytes as hexadecimal digits.
+
+use std::fmt::Write as _;
+
+use etched_testkit::{Failure, Request, Response};
+use prost::Message;
+use serde::de::Error;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use sim_check::Outcome;
+use tonic::Code;
+
+/// For fields with `#[serde(with = "message")]`.
+pub fn serialize<M: Message, S: Serializer>(message: &M, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_str(&digits(&message.encode_to_vec()))
+}
+
+pub fn deserialize<'de, M: Message + Default, D: Deserializer<'de>>(deserializer: D) -> Result<M, D::Error> {
+    decode(&String::deserialize(deserializer)?).map_err(D::Error::custom)
+}
+
+fn digits(bytes: &[u8]) -> String {
+    bytes.iter().fold(String::with_capacity(2 * bytes.len()), |mut text, byte| {
+        let _ = write!(text, "{byte:02x}");
+        text
+    })
+}
+
+fn decode<M: Message + Default>(digits: &str) -> Result<M, String> {
+    let byte = |at: usize| u8::from_str_radix(digits.get(at..at + 2)?, 16).ok();
+    let bytes: Option<Vec<u8>> = (0..digits.len()).step_by(2).map(byte).collect();
+    let bytes = bytes.ok_or("a message has other characters than hexadecimal digits")?;
+    M::decode(bytes.as_slice()).map_err(|error| error.to_string())
+}
+
+/// A message with the name of its kind.
+#[derive(Serialize, Deserialize)]
+struct Named(String, String);
+
+macro_rules! kinds {
+    ($module:ident: $Enum:ident { $($Kind:ident)* }) => {
+        /// For fields with `#[serde(with = "message::...")]`.
+        pub mod $module {
+            use super::*;
+
+            pub fn serialize<S: Serializer>(message: &$Enum, serializer: S) -> Result<S::Ok, S::Error> {
+                named(message).serialize(serializer)
+            }
+
+            pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<$Enum, D::Error> {
+                of_name(&Named::deserialize(deserializer)?).map_err(D::Error::custom)
+            }
+
+            fn named(message: &$Enum) -> Named {
+                match message {
+                    $($Enum::$Kind(message) => {
+                        Named(stringify!($Kind).to_string(), digits(&message.encode_to_vec()))
+                    })*
+                }
+            }
+
+            fn of_name(Named(kind, digits): &Named) -> Result<$Enum, String> {
+                match kind.as_str() {
+                    $(stringify!($Kind) => decode(digits).map($Enum::$Kind),)*
+                    _ => Err(format!("there is no message {kind}")),
+                }
+            }
+        }
+    };
+}
+
+kinds! { request: Request { Range Put DeleteRange Txn Compact LeaseGrant LeaseRevoke } }
+kinds! { response: Response { Range Put DeleteRange Txn Compact LeaseGrant LeaseRevoke } }
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum WireOutcome {
+    Response(#[serde(with = "response")] Response),
+    Failure { code: i32, text: String },
+    Unknown,
+}
+
+/// For fields with `#[serde(with = "message::outcome")]`.
+pub mod outcome {
+    use super::*;
+
+    pub fn serialize<S: Serializer>(outcome: &Outcome, serializer: S) -> Result<S::Ok, S::Error> {
+        let wire = match outcome {
+            Outcome::Response(message) => WireOutcome::Response(message.clone()),
+            Outcome::Failure(failure) => {
+                WireOutcome::Failure { code: failure.code as i32, text: failure.text.clone() }
+            }
+            Outcome::Unknown => WireOutcome::Unknown,
+        };
+        wire.serialize(serializer)
+    }
+
+    pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Outcome, D::Error> {
+        Ok(match WireOutcome::deserialize(deserializer)? {
+            WireOutcome::Response(message) => Outcome::Response(message),
+            WireOutcome::Failure { code, text } => Outcome::Failure(Failure::new(Code::from_i32(code), text)),
+            WireOutcome::Unknown => Outcome::Unknown,
+        })
+    }
+}

@@ -1,0 +1,15 @@
+//! What happens in a run: the scenario, the cluster that it describes, its clients and its faults.
+//!
+//! This crate is a layer of `etched-sim`. Its API is internal and may change in any release.
+
+pub mod clients;
+pub mod cluster;
+pub mod counters;
+pub mod faults;
+pub mod history_file;
+mod idle_streams;
+pub mod names;
+pub mod resources;
+pub mod run_context;
+pub mod scenario;
+pub mod timeline;

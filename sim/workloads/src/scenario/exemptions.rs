@@ -1,0 +1,59 @@
+//! What the checks do not demand in a scenario: its table `[exemptions]`.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use super::Scenario;
+
+const DEPRECATED: &str = "`judges_silence = false` (deprecated: list the exemptions in `[exemptions]`)";
+
+/// A demand that a scenario may waive, with a reason.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Exemption {
+    /// No write has to succeed until the faults end.
+    Availability,
+    /// No write has to succeed while the leader has a quorum, but only with a faulty member or a slow link in it.
+    HalfFailedLeader,
+    /// Single responses and events have no time limit.
+    ResponseTimes,
+}
+
+impl fmt::Display for Exemption {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(match self {
+            Exemption::Availability => "availability",
+            Exemption::HalfFailedLeader => "half_failed_leader",
+            Exemption::ResponseTimes => "response_times",
+        })
+    }
+}
+
+impl Scenario {
+    /// All exemptions with their reasons.
+    pub fn all_exemptions(&self) -> BTreeMap<Exemption, String> {
+        let mut all = self.exemptions.clone();
+        if !self.judges_silence {
+            for exemption in [Exemption::Availability, Exemption::ResponseTimes] {
+                all.entry(exemption).or_insert_with(|| DEPRECATED.to_owned());
+            }
+        }
+        all
+    }
+
+    pub fn is_exempt(&self, exemption: Exemption) -> bool {
+        self.all_exemptions().contains_key(&exemption)
+    }
+
+    /// Every exemption needs a reason.
+    pub(super) fn check_exemptions(&self) -> Result<(), String> {
+        match self.exemptions.iter().find(|(_, reason)| reason.trim().is_empty()) {
+            Some((name, _)) => {
+                Err(format!("`{name}` in [exemptions] has no reason; say why the scenario needs it"))
+            }
+            None => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,49 @@
+//! What processes do, as it happens. The steps of a script and ambushes wait for it.
+
+use etched::runtime::Observation;
+
+use super::process_id::current_process;
+use super::{NodeId, WORLD, World, WorldState, lock};
+
+/// Something that a process has just done.
+#[derive(Clone, Copy, Debug)]
+pub enum Activity<'a> {
+    Observed(&'a Observation),
+    /// It reached this `sometimes!` mark.
+    Marked(&'static str),
+    /// It renamed a file to this path.
+    Renamed(&'a str),
+    /// It removed the file with this path.
+    Removed(&'a str),
+    /// It synced the file with this path.
+    Synced(&'a str),
+    Exited,
+}
+
+pub(super) type ActivityHook = Box<dyn FnMut(NodeId, Activity<'_>) + Send>;
+
+impl WorldState {
+    pub(super) fn report(&self, node: NodeId, activity: Activity<'_>) {
+        let _unowned = etched::types::allocations::unowned();
+        let mut hooks = std::mem::take(&mut lock(&self.hooks).activity);
+        if !hooks.is_empty() && !self.ended() {
+            hooks.iter_mut().for_each(|hook| hook(node, activity));
+            lock(&self.hooks).activity = hooks;
+        }
+    }
+}
+
+impl World {
+    /// Adds a callback for all activity. It runs inside the process, which may hold locks.
+    pub fn add_activity_hook(&self, hook: ActivityHook) {
+        lock(&self.state.hooks).activity.push(hook);
+        etched::mutants::marks::set_listener(|mark| {
+            let process = current_process();
+            // Destructors hit marks too, after the end of their process or thread.
+            let world = WORLD.try_with(|world| world.borrow().clone()).ok().flatten();
+            if let Some(world) = world.filter(|world| world.is_alive(process)) {
+                world.report(NodeId(process.node), Activity::Marked(mark));
+            }
+        });
+    }
+}

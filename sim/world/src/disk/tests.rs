@@ -1,0 +1,106 @@
+//! Handles of ended processes, failed syncs.
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use etched::runtime::{Disk, File, OpenMode, Runtime};
+
+use super::DiskFaults;
+use super::handles::SimFile;
+use crate::{NodeId, SimRuntime, World, WorldConfig, isolated};
+
+/// A process writes and is killed. The next process writes ten times, while the first one's handle is used
+/// `late` times. Returns the times of the ten writes, the file's content and the trace hash.
+fn two_processes(late: u32) -> (Vec<u64>, Vec<u8>, u128) {
+    let world = World::new(7, WorldConfig::default());
+    let node = world.add_node("n1");
+    let main = world.clone();
+    let (times, content) = world.run(async move { drive(&main, node, late).await });
+    (times, content, world.trace_hash())
+}
+
+async fn drive(world: &World, node: NodeId, late: u32) -> (Vec<u64>, Vec<u8>) {
+    let kept: Arc<Mutex<Option<SimFile>>> = Arc::default();
+    let (keeper, files) = (kept.clone(), world.clone());
+    world.start(node, async move {
+        let disk = files.disk_of(node);
+        let file = disk.open("f", OpenMode::Create).await.expect("a file");
+        disk.sync_dir("").await.expect("its name");
+        file.write_sync(0, b"first".to_vec()).await.expect("written");
+        *keeper.lock().unwrap() = Some(file);
+        SimRuntime::sleep(Duration::from_secs(9)).await;
+    });
+    world.sleep(Duration::from_secs(1)).await;
+    world.kill(node);
+    let done: Arc<Mutex<Vec<u64>>> = Arc::default();
+    let (times, files) = (done.clone(), world.clone());
+    world.start(node, async move {
+        let file = files.disk_of(node).open("f", OpenMode::Write).await.expect("the file");
+        for _ in 0..10 {
+            file.write_sync(0, b"later".to_vec()).await.expect("written");
+            times.lock().unwrap().push(files.now_ns());
+        }
+        SimRuntime::sleep(Duration::from_secs(9)).await;
+    });
+    let old = kept.lock().unwrap().take().expect("kept");
+    for _ in 0..late {
+        let refused = old.write_sync(0, b"ghost".to_vec()).await.expect_err("its process has ended");
+        assert_eq!(refused.to_string(), "the process that opened it has ended");
+    }
+    world.sleep(Duration::from_secs(1)).await;
+    let times = done.lock().unwrap().clone();
+    (times, world.disk(node).synced_image("f").expect("synced"))
+}
+
+#[test]
+fn handles_of_an_ended_process_have_no_effect() {
+    let quiet = isolated(|| two_processes(0));
+    let (times, content, _) = &quiet;
+    assert_eq!((times.len(), &content[..5]), (10, &b"later"[..]));
+    assert_eq!(isolated(|| two_processes(25)), quiet);
+}
+
+/// Whether reads return all bytes, whether all bytes are durable, and the files at risk.
+type FileStatus = (bool, bool, Vec<String>);
+
+/// The status of a file after a failed sync, after a second sync, and after the bytes were written and
+/// synced again.
+async fn after_a_failed_sync(world: &World, node: NodeId) -> Vec<FileStatus> {
+    let seen: Arc<Mutex<Vec<FileStatus>>> = Arc::default();
+    let (statuses, files) = (seen.clone(), world.clone());
+    world.start(node, async move {
+        let (disk, control) = (files.disk_of(node), files.disk(node));
+        let text = [7; 64 * 512];
+        let file = disk.open("f", OpenMode::Create).await.expect("a file");
+        let note_status = async || {
+            let readable = file.read_at(0, text.len()).await.expect("read") == text;
+            let durable = control.synced_image("f").is_some_and(|image| image == text);
+            statuses.lock().unwrap().push((readable, durable, control.at_risk()));
+        };
+        let sync_error_ppm = 1_000_000;
+        control.set_faults(DiskFaults { sync_error_ppm, ..DiskFaults::default() });
+        file.write_sync(0, text.to_vec()).await.expect_err("the sync fails");
+        control.set_faults(DiskFaults::default());
+        note_status().await;
+        disk.sync_dir("").await.expect("its name");
+        file.write_sync(0, Vec::new()).await.expect("synced");
+        note_status().await;
+        file.write_sync(0, text.to_vec()).await.expect("written again");
+        note_status().await;
+        SimRuntime::sleep(Duration::from_secs(9)).await;
+    });
+    world.sleep(Duration::from_secs(1)).await;
+    seen.lock().unwrap().clone()
+}
+
+#[test]
+fn a_later_sync_does_not_write_what_a_failed_one_lost() {
+    let seen = isolated(|| {
+        let world = World::new(7, WorldConfig::default());
+        let node = world.add_node("n1");
+        let main = world.clone();
+        world.run(async move { after_a_failed_sync(&main, node).await })
+    });
+    let at_risk = vec!["f".to_string()];
+    assert_eq!(seen, [(true, false, at_risk.clone()), (true, false, at_risk), (true, true, vec![])]);
+}

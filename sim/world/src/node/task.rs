@@ -1,0 +1,134 @@
+//! The tasks of a process. A panic in a task ends the process instead of the run.
+
+use std::any::Any;
+use std::future::Future;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::task::{Context, Poll};
+
+use etched::runtime::AbortOnDrop;
+use etched::types::allocations::owned_by;
+use futures_util::future::BoxFuture;
+
+use super::panic::panic_text;
+use super::{Cause, Process};
+use crate::WorldState;
+use crate::memory::Account;
+use crate::process_id::{ProcessId, current_process, enter};
+
+/// A process whose tasks take this many steps within [`BUSY_NS`] is in a busy loop. A step takes 50 to 100 ns of
+/// virtual time, so such a run would take hours.
+pub(super) const BUSY_STEPS: u64 = 1 << 20;
+const BUSY_NS: u64 = 250_000_000;
+
+/// A task that runs as code of its process.
+pub(super) struct NodeTask {
+    world: Arc<WorldState>,
+    process: Arc<Process>,
+    future: Option<BoxFuture<'static, ()>>,
+}
+
+impl Future for NodeTask {
+    type Output = ();
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
+        let task = &mut *self;
+        if !task.process.alive.load(Ordering::Relaxed) {
+            return Poll::Ready(());
+        }
+        let _enter = enter(task.process.id);
+        let _log = task.process.log.get().map(tracing::dispatcher::set_default);
+        task.count_step();
+        let Some(future) = task.future.as_mut() else { return Poll::Ready(()) };
+        let owned = owned_by(task.process.account.map_or(0, |account| account.number));
+        let polled = catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(cx)));
+        drop(owned);
+        let poll = polled.unwrap_or_else(|payload| {
+            task.world.task_panicked(task.process.id, payload);
+            Poll::Ready(())
+        });
+        if task.process.doomed.load(Ordering::Relaxed) {
+            task.world.end(task.process.id, Cause::PowerCut);
+        }
+        if let Some(reason) = task.process.account.and_then(Account::excess) {
+            task.world.end(task.process.id, Cause::Crashed(reason));
+        }
+        if poll.is_ready() {
+            task.drop_future();
+        }
+        poll
+    }
+}
+
+impl NodeTask {
+    pub(super) fn new(
+        world: &Arc<WorldState>,
+        process: Arc<Process>,
+        future: BoxFuture<'static, ()>,
+    ) -> NodeTask {
+        process.tasks.fetch_add(1, Ordering::Relaxed);
+        NodeTask { world: world.clone(), process, future: Some(future) }
+    }
+
+    fn count_step(&self) {
+        if self.process.steps.fetch_add(1, Ordering::Relaxed) % BUSY_STEPS == BUSY_STEPS - 1 {
+            let now_ns = self.world.true_now();
+            if now_ns - self.process.steps_began_ns.swap(now_ns, Ordering::Relaxed) < BUSY_NS {
+                self.world.end(self.process.id, Cause::Panicked("its tasks are in a busy loop".to_owned()));
+            }
+        }
+    }
+
+    fn drop_future(&mut self) {
+        let future = self.future.take();
+        if let Err(payload) = catch_unwind(AssertUnwindSafe(|| drop(future))) {
+            self.world.task_panicked(self.process.id, payload);
+        }
+    }
+}
+
+impl Drop for NodeTask {
+    fn drop(&mut self) {
+        let _enter = enter(self.process.id);
+        self.drop_future();
+        self.process.tasks.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+/// The panic payload that unwinds the task of a crashing process.
+struct CrashPayload;
+
+/// Spawns a task of the current process.
+pub(crate) fn spawn_here(world: &Arc<WorldState>, future: BoxFuture<'static, ()>) -> AbortOnDrop {
+    let process = current_process();
+    if world.ended() {
+        return AbortOnDrop::new(|| ());
+    }
+    if process.node == 0 {
+        let abort = madsim::task::spawn(future).abort_handle();
+        return AbortOnDrop::new(move || abort.abort());
+    }
+    world.spawn_in(process, future)
+}
+
+/// Ends the current process; see `Runtime::crash`.
+pub(crate) fn crash(world: &Arc<WorldState>, reason: &str) -> ! {
+    let process = current_process();
+    if process.node == 0 {
+        panic!("the supervisor crashed: {reason}");
+    }
+    world.end(process, Cause::Crashed(reason.to_string()));
+    std::panic::resume_unwind(Box::new(CrashPayload));
+}
+
+impl WorldState {
+    fn task_panicked(self: &Arc<Self>, process: ProcessId, payload: Box<dyn Any + Send>) {
+        if payload.is::<CrashPayload>() {
+            return; // `crash` has ended the process already.
+        }
+        let text = panic_text(&*payload);
+        self.end(process, Cause::Panicked(text));
+    }
+}
