@@ -36,6 +36,7 @@ GO: Needs = {"Go": lambda: needs.conda("go")}
 ETCD: Needs = GO | {"etcd": lambda: needs.etcd([ETCD_RELEASE], "etcdctl", "etcdutl")}
 EVERY_ETCD: Needs = ETCD | {"older releases of etcd": lambda: needs.etcd(ETCD_RELEASES, "etcdutl")}
 KUBERNETES: Needs = {"Kubernetes' server binaries": needs.kubernetes}
+PROTOC = apt("protoc", "protobuf-compiler", "libprotobuf-dev")
 ARM64 = cross("aarch64-unknown-linux-musl") | apt("qemu-aarch64-static", "qemu-user-static")
 WINDOWS = cross("x86_64-pc-windows-gnu") | apt("wine", "wine", "wine64")
 RELEASE_FILES: Needs = {"root on x86-64 Debian": needs.namespaces, **cross("x86_64-unknown-linux-musl"), **ARM64}
@@ -53,13 +54,13 @@ SUITES = [
     Suite("vitess", 30, ["tests/clients/vitess {etched}"], module(programs.VITESS)),
     Suite("porcupine", 30, ["tests/porcupine/run {sim}"], GO),
     Suite("chaos", 30, ["tests/chaos/run {etched} {sim}"], ETCD),
-    Suite("differential", 45, ["tests/differential/run -etched {etched}"], ETCD),
+    Suite("differential", 45, ["tests/differential/run -etched {etched}"], ETCD, ("docs/reference/differences.md",)),
     Suite("v2-differential", 30, ["tests/v2/differential {etched}"], EVERY_ETCD),
     Suite("v2-limits", 20, ["tests/v2/limits {etched}"], {"root on x86-64 Debian": needs.namespaces}),
     Suite("v2-moves", 30, ["tests/v2/moves {etched}"], EVERY_ETCD),
     Suite("v2-programs", 45, ["tests/v2/programs {etched}"], EVERY_ETCD | apt("pg_ctlcluster", "postgresql")),
     Suite("kubernetes", 60, ["tests/kubernetes/run {etched}"], module(programs.KUBERNETES)),
-    Suite("seeds-everything", 60, ["{sim} run everything --seeds 20..79"]),
+    Suite("seeds-everything", 60, ["{sim} run everything --seeds 50..109", "{sim} run everything --seeds 8810000..8810059"]),
     Suite("certificates", 60, ["tests/certificates/run 0", "tests/certificates/run 1000"], GO),
     *(
         Suite(f"roll-{it}", 90, [f"tests/released/run roll {it} '' {{etched}}"], {"the Git history": needs.history})
@@ -69,12 +70,14 @@ SUITES = [
     Suite("seeds-fresh", 120, ["{sim} run --all --seeds {seeds}"]),
     Suite("search", 60, ["{sim} fuzz {target}/search --cpu-seconds 1800"]),
     Suite("takeover", 120, ["tests/takeover/run -etched {etched}"], EVERY_ETCD),
+    Suite("api", 60, ["tests/api/run"], PROTOC),
+    Suite("assertions", 120, ["cargo test --workspace --profile checked"]),
     Suite("fuzz", 90, ["fuzz/run smoke"], apt("c++", "g++")),
     Suite("benchmarks", 90, ["benches/all --smoke"], ETCD | pip("matplotlib", "~=3.9")),
     Suite("platform-linux-arm64", 90, ["tests/install/platforms linux-arm64"], ARM64),
     Suite("platform-macos", 90, ["tests/install/platforms macos"], cross("aarch64-apple-darwin")),
     Suite("platform-windows", 90, ["tests/install/platforms windows"], WINDOWS),
-    Suite("packages", 180, ["tests/install/packages"], apt("protoc", "protobuf-compiler", "libprotobuf-dev")),
+    Suite("packages", 180, ["tests/install/packages"], PROTOC, ("docs/simulate/embedding.md",)),
     Suite("coverage", 180, ["sim/coverage 0..1"], {"llvm-cov": needs.llvm_tools}),
     Suite("release-files", 240, ["deploy/release", "tests/install/release"], RELEASE_FILES),
     Suite("mutants", 480, ["{sim} mutants --seeds 0..299"]),

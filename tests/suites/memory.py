@@ -10,6 +10,7 @@ from lib.commands import run
 
 # Enough for the simulator's guard against vacuous sweeps.
 SEED_COUNT = 20
+MANUAL = ("CONTRIBUTING.md", "README.md", "docs/")
 
 
 def fresh_seeds() -> str:
@@ -40,9 +41,10 @@ def digest(file: Path) -> str:
     return hashlib.sha256(file.read_bytes()).hexdigest()
 
 
-def sources(root: Path) -> set[tuple[str, str]]:
-    """The name and digest of each file that Git does not ignore."""
+def sources(root: Path, pages: tuple[str, ...]) -> set[tuple[str, str]]:
+    """The name and digest of each file that Git does not ignore. Of the manual, only `pages` count."""
     names = run("git", "ls-files", "-z", "--cached", "--others", "--exclude-standard", cwd=root).split("\0")
+    names = [name for name in names if name in pages or not name.startswith(MANUAL)]
     return {(name, digest(root / name)) for name in names if (root / name).is_file()}
 
 

@@ -23,7 +23,7 @@ class Runner:
             binaries = self.binaries.of(suite)
         except BuildFailed as error:
             return Result("fail", str(error))
-        before, file = sources(self.root), self.record_file(suite)
+        before, file = sources(self.root, suite.pages), self.record_file(suite)
         current, record = fingerprint(before, binaries), Record.load(file)
         # Seeds are kept until they pass, so that a fix meets the seeds that failed.
         if record.passed_with not in ["", current]:
@@ -36,7 +36,7 @@ class Runner:
         print(suite.name, *notes, ">", log, flush=True)
         values = {name: str(path) for name, path in (binaries | {"target": self.folder.parent}).items()}
         result = execute(suite, values | {"seeds": record.seeds}, self.root, log)
-        if changed := before ^ sources(self.root):
+        if changed := before ^ sources(self.root, suite.pages):
             notes.append(f"not remembered, because {min(changed)[0]} changed meanwhile")
         elif result.outcome == "pass":
             Record(record.seeds, current, result.seconds).save(file)

@@ -10,12 +10,16 @@ Needs = dict[str, Callable[[], object]]
 
 @dataclass(frozen=True)
 class Suite:
-    """Its commands may use {etched}, {sim}, {target} and {seeds}, a random range. `minutes` is its time limit."""
+    """Its commands may use {etched}, {sim}, {target} and {seeds}, a random range. `minutes` is its time limit.
+
+    `pages` are the pages of the manual that it reads. A change to any other page keeps its pass.
+    """
 
     name: str
     minutes: float
     commands: list[str]
     needs: Needs = field(default_factory=dict)
+    pages: tuple[str, ...] = ()
 
     def uses(self, placeholder: str) -> bool:
         return any(f"{{{placeholder}}}" in command for command in self.commands)

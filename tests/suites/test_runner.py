@@ -8,6 +8,7 @@ import signal
 import sys
 import tempfile
 import unittest
+from dataclasses import replace
 from pathlib import Path
 from unittest import mock
 
@@ -78,6 +79,17 @@ class RunnerTest(unittest.TestCase):
             file.write_text(str(count))
             self.assertEqual([runs(), runs()], [count, count])
 
+    def test_a_pass_outlasts_changes_to_pages_that_its_suite_does_not_read(self) -> None:
+        suites = [shell("a", "echo a >> ../runs"), replace(shell("b", "echo b >> ../runs"), pages=("docs/read.md",))]
+        (self.root / "docs").mkdir()
+        self.run_all(*suites)
+        changes = {"README.md": [], "docs/other.md": [], "docs/read.md": ["b"], "compiled-in.md": ["a", "b"]}
+        for file, repeated in changes.items():
+            (self.folder / "runs").write_text("")
+            (self.root / file).write_text("new")
+            self.run_all(*suites)
+            self.assertEqual(self.words("runs"), repeated, file)
+
     def test_a_change_to_the_tree_is_reported(self) -> None:
         self.assertIn("not remembered, because litter changed", self.run_all(shell("one", "touch litter")))
 
@@ -112,4 +124,4 @@ class RunnerTest(unittest.TestCase):
     def test_the_catalog_names_executable_scripts(self) -> None:
         for command in (command for suite in SUITES for command in suite.commands):
             script = next(word for word in command.split() if word != "env" and "=" not in word)
-            self.assertTrue(script == "{sim}" or os.access(ROOT / script, os.X_OK), command)
+            self.assertTrue(script in ["{sim}", "cargo"] or os.access(ROOT / script, os.X_OK), command)
