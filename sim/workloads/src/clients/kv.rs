@@ -47,12 +47,23 @@ impl Load {
         generator.set_sizes(Sizes {
             long_values_per_mille: per_mille(Variation::LongValues, 60),
             max_value_bytes: self.max_request_bytes as u64,
-            long_txns_per_mille: per_mille(Variation::LongTxns, 15),
+            long_txns_per_mille: per_mille(Variation::LongTxns, 60),
         });
         if self.variations.contains(&Variation::OddKeys) {
             generator.set_keys(draw_keys(seed));
         }
         generator
+    }
+
+    /// Whether the next call goes to the same member and requires a leader. A client that left at the first sign of
+    /// trouble would hardly ever ask a member that has lost its leader.
+    fn insists(&self, outcome: &Outcome, has_insisted: bool, random: &mut RandomStream) -> bool {
+        self.variations.contains(&Variation::RequiredLeader)
+            && match outcome {
+                Outcome::Response(_) => false,
+                Outcome::Failure(failure) => failure.text.ends_with("no leader") && random.below(8) > 0,
+                Outcome::Unknown => !has_insisted,
+            }
     }
 
     /// Settings of the next call.
@@ -91,6 +102,7 @@ pub async fn run(context: RunContext, node: NodeId, number: u64, load: Load) {
     let (is_plain, may_compact) =
         (load.variations.contains(&Variation::PlainRequests), load.workload.compact > 0);
     let mut last_write: Option<LastWrite> = None;
+    let mut insists = false;
     while !context.is_over() {
         let depends_on =
             last_write.take().filter(|_| (context.clients_hop || is_plain) && dependent.below(3) > 0);
@@ -111,7 +123,9 @@ pub async fn run(context: RunContext, node: NodeId, number: u64, load: Load) {
             }
             None => generator.request(&hint),
         };
-        let Some(outcome) = session.call_with(request.clone(), load.call_options(&mut options)).await else {
+        let mut call = load.call_options(&mut options);
+        call.requires_leader |= insists;
+        let Some(outcome) = session.call_with(request.clone(), call).await else {
             continue;
         };
         if let Outcome::Response(response) = &outcome {
@@ -122,7 +136,8 @@ pub async fn run(context: RunContext, node: NodeId, number: u64, load: Load) {
                 hint.compact_revision = hint.compact_revision.max(request.revision);
             }
         }
-        if is_lost(&outcome) || pace.below(50) == 0 {
+        insists = load.insists(&outcome, insists, &mut options);
+        if !insists && (is_lost(&outcome) || pace.below(50) == 0) {
             session.next_member();
         }
     }
