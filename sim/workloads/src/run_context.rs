@@ -16,7 +16,7 @@ use crate::history_file::{Entry, ExportedHistory};
 use crate::timeline::{Event, Timeline};
 
 /// Time for which clients go on reading their streams after the last write of the run. Longer than each limit of
-/// `check/silence/limits.rs`, so that the checks notice what does not come.
+/// `sim/check/src/silence/limits.rs`, so that the checks notice what does not come.
 const LAST_READS_NS: u64 = 4_000_000_000;
 
 /// The world, the checks, their first violation and the counters of one run. Cheap to clone.

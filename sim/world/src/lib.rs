@@ -158,7 +158,6 @@ struct WorldState {
 
 /// Locks a mutex, also after a panic of another task: a panic of one node must not end the run.
 pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    // A panic of one node must not poison the world.
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
