@@ -1,11 +1,11 @@
 # A simulation campaign on twenty machines: replace REGISTRY, and give a volume that all of them can write.
 #
-# The image has the repository with a built simulator:
+# The image has a fully optimised simulator:
 #
 #   FROM docker.io/library/rust:1.95
 #   COPY . /etched
 #   WORKDIR /etched
-#   RUN cargo sim list
+#   RUN cargo install --locked --path sim --profile sim-dist --features quiet
 #
 # Each pod runs its part of the seeds and writes it into the volume. A pod that starts again goes on where it stopped.
 # summary.md in the volume sums all of them up.
@@ -25,7 +25,7 @@ spec:
         - name: simulator
           image: REGISTRY/etched-simulator
           command: [sh, -c]
-          args: ["cargo sim campaign /results --part $JOB_COMPLETION_INDEX/20 --for 8h --jobs $(nproc)"]
+          args: ["etched-sim campaign /results --part $JOB_COMPLETION_INDEX/20 --for 8h --jobs $(nproc)"]
           resources:
             requests:
               cpu: "4"

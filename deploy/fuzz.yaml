@@ -26,7 +26,7 @@ spec:
       containers:
         - name: simulator
           image: REGISTRY/etched-simulator
-          command: [cargo, sim, fuzz, /results, --for, 8h, --jobs, "4"]
+          command: [etched-sim, fuzz, /results, --for, 8h, --jobs, "4"]
           resources:
             requests:
               cpu: "4"
