@@ -1,18 +1,20 @@
 //! Files and directories. Each directory has one I/O thread, which performs a write and its sync without
-//! going back to the caller in between.
+//! going back to the caller in between. Reads have a second one, so that they wait for no sync.
 
 use std::io;
 use std::ops::Range;
 use std::path::{Component, Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::mpsc::{SyncSender, sync_channel};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, LazyLock, Mutex};
 
 use super::platform::{self, RawFile};
 use crate::runtime::channel::oneshot;
 use crate::runtime::{BlockFile, Disk, File, OpenMode, lock};
 
 type Work = Box<dyn FnOnce() + Send>;
+/// Starts with the first read.
+type ReadThread = Arc<LazyLock<SyncSender<Work>>>;
 
 /// Maximum number of operations queued for an I/O thread.
 const QUEUE_LENGTH: usize = 1024;
@@ -30,6 +32,7 @@ pub struct OsDisk(Arc<Directory>);
 struct Directory {
     root: PathBuf,
     thread: SyncSender<Work>,
+    reads: ReadThread,
     /// The lock file. The lock is held until the last clone is dropped.
     lock: Mutex<Option<RawFile>>,
     /// False with `--unsafe-no-fsync`: syncs do nothing.
@@ -52,16 +55,8 @@ impl OsDisk {
     }
 
     pub(super) fn at(root: PathBuf, sync: bool, parent: Option<OsDisk>) -> OsDisk {
-        let (thread, queue) = sync_channel::<Work>(QUEUE_LENGTH);
-        #[expect(clippy::disallowed_methods, reason = "this thread owns the directory's files")]
-        std::thread::spawn(move || {
-            // A sync wakes this thread several times, each for a few microseconds of work.
-            platform::prefer_short_slices();
-            for work in queue {
-                work();
-            }
-        });
-        OsDisk(Arc::new(Directory { root, thread, lock: Mutex::new(None), sync, _parent: parent }))
+        let (thread, reads): (_, ReadThread) = (start_thread(), Arc::new(LazyLock::new(start_thread)));
+        OsDisk(Arc::new(Directory { root, thread, reads, lock: Mutex::new(None), sync, _parent: parent }))
     }
 
     fn path(&self, path: &str) -> io::Result<PathBuf> {
@@ -79,6 +74,19 @@ impl OsDisk {
     ) -> io::Result<T> {
         run_on(&self.0.thread, work).await
     }
+}
+
+fn start_thread() -> SyncSender<Work> {
+    let (thread, queue) = sync_channel::<Work>(QUEUE_LENGTH);
+    #[expect(clippy::disallowed_methods, reason = "this thread owns the directory's files")]
+    std::thread::spawn(move || {
+        // A sync wakes this thread several times, each for a few microseconds of work.
+        platform::prefer_short_slices();
+        for work in queue {
+            work();
+        }
+    });
+    thread
 }
 
 /// Runs `work` on the I/O thread. Blocks the caller's thread while the queue is full, which only happens if
@@ -204,11 +212,12 @@ impl OpenFile {
     }
 }
 
-/// An open file. Its operations run on the I/O thread of the directory.
+/// An open file. Its operations run on the I/O threads of the directory.
 #[derive(Clone)]
 pub struct OsFile {
     file: Arc<OpenFile>,
     thread: SyncSender<Work>,
+    reads: ReadThread,
 }
 
 impl OsFile {
@@ -223,7 +232,8 @@ impl OsFile {
 
 impl File for OsFile {
     async fn read_at(&self, offset: u64, length: usize) -> io::Result<Vec<u8>> {
-        self.run(move |file| {
+        let file = self.file.clone();
+        run_on(&self.reads, move || {
             let mut buffer = vec![0; length];
             let mut filled = 0;
             while filled < length {
@@ -305,7 +315,7 @@ impl Disk for OsDisk {
         if mode != OpenMode::Read {
             platform::disable_read_ahead(&file.raw);
         }
-        Ok(OsFile { file: Arc::new(file), thread: self.0.thread.clone() })
+        Ok(OsFile { file: Arc::new(file), thread: self.0.thread.clone(), reads: self.0.reads.clone() })
     }
 
     fn block_file(&self, path: &str, mode: OpenMode) -> io::Result<OsBlockFile> {
