@@ -15,6 +15,7 @@ pub mod frame;
 pub mod identity;
 pub mod join;
 pub mod lease;
+pub(crate) mod lease_reading;
 pub mod log;
 pub(crate) mod manifest;
 pub mod membership;
@@ -29,6 +30,7 @@ pub mod snapshot;
 pub(crate) mod table;
 pub(crate) mod takeover;
 pub(crate) mod v2;
+pub(crate) mod vitals;
 mod wire_types;
 
 pub use command::envelope;

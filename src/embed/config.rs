@@ -9,6 +9,7 @@ use crate::config::values::{FlagValues, Problems};
 use crate::config::{arguments, config_file, member_list, spans, urls};
 use crate::jwt::Jwt;
 use crate::node::InitialMember;
+use crate::node::PlacementOptions;
 use crate::os::OsHost;
 use crate::runtime::Runtime;
 use crate::server::SpanSettings;
@@ -27,6 +28,7 @@ pub struct Config<H = OsHost> {
     pub(crate) v2: V2Options,
     /// `None` leaves it to the memory limit.
     pub(super) value_cache_bytes: Option<u64>,
+    pub(super) placement: PlacementOptions,
 }
 
 impl Config {
@@ -57,6 +59,10 @@ impl<H: Host> Config<H> {
             takeover: takeover::mode(values),
             v2: V2Options::of(values),
             value_cache_bytes: values.text("value-cache-bytes").parse().ok(),
+            placement: PlacementOptions {
+                priority: values.text("leader-priority").parse().unwrap_or(0),
+                is_automatic: values.is_on("auto-leader-transfer"),
+            },
         })
     }
 

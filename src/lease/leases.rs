@@ -14,7 +14,7 @@ use crate::types::{Error, KeyRange, KeyValue, LeaseId, LeaseRecord};
 #[derive(Clone, Debug)]
 pub struct Lease {
     ttl: i64,
-    /// `None` while the lease is pending. Never decreases.
+    /// `None` while the lease is pending, and [`LeaseRecord::DELEGATED`] while it is delegated.
     deadline: Option<NonZeroU64>,
     /// The lease's time in [`Leases::queue`], 0 while it is pending. Invariant: `queued_at <= deadline`.
     queued_at: u64,
@@ -27,9 +27,17 @@ impl Lease {
         self.ttl
     }
 
-    /// Expiry time in milliseconds of the lease clock; `None` while the lease is pending.
+    /// Expiry time in milliseconds of the lease clock; `None` while the lease is pending or delegated.
     pub fn deadline(&self) -> Option<u64> {
-        self.deadline.map(NonZeroU64::get)
+        self.deadline.map(NonZeroU64::get).filter(|_| !self.is_delegated())
+    }
+
+    pub(crate) fn is_pending(&self) -> bool {
+        self.deadline.is_none()
+    }
+
+    pub(crate) fn is_delegated(&self) -> bool {
+        self.queued_at == LeaseRecord::DELEGATED
     }
 
     /// The records of the attached keys, in key order.
@@ -39,13 +47,13 @@ impl Lease {
 
     /// The lease as it is stored.
     pub fn record(&self, id: LeaseId) -> LeaseRecord {
-        LeaseRecord { id, ttl: self.ttl, deadline: self.deadline() }
+        LeaseRecord { id, ttl: self.ttl, deadline: self.deadline.map(NonZeroU64::get) }
     }
 
     /// The deadline if the TTL starts at `clock`.
-    fn deadline_from(&self, clock: u64) -> u64 {
+    pub(crate) fn deadline_from(&self, clock: u64) -> u64 {
         let ttl_ms = u64::try_from(self.ttl).unwrap_or(0).saturating_mul(1000);
-        clock.saturating_add(ttl_ms).saturating_add(LEASE_GRACE_MS)
+        clock.saturating_add(ttl_ms).saturating_add(LEASE_GRACE_MS).min(LeaseRecord::DELEGATED - 1)
     }
 }
 
@@ -78,8 +86,9 @@ pub struct Leases {
     by_id: OrdMap<LeaseId, Lease>,
     /// Running leases by `(queued_at, id)`, each once. A renewal changes only the deadline, not the
     /// queue: once the clock reaches `queued_at`, [`Leases::first_due`] moves the lease to its deadline.
+    /// Delegated leases come last.
     queue: OrdSet<(u64, LeaseId)>,
-    /// Leases granted since the last tick. Invariant: each lease is either here or in `queue`.
+    /// Leases that no tick has started or delegated. Invariant: each lease is either here or in `queue`.
     pending: OrdSet<LeaseId>,
     /// Invariant: counts the keys in `by_id`.
     attached: Attached,
@@ -119,7 +128,7 @@ impl Leases {
     /// The clock value at which the next tick has leases to expire or to move to their deadlines. No
     /// lease expires earlier. `None` if no lease is running.
     pub fn next_check(&self) -> Option<u64> {
-        self.queue.get_min().map(|(at, _)| *at)
+        self.queue.get_min().map(|(at, _)| *at).filter(|at| *at != LeaseRecord::DELEGATED)
     }
 
     /// The lease `id`.
@@ -137,16 +146,21 @@ impl Leases {
         self.by_id.range(id..).map(|(id, lease)| (*id, lease))
     }
 
-    /// The ids in order of expiry (etcd:L7). Pending leases count as if they started now.
+    /// The ids in order of expiry (etcd:L7). Pending and delegated leases count as if they started now.
     pub fn by_expiry(&self) -> Vec<LeaseId> {
-        let end = |lease: &Lease| lease.deadline().unwrap_or_else(|| lease.deadline_from(self.clock));
-        let mut all: Vec<(u64, LeaseId)> = self.iter().map(|(id, lease)| (end(lease), id)).collect();
+        self.by_expiry_with(|_| self.clock)
+    }
+
+    /// The same, but those leases have started when the clock was `start`.
+    pub(crate) fn by_expiry_with(&self, start: impl Fn(LeaseId) -> u64) -> Vec<LeaseId> {
+        let end = |id, lease: &Lease| lease.deadline().unwrap_or_else(|| lease.deadline_from(start(id)));
+        let mut all: Vec<(u64, LeaseId)> = self.iter().map(|(id, lease)| (end(id, lease), id)).collect();
         mutant!(LeasesListedById if !all.is_sorted() => return self.by_id.keys().copied().collect());
         all.sort_unstable();
         all.into_iter().map(|(_, id)| id).collect()
     }
 
-    /// The remaining time of `lease` in milliseconds at `clock`; the whole TTL while it is pending.
+    /// The remaining time of `lease` in milliseconds at `clock`; the whole TTL while it has no deadline.
     pub fn remaining_ms(lease: &Lease, clock: u64) -> u64 {
         let end = lease.deadline().unwrap_or_else(|| lease.deadline_from(clock));
         end.saturating_sub(clock).saturating_sub(LEASE_GRACE_MS)
@@ -171,7 +185,7 @@ impl Leases {
     /// Removes and returns a lease. The caller deletes its keys (etcd:L4).
     pub fn revoke(&mut self, id: LeaseId) -> Result<Lease, Error> {
         let lease = self.by_id.remove(&id).ok_or(Error::LeaseNotFound)?;
-        match lease.deadline() {
+        match lease.deadline {
             Some(_) => drop(self.queue.remove(&(lease.queued_at, id))),
             None => drop(self.pending.remove(&id)),
         }
@@ -235,13 +249,47 @@ impl Leases {
 
     /// Gives a lease its whole TTL and `extra_ms`. Returns the lease as it was stored before and is stored now.
     pub(crate) fn restart(&mut self, id: LeaseId, extra_ms: u64) -> Option<(LeaseRecord, LeaseRecord)> {
+        let deadline = self.by_id.get(&id)?.deadline_from(self.clock.saturating_add(extra_ms));
+        self.set_deadline(id, deadline)
+    }
+
+    /// Delegates a lease to the leader, unless it had expired when the clock was `before`. Returns the same.
+    pub(crate) fn delegate(&mut self, id: LeaseId, before: u64) -> Option<(LeaseRecord, LeaseRecord)> {
+        self.by_id.get(&id).filter(|lease| lease.deadline().is_none_or(|deadline| deadline > before))?;
+        self.set_deadline(id, LeaseRecord::DELEGATED)
+    }
+
+    /// Takes back a delegated lease that was last renewed at `renewed_ms`. Returns the same. If its id has been granted
+    /// again meanwhile, that lease is pending and stays so.
+    pub(crate) fn take_back(&mut self, id: LeaseId, renewed_ms: u64) -> Option<(LeaseRecord, LeaseRecord)> {
+        let deadline = self.by_id.get(&id).filter(|lease| lease.is_delegated())?.deadline_from(renewed_ms);
+        self.set_deadline(id, deadline)
+    }
+
+    /// Makes a lease pending again. Returns the same.
+    pub(crate) fn make_pending(&mut self, id: LeaseId) -> Option<(LeaseRecord, LeaseRecord)> {
+        self.set_deadline(id, 0)
+    }
+
+    fn set_deadline(&mut self, id: LeaseId, deadline: u64) -> Option<(LeaseRecord, LeaseRecord)> {
         let lease = self.by_id.get_mut(&id)?;
-        let (old, deadline) = (lease.record(id), lease.deadline_from(self.clock + extra_ms));
+        let old = lease.record(id);
         self.pending.remove(&id);
         self.queue.remove(&(lease.queued_at, id));
-        self.queue.insert((deadline, id));
         (lease.deadline, lease.queued_at) = (NonZeroU64::new(deadline), deadline);
+        match lease.deadline {
+            Some(_) => drop(self.queue.insert((deadline, id))),
+            None => drop(self.pending.insert(id)),
+        }
         Some((old, lease.record(id)))
+    }
+
+    pub(crate) fn pending(&self) -> impl Iterator<Item = LeaseId> {
+        self.pending.iter().copied()
+    }
+
+    pub(crate) fn delegated(&self) -> impl Iterator<Item = LeaseId> {
+        self.queue.iter().rev().take_while(|(at, _)| *at == LeaseRecord::DELEGATED).map(|(_, id)| *id)
     }
 
     /// Takes the pending leases, by id. The caller must start each with [`Leases::renew`].
@@ -327,7 +375,7 @@ impl Leases {
     pub(super) fn check_invariants(&self) {
         assert_eq!(self.queue.len() + self.pending.len(), self.by_id.len());
         for (id, lease) in self.iter() {
-            match lease.deadline() {
+            match lease.record(id).deadline {
                 Some(deadline) => {
                     assert!(lease.queued_at <= deadline && self.queue.contains(&(lease.queued_at, id)));
                 }

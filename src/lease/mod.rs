@@ -4,7 +4,8 @@
 //! commands; it stands still without a leader. No real clock is read here, so all members expire the same
 //! leases at the same log entry.
 //!
-//! A new lease is *pending* until the next tick, which starts its TTL.
+//! A new lease is *pending* until a tick starts its TTL or delegates it. A *delegated* lease has no deadline
+//! here: the leader renews it in memory, and returns it once renewals cease.
 
 #[path = "../deprecated/lease.rs"]
 mod deprecated;

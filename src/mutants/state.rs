@@ -47,7 +47,7 @@ pub(super) fn tick_keys_first(
     events: &mut Vec<Event>,
 ) -> Result<Response, Error> {
     let emptied = delete_keys_of_first_due(state, events);
-    let ttls = tick.renewed.iter().map(|id| state.renew(*id, before)).collect();
+    let ttls = state.renew(tick, before);
     let mut expired = state.expire(events);
     if let Some(id) = emptied.filter(|id| !expired.contains(id)) {
         expired.push(id);

@@ -80,6 +80,7 @@ use space::Space;
 
 pub(crate) use crate::raft::Caching;
 use crate::raft::Consensus;
+pub(crate) use crate::raft::PlacementOptions;
 use crate::runtime::channel::watch as follow;
 use crate::runtime::sync::atomic::{AtomicU64, Ordering};
 use crate::runtime::{Runtime, SlowLog};

@@ -9,10 +9,11 @@ use futures_util::future::BoxFuture;
 use super::sharing::budget::Urgency;
 use super::{Inner, Node};
 use crate::backup::json_of;
-use crate::codec::memory;
-use crate::codec::peer::{Reply, Request};
+use crate::codec::peer::{Refusal, Reply, Request};
+use crate::codec::{lease_reading, memory};
 use crate::raft::{NodeRequestHandler, PeerLimits};
-use crate::runtime::Runtime;
+use crate::runtime::{Runtime, timeout};
+use crate::types::limits::MAX_TICK_RENEWALS;
 
 /// The largest frame of another member, as a multiple of the budget for all of them.
 const FRAME_BUDGETS: usize = 4;
@@ -48,11 +49,14 @@ impl<R: Runtime> NodeRequestHandler for PeerRequests<R> {
             let Some(node) = node else { return Reply::Failed("the member is stopping".to_string()) };
             match request {
                 Request::LeaseKeepAlive(ids) => {
-                    Reply::LeaseKeepAlive(node.lease_leader().keep_alive_for_peer(ids).await)
+                    // Requests that wait for a stalled log must not use up the link, which also carries votes.
+                    let (leader, limit) = (node.lease_leader(), node.deadline(Default::default()) - R::now());
+                    let ttls = timeout::<R, _>(limit, leader.keep_alive_for_peer(ids)).await;
+                    Reply::LeaseKeepAlive(ttls.unwrap_or(Err(Refusal::NotLeader)))
                 }
                 Request::LeaseClock => {
-                    let reading = node.lease_leader().read_own_clock().await;
-                    Reply::LeaseClock(reading.map(|reading| (reading.index, reading.clock_ms)))
+                    let reading = node.lease_leader().read_own_clock(&[0]).await;
+                    Reply::LeaseClock(reading.map(|reading| (reading[0].index, reading[0].clock_ms)))
                 }
                 Request::Digest(index) => Reply::Digest(node.digest_at(index).await),
                 _ => Reply::Failed("this link does not accept such a request".to_string()),
@@ -63,6 +67,12 @@ impl<R: Runtime> NodeRequestHandler for PeerRequests<R> {
     fn read(&self, question: Bytes) -> BoxFuture<'static, Option<Bytes>> {
         let node = self.0.upgrade().map(|inner| Node { inner, user_name: None });
         Box::pin(async move {
+            if let Some(ids) = lease_reading::decode_question(&question) {
+                let ids = Some(ids).filter(|ids| ids.len() <= MAX_TICK_RENEWALS)?;
+                return Some(lease_reading::encode_answer(
+                    &node?.lease_leader().read_own_clock(&ids).await.ok()?,
+                ));
+            }
             match memory::decode_question(&question) {
                 Some(index) => node?.space_guard().report_memory(index).await,
                 None => node?.read_for_peer(&question).await,

@@ -5,9 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::StreamExt;
-use futures_util::future::BoxFuture;
-use futures_util::stream::FuturesUnordered;
 
 use super::RaftMember;
 use super::leader_call::Miss;
@@ -15,13 +12,15 @@ use super::leadership::Leader;
 use super::peer::LinkError;
 use super::tickets::Sent;
 use crate::codec::peer::{ALL_MESSAGES, Message, Purpose, Refusal, Reply, Request, Ticket};
-use crate::runtime::channel::BatchQueue;
 use crate::runtime::channel::batch_queue::Queued;
+use crate::runtime::channel::{BatchQueue, Pace};
 use crate::runtime::{Either, Runtime, select};
 use crate::types::LogPosition;
 
 /// Size of a message after which no more proposals are added to it.
 const MESSAGE_BYTES: usize = 1024 * 1024;
+/// Messages in flight beyond which proposals wait to share one. The leader serves only a few hundred at a time.
+const EAGER_MESSAGES: usize = 64;
 /// Timeout of a message. The proposals in it have deadlines of their own.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -40,21 +39,11 @@ pub(super) type ProposalQueue = BatchQueue<ForwardedProposal, Outcome>;
 impl<R: Runtime> RaftMember<R> {
     /// Forwards queued proposals. Runs until its task is dropped.
     pub async fn forward_proposals(self: Arc<Self>) {
-        let mut in_flight: FuturesUnordered<BoxFuture<'static, ()>> = FuturesUnordered::new();
-        loop {
-            let completed = async {
-                if in_flight.next().await.is_none() {
-                    std::future::pending::<()>().await;
-                }
-            };
-            if let Either::First(()) = select(self.forwarded_proposals.wait_for(1), completed).await {
-                let batch = take_batch(&self.forwarded_proposals);
-                in_flight.push(Box::pin(self.clone().forward_batch(batch)));
-            }
-        }
+        let begin = || self.forward_batch(take_batch(&self.forwarded_proposals));
+        match Pace::new(EAGER_MESSAGES).serve::<R, _, _, _>(&self.forwarded_proposals, begin).await {}
     }
 
-    async fn forward_batch(self: Arc<Self>, batch: Batch) {
+    async fn forward_batch(&self, batch: Batch) {
         let Some(leader) = batch.first().map(|queued| queued.request.leader) else { return };
         assert!(batch.iter().all(|queued| queued.request.leader == leader), "a batch is for one leader");
         let (envelopes, senders): (Vec<_>, Vec<_>) =

@@ -11,6 +11,7 @@ impl<R: Runtime> Consensus<R> {
         member.reads.gauges(gauges);
         gauges.add("raft.forwarded_proposals", member.forwarded_proposals.len());
         gauges.add("raft.reads_waiting_for_apply", member.replica.applied.waiters());
+        gauges.add("raft.waiting_large_proposals", member.write_window.waiting());
         member.peers.gauges(gauges);
         member.replica.gauges(gauges);
         member.wal.gauges(gauges, self.idle_log_entries);

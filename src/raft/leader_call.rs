@@ -10,11 +10,10 @@ use super::leadership::Leader;
 use super::{Consensus, RaftMember};
 use crate::codec::peer::{Answer, Message, Purpose, Refusal, Reply, Request};
 use crate::runtime::{Either, Instant, Runtime, select, timeout};
+use crate::types::limits::request_timeout_ms;
 
 /// Pause after a refusal.
 const RETRY: Duration = Duration::from_millis(10);
-/// Election timeouts for the leader's reply. A read or a renewal waits for the round in progress and then for its own.
-const REPLY_TIMEOUTS: u32 = 3;
 
 /// A request that only the leader can serve.
 ///
@@ -95,6 +94,9 @@ impl From<ProposalError> for CallError {
 pub(super) trait Call: Sync {
     type Response: Send;
 
+    /// Whether the call may go to a leader for which this member has not saved its vote yet.
+    const IS_EAGER: bool = false;
+
     /// One attempt at `leader`, which may be this member.
     fn attempt(&self, leader: Leader) -> impl Future<Output = Result<Self::Response, Miss>> + Send;
 
@@ -112,6 +114,7 @@ struct Requested<'a, Q> {
 
 impl<Q: LeaderRequest> Call for Requested<'_, Q> {
     type Response = Q::Response;
+    const IS_EAGER: bool = true;
 
     async fn attempt(&self, leader: Leader) -> Result<Q::Response, Miss> {
         let request = self.request;
@@ -135,14 +138,25 @@ impl<R: Runtime> Consensus<R> {
     /// Sends one message to the leader. `None` if the leader is unknown, is this member, or does not reply
     /// before it is replaced.
     pub async fn send_to_leader(&self, message: Request) -> Option<Reply> {
-        self.member.send_to_leader(message).await
+        self.member.send_to_leader(Purpose::Forward, message).await
+    }
+
+    /// The same on the link of the heartbeats, which no write delays. For small requests that the leader answers from
+    /// memory.
+    pub(crate) async fn ask_leader(&self, message: Request) -> Option<Reply> {
+        self.member.send_to_leader(Purpose::Control, message).await
     }
 
     /// The leader's result of [`Message::Read`]. `None` as with [`Consensus::send_to_leader`], or at `deadline`.
-    pub(crate) async fn read_at_leader(&self, question: Bytes, deadline: Instant) -> Option<Bytes> {
+    pub(crate) async fn read_at_leader(
+        &self,
+        purpose: Purpose,
+        question: Bytes,
+        deadline: Instant,
+    ) -> Option<Bytes> {
         let RaftMember { leadership, local, peers, .. } = &*self.member;
         let leader = leadership.current().filter(|leader| leader.id != local.member_id)?;
-        let link = peers.link(leader.id, Purpose::Forward).ok()?;
+        let link = peers.link(leader.id, purpose).ok()?;
         let answer = select(link.submit(Message::Read(question)), leadership.replaced(leader));
         match timeout::<R, _>(deadline - R::now(), answer).await? {
             Either::First(Ok(Ok(Answer::Read(result)))) => Some(result),
@@ -174,7 +188,8 @@ impl<R: Runtime> RaftMember<R> {
         deadline: Instant,
     ) -> Result<C::Response, ProposalError> {
         loop {
-            let outcome = match self.leadership.current() {
+            let unsaved = C::IS_EAGER.then(|| self.leadership.unsaved()).flatten();
+            let outcome = match unsaved.or_else(|| self.leadership.current()) {
                 Some(leader) => call.attempt(leader).await,
                 None => Err(Refusal::NotLeader.into()),
             };
@@ -205,12 +220,17 @@ impl<R: Runtime> RaftMember<R> {
     }
 
     /// As [`Consensus::send_to_leader`]. `None` also if this member has become the leader.
-    pub async fn send_to_leader(&self, message: Request) -> Option<Reply> {
+    pub async fn send_to_leader(&self, purpose: Purpose, message: Request) -> Option<Reply> {
         // This member may have become the leader since the request was queued. The next attempt is served here.
-        let leader = self.leadership.current().filter(|leader| leader.id != self.local.member_id)?;
-        let limit = self.leadership.election_timeout * REPLY_TIMEOUTS;
-        let call = self.peers.call(leader.id, Purpose::Forward, message.into(), limit);
-        match select(call, self.leadership.replaced(leader)).await {
+        let leader = self
+            .leadership
+            .unsaved()
+            .or(self.leadership.current())
+            .filter(|leader| leader.id != self.local.member_id)?;
+        let limit =
+            Duration::from_millis(request_timeout_ms(self.leadership.election_timeout.as_millis() as u64));
+        let call = self.peers.call(leader.id, purpose, message.into(), limit);
+        match select(call, self.leadership.superseded(leader)).await {
             Either::First(reply) => reply.ok(),
             Either::Second(()) => None,
         }

@@ -9,9 +9,9 @@ use openraft::metrics::{RaftDataMetrics, RaftServerMetrics};
 use openraft::type_config::alias::WatchReceiverOf;
 
 use super::adapter::state_machine::StateMachine;
-use super::adapter::type_config::{LEASE_PERCENT, TypeConfig};
+use super::adapter::type_config::TypeConfig;
 use crate::metrics::Counter;
-use crate::runtime::{Instant, Role, Runtime, lock, select, timeout};
+use crate::runtime::{Instant, Role, Runtime, lock};
 use crate::types::Vote;
 
 type Raft<R> = openraft::Raft<TypeConfig<R>, StateMachine<R>>;
@@ -46,6 +46,8 @@ pub struct Leadership<R: Runtime> {
     pub(super) data: DataMetrics<R>,
     /// Time of the last message from a leader.
     pub(super) last_contact: Mutex<Option<Instant>>,
+    /// The sender of the append with the latest term.
+    heard: Mutex<Option<Leader>>,
     /// Number of times that there was a new leader.
     pub(super) changes: Counter,
 }
@@ -55,7 +57,15 @@ impl<R: Runtime> Leadership<R> {
     pub(super) fn new(member_id: u64, election_timeout: Duration, raft: &Raft<R>) -> Self {
         let (server, data) = (raft.server_metrics(), raft.data_metrics());
         let (last_contact, changes) = (Mutex::new(None), Counter::default());
-        Leadership { member_id, election_timeout, server, data, last_contact, changes }
+        Leadership {
+            member_id,
+            election_timeout,
+            server,
+            data,
+            last_contact,
+            heard: Mutex::default(),
+            changes,
+        }
     }
 
     /// The last known leader, which may have failed since.
@@ -66,6 +76,21 @@ impl<R: Runtime> Leadership<R> {
     /// The same with its term.
     pub(super) fn current(&self) -> Option<Leader> {
         Leader::of(&self.server.borrow_watched())
+    }
+
+    /// A new leader that openraft does not report yet, because this member is still saving its vote. That takes seconds
+    /// on a slow disk, and keep-alives must not wait for it.
+    pub(super) fn unsaved(&self) -> Option<Leader> {
+        let heard = (*lock(&self.heard))?;
+        let vote = self.server.borrow_watched().vote;
+        ((heard.term, true) > (vote.leader_id.term, vote.committed)).then_some(heard)
+    }
+
+    pub(super) fn note_append(&self, vote: Vote) {
+        let mut heard = lock(&self.heard);
+        if vote.committed && heard.is_none_or(|heard| heard.term < vote.term) {
+            *heard = vote.voted_for.map(|id| Leader { id, term: vote.term });
+        }
     }
 
     /// Waits until `accept` returns a value for the last known leader. Never completes after openraft has ended.
@@ -91,6 +116,11 @@ impl<R: Runtime> Leadership<R> {
     /// Waits until this member knows that the time of `leader` is over.
     pub(super) async fn replaced(&self, leader: Leader) {
         self.wait_for(|current| (current != Some(leader)).then_some(())).await;
+    }
+
+    /// The same for a leader that may be [unsaved](Self::unsaved).
+    pub(super) async fn superseded(&self, leader: Leader) {
+        self.wait_for(|current| (self.unsaved().or(current) != Some(leader)).then_some(())).await;
     }
 
     /// Whether this member is the last known leader.
@@ -123,28 +153,6 @@ impl<R: Runtime> Leadership<R> {
     pub(super) fn was_led_recently(&self) -> bool {
         let is_recent = |at: Instant| R::now() - at < self.election_timeout;
         self.active_leader().is_some() || lock(&self.last_contact).is_some_and(is_recent)
-    }
-
-    /// Whether a quorum has acknowledged this leader so recently that openraft accepts writes.
-    fn has_lease(&self, data: &RaftDataMetrics<TypeConfig<R>>) -> bool {
-        let lease = self.election_timeout * LEASE_PERCENT / 100;
-        data.last_quorum_acked.as_ref().is_some_and(|at| R::now() - (**at).into_inner() < lease)
-    }
-
-    /// Whether this leader accepts writes now, or at any time within `limit`.
-    pub(super) async fn serves_within(&self, limit: Duration) -> bool {
-        let mut data = self.data.clone();
-        self.is_only_voter()
-            || timeout::<R, _>(limit, data.wait_until(|data| self.has_lease(data))).await.is_some()
-    }
-
-    /// If this member leads in `term` without a lease, waits up to an election timeout for a quorum to renew it.
-    pub(super) async fn lease_renewed(&self, term: u64) {
-        let has_lease = self.has_lease(&self.data.borrow_watched());
-        if !has_lease {
-            sometimes!("a forwarded proposal waits for the leader's lease", self.is_leader());
-            Box::pin(select(self.deposed(term), self.serves_within(self.election_timeout))).await;
-        }
     }
 
     /// Whether this member is a quorum by itself. No other member then acknowledges its leadership.

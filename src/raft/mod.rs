@@ -11,6 +11,7 @@ mod adapter;
 mod applied_index;
 mod background;
 mod committed_log;
+mod confirm;
 mod core_watchdog;
 mod defragment;
 mod failover;
@@ -26,10 +27,10 @@ mod mutants;
 mod open;
 mod peer;
 mod peer_service;
+mod placement;
 mod propose;
 mod read_index;
 mod rebuild;
-mod resign;
 mod snapshot_donor;
 mod snapshot_memory;
 mod snapshot_pieces;
@@ -40,7 +41,9 @@ mod status;
 mod tests;
 mod tickets;
 mod transfer;
+mod unapplied;
 mod values;
+mod write_window;
 
 use std::sync::{Arc, Mutex, OnceLock};
 
@@ -57,6 +60,7 @@ pub(crate) use open::OpenStorage;
 pub use open::{ConsensusConfig, ConsensusError, ConsensusStorage};
 pub(crate) use peer::{LinkStatistics, PeerLimits};
 pub use peer_service::NodeRequestHandler;
+pub(crate) use placement::PlacementOptions;
 pub(crate) use rebuild::rebuild;
 pub use status::ConsensusStatus;
 pub(crate) use values::{Caching, LoadError, Values};
@@ -86,6 +90,9 @@ struct RaftMember<R: Runtime> {
     reads: read_index::ReadQueues,
     /// Proposals on their way to the leader, another member.
     forwarded_proposals: forward::ProposalQueue,
+    write_window: Arc<write_window::WriteWindow>,
+    placement: Mutex<placement::Placement>,
+    revoke_scan: tokio::sync::Mutex<unapplied::RevokeScan>,
     tickets: tickets::Tickets,
     failover: failover::Failover,
     /// The beginning of the last operation of the log that was found hanging.

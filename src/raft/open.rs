@@ -161,12 +161,11 @@ impl<R: Runtime> Consensus<R> {
     ) -> Result<Consensus<R>, ConsensusError> {
         let election_ms = election_ms(config.election_ms, wal.measure_sync().await.map_err(failed)?);
         let election_timeout = Duration::from_millis(election_ms);
-        let local = config.local_member(election_timeout / 2);
+        let (local, limits) = (config.local_member(election_timeout / 2), config.checkpoint_limits::<R>());
         let is_new = first_entry::prepare(&wal, config.member_id, &config.start).await.map_err(failed)?;
         let state = recover(loaded)?;
         let roster = open_roster(&config, disk, &wal, &state).await.map_err(failed)?;
         let (peers, transfers) = (Peers::new(local, net, roster.clone()), Arc::default());
-        let limits = config.checkpoint_limits::<R>();
         let replica = Replica::new(state, sinks, (tables, incoming), Some(peers.clone()), limits);
         // The replay of a long log needs it.
         let saver = R::spawn("checkpoints", replica.clone().save_checkpoints());
@@ -196,6 +195,9 @@ impl<R: Runtime> Consensus<R> {
             peers,
             reads: ReadQueues::default(),
             forwarded_proposals: ProposalQueue::default(),
+            write_window: Arc::default(),
+            placement: Mutex::default(),
+            revoke_scan: Default::default(),
             tickets: Tickets::new(R::rng("tickets")),
             failover: Failover::new(Duration::from_millis(config.heartbeat_ms)),
             stalled_since: Mutex::default(),
@@ -268,7 +270,8 @@ impl<R: Runtime> RaftMember<R> {
             R::spawn("scrub", self.replica.clone().scrub()),
             R::spawn("members", self.peers.clone().watch_members(self.clone())),
             R::spawn("disk", self.clone().watch_disk()),
-            R::spawn("resignation", self.clone().watch_own_terms()),
+            R::spawn("vitals", self.clone().watch_vitals()),
+            R::spawn("handovers", self.clone().watch_own_terms()),
             R::spawn("core watchdog", self.clone().watch_core()),
         ];
         // In tests the previous version leaves elections to openraft's timers, as the releases do.

@@ -14,7 +14,7 @@ use super::peer::{PeerLimits, RequestHandler, SharedLimits, SnapshotHandler};
 use super::snapshot_receiver::SnapshotReceiver;
 use super::{Consensus, RaftMember};
 use crate::codec::peer::{Message, Reply, Request, Ticket};
-use crate::codec::{decode_logged, join, repair};
+use crate::codec::{decode_logged, join, repair, vitals};
 use crate::runtime::{Instant, Observation, Runtime};
 use crate::types::{LogEntry, LogPosition, Vote};
 
@@ -59,6 +59,7 @@ impl<R: Runtime> RequestHandler for RaftMember<R> {
             Message::Void(ticket) => {
                 return Box::pin(async move { Reply::ReadIndex(self.void_ticket(ticket).await) });
             }
+            Message::Confirm(vote) => return Box::pin(std::future::ready(self.answer_leader(vote))),
             Message::Probe | Message::Callback(_) | Message::Read(_) => {
                 return Box::pin(async { Reply::Failed("the message is not a request".to_owned()) });
             }
@@ -88,6 +89,9 @@ impl<R: Runtime> RequestHandler for RaftMember<R> {
     }
 
     fn read(&self, question: Bytes) -> BoxFuture<'static, Option<Bytes>> {
+        if let Some((from, theirs)) = vitals::decode_question(&question) {
+            return Box::pin(std::future::ready(Some(self.answer_vitals(from, theirs))));
+        }
         if let Some(revisions) = repair::decode_question(&question) {
             let (values, view) = (self.replica.values.clone(), self.replica.lock().state.view());
             return Box::pin(async move { values.answer(view, revisions).await });
@@ -176,6 +180,7 @@ impl<R: Runtime> RaftMember<R> {
             entries,
             leader_commit: commit.map(type_config::log_id),
         };
+        self.leadership.note_append(type_config::vote(&vote));
         match self.raft.append_entries(rpc).await {
             Ok(Ok(_)) => {
                 self.leadership.note_contact(self.failover.last_heard());
@@ -242,9 +247,6 @@ impl<R: Runtime> RaftMember<R> {
         if let Some(error) = envelopes.iter().find_map(|bytes| decode_logged(bytes).err()) {
             return Reply::Failed(format!("a forwarded proposal does not decode: {error}"));
         }
-        // openraft rejects writes between the expiry of its lease and the next acknowledgement. On a slow link, every
-        // retry can arrive in such a gap.
-        self.leadership.lease_renewed(ticket.term).await;
         Reply::Forwarded(self.propose_many(envelopes, ticket).await)
     }
 

@@ -1,5 +1,10 @@
 //! Proposals: encoded commands for the log, appended by the leader.
 
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
 use bytes::Bytes;
 use futures_util::{FutureExt, TryFutureExt};
 use openraft::errors::ClientWriteError;
@@ -10,17 +15,24 @@ use super::adapter::type_config::{self, CommittedLeaderId, Proposal, TypeConfig}
 use super::forward::ForwardedProposal;
 use super::leader_call::{Call, CallError, Miss, ProposalError};
 use super::leadership::Leader;
+use super::write_window::{Permit, SMALL_BYTES};
 use super::{Consensus, RaftMember};
 use crate::codec::peer::{Refusal, Ticket};
-use crate::runtime::{Instant, Runtime};
+use crate::runtime::channel::oneshot;
+use crate::runtime::{Either, Instant, Runtime, select, timeout};
 use crate::types::LogPosition;
+
+/// Time for which a proposal keeps its permit although its client does not wait for the commit any more.
+const LINGER: Duration = Duration::from_secs(10);
 
 /// The position of a proposal, once it is committed.
 type Outcome = Result<LogPosition, Refusal>;
 
 /// The call for one proposal.
 struct Propose<'a, R: Runtime, P> {
-    member: &'a RaftMember<R>,
+    member: &'a Arc<RaftMember<R>>,
+    deadline: Instant,
+    is_retry: AtomicBool,
     envelope: Bytes,
     is_pending: P,
 }
@@ -29,20 +41,21 @@ impl<R: Runtime, P: Fn() -> bool + Sync> Call for Propose<'_, R, P> {
     type Response = LogPosition;
 
     async fn attempt(&self, leader: Leader) -> Result<LogPosition, Miss> {
-        if leader.id != self.member.local.member_id {
-            let proposal = ForwardedProposal { leader, envelope: self.envelope.clone() };
-            return self
-                .member
-                .forwarded_proposals
-                .push(proposal)
-                .await
-                .unwrap_or(Err(Refusal::Unknown.into()));
+        let (member, envelope) = (self.member, &self.envelope);
+        if envelope.len() <= SMALL_BYTES {
+            return member.propose_to(leader, envelope.clone()).await;
         }
-        let committed = self.member.submit(self.envelope.clone(), leader.term).await?;
-        match committed.await {
-            Err(Refusal::Unknown) => Err(Box::pin(self.member.settle_own(leader.term)).await),
-            outcome => Ok(outcome?),
-        }
+        let is_retry = self.is_retry.swap(true, Ordering::Relaxed);
+        let permit = member.write_window.admit(envelope.len(), is_retry, R::now(), self.deadline).await;
+        let (Ok(permit), Some(leader)) = (permit, member.leadership.current()) else {
+            return Err(Refusal::NotLeader.into());
+        };
+        let (sender, outcome) = oneshot::channel();
+        R::spawn_detached(
+            "large proposal",
+            member.clone().propose_large(leader, envelope.clone(), permit, sender),
+        );
+        outcome.await.unwrap_or(Err(Refusal::Unknown.into()))
     }
 
     fn is_pending(&self) -> bool {
@@ -72,7 +85,8 @@ impl<R: Runtime> Consensus<R> {
         is_pending: impl Fn() -> bool + Send + Sync,
     ) -> impl Future<Output = Result<LogPosition, ProposalError>> + Send {
         // Not an `async fn`, which would hold the envelope twice.
-        let request = Propose { member: &self.member, envelope, is_pending };
+        let request =
+            Propose { member: &self.member, deadline, is_retry: false.into(), envelope, is_pending };
         async move { request.member.call_with_retries(&request, deadline).await }
     }
 
@@ -83,6 +97,40 @@ impl<R: Runtime> Consensus<R> {
 }
 
 impl<R: Runtime> RaftMember<R> {
+    async fn propose_to(&self, leader: Leader, envelope: Bytes) -> Result<LogPosition, Miss> {
+        if leader.id != self.local.member_id {
+            let outcome = self.forwarded_proposals.push(ForwardedProposal { leader, envelope });
+            return outcome.await.unwrap_or(Err(Refusal::Unknown.into()));
+        }
+        match self.submit(envelope, leader.term).await?.await {
+            Err(Refusal::Unknown) => Err(Box::pin(self.settle_own(leader.term)).await),
+            outcome => Ok(outcome?),
+        }
+    }
+
+    /// Keeps `permit` until this member has applied the proposal. Its bytes stay in flight even if the client gives up.
+    async fn propose_large(
+        self: Arc<Self>,
+        leader: Leader,
+        envelope: Bytes,
+        permit: Permit,
+        mut client: oneshot::Sender<Result<LogPosition, Miss>>,
+    ) {
+        let (sent, mut proposal) = (R::now(), pin!(self.propose_to(leader, envelope)));
+        let outcome = match select(&mut proposal, client.closed()).await {
+            Either::First(outcome) => Some(outcome),
+            Either::Second(()) => timeout::<R, _>(LINGER, proposal).await,
+        };
+        if let Some(outcome) = outcome {
+            let _ = client.send(outcome);
+            let Ok(position) = outcome else { return };
+            if let Some(applied) = self.replica.applied.wait(position.index) {
+                timeout::<R, _>(LINGER, applied).await;
+            }
+        }
+        permit.measure(sent, R::now());
+    }
+
     /// Hands a proposal to openraft, which appends it only if this member leads in `term`. Returns the wait for its
     /// outcome.
     async fn submit(

@@ -1,20 +1,18 @@
 //! Read indexes for linearizable reads.
 //!
 //! One quorum round of the leader serves all reads that were queued when it began. A read that arrives
-//! during a round waits for the next one: the round may have confirmed a commit index that is older than
+//! during a round needs another one: the round may have confirmed a commit index that is older than
 //! the read.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use openraft::ReadPolicy;
-use openraft::raft::linearizable_read::LinearizerOption;
-
+use super::confirm::Confirmed;
 use super::leader_call::{CallError, LeaderRequest};
 use super::{Consensus, RaftMember};
-use crate::codec::peer::{Refusal, Reply, Request};
-use crate::runtime::channel::BatchQueue;
-use crate::runtime::channel::batch_queue::respond_to_all;
+use crate::codec::peer::{Purpose, Refusal, Reply, Request};
+use crate::runtime::channel::batch_queue::{Queued, respond_to_all};
+use crate::runtime::channel::{BatchQueue, Pace};
 use crate::runtime::{Either, Instant, Observation, Runtime, select, timeout};
 use crate::state::{ReadSet, View};
 use crate::types::Gauges;
@@ -79,6 +77,11 @@ impl<R: Runtime> Consensus<R> {
         self.member.reads.serve().await
     }
 
+    /// The same by a round of its own, for a caller that batches its requests.
+    pub(crate) async fn confirm_leadership(&self) -> Result<Confirmed, Refusal> {
+        self.member.confirm().await
+    }
+
     /// The term of the last applied entry.
     pub(crate) fn applied_term(&self) -> u64 {
         self.member.replica.milestones.borrow().term
@@ -127,36 +130,32 @@ impl<R: Runtime> Consensus<R> {
 impl<R: Runtime> RaftMember<R> {
     /// Runs quorum rounds for queued reads. Runs until its task is dropped.
     pub async fn serve_reads(self: Arc<Self>) {
-        loop {
-            let reads = self.reads.local.take(usize::MAX).await;
-            let policy = ReadPolicy::ReadIndex;
-            mutant!(LeaseRead => let policy = ReadPolicy::LeaseRead);
-            // A round waits for the heartbeat in flight and for its own, so it can take two round trips.
-            let limit = self.leadership.election_timeout;
-            let round =
-                self.raft.get_read_linearizer(LinearizerOption::from(policy).with_wait_timeout(limit));
-            let outcome = match timeout::<R, _>(limit, round).await {
-                Some(Ok(linearizer)) => Ok(Some(linearizer.read_log_id().index())),
-                Some(Err(error)) if error.fatal().is_some() => Err(Refusal::Stopped),
-                Some(Err(_)) | None => Err(Refusal::NotLeader),
-            };
-            sometimes!("a read arrives during a quorum round", !self.reads.local.is_empty());
-            mutant!(ReadJoinsRunningRound if !self.reads.local.is_empty() =>
-                respond_to_all(self.reads.local.take_queued(usize::MAX), &outcome));
-            respond_to_all(reads, &outcome);
-        }
+        let queue = &self.reads.local;
+        match Pace::new(1)
+            .serve::<R, _, _, _>(queue, || self.serve_batch(queue.take_queued(usize::MAX)))
+            .await {}
+    }
+
+    async fn serve_batch(&self, reads: Vec<Queued<(), Outcome>>) {
+        let outcome = self.confirm().await.map(|confirmed| Some(confirmed.index));
+        sometimes!("a read arrives during a quorum round", !self.reads.local.is_empty());
+        mutant!(ReadJoinsRunningRound if !self.reads.local.is_empty() =>
+            respond_to_all(self.reads.local.take_queued(usize::MAX), &outcome));
+        respond_to_all(reads, &outcome);
     }
 
     /// Forwards queued reads to the leader, all in one message. Runs until its task is dropped.
     pub async fn forward_reads(self: Arc<Self>) {
-        loop {
-            let reads = self.reads.forwarded.take(usize::MAX).await;
-            let outcome = match self.send_to_leader(Request::ReadIndex).await {
-                Some(Reply::ReadIndex(outcome)) => outcome,
-                _ if mutant!(FailedReadIndexCountsAsEmptyLog) => Ok(None),
-                _ => Err(Refusal::NotLeader),
-            };
-            respond_to_all(reads, &outcome);
-        }
+        let queue = &self.reads.forwarded;
+        match Pace::new(1).serve::<R, _, _, _>(queue, || self.ask_leader(queue.take_queued(usize::MAX))).await {}
+    }
+
+    async fn ask_leader(&self, reads: Vec<Queued<(), Outcome>>) {
+        let outcome = match self.send_to_leader(Purpose::Control, Request::ReadIndex).await {
+            Some(Reply::ReadIndex(outcome)) => outcome,
+            _ if mutant!(FailedReadIndexCountsAsEmptyLog) => Ok(None),
+            _ => Err(Refusal::NotLeader),
+        };
+        respond_to_all(reads, &outcome);
     }
 }

@@ -23,7 +23,7 @@ impl<R: Runtime> RaftMember<R> {
         stalled.is_some() && stalled == self.wal.waits_since()
     }
 
-    /// Reports a disk that hangs, and gives leadership away. Runs until its task is dropped.
+    /// Reports a disk that hangs. `placement` gives leadership away if another disk is better. Runs until its task is dropped.
     pub async fn watch_disk(self: Arc<Self>) {
         let limit = MIN_LIMIT.max(self.leadership.election_timeout * ELECTION_TIMEOUTS);
         let (mut seen, mut looks, mut looks_without_value) = (None, 0, 0);
@@ -55,8 +55,6 @@ impl<R: Runtime> RaftMember<R> {
                     "a log sync is stalled, so this member cannot persist anything; check its disk"
                 );
                 sometimes!("a leader's disk hangs", self.leadership.is_leader());
-                // openraft may wait for the disk itself. It then sends no heartbeats, and the others elect a leader.
-                self.begin_transfer().await;
             }
         }
     }

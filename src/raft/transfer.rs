@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use openraft::async_runtime::watch::WatchReceiver;
 
+use super::leadership::Leader;
 use super::{Consensus, RaftMember};
 use crate::codec::peer::{Purpose, Request};
 use crate::runtime::Runtime;
@@ -17,7 +18,7 @@ const READY_POLL: Duration = Duration::from_millis(20);
 const MAX_LAG: u64 = 1000;
 
 impl<R: Runtime> Consensus<R> {
-    /// Transfers leadership to the connected voter with the longest log, and waits until another member leads.
+    /// Transfers leadership to the best other voter, and waits until another member leads.
     /// Does nothing on a member that does not lead.
     pub async fn transfer_leadership(&self) {
         if !mutant!(StopKeepsLeadership) && self.member.begin_transfer().await {
@@ -29,37 +30,69 @@ impl<R: Runtime> Consensus<R> {
     /// until `successor` responds and has caught up, so the caller needs a timeout.
     pub async fn transfer_leadership_to(&self, successor: u64) {
         let member = &self.member;
-        let (_, needed) = member.progress(successor);
-        while successor != member.local.member_id && member.leadership.is_leader() {
-            if member.can_take_over(successor, needed).await {
-                // An error means that openraft has already ended.
-                if member.raft.trigger().transfer_leader(successor).await.is_ok() {
-                    member.successor_elected().await;
-                }
-                return;
-            }
-            R::sleep(READY_POLL).await;
+        if member.successor_ready(successor).await && member.transfer_to(successor).await {
+            member.successor_elected().await;
         }
+        member.note_chosen(successor).await;
     }
 }
 
 impl<R: Runtime> RaftMember<R> {
-    /// Begins a transfer to the connected voter with the longest log. False if this member does not lead, or is alone.
+    /// Begins a transfer to the preferred healthy voter, or else to the connected one with the longest log.
+    /// False if this member does not lead, or is alone.
     pub async fn begin_transfer(&self) -> bool {
         let leadership = &self.leadership;
         let membership = leadership.server.borrow_watched().membership_config.clone();
         let others = membership.voter_ids().filter(|id| *id != leadership.member_id);
         let is_connected = |id| self.peers.connected_since(id).is_some() || mutant!(LostMemberSucceeds);
-        let ranked = others.map(|id| (is_connected(id), self.progress(id).0, id));
-        let Some((.., successor)) = ranked.max().filter(|_| leadership.is_leader()) else { return false };
-        // An error means that openraft has already ended.
+        let survey = self.survey();
+        let rank = |id| {
+            let is_slow = survey.voters.iter().any(|other| survey.is_slower(id, *other));
+            let (matched, last) = self.progress(id);
+            let is_good =
+                !is_slow && !survey.doubtful.contains(&id) && matched.is_some_and(|it| it + MAX_LAG >= last);
+            (is_connected(id), if is_good { survey.priority(id) } else { 0 }, matched, is_good, id)
+        };
+        let Some((.., successor)) = others.map(rank).max().filter(|_| leadership.is_leader()) else {
+            return false;
+        };
+        self.transfer_to(successor).await
+    }
+
+    /// Begins a transfer. False if openraft has ended.
+    pub(super) async fn transfer_to(&self, successor: u64) -> bool {
+        #[cfg(mutants)]
+        R::observe(crate::runtime::Observation::TransferBegan { successor });
         self.raft.trigger().transfer_leader(successor).await.is_ok()
+    }
+
+    /// Lets `successor` campaign without waiting for the rest of this leader's log, which may never arrive.
+    pub(super) async fn urge(&self, successor: u64, term: u64) {
+        let vote = Leader { id: self.local.member_id, term }.vote();
+        let request = Request::TransferLeader { vote, to: successor, last: None };
+        // If it is lost, the followers elect a leader after their timeout.
+        let _ = self
+            .peers
+            .call(successor, Purpose::Control, request.into(), self.leadership.election_timeout)
+            .await;
+    }
+
+    /// Waits until `successor` can take over. False if it is this member, or this member does not lead.
+    pub(super) async fn successor_ready(&self, successor: u64) -> bool {
+        let (_, needed) = self.progress(successor);
+        while successor != self.local.member_id && self.leadership.is_leader() {
+            if self.can_take_over(successor, needed).await {
+                return true;
+            }
+            R::sleep(READY_POLL).await;
+        }
+        false
     }
 
     /// Whether `successor` has the log up to `needed`, keeps up with it, and responds now.
     async fn can_take_over(&self, successor: u64, needed: u64) -> bool {
         let (matched, last) = self.progress(successor);
-        let limit = self.leadership.election_timeout;
+        let limit = 2 * self.leadership.election_timeout;
         matched.is_some_and(|matched| matched >= needed && matched + MAX_LAG >= last)
             && self.peers.call(successor, Purpose::Control, Request::Ping.into(), limit).await.is_ok()
     }

@@ -176,7 +176,7 @@ pub enum Observation {
         term: u64,
         /// The lease clock after the tick, in milliseconds.
         clock_ms: u64,
-        /// The renewed leases.
+        /// The renewed leases. In a delegating tick, the rest of [`crate::types::LeaseTick::renewed`] follows.
         renewed: Vec<LeaseId>,
         /// The expired leases, in order.
         expired: Vec<LeaseId>,
@@ -200,5 +200,19 @@ pub enum Observation {
         request_id: RequestId,
         /// The revision after it.
         revision: i64,
+    },
+    /// The leader begins to hand over.
+    #[cfg(mutants)]
+    TransferBegan {
+        /// The id of the member that is to lead.
+        successor: u64,
+    },
+    /// The leader answers a keep-alive.
+    #[cfg(mutants)]
+    KeepAliveAnswered {
+        /// The lease.
+        id: LeaseId,
+        /// 0 for an unknown lease.
+        ttl: i64,
     },
 }

@@ -1,7 +1,7 @@
 //! Downgrades: the cluster goes back to a level that members of the older version support (etcd:MA13).
 
 use super::{State, digest};
-use crate::types::limits::V2_LEVEL;
+use crate::types::limits::{COMMON_LEVEL, DELEGATION_LEVEL, V2_LEVEL};
 use crate::types::{Downgrade, DowngradeStep, Error, Response};
 
 impl State {
@@ -32,7 +32,15 @@ impl State {
             }
             (DowngradeStep::Enable(target), None) => Some(Downgrade { target, newer_level: self.level }),
             (DowngradeStep::LowerLevel, downgrade) => {
+                let newer = self.level;
                 self.level = self.usable_level();
+                if newer >= DELEGATION_LEVEL && self.level < DELEGATION_LEVEL {
+                    self.end_delegations();
+                    // The cluster may have skipped the version of the v2 API, which not every release knows.
+                    if self.v2.summary().is_none() {
+                        self.level = COMMON_LEVEL;
+                    }
+                }
                 if self.level < V2_LEVEL {
                     assert_eq!(
                         self.v2.summary(),

@@ -2,9 +2,10 @@
 
 use super::State;
 use super::digest;
+use crate::lease::Leases;
 use crate::mvcc::Write;
 use crate::types::limits::{MAX_TICK_EXPIRED_KEYS, MAX_TICK_EXPIRIES};
-use crate::types::{Error, Event, LeaseId, LeaseTick, LeaseTickResponse, Response};
+use crate::types::{Error, Event, LeaseId, LeaseRecord, LeaseTick, LeaseTickResponse, Response};
 
 impl State {
     pub(super) fn grant(&mut self, id: LeaseId, ttl: i64) -> Result<Response, Error> {
@@ -30,28 +31,72 @@ impl State {
     /// Advances the lease clock. Then, in this order: starts pending leases, renews leases, and expires
     /// the leases that are due, each under its own revision. Expiries are limited; the next tick
     /// continues with the rest.
+    ///
+    /// A delegating tick returns and delegates leases instead of starting and renewing them. Any other tick, and the
+    /// first of a term, gives all delegated leases their whole TTL, because their last renewal is not known.
     pub(super) fn tick(&mut self, tick: &LeaseTick, events: &mut Vec<Event>) -> Result<Response, Error> {
-        let before = self.leases.clock();
+        let (before, term, delegation) =
+            (self.leases.clock(), self.leases.term(), tick.delegation(self.level));
         self.leases.advance(tick.term, tick.clock_ms)?;
         self.tick_v2();
-        let pending = self.leases.take_pending();
-        for id in &pending {
-            self.renew(*id, before);
+        if tick.term != term || delegation.is_none() {
+            for id in self.leases.delegated().collect::<Vec<_>>() {
+                sometimes!("a delegated lease gets its whole TTL");
+                self.change_lease(|leases| leases.restart(id, 0));
+            }
+        }
+        #[cfg(mutants)]
+        let pending: Vec<LeaseId> = self.leases.pending().collect();
+        match delegation {
+            Some(delegation) => {
+                for (id, renewed_ms) in delegation.returned() {
+                    self.change_lease(|leases| leases.take_back(id, renewed_ms));
+                }
+            }
+            None => {
+                for id in self.leases.take_pending() {
+                    self.change_lease(|leases| leases.renew(id, before));
+                }
+            }
         }
         mutant!(KeysGoBeforeLease => return super::mutants::tick_keys_first(self, tick, before, events));
-        let ttls = tick.renewed.iter().map(|id| self.renew(*id, before)).collect();
+        let ttls = self.renew(tick, before);
         mutant!(FreshLeaseUnknown => let ttls = super::mutants::without_pending(ttls, tick, &pending));
         let expired = self.expire(events);
         Ok(Response::LeaseTick(LeaseTickResponse { ttls, expired }))
     }
 
-    /// Restarts the TTL of a lease, unless it had expired when the clock was `before`. Returns the
-    /// granted TTL, 0 if there is no such lease.
-    pub(super) fn renew(&mut self, id: LeaseId, before: u64) -> i64 {
-        let Some((old, new)) = self.leases.renew(id, before) else { return 0 };
+    /// Renews or delegates the leases of `tick`, except those that had expired when the clock was `before`. Returns
+    /// their granted TTLs, 0 if there is no such lease.
+    pub(super) fn renew(&mut self, tick: &LeaseTick, before: u64) -> Vec<i64> {
+        match tick.delegation(self.level) {
+            Some(it) => it
+                .delegated
+                .iter()
+                .map(|id| self.change_lease(|leases| leases.delegate(*id, before)))
+                .collect(),
+            None => {
+                tick.renewed.iter().map(|id| self.change_lease(|leases| leases.renew(*id, before))).collect()
+            }
+        }
+    }
+
+    /// Leaves no lease that an earlier state machine version would never expire.
+    pub(super) fn end_delegations(&mut self) {
+        for id in self.leases.delegated().collect::<Vec<_>>() {
+            self.change_lease(|leases| leases.make_pending(id));
+        }
+    }
+
+    /// `change` returns the old and the new record. Returns the lease's TTL, 0 without a change.
+    fn change_lease(
+        &mut self,
+        change: impl FnOnce(&mut Leases) -> Option<(LeaseRecord, LeaseRecord)>,
+    ) -> i64 {
+        let Some((old, new)) = change(&mut self.leases) else { return 0 };
         self.accumulators.remove(digest::lease(&old));
         self.accumulators.add(digest::lease(&new));
-        self.touched_leases.push(id);
+        self.touched_leases.push(new.id);
         new.ttl
     }
 
@@ -69,23 +114,44 @@ impl State {
         leases < MAX_TICK_EXPIRIES && keys < MAX_TICK_EXPIRED_KEYS
     }
 
+    /// The leases that `tick` returns if it is applied next, each with the clock at its last renewal.
+    fn returned(&self, tick: &LeaseTick) -> impl Iterator<Item = (LeaseId, u64)> {
+        let delegation = tick.delegation(self.level).filter(|_| tick.term == self.leases.term());
+        delegation.into_iter().flat_map(|delegation| delegation.returned())
+    }
+
+    /// False if `tick` certainly ends no lease if it is applied next.
+    pub(super) fn may_expire(&self, tick: &LeaseTick) -> bool {
+        let returned =
+            self.returned(tick).filter_map(|(id, ms)| Some(self.leases.get(id)?.deadline_from(ms)));
+        self.leases
+            .next_check()
+            .into_iter()
+            .chain(returned)
+            .any(|at| at <= tick.clock_ms.max(self.leases.clock()))
+    }
+
     /// The leases that `tick` ends if it is applied next. Empty if no lease has a key.
     pub(super) fn expiring(&self, tick: &LeaseTick) -> Vec<LeaseId> {
         let (before, mut expiring, mut keys) = (self.leases.clock(), Vec::new(), 0);
-        let may_expire = self.leases.next_check().is_some_and(|at| at <= tick.clock_ms.max(before));
-        if !may_expire || self.leases.attached().keys == 0 {
+        if !self.may_expire(tick) || self.leases.attached().keys == 0 {
             return expiring;
         }
         let mut leases = self.leases.clone();
         if leases.advance(tick.term, tick.clock_ms).is_err() {
             return expiring;
         }
+        for (id, renewed_ms) in self.returned(tick) {
+            leases.take_back(id, renewed_ms);
+        }
+        let renewed =
+            tick.delegation(self.level).map_or(&tick.renewed[..], |delegation| delegation.delegated);
         while State::expires_more(expiring.len(), keys)
             && let Some(id) = leases.first_due()
         {
             leases.keep_first_keys(id, MAX_TICK_EXPIRED_KEYS);
             let lease = leases.revoke(id).expect("a due lease exists");
-            if lease.deadline() <= Some(before) || !tick.renewed.contains(&id) {
+            if lease.deadline() <= Some(before) || !renewed.contains(&id) {
                 expiring.push(id);
                 keys += lease.keys().count();
             }

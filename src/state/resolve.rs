@@ -103,8 +103,7 @@ impl State {
                 self.leases.get(*id).is_some_and(|lease| lease.keys().nth(MANY_KEYS).is_some())
             }
             Command::LeaseTick(tick) => {
-                self.leases.attached().keys >= MANY_KEYS as u64
-                    && self.leases.next_check().is_some_and(|at| at <= tick.clock_ms)
+                self.leases.attached().keys >= MANY_KEYS as u64 && self.may_expire(tick)
                     || self.v2.expires_many(tick.clock_ms.max(self.leases.clock()), MANY_KEYS)
             }
             _ => false,

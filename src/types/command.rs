@@ -113,5 +113,42 @@ pub struct LeaseTick {
     /// The clock's new value in milliseconds. A smaller value than the current one has no effect.
     pub clock_ms: u64,
     /// Leases kept alive since the last tick, at most `limits::MAX_TICK_RENEWALS`.
+    ///
+    /// From state machine version 4 on, the id 0, which no lease has, makes this a *delegating* tick. The leases before
+    /// it are delegated to the leader. After it come the leases that the leader returns, each followed by the clock at
+    /// its last renewal.
     pub renewed: Vec<LeaseId>,
+}
+
+/// The content of a delegating tick.
+#[derive(Clone, Copy)]
+pub(crate) struct Delegation<'a> {
+    pub delegated: &'a [LeaseId],
+    returned: &'a [[i64; 2]],
+}
+
+impl Delegation<'_> {
+    /// The returned leases, each with the clock at its last renewal.
+    pub fn returned(self) -> impl Iterator<Item = (LeaseId, u64)> {
+        self.returned.iter().map(|[id, renewed_ms]| (*id, renewed_ms.cast_unsigned()))
+    }
+}
+
+impl LeaseTick {
+    /// Makes this tick delegate the leases that it renews, and return `returned`.
+    pub(crate) fn delegate(&mut self, returned: impl Iterator<Item = (LeaseId, u64)>) {
+        assert!(!self.renewed.contains(&0), "0 separates the two lists");
+        self.renewed.push(0);
+        self.renewed.extend(returned.flat_map(|(id, renewed_ms)| [id, renewed_ms.cast_signed()]));
+    }
+
+    /// `None` unless this is a delegating tick to a state machine of version `level`.
+    pub(crate) fn delegation(&self, level: u32) -> Option<Delegation<'_>> {
+        let end = self
+            .renewed
+            .iter()
+            .position(|id| *id == 0)
+            .filter(|_| level >= super::limits::DELEGATION_LEVEL)?;
+        Some(Delegation { delegated: &self.renewed[..end], returned: self.renewed[end + 1..].as_chunks().0 })
+    }
 }

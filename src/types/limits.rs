@@ -93,11 +93,12 @@ pub const ALARM_LEVEL: u32 = 2;
 pub const MAX_ALARMS: usize = 1000;
 /// The level from which on the cluster knows downgrades. A downgrade leads no further back.
 pub const DOWNGRADE_LEVEL: u32 = 2;
-/// The version that brought the v2 API. A cluster moves to it only if a member serves that API.
+/// The version that brought the v2 API. A cluster stops at it only if a member serves that API.
 pub(crate) const V2_LEVEL: u32 = 3;
-/// Newest version of the replicated state machine that this build can run. Tests have one more, without any change, so
-/// that clusters with members of different versions can be tested.
-pub const MAX_LEVEL: u32 = if cfg!(any(test, mutants)) { V2_LEVEL + 1 } else { V2_LEVEL };
+/// The version that brought delegated leases.
+pub(crate) const DELEGATION_LEVEL: u32 = 4;
+/// Newest version of the replicated state machine that this build can run.
+pub const MAX_LEVEL: u32 = DELEGATION_LEVEL;
 /// Pause between two passes in which a member verifies its data in memory and on the disk. Short in the simulator.
 pub const SCRUB_INTERVAL_MS: u64 = if cfg!(mutants) { 3000 } else { 600_000 };
 /// Version reported to clients (etcd:CC1).

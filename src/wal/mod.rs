@@ -24,6 +24,7 @@ pub(crate) mod scan;
 pub(crate) mod segment;
 mod shared;
 mod spares;
+mod sync_times;
 mod write_batch;
 mod writer;
 
@@ -227,6 +228,10 @@ impl<R: Runtime> Wal<R> {
     /// The current vote.
     pub fn vote(&self) -> Option<Vote> {
         self.shared.lock().state.vote
+    }
+
+    pub(crate) fn sync_times(&self) -> sync_times::SyncTimes {
+        *crate::runtime::lock(&self.shared.sync_times)
     }
 
     /// The current commit position.

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
 
+use super::sync_times::SyncTimes;
 use crate::codec::log::Extent;
 use crate::metrics::{Counter, Histogram, Page};
 use crate::runtime::channel::{Notify, oneshot};
@@ -43,6 +44,7 @@ pub(super) struct Shared<R: Runtime> {
     pub(super) closing: Notify,
     /// Seconds that a write with its sync takes.
     pub(super) sync_seconds: Histogram,
+    pub(super) sync_times: Mutex<SyncTimes>,
     pub(super) written_bytes: Counter,
 }
 
@@ -71,6 +73,7 @@ impl<R: Runtime> Shared<R> {
             waits_since: Mutex::new(None),
             closing: Notify::new(),
             sync_seconds,
+            sync_times: Mutex::default(),
             written_bytes,
         }
     }

@@ -25,6 +25,11 @@ use super::write_batch::{PADDING_BYTES, WriteBatch, encoded_bytes};
 const SLOW_SYNC: Duration = Duration::from_secs(1);
 /// Maximum length of a batch of several operations, which bounds the latency of the first.
 const MAX_BATCH_BYTES: usize = 4 * 1024 * 1024;
+/// The same where even a small sync takes [`LONG_SYNC`], because the size of a batch then limits the throughput. It is at
+/// most [`MEMORY_PART`] of the memory.
+const LONG_BATCH_BYTES: u64 = 64 << 20;
+const LONG_SYNC: Duration = Duration::from_millis(100);
+const MEMORY_PART: u64 = 128;
 /// The length of a segment for an oversized entry is a multiple of this.
 const SEGMENT_UNIT_BYTES: u64 = 4096;
 /// Time between attempts to write while the disk is full.
@@ -165,12 +170,18 @@ impl<R: Runtime> Writer<R> {
             }
         }
         let Some(active) = &self.active else { return Ok(true) };
-        let limit = if buggify!("short log batch") { needed } else { MAX_BATCH_BYTES.max(needed) };
+        let limit = if buggify!("short log batch") { needed } else { self.max_batch_bytes().max(needed) };
         let (tail, free) = (active.tail, active.free_for_entries().max(needed));
         let batch = self.next_batch(&tail, free.min(limit));
         mutant!(AckBeforeSync => let batch = super::mutants::acknowledge_early(self, batch));
         self.write_and_sync(batch).await?;
         Ok(true)
+    }
+
+    fn max_batch_bytes(&self) -> usize {
+        let is_slow = crate::runtime::lock(&self.shared.sync_times).floor >= LONG_SYNC;
+        let spare = is_slow.then(R::memory).flatten().map_or(0, |memory| memory.total_bytes / MEMORY_PART);
+        MAX_BATCH_BYTES.max(spare.min(LONG_BATCH_BYTES) as usize)
     }
 
     /// Moves pending operations into a batch of at most `max_bytes`.
@@ -192,10 +203,11 @@ impl<R: Runtime> Writer<R> {
             let end = active.tail.end + u32::try_from(bytes.len()).expect("segments are below 4 GiB");
             assert!(end <= active.capacity, "a batch must fit into its segment");
             self.shared.written_bytes.add_size(bytes.len());
-            let began = R::now();
+            let (began, length) = (R::now(), bytes.len());
             let written = active.write_sync(bytes).await;
             let took = R::now() - began;
             self.shared.sync_seconds.observe_time(took);
+            crate::runtime::lock(&self.shared.sync_times).note(length, took, began + took);
             if took >= SLOW_SYNC {
                 tracing::warn!(took_ms = took.as_millis(), disk = self.disk.display(), "slow disk sync");
             }

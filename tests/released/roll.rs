@@ -47,14 +47,11 @@ fn roll() {
         members[0].flags.pop();
         members[0].start(current);
         load.step(&members, &format!("{commit} refuses a migrated directory"));
-    } else if FORMAT_2.contains(&commit.as_str()) {
-        one_at_a_time(&mut members, current, &load, None);
-        downgrade(&members, DowngradeAction::Enable, "3.6.0");
-        one_at_a_time(&mut members, &released, &load, Some(current));
-        downgrade(&members, DowngradeAction::Cancel, "3.7.0");
     } else {
         one_at_a_time(&mut members, current, &load, None);
-        one_at_a_time(&mut members, &released, &load, None);
+        downgrade(&members, DowngradeAction::Enable, "3.6.0");
+        one_at_a_time(&mut members, &released, &load, FORMAT_2.contains(&commit.as_str()).then_some(current));
+        downgrade(&members, DowngradeAction::Cancel, "3.7.0");
     }
     load.is_over.store(true, Ordering::Relaxed);
     writers.into_iter().for_each(|writer| writer.join().expect("no writer gives up"));

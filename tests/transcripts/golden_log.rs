@@ -22,6 +22,11 @@ fn the_log_of_level_2_leads_to_the_same_state() {
     check("level-2.log", level_2);
 }
 
+#[test]
+fn the_log_of_level_4_leads_to_the_same_state() {
+    check("level-4.log", level_4);
+}
+
 /// Applies the log in `tests/data`. Its last line is the digest of the state. A missing log is written; a log that
 /// exists is never changed.
 fn check(name: &str, commands: impl FnOnce() -> Vec<Command>) {
@@ -144,4 +149,24 @@ fn level_2() -> Vec<Command> {
         Command::Downgrade(DowngradeStep::End),
         Command::Downgrade(DowngradeStep::Enable(target)),
     ]
+}
+
+fn level_4() -> Vec<Command> {
+    let grant = |id| Command::LeaseGrant { id, ttl: 10 };
+    let tick = |term, clock_ms, renewed: &[i64]| {
+        Command::LeaseTick(LeaseTick { term, clock_ms, renewed: renewed.to_vec() })
+    };
+    let mut commands = vec![Command::RaiseLevel(4)];
+    commands.extend((1..=6).map(grant));
+    commands.extend([
+        tick(1, 100, &[1, 2, 3, 4, 5, 6, 0]),
+        tick(1, 20_000, &[0, 1, 100, 2, 19_000]),
+        tick(2, 20_100, &[3, 4, 5, 0]),
+        tick(2, 21_000, &[]),
+        tick(2, 22_000, &[4, 5, 0]),
+        Command::LeaseRevoke { id: 5 },
+        grant(5),
+        tick(2, 23_000, &[0, 5, 22_000]),
+    ]);
+    commands
 }

@@ -34,6 +34,7 @@ pub mod restored;
 mod silence;
 mod space;
 pub mod state_difference;
+pub mod tick;
 mod timing;
 pub mod v2;
 pub mod versions;

@@ -21,11 +21,13 @@ pub struct Timing {
     pub latency_ns: u64,
     /// Time in which a link carries what may be queued ahead of a request.
     pub backlog_ns: u64,
+    /// Time in which a client sends or receives the large values that may be ahead of a response.
+    pub transfer_ns: u64,
 }
 
 impl Default for Timing {
     fn default() -> Self {
-        Timing { election_ns: 1_000_000_000, sync_ns: 0, latency_ns: 0, backlog_ns: 0 }
+        Timing { election_ns: 1_000_000_000, sync_ns: 0, latency_ns: 0, backlog_ns: 0, transfer_ns: 0 }
     }
 }
 
@@ -33,6 +35,11 @@ impl Timing {
     /// What disks and links add to a request.
     pub fn delay_ns(self) -> u64 {
         SYNCS * self.sync_ns + MESSAGES * self.latency_ns + self.backlog_ns
+    }
+
+    /// The same for a request of any size.
+    pub fn large_delay_ns(self) -> u64 {
+        self.delay_ns() + self.transfer_ns
     }
 
     /// The election timeout that members use.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde_json::json;
 use sim_workloads::scenario::plan::Plan;
-use sim_workloads::scenario::{Scenario, client_fault};
+use sim_workloads::scenario::{Scenario, client_fault, plan};
 
 use super::faults::is_possible;
 use super::processes::OWN_FLAGS;
@@ -71,6 +71,8 @@ pub fn chaos(operand: &str, seeds: RangeInclusive<u64>, command: &ChaosCommand<'
     let mut is_good = true;
     for seed in seeds {
         let mut entry = Entry::draw(operand, seed, None)?;
+        // Real processes have the environment of their machine.
+        entry.plan = plan::draw(&scenario_files::find(operand)?.read()?, seed);
         entry.plan.client_faults =
             command.program.map(|_| client_fault::draw(&scenario, seed)).unwrap_or_default();
         let folder = folder_of(&entry);

@@ -351,7 +351,7 @@ impl<'a> Lines<'a> {
                     let ids = ids.iter().filter(|id| subject.leases.contains(id));
                     ids.map(|id| format!("{change} lease {id}, ")).collect::<String>()
                 };
-                let changes = named("renews", renewed) + &named("expires", expired);
+                let changes = named("renews", sim_check::tick::lists(renewed).0) + &named("expires", expired);
                 (!changes.is_empty()).then(|| format!("{changes}at {clock_ms} ms of the lease clock"))
             }
             _ => None,

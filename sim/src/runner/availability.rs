@@ -4,48 +4,14 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use sim_check::{Demand, JudgedTime, Timing};
+use sim_check::{Demand, JudgedTime};
+use sim_workloads::scenario::Scenario;
 use sim_workloads::scenario::exemptions::Exemption;
-use sim_workloads::scenario::plan::Plan;
-use sim_workloads::scenario::variation::Variation;
-use sim_workloads::scenario::{Scenario, routes};
-use sim_world::rng::Latency;
 
 const MS: u64 = 1_000_000;
-/// Bytes that each client may have queued on a link, if its requests are small.
-const SMALL_BACKLOG_BYTES: u64 = 2048;
 
 pub fn demand(scenario: &Scenario) -> Demand {
-    if scenario.is_exempt(Exemption::Availability) {
-        Demand::Never
-    } else if scenario.is_exempt(Exemption::HalfFailedLeader) {
-        Demand::UnlessLeaderHalfFailed
-    } else {
-        Demand::Always
-    }
-}
-
-/// The timers and delays of a run whose disks take `sync` without a fault.
-pub fn timing(scenario: &Scenario, plan: &Plan, sync: Latency) -> Timing {
-    let is_large = plan.has_large_values() || plan.variations.contains(&Variation::LongTxns);
-    let each_bytes = if is_large { plan.cluster.max_request_bytes as u64 } else { SMALL_BACKLOG_BYTES };
-    // A forwarded write crosses two links.
-    let backlog_bytes = 2 * u64::from(scenario.clients) * each_bytes;
-    let election_ms = plan.cluster.flags.get("election-timeout").and_then(|ms| ms.parse::<u32>().ok());
-    Timing {
-        election_ns: election_ms.map_or(Timing::default().election_ns, |ms| u64::from(ms) * MS),
-        sync_ns: slow_ns(sync),
-        latency_ns: slow_ns(plan.network.latency()) + routes::longest_delay_ns(&plan.routes),
-        backlog_ns: scenario.link_bytes_per_second.map_or(0, |rate| backlog_bytes * 1000 / rate.max(1) * MS),
-    }
-}
-
-/// A delay that fewer than one draw in a hundred exceeds.
-fn slow_ns(latency: Latency) -> u64 {
-    match latency {
-        Latency::Uniform { max_ns, .. } => max_ns,
-        Latency::Exponential { min_ns, mean_ns } => min_ns + 5 * mean_ns,
-    }
+    if scenario.is_exempt(Exemption::Availability) { Demand::Never } else { Demand::Always }
 }
 
 /// [`JudgedTime`] of one seed or of a sweep, with the exemptions that were in force.

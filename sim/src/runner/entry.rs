@@ -5,7 +5,8 @@ use std::path::Path;
 use etched::mutants::Mutant;
 use serde::{Deserialize, Serialize};
 use sim_workloads::scenario::Scenario;
-use sim_workloads::scenario::plan::{self, Plan};
+use sim_workloads::scenario::environment::draw_plan;
+use sim_workloads::scenario::plan::Plan;
 
 use super::process::SeedProcess;
 use crate::build_info::Build;
@@ -40,7 +41,7 @@ impl Entry {
         Ok(Entry {
             about: String::new(),
             scenario: scenario.to_owned(),
-            plan: plan::draw(&file.read()?, seed),
+            plan: draw_plan(&file.read()?, seed),
             scenario_text: Some(file.text),
             seed,
             mutant: mutant.map(|mutant| mutant.id().to_owned()),

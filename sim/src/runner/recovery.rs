@@ -106,11 +106,12 @@ fn unread(run: &RunContext, clients: &Clients, is_probed: bool) -> Option<&'stat
     clients.readers.iter().any(|node| run.world.is_alive(*node)).then_some("the reading clients did not end")
 }
 
-/// The scenario's limit, which assumes election timeouts of a second. The leader pauses for sixty of them between two
+/// The scenario's limit, which assumes election timeouts of a second and no delays. The leader pauses for sixty of them between two
 /// replacements, and waits for ten before each.
 fn recovery_limit_ms(run: &RunContext, scenario: &Scenario) -> u64 {
     let longer_ms = (run.timing.election_ns / 1_000_000).saturating_sub(1000);
-    scenario.liveness_ms + if scenario.replaces_lost_members { 70 * longer_ms } else { 0 }
+    let slower_ms = (run.timing.settle_ns() - SETTLE_NS + run.timing.delay_ns()) / 1_000_000;
+    scenario.liveness_ms + 2 * slower_ms + if scenario.replaces_lost_members { 70 * longer_ms } else { 0 }
 }
 
 /// Time in which each member must serve a watch. A member that has lost its data may have to wait until the leader

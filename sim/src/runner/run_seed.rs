@@ -16,8 +16,10 @@ use sim_workloads::history_file::ExportedHistory;
 use sim_workloads::names::name_members;
 use sim_workloads::resources;
 use sim_workloads::run_context::RunContext;
+use sim_workloads::scenario::environment::draw_plan;
 use sim_workloads::scenario::exemptions::Exemption;
-use sim_workloads::scenario::plan::{self, Plan, Reseed};
+use sim_workloads::scenario::plan::{Plan, Reseed};
+use sim_workloads::scenario::timing::timing;
 use sim_workloads::scenario::variation::Variation;
 use sim_workloads::scenario::{Scenario, routes};
 use sim_workloads::timeline::{Event, Timeline};
@@ -65,7 +67,7 @@ pub fn run(name: &str, scenario: &Scenario, seed: u64, options: RunOptions) -> V
     let inline_bytes = RandomStream::new(seed, "plan.inline", 0, 0, 0).pick(&[1, 1, 8, 64, 512]).copied();
     etched::types::set_inline_bytes(inline_bytes.unwrap_or(1));
     set_replay_command(replay_command(name, seed, options.mutant));
-    let (plan, options) = (&options.plan.clone().unwrap_or_else(|| plan::draw(scenario, seed)), &options);
+    let (plan, options) = (&options.plan.clone().unwrap_or_else(|| draw_plan(scenario, seed)), &options);
     let Some(runbook) = RandomStream::new(seed, "plan.runbook", 0, 0, 0).pick(&scenario.runbooks) else {
         return run_era(name, scenario, seed, options, plan, Era::Whole).0;
     };
@@ -140,6 +142,7 @@ fn run_era(
     let mut context = RunContext::new(&world, &cluster.members, checks, until_ns, options.timeline.clone());
     (context.history, context.clients_hop) =
         (options.history.clone(), plan.variations.contains(&Variation::Hopping));
+    context.idle_ms = plan.environment.idle_ms;
     connect_checks(&context, &cluster);
     let features = options.with_features.then(|| Features::collect(&world, &cluster.members));
     let (nemesis, script) = (&nemesis(&context, &cluster, scenario, &plan), &Script::default());
@@ -180,8 +183,9 @@ fn nemesis(run: &RunContext, cluster: &Cluster, scenario: &Scenario, plan: &Plan
         cluster: cluster.clone(),
         usual_links: UsualLinks {
             latency: plan.network.latency(),
-            bytes_per_second: scenario.link_bytes_per_second,
+            bytes_per_second: plan.bytes_per_second(scenario),
         },
+        freeze: plan.environment.freeze,
         impairments: Impairments::new(run),
         wrong_data: Default::default(),
         lookout: Default::default(),
@@ -200,12 +204,10 @@ fn with_counts(verdict: Verdict, context: &RunContext, options: &RunOptions) -> 
 }
 
 fn check_config(cluster: &Cluster, scenario: &Scenario, plan: &Plan) -> CheckConfig {
-    let timing = availability::timing(scenario, plan, usual_disk(scenario).sync);
+    let timing = timing(scenario, plan);
     CheckConfig {
         voters: cluster.members.iter().map(|node| node.0).collect(),
-        // Heartbeats wait for a disk that has become slow, so its member may lose contact with the leader.
-        pre_vote_settle_ns: (scenario.sync_from_ms == 0)
-            .then_some(PRE_VOTE_SETTLE_NS.max(3 * timing.election_ns)),
+        pre_vote_settle_ns: Some(PRE_VOTE_SETTLE_NS.max(3 * timing.election_ns) + timing.delay_ns()),
         // It only doubles the check of the history, and takes exponential time in the writes with unknown outcomes.
         cross_check: !plan.skips_recovery && !plan.variations.contains(&Variation::Impatient),
         kept_revisions: plan.cluster.retention.kept_revisions(),
@@ -271,6 +273,7 @@ fn observe(run: &RunContext, cluster: &Cluster, seen: &Seen) {
     match seen.observation {
         Observation::Proposed { trace: None, .. }
         | Observation::RoleChanged { .. }
+        | Observation::KeepAliveAnswered { .. }
         | Observation::LeaseTicked { .. } => {
             let local_ns = run.world.clock(seen.node).now_ns();
             run.checks().on_local_clock(seen.node.0, local_ns);
@@ -311,8 +314,7 @@ async fn simulate(
     let operator = era.handover().map(|handover| handover.install(run, cluster));
     start_members(run, cluster, scenario)?;
     let _keep_alive = SimRuntime::spawn("keep alive", cluster.clone().keep_alive());
-    limit_links(run, *usual_links);
-    routes::schedule(world, &cluster.members, &plan.routes);
+    set_conditions(nemesis, plan);
     script.start(nemesis, &plan.steps);
     prepare_ambushes(nemesis, &plan.faults);
     let _nemesis = SimRuntime::spawn("nemesis", nemesis.clone().run(plan.faults.clone()));
@@ -358,6 +360,12 @@ async fn simulate(
     resources::trace_metrics(run, cluster);
     probe_stop(run, cluster).await?;
     Ok(End::Recovered(end_states))
+}
+
+fn set_conditions(Nemesis { run, usual_links, .. }: &Nemesis, plan: &Plan) {
+    limit_links(run, *usual_links);
+    routes::schedule(&run.world, &run.members, &plan.routes);
+    plan.environment.schedule(&run.world, &run.members, run.until_ns);
 }
 
 /// Tells the checks whether each open member reports a leader.

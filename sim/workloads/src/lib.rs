@@ -4,6 +4,7 @@
 
 pub mod clients;
 pub mod cluster;
+pub mod conditions;
 pub mod counters;
 pub mod faults;
 pub mod history_file;

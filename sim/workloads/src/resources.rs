@@ -30,7 +30,7 @@ const SAMPLE_PAUSES_MS: [u64; 8] = [61, 173, 107, 229, 83, 197, 131, 113];
 const PEER_CONNECTIONS: usize = 8;
 /// Tasks of an idle member, besides one for each link and for each connection. One of them is the blocking work of the
 /// scrub, which reads the checkpoint now and then.
-const TASKS: usize = 44;
+const TASKS: usize = 45;
 /// Timers of an idle member, besides those of requests to other members.
 const TIMERS: usize = 26;
 /// Further tasks, and timers, of a leader for each other member.

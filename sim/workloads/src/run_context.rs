@@ -3,13 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
 
+use etched::runtime::Runtime;
 use etched_testkit::Request;
 use etched_testkit::histogram::Histogram;
 use sim_check::circumstances::Circumstances;
 use sim_check::monitoring::Moment;
 use sim_check::{Awaited, Checked, Checks, Outcome, RequestNumber, Timing, Violation};
-use sim_world::{NodeId, World, lock};
+use sim_world::{NodeId, SimRuntime, World, lock};
 
 use crate::counters::{Counter, Counters};
 use crate::history_file::{Entry, ExportedHistory};
@@ -43,6 +45,8 @@ pub struct RunContext {
     pub history: Option<ExportedHistory>,
     /// Whether clients send each request to another member than the one before.
     pub clients_hop: bool,
+    /// The period in which clients send no reads and writes.
+    pub idle_ms: Option<(u32, u32)>,
 }
 
 impl RunContext {
@@ -64,6 +68,7 @@ impl RunContext {
             timeline,
             history: None,
             clients_hop: false,
+            idle_ms: None,
         }
     }
 
@@ -75,6 +80,22 @@ impl RunContext {
     /// The fault that was just recorded had no effect.
     pub(crate) fn retract_fault(&self) {
         self.timeline.retract_fault();
+    }
+
+    /// The fault that was just recorded lasts as long as the clients run.
+    pub(crate) fn prolong_fault(&self) {
+        self.timeline.prolong_fault(self.until_ns);
+        self.checks().on_fault(self.world.now_ns(), self.until_ns);
+    }
+
+    /// Waits for the end of the idle period, if it has begun. Returns whether the run goes on.
+    pub(crate) async fn goes_on(&self) -> bool {
+        let is_idle =
+            |(from, to): (u32, u32)| (from.into()..to.into()).contains(&(self.world.now_ns() / 1_000_000));
+        while self.idle_ms.is_some_and(is_idle) && !self.is_over() {
+            SimRuntime::sleep(Duration::from_secs(1)).await;
+        }
+        !self.is_over()
     }
 
     /// Adds an event to the clients' history, if the run exports one.

@@ -1,9 +1,10 @@
-//! What a link carries besides replies: the requests of protocol 1, and the additions of protocol 2.
+//! What a link carries besides replies: the requests of protocol 1, and later additions.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::{ALL_MESSAGES, Hello, Reply, Request};
+use super::{ALL_MESSAGES, Hello, Reply, Request, VITALS};
+use crate::types::Vote;
 
 /// The condition under which a leader appends a forwarded proposal: it leads in `term`, and the ticket is not void.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,6 +35,8 @@ pub enum Message {
     Callback(Hello),
     /// A linearizable read of a member whose disk is full, as `codec/command/read` encodes it.
     Read(Bytes),
+    /// Asks whether the receiver has voted in a later term than this leader's. The reply is that to an empty append.
+    Confirm(Vote),
 }
 
 /// What a [`Message`] gets back.
@@ -53,6 +56,9 @@ impl Message {
     /// The message for a connection with `protocol`. `None` if the receiver could not honour it.
     pub(crate) fn within(self, protocol: u32) -> Option<Message> {
         match self {
+            Message::Confirm(vote) if protocol < VITALS => {
+                Some(Request::Append { vote, previous: None, entries: Vec::new(), commit: None }.into())
+            }
             _ if protocol >= ALL_MESSAGES => Some(self),
             Message::Request(_) => Some(self),
             Message::Probe => Some(Request::Ping.into()),

@@ -19,7 +19,7 @@ use super::{CodecError, decode_exact, encode_into, format_1};
 use crate::types::{Digest, LeaseId, LogEntry, LogPosition, Vote};
 
 /// Oldest and newest peer protocol version that this build supports.
-pub const PROTOCOL: (u32, u32) = (1, 4);
+pub const PROTOCOL: (u32, u32) = (1, 5);
 /// The protocol from which on a link carries every [`Message`].
 pub(crate) const ALL_MESSAGES: u32 = 2;
 /// The protocol from which on snapshots can be [resumed](super::resume).
@@ -28,6 +28,8 @@ pub(crate) const RESUMABLE_SNAPSHOTS: u32 = 3;
 pub(crate) const RECEIPTS: u32 = 4;
 /// The number of such a report, which is a reply without a request.
 pub(crate) const RECEIPT_NUMBER: u64 = u64::MAX;
+/// The protocol from which on members answer [`Message::Confirm`] and exchange [vitals](super::vitals).
+pub(crate) const VITALS: u32 = 5;
 
 /// Purpose of a connection. Each purpose has its own connection, so that large messages do not delay votes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -43,6 +43,8 @@ enum RequestV1<'a> {
     Probe,
     Callback(Hello),
     Read(#[serde(borrow)] Blob<'a>),
+    // From protocol 5 on.
+    Confirm(VoteV1),
 }
 
 /// Wire form of [`Answer`]. New variants are only added at the end.
@@ -98,6 +100,7 @@ pub fn encode_message(number: u64, message: &Message) -> Vec<u8> {
         }
         Message::ChangeMembers(ticket, envelope) => RequestV1::ChangeMembersUnder(*ticket, Blob(envelope)),
         Message::Void(ticket) => RequestV1::Void(*ticket),
+        Message::Confirm(vote) => RequestV1::Confirm(vote_v1(*vote)),
         Message::Probe => RequestV1::Probe,
         Message::Callback(hello) => RequestV1::Callback(hello.clone()),
         Message::Read(read) => RequestV1::Read(Blob(read)),
@@ -187,6 +190,7 @@ pub fn decode_message(payload: &Bytes) -> Result<(u64, Message), CodecError> {
             return Ok((number, Message::ChangeMembers(ticket, envelope.restore(payload))));
         }
         RequestV1::Void(ticket) => return Ok((number, Message::Void(ticket))),
+        RequestV1::Confirm(v) => return Ok((number, Message::Confirm(vote(v)))),
         RequestV1::Probe => return Ok((number, Message::Probe)),
         RequestV1::Callback(hello) => return Ok((number, Message::Callback(hello))),
         RequestV1::Read(read) => return Ok((number, Message::Read(read.restore(payload)))),

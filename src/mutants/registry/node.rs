@@ -90,6 +90,8 @@ mutants! {
     /// Forwarded keep-alives that share a message get the TTLs in reverse order.
     /// Known to break `lease:stays-alive`.
     KeepAliveTtlsReversed => "keep-alive-ttls-reversed", "leases", [];
+    /// Every keep-alive waits for a commit.
+    RenewalsWaitForLog => "renewals-wait-for-log", "session-on-slow-disks", ["lease:session-kept"];
     /// A member that stops does not end its idle watch streams.
     StopWakesNoWatch => "stop-wakes-no-watch", "everything", ["cluster:graceful-stop"];
     /// A write that arrives just after a stopping member has drained its proposals waits for its timeout.

@@ -92,8 +92,12 @@ mutants! {
     ConnectionOutlivesPeer => "connection-outlives-peer", "power-cut-between-parts", ["cluster:liveness"];
     /// A write goes on waiting after its connection has ended. Etched had this bug.
     WriteOutlivesConnection => "write-outlives-connection", "exit-between-parts", ["cluster:liveness"];
-    /// A leader whose lease always lapses keeps sending heartbeats, so no other is elected. Etched had this bug.
-    UnableLeaderStays => "unable-leader-stays", "leader-with-late-replies", ["cluster:availability"];
+    /// A leader that cannot commit keeps sending heartbeats, so no other is elected. Etched had this bug.
+    UnableLeaderStays => "unable-leader-stays", "leader-with-late-replies", ["cluster:availability", "cluster:hung-disk"];
+    /// A leader keeps its role although another voter would be much faster.
+    SlowLeaderStays => "slow-leader-stays", "conditions", ["cluster:placement"];
+    /// Large writes enter the log as fast as clients send them.
+    WritesUnbounded => "writes-unbounded", "conditions", ["cluster:pace"];
     /// A stopping leader hands over to a member that is down.
     LostMemberSucceeds => "lost-member-succeeds", "startup", ["cluster:graceful-stop"];
 }

@@ -1,7 +1,7 @@
 //! The lease clock, as the leader sees it between two ticks.
 //!
-//! It runs only for as long as the keeper has allowed in advance. So it stops by itself while a tick does not commit, or
-//! the process is paused: nobody could renew a lease then.
+//! It runs only for as long as the keeper has allowed in advance. So it stops by itself while a tick does not commit, no
+//! quorum answers, or the process is paused: nobody could renew a lease then.
 
 use std::time::Duration;
 
@@ -70,15 +70,6 @@ impl LeaseClock {
         self.until = until.map(|until| until.max(now));
         assert_eq!(self.at(now), before, "the lease clock never jumps");
     }
-}
-
-/// A reading of the leader's clock.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::node) struct ClockReading {
-    /// A member must apply this index before it uses the reading; `None` for an empty log.
-    pub index: Option<u64>,
-    /// The clock in milliseconds.
-    pub clock_ms: u64,
 }
 
 #[cfg(test)]

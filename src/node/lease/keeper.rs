@@ -1,15 +1,8 @@
 //! The lease keeper: while this member leads, it moves the replicated lease clock by ticks.
 //!
-//! A tick is a log entry with the leader's clock and the keep-alives queued since the last tick. Applying
-//! it settles new grants, renews leases, and ends expired ones. One tick is in flight at a time. Ticks are
-//! proposed:
-//! - for queued keep-alives: once half of the expected number is queued, at the latest after [`GATHER`]. The
-//!   expected number is the renewals of the last tick plus the keep-alives queued when it was applied. The response
-//!   follows when the tick is committed, so acknowledged renewals are durable;
-//! - within [`SOON`] of a grant, and when a lease expires or must be moved in the list of deadlines;
-//! - every [`BUSY`] while other entries are logged, every [`IDLE`] otherwise. A new leader loses the time
-//!   since the last tick, which lengthens leases;
-//! - never without leases. v2 keys with a TTL count as leases here.
+//! A tick is a log entry with the leader's clock. It delegates new leases and those with a waiting keep-alive to the
+//! leader, returns those whose renewals have ceased, and ends expired ones. Before state machine version 4 it starts and
+//! renews leases instead. One tick is in flight at a time, and `schedule` says when the next is due.
 //!
 //! A new leader first applies all entries committed before its term, then continues the clock from the last
 //! tick. The clock stands still while there is no leader, so no lease is shortened. It also stops when a tick takes much
@@ -19,33 +12,30 @@
 //! #15247). The mutants `renewal-loses-timer` and `deposed-leader-ticks` reproduce those symptoms by other means.
 
 use std::convert::Infallible;
-use std::time::Duration;
 
 use super::super::api::RequestContext;
 use super::super::handles::{Proposer, Reader};
 use super::clock::LeaseClock;
-use super::leader::{KeepAlives, Lessor, has_unsettled, respond};
+use super::delegated::Delegated;
+use super::leader::{KeepAlives, Lessor, has_unsettled};
+use super::schedule::{LATE, Next, RETRY, Schedule, Step};
 use crate::codec::peer::Refusal;
 use crate::raft::Consensus;
 use crate::runtime::channel::batch_queue::respond_to_all;
-use crate::runtime::{Either, Instant, Runtime, select};
-use crate::state::View;
-use crate::types::limits::MAX_TICK_RENEWALS;
+use crate::runtime::{Either, Instant, Runtime, lock, select};
+use crate::types::limits::{DELEGATION_LEVEL, MAX_TICK_RENEWALS};
 use crate::types::{Command, Error, LeaseId, LeaseTick, Response};
 use crate::v2::{self, Timer};
 
-/// Interval of ticks while other entries are logged.
-const BUSY: Duration = Duration::from_millis(250);
-/// Interval of ticks while no other entries are logged.
-const IDLE: Duration = Duration::from_millis(750);
-/// Minimum time between ticks that settle grants, or end or move leases.
-const SOON: Duration = Duration::from_millis(100);
-/// Maximum time that a keep-alive waits for others to share its tick.
-const GATHER: Duration = Duration::from_millis(2);
-/// Pause after a failed proposal or read.
-const RETRY: Duration = Duration::from_millis(10);
-/// Time by which a tick or a wait may be late before the clock stops.
-const LATE: Duration = Duration::from_millis(250);
+/// What the keeper knows of one term.
+struct Term {
+    schedule: Schedule,
+    /// Set by a downgrade. The entry that lowers the version may be in the log even after the downgrade is canceled, so
+    /// delegation resumes only after a tick that has followed it.
+    needs_plain_tick: bool,
+    #[cfg(mutants)]
+    wall_start: crate::runtime::WallTime,
+}
 
 /// The lease keeper of one member.
 pub(super) struct Keeper<'a, R: Runtime> {
@@ -67,6 +57,7 @@ impl<R: Runtime> Keeper<'_, R> {
                 leadership.deposed(term).await;
             };
             select(deposed, self.run_as_leader(term)).await;
+            *lock(&self.lessor.delegated) = None;
             if !mutant!(ClockRunsOn) {
                 self.lessor.set_clock(None);
             }
@@ -78,8 +69,7 @@ impl<R: Runtime> Keeper<'_, R> {
         let queues = self.lessor;
         let refusing = async {
             loop {
-                queues.keep_alives.wait_for(1).await;
-                respond_to_all(queues.take_keep_alives(), &Err(Refusal::NotLeader));
+                respond_to_all(queues.for_tick.take(usize::MAX).await, &Err(Refusal::NotLeader));
             }
         };
         let elected: Either<u64, Infallible> = select(self.consensus.leadership().elected(), refusing).await;
@@ -91,62 +81,134 @@ impl<R: Runtime> Keeper<'_, R> {
 
     /// Proposes ticks. The caller drops this future when this member does not lead `term` any more.
     async fn run_as_leader(&self, term: u64) -> Infallible {
-        let (consensus, queues) = (self.consensus, self.lessor);
-        let mut schedule = Schedule::new(self.continue_clock(term).await);
-        let mut expected = 1;
-        queues.set_clock(Some(schedule.clock));
-        #[cfg(mutants)]
-        let wall_start = R::wall_time();
+        let mut term = Term {
+            schedule: Schedule::new(self.continue_clock(term).await, R::now()),
+            needs_plain_tick: false,
+            #[cfg(mutants)]
+            wall_start: R::wall_time(),
+        };
+        self.lessor.set_clock(Some(term.schedule.clock));
         loop {
             self.start_imported().await;
-            let keep_alives = self.gather(expected).await;
-            let (now, view, applied) = (R::now(), self.state.view(), consensus.status().applied_index);
-            let next = schedule.next(&view, applied, now);
-            let is_due = next.is_some_and(|next| next.due <= now);
-            let has_unsettled = has_unsettled(&view);
-            // Without leases the wait has no end, and a view keeps compacted records in memory.
-            drop(view);
-            if keep_alives.is_empty() && !is_due {
-                self.run_clock(&mut schedule, next.map(|next| next.check + LATE));
-                self.wait(next.map(|next| next.check), has_unsettled).await;
-                continue;
-            }
-            let expected_by = now + schedule.commit_limit();
-            self.run_clock(&mut schedule, Some(expected_by));
+            let (now, keep_alives) = (R::now(), self.lessor.for_tick.take_queued(MAX_TICK_RENEWALS));
+            let (next, schedule) = (self.look(&mut term, now), &mut term.schedule);
+            let step = match next {
+                _ if !keep_alives.is_empty() => Step::Tick,
+                Some(next) if next.due <= now => next.step,
+                _ => {
+                    self.run_clock(schedule, next.map(|next| next.check + LATE));
+                    // Without leases the wait has no end, and a view keeps compacted records in memory.
+                    let has_unsettled = next.is_some() && has_unsettled(&self.state.view());
+                    self.wait(next.map(|next| next.check), has_unsettled).await;
+                    continue;
+                }
+            };
+            self.run_clock(schedule, Some(now + schedule.limit(step)));
             (schedule.last, schedule.is_unanswered) = (Some(now), true);
-            let renewed: Vec<LeaseId> = keep_alives.iter().map(|queued| queued.request).collect();
-            mutant!(NewLeaderRenewsAll =>
-                let renewed = super::super::mutants::renew_all(&self.state.view(), renewed, schedule.applied));
-            let clock_ms = schedule.clock.at(R::now());
-            mutant!(LeaseWallClock =>
-                let clock_ms = schedule.clock.clock_ms + super::super::mutants::elapsed_ms::<R>(wall_start));
-            let count = renewed.len();
-            let tick = LeaseTick { term, clock_ms, renewed };
-            match self
-                .log
-                .propose_as_leader(Command::LeaseTick(tick))
-                .await
-                .and_then(|applied| applied.response)
-            {
-                Ok(Response::LeaseTick(response)) => {
-                    schedule.answered(clock_ms, R::now() - now);
-                    respond(keep_alives, &response.ttls);
-                }
-                Ok(_) | Err(Error::Stopped) => respond_to_all(keep_alives, &Err(Refusal::Stopped)),
-                Err(_) => {
-                    sometimes!("a leader loses its term with keep-alives in a tick", !keep_alives.is_empty());
-                    respond_to_all(keep_alives, &Err(Refusal::NotLeader));
-                    R::sleep(RETRY).await;
-                }
+            let is_answered = match step {
+                Step::Tick => self.tick(&mut term, keep_alives).await,
+                Step::Round => self.consensus.read_index_here().await.is_ok(),
+            };
+            match is_answered {
+                true => term.schedule.answered(step, R::now() - now),
+                false => R::sleep(RETRY).await,
             }
-            // Clients that renew continuously send the next keep-alive right after the response. The disk works for one
-            // half of them while the other half gets its responses.
-            expected = (count + queues.keep_alives.len()).div_ceil(2);
-            schedule.applied = consensus.status().applied_index;
         }
     }
 
-    /// Lets the clock run until `until`, unless the last tick has failed: only a commit shows that an outage is over.
+    /// Brings the delegated leases up to date with the state and the clock. Returns the next step.
+    fn look(&self, term: &mut Term, now: Instant) -> Option<Next> {
+        let applied = self.consensus.status().applied_index;
+        let (mut delegated, view) = (lock(&self.lessor.delegated), self.state.view());
+        term.needs_plain_tick |= view.downgrade().is_some();
+        let is_deposed = view.leases().term() > term.schedule.clock.term;
+        if is_deposed
+            || term.needs_plain_tick
+            || view.level() < DELEGATION_LEVEL
+            || mutant!(RenewalsWaitForLog)
+        {
+            *delegated = None;
+        } else if applied >= term.schedule.committed {
+            let delegated = delegated.get_or_insert_with(Delegated::default);
+            delegated.retire(view.leases(), term.schedule.clock.at(now));
+            // A client may write a key between its grant and its first keep-alive.
+            delegated.delay_ms = 2 * self.consensus.fixed_delay().as_millis() as u64;
+        }
+        term.schedule.next(&view, delegated.as_ref(), applied, now)
+    }
+
+    /// Proposes a tick, and answers its keep-alives. False if it has failed.
+    async fn tick(&self, term: &mut Term, keep_alives: KeepAlives) -> bool {
+        let schedule = &mut term.schedule;
+        let renewed: Vec<LeaseId> = keep_alives.iter().map(|queued| queued.request).collect();
+        mutant!(NewLeaderRenewsAll =>
+            let renewed = super::super::mutants::renew_all(&self.state.view(), renewed, schedule.committed));
+        let clock_ms = schedule.clock.at(R::now());
+        mutant!(LeaseWallClock =>
+            let clock_ms = schedule.clock.clock_ms + super::super::mutants::elapsed_ms::<R>(term.wall_start));
+        let mut tick = LeaseTick { term: schedule.clock.term, clock_ms, renewed };
+        self.delegate(&mut tick, schedule);
+        let ids = tick.renewed.clone();
+        let ttls = match self.log.propose_as_leader(Command::LeaseTick(tick)).await.and_then(|it| it.response)
+        {
+            Ok(Response::LeaseTick(response)) => response.ttls,
+            failed => {
+                sometimes!("a leader loses its term with keep-alives in a tick", !keep_alives.is_empty());
+                let is_stopped = matches!(failed, Err(Error::Stopped));
+                respond_to_all(
+                    keep_alives,
+                    &Err(if is_stopped { Refusal::Stopped } else { Refusal::NotLeader }),
+                );
+                return false;
+            }
+        };
+        self.note_tick(schedule, clock_ms);
+        term.needs_plain_tick = false;
+        if let Some(delegated) = &mut *lock(&self.lessor.delegated) {
+            delegated.returned();
+            // A client counts the TTL from the response, however long the commit has taken.
+            let now_ms = schedule.clock.at(R::now());
+            for (at, (id, ttl)) in ids.into_iter().zip(&ttls).enumerate().filter(|(_, (_, ttl))| **ttl > 0) {
+                let is_keep_alive = at < keep_alives.len();
+                delegated.renew(id, *ttl, if is_keep_alive { now_ms } else { clock_ms }, is_keep_alive);
+            }
+        }
+        keep_alives.into_iter().zip(ttls).for_each(|(queued, ttl)| self.lessor.acknowledge::<R>(queued, ttl));
+        true
+    }
+
+    /// Notes from which index on the published state has the tick to `clock_ms`, which a preview may have answered. The
+    /// commit index is only the fallback, because under load apply may never catch up with it between two ticks.
+    fn note_tick(&self, schedule: &mut Schedule, clock_ms: u64) {
+        let is_first_there = std::mem::replace(&mut schedule.ticked_ms, clock_ms) < clock_ms;
+        schedule.committed = match is_first_there && self.state.view().leases().clock() >= clock_ms {
+            true => self.consensus.status().applied_index,
+            false => self.consensus.committed_index(),
+        };
+    }
+
+    /// Makes `tick` a delegating one, if the cluster knows those.
+    fn delegate(&self, tick: &mut LeaseTick, schedule: &mut Schedule) {
+        let is_current = self.consensus.status().applied_index >= schedule.committed;
+        let (mut delegated, view) = (lock(&self.lessor.delegated), self.state.view());
+        schedule.has_more = false;
+        let Some(delegated) = &mut *delegated else { return };
+        let space = if is_current { MAX_TICK_RENEWALS.saturating_sub(tick.renewed.len()) } else { 0 };
+        for id in view.leases().pending().take(space) {
+            // Its keep-alives need not wait for this tick, because it has no deadline before or after.
+            delegated.renew(
+                id,
+                view.leases().get(id).expect("a pending lease exists").ttl(),
+                tick.clock_ms,
+                false,
+            );
+            tick.renewed.push(id);
+        }
+        schedule.has_more = tick.renewed.len().max(delegated.returning().len()) >= MAX_TICK_RENEWALS;
+        tick.delegate(delegated.returning());
+    }
+
+    /// Lets the clock run until `until`, unless the last step has failed: only a response shows that an outage is over.
     fn run_clock(&self, schedule: &mut Schedule, until: Option<Instant>) {
         if !schedule.is_unanswered {
             schedule.clock.run_until(R::now(), until);
@@ -161,17 +223,6 @@ impl<R: Runtime> Keeper<'_, R> {
             // The next round repeats it.
             let _ = self.log.propose_v2_as_leader(v2::Command::StartImported { now_ns }).await;
         }
-    }
-
-    /// Takes the queued keep-alives, once `expected` are queued or [`GATHER`] has passed. Returns at once if
-    /// none is queued.
-    async fn gather(&self, expected: usize) -> KeepAlives {
-        let queues = self.lessor;
-        if !queues.keep_alives.is_empty() {
-            let enough = queues.keep_alives.wait_for(expected.min(MAX_TICK_RENEWALS));
-            select(enough, R::sleep(GATHER)).await;
-        }
-        queues.take_keep_alives()
     }
 
     /// The clock of a new leader. It continues from the last tick of earlier terms.
@@ -201,74 +252,6 @@ impl<R: Runtime> Keeper<'_, R> {
                 None => std::future::pending().await,
             }
         };
-        select(self.lessor.keep_alives.wait_for(1), select(granted, time)).await;
-    }
-}
-
-/// Decides when ticks are due.
-struct Schedule {
-    clock: LeaseClock,
-    /// Time of the last tick.
-    last: Option<Instant>,
-    /// This member's applied index right after the last tick.
-    applied: Option<u64>,
-    /// The clock of the last tick that has a response.
-    answered_ms: u64,
-    /// Whether a later tick has none.
-    is_unanswered: bool,
-    /// The times that the last two responses have taken.
-    commit_times: [Duration; 2],
-}
-
-/// The next tick, if there are no keep-alives.
-#[derive(Clone, Copy)]
-struct NextTick {
-    /// The time at which the tick is due, by the current leases.
-    due: Instant,
-    /// The time at which the schedule must be computed again. At most `due`.
-    check: Instant,
-}
-
-impl Schedule {
-    fn new(clock: LeaseClock) -> Self {
-        let commit_times = [Duration::ZERO; 2];
-        Schedule { clock, last: None, applied: None, answered_ms: 0, is_unanswered: false, commit_times }
-    }
-
-    fn answered(&mut self, clock_ms: u64, commit_time: Duration) {
-        (self.answered_ms, self.is_unanswered) = (clock_ms, false);
-        self.commit_times = [self.commit_times[1], commit_time];
-    }
-
-    /// The time after which a tick without a response means an outage. A cluster whose disks or links are always slow
-    /// does renew leases, so they must expire in time there.
-    fn commit_limit(&self) -> Duration {
-        LATE + 2 * self.commit_times[0].min(self.commit_times[1])
-    }
-
-    /// `None` without leases.
-    fn next(&self, view: &View, applied: Option<u64>, now: Instant) -> Option<NextTick> {
-        let leases = view.leases();
-        if leases.is_empty() && view.v2().first_timer().is_none() {
-            return None;
-        }
-        let Some(last) = self.last else { return Some(NextTick { due: now, check: now }) };
-        if leases.clock() < self.answered_ms {
-            // A preview has answered the last tick, so `leases` has deadlines that are dealt with.
-            return Some(NextTick { due: last + BUSY, check: (last + BUSY).min(now + RETRY) });
-        }
-        let is_busy = applied != self.applied;
-        let interval = if is_busy { BUSY } else { IDLE };
-        mutant!(NoIdleTicks => let interval = Duration::from_secs(3600));
-        let mut due = last + interval;
-        if has_unsettled(view) || self.is_unanswered {
-            due = due.min(last + SOON);
-        }
-        match leases.next_check().into_iter().chain(view.v2().next_deadline()).min() {
-            Some(at) if at <= leases.clock() => due = now,
-            Some(at) => due = due.min(self.clock.when(at).max(last + SOON)),
-            None => {}
-        }
-        Some(NextTick { due, check: due.min(now + BUSY) })
+        select(self.lessor.for_tick.wait_for(1), select(granted, time)).await;
     }
 }

@@ -1,22 +1,22 @@
 //! Lease requests that only the leader can serve: keep-alives and readings of the lease clock.
 //!
-//! The leader's keeper takes all queued keep-alives into one tick and responds once the tick is applied,
-//! so an acknowledged renewal survives a change of leader. A follower forwards its queued requests in one
-//! message.
+//! Both are queued: for the renewer on the leader, and for `forward` on a follower.
 
 use std::sync::Mutex;
 
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::Rng;
 
-use super::clock::{ClockReading, LeaseClock};
-use crate::codec::peer::{Refusal, Reply, Request};
+use super::clock::LeaseClock;
+use super::delegated::Delegated;
+use crate::codec::lease_reading::Reading;
+use crate::codec::peer::Refusal;
+use crate::metrics::{Counter, Page};
 use crate::raft::{CallError, Consensus, LeaderRequest};
-use crate::runtime::channel::batch_queue::{Queued, respond_to_all};
+use crate::runtime::channel::batch_queue::Queued;
 use crate::runtime::channel::{BatchQueue, Notify, oneshot};
 use crate::runtime::{Instant, Runtime, lock, timeout};
 use crate::state::View;
-use crate::types::limits::MAX_TICK_RENEWALS;
 use crate::types::{Gauges, LeaseId};
 use crate::v2::Timer;
 
@@ -27,12 +27,18 @@ pub(super) type KeepAlives = Vec<Queued<LeaseId, KeepAliveOutcome>>;
 
 /// What a member knows of leases beyond the replicated state: requests that wait for the leader, and its clock.
 pub(in crate::node) struct Lessor {
-    /// Keep-alives for the keeper of this member, which refuses them unless the member leads.
+    /// Keep-alives for the renewer of this member, which refuses them unless the member leads.
     pub(super) keep_alives: BatchQueue<LeaseId, KeepAliveOutcome>,
+    /// Those of them that wait for the keeper's next tick.
+    pub(super) for_tick: BatchQueue<LeaseId, KeepAliveOutcome>,
     /// Keep-alives for another member.
-    forwarded_keep_alives: BatchQueue<LeaseId, KeepAliveOutcome>,
+    pub(super) forwarded_keep_alives: BatchQueue<LeaseId, KeepAliveOutcome>,
     /// Readings of another member's clock.
-    forwarded_readings: BatchQueue<(), Result<ClockReading, Refusal>>,
+    pub(super) forwarded_readings: BatchQueue<LeaseId, Result<Reading, Refusal>>,
+    /// Present while this member leads and all its ticks in flight are delegating ones. It is locked before a view is
+    /// taken, so that the two agree.
+    pub(super) delegated: Mutex<Option<Delegated>>,
+    renewals: Counter,
     /// The running lease clock while this member leads.
     clock: Mutex<Option<LeaseClock>>,
     /// Wakes the keeper after a grant, until the next tick starts the new lease.
@@ -47,6 +53,9 @@ impl Lessor {
             keep_alives: BatchQueue::default(),
             forwarded_keep_alives: BatchQueue::default(),
             forwarded_readings: BatchQueue::default(),
+            for_tick: BatchQueue::default(),
+            delegated: Mutex::default(),
+            renewals: Counter::default(),
             clock: Mutex::default(),
             granted: Notify::new(),
             ids: Mutex::new(ids),
@@ -70,9 +79,26 @@ impl Lessor {
         }
     }
 
-    /// Takes as many keep-alives as one tick may renew.
-    pub(super) fn take_keep_alives(&self) -> KeepAlives {
-        self.keep_alives.take_queued(MAX_TICK_RENEWALS)
+    /// Answers a keep-alive as the leader.
+    #[cfg_attr(
+        not(mutants),
+        expect(clippy::extra_unused_type_parameters, reason = "only the simulator observes it")
+    )]
+    pub(super) fn acknowledge<R: Runtime>(&self, keep_alive: Queued<LeaseId, KeepAliveOutcome>, ttl: i64) {
+        #[cfg(mutants)]
+        R::observe(crate::runtime::Observation::KeepAliveAnswered { id: keep_alive.request, ttl });
+        self.renewals.add(u64::from(ttl > 0 || mutant!(FailedRenewalsCounted)));
+        mutant!(UnknownLeaseUnanswered => if ttl == 0 { return });
+        // Sending fails if the client gave up at its deadline.
+        let _ = keep_alive.response.send(Ok(ttl));
+    }
+
+    pub(in crate::node) fn metrics(&self, page: &mut Page) {
+        page.counter(
+            "etcd_debugging_lease_renewed_total",
+            "Leases that this member has renewed as the leader.",
+        )
+        .value(self.renewals.get());
     }
 
     pub(super) fn clock(&self) -> Option<LeaseClock> {
@@ -85,7 +111,8 @@ impl Lessor {
 
     /// Adds the gauges of the queues.
     pub(in crate::node) fn gauges(&self, gauges: &mut Gauges) {
-        gauges.add("lease.queued_keep_alives", self.keep_alives.len());
+        gauges.add("lease.queued_keep_alives", self.keep_alives.len() + self.for_tick.len());
+        gauges.add("lease.delegated", lock(&self.delegated).as_ref().map_or(0, Delegated::len));
         gauges.add("lease.forwarded_keep_alives", self.forwarded_keep_alives.len());
         gauges.add("lease.forwarded_readings", self.forwarded_readings.len());
     }
@@ -93,6 +120,7 @@ impl Lessor {
     /// Fails queued and later requests.
     pub(super) fn close(&self) {
         self.keep_alives.close();
+        self.for_tick.close();
         self.forwarded_keep_alives.close();
         self.forwarded_readings.close();
     }
@@ -116,18 +144,18 @@ impl LeaderRequest for KeepAlive<'_> {
     }
 }
 
-/// Reads the leader's lease clock.
-pub(super) struct ReadLeaseClock<'a, R: Runtime>(pub LeaseLeader<'a, R>);
+/// Reads the leader's lease clock for a lease.
+pub(super) struct ReadLeaseClock<'a, R: Runtime>(pub LeaseLeader<'a, R>, pub LeaseId);
 
 impl<R: Runtime> LeaderRequest for ReadLeaseClock<'_, R> {
-    type Response = ClockReading;
+    type Response = Reading;
 
-    async fn serve(&self) -> Result<ClockReading, Refusal> {
-        self.0.read_own_clock().await
+    async fn serve(&self) -> Result<Reading, Refusal> {
+        Ok(self.0.read_own_clock(&[self.1]).await?[0])
     }
 
-    async fn forward(&self, _leader: u64) -> Result<ClockReading, Refusal> {
-        self.0.lessor.forwarded_readings.push(()).await.unwrap_or(Err(Refusal::Stopped))
+    async fn forward(&self, _leader: u64) -> Result<Reading, Refusal> {
+        self.0.lessor.forwarded_readings.push(self.1).await.unwrap_or(Err(Refusal::Stopped))
     }
 }
 
@@ -176,17 +204,23 @@ impl<R: Runtime> LeaseLeader<'_, R> {
         self.consensus.call_leader(&request, deadline).await
     }
 
-    /// Reads this member's lease clock, if a quorum confirms that it leads.
-    pub async fn read_own_clock(&self) -> Result<ClockReading, Refusal> {
+    /// Reads this member's lease clock for each of `ids`, if a quorum confirms that it leads.
+    pub async fn read_own_clock(&self, ids: &[LeaseId]) -> Result<Vec<Reading>, Refusal> {
         let consensus = self.consensus;
         let index = consensus.read_index_here().await?;
         let term = consensus.leadership().term();
         let clock = self.lessor.clock().filter(|clock| clock.term == term);
-        mutant!(TtlWithoutClock => if clock.is_none() { return Ok(ClockReading { index, clock_ms: 0 }) });
+        mutant!(TtlWithoutClock => if clock.is_none() {
+            return Ok(vec![Reading { index, clock_ms: 0, idle_ms: 0 }; ids.len()]);
+        });
         let clock = clock.ok_or(Refusal::NotLeader)?;
         let clock_ms = clock.at(R::now());
         mutant!(TtlElapsedTwice => let clock_ms = clock_ms + (clock_ms - clock.clock_ms));
-        Ok(ClockReading { index, clock_ms })
+        let delegated = lock(&self.lessor.delegated);
+        // A lease may have been returned during the round.
+        let index = index.max(consensus.committed_index());
+        let idle_ms = |id| Some(clock_ms.saturating_sub(delegated.as_ref()?.renewed_ms(id)?));
+        Ok(ids.iter().map(|id| Reading { index, clock_ms, idle_ms: idle_ms(*id).unwrap_or(0) }).collect())
     }
 
     /// Renews leases for another member. Returns their granted TTLs.
@@ -200,47 +234,6 @@ impl<R: Runtime> LeaseLeader<'_, R> {
             ttls.push(outcome.await.unwrap_or(Err(Refusal::Stopped))?);
         }
         Ok(ttls)
-    }
-}
-
-/// Forwards keep-alives to the leader. Runs until its task is dropped.
-pub(super) async fn forward_keep_alives<R: Runtime>(leader: LeaseLeader<'_, R>) {
-    loop {
-        let batch = leader.lessor.forwarded_keep_alives.take(MAX_TICK_RENEWALS).await;
-        let ids: Vec<LeaseId> = batch.iter().map(|queued| queued.request).collect();
-        let ttls = match leader.consensus.send_to_leader(Request::LeaseKeepAlive(ids)).await {
-            Some(Reply::LeaseKeepAlive(Ok(ttls))) if ttls.len() == batch.len() => Ok(ttls),
-            Some(Reply::LeaseKeepAlive(Err(refusal))) => Err(refusal),
-            _ => Err(Refusal::NotLeader),
-        };
-        match ttls {
-            Ok(ttls) if mutant!(KeepAliveTtlsReversed if ttls.first() != ttls.last()) => {
-                respond(batch, &ttls.into_iter().rev().collect::<Vec<_>>());
-            }
-            Ok(ttls) => respond(batch, &ttls),
-            Err(refusal) => respond_to_all(batch, &Err(refusal)),
-        }
-    }
-}
-
-/// Forwards readings of the lease clock to the leader. Runs until its task is dropped.
-pub(super) async fn forward_readings<R: Runtime>(leader: LeaseLeader<'_, R>) {
-    loop {
-        let batch = leader.lessor.forwarded_readings.take(usize::MAX).await;
-        let reading = match leader.consensus.send_to_leader(Request::LeaseClock).await {
-            Some(Reply::LeaseClock(reading)) => reading,
-            _ => Err(Refusal::NotLeader),
-        };
-        respond_to_all(batch, &reading.map(|(index, clock_ms)| ClockReading { index, clock_ms }));
-    }
-}
-
-/// Responds to each keep-alive with its TTL.
-pub(super) fn respond(keep_alives: KeepAlives, ttls: &[i64]) {
-    for (queued, ttl) in keep_alives.into_iter().zip(ttls) {
-        mutant!(UnknownLeaseUnanswered => if *ttl == 0 { continue });
-        // Sending fails if the client gave up at its deadline.
-        let _ = queued.response.send(Ok(*ttl));
     }
 }
 

@@ -1,8 +1,12 @@
 //! Leases: the requests of clients, and the keeper that moves the lease clock while this member leads.
 
 mod clock;
+mod delegated;
+mod forward;
 mod keeper;
 mod leader;
+mod renewer;
+mod schedule;
 mod session;
 
 pub(super) use leader::Lessor;
@@ -12,32 +16,46 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use bytes::Bytes;
+use forward::Forwarder;
 use keeper::Keeper;
 use leader::{LeaseLeader, ReadLeaseClock};
+use renewer::Renewer;
 
 use super::Node;
 use super::api::{Header, RequestContext};
-use crate::lease::Leases;
-use crate::runtime::{Either, Runtime, select};
+use crate::lease::{Lease, Leases};
+use crate::runtime::{Either, Runtime, lock, select};
 use crate::state::View;
 use crate::types::limits::{MAX_LEASE_TTL_S, min_lease_ttl_s};
 use crate::types::{Access, Command, Error, LeaseGrantResponse, LeaseId, LeaseTimeToLiveResponse};
 
 /// Delay that the simulator sometimes adds between reading the clock and reading the lease.
-const LATE_LOOK: Duration = Duration::from_millis(2500);
+const LATE_LOOK: Duration = Duration::from_millis(2950);
 
 /// Starts the lease tasks of a member. They end when the member stops.
 pub(super) fn start<R: Runtime>(node: &Node<R>) {
-    let [node, for_keep_alives, for_readings] = [(); 3].map(|()| node.clone());
-    let keep_alives = async move { leader::forward_keep_alives(for_keep_alives.lease_leader()).await };
-    let readings = async move { leader::forward_readings(for_readings.lease_leader()).await };
+    let [node, leader, follower] = [(); 3].map(|()| node.clone());
+    let renew = async move {
+        let (lessor, consensus) = (&*leader.inner.lessor, &leader.inner.consensus);
+        Renewer { lessor, consensus, state: leader.reader() }.run().await
+    };
+    let forward = async move {
+        let (lessor, consensus) = (&*follower.inner.lessor, &follower.inner.consensus);
+        Forwarder {
+            lessor,
+            consensus,
+            state: follower.reader(),
+            newest_level: follower.config().newest_level,
+        }
+        .run()
+        .await
+    };
     let run = async move {
-        let forwarding =
-            [R::spawn("forwarded keep-alives", keep_alives), R::spawn("forwarded lease clock", readings)];
+        let tasks = [R::spawn("keep-alives", renew), R::spawn("forwarded keep-alives", forward)];
         let (lessor, consensus) = (&*node.inner.lessor, &node.inner.consensus);
         let keeper = Keeper { lessor, consensus, state: node.reader(), log: node.proposer() };
         let _: Either<(), Infallible> = select(consensus.stopped(), keeper.run()).await;
-        drop(forwarding);
+        drop(tasks);
         lessor.close();
     };
     R::spawn("leases", run).detach();
@@ -81,7 +99,7 @@ impl<R: Runtime> Node<R> {
         Ok(header)
     }
 
-    /// One message of Lease.LeaseKeepAlive (etcd:L5): durably renews the lease for its whole TTL. Returns the
+    /// One message of Lease.LeaseKeepAlive (etcd:L5): renews the lease for its whole TTL. Returns the
     /// granted TTL in seconds, 0 if there is no such lease, and the header from before the renewal.
     ///
     /// Errors: Timeout, DeadlineExceeded, Stopped; UserEmpty or PermissionDenied without write permission
@@ -118,8 +136,10 @@ impl<R: Runtime> Node<R> {
         let consensus = &self.inner.consensus;
         let reading = loop {
             let term = consensus.applied_term();
-            let reading =
-                consensus.call_leader(&ReadLeaseClock(self.lease_leader()), deadline).await.map_err(fail)?;
+            let reading = consensus
+                .call_leader(&ReadLeaseClock(self.lease_leader(), id), deadline)
+                .await
+                .map_err(fail)?;
             match reading.index {
                 Some(index) if !consensus.reaches(index, term, deadline).await.map_err(fail)? => {}
                 _ => break reading,
@@ -133,8 +153,15 @@ impl<R: Runtime> Node<R> {
             view.permit_lease(context.login, id, Access::Read)?;
         }
         let clock_ms = clock_for(reading.clock_ms, &view);
+        let remaining_ms = |lease: &Lease| {
+            Leases::remaining_ms(lease, clock_ms).saturating_sub(if lease.is_delegated() {
+                reading.idle_ms
+            } else {
+                0
+            })
+        };
         let response = view.leases().get(id).map(|lease| LeaseTimeToLiveResponse {
-            ttl: i64::try_from(Leases::remaining_ms(lease, clock_ms) / 1000).unwrap_or(i64::MAX),
+            ttl: i64::try_from(remaining_ms(lease) / 1000).unwrap_or(i64::MAX),
             granted_ttl: lease.ttl(),
             keys: if keys {
                 lease.keys().map(|record| Bytes::copy_from_slice(record.key())).collect()
@@ -150,7 +177,10 @@ impl<R: Runtime> Node<R> {
     pub fn leases(&self, context: RequestContext) -> Result<(Vec<LeaseId>, Header), Error> {
         let view = self.view();
         view.auth().permit_any(view.user_of(context.login)?)?;
-        let ids = view.leases().by_expiry();
+        let lessor = &self.inner.lessor;
+        let now_ms = lessor.clock().map_or(view.leases().clock(), |clock| clock.at(R::now()));
+        let renewed_ms = |id| lock(&lessor.delegated).as_ref()?.renewed_ms(id);
+        let ids = view.leases().by_expiry_with(|id| renewed_ms(id).unwrap_or(now_ms));
         view.permit_leases(context.login, &ids)?;
         Ok((ids, self.newest_header(view.revision())))
     }

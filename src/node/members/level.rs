@@ -22,7 +22,7 @@ pub async fn follow_members<R: Runtime>(node: Node<R>) {
         let downgrade = node.view().downgrade().filter(|_| node.leads());
         let Some(downgrade) = downgrade else {
             downgrade_seen = None;
-            raise(&node).await;
+            while raise(&node).await {}
             continue;
         };
         let since = *downgrade_seen.get_or_insert_with(R::now);
@@ -31,7 +31,7 @@ pub async fn follow_members<R: Runtime>(node: Node<R>) {
         if R::now() - since >= pause {
             lower(&node, downgrade).await;
         }
-        mutant!(LevelRaisedInDowngrade => raise(&node).await);
+        mutant!(LevelRaisedInDowngrade => { raise(&node).await; });
     }
 }
 
@@ -41,7 +41,8 @@ fn next_level<R: Runtime>(node: &Node<R>) -> u32 {
     next + u32::from(next == V2_LEVEL)
 }
 
-async fn raise<R: Runtime>(node: &Node<R>) {
+/// Returns whether the level has risen.
+async fn raise<R: Runtime>(node: &Node<R>) -> bool {
     let next = next_level(node);
     let is_supported = next <= COMMON_LEVEL
         || node.inner.consensus.newest_levels().is_some_and(|(lowest, _)| lowest >= next);
@@ -50,6 +51,7 @@ async fn raise<R: Runtime>(node: &Node<R>) {
         sometimes!("the level of the state machine is raised");
         tracing::info!(level = next, "all members support a newer state machine version");
     }
+    node.view().level() >= next
 }
 
 async fn lower<R: Runtime>(node: &Node<R>, downgrade: Downgrade) {

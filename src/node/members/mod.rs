@@ -25,6 +25,10 @@ use crate::types::{Command, Error, Member, MemberChange, Response, Url, stored_u
 const READY_POLL: Duration = Duration::from_millis(20);
 
 impl<R: Runtime> Node<R> {
+    pub(crate) fn place_leadership(&self, options: super::PlacementOptions) {
+        self.inner.consensus.place_leadership(options);
+    }
+
     /// Cluster.MemberList; `linearizable` waits for a read index first (etcd:CL6).
     pub async fn member_list(
         &self,

@@ -14,7 +14,6 @@ pub struct AppliedCounts {
     /// Transactions with more than one operation.
     pub txns: Counter,
     granted_leases: Counter,
-    renewed_leases: Counter,
     revoked_leases: Counter,
     expired_leases: Counter,
     /// Granted TTLs in seconds.
@@ -30,7 +29,6 @@ impl Default for AppliedCounts {
             ranges: Counter::default(),
             txns: Counter::default(),
             granted_leases: Counter::default(),
-            renewed_leases: Counter::default(),
             revoked_leases: Counter::default(),
             expired_leases: Counter::default(),
             ttls: Histogram::doubling(1.0, 24),
@@ -59,9 +57,6 @@ impl AppliedCounts {
                 self.deletes.add_size(applied.events.len());
             }
             (Command::LeaseTick(_), Response::LeaseTick(tick)) => {
-                self.renewed_leases.add_size(
-                    tick.ttls.iter().filter(|ttl| **ttl > 0 || mutant!(FailedRenewalsCounted)).count(),
-                );
                 self.revoked_leases.add_size(tick.expired.len());
                 self.expired_leases.add_size(tick.expired.len());
                 self.deletes.add_size(applied.events.len());
@@ -102,8 +97,6 @@ impl AppliedCounts {
             .value(self.put_bytes.get());
         page.counter("etcd_debugging_lease_granted_total", "Leases granted.")
             .value(self.granted_leases.get());
-        page.counter("etcd_debugging_lease_renewed_total", "Renewals of leases.")
-            .value(self.renewed_leases.get());
         page.counter("etcd_debugging_lease_revoked_total", "Leases revoked or expired.")
             .value(self.revoked_leases.get());
         page.counter("etcd_debugging_server_lease_expired_total", "Leases expired.")
@@ -155,7 +148,7 @@ mod tests {
         }
         let found = [&counts.puts, &counts.put_bytes, &counts.deletes, &counts.ranges, &counts.txns];
         assert_eq!(found.map(Counter::get), [3, 12, 3, 1, 1]);
-        let leases = [&counts.granted_leases, &counts.renewed_leases, &counts.revoked_leases];
-        assert_eq!(leases.map(Counter::get), [1, 1, 1]);
+        let leases = [&counts.granted_leases, &counts.revoked_leases];
+        assert_eq!(leases.map(Counter::get), [1, 1]);
     }
 }

@@ -20,6 +20,7 @@ impl<R: Runtime> Node<R> {
         let (view, gauges) = (self.view(), self.gauges());
         self.inner.metrics.add_to(&mut page);
         self.inner.consensus.metrics(&mut page);
+        self.inner.lessor.metrics(&mut page);
         if self.inner.config.backup.is_some() {
             self.inner.backlog.metrics::<R>(&mut page);
         }

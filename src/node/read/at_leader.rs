@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use crate::codec::peer::Purpose;
 use crate::codec::read;
 use crate::node::Node;
 use crate::node::api::{Header, RequestContext};
@@ -97,7 +98,8 @@ impl<R: Runtime> Node<R> {
         context: RequestContext,
     ) -> Option<Result<(TxnResponse, Header), Error>> {
         let question = read::encode(context.login, request);
-        let answer = self.inner.consensus.read_at_leader(question, self.deadline(context)).await?;
+        let answer =
+            self.inner.consensus.read_at_leader(Purpose::Forward, question, self.deadline(context)).await?;
         sometimes!("the leader serves a read for a member with a full disk");
         let result = read::decode_result(&answer).ok()?;
         Some(result.map(|(response, revision)| {

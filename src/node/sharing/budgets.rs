@@ -42,6 +42,9 @@ const SLACK_BYTES: u64 = 32 << 20;
 const CONNECTION_BYTES: usize = 48 * 1024;
 /// What all connections together may read before it is charged, as a part of their budget.
 const READ_AHEAD_PART: usize = 16;
+/// A connection's flow-control window, as a part of what it may hold. The maximum is that of gRPC for Go.
+const WINDOW_PART: usize = 16;
+const MAX_WINDOW_BYTES: usize = 16 * MIB;
 /// Unsent watch responses of a connection that need no budget, so that other clients cannot hold up small events.
 const FREE_WATCH_BYTES: usize = 32 * 1024;
 /// The read buffer of another member's connection.
@@ -77,6 +80,7 @@ struct Shared {
     /// Each client connection holds a clone.
     open: Arc<()>,
     min_request_bytes: usize,
+    message_bytes: usize,
 }
 
 impl Budgets {
@@ -103,6 +107,7 @@ impl Budgets {
             abandoned: AbandonedWrites::new(requests.max(min_request_bytes).max(MIN_BYTES)),
             open: Arc::default(),
             min_request_bytes,
+            message_bytes: sizes.message_bytes,
         }))
     }
 
@@ -221,6 +226,14 @@ impl ClientMemory {
     /// What the connection may read before its requests charge it.
     pub fn read_ahead_bytes(&self) -> usize {
         (self.0.budgets.0.connections.bytes() / READ_AHEAD_PART).div_ceil(Arc::strong_count(&self.0.open))
+    }
+
+    /// The request data that the client may send on one stream, and on all, before it is read. A distant client sends no
+    /// more than that per round trip.
+    pub fn windows(&self) -> (u32, u32) {
+        let budgets = &self.0.budgets.0;
+        let all = (budgets.connections.connection_bytes() / WINDOW_PART).clamp(MIB, MAX_WINDOW_BYTES);
+        (budgets.message_bytes.clamp(MIB / 2, all / 2) as u32, all as u32)
     }
 
     /// Memory for new work, such as a request or a watcher. Errors: TooManyRequests.

@@ -266,6 +266,10 @@ observations! {
         18 WaitEnded { index }
         #[cfg(mutants)]
         19 Previewed { position, request_id, revision }
+        #[cfg(mutants)]
+        20 TransferBegan { successor }
+        #[cfg(mutants)]
+        21 KeepAliveAnswered { id, ttl }
     }
     tuples {
         32 Appended

@@ -1,11 +1,12 @@
 //! openraft's network over the links between members.
 
+use std::collections::VecDeque;
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::{Stream, StreamExt};
+use futures_util::{FutureExt, Stream, StreamExt};
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::RPCOption;
 use openraft::raft::{
@@ -16,15 +17,16 @@ use openraft::{AnyError, OptionalSend, RaftNetworkFactory, RaftNetworkV2};
 
 use super::commit_notices::CommitNotices;
 use super::election_pause::{ElectionPause, MAX_PAUSE};
-use super::pipeline::Pipeline;
+use super::pipeline::{self, Pipeline};
 use super::snapshot::{Snapshot, SnapshotData};
 use super::snapshot_sender;
 use super::snapshot_transfers::SnapshotTransfers;
 use super::type_config::{self, Entry, EntryPayload, LogId, RaftVote, TypeConfig};
-use crate::codec::peer::{Purpose, Reply, Request};
-use crate::raft::peer::{self, Link, LinkError, Peers};
+use crate::codec::peer::{Answer, Purpose, Reply, Request};
+use crate::raft::peer::{self, Link, LinkError, MAX_HEARTBEATS, Peers};
 use crate::raft::values::Values;
-use crate::runtime::{Either, Runtime, select};
+use crate::runtime::channel::oneshot;
+use crate::runtime::{Either, Runtime, select, timeout};
 
 /// Timeout of an append. It may wait for long on a slow link or disk; the link itself notices a dead peer.
 const APPEND_TIMEOUT: Duration = Duration::from_secs(60);
@@ -32,12 +34,13 @@ const APPEND_TIMEOUT: Duration = Duration::from_secs(60);
 /// Makes a client for each peer.
 pub struct Network<R: Runtime> {
     peers: Arc<Peers<R>>,
-    /// Timeout of a heartbeat. A member that is silent for this long does not count towards the quorum.
+    /// A member that is silent for this long does not count towards the quorum.
     heartbeat_timeout: Duration,
     /// Keeps the log that a member needs after its snapshot.
     transfers: Arc<SnapshotTransfers>,
     election_pause: Arc<ElectionPause>,
     values: Arc<Values<R>>,
+    pipeline_bytes: usize,
 }
 
 /// Sends openraft's messages to one peer.
@@ -51,6 +54,14 @@ pub struct PeerClient<R: Runtime> {
     /// The link for this client's appends. Heartbeats use the control link, so that they do not wait behind
     /// entries.
     purpose: Purpose,
+    pipeline_bytes: usize,
+    /// Those without a reply, oldest first.
+    heartbeats: VecDeque<Heartbeat>,
+}
+
+struct Heartbeat {
+    previous: Option<LogId>,
+    reply: oneshot::Receiver<Result<Answer, LinkError>>,
 }
 
 impl<R: Runtime> RaftNetworkFactory<TypeConfig<R>> for Network<R> {
@@ -80,6 +91,7 @@ impl<R: Runtime> Network<R> {
             transfers,
             election_pause: election_pause.clone(),
             values: values.clone(),
+            pipeline_bytes: pipeline::max_bytes::<R>(),
         }
     }
 
@@ -94,6 +106,8 @@ impl<R: Runtime> Network<R> {
             election_pause,
             values: self.values.clone(),
             purpose,
+            pipeline_bytes: self.pipeline_bytes,
+            heartbeats: VecDeque::new(),
         }
     }
 }
@@ -178,20 +192,52 @@ impl<R: Runtime> PeerClient<R> {
         link: &Link,
         rpc: AppendEntriesRequest<TypeConfig<R>>,
     ) -> impl Future<Output = AppendOutcome<R>> + use<'a, R> {
-        // openraft sends the next heartbeat only after this one has ended.
-        let limit = if self.purpose == Purpose::Control { self.heartbeat_timeout } else { APPEND_TIMEOUT };
         let (previous, last) = (rpc.prev_log_id, rpc.last_log_id());
         let receiver = link.submit(append_request(rpc));
-        async move {
-            let reply = peer::reply_within::<R>(receiver, limit).await.map_err(link_error);
-            let outcome = reply.and_then(|reply| append_outcome(reply, previous, last));
-            match &outcome {
-                Ok(Ok(Some(matched))) => self.acknowledged(matched.index)?,
-                Ok(_) => {}
-                Err(_) => self.count_failure(),
-            }
-            outcome
+        async move { self.outcome(peer::reply_within::<R>(receiver, APPEND_TIMEOUT).await, previous, last) }
+    }
+
+    /// Sends a heartbeat, and returns the newest reply to any heartbeat that arrives within `interval`.
+    ///
+    /// openraft waits for each reply, and dates the leader's lease from the request, so on a slow link it would reject
+    /// writes most of the time. This way the lease means only that a quorum keeps replying. Nothing may rely on it for
+    /// safety: reads confirm leadership themselves (`raft/confirm`).
+    async fn heartbeat(
+        &mut self,
+        link: &Link,
+        rpc: AppendEntriesRequest<TypeConfig<R>>,
+        interval: Duration,
+    ) -> AppendOutcome<R> {
+        assert!(rpc.entries.is_empty(), "a heartbeat has no entries");
+        if self.heartbeats.len() < MAX_HEARTBEATS || mutant!(HeartbeatsWithoutQuorum) {
+            self.heartbeats
+                .push_back(Heartbeat { previous: rpc.prev_log_id, reply: link.submit(append_request(rpc)) });
         }
+        let mut newest = None;
+        while let Some(Heartbeat { previous, reply }) = self.heartbeats.front_mut() {
+            let (previous, reply) = (*previous, peer::reply_of(reply));
+            let reply =
+                if newest.is_none() { timeout::<R, _>(interval, reply).await } else { reply.now_or_never() };
+            let Some(reply) = reply else { break };
+            self.heartbeats.pop_front();
+            newest = Some(self.outcome(reply, previous, previous));
+        }
+        newest.unwrap_or_else(|| Err(link_error(LinkError::Broken("no reply yet".to_owned()))))
+    }
+
+    fn outcome(
+        &self,
+        reply: Result<Reply, LinkError>,
+        previous: Option<LogId>,
+        last: Option<LogId>,
+    ) -> AppendOutcome<R> {
+        let outcome = reply.map_err(link_error).and_then(|reply| append_outcome(reply, previous, last));
+        match &outcome {
+            Ok(Ok(Some(matched))) => self.acknowledged(matched.index)?,
+            Ok(_) => {}
+            Err(_) => self.count_failure(),
+        }
+        outcome
     }
 
     fn count_failure(&self) {
@@ -249,21 +295,28 @@ impl<R: Runtime> RaftNetworkV2<TypeConfig<R>> for PeerClient<R> {
 
     fn stream_append<'s, S>(
         &'s mut self,
-        input: S,
-        _option: RPCOption,
+        mut input: S,
+        option: RPCOption,
     ) -> BoxFuture<'s, Result<BoxStream<'s, AppendOutcome<R>>, RpcError<R>>>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig<R>>> + OptionalSend + Unpin + 'static,
     {
         Box::pin(async move {
             let link = self.append_link().map_err(link_error).inspect_err(|_| self.count_failure())?;
+            if self.purpose == Purpose::Control
+                && let Some(rpc) = input.next().await
+            {
+                let outcome = self.heartbeat(&link, rpc, option.hard_ttl()).await;
+                return Ok(Box::pin(futures_util::stream::iter([outcome])) as BoxStream<'s, _>);
+            }
             let (client, traffic) = (&*self, self.peers.roster.traffic.of(self.target));
             let replies = CommitNotices::new(input, traffic.clone()).map(move |rpc| {
                 traffic.sent_appends.add(u64::from(!rpc.entries.is_empty()));
                 (rpc.entries.iter().map(entry_bytes).sum(), client.submit(&link, rpc))
             });
             // The first failure ends the stream. openraft sends the later appends again.
-            let replies: BoxStream<'s, AppendOutcome<R>> = Box::pin(Pipeline::new(replies));
+            let replies: BoxStream<'s, AppendOutcome<R>> =
+                Box::pin(Pipeline::<R, _, _>::new(replies, client.pipeline_bytes));
             let stream = futures_util::stream::unfold(Some(replies), |replies| async move {
                 let mut replies = replies?;
                 let outcome = replies.next().await?;
@@ -290,7 +343,7 @@ impl<R: Runtime> RaftNetworkV2<TypeConfig<R>> for PeerClient<R> {
     ) -> Result<VoteResponse<TypeConfig<R>>, RpcError<R>> {
         mutant!(GrantingPreVote => return Ok(VoteResponse::new(rpc.vote, None, true)));
         self.election_pause.check::<R>().map_err(|reason| unexpected(&Reply::Failed(reason)))?;
-        self.request_vote(rpc, true, option.hard_ttl()).await
+        self.request_vote(rpc, true, option.hard_ttl().max(self.heartbeat_timeout)).await
     }
 
     async fn full_snapshot(
@@ -331,7 +384,7 @@ impl<R: Runtime> RaftNetworkV2<TypeConfig<R>> for PeerClient<R> {
             to: *rpc.to_node_id(),
             last: rpc.last_log_id().map(type_config::position),
         };
-        match self.call(Purpose::Control, request, option.hard_ttl()).await? {
+        match self.call(Purpose::Control, request, option.hard_ttl().max(MAX_PAUSE)).await? {
             Reply::Transfer(Ok(())) => Ok(Ok(())),
             other => Err(unexpected(&other)),
         }

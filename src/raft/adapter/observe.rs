@@ -27,7 +27,11 @@ pub(super) fn command<R: Runtime>(position: LogPosition, envelope: &Envelope, ap
                 index: position.index,
                 term: tick.term,
                 clock_ms: tick.clock_ms,
-                renewed: known.map(|(id, _)| *id).collect(),
+                renewed: known
+                    .map(|(id, _)| id)
+                    .chain(&tick.renewed[response.ttls.len()..])
+                    .copied()
+                    .collect(),
                 expired: response.expired.clone(),
             });
         }

@@ -1,7 +1,7 @@
 //! This member's copy of the replicated state, shared by the state machine, checkpoints, snapshots
 //! and removal.
 
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -170,6 +170,8 @@ pub struct Replica<R: Runtime> {
     pub(super) save_progress: Notify,
     /// Whether the last save has found the disk full.
     pub(super) is_save_postponed: AtomicBool,
+    /// The payload that may stay unsaved because checkpoints are slow, or 0.
+    pub(super) slow_disk_bytes: AtomicU64,
     /// Notified when compaction left records to remove.
     pub removal_due: Notify,
     pub(super) limits: CheckpointLimits,
@@ -233,6 +235,7 @@ impl<R: Runtime> Replica<R> {
             checkpoint_due: Notify::new(),
             checkpoint_requested: Notify::new(),
             save_progress: Notify::new(),
+            slow_disk_bytes: AtomicU64::new(0),
             is_save_postponed: AtomicBool::new(false),
             removal_due: Notify::new(),
             limits,

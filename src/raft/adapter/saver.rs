@@ -16,6 +16,11 @@ const SLOW_SAVE: Duration = Duration::from_secs(60);
 const FULL_DISK_PAUSE: Duration = Duration::from_secs(5);
 /// While memory is tight, a checkpoint is due at this part of the usual bytes.
 const TIGHT_PART: u64 = 8;
+/// A checkpoint takes several fsyncs. If entries have waited this long for one, more may stay unsaved, up to
+/// [`SLOW_DISK_BYTES`] and [`MEMORY_PART`] of the memory, until checkpoints are fast again.
+const LONG_WAIT: Duration = Duration::from_secs(1);
+const SLOW_DISK_BYTES: u64 = 128 << 20;
+const MEMORY_PART: u64 = 64;
 /// Less unsaved payload is not worth a checkpoint to a write that waits for memory.
 const WORTHWHILE_BYTES: u64 = 512 << 10;
 
@@ -58,6 +63,9 @@ impl<R: Runtime> Replica<R> {
             if !mutant!(PurgeBeforeCheckpoint) {
                 saved = checkpoint.save(&view, position, membership, &changes, is_busy).await;
             }
+        }
+        if R::now() - began < LONG_WAIT {
+            self.slow_disk_bytes.store(0, Ordering::Relaxed);
         }
         if R::now() - began > SLOW_SAVE {
             tracing::warn!(index = applied.map(|at| at.index), "a checkpoint is taking longer than usual");
@@ -103,7 +111,9 @@ impl<R: Runtime> Replica<R> {
 
     /// Whether further entries must wait for a save. They go on while the disk is full, because they may free space.
     pub(super) fn has_too_much_unsaved(&self, replica: &ReplicaState) -> bool {
-        replica.bytes_since_checkpoint >= self.unsaved_limit()
+        let allowed =
+            if self.values.cache().is_suspended() { 0 } else { self.slow_disk_bytes.load(Ordering::Relaxed) };
+        replica.bytes_since_checkpoint >= self.unsaved_limit().max(allowed)
             && !self.is_save_postponed.load(Ordering::Relaxed)
     }
 
@@ -112,7 +122,10 @@ impl<R: Runtime> Replica<R> {
         while self.has_too_much_unsaved(&self.lock()) && !self.applied.is_closed() {
             sometimes!("entries wait for a checkpoint");
             self.checkpoint_due.notify_one();
-            select(self.save_progress.notified(), R::sleep(FULL_DISK_PAUSE)).await;
+            if let Either::Second(()) = select(self.save_progress.notified(), R::sleep(LONG_WAIT)).await {
+                let spare = R::memory().map_or(0, |memory| memory.total_bytes / MEMORY_PART);
+                self.slow_disk_bytes.store(spare.min(SLOW_DISK_BYTES), Ordering::Relaxed);
+            }
         }
     }
 }

@@ -53,6 +53,8 @@ impl<R: Runtime> Replica<R> {
             let checkpoint = self.checkpoint.lock().await;
             if checkpoint.needs_save_to_repair().await {
                 self.checkpoint_due.notify_one();
+                // The repair must not wait out the pause after a save that found the disk full.
+                self.checkpoint_requested.notify_one();
             }
             checkpoint.numbers()
         };

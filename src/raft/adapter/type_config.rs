@@ -135,7 +135,7 @@ impl<R: Runtime> RaftTypeConfig for TypeConfig<R> {
 }
 
 /// openraft's longest election timeout, in percent of Etched's. It is also the length of a leader's lease.
-pub(crate) const LEASE_PERCENT: u32 = 65;
+const LEASE_PERCENT: u32 = 65;
 
 /// openraft's settings for heartbeats every `heartbeat_ms` and an election timeout T of `election_ms`.
 ///

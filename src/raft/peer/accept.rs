@@ -40,7 +40,7 @@ const MAX_CONNECTIONS: usize = 64;
 /// keep its records in memory and their tables on the disk, even after they are compacted.
 const ABANDONED_AFTER: Duration = Duration::from_secs(30);
 /// Time between two receipts for a request that is still arriving.
-pub(super) const RECEIPT_INTERVAL: Duration = Duration::from_secs(1);
+const RECEIPT_INTERVAL: Duration = Duration::from_secs(1);
 /// Pause after a failed accept.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(10);
 
@@ -315,7 +315,8 @@ where
                     if self.reply_at_once(number, &request).await? {
                         continue;
                     }
-                    if purpose == Purpose::Forward {
+                    if purpose == Purpose::Forward || matches!(request, Message::Request(Request::ReadIndex))
+                    {
                         self.traffic.note_forward(R::now());
                     }
                     self.holdings.serving_bytes += bytes;

@@ -59,8 +59,10 @@ impl<R: Runtime> Route<R> {
     async fn dial(&mut self) -> io::Result<Welcomed<R>> {
         let mut failure = None;
         for _ in 0..self.addresses.len() {
+            // A round trip may take almost a whole election timeout.
             let dial = async {
-                self.greet(self.net.dial_within(&self.addresses[0], self.local.connect_timeout).await?).await
+                self.greet(self.net.dial_within(&self.addresses[0], 2 * self.local.connect_timeout).await?)
+                    .await
             };
             let error = match select(dial, self.handshake_expires()).await {
                 Either::First(Ok(welcomed)) => return Ok(welcomed),

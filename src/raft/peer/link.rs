@@ -8,7 +8,6 @@ use std::time::Duration;
 use futures_util::future::poll_immediate;
 use tokio::io::{AsyncWriteExt, WriteHalf};
 
-use super::accept::RECEIPT_INTERVAL;
 use super::dial::{Route, Welcomed};
 use super::replies::{LinkError, ReplySender, SharedUnanswered, nobody, read_replies, reply_within};
 use super::traffic::Traffic;
@@ -84,15 +83,6 @@ impl Link {
         lock(&self.connected)
             .as_ref()
             .is_some_and(|(_, unanswered)| lock(unanswered).is_responsive(now, limit))
-    }
-
-    /// Whether a request has waited as long as `limit`, although the peer still sends replies or receipts.
-    pub fn is_backlogged(&self, now: Instant, limit: Duration) -> bool {
-        lock(&self.connected).as_ref().is_some_and(|(_, unanswered)| {
-            let unanswered = lock(unanswered);
-            let is_heard = unanswered.broken.is_none() && now - unanswered.last_reply < 3 * RECEIPT_INTERVAL;
-            is_heard && !unanswered.is_responsive(now, limit)
-        })
     }
 
     /// The number of requests without a reply.

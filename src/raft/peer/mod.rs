@@ -47,6 +47,8 @@ use crate::types::{Gauges, limits};
 
 /// One for each [`Purpose`].
 const LINKS_PER_MEMBER: usize = 4;
+/// Maximum heartbeats to one member without a reply.
+pub(super) const MAX_HEARTBEATS: usize = 16;
 /// Timeout for the handshake on a new connection, on both sides. On a slow link certificates need a while, and each
 /// attempt that is given up slows down the next one.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -64,7 +66,7 @@ pub(super) struct LocalMember {
 }
 
 impl LocalMember {
-    /// Newest peer protocol of this member. In tests the previous version has the previous protocol, too.
+    /// Newest peer protocol of this member. In tests the previous version has the oldest protocol.
     pub fn protocol(&self) -> u32 {
         let is_previous = cfg!(any(test, mutants)) && self.newest_level < limits::MAX_LEVEL;
         if is_previous { peer::PROTOCOL.0 } else { peer::PROTOCOL.1 }
@@ -151,13 +153,6 @@ impl<R: Runtime> Peers<R> {
         Ok(link)
     }
 
-    /// Whether entries or a snapshot take longer than `limit` to reach a member that is receiving them.
-    pub fn is_backlogged(&self, limit: Duration) -> bool {
-        lock(&self.links).iter().any(|((_, purpose), (_, link))| {
-            matches!(purpose, Purpose::Appends | Purpose::Snapshot) && link.is_backlogged(R::now(), limit)
-        })
-    }
-
     /// The ids of the other members.
     pub fn others(&self) -> Vec<u64> {
         self.roster.ids().into_iter().filter(|id| *id != self.local.member_id).collect()
@@ -203,6 +198,11 @@ impl<R: Runtime> Peers<R> {
         self.connected(member).map(|connected| connected.since)
     }
 
+    /// The number of starts of `member`; 0 before the first handshake.
+    pub fn incarnation(&self, member: u64) -> u64 {
+        self.roster.incarnations.of(member)
+    }
+
     /// The lowest and the highest of the newest levels that the members support. `None` unless all are connected.
     pub fn newest_levels(&self) -> Option<(u32, u32)> {
         let own = self.local.newest_level;
@@ -238,8 +238,10 @@ impl<R: Runtime> Peers<R> {
             .limit(LINKS_PER_MEMBER * others)
             .idle_limit(LINKS_PER_MEMBER * others);
         gauges.add("raft.unanswered_forwards", open_requests(true));
-        // Heartbeats and pings go on in an idle cluster. On a slow link a heartbeat overtakes the reply to the last one.
-        gauges.add("raft.unanswered_messages", open_requests(false)).idle_limit(3 * others);
+        // Heartbeats and pings go on in an idle cluster. On a slow link they do not wait for earlier replies.
+        gauges
+            .add("raft.unanswered_messages", open_requests(false))
+            .idle_limit((MAX_HEARTBEATS + 3) * others);
     }
 
     /// Adds the members and the traffic with them to the page.

@@ -53,7 +53,7 @@ pub(in crate::raft) async fn reply_within<R: Runtime>(
 
 /// Waits for the reply to a submitted request for as long as the peer replies to pings.
 pub(in crate::raft) async fn reply_of(
-    receiver: oneshot::Receiver<Result<Answer, LinkError>>,
+    receiver: impl Future<Output = Result<Result<Answer, LinkError>, oneshot::error::RecvError>>,
 ) -> Result<Reply, LinkError> {
     match receiver.await {
         Ok(result) => match result? {

@@ -9,6 +9,7 @@ use super::cluster::{Cluster, Running, proposal, soon, wait_until};
 use crate::codec::peer::{Message, Purpose, Refusal, Reply, Ticket};
 use crate::runtime::{Runtime, timeout};
 use crate::tests::TestRuntime;
+use crate::types::Vote;
 
 /// The timers of [`Cluster`].
 const HEARTBEAT: Duration = Duration::from_millis(30);
@@ -51,7 +52,7 @@ fn a_silent_leader_is_replaced_right_after_the_election_timeout() {
         for size in [3, 5] {
             let cluster = Cluster::new(&format!("silent-{size}"), size);
             let (leader, followers) = settled(&cluster).await;
-            leader.consensus.read_index(soon()).await.expect("a round of heartbeats");
+            leader.consensus.member.raft.trigger().heartbeat().await.expect("a round of heartbeats");
             leader.consensus.member.raft.runtime_config().heartbeat(false);
             let took = succession(&followers).await;
             assert!((ELECTION..ELECTION + HEARTBEAT).contains(&took), "{took:?} with {size} members");
@@ -125,24 +126,15 @@ fn a_leader_appends_nothing_under_a_void_ticket_or_one_of_another_term() {
 }
 
 #[test]
-fn a_forwarded_proposal_waits_for_an_expired_lease_to_be_renewed() {
+fn a_voter_confirms_no_leader_of_an_earlier_term() {
     block_on(async {
-        let cluster = Cluster::new("expired-lease", 3);
+        let cluster = Cluster::new("confirm", 3);
         let (leader, followers) = settled(&cluster).await;
-        let member = &leader.consensus.member;
-        leader.consensus.read_index(soon()).await.expect("a round of heartbeats");
-        member.raft.runtime_config().heartbeat(false);
-        TestRuntime::sleep(ELECTION * 7 / 10).await;
-
-        let ticket = Ticket { term: member.leadership.term(), sender: 7, epoch: 0 };
-        let (peers, message) =
-            (&followers[0].consensus.member.peers, Message::Forward(ticket, vec![proposal(2)]));
-        let renewal = async {
-            TestRuntime::sleep(HEARTBEAT).await;
-            member.raft.trigger().heartbeat().await.expect("a running leader");
-        };
-        let (reply, ()) =
-            join(peers.call(member.local.member_id, Purpose::Forward, message, ELECTION), renewal).await;
-        assert!(matches!(&reply, Ok(Reply::Forwarded(outcomes)) if outcomes[0].is_ok()), "{reply:?}");
+        let (member, voter) = (&leader.consensus.member, followers[0].consensus.member.local.member_id);
+        let vote = member.leadership.current().expect("a leader").vote();
+        for (term, expected) in [(vote.term, Reply::Appended), (vote.term - 1, Reply::HigherVote(vote))] {
+            let question = Message::Confirm(Vote { term, ..vote });
+            assert_eq!(member.peers.call(voter, Purpose::Control, question, ELECTION).await, Ok(expected));
+        }
     });
 }

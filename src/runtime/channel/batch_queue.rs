@@ -59,6 +59,15 @@ impl<Request, Response> BatchQueue<Request, Response> {
         receiver
     }
 
+    /// Queues a request that was taken from another queue.
+    pub(crate) fn adopt(&self, queued: Queued<Request, Response>) {
+        let mut state = self.lock();
+        if !state.is_closed {
+            state.queued.push_back(queued);
+        }
+        self.notify(state);
+    }
+
     /// Queues many requests at once.
     pub fn push_all(&self, requests: Vec<Request>) -> Vec<oneshot::Receiver<Response>> {
         let mut state = self.lock();

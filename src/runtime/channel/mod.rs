@@ -4,6 +4,7 @@
 //! [`watch`] replaces it.
 
 pub mod batch_queue;
+mod pace;
 pub mod watch;
 
 pub use batch_queue::BatchQueue;
@@ -12,3 +13,5 @@ pub use tokio::sync::{Notify, mpsc, oneshot};
 #[doc(hidden)]
 #[deprecated(note = "use `tokio::sync::Semaphore`")]
 pub type Semaphore = tokio::sync::Semaphore;
+
+pub(crate) use pace::Pace;

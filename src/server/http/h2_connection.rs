@@ -30,19 +30,15 @@ use crate::runtime::channel::oneshot;
 use crate::runtime::{Either, Runtime, select, timeout};
 use crate::server::ServerOptions;
 
-/// Request data that a client may send on one stream before the handler reads it. The largest request takes
-/// four windows.
-const STREAM_WINDOW_BYTES: u32 = 512 * 1024;
-/// Request data that a client may send on all streams before their handlers read it.
-const CONNECTION_WINDOW_BYTES: u32 = 1024 * 1024;
+/// The most that a connection reads before the tasks of its requests run.
+const MAX_TURN_BYTES: usize = 1024 * 1024;
 /// Approximate memory of an unread DATA frame with a small message.
 const SMALL_FRAME_COST_BYTES: usize = 256;
 /// The smallest message on client streams: a gRPC prefix and one small field.
 const SMALL_MESSAGE_BYTES: usize = 7;
-/// h2's own limit on small unread DATA frames, so high that regular clients fill the connection's window first. Frames
+/// h2's own limit on small unread DATA frames, so high that regular clients use up their turn first. Frames
 /// stay in h2 only until the task of their request runs, see [`inbox`].
-const DATA_FRAME_BUDGET_BYTES: usize =
-    CONNECTION_WINDOW_BYTES as usize / SMALL_MESSAGE_BYTES * SMALL_FRAME_COST_BYTES;
+const DATA_FRAME_BUDGET_BYTES: usize = MAX_TURN_BYTES / SMALL_MESSAGE_BYTES * SMALL_FRAME_COST_BYTES;
 /// Unsent response data that one stream may buffer.
 pub const SEND_BUFFER_BYTES: usize = 256 * 1024;
 /// Streams that a client may reset before they are accepted. Above this the connection ends, which stops a "rapid
@@ -68,7 +64,10 @@ where
     let streams = client.memory.require(0);
     let stream = PingEnforcer::<R, _>::new(stream, policy, last_received.clone(), streams);
     let (turn, stream) = (stream.turn(), AnyAuthority::new(stream));
-    let handshake = timeout::<R, _>(options.preface_timeout(), builder(options).handshake(stream));
+    let handshake = timeout::<R, _>(
+        options.preface_timeout(),
+        builder(options, client.memory.windows()).handshake(stream),
+    );
     let mut connection = match select(handshake, &mut stop).await {
         Either::First(Some(connection)) => connection?,
         Either::First(None) | Either::Second(_) => return Ok(()),
@@ -88,12 +87,12 @@ where
     ServerConnection::<R, _, _> { connection, client, handler, turn, shutdowns }.await
 }
 
-fn builder(options: &ServerOptions) -> Builder {
+fn builder(options: &ServerOptions, (stream_window, connection_window): (u32, u32)) -> Builder {
     let mut builder = Builder::new();
     builder
         .max_concurrent_streams(options.max_concurrent_streams)
-        .initial_window_size(STREAM_WINDOW_BYTES)
-        .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
+        .initial_window_size(stream_window)
+        .initial_connection_window_size(connection_window)
         .max_header_list_size(MAX_HEAD_BYTES as u32)
         .data_frame_budget(DATA_FRAME_BUDGET_BYTES)
         .max_send_buffer_size(SEND_BUFFER_BYTES)
@@ -129,7 +128,7 @@ where
 
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         let this = self.get_mut();
-        this.turn.begin(this.client.memory.read_ahead_bytes());
+        this.turn.begin(this.client.memory.read_ahead_bytes().min(MAX_TURN_BYTES));
         loop {
             while let Poll::Ready(accepted) = this.connection.poll_accept(cx) {
                 let Some(accepted) = accepted else { return Poll::Ready(Ok(())) };

@@ -2,8 +2,11 @@
 
 use super::{apply, put, put_request};
 use crate::state::{Applied, State};
-use crate::types::limits::{LEASE_GRACE_MS, MAX_TICK_EXPIRED_KEYS, MAX_TICK_EXPIRIES};
-use crate::types::{Command, Error, LeaseId, LeaseTick, LeaseTickResponse, PutRequest, Response};
+use crate::types::limits::{DELEGATION_LEVEL, LEASE_GRACE_MS, MAX_TICK_EXPIRED_KEYS, MAX_TICK_EXPIRIES};
+use crate::types::{
+    ClusterVersion, Command, DowngradeStep, Error, LeaseId, LeaseTick, LeaseTickResponse, PutRequest,
+    Response,
+};
 
 fn grant(state: &mut State, id: LeaseId, ttl: i64) {
     assert_eq!(apply(state, Command::LeaseGrant { id, ttl }).response, Ok(Response::Done));
@@ -124,4 +127,50 @@ fn touched_leases_are_reported_once() {
     apply(&mut state, Command::LeaseRevoke { id: 2 });
     assert_eq!(state.take_touched_leases(), [1, 2]);
     assert!(state.take_touched_leases().is_empty());
+}
+
+/// A state in which lease 1 of 10 s is delegated to the leader of term 1.
+fn delegated() -> State {
+    let mut state = State::new();
+    apply(&mut state, Command::RaiseLevel(DELEGATION_LEVEL));
+    grant(&mut state, 1, 10);
+    assert_eq!(ticked(&tick(&mut state, 1, 0, &[1, 2, 0])).ttls, [10, 0]);
+    assert_eq!(ticked(&tick(&mut state, 1, 60_000, &[0])).expired, [] as [LeaseId; 0]);
+    state
+}
+
+fn deadline(state: &State) -> Option<u64> {
+    state.view().leases().get(1).expect("the lease").deadline().map(|deadline| deadline - LEASE_GRACE_MS)
+}
+
+#[test]
+fn only_the_first_new_leader_gives_a_delegated_lease_its_whole_ttl() {
+    let mut state = delegated();
+    for (term, clock_ms) in [(2, 61_000), (3, 65_000)] {
+        tick(&mut state, term, clock_ms, &[0]);
+        assert_eq!(deadline(&state), Some(71_000));
+    }
+}
+
+#[test]
+fn a_return_counts_from_the_last_renewal_and_spares_a_later_lease_with_that_id() {
+    let mut state = delegated();
+    tick(&mut state, 1, 61_000, &[0, 1, 55_000]);
+    assert_eq!(deadline(&state), Some(65_000));
+    let mut state = delegated();
+    apply(&mut state, Command::LeaseRevoke { id: 1 });
+    grant(&mut state, 1, 10);
+    tick(&mut state, 1, 61_000, &[0, 1, 0]);
+    assert_eq!(deadline(&state), None);
+}
+
+#[test]
+fn a_downgrade_leaves_no_delegated_lease() {
+    let mut state = delegated();
+    for step in [DowngradeStep::Enable(ClusterVersion::PRESENT), DowngradeStep::LowerLevel] {
+        apply(&mut state, Command::Downgrade(step));
+    }
+    assert_eq!((state.level(), state.view().leases().has_pending()), (2, true));
+    assert_eq!(ticked(&tick(&mut state, 1, 61_000, &[0, 1])).ttls, [0, 10], "0 is an unknown lease again");
+    assert_eq!(deadline(&state), Some(71_000));
 }

@@ -10,6 +10,11 @@ pub struct LeaseRecord {
     /// Granted time to live in seconds.
     pub ttl: i64,
     /// Expiry time in milliseconds of the replicated lease clock. `None` until the first tick after
-    /// the grant.
+    /// the grant, and `u64::MAX` while the lease is delegated to the leader.
     pub deadline: Option<u64>,
+}
+
+impl LeaseRecord {
+    /// The deadline of a delegated lease.
+    pub(crate) const DELEGATED: u64 = u64::MAX;
 }

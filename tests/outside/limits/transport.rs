@@ -27,6 +27,8 @@ const DATA: u8 = 0;
 const HEADERS: u8 = 1;
 const RST_STREAM: u8 = 3;
 const GOAWAY: u8 = 7;
+const SETTINGS: u8 = 4;
+const INITIAL_WINDOW_SIZE: u8 = 4;
 const WINDOW_UPDATE: u8 = 8;
 const CONTINUATION: u8 = 9;
 const FLOW_CONTROL_ERROR: u8 = 3;
@@ -34,7 +36,7 @@ const END_STREAM: u8 = 1;
 const END_HEADERS: u8 = 4;
 const FRAME_BYTES: usize = 16 * 1024;
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0\0\0\0\x04\x01\0\0\0\0";
-/// The windows of a new connection and of the member's streams.
+/// The windows of a new connection and of the member's streams, until the member widens them.
 const WINDOWS: [usize; 2] = [65_535, 512 * 1024];
 
 impl Transport {
@@ -172,6 +174,13 @@ impl Call {
         let mut payload = vec![0; u32::from_be_bytes([0, a, b, c]) as usize];
         self.socket.read_exact(&mut payload)?;
         match kind {
+            SETTINGS => {
+                if let Some([_, _, size @ ..]) =
+                    payload.as_chunks::<6>().0.iter().find(|it| it[1] == INITIAL_WINDOW_SIZE)
+                {
+                    self.windows[1] += u32::from_be_bytes(*size) as usize - WINDOWS[1];
+                }
+            }
             WINDOW_UPDATE => {
                 self.windows[usize::from(stream)] +=
                     u32::from_be_bytes(payload[..].try_into().expect("a size")) as usize;

@@ -119,7 +119,7 @@ impl Checks {
             kv_hashes: KvHashes::default(),
             ledger: Ledger::default(),
             watches: Watches::default(),
-            leases: Leases::with_slack(config.report_delay_ns),
+            leases: Leases::with_slack(config.report_delay_ns).with_delay(config.timing.large_delay_ns()),
             locks: Locks::default(),
             elections: Elections::default(),
             circumstances: Circumstances::default(),
@@ -165,6 +165,9 @@ impl Checks {
     fn observe(&mut self, time_ns: u64, node: u32, observation: &Observation) -> Checked {
         self.raft.observe(node, observation)?;
         if let Some(pre_vote) = &mut self.pre_vote {
+            if matches!(observation, Observation::TransferBegan { .. }) {
+                pre_vote.stops(node);
+            }
             pre_vote.observe(time_ns, node, observation)?;
         }
         self.leases.observe(time_ns, node, self.clocks.get(&node).copied().unwrap_or(0), observation);

@@ -36,12 +36,9 @@ impl Checks {
         self.requests.doubts.has_older_members()
     }
 
-    /// The disk of `node` begins to hang. A leader will transfer its leadership.
+    /// The disk of `node` begins to hang.
     pub fn on_disk_hangs(&mut self, node: u32) {
         self.hung_disks.insert(node);
-        if let Some(pre_vote) = &mut self.pre_vote {
-            pre_vote.stops(node);
-        }
     }
 
     /// Whether the member of `node` has run with one and the same fault since `time_ns`.
@@ -145,6 +142,21 @@ impl Checks {
             true => self.requests.stopped(&self.faults, request),
             false => Ok(()),
         }
+    }
+
+    /// A client of `node` has lost its session with lease `id`, whose last response came at `answered_ns`. No slow disk,
+    /// link or CPU excuses that.
+    pub fn on_session_lost(&mut self, time_ns: u64, node: u32, id: i64, answered_ns: u64) -> Checked {
+        let Some(calm_ns) = self.faults.calm_since() else { return Ok(()) };
+        let is_calm = calm_ns <= answered_ns || self.circumstances(time_ns).is_settled_since(answered_ns);
+        if !is_calm || !self.faults.has_run_since(node, answered_ns) {
+            return Ok(());
+        }
+        let since = answered_ns as f64 / 1e9;
+        let message = format!(
+            "a client of n{node} lost lease {id} without any fault; its last response was at {since:.3} s"
+        );
+        self.record(Err(crate::Violation::new("lease:session-kept", message)))
     }
 
     /// A member stays down, because a fault has damaged its data.

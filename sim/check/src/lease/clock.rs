@@ -75,6 +75,10 @@ impl Clock {
         Clock { elapsed, last: Some(last), ..Clock::default() }
     }
 
+    pub fn last(&self) -> Option<TimedTick> {
+        self.last
+    }
+
     pub fn elapsed(&self) -> Elapsed {
         self.elapsed
     }
@@ -111,8 +115,14 @@ impl Clock {
         self.leaders.entry(term).or_insert((node, local_ns));
     }
 
-    /// A tick, logged as `request_id`, was applied.
-    pub fn tick(&mut self, tick: &Tick, request_id: Option<RequestId>) -> Option<Interval> {
+    /// A tick, logged as `request_id`, was applied. Unless a lease `had_deadline`, quorum rounds have kept the clock
+    /// running since the last one, and nothing shows whether they were held up.
+    pub fn tick(
+        &mut self,
+        tick: &Tick,
+        request_id: Option<RequestId>,
+        had_deadline: bool,
+    ) -> Option<Interval> {
         let request_id = request_id?;
         let (node, local_ns, proposed_ns) = self.proposed.get(&request_id).copied()?;
         let Tick { term, clock_ms, .. } = *tick;
@@ -122,7 +132,9 @@ impl Clock {
         let (mut at_least_ns, at_most_ns) = self.between(&last, &tick);
         let applied_ns = self.applied.get(&(last.node, last.clock_ms)).unwrap_or(&tick.local_ns);
         let took_ns = applied_ns.saturating_sub(last.local_ns);
-        if took_ns > PROMPT_NS || self.was_held_up(&last, &tick) {
+        let has_stood =
+            !had_deadline && (clock_ms.saturating_sub(last.clock_ms) + 2) * 1_000_000 < at_least_ns;
+        if took_ns > PROMPT_NS || has_stood || self.was_held_up(&last, &tick) {
             self.held_up_until = (term, local_ns + GRACE_NS);
         }
         if (last.term, last.local_ns) < self.held_up_until {

@@ -14,6 +14,10 @@ impl Leases {
         self.clock = Clock::continuing(table.clock_ms, HEAD_START_NS);
         for (id, inherited) in &table.by_id {
             self.grant(0, AppliedEntry { index, before: revision, after: revision }, *id, inherited.ttl);
+            if inherited.deadline_ms == Some(u64::MAX) {
+                self.last_mut(*id).into_iter().for_each(|lease| lease.is_delegated = true);
+                continue;
+            }
             let Some(lease) = self.last_mut(*id).filter(|_| inherited.deadline_ms.is_some()) else {
                 continue;
             };

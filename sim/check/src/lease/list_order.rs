@@ -42,10 +42,7 @@ impl Lease {
         let (Some(own), Some(others)) = (self.start, other.start) else { return i128::MIN };
         let ttl_ns = i128::from(self.ttl_ns()) - i128::from(other.ttl_ns());
         let since = |from: u64, to: u64| i128::from(to) - i128::from(from);
-        ttl_ns
-            + match self.started >= other.started {
-                true => since(others.at_least, own.at_least),
-                false => -since(own.at_most, others.at_most),
-            }
+        // A returned lease has started before its tick, so the order of the ticks says nothing.
+        ttl_ns + since(others.at_least, own.at_least).min(since(others.at_most, own.at_most))
     }
 }

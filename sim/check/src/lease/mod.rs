@@ -7,6 +7,7 @@
 mod atomic;
 mod clock;
 mod clock_handover;
+mod delegation;
 mod inherit;
 mod list_order;
 mod no_early_expiry;
@@ -25,8 +26,9 @@ use etched::runtime::{Observation, Role};
 use etched::types::{LogPosition, RequestId};
 
 use super::history::LeaseChange;
+use super::tick::lists;
 use super::violation::Checked;
-use clock::{Clock, Elapsed};
+use clock::{Clock, Elapsed, TimedTick};
 pub use queries::LeaseQuery;
 use quiet_period::QuietPeriod;
 
@@ -36,9 +38,12 @@ struct Lease {
     /// Seconds.
     ttl: i64,
     granted: AppliedEntry,
-    /// The clock at the grant or the last renewal; `None` until the first tick after the grant.
+    /// The clock at the grant or the last renewal; `None` while the lease is pending or delegated.
     start: Option<Elapsed>,
-    /// Index of the tick at `start`.
+    is_delegated: bool,
+    /// Each leader's own clock when it last renewed the lease in memory, or got it.
+    answered: BTreeMap<u32, u64>,
+    /// Index of the tick that has set `start`.
     started: Option<u64>,
     renewals: u64,
     /// Index of the grant or the last renewal, and true time when it was applied.
@@ -100,6 +105,10 @@ pub struct Leases {
     healed_ns: Option<u64>,
     /// Error of the times at which members report their proposals. 0 in the simulator.
     slack_ns: u64,
+    /// What disks and links may add to a commit.
+    delay_ns: u64,
+    /// That of the last tick.
+    term: u64,
     counts: LeaseCounts,
 }
 
@@ -107,6 +116,10 @@ impl Leases {
     /// Leases of members whose reports may come later than what they tell of.
     pub fn with_slack(slack_ns: u64) -> Self {
         Leases { slack_ns, ..Leases::default() }
+    }
+
+    pub(crate) fn with_delay(self, delay_ns: u64) -> Self {
+        Leases { delay_ns, ..self }
     }
 
     /// Numbers of this run.
@@ -151,9 +164,15 @@ impl Leases {
             }
             Observation::RoleChanged { term, role: Role::Leader, .. } => {
                 self.elections += 1;
+                // Its clock may have started again since its last term.
+                self.by_id
+                    .values_mut()
+                    .flatten()
+                    .for_each(|lease| lease.answered.retain(|other, _| *other != node));
                 self.clock.leads(*term, node, local_ns);
                 self.by_id.values_mut().flatten().for_each(|lease| lease.least_remaining = None);
             }
+            Observation::KeepAliveAnswered { id, ttl: 1.. } => self.answered(time_ns, node, local_ns, *id),
             Observation::LeaseTicked { index, term, clock_ms, renewed, .. } if *index >= self.next_index => {
                 let tick = Tick { term: *term, clock_ms: *clock_ms, renewed: renewed.clone() };
                 self.ticks.insert(*index, tick);
@@ -198,6 +217,8 @@ impl Leases {
             ttl,
             granted,
             start: None,
+            is_delegated: false,
+            answered: BTreeMap::new(),
             started: None,
             renewals: 0,
             renewed: granted.index,
@@ -213,7 +234,7 @@ impl Leases {
         self.counts.granted += 1;
     }
 
-    /// The clock ticks: leases granted since the last tick begin to run, and renewed ones start again.
+    /// The clock ticks: leases begin to run, start again, or are delegated.
     fn tick(
         &mut self,
         time_ns: u64,
@@ -221,28 +242,45 @@ impl Leases {
         tick: &Tick,
         request_id: Option<RequestId>,
     ) -> Checked {
-        if let Some(interval) = self.clock.tick(tick, request_id) {
+        let any = |holds: fn(&Lease) -> bool| self.live.iter().filter_map(|id| self.last(*id)).any(holds);
+        let (had_deadline, was_delegated) =
+            (any(|lease| lease.start.is_some()), any(|lease| lease.is_delegated));
+        if let Some(interval) = self.clock.tick(tick, request_id, had_deadline) {
             clock_handover::check(&interval, self.slack_ns)?;
-            steady_clock::check(&self.quiet, &interval)?;
-            if self.live.iter().any(|id| self.last(*id).is_some_and(|lease| lease.start.is_some())) {
+            if had_deadline {
+                steady_clock::check(&self.quiet, &interval, self.delay_ns)?;
+            }
+            if had_deadline || was_delegated {
                 self.outages.check(&interval)?;
             }
         }
-        let now = self.clock.elapsed();
+        let (now, proposal, (renewed, returned)) =
+            (self.clock.elapsed(), self.clock.last(), lists(&tick.renewed));
+        let is_new_term = std::mem::replace(&mut self.term, tick.term) != tick.term;
         for id in self.live.clone() {
-            let Some(lease) = self.last_mut(id) else { continue };
-            if lease.start.is_none() {
-                (lease.start, lease.started) = (Some(now), Some(entry.index));
+            let Some(lease) = self.last_mut(id).filter(|lease| lease.start.is_none()) else { continue };
+            if returned.is_none() || lease.is_delegated && is_new_term {
+                lease.begin(now, entry.index);
+                (lease.least_remaining, lease.renewals, lease.renewed_ns) =
+                    (None, lease.renewals + 1, time_ns);
             }
         }
-        for id in &tick.renewed {
+        for (id, renewed_ms) in returned.iter().flatten() {
+            self.returned(entry.index, *id, tick.clock_ms.saturating_sub(*renewed_ms))?;
+        }
+        for id in renewed {
             self.check_renewed_live(*id, entry.index)?;
             self.check_renewed_by_client(*id, entry.index)?;
-            self.counts.kept_alive += 1;
             let Some(lease) = self.last_mut(*id) else { continue };
-            (lease.start, lease.started) = (Some(now), Some(entry.index));
-            lease.least_remaining = None;
-            (lease.renewed, lease.renewed_ns) = (entry.index, time_ns);
+            lease.begin(now, entry.index);
+            if returned.is_some() {
+                (lease.start, lease.started, lease.is_delegated) = (None, None, true);
+                for TimedTick { node, local_ns, .. } in proposal.iter().copied() {
+                    let answered = lease.answered.entry(node).or_default();
+                    *answered = local_ns.max(*answered);
+                }
+            }
+            (lease.least_remaining, lease.renewed, lease.renewed_ns) = (None, entry.index, time_ns);
             lease.renewals += 1;
         }
         Ok(())
@@ -283,6 +321,11 @@ impl Leases {
 }
 
 impl Lease {
+    /// The tick `index` gives the lease a deadline.
+    fn begin(&mut self, start: Elapsed, index: u64) {
+        (self.start, self.started, self.is_delegated) = (Some(start), Some(index), false);
+    }
+
     fn ttl_ns(&self) -> u64 {
         self.ttl.cast_unsigned() * 1_000_000_000
     }

@@ -1,5 +1,5 @@
 //! `lease:stays-alive`: until a lease ends, every member finds it with its granted TTL. A keep-alive that
-//! was acknowledged has renewed it in the log.
+//! was acknowledged has renewed it in the log, or has met it without a deadline.
 
 use super::{LeaseQuery, Leases};
 use crate::violation::{Checked, violation};
@@ -35,10 +35,10 @@ impl Leases {
     /// A keep-alive was acknowledged with `ttl`, 0 if the lease was not found.
     pub(super) fn check_renewal_logged(&self, query: &LeaseQuery, ttl: i64) -> Checked {
         let mut candidates = self.candidates(query);
-        if ttl > 0 && !candidates.any(|lease| lease.renewed >= query.next_index && lease.renewals > 0) {
+        if ttl > 0 && !candidates.any(|lease| lease.started.is_none_or(|index| index >= query.next_index)) {
             violation!(
                 "lease:stays-alive",
-                "a keep-alive of lease {} was acknowledged, but no entry since {} renewed the lease",
+                "a keep-alive of lease {} was acknowledged, but its deadline is from before entry {}",
                 query.id,
                 query.next_index
             );

@@ -13,9 +13,10 @@ const ROUNDING_NS: u64 = 3_000_000;
 const SLACK_NS: u64 = 10_000_000_000;
 
 impl Leases {
-    /// The tick `index` renewed lease `id`, so a keep-alive must be in flight.
+    /// The tick `index` renewed lease `id`, so a keep-alive must be in flight. A new lease is delegated without one.
     pub(super) fn check_renewed_by_client(&self, id: i64, index: u64) -> Checked {
-        if self.keep_alives.get(&id).copied().unwrap_or(0) == 0 {
+        let is_new = self.last(id).is_some_and(|lease| lease.start.is_none());
+        if !is_new && self.keep_alives.get(&id).copied().unwrap_or(0) == 0 {
             violation!(
                 "lease:timely-expiry",
                 "entry {index} renewed lease {id}, for which no client sent a keep-alive"
@@ -50,7 +51,7 @@ impl Leases {
         for id in &self.live {
             let Some(lease) = self.last(*id) else { continue };
             let from = healed_ns.max(lease.renewed_ns);
-            if time_ns > from + lease.ttl_ns() + SLACK_NS {
+            if time_ns > from + lease.ttl_ns() + SLACK_NS + self.delay_ns {
                 violation!(
                     "lease:timely-expiry",
                     "lease {id} of {} s exists {:.3} s after the heal and its last renewal",

@@ -16,7 +16,8 @@ impl Leases {
         local_ns: impl Fn(u32) -> u64,
     ) -> Checked {
         let elections = self.elections;
-        let now = self.clock.at_most_now(local_ns);
+        let now = self.clock.at_most_now(&local_ns);
+        let leader = self.clock.last().filter(|_| now.is_some()).map(|tick| tick.node);
         let granted = self.candidates(query).map(|lease| lease.ttl).max().unwrap_or(0);
         if ttl > granted {
             violation!("lease:ttl-countdown", "lease {} of {granted} s has {ttl} s left", query.id);
@@ -45,8 +46,8 @@ impl Leases {
                 query.elapsed_ns as f64 / 1e9
             );
         }
-        if let (Some(start), Some(now)) = (lease.start, now) {
-            let elapsed_ns = now - start.at_most;
+        let idle_ns = leader.and_then(|node| local_ns(node).checked_sub(*lease.answered.get(&node)?));
+        if let Some(elapsed_ns) = lease.start.zip(now).map(|(start, now)| now - start.at_most).or(idle_ns) {
             let shortest_ns = lease.ttl_ns().saturating_sub(elapsed_ns + ROUNDING_NS);
             if ttl.cast_unsigned() < shortest_ns / 1_000_000_000 {
                 violation!(

@@ -118,11 +118,11 @@ impl Activity {
                 process.confirmed_read = process.confirmed_read.max(read + 1)
             }
             Observation::LeaseGranted { .. } => process.granted_leases += 1,
-            Observation::LeaseTicked { clock_ms, renewed, expired, .. } => {
-                process.renewed_leases += renewed.len() as u64;
+            Observation::LeaseTicked { clock_ms, expired, .. } => {
                 process.expired_leases += expired.len() as u64;
                 process.lease_clock_ms = process.lease_clock_ms.max(Some(*clock_ms));
             }
+            Observation::KeepAliveAnswered { ttl, .. } => process.renewed_leases += u64::from(*ttl > 0),
             Observation::Checkpointed { .. } => process.checkpoints += 1,
             Observation::Compacted { index, .. } => {
                 self.last_compaction = self.last_compaction.max(index + 1)

@@ -30,8 +30,6 @@ pub struct JudgedTime {
 pub enum Demand {
     #[default]
     Never,
-    /// Except while the leader has a quorum only with a faulty member or a slow link in it.
-    UnlessLeaderHalfFailed,
     Always,
 }
 
@@ -108,14 +106,9 @@ impl Availability {
         }
         let elapsed_ns = time_ns - std::mem::replace(&mut self.looked_ns, time_ns);
         let majorities = self.topology.majorities(faults);
-        let is_exempt = match self.demand {
-            Demand::Never => true,
-            Demand::UnlessLeaderHalfFailed => self.topology.has_half_failed_leader(faults),
-            Demand::Always => false,
-        };
         if majorities.is_empty() {
             self.time.without_majority_ns += elapsed_ns;
-        } else if is_exempt {
+        } else if self.demand == Demand::Never {
             self.time.exempt_ns += elapsed_ns;
         } else {
             self.time.judged_ns += elapsed_ns;
@@ -204,16 +197,11 @@ mod tests {
     }
 
     #[test]
-    fn a_faulty_leader_excuses_only_with_the_exemption_and_without_a_healthy_quorum() {
-        let is_excused = |demand, link| {
-            let (mut check, mut faults) = cluster(demand, 3);
-            faults.node(0, 1, false);
-            check.topology.link(0, 1, 3, link);
-            check.check(&faults, 7 * SECOND).is_ok()
-        };
-        assert!(is_excused(Demand::UnlessLeaderHalfFailed, Link::Cut));
-        assert!(!is_excused(Demand::UnlessLeaderHalfFailed, Link::Good));
-        assert!(!is_excused(Demand::Always, Link::Cut));
+    fn a_faulty_leader_is_no_excuse() {
+        let (mut check, mut faults) = cluster(Demand::Always, 3);
+        faults.node(0, 1, false);
+        check.topology.link(0, 1, 3, Link::Cut);
+        assert!(check.check(&faults, 7 * SECOND).is_err());
     }
 
     #[test]

@@ -138,11 +138,4 @@ impl Topology {
         };
         answers(node) && self.is_quorum(node, answers)
     }
-
-    /// Whether the leader has a quorum, but only with a faulty member or a slow link in it.
-    pub fn has_half_failed_leader(&self, faults: &ActiveFaults) -> bool {
-        let leader = faults.leader();
-        let is_prompt = |node| self.is_healthy(faults, node) && self.good_since(leader, node).is_some();
-        self.has_quorum(faults, leader, |_| false) && !self.is_quorum(leader, is_prompt)
-    }
 }

@@ -114,11 +114,11 @@ impl Requests {
         let Some(&OpenRequest { member, sent_ns, .. }) = self.open.get(&request) else { return Ok(()) };
         for (_, earlier) in self.open.range_mut(..request).filter(|(_, earlier)| earlier.member == member) {
             let is_overdue = earlier.awaited.is_prompt()
-                && earlier.overtaken.by(sent_ns, time_ns, faults.timing().delay_ns());
+                && earlier.overtaken.by(sent_ns, time_ns, faults.timing().large_delay_ns());
             // A wrong clock stretches the pauses between attempts.
             let is_healthy =
                 faults.is_healthy(member) && faults.node_changed_ns(member) < earlier.overtaken.first_ns;
-            let is_excused = self.doubts.excuse(member, earlier.sent_ns) || faults.has_large_values();
+            let is_excused = self.doubts.excuse(member, earlier.sent_ns);
             if is_overdue && is_healthy && faults.has_run_since(member, earlier.sent_ns) && !is_excused {
                 violation!(
                     "cluster:definite-answer",
@@ -136,12 +136,9 @@ impl Requests {
 
     /// Whether a request at `member` has waited for longer than one in a calm cluster does.
     pub(crate) fn has_late(&self, faults: &ActiveFaults, time_ns: u64, member: u32) -> bool {
-        let is_late = |open: &OpenRequest| time_ns > open.sent_ns + LATE_NS + faults.timing().delay_ns();
-        !faults.has_large_values()
-            && self
-                .open
-                .values()
-                .any(|open| open.member == member && open.awaited.is_prompt() && is_late(open))
+        let is_late =
+            |open: &OpenRequest| time_ns > open.sent_ns + LATE_NS + faults.timing().large_delay_ns();
+        self.open.values().any(|open| open.member == member && open.awaited.is_prompt() && is_late(open))
     }
 
     /// Neither snapshots nor versions excuse a read.
@@ -157,10 +154,13 @@ impl Requests {
             if !is_read || read.member != member || !faults.has_run_since(member, read.sent_ns) {
                 continue;
             }
-            let recent = read.overtaken_ns.filter(|(_, last_ns)| time_ns - last_ns <= GAP_NS);
+            // A faulty disk delays each of the many blocks of a large read.
+            let recent = read.overtaken_ns.filter(|(_, last_ns)| {
+                time_ns - last_ns <= GAP_NS && (faults.is_healthy(member) || !faults.has_large_values())
+            });
             let first_ns = recent.map_or(time_ns, |(first_ns, _)| first_ns);
             read.overtaken_ns = Some((first_ns, time_ns));
-            if time_ns - first_ns > RESPONSE_NS + faults.timing().delay_ns() && !faults.has_large_values() {
+            if time_ns - first_ns > RESPONSE_NS + faults.timing().large_delay_ns() {
                 violation!(
                     "cluster:response-time",
                     "client {} waits at member {member} for a range that it sent at {:.3} s, although that member has \
@@ -238,7 +238,7 @@ impl Requests {
         let due =
             served.filter_map(|(number, request)| Some((*number, request.awaited.due(history, faults)?)));
         self.due.update(time_ns, due.collect::<Vec<_>>());
-        let delay_ns = faults.timing().delay_ns();
+        let delay_ns = faults.timing().large_delay_ns();
         let limit_ns =
             |(number, _)| self.open.get(&number).map_or(u64::MAX, |open| open.awaited.limit_ns() + delay_ns);
         let Some(((number, _), waited_ns)) = self.due.overdue(time_ns, calm_ns, limit_ns) else {
@@ -259,12 +259,10 @@ impl Requests {
     /// `cluster:deadline`: a healthy member ends a request at its deadline, whatever happens to the others.
     fn check_deadlines(&self, faults: &ActiveFaults, time_ns: u64) -> Checked {
         // A response whose transfer has begun may outlast the deadline.
-        if faults.has_large_values() {
-            return Ok(());
-        }
+        let limit_ns = DEADLINE_NS + faults.timing().transfer_ns;
         for open @ OpenRequest { client, member, sent_ns, awaited, .. } in self.open.values() {
             let Awaited::Deadline(request, deadline_ns) = awaited else { continue };
-            if open.has_healthy_member(faults) && time_ns > deadline_ns + DEADLINE_NS {
+            if open.has_healthy_member(faults) && time_ns > deadline_ns + limit_ns {
                 violation!(
                     "cluster:deadline",
                     "client {client} waits at member {member} for the response to {request}, sent at {:.3} s with a \
@@ -287,7 +285,6 @@ impl Awaited {
     /// Whether the response is due. The number differs between two waits of one request.
     fn due(&self, history: &History, faults: &ActiveFaults) -> Option<i64> {
         match self {
-            Awaited::Response(_) | Awaited::Deadline(..) if faults.has_large_values() => None,
             Awaited::Response(_) | Awaited::Deadline(..) | Awaited::KeepAlive(_) | Awaited::Leave(_) => {
                 Some(0)
             }

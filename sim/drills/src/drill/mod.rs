@@ -20,10 +20,13 @@ mod membership;
 mod memory;
 mod mock_peer;
 mod outages;
+mod pace;
 mod pages;
 mod peer_protocol;
 mod peer_snapshots;
+mod placement;
 mod rebuilds;
+mod renewals;
 mod repairs;
 mod sizes;
 mod spans;
@@ -110,9 +113,20 @@ fn exercises(drill: Drill) -> Vec<Exercise> {
             "cluster:deadline": outages::leases;
             "auth:permissions-enforced": lagging_reads::permissions;
         },
+        Drill::Conditions => condition_exercises(),
         Drill::Startup => startup_exercises(),
         Drill::Storage => storage_exercises(),
         Drill::Memory => exercises! { "cluster:memory-limit": memory::large_values, memory::small_values; },
+    }
+}
+
+fn condition_exercises() -> Vec<Exercise> {
+    exercises! {
+        "cluster:placement": placement::slow_leader, placement::partial_partition, placement::overload;
+        "cluster:placement": placement::priority, placement::crash_loop, placement::switched_off;
+        "cluster:pace": pace::distance, pace::distant_client, pace::bulk_writer;
+        "lease:session-kept": renewals::without_disk;
+        "lease:timely-expiry": renewals::dead_client;
     }
 }
 

@@ -34,7 +34,7 @@ pub async fn hellos(it: &mut Examiner) -> Checked {
     let learner = add_learner(it, PEER_PORT + 1).await?;
     let (valid, level) = (hello(it, learner, Purpose::Appends), it.view()?.level());
     let own = listed(it, valid.to)?.directory;
-    for (protocol, suffix) in [((1, 1), &[][..]), ((1, 2), &[2]), ((1, 3), &[3]), ((2, 9), &[4])] {
+    for (protocol, suffix) in [((1, 1), &[][..]), ((1, 2), &[2]), ((1, 3), &[3]), ((2, 9), &[5])] {
         let (_, welcome, bytes) = greet(it, &Hello { protocol, level: (level, level), ..valid }).await?;
         let is_right =
             matches!(welcome, Welcome::Accepted { level: LEVELS, directory, .. } if directory.id == own);
@@ -49,7 +49,7 @@ pub async fn hellos(it: &mut Examiner) -> Checked {
     let cases = [
         (Hello { cluster_id: valid.cluster_id ^ 1, ..valid }, "cluster id mismatch", None),
         (Hello { to: other.id, ..valid }, "belongs to another member", None),
-        (Hello { protocol: (5, 6), ..valid }, "do not overlap", None),
+        (Hello { protocol: (6, 7), ..valid }, "do not overlap", None),
         (Hello { protocol: (0, 0), ..valid }, "do not overlap", None),
         (Hello { level: (level + 1, level + 2), ..valid }, "the member supports versions", None),
         (Hello { level: (0, level - 1), ..valid }, "the member supports versions", None),

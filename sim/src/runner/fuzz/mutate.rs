@@ -3,6 +3,7 @@
 
 use sim_workloads::faults::{self, Draw, Event, FaultKind, TimedFault};
 use sim_workloads::scenario::Scenario;
+use sim_workloads::scenario::environment::draw_plan;
 use sim_workloads::scenario::plan::{self, Plan, Reseed};
 use sim_world::rng::RandomStream;
 
@@ -65,7 +66,8 @@ impl Mutator<'_> {
     pub fn draw(&mut self, run: u64) -> (u64, Plan) {
         let (seed, mut dense) = (self.random.word() >> 32, self.scenario.clone());
         if self.scenario.drill.is_some() || !self.scenario.steps.is_empty() {
-            return (seed, plan::draw(self.scenario, seed));
+            // A search prefers many short runs to the time that slow conditions need.
+            return (seed, Plan { end_ms: None, ..draw_plan(self.scenario, seed) });
         }
         // The first runs are the shortest, so that a short search sees many scenarios.
         let longest_ms =

@@ -100,6 +100,8 @@ impl<O: Oracle> Reduction<'_, O> {
                 plan.cluster = ClusterShape { members: plan.cluster.members, ..ClusterShape::default() };
             }),
             Box::new(|plan| plan.network = NetworkProfile::Rack),
+            Box::new(|plan| plan.routes.clear()),
+            Box::new(|plan| plan.environment = Default::default()),
             Box::new(|plan| plan.short_reads_ppm = 0),
             Box::new(|plan| plan.reseeds.clear()),
         ];

@@ -37,6 +37,9 @@ pub async fn run(context: RunContext, node: NodeId, number: u64, member: usize, 
                 context.checks().on_probe_end(world.now_ns(), probed, &outcome);
             }
         }
+        if context.checks().last_served_ns(probed) != served_ns {
+            context.goes_on().await;
+        }
         SimRuntime::sleep(if is_late { SHORT_RETRY } else { RETRY }).await;
     }
 }

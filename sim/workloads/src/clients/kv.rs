@@ -103,7 +103,7 @@ pub async fn run(context: RunContext, node: NodeId, number: u64, load: Load) {
         (load.variations.contains(&Variation::PlainRequests), load.workload.compact > 0);
     let mut last_write: Option<LastWrite> = None;
     let mut insists = false;
-    while !context.is_over() {
+    while context.goes_on().await {
         let depends_on =
             last_write.take().filter(|_| (context.clients_hop || is_plain) && dependent.below(3) > 0);
         if depends_on.is_none() {
@@ -147,7 +147,7 @@ pub async fn run(context: RunContext, node: NodeId, number: u64, load: Load) {
 async fn run_impatiently(context: RunContext, node: NodeId, number: u64, rate: u32) {
     let mut pace = RandomStream::new(context.world.seed(), "pace", node.0, 0, 0);
     let mut session = Session::new(&context, node, number);
-    while !context.is_over() {
+    while context.goes_on().await {
         let value = Bytes::from(format!("{number}.{}", session.sequence()));
         let put = pb::PutRequest { key: format!("impatient/{number}").into(), value, ..Default::default() };
         let options = CallOptions { timeout: IMPATIENT_TIMEOUT, ..CallOptions::default() };

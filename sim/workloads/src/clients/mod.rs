@@ -48,6 +48,9 @@ pub struct Clients {
 pub fn start_clients(run: &RunContext, cluster: &Cluster, scenario: &Scenario, plan: &Plan) -> Clients {
     let mut start = Start { run, clients: Clients::default() };
     start_workloads(&mut start, cluster, scenario, plan);
+    if plan.variations.contains(&Variation::Session) {
+        start.client(lease_holder::keep_sessions);
+    }
     if plan.variations.contains(&Variation::FrozenWatcher) {
         start.clients.frozen = Some(start.start(|run, node, _| frozen_watcher::run(run, node)).1);
     }

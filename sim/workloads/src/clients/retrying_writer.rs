@@ -34,7 +34,7 @@ pub async fn run(context: RunContext, node: NodeId, number: u64) {
     let mut random = RandomStream::new(context.world.seed(), "retrying writer", node.0, 0, 0);
     let mut session = Session::new(&context, node, number);
     let mut identities: Vec<Identity> = (0..IDENTITIES).map(|_| Identity::default()).collect();
-    while !context.is_over() {
+    while context.goes_on().await {
         SimRuntime::sleep(Duration::from_millis(1 + random.below(120))).await;
         // A few identities are used most of the time, the others are forgotten.
         let at = if random.below(3) == 0 { random.below(IDENTITIES) } else { random.below(3) };

@@ -141,6 +141,11 @@ impl Session {
         self.sequence
     }
 
+    /// Operators raise their clients' usual timeout for slow disks.
+    fn stretch(&self, timeout: Duration) -> Duration {
+        timeout + Duration::from_nanos(if timeout == CALL_TIMEOUT { 3 * self.run.timing.sync_ns } else { 0 })
+    }
+
     /// A new operation id.
     pub fn next_op(&mut self) -> OpId {
         self.sequence += 1;
@@ -175,7 +180,7 @@ impl Session {
         let is_patient =
             self.run.judges_silence && op % 16 == 1 && options.timeout == CALL_TIMEOUT && deadline.is_none();
         let limit = is_patient.then(|| Duration::from_nanos(self.run.timing.request_ns())).or(deadline);
-        let patience = limit.filter(|_| is_patient).map_or(options.timeout, |limit| limit + GRACE);
+        let patience = limit.filter(|_| is_patient).map_or(self.stretch(options.timeout), |it| it + GRACE);
         let expected = self.expect_end(name_of(&request), limit);
         let sent = self.run.moment(self.member());
         let response = send(channel, request.clone(), is_streamed, &metadata);

@@ -14,6 +14,7 @@ use sim_world::{NodeId, World};
 use super::lookout::Lookout;
 use super::{Effect, Fault, FaultKind, Impairments, LEADER, Lasts};
 use crate::cluster::Cluster;
+use crate::conditions::Freeze;
 use crate::run_context::RunContext;
 use crate::timeline::Event;
 
@@ -45,6 +46,7 @@ pub struct Nemesis {
     pub run: RunContext,
     pub cluster: Cluster,
     pub usual_links: UsualLinks,
+    pub freeze: Option<Freeze>,
     pub impairments: Impairments,
     /// Members with wrong data, and until when they must have found it.
     pub wrong_data: Arc<Mutex<BTreeMap<NodeId, u64>>>,
@@ -119,6 +121,16 @@ impl Nemesis {
         is_free
     }
 
+    /// The end of a fault of `links` that is planned for `until_ns`. The liveness mode may keep it.
+    fn end_of(&self, links: &[(NodeId, NodeId)], until_ns: u64) -> u64 {
+        if !self.freeze.is_some_and(|freeze| freeze.keeps(links, until_ns)) {
+            return until_ns;
+        }
+        etched::sometimes!("a fault outside a healthy quorum is frozen");
+        self.run.prolong_fault();
+        self.run.until_ns
+    }
+
     /// Reports a member as impaired for the rest of the run.
     pub(super) fn impair(&self, node: NodeId) {
         self.run.checks().on_node_health(self.run.world.now_ns(), node.0, false);
@@ -131,6 +143,7 @@ impl Nemesis {
         until_ns: u64,
         end: impl FnOnce(&World) + Send + 'static,
     ) {
+        let until_ns = self.end_of(&[(node, node)], until_ns);
         self.impairments.begin_of_member(node);
         let impairments = self.impairments.clone();
         self.run.world.call_at(until_ns, move |world| {
@@ -141,7 +154,7 @@ impl Nemesis {
 
     /// Reports a member as impaired until `until_ns`, when it restarts. The caller ends its process.
     pub(super) fn keep_down_until(&self, node: NodeId, until_ns: u64) {
-        self.cluster.start_at(node, until_ns);
+        self.cluster.start_at(node, self.end_of(&[(node, node)], until_ns));
         self.impair_until(node, until_ns, |_| ());
     }
 
@@ -153,6 +166,7 @@ impl Nemesis {
         until_ns: u64,
         end: impl FnOnce(&World) + Send + 'static,
     ) {
+        let until_ns = self.end_of(&links, until_ns);
         links.iter().for_each(|(from, to)| self.impairments.begin_of_link(*from, *to, state));
         let impairments = self.impairments.clone();
         self.run.world.call_at(until_ns, move |world| {

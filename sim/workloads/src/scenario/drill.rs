@@ -36,6 +36,8 @@ pub enum Drill {
     Storage,
     /// More data than memory.
     Memory,
+    /// Where leadership goes, and what clients get, while members are slow.
+    Conditions,
 }
 
 impl Drill {
@@ -49,7 +51,7 @@ impl Drill {
             Drill::Limits => shape.bounds.is_some(),
             Drill::Alarms => QUOTAS.contains(&shape.quota_bytes),
             Drill::Memory => shape.memory_bytes.is_some(),
-            Drill::Api | Drill::Storage => true,
+            Drill::Api | Drill::Storage | Drill::Conditions => true,
             Drill::Protocol | Drill::Outages | Drill::Repairs | Drill::Replicas | Drill::Startup => true,
         };
         has_settings && shape.members == self.members()
@@ -116,6 +118,7 @@ impl Drill {
             }
             Drill::Outages => optional.push(("enable-distributed-tracing", "true".to_owned())),
             Drill::Api | Drill::Alarms | Drill::Repairs | Drill::Startup | Drill::Storage => {}
+            Drill::Conditions => shape.segment_bytes = 1 << 20,
             Drill::Memory => {
                 (shape.memory_bytes, shape.segment_bytes) = (Some(random.between(24, 28) << 20), 1 << 20);
                 shape.flags.insert("value-cache-bytes".to_owned(), "-1".to_owned());

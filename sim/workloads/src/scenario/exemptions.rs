@@ -15,7 +15,7 @@ const DEPRECATED: &str = "`judges_silence = false` (deprecated: list the exempti
 pub enum Exemption {
     /// No write has to succeed until the faults end.
     Availability,
-    /// No write has to succeed while the leader has a quorum, but only with a faulty member or a slow link in it.
+    /// Deprecated, and without effect: such a leader hands over.
     HalfFailedLeader,
     /// Single responses and events have no time limit.
     ResponseTimes,
@@ -35,6 +35,7 @@ impl Scenario {
     /// All exemptions with their reasons.
     pub fn all_exemptions(&self) -> BTreeMap<Exemption, String> {
         let mut all = self.exemptions.clone();
+        all.remove(&Exemption::HalfFailedLeader);
         if !self.judges_silence {
             for exemption in [Exemption::Availability, Exemption::ResponseTimes] {
                 all.entry(exemption).or_insert_with(|| DEPRECATED.to_owned());

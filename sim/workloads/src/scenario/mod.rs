@@ -2,12 +2,14 @@
 
 pub mod client_fault;
 pub mod drill;
+pub mod environment;
 pub mod exemptions;
 pub mod plan;
 pub mod routes;
 pub mod runbook;
 pub mod script;
 pub(crate) mod shape;
+pub mod timing;
 pub mod variation;
 
 use std::collections::BTreeMap;

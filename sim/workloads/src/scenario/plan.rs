@@ -12,6 +12,7 @@ use super::script::PlannedStep;
 use super::variation::{self, Variation};
 use super::{Scenario, shape};
 use crate::cluster::ClusterShape;
+use crate::conditions::Environment;
 use crate::faults::{Draw, FaultKind, TimedFault};
 
 /// The plan of one run.
@@ -42,13 +43,15 @@ pub struct Plan {
     /// The members that are far apart.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub routes: Vec<Route>,
+    #[serde(default, skip_serializing_if = "Environment::is_usual")]
+    pub environment: Environment,
     /// Chance that a read from a connection returns fewer bytes than have arrived.
     #[serde(default)]
     pub short_reads_ppm: u32,
     /// Leaves out the scenario's watchers.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub without_watchers: bool,
-    /// End of the phase with clients and faults, if it is before the scenario's.
+    /// End of the phase with clients and faults, if it is not the scenario's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub end_ms: Option<u64>,
     /// The faults in order of time.
@@ -126,6 +129,11 @@ impl NetworkProfile {
 }
 
 impl Plan {
+    /// Bandwidth of the links between members; `None` if it is not limited.
+    pub fn bytes_per_second(&self, scenario: &Scenario) -> Option<u64> {
+        scenario.link_bytes_per_second.or(self.environment.bytes_per_second)
+    }
+
     /// Whether clients write values so large that their transfer takes seconds.
     pub fn has_large_values(&self) -> bool {
         [Variation::LongValues, Variation::BulkWriter]
@@ -134,7 +142,7 @@ impl Plan {
     }
 }
 
-/// Draws the plan of `seed`.
+/// Draws the plan of `seed`, without an environment.
 pub fn draw(scenario: &Scenario, seed: u64) -> Plan {
     let stream = |label| RandomStream::new(seed, label, 0, 0, 0);
     let is_in = |clients: u32, label| clients > 0 && (!scenario.swarm || stream(label).coin());

@@ -10,7 +10,7 @@ use super::Scenario;
 /// One varied seed of this many has distant members.
 const DISTANT_SEEDS: u64 = 4;
 const SHORTEST_MS: u64 = 40;
-const LONGEST_MS: u64 = 250;
+const LONGEST_MS: u64 = 400;
 
 /// From `at_ms` on, a round trip between members `a` and `b` takes `round_trip_ms` longer than within a site.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,7 +22,7 @@ pub struct Route {
     pub round_trip_ms: u32,
 }
 
-/// The routes of a seed. They are long from the start, or become long under open connections.
+/// The routes of a seed. They are long from the start, or become long under open connections, and some change again.
 pub fn draw(scenario: &Scenario, members: u32, mut random: RandomStream) -> Vec<Route> {
     let is_drawn = scenario.varied && scenario.drill.is_none() && scenario.link_bytes_per_second.is_none();
     if !is_drawn || random.below(DISTANT_SEEDS) != 0 {
@@ -31,9 +31,16 @@ pub fn draw(scenario: &Scenario, members: u32, mut random: RandomStream) -> Vec<
     let at_ms = if random.coin() { 0 } else { random.below(scenario.duration_ms / 2 + 1) as u32 };
     let longest_ms = random.between(SHORTEST_MS, LONGEST_MS);
     let pairs = (1..=members).flat_map(|a| (a + 1..=members).map(move |b| (a, b)));
-    let route =
-        |(a, b)| Route { at_ms, a, b, round_trip_ms: random.between(longest_ms * 2 / 3, longest_ms) as u32 };
-    pairs.map(route).collect()
+    let shortest_ms = if random.coin() { longest_ms * 2 / 3 } else { 0 };
+    let mut routes = Vec::new();
+    for (a, b) in pairs {
+        let later_ms =
+            (random.below(3) == 0).then(|| random.between(at_ms.into(), scenario.duration_ms) as u32);
+        for at_ms in [at_ms].into_iter().chain(later_ms) {
+            routes.push(Route { at_ms, a, b, round_trip_ms: random.between(shortest_ms, longest_ms) as u32 });
+        }
+    }
+    routes
 }
 
 /// Makes each route between `members` take effect at its time.

@@ -58,6 +58,7 @@ const VARIED_FLAGS: &[(&str, &[&str])] = &[
     ("metrics", &["extensive"]),
     ("warning-apply-duration", &["1ms"]),
     ("warning-unary-request-duration", &["1ms"]),
+    ("auto-leader-transfer", &["true", "false"]),
 ];
 
 /// Each flag keeps its default in half of the seeds.

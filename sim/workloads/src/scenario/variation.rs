@@ -52,6 +52,8 @@ pub enum Variation {
     Impatient,
     /// A client that watches all keys and never reads.
     FrozenWatcher,
+    /// A client that keeps a lease alive as etcd's Go client does.
+    Session,
 }
 
 /// Each variation with its chance in percent.
@@ -83,5 +85,6 @@ pub fn draw(scenario: &Scenario, mut random: RandomStream) -> BTreeSet<Variation
     drawn.extend((has_users && random.below(4) == 0).then_some(Variation::Encrypted));
     drawn.extend((random.below(4) == 0).then_some(Variation::Hopping));
     drawn.extend((random.below(6) == 0).then_some(Variation::FrozenWatcher));
+    drawn.extend((scenario.lease_holders > 0 && random.coin()).then_some(Variation::Session));
     if scenario.varied { drawn } else { BTreeSet::new() }
 }

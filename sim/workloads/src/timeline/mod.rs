@@ -146,6 +146,17 @@ impl Timeline {
         });
     }
 
+    /// The fault that was recorded last ends at `end_ns`.
+    pub(crate) fn prolong_fault(&self, end_ns: u64) {
+        self.with(|recording| {
+            let mut events = recording.events.iter_mut().rev();
+            let last = events.find_map(|(_, event)| {
+                if let Event::Fault { until_ns, .. } = event { Some(until_ns) } else { None }
+            });
+            last.into_iter().flatten().for_each(|until_ns| *until_ns = end_ns);
+        });
+    }
+
     /// Ends the recording: a check has failed.
     pub fn violated(&self, time_ns: impl FnOnce() -> u64) {
         self.with(|recording| {

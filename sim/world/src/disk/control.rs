@@ -212,6 +212,15 @@ impl DiskControl {
         self.end_faults();
     }
 
+    /// Changes the usual time of a sync, without ending any fault.
+    pub fn set_usual_sync(&self, sync: crate::rng::Latency) {
+        let mut medium = self.disk.medium();
+        if medium.faults.sync == medium.usual.sync {
+            medium.faults.sync = sync;
+        }
+        medium.usual.sync = sync;
+    }
+
     /// Makes the disk report this much free space, whatever is written. `None` for the true number.
     pub fn report_free(&self, bytes: Option<u64>) {
         self.disk.medium().reported_free = bytes;

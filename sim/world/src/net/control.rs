@@ -123,6 +123,11 @@ impl NetControl {
         });
     }
 
+    /// Sets the chance that a segment from one machine to another has to be sent again.
+    pub fn set_loss_ppm(&self, from: NodeId, to: NodeId, ppm: u32) {
+        self.fault("loss", &[&[from], &[to]], |net| net.link(from.0, to.0).loss_ppm = ppm);
+    }
+
     /// Sets the delay of every link but the loop-backs, also for machines added later.
     pub fn set_latency_all(&self, latency: Latency) {
         self.fault("latency", &[], |net| {

@@ -12,6 +12,8 @@ pub(super) struct Link {
     pub(super) refused: bool,
     /// Chance that a SYN or its acknowledgement is lost.
     pub(super) connect_loss_ppm: u32,
+    /// Chance that a segment is lost once. It then holds up the later ones of its connection.
+    pub(super) loss_ppm: u32,
     /// Bandwidth; `None` if it is not limited.
     pub(super) bytes_per_second: Option<u64>,
     /// Time at which the last byte was sent, for a limited bandwidth.
@@ -23,6 +25,8 @@ pub(super) struct Link {
 const LOOPBACK: Latency = Latency::uniform_us(10, 30);
 /// The delay that one busy connection causes in the queue of a link with a limited bandwidth.
 const QUEUE_NS: u64 = 200_000_000;
+/// Linux's shortest retransmission timeout, which adds to the round trip.
+const RETRANSMIT_NS: u64 = 200_000_000;
 /// TCP's default segment size. A connection can always send that much.
 const SEGMENT_BYTES: usize = 536;
 
@@ -34,6 +38,7 @@ impl Link {
             blocked: false,
             refused: false,
             connect_loss_ppm: 0,
+            loss_ppm: 0,
             bytes_per_second: None,
             sent_at: 0,
             stream: RandomStream::new(seed, "net.link", from, to, 0),
@@ -47,9 +52,11 @@ impl Link {
 
     /// The same for `bytes` bytes, which may have to wait for earlier ones.
     pub(super) fn arrival_of(&mut self, now: u64, bytes: usize) -> u64 {
-        let Some(bytes_per_second) = self.bytes_per_second else { return self.arrival(now) };
+        let is_lost = self.loss_ppm > 0 && self.stream.chance_ppm(self.loss_ppm);
+        let lost_ns = if is_lost { RETRANSMIT_NS + 2 * self.distance_ns } else { 0 };
+        let Some(bytes_per_second) = self.bytes_per_second else { return self.arrival(now + lost_ns) };
         self.sent_at = self.sent_at.max(now) + bytes as u64 * 1_000_000_000 / bytes_per_second.max(1);
-        self.arrival(self.sent_at)
+        self.arrival(self.sent_at + lost_ns)
     }
 
     /// The bytes that one connection may have on the link. `None` if the bandwidth is not limited.

@@ -88,6 +88,8 @@ pub(super) struct Node {
     pub(super) incarnation: u32,
     process: Option<(Arc<Process>, NodeHandle)>,
     paused: bool,
+    /// Whether it waits for a CPU.
+    throttled: bool,
     boot: Option<Boot>,
     /// What the machine reports of its memory, whatever is used.
     memory: Option<MachineMemory>,
@@ -101,6 +103,7 @@ impl Node {
             incarnation: 0,
             process: None,
             paused: false,
+            throttled: false,
             boot: None,
             memory: None,
             memory_limit: None,
@@ -181,6 +184,7 @@ impl WorldState {
             }
             let Some((running, handle)) = node.process.take() else { return };
             running.alive.store(false, Ordering::Relaxed);
+            node.throttled = false;
             (handle, std::mem::take(&mut node.paused))
         };
         let doomed_by_disk = self.disks()[process.node as usize].is_cut();
@@ -309,6 +313,29 @@ impl World {
         self.set_paused(node, false);
     }
 
+    /// Lets the node run for only `run_ms` after each `stop_ms`, as under a CPU quota, until true time `until_ns`.
+    pub fn starve(&self, node: NodeId, stop_ms: u64, run_ms: u64, until_ns: u64) {
+        assert!(run_ms > 0, "a starved node makes progress");
+        let resumed_ns = self.now_ns() + stop_ms * 1_000_000;
+        if resumed_ns < until_ns {
+            self.set_throttled(node, true);
+            self.call_at(resumed_ns, move |world| world.set_throttled(node, false));
+            self.call_at(resumed_ns + run_ms * 1_000_000, move |world| {
+                world.starve(node, stop_ms, run_ms, until_ns)
+            });
+        }
+    }
+
+    fn set_throttled(&self, node: NodeId, throttled: bool) {
+        let mut nodes = self.state.nodes();
+        let node = &mut nodes[node.0 as usize];
+        let Some(id) = node.process.as_ref().map(|(_, handle)| handle.id()) else { return };
+        if !node.paused && std::mem::replace(&mut node.throttled, throttled) != throttled {
+            drop(nodes);
+            if throttled { self.state.handle.pause(id) } else { self.state.handle.resume(id) }
+        }
+    }
+
     /// Whether the node is paused.
     pub fn is_paused(&self, node: NodeId) -> bool {
         self.state.nodes()[node.0 as usize].paused
@@ -323,7 +350,7 @@ impl World {
                 return;
             }
             let id = handle.id();
-            node_state.paused = paused;
+            (node_state.paused, node_state.throttled) = (paused, false);
             id
         };
         if paused {

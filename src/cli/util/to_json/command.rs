@@ -35,8 +35,14 @@ fn command(command: &Command) -> Value {
         Command::Publish(published) => json!({ "publish": member(published) }),
         Command::LeaseGrant { id, ttl } => json!({ "lease_grant": { "id": id, "ttl": ttl } }),
         Command::LeaseRevoke { id } => json!({ "lease_revoke": { "id": id } }),
-        Command::LeaseTick(LeaseTick { term, clock_ms, renewed }) => {
-            json!({ "lease_tick": { "term": term, "clock_ms": clock_ms, "renewed": renewed } })
+        Command::LeaseTick(tick @ LeaseTick { term, clock_ms, renewed }) => {
+            let mut fields = json!({ "term": term, "clock_ms": clock_ms, "renewed": renewed });
+            if let Some(delegation) = tick.delegation(crate::types::limits::MAX_LEVEL) {
+                fields["renewed"] = delegation.delegated.into();
+                fields["returned"] =
+                    delegation.returned().map(|(id, ms)| json!({ "id": id, "renewed_ms": ms })).collect();
+            }
+            json!({ "lease_tick": fields })
         }
         Command::Auth(change) => json!({ "auth": auth::command(change) }),
         Command::Members(change) => json!({ "members": member_change(change) }),

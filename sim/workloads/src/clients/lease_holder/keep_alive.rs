@@ -54,7 +54,8 @@ impl LeaseHolder {
         }
     }
 
-    async fn keep_all_alive(&mut self, ids: &[i64]) -> Option<()> {
+    /// Returns the TTL in the last response.
+    pub(super) async fn keep_all_alive(&mut self, ids: &[i64]) -> Option<i64> {
         // The session may have connected again since. The end of a stream to an earlier process proves nothing.
         let now = self.session.run.moment(self.session.member());
         let (requests, responses) = match self.keep_alives.take().filter(|it| it.served.is_same_process(&now))
@@ -77,13 +78,14 @@ impl LeaseHolder {
         let mut responses = responses.await?;
         // Some clients close their side and still wait for the responses.
         let requests = (self.random.below(5) != 0).then_some(requests);
-        let run = &self.session.run;
+        let (run, mut ttl) = (&self.session.run, None);
         for (id, query, exchange, expected) in pending {
             let Ok(Some(response)) = responses.message().await else {
                 run.check(|checks| checks.on_request_failed(expected.request));
                 return None;
             };
             let response = exchange.response(std::future::ready(Ok(response))).await.ok()?;
+            ttl = Some(response.ttl);
             if response.id == id {
                 run.check(|checks| checks.on_keep_alive_return(&query, response.ttl));
             } else {
@@ -92,6 +94,6 @@ impl LeaseHolder {
             }
         }
         self.keep_alives = requests.map(|requests| KeepAliveStream { requests, responses, served });
-        Some(())
+        ttl
     }
 }

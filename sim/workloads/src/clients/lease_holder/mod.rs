@@ -7,6 +7,7 @@ mod election;
 mod keep_alive;
 mod last_round;
 mod lock;
+mod steady;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -27,6 +28,7 @@ use crate::timeline::ClientCall;
 use keep_alive::KeepAliveStream;
 
 pub use election::{ELECTIONS, query_leader};
+pub use steady::keep_sessions;
 
 /// Keys that several leases and other clients use.
 const KEYS: [&str; 8] = ["l/1", "l/2", "l/3", "l/4", "a", "b", "a/1", "z"];
@@ -36,7 +38,7 @@ const TTLS_S: [i64; 6] = [1, 2, 2, 3, 4, 6];
 const LATE_MS: u64 = 150;
 
 /// Behaviour of the lease holders of a run.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Habits {
     /// Weights of the fates of leases.
     pub fates: BTreeMap<LeaseFate, u32>,
@@ -53,7 +55,7 @@ pub async fn run(context: RunContext, node: NodeId, number: u64, habits: Habits)
     let random = RandomStream::new(context.world.seed(), "lease holder", node.0, 0, 0);
     let session = Session::new(&context, node, number);
     let mut holder = LeaseHolder { session, random, habits, keep_alives: None, is_impatient: false };
-    while !context.is_over() {
+    while context.goes_on().await {
         let pause = 1 + holder.random.below(300);
         SimRuntime::sleep(Duration::from_millis(pause)).await;
         if let Some((id, ttl)) = holder.grant().await {
@@ -236,7 +238,7 @@ impl LeaseHolder {
         let renews = self.habits.renews_during_queries && self.random.below(6) == 0;
         let renewal = async {
             if renews {
-                SimRuntime::sleep(Duration::from_millis(1200)).await;
+                SimRuntime::sleep(Duration::from_millis(1050)).await;
                 self.keep_alive(id).await;
             }
         };

@@ -1,0 +1,88 @@
+//! Requests take the time that distance and bandwidth demand, and little more.
+
+use futures_util::future::{try_join, try_join_all};
+use sim_check::Checked;
+use sim_workloads::clients::transport::plain::{self, HttpClient};
+use tonic::Code;
+
+use super::examiner::*;
+use super::placement::{leader, others, restart, set_distance, term};
+
+/// The ms of a range or a delete of a missing key with `bytes` bytes. Both have the same encoding.
+async fn time(it: &Examiner, http: &HttpClient, path: &str, bytes: usize) -> Examined<u64> {
+    let request = plain::grpc(path, &[], message(&delete(&"k".repeat(bytes))));
+    let (reply, took_ms) = it.finish(path, start(http, request)).await?;
+    it.expect_status(path, &reply, Code::Ok, "").map(|()| took_ms)
+}
+
+/// The longest ms of `count` small requests, which begin at intervals and do not wait for each other.
+async fn longest(it: &Examiner, path: &str, count: u64, interval_ms: u64) -> Examined<u64> {
+    let http = &it.connect().await?;
+    let requests = (0..count).map(|number| async move {
+        pause(number * interval_ms).await;
+        time(it, http, path, 1).await
+    });
+    Ok(try_join_all(requests).await?.into_iter().max().unwrap_or(0))
+}
+
+/// At a follower, a read and a write take two round trips.
+pub async fn distance(it: &mut Examiner) -> Checked {
+    let first = it.use_follower()?;
+    for round_trip_ms in [400, 800] {
+        it.run.members.iter().for_each(|node| set_distance(it, *node, round_trip_ms));
+        // This opens the link for forwarded writes.
+        longest(it, DELETE, 1, 0).await?;
+        for (path, count, interval_ms) in [(RANGE, 50, 37), (DELETE, 3, 2130), (DELETE, 400, 2)] {
+            let (what, limit_ms) =
+                (format!("the ms of {count} times {path}"), u64::from(round_trip_ms) * 9 / 4);
+            it.expect_in(&what, longest(it, path, count, interval_ms).await?, ..limit_ms)?;
+        }
+        it.expect("the leader", leader(it)?, first)?;
+        it.run.members.iter().for_each(|node| set_distance(it, *node, 0));
+    }
+    pause(3000).await;
+    Ok(())
+}
+
+/// Large values of a distant client do not wait for flow control.
+pub async fn distant_client(it: &mut Examiner) -> Checked {
+    it.run.world.net().set_distance(it.node, it.member(), 400);
+    let http = it.connect().await?;
+    time(it, &http, RANGE, 1).await?;
+    let times_ms = try_join_all([(); 2].map(|()| time(it, &http, RANGE, 1_400_000))).await?;
+    it.run.world.net().set_distance(it.node, it.member(), 0);
+    it.expect_in("the ms of large requests", times_ms.into_iter().max().unwrap_or(0), ..600)
+}
+
+/// Other clients offer three seconds' worth of what the links carry.
+pub async fn bulk_writer(it: &mut Examiner) -> Checked {
+    let set_bandwidth = |rate: Option<u64>| {
+        for from in &it.run.members {
+            others(it, *from).into_iter().for_each(|to| it.run.world.net().set_bandwidth(*from, to, rate));
+            it.set_healthy(*from, rate.is_none());
+        }
+    };
+    set_bandwidth(Some(250_000));
+    let first_term = term(it)?;
+    let (http, end_ms) = (it.connect().await?, now_ms() + 14_000);
+    let (it, http) = (&*it, &http);
+    let writer = |number: u64| async move {
+        pause(300 * number).await;
+        while now_ms() < end_ms {
+            time(it, http, DELETE, 40_000).await?;
+        }
+        Ok(())
+    };
+    let small = async {
+        pause(10_000).await;
+        longest(it, DELETE, 10, 300).await
+    };
+    let (_, longest_ms) = try_join(try_join_all((0..20).map(writer)), small).await?;
+    set_bandwidth(None);
+    // A write that is sent again after a transfer waits for a second window.
+    let terms = term(it)? - first_term + 1;
+    it.expect_in("the terms under load", terms, ..=2)?;
+    it.expect_in("the ms of a small write", longest_ms, ..1500 * terms)?;
+    // The load may have caused a transfer that prevents others.
+    restart(it, &it.run.members).await
+}

@@ -1,0 +1,63 @@
+//! Leases that the leader renews in memory.
+
+use etched_proto::etcdserverpb as pb;
+use sim_check::Checked;
+
+use super::examiner::*;
+use super::placement::{leader, move_leader, others, set_sync};
+
+const TIME_TO_LIVE: &str = "/etcdserverpb.Lease/LeaseTimeToLive";
+/// The count of fsyncs would include the purge that follows a periodic checkpoint.
+const ENTRIES: &str = "etcd_server_proposals_committed_total";
+const ID: i64 = 7;
+
+/// A keep-alive that must be answered at once.
+async fn keep_alive(it: &Examiner, ttl: i64) -> Checked {
+    let (query, began_ms) = (it.run.checks().on_keep_alive_call(ID), now_ms());
+    let response: pb::LeaseKeepAliveResponse =
+        it.unary(KEEP_ALIVE, message(&pb::LeaseKeepAliveRequest { id: ID })).await?;
+    it.run.checks().on_keep_alive_return(&query, response.ttl)?;
+    it.expect("the TTL of a keep-alive", response.ttl, ttl)?;
+    it.expect_in("the ms of a keep-alive", now_ms() - began_ms, ..2 * SLACK_MS)
+}
+
+async fn time_to_live(it: &Examiner) -> Examined<i64> {
+    let request = pb::LeaseTimeToLiveRequest { id: ID, keys: false };
+    Ok(it.unary::<pb::LeaseTimeToLiveResponse>(TIME_TO_LIVE, message(&request)).await?.ttl)
+}
+
+/// Neither the first keep-alive nor later ones wait for a disk or are logged, and the TTL counts from the last.
+pub async fn without_disk(it: &mut Examiner) -> Checked {
+    // A new cluster has to reach its newest state machine version.
+    pause(2000).await;
+    it.run.members.iter().for_each(|node| set_sync(it, *node, Some(1000)));
+    it.call("a grant", grant(ID, 6), "").await?;
+    let mut before = it.scrape().await?;
+    for round in 0..9 {
+        keep_alive(it, 6).await?;
+        pause(if round % 2 == 0 { 2000 } else { 3000 }).await;
+        before =
+            if round < 4 { it.scrape().await? } else { it.expect_growth(&before, &[(ENTRIES, 0)]).await? };
+    }
+    it.run.members.iter().for_each(|node| set_sync(it, *node, None));
+    keep_alive(it, 6).await?;
+    pause(500).await;
+    for left in (-1..6).rev() {
+        it.expect("the remaining TTL", time_to_live(it).await?, left)?;
+        pause(1000).await;
+    }
+    keep_alive(it, 0).await
+}
+
+/// Only the first of many elections gives a lease its whole TTL again.
+pub async fn dead_client(it: &mut Examiner) -> Checked {
+    it.call("a grant", grant(ID, 4), "").await?;
+    keep_alive(it, 4).await?;
+    let (renewed_ms, term_ms) = (now_ms(), it.random.log_uniform(300, 2000));
+    while time_to_live(it).await? >= 0 {
+        it.expect_in("the ms since the last keep-alive", now_ms() - renewed_ms, ..term_ms + 9000)?;
+        pause(term_ms).await;
+        move_leader(it, others(it, leader(it)?)[0]).await?;
+    }
+    it.expect_in("the ms until the expiry", now_ms() - renewed_ms, 4000..)
+}

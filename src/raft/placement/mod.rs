@@ -1,0 +1,197 @@
+//! Moves leadership to where it serves best.
+//!
+//! All members exchange their vitals about twice per second, and time the exchange. From those, `survey` estimates how
+//! fast each voter would lead, and `handover` acts on it. None of this matters for safety.
+
+mod handover;
+mod observed;
+mod survey;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use observed::{Delays, Observed, micros};
+use openraft::async_runtime::watch::WatchReceiver;
+use rand_chacha::rand_core::Rng;
+use survey::Survey;
+
+use super::{Consensus, RaftMember};
+use crate::codec::peer::{Answer, Message, Purpose, Request, VITALS};
+use crate::codec::vitals::{self, RoundTrip, Vitals};
+use crate::runtime::{Instant, Runtime, lock, timeout};
+
+/// Mean time between two exchanges. It varies, so that they do not fall in step with a throttled CPU.
+const INTERVAL_MS: u64 = 500;
+/// Time without an answer after which a member is unreachable.
+const TIMEOUT: Duration = Duration::from_secs(4);
+/// The longest round trip that is taken for distance.
+const MAX_DISTANCE_US: u64 = 500_000;
+
+/// The flags that decide where leadership goes.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct PlacementOptions {
+    pub priority: u32,
+    pub is_automatic: bool,
+}
+
+impl Default for PlacementOptions {
+    fn default() -> Self {
+        PlacementOptions { priority: 0, is_automatic: true }
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Placement {
+    options: PlacementOptions,
+    others: BTreeMap<u64, Observed>,
+    /// How late this member's timers fire.
+    lateness: Delays,
+    /// See [`Vitals::chosen_term`].
+    chosen_term: u64,
+    /// See [`Vitals::is_resting`].
+    rests_until: Option<Instant>,
+    /// [`Vitals::futile_us`], and until when it counts.
+    futile: Option<(u64, Instant)>,
+}
+
+impl Placement {
+    fn learn(&mut self, member: u64, vitals: Option<Vitals>) {
+        self.chosen_term = self.chosen_term.max(vitals.as_ref().map_or(0, |vitals| vitals.chosen_term));
+        self.others.entry(member).and_modify(|other| other.vitals = vitals);
+    }
+}
+
+impl<R: Runtime> Consensus<R> {
+    pub(crate) fn place_leadership(&self, options: PlacementOptions) {
+        lock(&self.member.placement).options = options;
+    }
+
+    /// About the longest that distance and disks make a small write take.
+    pub(crate) fn fixed_delay(&self) -> Duration {
+        self.member.write_window.fixed_delay()
+    }
+}
+
+impl<R: Runtime> RaftMember<R> {
+    /// Exchanges vitals with all members. Runs until its task is dropped.
+    pub async fn watch_vitals(self: Arc<Self>) {
+        let (mut exchanges, mut rng) = (FuturesUnordered::new(), R::rng("vitals"));
+        loop {
+            let pause = Duration::from_millis(INTERVAL_MS / 2 + rng.next_u64() % INTERVAL_MS);
+            let next = R::now() + pause;
+            timeout::<R, _>(pause, async { while exchanges.next().await.is_some() {} }).await;
+            R::sleep_until(next).await;
+            let (now, others) = (R::now(), self.peers.others());
+            let leader = self.leadership.leader().unwrap_or(self.local.member_id);
+            let fixed_us = self.survey().fixed_delay_us(leader, MAX_DISTANCE_US);
+            self.write_window.set_fixed_delay(Duration::from_micros(fixed_us), now);
+            let mut placement = lock(&self.placement);
+            placement.lateness.add(now - next);
+            placement.others.retain(|id, _| others.contains(id));
+            for member in others {
+                let other = placement.others.entry(member).or_default();
+                if other.asked.is_none() {
+                    other.asked = Some(now);
+                    exchanges.push(self.time_exchange(member));
+                }
+            }
+        }
+    }
+
+    async fn time_exchange(&self, member: u64) {
+        let began = R::now();
+        let is_reached = timeout::<R, _>(TIMEOUT, self.exchange_vitals(member)).await.flatten().is_some();
+        let mut placement = lock(&self.placement);
+        let Some(other) = placement.others.get_mut(&member) else { return };
+        other.asked = None;
+        other.note_incarnation(self.peers.incarnation(member), R::now());
+        if is_reached {
+            other.round_trips.add(R::now() - began);
+        } else {
+            other.round_trips = Delays::default();
+        }
+    }
+
+    /// `None` if `member` is not connected. A dial would count as a slow round trip, so that is left to the probes.
+    async fn exchange_vitals(&self, member: u64) -> Option<()> {
+        let link = self.peers.link(member, Purpose::Control).ok()?;
+        let answer = link.submit(match link.connected()?.protocol {
+            VITALS.. => Message::Read(vitals::encode_question(self.local.member_id, &self.vitals())),
+            _ => Request::Ping.into(),
+        });
+        drop(link);
+        let theirs = match answer.await.ok()?.ok()? {
+            Answer::Read(answer) => vitals::decode_answer(&answer),
+            Answer::Reply(_) => None,
+        };
+        lock(&self.placement).learn(member, theirs);
+        Some(())
+    }
+
+    pub(super) fn answer_vitals(&self, from: u64, theirs: Vitals) -> Bytes {
+        lock(&self.placement).learn(from, Some(theirs));
+        vitals::encode_answer(&self.vitals())
+    }
+
+    /// Notes that an operator has chosen `leader`, if it leads.
+    pub(super) async fn note_chosen(&self, leader: u64) {
+        let Some(current) = self.leadership.current().filter(|current| current.id == leader) else { return };
+        lock(&self.placement).chosen_term = current.term;
+        if leader != self.local.member_id {
+            // The operator may stop this member next.
+            timeout::<R, _>(self.leadership.election_timeout, self.exchange_vitals(leader)).await;
+        }
+    }
+
+    fn vitals(&self) -> Vitals {
+        let (now, syncs, patience) = (R::now(), self.wal.sync_times(), self.leadership.election_timeout);
+        let waited = self.wal.waits_since().map_or(Duration::ZERO, |since| now - since);
+        let is_blocked =
+            self.wal.is_full() || self.replica.lacks_memory() || self.replica.snapshot_lacks_space();
+        let placement = lock(&self.placement);
+        let round_trips =
+            placement.others.iter().filter_map(|(id, other)| Some((*id, other.round_trip(now, patience)?)));
+        Vitals {
+            priority: placement.options.priority,
+            is_blocked,
+            is_resting: placement.rests_until > Some(now),
+            sync_us: micros(syncs.expected(now).max(waited)),
+            // An entry waits for the fsync in progress and for its own, and wakes a member on its way there and back.
+            fixed_us: micros(2 * (syncs.floor + placement.lateness.usual())),
+            round_trips: round_trips.collect(),
+            chosen_term: placement.chosen_term,
+            futile_us: placement.futile.filter(|(_, until)| now < *until).map(|(cost, _)| cost),
+        }
+    }
+
+    pub(super) fn survey(&self) -> Survey {
+        let (own, ours, term) = (self.local.member_id, self.vitals(), self.leadership.term());
+        let voters = self.leadership.server.borrow_watched().membership_config.voter_ids().collect();
+        let (vitals, doubtful) = Default::default();
+        let mut survey = Survey { own, voters, vitals, doubtful, is_chosen: ours.chosen_term == term };
+        let placement = lock(&self.placement);
+        for (id, other) in placement.others.iter().filter(|(id, _)| ours.round_trips.contains_key(id)) {
+            // An older release is taken to have good links, and a disk like this one.
+            let assumed = || Vitals {
+                sync_us: micros(self.wal.sync_times().expected(R::now())),
+                fixed_us: ours.fixed_us,
+                round_trips: ours
+                    .round_trips
+                    .keys()
+                    .filter(|to| *to != id)
+                    .map(|to| (*to, RoundTrip::default()))
+                    .chain([(own, ours.round_trips[id])])
+                    .collect(),
+                ..Vitals::default()
+            };
+            survey.vitals.insert(*id, other.vitals.clone().unwrap_or_else(assumed));
+            survey.doubtful.extend((other.vitals.is_none() || !other.is_steady(R::now())).then_some(*id));
+        }
+        survey.vitals.insert(own, ours);
+        survey
+    }
+}
