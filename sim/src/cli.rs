@@ -328,7 +328,7 @@ fn dispatch(arguments: &Arguments) -> Result<i32, String> {
         "promote" => {
             corpus::promote(Path::new(word(1).ok_or("promote needs a file")?), arguments.about.clone())
         }
-        "check" | "chaos" => real_run(command, arguments),
+        "check" | "chaos" | "links" => real_run(command, arguments),
         "one" => {
             let seed = number(word(2).ok_or("one needs a scenario and a seed")?)?;
             let Arguments { disturbance, with_features, .. } = *arguments;
@@ -382,6 +382,9 @@ fn find_run(arguments: &Arguments) -> Result<Entry, String> {
 
 /// A command for runs of real processes. Its exit code is 0 or 1.
 fn real_run(command: &str, arguments: &Arguments) -> Result<i32, String> {
+    if command == "links" {
+        return chaos::lend_links().map(|()| GOOD);
+    }
     let (operands, html) = (&arguments.words[1..], arguments.html.as_deref());
     let first = operands.first().ok_or(format!("{command} needs an operand"))?;
     let is_good = if command == "check" {

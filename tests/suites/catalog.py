@@ -54,6 +54,7 @@ SUITES = [
     Suite("vitess", 30, ["tests/clients/vitess {etched}"], module(programs.VITESS)),
     Suite("porcupine", 30, ["tests/porcupine/run {sim}"], GO),
     Suite("chaos", 30, ["tests/chaos/run {etched} {sim}"], ETCD),
+    Suite("conditions", 45, ["tests/conditions/run {etched} {sim}"], ETCD | apt("strace", "strace")),
     Suite("differential", 45, ["tests/differential/run -etched {etched}"], ETCD, ("docs/reference/differences.md",)),
     Suite("v2-differential", 30, ["tests/v2/differential {etched}"], EVERY_ETCD),
     Suite("v2-limits", 20, ["tests/v2/limits {etched}"], {"root on x86-64 Debian": needs.namespaces}),

@@ -7,7 +7,9 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use etched::os::{OsNet, OsRuntime, OsStream};
-use etched::runtime::{Either, Listener, Net, Runtime, Stream, lock, select};
+use etched::runtime::channel::mpsc;
+use etched::runtime::{Either, Instant, Listener, Net, Runtime, Stream, lock, select};
+use futures_util::future::join;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, ReadHalf, WriteHalf, split};
 
 use super::owners;
@@ -16,6 +18,10 @@ use super::owners;
 const POLL: Duration = Duration::from_millis(10);
 /// Bytes that are forwarded at once.
 const CHUNK_BYTES: usize = 16 * 1024;
+/// Chunks of one connection that may be on their way.
+const CHUNKS: usize = 2048;
+/// What a connection may queue on a limited link, so that a late timer wastes no bandwidth.
+const QUEUE_TIME: Duration = Duration::from_millis(10);
 
 /// The state of a link from one member to another. Faults may overlap.
 #[derive(Clone, Copy, Debug, Default)]
@@ -28,6 +34,10 @@ pub struct Link {
     pub bytes_per_second: Option<u64>,
     /// Number of times that its connections were reset.
     pub resets: u64,
+    /// The time that bytes are on their way. Later ones do not wait for them.
+    pub distance: Duration,
+    /// The time at which a limited link has sent what its connections have given it.
+    sent: Instant,
 }
 
 /// All links of a cluster. Cheap to clone.
@@ -95,17 +105,26 @@ struct Pump {
 impl Pump {
     async fn run(self, mut input: ReadHalf<OsStream>, mut output: WriteHalf<OsStream>) {
         let resets = self.link().resets;
-        let mut buffer = vec![0; CHUNK_BYTES];
-        while let Some(length) = self.read(&mut input, &mut buffer, resets).await {
-            while self.link().cuts > 0 && !self.has_ended(resets) {
-                OsRuntime::sleep(POLL).await;
+        let (this, (sender, mut chunks)) = (&self, mpsc::channel(CHUNKS));
+        let send = async move {
+            let mut buffer = vec![0; CHUNK_BYTES];
+            while let Some(length) = this.read(&mut input, &mut buffer, resets).await {
+                let arrival = this.transmit(length, resets).await;
+                if sender.send((arrival, buffer[..length].to_vec())).await.is_err() {
+                    break;
+                }
             }
-            OsRuntime::sleep(self.delay(length)).await;
-            if self.has_ended(resets) || output.write_all(&buffer[..length]).await.is_err() {
-                break;
+        };
+        let deliver = async move {
+            while let Some((arrival, chunk)) = chunks.recv().await {
+                pause(arrival - OsRuntime::now()).await;
+                if this.has_ended(resets) || output.write_all(&chunk).await.is_err() {
+                    break;
+                }
             }
-        }
-        self.is_closed.store(true, Ordering::Relaxed);
+            this.is_closed.store(true, Ordering::Relaxed);
+        };
+        join(send, deliver).await;
     }
 
     /// The length of the next bytes. `None` at the end of the connection.
@@ -127,10 +146,28 @@ impl Pump {
         self.is_closed.load(Ordering::Relaxed) || self.link().resets != resets
     }
 
-    fn delay(&self, length: usize) -> Duration {
-        let link = self.link();
-        let slow = if link.slow > 0 { Duration::from_millis(40) } else { Duration::ZERO };
-        let transfer = link.bytes_per_second.map_or(0.0, |rate| length as f64 / rate.max(1) as f64);
-        slow + Duration::from_secs_f64(transfer)
+    /// Waits until the link takes `length` bytes. Returns the time of their arrival.
+    async fn transmit(&self, length: usize, resets: u64) -> Instant {
+        while self.link().cuts > 0 && !self.has_ended(resets) {
+            OsRuntime::sleep(POLL).await;
+        }
+        if self.link().slow > 0 {
+            OsRuntime::sleep(Duration::from_millis(40)).await;
+        }
+        let now = OsRuntime::now();
+        self.links.change(self.from, self.to, |link| {
+            let seconds = link.bytes_per_second.map(|rate| length as f64 / rate.max(1) as f64);
+            link.sent = seconds.map_or(now, |seconds| link.sent.max(now) + Duration::from_secs_f64(seconds));
+        });
+        let Link { sent, distance, .. } = self.link();
+        pause((sent - now).saturating_sub(QUEUE_TIME)).await;
+        sent + distance
+    }
+}
+
+/// Even a timer of no length takes a millisecond.
+async fn pause(time: Duration) {
+    if !time.is_zero() {
+        OsRuntime::sleep(time).await;
     }
 }

@@ -9,6 +9,7 @@ mod clients;
 mod command;
 mod context;
 mod faults;
+mod lent_links;
 mod links;
 mod owners;
 mod processes;
@@ -20,3 +21,4 @@ mod shrink;
 mod watcher;
 
 pub use command::{ChaosCommand, chaos};
+pub(crate) use lent_links::lend_links;
