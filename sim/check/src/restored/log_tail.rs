@@ -51,7 +51,12 @@ impl Ledger {
             "publish" | "members" | "raise_level" | "downgrade" | "acknowledged" => return Some(()),
             _ if state.store.alarms().corrupt => return None,
             "lease_tick" => {
-                let renewed: Vec<i64> = list(&body["renewed"], Value::as_i64)?;
+                let mut renewed: Vec<i64> = list(&body["renewed"], Value::as_i64)?;
+                if let Some(returned) = body.get("returned") {
+                    let pair = |it: &Value| Some([it["id"].as_i64()?, it["renewed_ms"].as_i64()?]);
+                    renewed.push(0);
+                    renewed.extend(list(returned, pair)?.into_iter().flatten());
+                }
                 let due = leases.tick(body["term"].as_u64()?, body["clock_ms"].as_u64()?, &renewed);
                 due.into_iter().map(revoke).collect()
             }
