@@ -61,6 +61,7 @@ pub use metrics::Metrics;
 pub(crate) use open::{listen as listen_for_peers, peer_net};
 pub use open_error::OpenError;
 pub(crate) use preflight::{Preflight, Verdict};
+pub(crate) use read::at_leader::Served;
 pub use read::range_scan::{MeasuredRange, RangeScan};
 pub(crate) use read::values::ValueError;
 pub(crate) use status::STALLED;

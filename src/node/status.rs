@@ -87,6 +87,11 @@ impl<R: Runtime> Node<R> {
         self.inner.consensus.was_led_recently()
     }
 
+    /// Whether another member leads and reaches this one, whatever this member's disk does.
+    pub(crate) fn hears_leader(&self) -> bool {
+        self.inner.consensus.hears_leader()
+    }
+
     /// Whether the log waits for a disk that hangs, so that this member is no part of any quorum.
     pub(crate) fn is_stalled(&self) -> bool {
         self.inner.consensus.is_stalled()

@@ -94,6 +94,9 @@ impl<R: Runtime> RaftMember<R> {
 
     /// A voter's answer to the leader with `vote`.
     pub(super) fn answer_leader(&self, vote: Vote) -> Reply {
+        if self.is_possible(vote.term) {
+            self.leadership.note_message(vote, R::now());
+        }
         self.wal.vote().filter(|own| own.term > vote.term).map_or(Reply::Appended, Reply::HigherVote)
     }
 }

@@ -155,9 +155,10 @@ impl<R: Runtime> Consensus<R> {
         deadline: Instant,
     ) -> Option<Bytes> {
         let RaftMember { leadership, local, peers, .. } = &*self.member;
-        let leader = leadership.current().filter(|leader| leader.id != local.member_id)?;
+        let leader =
+            leadership.unsaved().or(leadership.current()).filter(|leader| leader.id != local.member_id)?;
         let link = peers.link(leader.id, purpose).ok()?;
-        let answer = select(link.submit(Message::Read(question)), leadership.replaced(leader));
+        let answer = select(link.submit(Message::Read(question)), leadership.superseded(leader));
         match timeout::<R, _>(deadline - R::now(), answer).await? {
             Either::First(Ok(Ok(Answer::Read(result)))) => Some(result),
             _ => None,

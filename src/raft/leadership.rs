@@ -46,8 +46,8 @@ pub struct Leadership<R: Runtime> {
     pub(super) data: DataMetrics<R>,
     /// Time of the last message from a leader.
     pub(super) last_contact: Mutex<Option<Instant>>,
-    /// The sender of the append with the latest term.
-    heard: Mutex<Option<Leader>>,
+    /// The leader with the latest term that has sent a message, and the arrival of its last one.
+    heard: Mutex<Option<(Leader, Instant)>>,
     /// Number of times that there was a new leader.
     pub(super) changes: Counter,
 }
@@ -81,16 +81,24 @@ impl<R: Runtime> Leadership<R> {
     /// A new leader that openraft does not report yet, because this member is still saving its vote. That takes seconds
     /// on a slow disk, and keep-alives must not wait for it.
     pub(super) fn unsaved(&self) -> Option<Leader> {
-        let heard = (*lock(&self.heard))?;
+        let (heard, _) = (*lock(&self.heard))?;
         let vote = self.server.borrow_watched().vote;
         ((heard.term, true) > (vote.leader_id.term, vote.committed)).then_some(heard)
     }
 
-    pub(super) fn note_append(&self, vote: Vote) {
+    /// Notes a message from the leader with `vote`, before it waits for the disk.
+    pub(super) fn note_message(&self, vote: Vote, arrived: Instant) {
         let mut heard = lock(&self.heard);
-        if vote.committed && heard.is_none_or(|heard| heard.term < vote.term) {
-            *heard = vote.voted_for.map(|id| Leader { id, term: vote.term });
+        if vote.committed && heard.is_none_or(|(leader, at)| (leader.term, at) < (vote.term, arrived)) {
+            *heard = vote.voted_for.map(|id| (Leader { id, term: vote.term }, arrived));
         }
+    }
+
+    /// Whether another member leads and reaches this one, whatever this member's disk does.
+    pub(super) fn hears_leader(&self) -> bool {
+        mutant!(LaggingMemberServesNothing => return false);
+        let heard = *lock(&self.heard);
+        heard.is_some_and(|(leader, at)| R::now() - at < self.election_timeout && leader.term >= self.term())
     }
 
     /// Waits until `accept` returns a value for the last known leader. Never completes after openraft has ended.
@@ -152,7 +160,9 @@ impl<R: Runtime> Leadership<R> {
     /// Whether a leader was active within the last election timeout, even if its successor is being elected.
     pub(super) fn was_led_recently(&self) -> bool {
         let is_recent = |at: Instant| R::now() - at < self.election_timeout;
-        self.active_leader().is_some() || lock(&self.last_contact).is_some_and(is_recent)
+        self.active_leader().is_some()
+            || lock(&self.last_contact).is_some_and(is_recent)
+            || self.hears_leader()
     }
 
     /// Whether this member is a quorum by itself. No other member then acknowledges its leadership.

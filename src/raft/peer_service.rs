@@ -180,7 +180,7 @@ impl<R: Runtime> RaftMember<R> {
             entries,
             leader_commit: commit.map(type_config::log_id),
         };
-        self.leadership.note_append(type_config::vote(&vote));
+        self.leadership.note_message(type_config::vote(&vote), arrived);
         match self.raft.append_entries(rpc).await {
             Ok(Ok(_)) => {
                 self.leadership.note_contact(self.failover.last_heard());

@@ -51,6 +51,11 @@ impl<R: Runtime> Consensus<R> {
         self.member.leadership.was_led_recently()
     }
 
+    /// Whether another member leads and reaches this one, whatever this member's disk does.
+    pub(crate) fn hears_leader(&self) -> bool {
+        self.member.leadership.hears_leader()
+    }
+
     /// Whether this member has a connection to another one.
     pub fn is_connected(&self, member: u64) -> bool {
         self.member.peers.connected_since(member).is_some()

@@ -16,6 +16,8 @@ mutants! {
     FullDiskForever => "full-disk-forever", "full-disks", [];
     /// Linearizable reads at a member with a full disk wait for its log. Etched had this bug.
     ReadsWaitForFullDisk => "reads-wait-for-full-disk", "repairs", ["cluster:availability"];
+    /// A member that waits for its disk fails reads and ends keep-alive streams. Etched had this bug.
+    LaggingMemberServesNothing => "lagging-member-serves-nothing", "conditions", ["lease:session-kept"];
     /// A member with a full disk serves its own older data after the leader has served a read for it.
     ShownRevisionForgotten => "shown-revision-forgotten", "repairs", ["kv:monotonic-session"];
     /// A range with a negative revision fails as compacted on a member with a full disk.

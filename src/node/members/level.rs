@@ -60,6 +60,6 @@ async fn lower<R: Runtime>(node: &Node<R>, downgrade: Downgrade) {
         && node.propose_as_leader(Command::Downgrade(DowngradeStep::LowerLevel)).await.is_ok()
     {
         sometimes!("the level of the state machine is lowered");
-        tracing::info!(level, "lowered the state machine version for the downgrade");
+        tracing::info!(level = node.view().level(), "lowered the state machine version for the downgrade");
     }
 }

@@ -1,4 +1,5 @@
-//! A member whose disk is full receives no more entries, so the leader serves its linearizable reads of keys.
+//! The leader serves the linearizable reads of a member that would not apply their entries in time, because its disk is
+//! full or it has fallen behind.
 //!
 //! Its clients then know a revision that it has not applied. No later response may show them an older one.
 
@@ -6,18 +7,22 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use super::MAX_DIRECT_KEYS;
 use crate::codec::peer::Purpose;
 use crate::codec::read;
 use crate::node::Node;
 use crate::node::api::{Header, RequestContext};
 use crate::node::sharing::account::guarded;
 use crate::raft::Caching;
-use crate::runtime::Runtime;
 use crate::runtime::sync::atomic::{AtomicI64, Ordering};
-use crate::types::{Error, RangeRequest, RangeResponse, RequestOp, ResponseOp, TxnRequest, TxnResponse};
+use crate::runtime::{Either, Runtime, select};
+use crate::state::{ReadSet, View};
+use crate::types::{Error, RangeRequest, Reads, RequestOp, ResponseOp, TxnRequest, TxnResponse};
 
 /// Maximum bytes of keys and values in a response that the leader sends. It is encoded in one piece.
 const MAX_RESPONSE_BYTES: usize = 32 * 1024 * 1024;
+/// The same for a member that has fallen behind. A narrow link may be the cause, and responses would take it from the log.
+const MAX_LAGGING_BYTES: usize = 64 * 1024;
 /// Memory of a record besides its key and value while a response is encoded.
 const RECORD_BYTES: usize = 64;
 /// Time between two looks at whether the member has caught up.
@@ -37,9 +42,53 @@ impl ShownRevision {
     }
 }
 
+/// Where a read is served.
+pub(crate) enum Served<T> {
+    Here(T),
+    ByLeader(Box<TxnResponse>, Header),
+}
+
 impl<R: Runtime> Node<R> {
+    /// As [`Node::view_for`], or the leader's response. That to a range is a transaction of this one range.
+    pub(super) async fn view_or_response(
+        &self,
+        read: ReadSet<'_>,
+        is_serializable: bool,
+        context: RequestContext,
+    ) -> Result<Served<View>, Error> {
+        if self.needs_leader_to_read(is_serializable)
+            && let Some(result) = Box::pin(self.txn_at_leader(&as_txn(read), context)).await
+        {
+            return result;
+        }
+        let rescued = async {
+            // The leader is the last resort, because its response makes serializable reads and new watches wait.
+            R::sleep((self.deadline(context) - R::now()) / 2).await;
+            match Box::pin(self.rescue(read, context)).await {
+                Some(served) => served,
+                None => std::future::pending().await,
+            }
+        };
+        match select(self.view_for(read, is_serializable, context), rescued).await {
+            Either::First(view) => view.map(Served::Here),
+            Either::Second(served) => Ok(served),
+        }
+    }
+
+    /// The leader's response to a read that has waited long, if it is small by this member's older state.
+    async fn rescue(&self, read: ReadSet<'_>, context: RequestContext) -> Option<Served<View>> {
+        mutant!(LaggingMemberServesNothing => return None);
+        let request = as_txn(read);
+        if !self.inner.consensus.was_led_recently() || !is_small(&self.view(), &request) {
+            return None;
+        }
+        let served = self.txn_at_leader(&request, context).await?.ok()?;
+        sometimes!("the leader serves a read for a member that has fallen behind");
+        Some(served)
+    }
+
     /// Whether a read would wait for this member's disk.
-    pub(crate) fn needs_leader_to_read(&self, is_serializable: bool) -> bool {
+    fn needs_leader_to_read(&self, is_serializable: bool) -> bool {
         self.inner.consensus.waits_for_space()
             && !self.is_learner()
             && (!is_serializable || self.is_behind_shown())
@@ -59,11 +108,16 @@ impl<R: Runtime> Node<R> {
         }
     }
 
-    /// Waits until this member has applied what it has shown, or has stopped.
-    pub(in crate::node) async fn catch_up_with_shown(&self) {
-        while self.is_behind_shown() && !self.inner.published.is_stopped() {
+    /// Waits until this member has applied what it has shown so far. Returns false if it stops before.
+    pub(in crate::node) async fn catch_up_with_shown(&self) -> bool {
+        let shown = self.inner.shown.get();
+        while self.is_behind_shown() && self.view().revision() < shown {
+            if self.inner.published.is_stopped() {
+                return false;
+            }
             R::sleep(POLL).await;
         }
+        true
     }
 
     /// The header of a response whose content does not depend on `revision`, this member's own.
@@ -71,40 +125,23 @@ impl<R: Runtime> Node<R> {
         self.header(revision.max(self.inner.shown.get()))
     }
 
-    /// KV.Range at the leader. `None` as in [`Node::txn_at_leader`].
-    pub(crate) async fn range_at_leader(
-        &self,
-        request: &RangeRequest,
-        context: RequestContext,
-    ) -> Option<Result<(RangeResponse, Header), Error>> {
-        // A negative revision means the current one here, but a compacted one in a transaction (etcd:T12).
-        let revision = request.revision.max(0);
-        mutant!(NegativeRevisionForwarded => let revision = request.revision);
-        let range = RangeRequest { revision, ..request.clone() };
-        let txn = TxnRequest { success: vec![RequestOp::Range(range)], ..Default::default() };
-        match self.txn_at_leader(&txn, context).await? {
-            Ok((mut txn, header)) => match txn.responses.pop()? {
-                ResponseOp::Range(_, range) => Some(Ok((range, header))),
-                _ => None,
-            },
-            Err(error) => Some(Err(error)),
-        }
-    }
-
     /// A read-only transaction at the leader. `None` if no other member leads, or it does not serve the request.
-    pub(super) async fn txn_at_leader(
+    async fn txn_at_leader(
         &self,
         request: &TxnRequest,
         context: RequestContext,
-    ) -> Option<Result<(TxnResponse, Header), Error>> {
+    ) -> Option<Result<Served<View>, Error>> {
         let question = read::encode(context.login, request);
         let answer =
             self.inner.consensus.read_at_leader(Purpose::Forward, question, self.deadline(context)).await?;
-        sometimes!("the leader serves a read for a member with a full disk");
+        sometimes!(
+            "the leader serves a read for a member with a full disk",
+            self.inner.consensus.waits_for_space()
+        );
         let result = read::decode_result(&answer).ok()?;
         Some(result.map(|(response, revision)| {
             self.inner.shown.raise(revision);
-            (response, self.header(revision))
+            Served::ByLeader(Box::new(response), self.header(revision))
         }))
     }
 
@@ -114,7 +151,11 @@ impl<R: Runtime> Node<R> {
         let context = RequestContext { login, ..Default::default() };
         let _hold = self.hold();
         // Also a serializable one: a new leader may not have applied what an earlier one has shown.
-        let (mut txn, header) = match self.read_txn_here(request, false, context).await {
+        let read = async {
+            let view = self.view_for(ReadSet::Txn(&request), false, context).await?;
+            self.read_txn_in(view, request, context).await
+        };
+        let (mut txn, header) = match read.await {
             Ok(result) => result,
             Err(Error::Stopped) => return None,
             Err(error) => return Some(read::encode_result(&Err(error))),
@@ -138,6 +179,26 @@ impl<R: Runtime> Node<R> {
         }
         Some(guarded(read::encode_result(&Ok((txn, header.revision))), permit))
     }
+}
+
+fn as_txn(read: ReadSet<'_>) -> TxnRequest {
+    match read {
+        ReadSet::Nothing => TxnRequest::default(),
+        ReadSet::Txn(request) => request.clone(),
+        ReadSet::Range(request) => {
+            // A negative revision means the current one here, but a compacted one in a transaction (etcd:T12).
+            let revision = request.revision.max(0);
+            mutant!(NegativeRevisionForwarded => let revision = request.revision);
+            let range = RangeRequest { revision, ..request.clone() };
+            TxnRequest { success: vec![RequestOp::Range(range)], ..Default::default() }
+        }
+    }
+}
+
+fn is_small(view: &View, request: &TxnRequest) -> bool {
+    view.count_keys(request, MAX_DIRECT_KEYS) < MAX_DIRECT_KEYS
+        && matches!(view.try_txn(request, usize::MAX, Reads::Cached),
+            Ok(Ok(txn)) if txn.responses.iter().map(data_bytes).sum::<usize>() <= MAX_LAGGING_BYTES)
 }
 
 fn records(response: &ResponseOp) -> usize {

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 
+use self::at_leader::Served;
 use super::Node;
 use super::api::{Header, RequestContext};
 use crate::metrics::Counter;
@@ -73,22 +74,18 @@ impl<R: Runtime> Node<R> {
         request: TxnRequest,
         context: RequestContext,
     ) -> Result<(TxnResponse, Header), Error> {
-        let is_serializable = is_serializable(&request);
-        if self.needs_leader_to_read(is_serializable)
-            && let Some(result) = Box::pin(self.txn_at_leader(&request, context)).await
-        {
-            return result;
+        match self.view_or_response(ReadSet::Txn(&request), is_serializable(&request), context).await? {
+            Served::Here(view) => self.read_txn_in(view, request, context).await,
+            Served::ByLeader(response, header) => Ok((*response, header)),
         }
-        self.read_txn_here(request, is_serializable, context).await
     }
 
-    async fn read_txn_here(
+    async fn read_txn_in(
         &self,
+        view: View,
         request: TxnRequest,
-        is_serializable: bool,
         context: RequestContext,
     ) -> Result<(TxnResponse, Header), Error> {
-        let view = self.view_for(ReadSet::Txn(&request), is_serializable, context).await?;
         view.permit_txn(context.login, &request)?;
         if buggify!("slow read-only transaction") {
             R::sleep(Duration::from_millis(20)).await;
@@ -247,8 +244,8 @@ impl<R: Runtime> Node<R> {
         // The end of a large delete needs no quorum.
         match select(self.barrier_for(Some(read), context), self.catch_up_with_shown()).await {
             Either::First(view) => view,
-            Either::Second(()) if self.is_behind_shown() => Err(Error::Stopped),
-            Either::Second(()) => Ok(self.view()),
+            Either::Second(false) => Err(Error::Stopped),
+            Either::Second(true) => Ok(self.view()),
         }
     }
 

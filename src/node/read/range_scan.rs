@@ -2,11 +2,12 @@
 //! pass and returns them in a second pass over the same view. A [`RangeScan`] needs one pass. Both work in
 //! steps, so that other tasks can run in between.
 
+use super::at_leader::Served;
 use crate::node::Node;
 use crate::node::api::{Header, RequestContext};
 use crate::node::sharing::Origin;
 use crate::node::sharing::budget::{Permit, Revoked};
-use crate::runtime::{Runtime, yield_to_io};
+use crate::runtime::{Instant, Runtime, yield_to_io};
 use crate::state::{RangeWalk, ReadSet, View, is_cut};
 use crate::types::{Error, Hold, KeyValue, RangeRequest, Reads, SortOrder, SortTarget};
 
@@ -85,9 +86,36 @@ impl<R: Runtime> Node<R> {
         context: RequestContext,
         measure: impl Fn(&KeyValue) -> usize,
     ) -> Result<(MeasuredRange, Header), Error> {
-        mutant!(PermissionFromOldView => self.view().permit_range(context.login, &request.range)?);
         let begin = R::now();
         let view = self.view_for(ReadSet::Range(request), request.serializable, context).await?;
+        self.measure_in(view, begin, request, context, measure).await
+    }
+
+    /// The same, unless the leader has to serve the read.
+    pub(crate) async fn serve_range(
+        &self,
+        request: &RangeRequest,
+        context: RequestContext,
+        measure: impl Fn(&KeyValue) -> usize,
+    ) -> Result<Served<(MeasuredRange, Header)>, Error> {
+        mutant!(PermissionFromOldView => self.view().permit_range(context.login, &request.range)?);
+        let begin = R::now();
+        Ok(match self.view_or_response(ReadSet::Range(request), request.serializable, context).await? {
+            Served::Here(view) => {
+                Served::Here(self.measure_in(view, begin, request, context, measure).await?)
+            }
+            Served::ByLeader(response, header) => Served::ByLeader(response, header),
+        })
+    }
+
+    async fn measure_in(
+        &self,
+        view: View,
+        begin: Instant,
+        request: &RangeRequest,
+        context: RequestContext,
+        measure: impl Fn(&KeyValue) -> usize,
+    ) -> Result<(MeasuredRange, Header), Error> {
         let confirmed = R::now();
         if !mutant!(PermissionFromOldView) {
             view.permit_range(context.login, &request.range)?;

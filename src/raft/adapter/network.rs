@@ -22,7 +22,7 @@ use super::snapshot::{Snapshot, SnapshotData};
 use super::snapshot_sender;
 use super::snapshot_transfers::SnapshotTransfers;
 use super::type_config::{self, Entry, EntryPayload, LogId, RaftVote, TypeConfig};
-use crate::codec::peer::{Answer, Purpose, Reply, Request};
+use crate::codec::peer::{Answer, Message, Purpose, Reply, Request};
 use crate::raft::peer::{self, Link, LinkError, MAX_HEARTBEATS, Peers};
 use crate::raft::values::Values;
 use crate::runtime::channel::oneshot;
@@ -57,6 +57,8 @@ pub struct PeerClient<R: Runtime> {
     pipeline_bytes: usize,
     /// Those without a reply, oldest first.
     heartbeats: VecDeque<Heartbeat>,
+    /// The reply to the last message that stood in for a heartbeat.
+    stand_in: Option<oneshot::Receiver<Result<Answer, LinkError>>>,
 }
 
 struct Heartbeat {
@@ -108,6 +110,7 @@ impl<R: Runtime> Network<R> {
             purpose,
             pipeline_bytes: self.pipeline_bytes,
             heartbeats: VecDeque::new(),
+            stand_in: None,
         }
     }
 }
@@ -212,6 +215,9 @@ impl<R: Runtime> PeerClient<R> {
         if self.heartbeats.len() < MAX_HEARTBEATS || mutant!(HeartbeatsWithoutQuorum) {
             self.heartbeats
                 .push_back(Heartbeat { previous: rpc.prev_log_id, reply: link.submit(append_request(rpc)) });
+        } else if self.stand_in.as_mut().is_none_or(|reply| reply.now_or_never().is_some()) {
+            // The peer's heartbeats wait for its disk. This message does not, and tells it that it still has a leader.
+            self.stand_in = Some(link.submit(Message::Confirm(type_config::vote(&rpc.vote))));
         }
         let mut newest = None;
         while let Some(Heartbeat { previous, reply }) = self.heartbeats.front_mut() {

@@ -241,7 +241,7 @@ impl<R: Runtime> Peers<R> {
         // Heartbeats and pings go on in an idle cluster. On a slow link they do not wait for earlier replies.
         gauges
             .add("raft.unanswered_messages", open_requests(false))
-            .idle_limit((MAX_HEARTBEATS + 3) * others);
+            .idle_limit((MAX_HEARTBEATS + 4) * others);
     }
 
     /// Adds the members and the traffic with them to the page.

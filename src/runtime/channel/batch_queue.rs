@@ -59,9 +59,10 @@ impl<Request, Response> BatchQueue<Request, Response> {
         receiver
     }
 
-    /// Queues a request that was taken from another queue.
+    /// Queues a request that was taken from another queue. Drops the oldest ones if nobody waits for them any more.
     pub(crate) fn adopt(&self, queued: Queued<Request, Response>) {
         let mut state = self.lock();
+        while state.queued.pop_front_if(|oldest| oldest.response.is_closed()).is_some() {}
         if !state.is_closed {
             state.queued.push_back(queued);
         }

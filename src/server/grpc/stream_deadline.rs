@@ -19,6 +19,8 @@ pub struct StreamDeadline<R: Runtime> {
     leader_check: Option<Pin<Box<R::Sleep>>>,
     /// Consecutive checks without a leader.
     leaderless_checks: u32,
+    /// Whether the stream gets nothing while this member's disk hangs, so that its client should move on.
+    needs_disk: bool,
 }
 
 impl<R: Runtime> StreamDeadline<R> {
@@ -27,7 +29,13 @@ impl<R: Runtime> StreamDeadline<R> {
             deadline: deadline.map(|deadline| Box::pin(R::sleep_until(deadline))),
             leader_check: requires_leader.then(|| Box::pin(R::sleep(election_timeout(node)))),
             leaderless_checks: 0,
+            needs_disk: true,
         }
+    }
+
+    /// For a stream that the leader serves.
+    pub fn without_disk(self) -> Self {
+        StreamDeadline { needs_disk: false, ..self }
     }
 
     /// Completes with the reason when the stream must end. Cancel safe.
@@ -46,7 +54,8 @@ impl<R: Runtime> StreamDeadline<R> {
         while self.leaderless_checks < MAX_LEADERLESS_CHECKS {
             ready!(leader_check.as_mut().poll(cx));
             *leader_check = Box::pin(R::sleep(election_timeout(node)));
-            self.leaderless_checks = if node.has_leader() { 0 } else { self.leaderless_checks + 1 };
+            let is_led = node.has_leader() || node.hears_leader() && !(self.needs_disk && node.is_stalled());
+            self.leaderless_checks = if is_led { 0 } else { self.leaderless_checks + 1 };
         }
         sometimes!("a stream ends because it requires a leader");
         Poll::Ready(Error::NoLeader)

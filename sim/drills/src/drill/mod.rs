@@ -125,7 +125,7 @@ fn condition_exercises() -> Vec<Exercise> {
         "cluster:placement": placement::slow_leader, placement::partial_partition, placement::overload;
         "cluster:placement": placement::priority, placement::crash_loop, placement::switched_off;
         "cluster:pace": pace::distance, pace::distant_client, pace::bulk_writer;
-        "lease:session-kept": renewals::without_disk;
+        "lease:session-kept": renewals::without_disk, renewals::lagging_member;
         "lease:timely-expiry": renewals::dead_client;
     }
 }

@@ -1,7 +1,10 @@
 //! Leases that the leader renews in memory.
 
 use etched_proto::etcdserverpb as pb;
+use etched_testkit::Request;
 use sim_check::Checked;
+use sim_workloads::clients::transport::plain;
+use tonic::Code;
 
 use super::examiner::*;
 use super::placement::{leader, move_leader, others, set_sync};
@@ -47,6 +50,33 @@ pub async fn without_disk(it: &mut Examiner) -> Checked {
         pause(1000).await;
     }
     keep_alive(it, 0).await
+}
+
+/// A follower whose disk takes far longer to save a vote than a request may wait still serves keep-alives and reads.
+pub async fn lagging_member(it: &mut Examiner) -> Checked {
+    const REQUIRED: Headers<'_> = &[("hasleader", "true")];
+    let (old, slow) = (it.use_follower()?, it.member());
+    let new = others(it, old).into_iter().find(|node| *node != slow).expect("three members");
+    let request = plain::grpc(KEEP_ALIVE, &[REQUIRED[0], ("grpc-timeout", "10S")], endless(""));
+    let http = it.connect().await?;
+    let stream = start(&http, request);
+    set_sync(it, slow, Some(20_000));
+    move_leader(it, new).await?;
+    it.call("a put", Request::Put(put("lagging", 10)), "").await?;
+    let (reply, _) = it.finish("a keep-alive stream", stream).await?;
+    it.expect_status("a keep-alive stream that requires a leader", &reply, Code::DeadlineExceeded, "")?;
+    it.use_member(slow);
+    let reply = it.grpc(KEEP_ALIVE, REQUIRED, message(&pb::LeaseKeepAliveRequest { id: ID })).await?;
+    it.expect_status("a keep-alive that requires a leader", &reply, Code::Ok, "")?;
+    for serializable in [false, true] {
+        let request = pb::RangeRequest { serializable, ..range("lagging") };
+        let response: pb::RangeResponse = it.unary(RANGE, message(&request)).await?;
+        it.expect("the keys that the lagging member finds", response.count, 1)?;
+    }
+    pause(3000).await;
+    set_sync(it, slow, None);
+    pause(5000).await;
+    Ok(())
 }
 
 /// Only the first of many elections gives a lease its whole TTL again.

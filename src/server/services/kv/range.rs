@@ -5,7 +5,7 @@ use tonic::Status;
 use tonic::body::Body;
 
 use crate::node::api::{Header, RequestContext};
-use crate::node::{Node, RangeScan};
+use crate::node::{Node, RangeScan, Served};
 use crate::runtime::Runtime;
 use crate::server::convert::response_encoder::{self, RecordFields, record_len};
 use crate::server::convert::{range_response, response_header};
@@ -16,7 +16,7 @@ use crate::server::grpc::framing::message_prefix;
 use crate::server::grpc::response::encoded_response;
 use crate::server::grpc::status::status;
 use crate::server::http::door::SMALL_BYTES;
-use crate::types::{Hold, KeyValue, RangeRequest, SortOrder, SortTarget};
+use crate::types::{Error, Hold, KeyValue, RangeRequest, ResponseOp, SortOrder, SortTarget};
 
 /// Keys in the first chunk of a stream, few so that it arrives early (etcd:RS2).
 const FIRST_CHUNK_KEYS: usize = 10;
@@ -28,15 +28,17 @@ pub async fn range<R: Runtime>(
     context: RequestContext,
 ) -> Result<Response<Body>, Status> {
     mutant!(SerializableReadLags if request.serializable => let request = node.lagging_read(request));
-    if node.needs_leader_to_read(request.serializable)
-        && let Some(result) = Box::pin(node.range_at_leader(&request, context)).await
-    {
-        let (range, header) = result.map_err(status)?;
-        return sized_response(node, context, &range_response(response_header(&header), &range));
-    }
     let fields = RecordFields::of_request(&request);
-    let measured = node.measure_range(&request, context, |record| record_len(record, fields)).await;
-    let (range, header) = measured.map_err(status)?;
+    let served = node.serve_range(&request, context, |record| record_len(record, fields)).await;
+    let (range, header) = match served.map_err(status)? {
+        Served::Here(measured) => measured,
+        Served::ByLeader(txn, header) => {
+            let [ResponseOp::Range(_, range)] = &txn.responses[..] else {
+                return Err(status(Error::Timeout));
+            };
+            return sized_response(node, context, &range_response(response_header(&header), range));
+        }
+    };
     mutant!(SerializableReadLags if request.revision > 0 => let header = of_read_revision(header, &request));
     mutant!(HeaderOfReadRevision if request.revision > 0 => let header = of_read_revision(header, &request));
     if let Some(bytes) = response_encoder::small_range(&header, fields, &range, SMALL_BYTES, message_prefix) {

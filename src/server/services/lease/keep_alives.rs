@@ -54,7 +54,8 @@ pub fn call<R: Runtime>(
         writer: ResponseWriter::default(),
         charge: body.memory().require(0),
         requests: MessageStream::new(PATH, body, node),
-        stream_deadline: StreamDeadline::new(node, context.deadline, requires_leader(metadata)),
+        stream_deadline: StreamDeadline::new(node, context.deadline, requires_leader(metadata))
+            .without_disk(),
         node: node.clone(),
         stop: FuturesUnordered::from_iter([async move { member.stops_serving().await }.boxed()]),
         last: None,
