@@ -74,6 +74,27 @@ fn a_member_that_has_missed_the_downgrade_votes_for_an_older_member() {
 }
 
 #[test]
+fn an_older_member_joins_after_a_downgrade() {
+    block_on(async {
+        let mut cluster = Cluster::growing("downgrade-join", 2);
+        (cluster.configs[0].election_timeout_ms, cluster.configs[1].newest_level) = (500, OLDER_LEVEL);
+        let first = cluster.start(0).await;
+        wait_until("the upgrade", || first.view().level() == MAX_LEVEL).await;
+        // Too much for one batch, so that a replay of the log would pause at the newer level.
+        let value: &str = "v".repeat(1 << 20).leak();
+        for _ in 0..6 {
+            first.put(put("k", value), NONE).await.expect("a put");
+        }
+        first.enable_downgrade("3.6", NONE).await.expect("enabled");
+        // The leader waits for one request timeout.
+        TestRuntime::sleep(Duration::from_secs(6)).await;
+        wait_until("the lower level", || first.versions().storage == OLDER).await;
+        let older = cluster.join(&first, 1, true).await;
+        assert_eq!(older.view().revision(), first.view().revision());
+    });
+}
+
+#[test]
 fn a_cancelled_downgrade_leaves_no_trace() {
     block_on(async {
         let cluster = Cluster::new("downgrade-cancelled", 1);

@@ -20,7 +20,7 @@ pub(super) async fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
 
 impl Cluster {
     /// One running member, and the configurations of `size` members that may join it.
-    fn growing(name: &str, size: usize) -> Cluster {
+    pub(super) fn growing(name: &str, size: usize) -> Cluster {
         let mut cluster = Cluster::new(name, size);
         for n in 0..size {
             let config = &mut cluster.configs[n];
@@ -36,7 +36,12 @@ impl Cluster {
     }
 
     /// Adds and starts member `n` through `node`.
-    async fn join(&self, node: &Node<TestRuntime>, n: usize, is_learner: bool) -> Node<TestRuntime> {
+    pub(super) async fn join(
+        &self,
+        node: &Node<TestRuntime>,
+        n: usize,
+        is_learner: bool,
+    ) -> Node<TestRuntime> {
         let (added, _, _) = node.member_add(self.peer_urls(n), is_learner, NONE).await.expect("added");
         let joined = self.start(n).await;
         assert_eq!((joined.member_id(), joined.cluster_id()), (added.id, node.cluster_id()));
