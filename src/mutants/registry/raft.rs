@@ -49,7 +49,9 @@ mutants! {
         "cluster:no-panic", "cluster:liveness", "raft:log-matching", "raft:state-machine-safety",
     ];
     /// After a refusal by a former leader, a request waits for seconds before it is sent to the next one.
-    RefusedCallWaits => "refused-call-waits", "partitions", ["cluster:availability", "cluster:response-time"];
+    RefusedCallWaits => "refused-call-waits", "partitions", [
+        "cluster:availability", "cluster:response-time", "cluster:definite-answer",
+    ];
     /// A member that could not be reached is not dialled again for ten seconds.
     SlowRedial => "slow-redial", "silence", [
         "cluster:availability", "cluster:response-time", "raft:pre-vote",
