@@ -58,9 +58,9 @@ pub use pre_vote::{Link, PreVote};
 pub use raft::Raft;
 pub use resources::{check_growth, check_idle, check_limits};
 pub use response::{HeaderRevision, Recipient, error_code};
-pub use silence::RANGE;
 pub use silence::limits::{PROGRESS_INTERVAL_MS, SETTLE_NS, Timing};
 pub use silence::{Awaited, Demand, JudgedTime, RequestNumber};
+pub use silence::{PHYSICAL_COMPACTION, RANGE};
 pub use violation::{Checked, Violation};
 pub use watch::Watches;
 

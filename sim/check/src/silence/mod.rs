@@ -21,4 +21,4 @@ pub use availability::{Availability, Demand, JudgedTime};
 pub use awaited_items::AwaitedItems;
 pub(crate) use failover::Failover;
 pub(crate) use no_leader::NoLeader;
-pub use requests::{Awaited, RANGE, RequestNumber, Requests};
+pub use requests::{Awaited, PHYSICAL_COMPACTION, RANGE, RequestNumber, Requests};

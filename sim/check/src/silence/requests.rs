@@ -13,6 +13,8 @@ use crate::{election, lock};
 
 /// The name of a read of keys in [`Awaited`].
 pub const RANGE: &str = "a range";
+/// The name of a compaction whose response waits until the records are removed, while later writes go on (etcd:C3).
+pub const PHYSICAL_COMPACTION: &str = "a physical compaction";
 /// Longest time between two writes of a member that serves without a gap.
 const GAP_NS: u64 = 1_000_000_000;
 /// Time after which a request counts as late.
@@ -279,7 +281,10 @@ impl Requests {
 impl Awaited {
     /// Whether the response depends on no other client.
     fn is_prompt(&self) -> bool {
-        matches!(self, Awaited::Response(_) | Awaited::Deadline(..) | Awaited::KeepAlive(_))
+        match self {
+            Awaited::Response(name) | Awaited::Deadline(name, _) => *name != PHYSICAL_COMPACTION,
+            other => matches!(other, Awaited::KeepAlive(_)),
+        }
     }
 
     /// Whether the response is due. The number differs between two waits of one request.

@@ -12,7 +12,7 @@ use etched_proto::etcdserverpb::lease_client::LeaseClient;
 use etched_testkit::{Request, Response};
 use sim_check::monitoring::Moment;
 use sim_check::refusal::Refusal;
-use sim_check::{Awaited, Caller, HeaderRevision, OpId, Outcome, RANGE, Recipient};
+use sim_check::{Awaited, Caller, HeaderRevision, OpId, Outcome, PHYSICAL_COMPACTION, RANGE, Recipient};
 use sim_world::{NodeId, SimRuntime};
 use tonic::{Status, Streaming};
 
@@ -296,6 +296,7 @@ fn name_of(request: &Request) -> &'static str {
         Request::Put(_) => "a put",
         Request::DeleteRange(_) => "a delete",
         Request::Txn(_) => "a transaction",
+        Request::Compact(compaction) if compaction.physical => PHYSICAL_COMPACTION,
         Request::Compact(_) => "a compaction",
         Request::LeaseGrant(_) => "a grant of a lease",
         Request::LeaseRevoke(_) => "a revocation of a lease",
