@@ -13,6 +13,9 @@ use etched::types::{
 use super::state_difference::difference;
 use super::violation::{Checked, violation};
 
+/// The lease that faults put into one member's state. The log has no grant for it, but a leader names it in its ticks.
+pub const PLANTED_LEASE: i64 = -9;
+
 /// Applies a command that is in no log.
 pub fn apply(state: &mut State, command: Command) {
     state.apply(&Envelope { request_id: RequestId::default(), caller: None, client: None, command });

@@ -25,6 +25,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use etched::runtime::{Observation, Role};
 use etched::types::{LogPosition, RequestId};
 
+use super::complete_digest::PLANTED_LEASE;
 use super::history::LeaseChange;
 use super::tick::lists;
 use super::violation::Checked;
@@ -268,7 +269,7 @@ impl Leases {
         for (id, renewed_ms) in returned.iter().flatten() {
             self.returned(entry.index, *id, tick.clock_ms.saturating_sub(*renewed_ms))?;
         }
-        for id in renewed {
+        for id in renewed.iter().filter(|id| **id != PLANTED_LEASE) {
             self.check_renewed_live(*id, entry.index)?;
             self.check_renewed_by_client(*id, entry.index)?;
             let Some(lease) = self.last_mut(*id) else { continue };

@@ -11,7 +11,7 @@ use etched_proto::etcdserverpb::kv_client::KvClient;
 use etched_proto::etcdserverpb::maintenance_client::MaintenanceClient;
 use futures_util::future::join;
 use serde::{Deserialize, Serialize};
-use sim_check::complete_digest::{self, add_role, add_user, apply};
+use sim_check::complete_digest::{self, PLANTED_LEASE, add_role, add_user, apply};
 use sim_check::state_difference::difference;
 use sim_check::{Checked, WrongData, violation};
 use sim_world::{Cause, NodeId, SimRuntime};
@@ -78,7 +78,7 @@ impl Part {
                 *command = with(put, PutRequest { key: "wrong".into(), ..PutRequest::default() })
             }
             (Part::Version, Command::Put(put)) => *command = with(put, put.clone()),
-            (Part::Lease, _) => apply(state, Command::LeaseGrant { id: -9, ttl: 3600 }),
+            (Part::Lease, _) => apply(state, Command::LeaseGrant { id: PLANTED_LEASE, ttl: 3600 }),
             (Part::User, _) => apply(state, add_user("wrong", "hash")),
             (Part::Role, _) => apply(state, add_role("wrong")),
             _ => {}

@@ -10,7 +10,7 @@ use etched_proto::etcdserverpb as pb;
 use etched_proto::etcdserverpb::alarm_request::AlarmAction;
 use etched_proto::etcdserverpb::maintenance_client::MaintenanceClient;
 use serde::{Deserialize, Serialize};
-use sim_check::complete_digest::apply;
+use sim_check::complete_digest::{PLANTED_LEASE, apply};
 use sim_check::{Checked, violation};
 use sim_world::{NodeId, SimRuntime};
 
@@ -24,8 +24,6 @@ const POLL: Duration = Duration::from_millis(20);
 const ROUND: Duration = Duration::from_secs(2);
 /// Time for which members wait for a voter whose digest would decide.
 const DISPUTE: Duration = Duration::from_secs(5);
-/// The lease that each wrong member has with another TTL.
-const LEASE: i64 = -9;
 
 /// Leaves no majority with the same data, and takes the differences back after the alarm. It needs a cluster without
 /// other faults, and has no effect if the run ends too soon.
@@ -84,7 +82,7 @@ impl Split {
         }
         self.wrong.iter().for_each(|node| run.checks().on_split(node.0));
         self.change(|state, node| {
-            apply(state, Command::LeaseGrant { id: LEASE, ttl: 3600 + i64::from(node.0) })
+            apply(state, Command::LeaseGrant { id: PLANTED_LEASE, ttl: 3600 + i64::from(node.0) })
         })
         .await;
         if self.down.is_some() && self.becomes(true, DISPUTE - ROUND).await {
@@ -92,7 +90,7 @@ impl Split {
         }
         let limit = if self.down.is_some() { 2 * ROUND } else { ROUND };
         if !self.becomes(true, limit + Duration::from_nanos(run.timing.delay_ns())).await {
-            violation!(NAME, "no majority agrees on lease {LEASE}, but there is no alarm CORRUPT");
+            violation!(NAME, "no majority agrees on lease {PLANTED_LEASE}, but there is no alarm CORRUPT");
         }
         run.count(Counter::CorruptAlarms, 1);
         self.change(|state, _| revoke(state)).await;
@@ -166,7 +164,7 @@ fn revoke(state: &mut State) {
     for alarm in &alarms {
         apply(state, Command::Alarm(AlarmChange::Disarm { kind: alarm.kind, member: alarm.member }));
     }
-    apply(state, Command::LeaseRevoke { id: LEASE });
+    apply(state, Command::LeaseRevoke { id: PLANTED_LEASE });
     for alarm in alarms {
         apply(state, Command::Alarm(AlarmChange::Raise(alarm)));
     }
