@@ -157,7 +157,7 @@ impl<R: Runtime> Consensus<R> {
         let RaftMember { leadership, local, peers, .. } = &*self.member;
         let leader =
             leadership.unsaved().or(leadership.current()).filter(|leader| leader.id != local.member_id)?;
-        let link = peers.link(leader.id, purpose).ok()?;
+        let link = peers.link(leader.id, self.member.open_way(leader, purpose)).ok()?;
         let answer = select(link.submit(Message::Read(question)), leadership.superseded(leader));
         match timeout::<R, _>(deadline - R::now(), answer).await? {
             Either::First(Ok(Ok(Answer::Read(result)))) => Some(result),
@@ -220,6 +220,12 @@ impl<R: Runtime> RaftMember<R> {
         }
     }
 
+    /// The link for a request to `leader`. After a partition the control link may still wait for a dial that was lost, and
+    /// reads and keep-alives must not take longer than writes.
+    fn open_way(&self, leader: Leader, preferred: Purpose) -> Purpose {
+        if self.peers.connected_since(leader.id).is_some() { preferred } else { Purpose::Forward }
+    }
+
     /// As [`Consensus::send_to_leader`]. `None` also if this member has become the leader.
     pub async fn send_to_leader(&self, purpose: Purpose, message: Request) -> Option<Reply> {
         // This member may have become the leader since the request was queued. The next attempt is served here.
@@ -230,7 +236,7 @@ impl<R: Runtime> RaftMember<R> {
             .filter(|leader| leader.id != self.local.member_id)?;
         let limit =
             Duration::from_millis(request_timeout_ms(self.leadership.election_timeout.as_millis() as u64));
-        let call = self.peers.call(leader.id, purpose, message.into(), limit);
+        let call = self.peers.call(leader.id, self.open_way(leader, purpose), message.into(), limit);
         match select(call, self.leadership.superseded(leader)).await {
             Either::First(reply) => reply.ok(),
             Either::Second(()) => None,
