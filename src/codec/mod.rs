@@ -17,6 +17,7 @@ pub mod join;
 pub mod lease;
 pub(crate) mod lease_reading;
 pub mod log;
+pub(crate) mod log_end;
 pub(crate) mod manifest;
 pub mod membership;
 pub(crate) mod memory;

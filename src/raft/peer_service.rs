@@ -14,7 +14,7 @@ use super::peer::{PeerLimits, RequestHandler, SharedLimits, SnapshotHandler};
 use super::snapshot_receiver::SnapshotReceiver;
 use super::{Consensus, RaftMember};
 use crate::codec::peer::{Message, Reply, Request, Ticket};
-use crate::codec::{decode_logged, join, repair, vitals};
+use crate::codec::{decode_logged, join, log_end, repair, vitals};
 use crate::runtime::{Instant, Observation, Runtime};
 use crate::types::{LogEntry, LogPosition, Vote};
 
@@ -91,6 +91,10 @@ impl<R: Runtime> RequestHandler for RaftMember<R> {
     fn read(&self, question: Bytes) -> BoxFuture<'static, Option<Bytes>> {
         if let Some((from, theirs)) = vitals::decode_question(&question) {
             return Box::pin(std::future::ready(Some(self.answer_vitals(from, theirs))));
+        }
+        if question == log_end::QUESTION {
+            let applied = self.replica.lock().applied;
+            return Box::pin(std::future::ready(Some(log_end::encode_answer(applied, self.wal.last()))));
         }
         if let Some(revisions) = repair::decode_question(&question) {
             let (values, view) = (self.replica.values.clone(), self.replica.lock().state.view());

@@ -10,7 +10,7 @@ use futures_util::{FutureExt, Stream, StreamExt};
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::RPCOption;
 use openraft::raft::{
-    AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderRequest,
+    AppendEntriesRequest, AppendError, AppendResult, ConflictHint, SnapshotResponse, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{AnyError, OptionalSend, RaftNetworkFactory, RaftNetworkV2};
@@ -22,6 +22,7 @@ use super::snapshot::{Snapshot, SnapshotData};
 use super::snapshot_sender;
 use super::snapshot_transfers::SnapshotTransfers;
 use super::type_config::{self, Entry, EntryPayload, LogId, RaftVote, TypeConfig};
+use crate::codec::log_end;
 use crate::codec::peer::{Answer, Message, Purpose, Reply, Request};
 use crate::raft::peer::{self, Link, LinkError, MAX_HEARTBEATS, Peers};
 use crate::raft::values::Values;
@@ -246,6 +247,20 @@ impl<R: Runtime> PeerClient<R> {
         outcome
     }
 
+    /// Asks where the peer's log ends. Without that openraft bisects the log, and each of its probes carries entries that
+    /// the peer may have already. On a narrow link those take seconds.
+    async fn conflict_hint(&self) -> Option<ConflictHint<TypeConfig<R>>> {
+        let answer =
+            self.peers.link(self.target, self.purpose).ok()?.submit(Message::Read(log_end::QUESTION));
+        let Ok(Ok(Answer::Read(answer))) = timeout::<R, _>(self.heartbeat_timeout, answer).await? else {
+            return None;
+        };
+        sometimes!("a follower tells the leader where its log ends");
+        Some(ConflictHint::new(
+            log_end::decode_answer(&answer)?.into_iter().map(type_config::log_id).collect(),
+        ))
+    }
+
     fn count_failure(&self) {
         self.peers.failed_heartbeats.add_size(usize::from(self.purpose == Purpose::Control));
     }
@@ -323,9 +338,12 @@ impl<R: Runtime> RaftNetworkV2<TypeConfig<R>> for PeerClient<R> {
             // The first failure ends the stream. openraft sends the later appends again.
             let replies: BoxStream<'s, AppendOutcome<R>> =
                 Box::pin(Pipeline::<R, _, _>::new(replies, client.pipeline_bytes));
-            let stream = futures_util::stream::unfold(Some(replies), |replies| async move {
+            let stream = futures_util::stream::unfold(Some(replies), move |replies| async move {
                 let mut replies = replies?;
-                let outcome = replies.next().await?;
+                let mut outcome = replies.next().await?;
+                if let Ok(Err(AppendError::Conflict { hint, .. })) = &mut outcome {
+                    *hint = Box::pin(client.conflict_hint()).await;
+                }
                 let rest = matches!(outcome, Ok(Ok(_))).then_some(replies);
                 Some((outcome, rest))
             });
