@@ -69,6 +69,8 @@ pub(super) async fn restart(it: &Examiner, nodes: &[NodeId]) -> Checked {
 
 /// One leader after the other gets slow in another way.
 pub async fn slow_leader(it: &mut Examiner) -> Checked {
+    // An earlier exercise may have chosen the leader, and some distance is not held against a chosen one.
+    restart(it, &it.run.members).await?;
     for condition in ["links", "CPU", "disk"] {
         let slow = it.use_follower()?;
         let (baseline_ms, before) = (write_for(it, 3).await?, term(it)?);
