@@ -1,8 +1,7 @@
 //! Proposals: encoded commands for the log, appended by the leader.
 
 use std::pin::pin;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -19,7 +18,7 @@ use super::write_window::{Permit, SMALL_BYTES};
 use super::{Consensus, RaftMember};
 use crate::codec::peer::{Refusal, Ticket};
 use crate::runtime::channel::oneshot;
-use crate::runtime::{Either, Instant, Runtime, select, timeout};
+use crate::runtime::{Either, Instant, Runtime, lock, select, timeout};
 use crate::types::LogPosition;
 
 /// Time for which a proposal keeps its permit although its client does not wait for the commit any more.
@@ -32,7 +31,8 @@ type Outcome = Result<LogPosition, Refusal>;
 struct Propose<'a, R: Runtime, P> {
     member: &'a Arc<RaftMember<R>>,
     deadline: Instant,
-    is_retry: AtomicBool,
+    /// That of the last attempt. Keeping it keeps the order of large proposals through a change of leader.
+    permit: Mutex<Option<Permit>>,
     envelope: Bytes,
     is_pending: P,
 }
@@ -45,17 +45,27 @@ impl<R: Runtime, P: Fn() -> bool + Sync> Call for Propose<'_, R, P> {
         if envelope.len() <= SMALL_BYTES {
             return member.propose_to(leader, envelope.clone()).await;
         }
-        let is_retry = self.is_retry.swap(true, Ordering::Relaxed);
-        let permit = member.write_window.admit(envelope.len(), is_retry, R::now(), self.deadline).await;
-        let (Ok(permit), Some(leader)) = (permit, member.leadership.current()) else {
-            return Err(Refusal::NotLeader.into());
+        let kept = lock(&self.permit).take();
+        let permit = match kept {
+            Some(permit) => permit,
+            None => {
+                let admitted = member.write_window.admit(envelope.len(), R::now(), self.deadline);
+                admitted.await.map_err(|_| Refusal::NotLeader)?
+            }
+        };
+        let keep = |(miss, permit)| {
+            *lock(&self.permit) = Some(permit);
+            miss
+        };
+        let Some(leader) = member.leadership.current() else {
+            return Err(keep((Refusal::NotLeader.into(), permit)));
         };
         let (sender, outcome) = oneshot::channel();
         R::spawn_detached(
             "large proposal",
             member.clone().propose_large(leader, envelope.clone(), permit, sender),
         );
-        outcome.await.unwrap_or(Err(Refusal::Unknown.into()))
+        outcome.await.map_err(|_| Refusal::Unknown)?.map_err(keep)
     }
 
     fn is_pending(&self) -> bool {
@@ -86,7 +96,7 @@ impl<R: Runtime> Consensus<R> {
     ) -> impl Future<Output = Result<LogPosition, ProposalError>> + Send {
         // Not an `async fn`, which would hold the envelope twice.
         let request =
-            Propose { member: &self.member, deadline, is_retry: false.into(), envelope, is_pending };
+            Propose { member: &self.member, deadline, permit: Mutex::default(), envelope, is_pending };
         async move { request.member.call_with_retries(&request, deadline).await }
     }
 
@@ -114,7 +124,7 @@ impl<R: Runtime> RaftMember<R> {
         leader: Leader,
         envelope: Bytes,
         permit: Permit,
-        mut client: oneshot::Sender<Result<LogPosition, Miss>>,
+        mut client: oneshot::Sender<Result<LogPosition, (Miss, Permit)>>,
     ) {
         let (sent, mut proposal) = (R::now(), pin!(self.propose_to(leader, envelope)));
         let outcome = match select(&mut proposal, client.closed()).await {
@@ -122,8 +132,11 @@ impl<R: Runtime> RaftMember<R> {
             Either::Second(()) => timeout::<R, _>(LINGER, proposal).await,
         };
         if let Some(outcome) = outcome {
-            let _ = client.send(outcome);
-            let Ok(position) = outcome else { return };
+            let position = match outcome {
+                Ok(position) => position,
+                Err(miss) => return drop(client.send(Err((miss, permit)))),
+            };
+            let _ = client.send(Ok(position));
             if let Some(applied) = self.replica.applied.wait(position.index) {
                 timeout::<R, _>(LINGER, applied).await;
             }

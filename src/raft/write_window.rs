@@ -63,19 +63,17 @@ pub(super) struct Permit {
 }
 
 impl WriteWindow {
-    /// Waits until a proposal of `bytes` may be sent. One that is sent again has waited for its turn before.
+    /// Waits until a proposal of `bytes` may be sent.
     pub fn admit(
         self: &Arc<Self>,
         bytes: usize,
-        is_retry: bool,
         now: Instant,
         deadline: Instant,
     ) -> oneshot::Receiver<Permit> {
         let (bytes, (permit, granted)) = (bytes as u64, oneshot::channel());
         self.change(|window| {
             (window.now, window.arrivals) = (now, window.arrivals + 1);
-            let through =
-                if is_retry { 0 } else { window.admitted + bytes * (window.waiting.len() as u64 + 1) };
+            let through = window.admitted + bytes * (window.waiting.len() as u64 + 1);
             window.waiting.insert((through, window.arrivals), Waiter { bytes, deadline, permit });
         });
         granted
@@ -175,7 +173,7 @@ mod tests {
 
     /// The permits that 64 proposals of a megabyte get at once.
     fn fill(window: &Arc<WriteWindow>) -> Vec<Permit> {
-        (0..64).filter_map(|_| window.admit(MB, false, at(0), at(7000)).try_recv().ok()).collect()
+        (0..64).filter_map(|_| window.admit(MB, at(0), at(7000)).try_recv().ok()).collect()
     }
 
     #[test]
@@ -193,7 +191,7 @@ mod tests {
         let window = Arc::<WriteWindow>::default();
         let permits = fill(&window);
         let mut waiting = [(MB, 3000), (MB, 9000), (MB, 9000), (5000, 9000)]
-            .map(|(bytes, ms)| window.admit(bytes, false, at(0), at(ms)));
+            .map(|(bytes, ms)| window.admit(bytes, at(0), at(ms)));
         permits.into_iter().for_each(|permit| permit.measure(at(0), at(2000)));
         let permits = waiting.each_mut().map(|it| it.try_recv().ok());
         assert_eq!(permits.each_ref().map(Option::is_some), [false, true, false, true]);

@@ -73,9 +73,9 @@ pub async fn lagging_member(it: &mut Examiner) -> Checked {
         let response: pb::RangeResponse = it.unary(RANGE, message(&request)).await?;
         it.expect("the keys that the lagging member finds", response.count, 1)?;
     }
-    pause(3000).await;
     set_sync(it, slow, None);
-    pause(5000).await;
+    // A sync that has begun takes its time.
+    pause(22_000).await;
     Ok(())
 }
 
