@@ -30,6 +30,9 @@ const MAX_BATCH_BYTES: usize = 4 * 1024 * 1024;
 const LONG_BATCH_BYTES: u64 = 64 << 20;
 const LONG_SYNC: Duration = Duration::from_millis(100);
 const MEMORY_PART: u64 = 128;
+/// Starting a segment takes this many syncs. On a slow disk it has room for as many batches, so that they get half of the
+/// disk's time.
+const SEGMENT_SYNCS: usize = 4;
 /// The length of a segment for an oversized entry is a multiple of this.
 const SEGMENT_UNIT_BYTES: u64 = 4096;
 /// Time between attempts to write while the disk is full.
@@ -163,7 +166,7 @@ impl<R: Runtime> Writer<R> {
             false => active.free(),
         });
         if free < needed || is_entry && (0..2).all(|_| buggify!("short segment")) {
-            match self.next_file(needed).await {
+            match self.next_roomy_file(needed).await {
                 Ok(file) => self.start_segment(file).await?,
                 Err(error) if is_disk_full(&error) => return Ok(false),
                 Err(error) => return Err(error),
@@ -178,9 +181,13 @@ impl<R: Runtime> Writer<R> {
         Ok(true)
     }
 
+    fn is_slow(&self) -> bool {
+        crate::runtime::lock(&self.shared.sync_times).floor >= LONG_SYNC
+    }
+
     fn max_batch_bytes(&self) -> usize {
-        let is_slow = crate::runtime::lock(&self.shared.sync_times).floor >= LONG_SYNC;
-        let spare = is_slow.then(R::memory).flatten().map_or(0, |memory| memory.total_bytes / MEMORY_PART);
+        let spare =
+            self.is_slow().then(R::memory).flatten().map_or(0, |memory| memory.total_bytes / MEMORY_PART);
         MAX_BATCH_BYTES.max(spare.min(LONG_BATCH_BYTES) as usize)
     }
 
@@ -243,6 +250,18 @@ impl<R: Runtime> Writer<R> {
         if let Some(purged) = batch.purged {
             R::observe(Observation::Purged(purged));
         }
+    }
+
+    /// As [`Self::next_file`], but longer than configured if the backlog would otherwise grow while segments are started.
+    async fn next_roomy_file(&mut self, needed: usize) -> io::Result<NextFile<R>> {
+        let backlog = self.pending.iter().map(encoded_bytes).sum::<usize>().min(self.max_batch_bytes());
+        if self.is_slow() && backlog as u64 >= self.options.segment_bytes / 2 {
+            match self.next_file(needed.max(SEGMENT_SYNCS * backlog)).await {
+                Err(error) if is_disk_full(&error) => {}
+                file => return file,
+            }
+        }
+        self.next_file(needed).await
     }
 
     /// The file for the next segment, with space for `needed` bytes after the first batch. An error changes nothing that a
