@@ -11,6 +11,8 @@ mod response_writer;
 use std::convert::Infallible;
 use std::future::poll_fn;
 use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -59,10 +61,12 @@ pub fn call<R: Runtime>(node: &Node<R>, request: Request<RequestBody>) -> Result
         node: node.clone(),
         requests: MessageStream::new(path, body, node),
         outputs_first: false,
+        is_loading: Arc::default(),
         stream_deadline: StreamDeadline::new(node, deadline, requires_leader(&metadata)),
         is_half_closed: false,
         ended: false,
     };
+    let is_loading = stream.is_loading.clone();
     let batches = unfold(stream, |mut stream| async move {
         let batch = stream.next().await?;
         Some((batch, stream))
@@ -70,6 +74,7 @@ pub fn call<R: Runtime>(node: &Node<R>, request: Request<RequestBody>) -> Result
     let mut response = grpc_response(WatchBody {
         unsent,
         batches: Box::pin(batches),
+        is_loading,
         writer: ResponseWriter::new(if buggify!("small fragments") { 100 } else { max_message_bytes(node) }),
         end: None,
         is_ended: false,
@@ -87,6 +92,8 @@ type Batch = Result<(Vec<WatchOutput>, Header, Charge), Status>;
 /// The responses of one stream as HTTP/2 frames. Responses that are ready together share a frame.
 struct WatchBody {
     batches: Pin<Box<dyn Stream<Item = Batch> + Send>>,
+    /// Whether the next batch waits for values from the disk.
+    is_loading: Arc<AtomicBool>,
     writer: ResponseWriter,
     /// For the bytes in `writer`.
     unsent: Charge,
@@ -112,6 +119,9 @@ impl http_body::Body for WatchBody {
                 }
                 Poll::Ready(Some(Err(status))) => self.end = Some(status),
                 Poll::Ready(None) => self.end = Some(Status::ok("")),
+                // After a frame, a client that does not read never has this body polled again. The unfinished batch would
+                // keep its compacted tables for good.
+                Poll::Pending if self.is_loading.load(Ordering::Relaxed) => return Poll::Pending,
                 Poll::Pending => is_pending = true,
             }
         }
@@ -142,6 +152,8 @@ struct WatchStream<R: Runtime> {
     /// Whether outputs come before requests in the next step. They take turns, so that neither direction
     /// starves the other.
     outputs_first: bool,
+    /// Shared with the body.
+    is_loading: Arc<AtomicBool>,
     stream_deadline: StreamDeadline<R>,
     /// The client has closed its side. Its watchers go on (etcd:W28).
     is_half_closed: bool,
@@ -192,7 +204,10 @@ impl<R: Runtime> WatchStream<R> {
         let charge = self.charge(outputs).await.map_err(status)?;
         let large = large_events::find(outputs);
         if !large.is_empty() {
-            Box::pin(large_events::encode(&self.node, &large)).await.map_err(value_status)?;
+            self.is_loading.store(true, Ordering::Relaxed);
+            let encoded = Box::pin(large_events::encode(&self.node, &large)).await;
+            self.is_loading.store(false, Ordering::Relaxed);
+            encoded.map_err(value_status)?;
         }
         Ok(charge)
     }
