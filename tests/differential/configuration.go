@@ -76,7 +76,7 @@ func compareConfiguration(binaries pair[string], seed uint64) string {
 	given := fmt.Sprintf("%q %s", settings, []string{"as flags", "as variables", "in a file"}[way])
 	var servers pair[*server]
 	for i, binary := range binaries {
-		servers[i] = start(binary, settings, way)
+		servers[i] = start(binary, withThreads(i, settings), way)
 		defer servers[i].stop()
 		if serves := servers[i].serves(); !serves && i == 0 {
 			return ""

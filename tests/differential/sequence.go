@@ -46,7 +46,7 @@ func compareSequence(binaries pair[string], seed uint64) (int, string) {
 	// Etched saves often, so that large values come from its cache, or in every other sequence from its disk.
 	own := pair[[]setting]{nil, {{"snapshot-count", "3"}, {"value-cache-bytes", fmt.Sprint(seed % 2 * 1000000)}}}
 	for i, binary := range binaries {
-		servers[i] = start(binary, append(own[i], setting{"bcrypt-cost", "4"}, setting{"max-txn-ops", "8"}, setting{"max-learners", "2"}), asFlags)
+		servers[i] = start(binary, append(withThreads(i, own[i]), setting{"bcrypt-cost", "4"}, setting{"max-txn-ops", "8"}, setting{"max-learners", "2"}), asFlags)
 		defer servers[i].stop()
 	}
 	for _, s := range servers {

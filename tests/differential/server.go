@@ -43,6 +43,15 @@ var sink = func() string {
 	return listener.Addr().String()
 }()
 
+// withThreads passes ETCD_CONNECTION_THREADS on to Etched, the second of a pair. It becomes a setting, because the
+// servers get an empty environment, and ignore variables beside a configuration file.
+func withThreads(side int, settings []setting) []setting {
+	if threads := os.Getenv("ETCD_CONNECTION_THREADS"); threads != "" && side == 1 {
+		return append([]setting{{"connection-threads", threads}}, settings...)
+	}
+	return settings
+}
+
 // start runs a binary. Both servers advertise the same URLs, so they have the same ids.
 func start(binary string, settings []setting, way int) *server {
 	s := &server{folder: must(os.MkdirTemp("", "differential")), url: "http://" + freeAddress()}

@@ -1,5 +1,7 @@
 """The suites, cheapest first. Their time limits allow for cold builds on two busy cores."""
 
+from dataclasses import replace
+
 from lib import programs
 from lib.commands import BUILD, ROOT
 from lib.programs import ETCD_RELEASE, ETCD_RELEASES
@@ -32,6 +34,12 @@ def cross(target: str) -> Needs:
     return {f"Rust's standard library for {target}": lambda: needs.rust_target(target), "zig": needs.zigbuild}
 
 
+def also_with_threads(suite: Suite) -> list[Suite]:
+    """Production machines give connections their own threads, which a machine with two cores would never test."""
+    commands = [f"env ETCD_CONNECTION_THREADS=4 {command}" for command in suite.commands]
+    return [suite, replace(suite, name=f"threads-{suite.name}", commands=commands)]
+
+
 GO: Needs = {"Go": lambda: needs.conda("go")}
 ETCD: Needs = GO | {"etcd": lambda: needs.etcd([ETCD_RELEASE], "etcdctl", "etcdutl")}
 EVERY_ETCD: Needs = ETCD | {"older releases of etcd": lambda: needs.etcd(ETCD_RELEASES, "etcdutl")}
@@ -46,7 +54,7 @@ SUITES = [
     Suite("page", 20, ["env SIMULATOR={sim} PICTURE={target}/page/failure.png tests/page/run"], {"a browser": needs.browser}),
     Suite("backups", 20, ["tests/backups/run {etched}"], {"MinIO": lambda: programs.conda("minio", "minio-server")}),
     Suite("snapshots", 30, ["tests/snapshots/run {etched}"], ETCD),
-    Suite("apiserver", 30, ["tests/kubernetes/apiserver {etched}"], KUBERNETES),
+    *also_with_threads(Suite("apiserver", 30, ["tests/kubernetes/apiserver {etched}"], KUBERNETES)),
     Suite("apiserver-distant", 30, ["tests/kubernetes/distant {etched}"], KUBERNETES),
     Suite("apiserver-takeover", 30, ["tests/kubernetes/apiserver {etched} " + ETCDS[-1]], KUBERNETES | ETCD),
     Suite("with-etcd", 45, ["tests/runbooks/with-etcd {etched} " + " ".join(ETCDS)], EVERY_ETCD),
@@ -54,13 +62,15 @@ SUITES = [
     Suite("vitess", 30, ["tests/clients/vitess {etched}"], module(programs.VITESS)),
     Suite("porcupine", 30, ["tests/porcupine/run {sim}"], GO),
     Suite("chaos", 30, ["tests/chaos/run {etched} {sim}"], ETCD),
-    Suite("conditions", 45, ["tests/conditions/run {etched} {sim}"], ETCD | apt("strace", "strace")),
-    Suite("differential", 45, ["tests/differential/run -etched {etched}"], ETCD, ("docs/reference/differences.md",)),
+    *also_with_threads(Suite("conditions", 45, ["tests/conditions/run {etched} {sim}"], ETCD | apt("strace", "strace"))),
+    *also_with_threads(
+        Suite("differential", 45, ["tests/differential/run -etched {etched}"], ETCD, ("docs/reference/differences.md",))
+    ),
     Suite("v2-differential", 30, ["tests/v2/differential {etched}"], EVERY_ETCD),
-    Suite("v2-limits", 20, ["tests/v2/limits {etched}"], {"root on x86-64 Debian": needs.namespaces}),
+    *also_with_threads(Suite("v2-limits", 20, ["tests/v2/limits {etched}"], {"root on x86-64 Debian": needs.namespaces})),
     Suite("v2-moves", 30, ["tests/v2/moves {etched}"], EVERY_ETCD),
     Suite("v2-programs", 45, ["tests/v2/programs {etched}"], EVERY_ETCD | apt("pg_ctlcluster", "postgresql")),
-    Suite("kubernetes", 60, ["tests/kubernetes/run {etched}"], module(programs.KUBERNETES)),
+    *also_with_threads(Suite("kubernetes", 60, ["tests/kubernetes/run {etched}"], module(programs.KUBERNETES))),
     Suite("seeds-everything", 60, ["{sim} run everything --seeds 50..109", "{sim} run everything --seeds 8810000..8810059"]),
     Suite("certificates", 60, ["tests/certificates/run 0", "tests/certificates/run 1000"], GO),
     *(
@@ -79,6 +89,7 @@ SUITES = [
     Suite("platform-macos", 90, ["tests/install/platforms macos"], cross("aarch64-apple-darwin")),
     Suite("platform-windows", 90, ["tests/install/platforms windows"], WINDOWS),
     Suite("packages", 180, ["tests/install/packages"], PROTOC, ("docs/simulate/embedding.md",)),
+    *also_with_threads(Suite("soak", 75, ["tests/soak/run {etched}"], GO)),
     Suite("coverage", 180, ["sim/coverage 0..1"], {"llvm-cov": needs.llvm_tools}),
     Suite("release-files", 240, ["deploy/release", "tests/install/release"], RELEASE_FILES),
     Suite("mutants", 480, ["{sim} mutants --seeds 0..299"]),
