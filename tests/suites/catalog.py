@@ -89,7 +89,7 @@ SUITES = [
     Suite("platform-macos", 90, ["tests/install/platforms macos"], cross("aarch64-apple-darwin")),
     Suite("platform-windows", 90, ["tests/install/platforms windows"], WINDOWS),
     Suite("packages", 180, ["tests/install/packages"], PROTOC, ("docs/simulate/embedding.md",)),
-    *also_with_threads(Suite("soak", 75, ["tests/soak/run {etched}"], GO)),
+    *also_with_threads(Suite("soak", 75, ["tests/soak/run {etched} -churn 500ms"], GO)),
     Suite("coverage", 180, ["sim/coverage 0..1"], {"llvm-cov": needs.llvm_tools}),
     Suite("release-files", 240, ["deploy/release", "tests/install/release"], RELEASE_FILES),
     Suite("mutants", 480, ["{sim} mutants --seeds 0..299"]),
