@@ -36,7 +36,7 @@ pub struct Certificate {
     pub(super) serial: BigUint,
     pub(super) issuer: Name,
     pub(super) signature: Signature,
-    /// Whether it is of version 1 or 2, which cannot say whether they are a CA.
+    /// Whether it is of version 1 or 2, and has no extensions that keep it from being a CA.
     pub(super) predates_extensions: bool,
     pub(super) extensions: Extensions,
 }
@@ -63,12 +63,10 @@ impl Certificate {
             serial: parsed.serial.clone(),
             issuer: Name::parse(&issuer).ok_or_else(|| malformed("issuer"))?,
             signature: Signature::parse(&parsed, &algorithm).ok_or_else(|| malformed("signature"))?,
-            predates_extensions: parsed.version != X509Version::V3,
+            predates_extensions: parsed.version != X509Version::V3 && parsed.extensions().is_empty(),
             extensions: Extensions::default(),
         };
-        if parsed.version.0 > X509Version::V3.0
-            || certificate.predates_extensions && !parsed.extensions().is_empty()
-        {
+        if parsed.version.0 > X509Version::V3.0 {
             return Err(certificate.refusal(kind, "has the wrong X.509 version"));
         }
         if matches!(parsed.raw_serial(), [] | [0x80..=0xff, ..] | [0, 0..=0x7f, ..]) {
@@ -76,6 +74,11 @@ impl Certificate {
         }
         certificate.extensions =
             Extensions::parse(parsed.extensions()).map_err(|fault| certificate.refusal(kind, fault))?;
+        if parsed.version != X509Version::V3 {
+            // Go ignores all extensions of such a certificate. Here they still restrict it, but grant nothing.
+            certificate.extensions.alt_names = AltNames::default();
+            certificate.predates_extensions |= std::mem::take(&mut certificate.extensions.is_ca);
+        }
         Ok(certificate)
     }
 
