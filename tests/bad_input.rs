@@ -174,7 +174,9 @@ fn a_damaged_data_directory_is_rejected_and_can_be_dumped() {
         bytes[at] = to;
         std::fs::write(&segment, bytes).expect("written");
     };
-    change(60, !good[60]);
+    // A start repairs what has cost nothing, so this is the last batch.
+    let last = good[..1 << 16].windows(4).rposition(|bytes| bytes == b"EtWB").expect("a batch");
+    change(last + 1, 0);
     assert_error(&start_in(&data, &[]), 1, &["0000000000000001.log", "corrupt at offset", "member remove"]);
     let dumped = dump("log", &data);
     assert!(dumped.code == Some(1) && dumped.stdout.contains("\"kind\":\"damage\""), "{dumped:?}");
@@ -187,11 +189,10 @@ fn a_damaged_data_directory_is_rejected_and_can_be_dumped() {
         let mut bytes = good.clone();
         bytes[64..].fill(fill);
         std::fs::write(&state, bytes).expect("written");
-        assert_error(&start_in(&data, &[]), 1, &["the checkpoint", "not usable"]);
+
         let dumped = dump("checkpoint", &data);
         assert!(dumped.code == Some(1) && !dumped.stderr.contains("panicked"), "{dumped:?}");
     }
-    std::fs::write(&state, &good).expect("written");
     stop(Member::start(&data, &[]));
 }
 

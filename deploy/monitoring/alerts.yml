@@ -47,6 +47,19 @@ groups:
           severity: critical
         annotations:
           summary: "The data of {{ $labels.instance }} differs from that of the other members. It serves no clients; replace it."
+      - alert: EtchedLostValues
+        expr: etched_storage_lost_values > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} has corrupt values of which no member has a good copy. Its log names the keys."
+      - alert: EtchedCheckpointFailing
+        expr: etched_storage_checkpoint_failing == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} cannot save checkpoints, so its log and its memory grow. Its log has the reason."
       - alert: EtchedDiskHangs
         expr: etched_disk_wal_pending_sync_seconds > 10
         labels:

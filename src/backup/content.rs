@@ -40,7 +40,7 @@ pub struct Content {
 }
 
 /// Stands at a revision whose own records are gone. No client can see it: keys of clients are not empty.
-pub(super) fn marker(revision: i64) -> KeyValue {
+pub(crate) fn marker(revision: i64) -> KeyValue {
     KeyValue::tombstone(b"", Revision { main: revision, sub: 0 }, Revision::default())
 }
 

@@ -10,10 +10,14 @@ use crate::runtime::channel::Notify;
 pub(crate) struct Activity {
     /// Notified when a table may be worth rewriting.
     pub rewrite_due: Notify,
+    /// Notified when a corrupt value gives reason to verify all files now.
+    pub scrub_due: Notify,
     pub garbage: Garbage,
     /// The main revision of the last save.
     pub(super) saved_revision: AtomicI64,
     pub(super) tables: AtomicU64,
+    /// The disk space that is set aside, and returns as soon as it is needed.
+    pub reserved_bytes: AtomicU64,
     pub(super) live_bytes: AtomicU64,
     pub(super) garbage_bytes: AtomicU64,
     pub(super) commit_seconds: Histogram,
@@ -32,9 +36,11 @@ impl Default for Activity {
     fn default() -> Self {
         Activity {
             rewrite_due: Notify::new(),
+            scrub_due: Notify::new(),
             garbage: Garbage::default(),
             saved_revision: AtomicI64::new(0),
             tables: AtomicU64::new(0),
+            reserved_bytes: AtomicU64::new(0),
             live_bytes: AtomicU64::new(0),
             garbage_bytes: AtomicU64::new(0),
             commit_seconds: Histogram::milliseconds(),

@@ -24,8 +24,6 @@ pub(crate) struct Cache {
     capacity: AtomicU64,
     /// Whether the member needs the memory for other things.
     is_suspended: AtomicBool,
-    /// See [`Cache::take_saved_bytes`].
-    saved_bytes: AtomicU64,
 }
 
 /// Allocators round sizes up by an eighth on average.
@@ -38,8 +36,8 @@ impl Cache {
     pub(super) fn new(memory: Option<MachineMemory>) -> Cache {
         let capacity =
             memory.map_or(u64::MAX, |memory| memory.total_bytes / MEMORY_PART).min(MAX_DEFAULT_BYTES);
-        let (records, bytes, is_suspended, saved_bytes) = Default::default();
-        Cache { records, bytes, capacity: AtomicU64::new(capacity), is_suspended, saved_bytes }
+        let (records, bytes, is_suspended) = Default::default();
+        Cache { records, bytes, capacity: AtomicU64::new(capacity), is_suspended }
     }
 
     /// It gets at most half of `memory`.
@@ -65,17 +63,6 @@ impl Cache {
 
     pub fn is_suspended(&self) -> bool {
         self.is_suspended.load(Ordering::Relaxed)
-    }
-
-    /// Takes a record that has just been saved.
-    pub(super) fn admit_saved(&self, record: &KeyValue) {
-        self.admit(record);
-        self.saved_bytes.fetch_add(cost(record), Ordering::Relaxed);
-    }
-
-    /// The memory of the values that were saved since the last call. It is now free, or part of the cache.
-    pub fn take_saved_bytes(&self) -> u64 {
-        self.saved_bytes.swap(0, Ordering::Relaxed)
     }
 
     /// Takes a saved record whose value has just come into memory.

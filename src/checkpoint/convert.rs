@@ -14,7 +14,7 @@ use super::leases::SavedLeases;
 use super::peek::peek_state;
 use super::tables::{Staged, Tables};
 use super::writer::TableWriter;
-use super::{CheckpointError, DIRECTORY, FILE, Loaded, MANIFEST, incoming, main_file};
+use super::{CheckpointError, DIRECTORY, FILE, Loaded, MANIFEST, copies, incoming, main_file, reserve};
 use crate::codec::meta::{self, Meta};
 use crate::runtime::{Disk, Runtime};
 
@@ -90,8 +90,11 @@ pub(crate) async fn downgrade<R: Runtime>(
 
 /// Removes the files of format 3 among `names`, durably.
 async fn remove_tables(folder: &impl Disk, names: &[String]) -> Result<(), CheckpointError> {
-    let is_new =
-        |name: &&String| number_in(name).is_some() || [MANIFEST, incoming::FILE].contains(&name.as_str());
+    let is_new = |name: &&String| {
+        number_in(name).is_some()
+            || name.ends_with(copies::SUFFIX)
+            || [MANIFEST, incoming::FILE, reserve::FILE].contains(&name.as_str())
+    };
     for name in names.iter().filter(is_new) {
         remove(folder, name).await?;
     }

@@ -1,6 +1,7 @@
 //! A checkpoint that the member cannot run on, and that its next start replaces.
 
 use super::folder::Folder;
+use super::format_2::remove;
 use super::incoming::Incoming;
 use super::layout::Layout;
 use super::leases::SavedLeases;
@@ -23,6 +24,13 @@ pub(crate) async fn check_unmarked(disk: &impl Disk) -> Result<(), CheckpointErr
     Err(CheckpointError::corrupt("table", CodecError::Malformed { subject: "value", reason }))
 }
 
+/// Makes the next start begin without a checkpoint. The log must have all entries.
+pub(crate) async fn discard_manifest(disk: &impl Disk) -> Result<(), CheckpointError> {
+    let folder = disk.subdirectory(DIRECTORY);
+    remove(&folder, MANIFEST).await?;
+    folder.sync_dir("").await.map_err(|error| CheckpointError::io(MANIFEST, error))
+}
+
 impl<R: Runtime> Tables<R> {
     pub async fn mark_corrupt(&self) -> Result<(), CheckpointError> {
         replace_file(&self.folder.disk, MARK, Vec::new())
@@ -36,8 +44,11 @@ impl<R: Runtime> Tables<R> {
         disk: &R::Disk,
         table_bytes: u64,
     ) -> Result<(Self, Incoming<R>), CheckpointError> {
+        let failed = |error| CheckpointError::io(DIRECTORY, error);
+        disk.create_dir(DIRECTORY).await.map_err(failed)?;
+        disk.sync_dir("").await.map_err(failed)?;
         let files = disk.subdirectory(DIRECTORY);
-        let names = files.list("").await.map_err(|error| CheckpointError::io(DIRECTORY, error))?;
+        let names = files.list("").await.map_err(failed)?;
         let folder = Folder::<R>::new(files, &names, table_bytes);
         let tables = Tables::new(folder.clone(), Layout::default(), SavedLeases::default(), None);
         let resume = move || {

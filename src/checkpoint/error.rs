@@ -4,9 +4,9 @@ use std::fmt;
 use std::io;
 
 use crate::codec::CodecError;
-use crate::runtime::is_disk_full;
+use crate::runtime::{is_disk_full, is_refusal};
 use crate::state::RestoreError;
-use crate::types::Unread;
+use crate::types::{Unread, is_unreadable};
 
 /// A checkpoint cannot be read or written.
 #[derive(Debug)]
@@ -83,10 +83,9 @@ impl CheckpointError {
 
     /// Whether the disk cannot read a sector. File systems with checksums report a changed bit in this way.
     pub fn is_unreadable(&self) -> bool {
-        const EIO: i32 = 5;
         match self {
             CheckpointError::Io { error, .. } | CheckpointError::Database(redb::Error::Io(error)) => {
-                error.raw_os_error() == Some(EIO)
+                is_unreadable(error)
             }
             _ => false,
         }
@@ -108,6 +107,29 @@ impl CheckpointError {
             }
             _ => false,
         }
+    }
+
+    /// Whether a write may be repeated: the disk is full, or a file cannot be created.
+    pub(crate) fn is_refusal(&self) -> bool {
+        use io::ErrorKind::{AlreadyExists, IsADirectory, NotADirectory, NotFound};
+        let CheckpointError::Io { error, .. } = self else { return false };
+        is_refusal(error) || matches!(error.kind(), NotFound | AlreadyExists | IsADirectory | NotADirectory)
+    }
+
+    /// The log message for a [refusal](Self::is_refusal) with this `consequence`.
+    pub(crate) fn explain(&self, consequence: &str) -> String {
+        match self.is_disk_full() {
+            true => format!("the disk is full, so {consequence}; free some space on it"),
+            false => format!(
+                "a file cannot be written, so {consequence}; check the permissions of the data directory and the \
+                 limits of this process"
+            ),
+        }
+    }
+
+    /// Whether the files are corrupt, so that another copy would help.
+    pub(crate) fn is_corruption(&self) -> bool {
+        (self.is_damage() || self.is_unreadable()) && !self.is_newer_format()
     }
 
     /// Whether a newer build wrote the checkpoint, rather than something damaging it.

@@ -168,7 +168,7 @@ impl<R: Runtime> Folder<R> {
     pub fn settle(&self, placed: Vec<(KeyValue, Place)>) {
         for (record, place) in placed {
             if record.settle(place) {
-                self.cache.admit_saved(&record);
+                self.cache.admit(&record);
             }
         }
     }

@@ -10,6 +10,8 @@
 //! - `cache`: the saved values that are in memory
 //! - `rewrite`, `scrub`: returning space, and finding and replacing corrupt tables
 //! - `incoming`, `corrupt`: the tables of a snapshot that is being received, and a checkpoint that needs one
+//! - `copies`, `remains`: second copies of what a start needs, and what is left of a checkpoint without them
+//! - `reserve`: the space that freeing a full disk takes
 //! - `format_1`, `format_2`, `convert`, `released`: the redb files of earlier releases, and their API
 
 #[path = "../deprecated/checkpoint.rs"]
@@ -18,6 +20,7 @@ mod deprecated;
 mod activity;
 mod cache;
 mod convert;
+mod copies;
 mod corrupt;
 mod error;
 mod file;
@@ -32,6 +35,8 @@ mod open;
 mod peek;
 mod reader;
 mod released;
+mod remains;
+mod reserve;
 mod rewrite;
 mod scrub;
 mod tables;
@@ -41,7 +46,8 @@ mod writer;
 pub(crate) use activity::Activity;
 pub(crate) use cache::Cache;
 pub(crate) use convert::downgrade;
-pub(crate) use corrupt::check_unmarked;
+pub(crate) use copies::{LocalRepair, plan_repair};
+pub(crate) use corrupt::{check_unmarked, discard_manifest};
 pub use error::CheckpointError;
 pub use format_2::read_rows;
 pub(crate) use garbage::Garbage;
@@ -53,6 +59,7 @@ pub(crate) use reader::read_manifest_rows;
 pub use released::Checkpoint;
 #[cfg(mutants)]
 pub use released::write_tables;
+pub(crate) use remains::{Remains, read_remains};
 pub(crate) use rewrite::{Rewrite, Thoroughness};
 pub(crate) use scrub::TableScrub;
 pub(crate) use tables::{Staged, Tables};

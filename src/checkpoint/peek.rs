@@ -1,7 +1,7 @@
 //! Reads the checkpoint of a stopped member, and writes nothing.
 
 use super::folder::Folder;
-use super::{CheckpointError, DIRECTORY, FILE, Loaded, MANIFEST, format_2, reader};
+use super::{CheckpointError, DIRECTORY, FILE, Loaded, MANIFEST, copies, format_2, reader};
 use crate::codec::meta::{self, Meta};
 use crate::runtime::{Disk, Runtime};
 
@@ -14,11 +14,11 @@ pub(crate) async fn peek_meta<R: Runtime>(disk: &R::Disk) -> Result<Option<Meta>
     peek::<R, _>(disk, |folder| format_2::read_meta(&folder), of_tables).await
 }
 
-/// The meta in the manifest of the data directory `disk`, whatever the state of its tables.
+/// The meta in the manifest of the data directory `disk` or in its copy, whatever the state of its tables.
 pub(crate) async fn peek_manifest<R: Runtime>(disk: &R::Disk) -> Option<Meta> {
     let folder = disk.subdirectory(DIRECTORY);
-    let read = R::spawn_blocking("checkpoint", move || reader::read_manifest(&folder)).await;
-    Some(read.ok()?.ok()?.0.meta)
+    let read = R::spawn_blocking("checkpoint", move || copies::any_manifest(&folder)).await;
+    Some(read.ok()?.ok()?.meta)
 }
 
 /// The content of the checkpoint in the data directory `disk`. Its large values stay on the disk.

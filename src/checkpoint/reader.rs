@@ -2,10 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::sync::Arc;
 
 use bytes::Bytes;
 
 use super::error::CheckpointError;
+use super::file::OpenFile;
 use super::folder::{Folder, Kind, missing, require_length};
 use super::layout::{Block, Layout, Live, Table, weight};
 use super::leases::SavedLeases;
@@ -75,7 +77,7 @@ impl Named<'_> {
     }
 
     /// A frame at a time, because the store alone may fill the memory.
-    fn read_v2(self, stored: LeaseFileRef) -> Result<v2::Store, CheckpointError> {
+    pub fn read_v2(self, stored: LeaseFileRef) -> Result<v2::Store, CheckpointError> {
         self.verify(stored)?;
         let corrupt = |error| CheckpointError::corrupt(self.0, error);
         let (mut store, mut offset) = (Assembler::default(), 0);
@@ -156,6 +158,18 @@ pub(super) fn verify_indexes(folder: &impl Disk, manifest: &Manifest) -> Result<
     Ok(())
 }
 
+/// The record of an entry in `file`, whose large value is at `offset`.
+pub(super) fn record_of(
+    file: &Arc<OpenFile>,
+    Entry { fields, key, inline, large }: Entry<'_>,
+    offset: u64,
+) -> KeyValue {
+    match large {
+        None => KeyValue::new(fields, key, inline),
+        Some(summary) => KeyValue::stored(fields, key, summary, file.place(fields.mod_revision, offset)),
+    }
+}
+
 /// Opens tables, and appends their live records to `records`. Large values stay on the disk.
 pub(super) fn load_tables<R: Runtime>(
     folder: &Folder<R>,
@@ -172,12 +186,7 @@ pub(super) fn load_tables<R: Runtime>(
                 let Entry { fields, key, inline, large } = entry;
                 revisions.push(Revision { main: fields.mod_revision, sub: fields.sub });
                 all += weight(key.len() + large.map_or(inline.len(), |large| large.length as usize));
-                let record = is_live.then(|| match large {
-                    None => KeyValue::new(fields, key, inline),
-                    Some(summary) => {
-                        KeyValue::stored(fields, key, summary, open.place(fields.mod_revision, offset))
-                    }
-                });
+                let record = is_live.then(|| record_of(open, entry, offset));
                 records.extend(record.inspect(|record| live.add(record)));
             })?;
             let revisions = Bytes::copy_from_slice(revisions.bytes());
@@ -188,7 +197,10 @@ pub(super) fn load_tables<R: Runtime>(
     Ok(loaded)
 }
 
-fn all_leases(in_file: Vec<LeaseRecord>, changed: &BTreeMap<i64, Option<LeaseRecord>>) -> Vec<LeaseRecord> {
+pub(super) fn all_leases(
+    in_file: Vec<LeaseRecord>,
+    changed: &BTreeMap<i64, Option<LeaseRecord>>,
+) -> Vec<LeaseRecord> {
     let mut leases = in_file;
     leases.retain(|lease| !changed.contains_key(&lease.id));
     leases.extend(changed.values().flatten());

@@ -3,29 +3,34 @@
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use bytes::Bytes;
 
 use super::activity::Activity;
 use super::cache::Cache;
+use super::copies::Copies;
 use super::error::CheckpointError;
 use super::file::unrepeatable;
 use super::folder::{Claim, Folder};
 use super::layout::{Layout, Table};
 use super::leases::SavedLeases;
+use super::reserve::Reserve;
 use super::v2::SavedV2;
 use super::writer::{LARGE_STEP_BYTES, SMALL_STEP_BYTES, TableWriter};
-use super::{Changes, MANIFEST};
+use super::{Changes, DIRECTORY, MANIFEST};
 use crate::codec::manifest::{self, Manifest};
 use crate::codec::meta::Meta;
-use crate::runtime::{BlockFile, Disk, Observation, OpenMode, Runtime};
+use crate::runtime::{BlockFile, Disk, Observation, OpenMode, Runtime, is_unopened};
 use crate::state::View;
 use crate::types::{KeyValue, LeaseId, LogPosition, Place, Revision};
 
 /// A table with this many blocks takes no further saves, which bounds the manifest.
 const MAX_APPENDED_BLOCKS: usize = 256;
+/// Time between attempts to open the folder for a sync.
+const REOPEN_PAUSE: Duration = Duration::from_secs(1);
 
-/// The checkpoint of a running member. After an error other than a full disk the member must stop, and recover by
+/// The checkpoint of a running member. After an error other than a refusal the member must stop, and recover by
 /// opening the checkpoint again. The same holds if a save is cancelled.
 pub(crate) struct Tables<R: Runtime> {
     pub(super) folder: Arc<Folder<R>>,
@@ -41,6 +46,8 @@ pub(crate) struct Tables<R: Runtime> {
     pub(super) rewritten: Option<Rewritten>,
     /// Counts the times that the whole state was replaced.
     pub(super) generation: u64,
+    copies: Copies,
+    reserve: Reserve,
     /// Whether a save has failed or was cancelled.
     is_failed: bool,
 }
@@ -93,6 +100,8 @@ impl<R: Runtime> Tables<R> {
             appendable: None,
             rewritten: None,
             generation: 0,
+            copies: Copies::default(),
+            reserve: Reserve::default(),
             is_failed: false,
         };
         tables.report();
@@ -227,6 +236,26 @@ impl<R: Runtime> Tables<R> {
         self.layout.tables.iter().chain(rewritten).map(|table| table.claim.clone()).collect()
     }
 
+    /// Brings the copies of the manifest and the indexes up to date. With `verifies`, it reads the existing ones again.
+    pub async fn update_copies(&mut self, verifies: bool) {
+        if verifies {
+            self.copies = Copies::default();
+        }
+        if self.manifest_checksum.is_some() {
+            self.copies.update(&self.folder).await;
+        }
+    }
+
+    /// Sets disk space aside, as far as there is any.
+    pub async fn fill_reserve(&mut self) {
+        self.reserve.fill(&self.folder).await;
+    }
+
+    /// Gives that space back. False if there was none.
+    pub async fn release_reserve(&mut self) -> bool {
+        self.reserve.release(&self.folder).await
+    }
+
     /// Removes the files that are no longer needed.
     pub fn sweep(&self) -> impl Future<Output = ()> + use<R> {
         let folder = self.folder.clone();
@@ -272,12 +301,12 @@ impl<R: Runtime> Tables<R> {
         });
         let (prepared, checksum) = match written.await.map_err(|_| CheckpointError::Stopped)? {
             Ok(written) => written,
-            Err(error) if error.is_disk_full() => return Err(self.give_space_back(error).await),
+            Err(error) if error.is_refusal() => return Err(self.give_space_back(error).await),
             Err(error) => return Err(error),
         };
         if let Err(error) = self.switch_manifest(&prepared).await {
             drop(prepared);
-            return Err(if error.is_disk_full() { self.give_space_back(error).await } else { error });
+            return Err(if error.is_refusal() { self.give_space_back(error).await } else { error });
         }
         let Prepared { layout, leases, v2, placed, appended } = prepared;
         self.count_rewrite();
@@ -288,7 +317,7 @@ impl<R: Runtime> Tables<R> {
         Ok(placed)
     }
 
-    /// After a save that found the disk full and has changed nothing.
+    /// After a save that was refused and has changed nothing.
     async fn give_space_back(&mut self, error: CheckpointError) -> CheckpointError {
         sometimes!("a checkpoint waits for space on its disk");
         if let Some(table) = self.layout.tables.last().filter(|it| Some(it.number()) == self.appendable) {
@@ -304,8 +333,16 @@ impl<R: Runtime> Tables<R> {
 
     async fn switch_manifest(&self, prepared: &Prepared) -> Result<(), CheckpointError> {
         let (disk, listed) = (&self.folder.disk, numbers(&self.layout, &self.leases, &self.v2));
-        let sync = async || {
-            disk.sync_dir("").await.map_err(|error| CheckpointError::io(MANIFEST, unrepeatable(error)))
+        let sync = async || loop {
+            match disk.sync_dir("").await {
+                // After the rename there is no way back, so this waits instead of failing.
+                Err(error) if is_unopened(&error) => {
+                    let error = CheckpointError::io(DIRECTORY, error);
+                    tracing::error!(%error, "{}", error.explain("a checkpoint waits"));
+                    R::sleep(REOPEN_PAUSE).await;
+                }
+                synced => break synced.map_err(|error| CheckpointError::io(MANIFEST, unrepeatable(error))),
+            }
         };
         // A power cut may keep any of the unsynced names, so those of new files go first.
         if numbers(&prepared.layout, &prepared.leases, &prepared.v2)

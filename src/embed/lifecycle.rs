@@ -6,8 +6,9 @@ use super::listeners::Listeners;
 use super::{Config, DataDirectory, Error, Exit, Host, Imported, Takeover, advertised, takeover};
 use crate::node::{EndReason, Node, NodeConfig, Preflight, Verdict};
 use crate::runtime::channel::watch;
-use crate::runtime::{Either, Listener, Runtime, select};
+use crate::runtime::{Disk, Either, Listener, Runtime, select};
 use crate::tls::report_expiry_in_use;
+use crate::wal;
 
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// The commit, which packages name at the build (docs/operate/install.md).
@@ -184,7 +185,8 @@ async fn open<H: Host>(
     let config = NodeConfig { backup: backup.or(options.node.backup.take()), ..options.node.clone() };
     let disk = directory.arrange()?;
     if let Verdict::Rebuild(rebuild) = verdict {
-        Box::pin(rebuild.run::<H::Runtime>(&config, host.net(), &disk))
+        let (net, disk, log) = (host.net(), disk.clone(), disk.subdirectory(wal::DIRECTORY));
+        Box::pin(Preflight::<H::Runtime> { config: &config, intended, net, disk, log }.rebuild(rebuild))
             .await
             .map_err(|error| error.to_string())?;
     }

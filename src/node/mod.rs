@@ -48,6 +48,7 @@ pub(crate) use advice::shell_word;
 pub use auth::Password;
 pub(crate) use auth::hash_password;
 pub use auto_compaction::AutoCompaction;
+pub(crate) use backup::{Losses, Salvaged, salvage};
 pub use backup::{Restored, SnapshotStream, StreamStep, Survivor, restore};
 pub(crate) use backup::{has_seen_backup, restore_from, takeover};
 pub use concurrency::{ElectionObserver, LeaderKey, QueueKey};
@@ -64,8 +65,9 @@ pub(crate) use preflight::{Preflight, Verdict};
 pub(crate) use read::at_leader::Served;
 pub use read::range_scan::{MeasuredRange, RangeScan};
 pub(crate) use read::values::ValueError;
-pub(crate) use status::STALLED;
+pub(crate) use status::{LOST_VALUES, STALLED};
 pub use storage::Imported;
+pub(crate) use storage::mended_log;
 pub use watch::WatchSession;
 
 use std::sync::{Arc, OnceLock};

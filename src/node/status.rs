@@ -14,6 +14,9 @@ use crate::types::{Error, Gauges};
 /// What a member says of itself while its log waits for a disk that hangs.
 pub(crate) const STALLED: &str = "a log sync is stalled";
 
+/// The same while it has a value of which no member has a good copy.
+pub(crate) const LOST_VALUES: &str = "stored values are lost; the log names their keys";
+
 impl<R: Runtime> Node<R> {
     /// Maintenance.Status: local, no quorum (etcd:MA6). Errors as those of [`Node::permit_any`].
     pub fn status(&self, context: RequestContext) -> Result<(Status, Header), Error> {
@@ -51,6 +54,9 @@ impl<R: Runtime> Node<R> {
         }
         if self.is_stalled() {
             errors.push(STALLED.to_owned());
+        }
+        if self.has_lost_values() {
+            errors.push(LOST_VALUES.to_owned());
         }
         errors.extend(view.alarms().iter().map(ToString::to_string));
         let status = Status {
@@ -95,6 +101,10 @@ impl<R: Runtime> Node<R> {
     /// Whether the log waits for a disk that hangs, so that this member is no part of any quorum.
     pub(crate) fn is_stalled(&self) -> bool {
         self.inner.consensus.is_stalled()
+    }
+
+    pub(crate) fn has_lost_values(&self) -> bool {
+        self.inner.consensus.values().has_lost()
     }
 
     /// Whether Raft makes no progress although the disk works.

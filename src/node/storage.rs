@@ -7,7 +7,8 @@ use super::open_error::OpenError;
 use crate::checkpoint::{self, Loaded, Opened, Tables};
 use crate::raft::OpenStorage;
 use crate::runtime::{Disk, Runtime};
-use crate::types::LogPosition;
+use crate::types::{LogPosition, Payload};
+use crate::wal::remains::Mended;
 use crate::wal::scan::Scan;
 use crate::wal::{self, Recovered, Wal, WalError, WalOptions};
 
@@ -84,6 +85,21 @@ pub(super) async fn open_log<R: Runtime>(
     // Recovery has held a whole segment.
     R::release_memory();
     opened.map_err(|error| Damage::of(disk.display()).log(&error))
+}
+
+/// A replacement for the damaged log in `folder`, if the damage has hit nothing that the checkpoint lacks.
+pub(crate) async fn mended_log<R: Runtime>(disk: &R::Disk, folder: &R::Disk) -> Option<Mended> {
+    let error = wal::scan::read::<R>(disk, folder, u64::MAX).await.err()?;
+    if error.is_io() || error.is_newer_format() {
+        return None;
+    }
+    let meta = checkpoint::peek_meta::<R>(disk).await.ok()?;
+    let applied = meta.as_ref().map(|meta| meta.applied);
+    let remains = wal::remains::read::<R>(disk, folder, applied.map_or(0, |at| at.index + 1)).await.ok()?;
+    let keeps_members =
+        !remains.entries.values().any(|entry| matches!(entry.payload, Payload::Membership(_)));
+    let members = meta.map(|meta| meta.state.members).filter(|members| members.len() == 1 && keeps_members);
+    remains.mended(applied, members.map(|members| members[0].id))
 }
 
 /// The log in `folder` after a checkpoint that ends at `applied`. Writes nothing.

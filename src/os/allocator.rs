@@ -1,9 +1,33 @@
 //! The allocator keeps freed memory until it is busy again, so an idle member would look full after a compaction.
 
+use std::cell::Cell;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+/// Counts the calls of [`release_memory`].
+static RELEASES: AtomicU64 = AtomicU64::new(0);
+
+thread_local! {
+    static FOLLOWED: Cell<u64> = const { Cell::new(0) };
+}
+
+/// Returns the freed memory of this thread now, and that of others when they [follow](follow_releases).
+pub fn release_memory() {
+    FOLLOWED.set(RELEASES.fetch_add(1, Ordering::Relaxed) + 1);
+    collect();
+}
+
+/// Each thread has its own pages, and only it can return them, even if another thread has freed their contents.
+pub fn follow_releases() {
+    let releases = RELEASES.load(Ordering::Relaxed);
+    if FOLLOWED.replace(releases) != releases {
+        collect();
+    }
+}
+
 /// Returns freed memory to the operating system. Has no effect in a program with another allocator.
 #[cfg(not(mutants))]
 #[expect(unsafe_code, reason = "the function takes no pointer, and any thread may call it at any time")]
-pub fn release_memory() {
+fn collect() {
     // Links the library.
     use mimalloc as _;
     unsafe extern "C" {
@@ -35,4 +59,4 @@ pub fn fit_allocator() {}
 
 /// The simulator's copy of the product has no allocator of its own.
 #[cfg(mutants)]
-pub fn release_memory() {}
+fn collect() {}

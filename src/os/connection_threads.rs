@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tokio::runtime::Handle;
 
-use super::{OsRuntime, group};
+use super::{OsRuntime, allocator, group};
 use crate::runtime::wake_queue::{QueuedWakes, WakeQueue};
 use crate::runtime::{AbortOnDrop, Runtime, Task, channel::oneshot};
 
@@ -55,6 +55,7 @@ fn start_thread(number: usize) -> io::Result<Handle> {
         queue_wakes();
         loop {
             OsRuntime::sleep(TICK).await;
+            allocator::follow_releases();
         }
     })
 }

@@ -84,6 +84,7 @@ fn start_thread() -> SyncSender<Work> {
         platform::prefer_short_slices();
         for work in queue {
             work();
+            super::allocator::follow_releases();
         }
     });
     thread
@@ -122,6 +123,7 @@ fn open(path: &Path, mode: OpenMode) -> io::Result<RawFile> {
     let file = options.open(path)?;
     if matches!(mode, OpenMode::Create | OpenMode::CreateNew) && file.metadata()?.len() == 0 {
         platform::disable_copy_on_write(&file);
+        platform::inherit_owner(path)?;
     }
     Ok(file)
 }
@@ -335,7 +337,7 @@ impl Disk for OsDisk {
 
     async fn create_dir(&self, path: &str) -> io::Result<()> {
         let path = self.path(path)?;
-        self.run(move || create_private(path)).await
+        self.run(move || create_private(&path).and_then(|()| platform::inherit_owner(&path))).await
     }
 
     async fn list(&self, path: &str) -> io::Result<Vec<String>> {

@@ -64,6 +64,7 @@ impl FileSystem for OsHost {
 
     fn create_file(&self, path: &Path, content: &[u8]) -> io::Result<()> {
         let mut file = platform::open_options(0o600).write(true).create_new(true).open(path)?;
+        platform::inherit_owner(path)?;
         file.write_all(content).and_then(|()| platform::sync_all(&file))
     }
 
@@ -75,6 +76,10 @@ impl FileSystem for OsHost {
 
     fn create_folder(&self, path: &Path, mode: u32) -> io::Result<()> {
         platform::create_directory(path, mode)
+    }
+
+    fn inherit_owner(&self, path: &Path) -> io::Result<()> {
+        platform::inherit_owner(path)
     }
 
     fn create_link(&self, path: &Path, target: &Path) -> io::Result<()> {

@@ -4,6 +4,8 @@
 mod allocator;
 mod authorities;
 mod connection_threads;
+#[cfg(test)]
+pub(crate) mod counting_allocator;
 mod disk;
 mod dns;
 mod file_system;
@@ -115,6 +117,7 @@ impl Runtime for OsRuntime {
         drop(tokio::task::spawn_blocking(move || {
             // Fails if the task was dropped.
             let _ = group::step(work).flatten().map(|result| sender.send(result));
+            allocator::follow_releases();
         }));
         // Blocking work cannot be aborted.
         Task::new(receiver, AbortOnDrop::new(|| {}))

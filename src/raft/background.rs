@@ -10,7 +10,7 @@ use openraft::async_runtime::watch::WatchReceiver;
 use super::RaftMember;
 use super::adapter::type_config::Membership;
 use super::leadership::role;
-use crate::runtime::{Observation, Runtime, timeout};
+use crate::runtime::{Either, Observation, Runtime, select, timeout};
 use crate::types::Member;
 
 /// Maximum time between two looks at the log.
@@ -35,7 +35,13 @@ impl<R: Runtime> RaftMember<R> {
     pub async fn purge_after_checkpoints(self: Arc<Self>, catchup_entries: u64) {
         let mut durable = self.replica.durable.subscribe();
         while self.report_checkpoint().await.is_some() && self.purge_log(catchup_entries).await.is_some() {
-            timeout::<R, _>(PURGE_INTERVAL, durable.changed()).await;
+            match timeout::<R, _>(PURGE_INTERVAL, select(self.disk_is_short.notified(), durable.changed()))
+                .await
+            {
+                Some(Either::First(())) => self.make_space().await,
+                Some(Either::Second(_)) => self.wal.restate_vote(),
+                None => {}
+            }
         }
     }
 
@@ -47,9 +53,11 @@ impl<R: Runtime> RaftMember<R> {
         let durable = self.replica.durable.borrow().map_or(0, |at| at.index);
         // openraft purges no further than its last snapshot.
         let known = self.leadership.data.borrow_watched().snapshot.map_or(0, |at| at.index);
-        let mut upto = durable.min(known).saturating_sub(catchup_entries);
+        let saved = durable.min(known);
+        let mut upto =
+            saved.saturating_sub(catchup_entries).max(self.wal.last_beyond(MAX_KEPT_BYTES).min(saved));
         if self.must_purge_first_entry() {
-            upto = upto.max(durable.min(known).min(1));
+            upto = upto.max(saved.min(1));
         }
         if let Some(needed) = self.transfers.oldest::<R>(|member| self.peers.roster.is_removed(member))
             && self.wal.bytes_from(needed) < MAX_KEPT_BYTES

@@ -1,8 +1,10 @@
 //! Gives disk space back: the log that the checkpoint holds, spare segments, and the garbage in tables.
 
+use std::io;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use super::Consensus;
+use super::{Consensus, RaftMember};
 use crate::runtime::channel::oneshot;
 use crate::runtime::{Either, Runtime, select, timeout};
 use crate::types::Error;
@@ -12,7 +14,45 @@ const POLL: Duration = Duration::from_millis(20);
 /// Time for the purge. A slow follower that reads the log holds it up.
 const PURGE_TIMEOUT: Duration = Duration::from_secs(1);
 
+impl<R: Runtime> RaftMember<R> {
+    /// Deletes the segments that the checkpoint holds, whatever slow followers might need. Errors: the log has stopped.
+    async fn trim_log(&self) -> io::Result<()> {
+        let purged = async {
+            self.report_checkpoint().await?;
+            let saved = self.replica.durable.borrow().map_or(0, |at| at.index + 1);
+            let upto = self.purge_log(saved.saturating_sub(self.wal.first_in_newest_segment())).await?;
+            while self.wal.purged().map_or(0, |at| at.index) < upto {
+                R::sleep(POLL).await;
+            }
+            Some(())
+        };
+        timeout::<R, _>(PURGE_TIMEOUT, purged).await;
+        if self.wal.is_full() { Ok(()) } else { self.wal.remove_spares().await }
+    }
+
+    /// Frees what it can without waiting for the usual schedule.
+    pub(super) async fn make_space(&self) {
+        let unsaved = self.replica.durable.borrow().map_or(0, |at| at.index + 1);
+        if self.wal.segments_from(unsaved) > 1 || !self.replica.lock().changes.removed.is_empty() {
+            self.replica.checkpoint_due.notify_one();
+        }
+        // After an error the member ends anyway.
+        let _ = self.trim_log().await;
+    }
+}
+
 impl<R: Runtime> Consensus<R> {
+    /// The disk space that the checkpoint has set aside.
+    pub(crate) fn reserved_bytes(&self) -> u64 {
+        self.member.replica.activity.reserved_bytes.load(Ordering::Relaxed)
+    }
+
+    /// Call this regularly while the disk runs short. Old log segments and compacted tables then go at once.
+    pub(crate) fn note_short_disk(&self) {
+        self.member.disk_is_short.notify_one();
+        self.member.replica.values.sweep_soon();
+    }
+
     /// Requests go on meanwhile, and it is safe to cancel. Errors: NoSpace if a new table does not fit beside the
     /// old one; Stopped.
     pub(crate) async fn defragment(&self) -> Result<(), Error> {
@@ -22,20 +62,7 @@ impl<R: Runtime> Consensus<R> {
         }
         // The log goes first, which makes space for new tables.
         let mut is_saved = self.save_checkpoint().await?;
-        if !member.wal.is_full() {
-            let purged = async {
-                member.report_checkpoint().await?;
-                let saved = member.replica.durable.borrow().map_or(0, |at| at.index + 1);
-                let upto =
-                    member.purge_log(saved.saturating_sub(member.wal.first_in_newest_segment())).await?;
-                while member.wal.purged().map_or(0, |at| at.index) < upto {
-                    R::sleep(POLL).await;
-                }
-                Some(())
-            };
-            timeout::<R, _>(PURGE_TIMEOUT, purged).await;
-            member.wal.remove_spares().await.map_err(|_| Error::Stopped)?;
-        }
+        member.trim_log().await.map_err(|_| Error::Stopped)?;
         if !is_saved {
             is_saved = self.save_checkpoint().await?;
         }

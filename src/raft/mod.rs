@@ -31,6 +31,7 @@ mod placement;
 mod propose;
 mod read_index;
 mod rebuild;
+mod replay;
 mod snapshot_donor;
 mod snapshot_memory;
 mod snapshot_pieces;
@@ -97,6 +98,8 @@ struct RaftMember<R: Runtime> {
     failover: failover::Failover,
     /// The beginning of the last operation of the log that was found hanging.
     stalled_since: Mutex<Option<Instant>>,
+    /// Notified while the disk runs short of space.
+    disk_is_short: crate::runtime::channel::Notify,
     core_status: watch::Sender<core_watchdog::CoreStatus>,
     /// Locked while a received snapshot is verified and installed.
     installation: tokio::sync::Mutex<()>,

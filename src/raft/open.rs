@@ -21,6 +21,7 @@ use super::membership::ChangeRules;
 use super::membership::first_entry::{self, Start};
 use super::peer::{self, LocalMember, Peers, Roster};
 use super::read_index::ReadQueues;
+use super::replay::replay;
 use super::tickets::Tickets;
 use super::{Consensus, RaftMember};
 use crate::checkpoint::{Changes, Checkpoint, Loaded, Opened};
@@ -155,7 +156,7 @@ impl<R: Runtime> Consensus<R> {
     pub(crate) async fn open_with(
         config: ConsensusConfig,
         net: SecureNet<R>,
-        listeners: Vec<SecureListener<R>>,
+        mut listeners: Vec<SecureListener<R>>,
         OpenStorage { disk, wal, checkpoint: Opened { tables, loaded, incoming } }: OpenStorage<R>,
         sinks: (Arc<dyn ApplySink>, Option<Arc<dyn V2Sink>>),
     ) -> Result<Consensus<R>, ConsensusError> {
@@ -178,7 +179,7 @@ impl<R: Runtime> Consensus<R> {
             Arc::new(type_config::raft_config(config.heartbeat_ms, election_ms)),
             Network::new(&peers, election_timeout, &transfers, &election_pause, &replica.values),
             log,
-            machine.replayed().await,
+            replay(machine, &replica, (&mut listeners, local, &peers.roster)).await,
         );
         let raft = raft.await.map_err(cannot_start)?;
         replica.set_started();
@@ -212,6 +213,7 @@ impl<R: Runtime> Consensus<R> {
             stopped: watch::channel(false).0,
             wal,
             backup_needs: Default::default(),
+            disk_is_short: Default::default(),
         });
         Ok(Consensus::start(member, listeners, saver, &config, is_new).await)
     }
@@ -260,7 +262,7 @@ impl<R: Runtime> RaftMember<R> {
     ) -> Vec<Task<()>> {
         let mut tasks = vec![
             R::spawn("purges", self.clone().purge_after_checkpoints(config.catchup_entries)),
-            R::spawn("rewrites", self.replica.clone().rewrite_tables()),
+            R::spawn("rewrites", self.replica.clone().rewrite_tables(self.wal.clone())),
             R::spawn("removal", self.clone().remove_compacted(config.removal)),
             R::spawn("reads", self.clone().serve_reads()),
             R::spawn("forwarded reads", self.clone().forward_reads()),
@@ -278,10 +280,11 @@ impl<R: Runtime> RaftMember<R> {
         if self.local.protocol() >= ALL_MESSAGES {
             tasks.push(R::spawn("failover", self.clone().watch_leaders()));
         }
-        for listener in listeners {
+        for mut listener in listeners {
+            let (local, roster, handler) = (self.local, self.peers.roster.clone(), self.clone());
             tasks.push(R::spawn(
                 "peers",
-                peer::serve(listener, self.local, self.peers.roster.clone(), self.clone()),
+                async move { peer::serve(&mut listener, local, roster, handler).await },
             ));
         }
         tasks

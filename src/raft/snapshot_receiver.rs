@@ -159,7 +159,7 @@ impl<R: Runtime> SnapshotReceiver<R> {
                 step.inbox.discard().await;
                 reason
             }
-            Failure::Disk(error) if error.is_disk_full() => {
+            Failure::Disk(error) if error.is_refusal() => {
                 self.member.replica.note_full_disk(&error);
                 // Tables that no record refers to are removed at once.
                 let Step { transfer, mut inbox } = step;

@@ -1,5 +1,7 @@
 //! The status of the consensus.
 
+use std::sync::atomic::Ordering;
+
 use openraft::async_runtime::watch::WatchReceiver;
 
 use super::Consensus;
@@ -27,6 +29,13 @@ pub struct ConsensusStatus {
 }
 
 impl<R: Runtime> Consensus<R> {
+    /// The last entry whose outcome a client may have learned from a preview, unless it is applied.
+    pub(crate) fn unapplied_preview(&self) -> Option<u64> {
+        let replica = &self.member.replica;
+        let index = replica.previewed_index.load(Ordering::Acquire);
+        (index > replica.applied.get().unwrap_or(0)).then_some(index)
+    }
+
     /// The current status.
     pub fn status(&self) -> ConsensusStatus {
         let leadership = &self.member.leadership;

@@ -87,6 +87,8 @@ pub(crate) struct Values<R: Runtime> {
     /// `None` in tests of the state machine alone.
     peers: Option<Arc<Peers<R>>>,
     lost: Mutex<BTreeSet<Revision>>,
+    /// The corrupt values that have started a scrub. Each does so once, because the scrub finds it again.
+    suspects: Mutex<BTreeSet<Revision>>,
     /// False only if `lost` is empty.
     has_lost: AtomicBool,
     last_report: Mutex<Option<Instant>>,
@@ -97,7 +99,17 @@ impl<R: Runtime> Values<R> {
         let (reads, (lost, has_lost, last_report)) =
             (Arc::new(Semaphore::new(MAX_READS)), Default::default());
         let answers = Semaphore::new(MAX_ANSWERS);
-        Values { activity, cache, reads, answers, peers, lost, has_lost, last_report }
+        Values {
+            activity,
+            cache,
+            reads,
+            answers,
+            peers,
+            lost,
+            suspects: Mutex::default(),
+            has_lost,
+            last_report,
+        }
     }
 
     pub fn cache(&self) -> &Arc<Cache> {
@@ -203,6 +215,9 @@ impl<R: Runtime> Values<R> {
             let count = rest.iter().take(QUESTION_RECORDS).take_while(fits).count().max(1);
             copies.extend(self.ask(&rest[..count]).await);
         }
+        let unrepaired =
+            unread.iter().zip(&copies).filter(|(unread, copy)| unread.is_damage() && copy.is_err());
+        self.suspect(unrepaired.map(|(unread, _)| unread.record.revision()));
         let with = |is_lost: bool| {
             let failed = unread
                 .iter()
@@ -215,6 +230,7 @@ impl<R: Runtime> Values<R> {
             Ok(loaded) => {
                 sometimes!("a value is repaired with another member's copy");
                 lock(&self.lost).remove(&loaded.revision());
+                lock(&self.suspects).remove(&loaded.revision());
                 self.activity.repaired_values.increment();
                 unread
                     .record
@@ -228,6 +244,21 @@ impl<R: Runtime> Values<R> {
             Err(_) => Err(LoadError::Unavailable(unavailable.clone())),
         };
         unread.iter().zip(copies).map(outcome).collect()
+    }
+
+    /// Starts a scrub, which repairs these values if it can, and finds what else the damage has hit.
+    fn suspect(&self, corrupt: impl IntoIterator<Item = Revision>) {
+        let mut suspects = lock(&self.suspects);
+        for revision in corrupt {
+            if suspects.len() < MAX_REMEMBERED && suspects.insert(revision) {
+                self.activity.scrub_due.notify_one();
+            }
+        }
+    }
+
+    /// Whether the store has a value of which no member has a good copy.
+    pub fn has_lost(&self) -> bool {
+        !lock(&self.lost).is_empty()
     }
 
     /// Loaded copies from other members.
@@ -313,6 +344,7 @@ impl<R: Runtime> Values<R> {
 
     /// Forgets the lost values that compaction has removed.
     pub(super) fn forget_removed(&self, view: &View) {
+        lock(&self.suspects).retain(|revision| view.record_at(*revision).is_some());
         let mut lost = lock(&self.lost);
         lost.retain(|revision| view.record_at(*revision).is_some());
         self.has_lost.store(!lost.is_empty(), Ordering::Relaxed);
@@ -337,11 +369,14 @@ impl<R: Runtime> Values<R> {
                     Some(Err(_)) | None => Err(Found::NotNow),
                 };
             let read: Vec<Result<KeyValue, Found<'_>>> = records.take_while(fits).map(read).collect();
-            repair::encode_answer(
-                read.iter().map(|read| read.as_ref().map_or_else(|why| *why, |it| Found::Value(it.value()))),
-            )
+            let corrupt = revisions.iter().zip(&read).filter(|(_, read)| matches!(read, Err(Found::Corrupt)));
+            let found =
+                read.iter().map(|read| read.as_ref().map_or_else(|why| *why, |it| Found::Value(it.value())));
+            (repair::encode_answer(found), corrupt.map(|(at, _)| *at).collect::<Vec<_>>())
         };
-        Some(self.blocking(answer).await)
+        let (answer, corrupt) = self.blocking(answer).await;
+        self.suspect(corrupt);
+        Some(answer)
     }
 
     pub(super) fn metrics(&self, page: &mut Page) {

@@ -62,6 +62,26 @@ pub fn is_disk_full(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
 }
 
+/// Whether the operating system has refused an operation, and so has lost nothing: the disk is full, a permission is
+/// missing, or a limit is reached. If it was no sync, it may be repeated later.
+pub(crate) fn is_refusal(error: &io::Error) -> bool {
+    use io::ErrorKind::{FileTooLarge, OutOfMemory, PermissionDenied, ReadOnlyFilesystem};
+    is_disk_full(error)
+        || is_out_of_descriptors(error)
+        || matches!(error.kind(), PermissionDenied | ReadOnlyFilesystem | FileTooLarge | OutOfMemory)
+}
+
+fn is_out_of_descriptors(error: &io::Error) -> bool {
+    const ENFILE: i32 = 23;
+    const EMFILE: i32 = 24;
+    matches!(error.raw_os_error(), Some(ENFILE | EMFILE))
+}
+
+/// Whether [`Disk::sync_dir`] has failed to open the folder, and so has not attempted the sync.
+pub(crate) fn is_unopened(error: &io::Error) -> bool {
+    is_out_of_descriptors(error) || error.kind() == io::ErrorKind::PermissionDenied
+}
+
 /// Writes a small file atomically: a temporary file, a rename and a sync of the directory.
 pub async fn replace_file<D: Disk>(disk: &D, name: &str, content: Vec<u8>) -> io::Result<()> {
     let temporary = format!("{name}.tmp");

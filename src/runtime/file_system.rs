@@ -61,6 +61,10 @@ pub trait FileSystem: Machine {
     fn append(&self, path: &Path, mode: u32) -> io::Result<(Self::Appender, u64)>;
     /// Creates a folder and its parents with the permissions `mode`, if they are missing.
     fn create_folder(&self, path: &Path, mode: u32) -> io::Result<()>;
+    /// Gives a folder that root has created to the owner of the folder above it.
+    fn inherit_owner(&self, _path: &Path) -> io::Result<()> {
+        Ok(())
+    }
     /// Creates the link `path`, which must not exist.
     fn create_link(&self, path: &Path, target: &Path) -> io::Result<()>;
     /// False if links can lead only to absolute paths of folders.

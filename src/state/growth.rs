@@ -3,6 +3,7 @@
 //! A small command can take much: a delete adds a tombstone for each key, and frees nothing until a compaction.
 
 use super::{State, View};
+use crate::types::limits::RECORD_OVERHEAD_BYTES;
 use crate::types::{
     Caller, Command, Envelope, KeyRange, KeySet, KeyValue, LeaseId, Login, PutRequest, Reads, RequestOp,
     TxnRequest,
@@ -47,6 +48,12 @@ impl Growth {
     pub fn of_v2(command: &crate::v2::Command) -> Growth {
         let bytes = command.space_bytes() as u64;
         Growth { puts: records_bytes(bytes.min(1), bytes), ..Growth::default() }
+    }
+
+    /// What the puts of a store with `resident_bytes` count as.
+    pub fn of_store(records: u64, resident_bytes: u64) -> u64 {
+        records_bytes(records, resident_bytes)
+            .saturating_sub(records_bytes(0, records * RECORD_OVERHEAD_BYTES))
     }
 
     /// Puts and deletes together.

@@ -205,7 +205,14 @@ fn satisfies(compare: &Compare, record: &KeyValue, reads: Reads) -> Result<bool,
     if differs_by_checksum(compare, record) {
         return Ok(compare.result == CompareResult::NotEqual);
     }
-    Ok(is_wanted(compare.result, record.fetch(reads)?[..].cmp(given)))
+    match record.fetch(reads) {
+        Ok(value) => Ok(is_wanted(compare.result, value[..].cmp(given))),
+        // The request has a copy of the corrupt value, by the same test that a peer's copy must pass.
+        Err(unread) if unread.is_damage() && record.has_value(given) => {
+            Ok(is_wanted(compare.result, Ordering::Equal))
+        }
+        Err(unread) => Err(unread),
+    }
 }
 
 /// Whether a compare of values needs no read. Checksums can prove that two values differ, but not that they are equal.

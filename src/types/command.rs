@@ -152,3 +152,23 @@ impl LeaseTick {
         Some(Delegation { delegated: &self.renewed[..end], returned: self.renewed[end + 1..].as_chunks().0 })
     }
 }
+
+impl Command {
+    /// The puts of all branches.
+    pub(crate) fn puts(&self) -> Vec<&PutRequest> {
+        let mut ops: Vec<&RequestOp> = match self {
+            Command::Put(put) => return vec![put],
+            Command::Txn(txn) => txn.ops().collect(),
+            _ => Vec::new(),
+        };
+        let mut puts = Vec::new();
+        while let Some(op) = ops.pop() {
+            match op {
+                RequestOp::Put(put) => puts.push(put),
+                RequestOp::Txn(nested) => ops.extend(nested.ops()),
+                RequestOp::Range(_) | RequestOp::DeleteRange(_) => {}
+            }
+        }
+        puts
+    }
+}

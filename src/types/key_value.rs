@@ -9,7 +9,7 @@ mod values;
 #[cfg(any(test, mutants))]
 pub use inspect::set_inline_bytes;
 pub(crate) use large::{Place, RELEASED, Summary, Value, ValueFile};
-pub(crate) use values::{Reads, Unread};
+pub(crate) use values::{Reads, Unread, is_unreadable};
 
 use std::borrow::Borrow;
 use std::cmp::Ordering;

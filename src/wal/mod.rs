@@ -18,6 +18,7 @@ mod newest_segment;
 mod open;
 mod read;
 mod recent;
+pub(crate) mod remains;
 mod repair;
 mod replay;
 pub(crate) mod scan;
@@ -117,6 +118,15 @@ impl<R: Runtime> Wal<R> {
             log.queue.push_back(Operation::SaveVote(vote));
         })
         .await
+    }
+
+    /// Writes the vote again, so that it survives damage to the log before this point.
+    pub(crate) fn restate_vote(&self) {
+        let mut log = self.shared.lock();
+        let Some(vote) = log.state.vote.filter(|_| !self.is_full()) else { return };
+        log.queue.push_back(Operation::SaveVote(vote));
+        drop(log);
+        self.shared.wake.notify_one();
     }
 
     /// Saves the commit position. It becomes durable together with the next operation.
@@ -249,6 +259,20 @@ impl<R: Runtime> Wal<R> {
         let log = self.shared.lock();
         let slots = (index.max(log.index.first())..log.index.end()).filter_map(|index| log.index.get(index));
         slots.filter_map(|slot| slot.location).map(|(_, extent)| u64::from(extent.length)).sum()
+    }
+
+    /// The last entry that lies more than `bytes` before the end of the log; 0 if there is none.
+    pub(crate) fn last_beyond(&self, bytes: u64) -> u64 {
+        let (log, mut sum) = (self.shared.lock(), 0);
+        let is_beyond = |index: &u64| {
+            sum += log
+                .index
+                .get(*index)
+                .and_then(|slot| slot.location)
+                .map_or(0, |(_, it)| u64::from(it.length));
+            sum > bytes
+        };
+        (log.index.first()..log.index.end()).rev().find(is_beyond).unwrap_or(0)
     }
 
     /// Number of segments that hold the entries from `index` on.

@@ -10,7 +10,7 @@ use crate::codec::log::sector::{
     SECTOR_BYTES, SECTOR_DATA_BYTES, capacity, file_bytes, file_range, offset_in_sector, stamped_after,
 };
 use crate::codec::log::{BatchBuilder, HEAD_BYTES, Record, SegmentEnd, SegmentStart};
-use crate::runtime::{Disk, Either, File, Observation, OpenMode, Runtime, is_disk_full, select};
+use crate::runtime::{Disk, Either, File, Observation, OpenMode, Runtime, is_disk_full, is_refusal, select};
 
 use super::WalOptions;
 use super::log_state::LogState;
@@ -35,6 +35,8 @@ const MEMORY_PART: u64 = 128;
 const SEGMENT_SYNCS: usize = 4;
 /// The length of a segment for an oversized entry is a multiple of this.
 const SEGMENT_UNIT_BYTES: u64 = 4096;
+/// On a full disk a segment has this part of the usual length, which fits into the checkpoint's reserve.
+const SHORT_PART: u64 = 16;
 /// Time between attempts to write while the disk is full.
 const FULL_DISK_PAUSE: Duration = Duration::from_secs(1);
 /// Part of a segment, and maximum number of bytes, that appended entries leave free. With them a member whose disk is
@@ -169,6 +171,11 @@ impl<R: Runtime> Writer<R> {
             match self.next_roomy_file(needed).await {
                 Ok(file) => self.start_segment(file).await?,
                 Err(error) if is_disk_full(&error) => return Ok(false),
+                // A start reports it instead.
+                Err(error) if is_entry && is_refusal(&error) => {
+                    tracing::error!(%error, "the next log segment cannot be created; will retry");
+                    return Ok(false);
+                }
                 Err(error) => return Err(error),
             }
         }
@@ -252,26 +259,33 @@ impl<R: Runtime> Writer<R> {
         }
     }
 
-    /// As [`Self::next_file`], but longer than configured if the backlog would otherwise grow while segments are started.
+    /// As [`Self::next_file`], but longer than configured if the backlog would otherwise grow while segments are started,
+    /// and shorter if the disk is nearly full.
     async fn next_roomy_file(&mut self, needed: usize) -> io::Result<NextFile<R>> {
+        let usual = self.options.segment_bytes;
         let backlog = self.pending.iter().map(encoded_bytes).sum::<usize>().min(self.max_batch_bytes());
-        if self.is_slow() && backlog as u64 >= self.options.segment_bytes / 2 {
-            match self.next_file(needed.max(SEGMENT_SYNCS * backlog)).await {
+        if self.is_slow() && backlog as u64 >= usual / 2 {
+            match self.next_file(needed.max(SEGMENT_SYNCS * backlog), usual).await {
                 Err(error) if is_disk_full(&error) => {}
                 file => return file,
             }
         }
-        self.next_file(needed).await
+        match self.next_file(needed, usual).await {
+            Err(error) if is_disk_full(&error) && self.active.is_some() => {
+                self.next_file(needed, (usual / SHORT_PART).next_multiple_of(SEGMENT_UNIT_BYTES)).await
+            }
+            file => file,
+        }
     }
 
     /// The file for the next segment, with space for `needed` bytes after the first batch. An error changes nothing that a
     /// later call or the next start would not accept.
-    async fn next_file(&mut self, needed: usize) -> io::Result<NextFile<R>> {
+    async fn next_file(&mut self, needed: usize, least_bytes: u64) -> io::Result<NextFile<R>> {
         let generation = self.active.as_ref().map_or(FIRST_GENERATION, |full| full.tail.generation + 1);
         let log_bytes = (FIRST_BATCH_BYTES + needed) as u64;
         let with_reserve = log_bytes + log_bytes / u64::from(RESERVE_PART - 1) + 1;
         let least = file_bytes(with_reserve).next_multiple_of(SEGMENT_UNIT_BYTES);
-        let least = least.max(self.options.segment_bytes);
+        let least = least.max(least_bytes);
         let name = segment_name(generation);
         if let Some(spare) = self.spares.take() {
             sometimes!("a segment reuses the file of a purged one");
@@ -279,6 +293,7 @@ impl<R: Runtime> Writer<R> {
             if let Err(error) = self.disk.rename(&spare, &name).await
                 && error.kind() != io::ErrorKind::NotFound
             {
+                self.spares.add(spare);
                 return Err(error);
             }
         }

@@ -129,7 +129,9 @@ impl DiskLog {
             let length = u32_at(bytes, 1) as usize;
             let Some(body) = bytes.get(5..5 + length) else { return };
             self.record(bytes[0], body);
-            if let Some(last) = self.last().filter(|_| bytes[0] == 7) {
+            // Not always the last entry so far: a repaired log has earlier ones again.
+            if bytes[0] == 7 && body.len() >= ENTRY_HEAD {
+                let last = position_at(body, 4);
                 self.segments.retain(|first, _| *first < last.index);
                 if self.segments.last_key_value().is_none_or(|(_, newest)| *newest != generation) {
                     self.segments.insert(last.index, generation);

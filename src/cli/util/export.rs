@@ -25,7 +25,14 @@ pub(super) async fn run(host: &impl UtilHost, arguments: &[&str]) -> Result<Stri
     if host.link_status(Path::new(output)).is_ok() {
         return Err(format!("--{OUTPUT}: {output} already exists; specify a new file"));
     }
-    let survivors = read_all(host, &given.paths).await?;
+    let survivors = read_all(host, &given.paths, false).await?;
+    if survivors.has_losses() {
+        return Err(
+            "a part of the data is corrupt; add the directory of another member, or salvage the rest first \
+                    (docs/operate/recover.md, \"Salvage\")"
+                .to_owned(),
+        );
+    }
     if let (Some(summary), false) = (survivors.newest().v2().summary(), given.is_on(DISCARD_FLAG)?) {
         return Err(format!(
             "etcd cannot restore the data of the v2 API: {summary}; add --{DISCARD_FLAG} to leave it behind"

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use super::host::UtilHost;
 use crate::embed::directories;
-use crate::node::{InitialMember, Survivor};
+use crate::node::{InitialMember, Losses, OpenError, Salvaged, Survivor, salvage};
 use crate::runtime::DiskOf;
 
 /// The data directory of a member.
@@ -17,6 +17,10 @@ pub(super) fn open<H: UtilHost>(host: &H, path: &str) -> Result<DiskOf<H>, Strin
 pub(super) struct Survivors {
     /// Invariant: not empty, and of one cluster.
     pub(super) found: Vec<(String, Survivor)>,
+    /// The members whose logs are known to their ends.
+    witnesses: Vec<u64>,
+    /// Set if a directory is damaged. `found` then has only the state that was salvaged from all of them.
+    pub(super) losses: Option<Losses>,
 }
 
 impl Survivors {
@@ -51,7 +55,7 @@ impl Survivors {
     fn voters(&self) -> (usize, usize) {
         let members = self.newest().members();
         let voters: Vec<_> = members.iter().filter(|member| !member.is_learner).collect();
-        let is_here = |id: u64| self.found.iter().any(|(_, survivor)| survivor.member_id == id);
+        let is_here = |id: u64| self.witnesses.contains(&id);
         (voters.iter().filter(|member| is_here(member.id)).count(), voters.len())
     }
 
@@ -60,9 +64,16 @@ impl Survivors {
         here > voters / 2 || self.newest().members().len() == 1 && self.newest().member_id == 0
     }
 
+    pub(super) fn has_losses(&self) -> bool {
+        self.losses.as_ref().is_some_and(|losses| !losses.is_empty())
+    }
+
     /// What the newest log may lack.
     pub(super) fn loss(&self) -> String {
         let (here, voters) = self.voters();
+        if self.has_losses() && (self.are_quorum() || voters == 1) {
+            return "It lacks what is listed above.".to_owned();
+        }
         if self.are_quorum() {
             return "These members form a quorum, so it has every acknowledged write, unless a directory is \
                     an old copy or its log was truncated."
@@ -74,12 +85,41 @@ impl Survivors {
     }
 }
 
-pub(super) async fn read_all<H: UtilHost>(host: &H, paths: &[String]) -> Result<Survivors, String> {
-    let mut found = Vec::new();
+/// Salvages the directories if one is damaged. See [`salvage`] for `keeps_uncertain`.
+pub(super) async fn read_all<H: UtilHost>(
+    host: &H,
+    paths: &[String],
+    keeps_uncertain: bool,
+) -> Result<Survivors, String> {
+    let (mut found, mut damage) = (Vec::new(), None);
     for path in paths {
-        let survivor = Survivor::read::<H::Runtime>(&open(host, path)?).await;
-        found.push((path.clone(), survivor.map_err(|error| error.to_string())?));
+        match Survivor::read::<H::Runtime>(&open(host, path)?).await {
+            Ok(survivor) => found.push((path.clone(), survivor)),
+            Err(error @ OpenError::Damaged(_)) => damage = damage.or(Some(error)),
+            Err(error) => return Err(error.to_string()),
+        }
     }
+    let damage = match damage {
+        Some(damage) => {
+            drop(found);
+            damage
+        }
+        None => {
+            let survivors = ranked(found)?;
+            let Err(damage) = survivors.newest().verify_values() else { return Ok(survivors) };
+            damage
+        }
+    };
+    let disks = paths.iter().map(|path| open(host, path)).collect::<Result<Vec<_>, _>>()?;
+    let salvaged = Box::pin(salvage::<H::Runtime>(&disks, keeps_uncertain)).await;
+    let Salvaged { survivor, newest, witnesses, losses } = salvaged.map_err(|why| match why.to_string() {
+        why if why == damage.to_string() => why,
+        why => format!("nothing can be salvaged ({why}): {damage}"),
+    })?;
+    Ok(Survivors { found: vec![(paths[newest].clone(), survivor)], witnesses, losses: Some(losses) })
+}
+
+fn ranked(mut found: Vec<(String, Survivor)>) -> Result<Survivors, String> {
     // As in an election: the higher last term wins, then the longer log.
     found.sort_by_key(|(_, survivor)| std::cmp::Reverse(survivor.last.map(|last| (last.term, last.index))));
     mutant!(RecoverTakesOldestLog => found.reverse());
@@ -98,5 +138,5 @@ pub(super) async fn read_all<H: UtilHost>(host: &H, paths: &[String]) -> Result<
             found[0].0
         ));
     }
-    Ok(Survivors { found })
+    Ok(Survivors { witnesses: found.iter().map(|(_, it)| it.member_id).collect(), found, losses: None })
 }

@@ -26,6 +26,8 @@ pub(crate) const ALL_MESSAGES: u32 = 2;
 pub(crate) const RESUMABLE_SNAPSHOTS: u32 = 3;
 /// The protocol from which on a member reports that a long request is still arriving.
 pub(crate) const RECEIPTS: u32 = 4;
+/// The receiver in the hello of a member that has lost its member list, and knows only addresses.
+pub(crate) const ANY_MEMBER: u64 = 0;
 /// The number of such a report, which is a reply without a request.
 pub(crate) const RECEIPT_NUMBER: u64 = u64::MAX;
 /// The protocol from which on members answer [`Message::Confirm`] and exchange [vitals](super::vitals).

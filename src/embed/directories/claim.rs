@@ -134,7 +134,7 @@ impl<H: FileSystem> DataDirectory for Claim<H> {
             self.created.log = Some(log);
         }
         let failed = |error| unusable(top, &error);
-        files.create_folder(member).map_err(failed)?;
+        files.create_folder(member).and_then(|()| files.host.inherit_owner(member)).map_err(failed)?;
         if self.sync {
             files.sync_name(member).map_err(failed)?;
         }

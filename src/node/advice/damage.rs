@@ -69,9 +69,10 @@ impl Damage {
         const PART: &str = "the write-ahead log";
         let alone = match error {
             WalError::Io { .. } => return self.io(PART, error),
-            WalError::Missing { .. } => RESTORE.to_owned(),
+            WalError::Missing { .. } => self.restore_or_salvage(),
             _ => format!(
-                "make a copy of the directory and run 'etched util recover {}' to continue without the corrupt part",
+                "make a copy of the directory and run 'etched util recover {}' to continue without the corrupt part, \
+                 or salvage the entries behind it too (docs/operate/recover.md, \"Salvage\")",
                 shell_word(&self.path)
             ),
         };
@@ -100,7 +101,12 @@ impl Damage {
             let file = shell_word(format_args!("{}/{}/{main}", self.path, checkpoint::DIRECTORY));
             format!("run 'mv {file} {file}.damaged' and restart: the log still has all writes")
         });
-        self.unusable(PART, error, error.is_newer_format(), from_log.as_deref().unwrap_or(RESTORE))
+        self.unusable(
+            PART,
+            error,
+            error.is_newer_format(),
+            &from_log.unwrap_or_else(|| self.restore_or_salvage()),
+        )
     }
 
     /// The log begins after the end of the checkpoint.
@@ -110,7 +116,11 @@ impl Damage {
              {from} to {to}",
             self.path
         );
-        self.damaged(&fault, RESTORE)
+        self.damaged(&fault, &self.restore_or_salvage())
+    }
+
+    fn restore_or_salvage(&self) -> String {
+        format!("{RESTORE}, or to salvage what is intact, {}", recover(&self.path))
     }
 }
 

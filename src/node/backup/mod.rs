@@ -3,6 +3,7 @@
 
 mod continuous;
 mod restore;
+mod salvage;
 mod snapshot;
 mod survivor;
 pub(crate) mod takeover;
@@ -13,4 +14,5 @@ pub(super) use continuous::{Backlog, run};
 pub use crate::backup::{SnapshotStream, StreamStep};
 pub(crate) use restore::restore_from;
 pub use restore::{Restored, restore};
+pub(crate) use salvage::{Losses, Salvaged, salvage};
 pub use survivor::Survivor;

@@ -10,7 +10,7 @@ use crate::node::migration::{Whole, read_whole};
 use crate::node::storage::read_log;
 use crate::runtime::{Disk, Runtime};
 use crate::state::{Logged, State};
-use crate::types::{LogPosition, Member};
+use crate::types::{LogPosition, Member, Reads};
 use crate::{v2, wal};
 
 /// What a stopped member has left: its state after the whole log, also after entries that were never committed.
@@ -22,7 +22,7 @@ pub struct Survivor {
     pub cluster_id: u64,
     /// Position of the last log entry. `None` if the member has never had one.
     pub last: Option<LogPosition>,
-    state: State,
+    pub(super) state: State,
 }
 
 impl Survivor {
@@ -57,6 +57,12 @@ impl Survivor {
         }
         let (member_id, cluster_id) = identity.map_or((0, 0), |it| (it.member_id, it.cluster_id));
         Ok(Survivor { member_id, cluster_id, last: log.recovered.last.max(applied), state })
+    }
+
+    /// Reads every value. Errors: the first that is corrupt. Blocks.
+    pub(crate) fn verify_values(&self) -> Result<(), OpenError> {
+        let read = self.state.view().records().try_for_each(|record| record.fetch(Reads::Blocking).map(drop));
+        read.map_err(|unread| OpenError::Damaged(unread.to_string()))
     }
 
     /// The members of the cluster, as this one knew them.

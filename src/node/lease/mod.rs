@@ -23,14 +23,19 @@ use renewer::Renewer;
 
 use super::Node;
 use super::api::{Header, RequestContext};
+use super::sharing::budget::Permit;
 use crate::lease::{Lease, Leases};
 use crate::runtime::{Either, Runtime, lock, select};
-use crate::state::View;
+use crate::state::{ReadSet, View};
 use crate::types::limits::{MAX_LEASE_TTL_S, min_lease_ttl_s};
 use crate::types::{Access, Command, Error, LeaseGrantResponse, LeaseId, LeaseTimeToLiveResponse};
 
 /// Delay that the simulator sometimes adds between reading the clock and reading the lease.
 const LATE_LOOK: Duration = Duration::from_millis(2950);
+
+/// The memory of an item in a list of leases or keys, and the size up to which a list needs no budget.
+const ITEM_BYTES: usize = 48;
+const FREE_LIST_BYTES: usize = 32 * 1024;
 
 /// Starts the lease tasks of a member. They end when the member stops.
 pub(super) fn start<R: Runtime>(node: &Node<R>) {
@@ -152,6 +157,9 @@ impl<R: Runtime> Node<R> {
         if keys && !mutant!(TtlShowsKeysToAll) {
             view.permit_lease(context.login, id, Access::Read)?;
         }
+        let listed = view.leases().get(id).filter(|_| keys).into_iter().flat_map(Lease::keys);
+        let _permit =
+            self.charge_list(listed.map(|record| ITEM_BYTES + record.key().len()).sum(), context)?;
         let clock_ms = clock_for(reading.clock_ms, &view);
         let remaining_ms = |lease: &Lease| {
             Leases::remaining_ms(lease, clock_ms).saturating_sub(if lease.is_delegated() {
@@ -175,14 +183,43 @@ impl<R: Runtime> Node<R> {
     /// Lease.LeaseLeases (etcd:L7): this member's leases by expiry, possibly stale. Errors: UserEmpty,
     /// PermissionDenied without read permission for the keys of all leases (etcd:MA14).
     pub fn leases(&self, context: RequestContext) -> Result<(Vec<LeaseId>, Header), Error> {
-        let view = self.view();
+        let preview = self.inner.consensus.preview(0, ReadSet::Nothing);
+        self.leases_in(&preview.unwrap_or_else(|| self.view()), context)
+    }
+
+    /// The same with every lease that this member has granted, also just after a large delete. Errors: also Timeout.
+    pub(crate) async fn granted_leases(
+        &self,
+        context: RequestContext,
+    ) -> Result<(Vec<LeaseId>, Header), Error> {
+        let consensus = &self.inner.consensus;
+        if let Some(index) = consensus.unapplied_preview() {
+            let applied = consensus.wait_applied(index, self.deadline(context));
+            match select(applied, consensus.previewed(index, ReadSet::Nothing)).await {
+                Either::First(applied) => applied.map_err(|error| self.call_error(error, context))?,
+                Either::Second(preview) => return self.leases_in(&preview, context),
+            }
+        }
+        self.leases_in(&self.view(), context)
+    }
+
+    fn leases_in(&self, view: &View, context: RequestContext) -> Result<(Vec<LeaseId>, Header), Error> {
         view.auth().permit_any(view.user_of(context.login)?)?;
+        let _permit = self.charge_list(ITEM_BYTES * view.leases().len(), context)?;
         let lessor = &self.inner.lessor;
         let now_ms = lessor.clock().map_or(view.leases().clock(), |clock| clock.at(R::now()));
         let renewed_ms = |id| lock(&lessor.delegated).as_ref()?.renewed_ms(id);
         let ids = view.leases().by_expiry_with(|id| renewed_ms(id).unwrap_or(now_ms));
         view.permit_leases(context.login, &ids)?;
+        self.note_shown(view.revision());
         Ok((ids, self.newest_header(view.revision())))
+    }
+
+    /// The memory to build a list of `bytes`. Errors: ReadBudgetExhausted.
+    fn charge_list(&self, bytes: usize, context: RequestContext) -> Result<Option<Permit>, Error> {
+        (bytes > FREE_LIST_BYTES)
+            .then(|| self.inner.budgets.reads().keep(context.origin(), bytes))
+            .transpose()
     }
 
     /// This member's revision, if authorization is disabled.

@@ -4,10 +4,15 @@
 mod peers;
 mod stored;
 
+use std::time::Duration;
+
 use super::advice::{self, shell_word};
 use super::members::identity;
-use super::rebuild::Rebuild;
+use super::rebuild::{Donors, Rebuild};
+use super::storage::mended_log;
 use super::{InitialMember, NodeConfig, OpenError, migration, open};
+use crate::checkpoint::plan_repair;
+use crate::codec::peer::ANY_MEMBER;
 use crate::codec::peer::EndReason;
 use crate::codec::takeover::RECORD;
 use crate::jwt::Jwt;
@@ -16,6 +21,10 @@ use crate::tls::SecureNet;
 use crate::types::Member;
 use peers::Answer;
 use stored::Stored;
+
+/// How long a member with a corrupt checkpoint waits for others, which may be starting too, and how often it asks.
+const DONOR_TIMEOUT: Duration = Duration::from_secs(10);
+const DONOR_PAUSE: Duration = Duration::from_millis(250);
 
 /// A start that is about to happen.
 pub(crate) struct Preflight<'a, R: Runtime> {
@@ -37,7 +46,7 @@ pub(crate) enum Verdict {
     Open,
     /// Empties it and joins the cluster: it has no data, only the id of a start that the cluster has refused.
     Discard,
-    /// Replaces its corrupt checkpoint, then opens it.
+    /// Replaces its damaged files, then opens it.
     Rebuild(Rebuild),
 }
 
@@ -51,13 +60,18 @@ impl<R: Runtime> Preflight<'_, R> {
         if migration::is_due::<R>(&self.disk, &self.log, config).await? {
             return Ok(Verdict::Open);
         }
-        let Some(mut stored) =
-            Stored::read::<R>(&self.disk, &self.log, config, |it| self.describes(it)).await?
-        else {
-            return Ok(Verdict::Open);
+        let mut stored = match Stored::read::<R>(&self.disk, &self.log, config, |it| self.describes(it)).await
+        {
+            Ok(Some(stored)) => stored,
+            Ok(None) => return Ok(Verdict::Open),
+            Err(refusal @ OpenError::Damaged(_)) => {
+                let mended = Box::pin(mended_log::<R>(&self.disk, &self.log)).await;
+                return Ok(Verdict::Rebuild(Rebuild::Log(mended.ok_or(refusal)?)));
+            }
+            Err(error) => return Err(error),
         };
         if let Some(refusal) = stored.corruption.take() {
-            return self.plan_rebuild(&stored, &net, refusal).await;
+            return Box::pin(self.plan_rebuild(&stored, &net, refusal)).await.map(Verdict::Rebuild);
         }
         if config.force_new_cluster {
             return self.check_forced(&stored).map(|()| Verdict::Open);
@@ -67,22 +81,56 @@ impl<R: Runtime> Preflight<'_, R> {
         self.ask_cluster(&stored, &net).await
     }
 
+    /// Carries out a [`Verdict::Rebuild`], which is the only step here that writes. Errors: also those of the checks that the
+    /// damage has prevented.
+    pub async fn rebuild(self, rebuild: Rebuild) -> Result<(), OpenError> {
+        let is_checked = matches!(rebuild, Rebuild::FromPeers(_));
+        rebuild.run::<R>(self.config, self.net.clone(), &self.disk).await?;
+        if is_checked { Ok(()) } else { self.run().await.map(drop) }
+    }
+
+    /// Chooses the source that loses nothing, and among those the cheapest.
     async fn plan_rebuild(
         &self,
         stored: &Stored,
         net: &SecureNet<R>,
         refusal: OpenError,
-    ) -> Result<Verdict, OpenError> {
+    ) -> Result<Rebuild, OpenError> {
         let config = self.config;
         // The directory may be a copy of that of a healthy member.
-        let Some(own) = stored.own().filter(|own| self.describes(own) && !config.force_new_cluster) else {
+        let Some(own) = stored.own().filter(|own| self.describes(own) || stored.others().next().is_none())
+        else {
             return Err(refusal);
         };
         if peers::runs_elsewhere::<R>(net, config, stored, own).await {
             return Err(refusal);
         }
-        let donors = peers::donors::<R>(net, config, stored).await;
-        if donors.is_empty() { Err(refusal) } else { Ok(Verdict::Rebuild(Rebuild { refusal, donors })) }
+        let local = match plan_repair::<R>(&self.disk, stored.log.purged).await {
+            Some(repair) if !repair.may_lose_values() => return Ok(Rebuild::FromCopies(repair)),
+            _ if stored.log.purged.is_none() => Some(Rebuild::FromLog),
+            repair => repair.map(Rebuild::FromCopies),
+        };
+        let others = if config.force_new_cluster { Vec::new() } else { self.possible_peers(stored) };
+        let deadline = R::now() + DONOR_TIMEOUT;
+        while !others.is_empty() && R::now() < deadline {
+            match peers::donors::<R>(net, config, stored, &others).await {
+                None => return Err(refusal),
+                Some(donors) if !donors.is_empty() => {
+                    return Ok(Rebuild::FromPeers(Donors { refusal, donors }));
+                }
+                Some(_) if local.is_some() => break,
+                Some(_) => R::sleep(DONOR_PAUSE).await,
+            }
+        }
+        local.ok_or(refusal)
+    }
+
+    /// The other members that the directory knows, and those that only the flags name.
+    fn possible_peers(&self, stored: &Stored) -> Vec<Member> {
+        let named = self.intended.iter().filter(|intended| intended.name != self.config.name);
+        let named =
+            named.map(|it| Member { id: ANY_MEMBER, peer_urls: it.peer_urls.clone(), ..Member::default() });
+        stored.others().cloned().chain(named).collect()
     }
 
     /// Whether the flags give this process a peer URL of `member`.

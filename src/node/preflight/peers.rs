@@ -52,26 +52,29 @@ pub(super) async fn ask<R: Runtime>(net: &SecureNet<R>, config: &NodeConfig, sto
     ranked.into_iter().find(|answer| answers.contains(answer)).unwrap_or(Answer::Unknown)
 }
 
-/// The addresses of the members that accept this one, with the hello that pulls a snapshot. None if it must end.
+/// The addresses of the members that accept this one, with the hello that pulls a snapshot. `None` if it must end.
 pub(super) async fn donors<R: Runtime>(
     net: &SecureNet<R>,
     config: &NodeConfig,
     stored: &Stored,
-) -> Vec<(String, Hello)> {
+    others: &[Member],
+) -> Option<Vec<(String, Hello)>> {
     let greetings: Vec<_> =
-        stored.others().map(|other| greet::<R>(net, other, hello(config, stored, other))).collect();
+        others.iter().map(|other| greet::<R>(net, other, hello(config, stored, other))).collect();
     let mut donors = Vec::new();
-    for (welcome, other) in join_all(greetings).await.into_iter().zip(stored.others()) {
+    for (welcome, other) in join_all(greetings).await.into_iter().zip(others) {
         let hello = Hello { purpose: Purpose::Snapshot, ..hello(config, stored, other) };
         match welcome {
+            Some(Welcome::Accepted { .. }) if donors.iter().any(|(url, _)| other.peer_urls.contains(url)) => {
+            }
             Some(Welcome::Accepted { .. }) => {
                 donors.extend(other.peer_urls.iter().map(|url| (url.clone(), hello.clone())))
             }
-            Some(Welcome::Refused { end: Some(_), .. }) => return Vec::new(),
+            Some(Welcome::Refused { end: Some(_), .. }) => return None,
             Some(Welcome::Refused { .. }) | None => {}
         }
     }
-    donors
+    Some(donors)
 }
 
 /// Whether another process runs as the member `own`. The hello names no sender, so it disturbs no connection, and only

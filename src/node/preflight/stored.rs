@@ -10,6 +10,7 @@ use crate::node::storage::read_log;
 use crate::node::{NodeConfig, OpenError};
 use crate::runtime::{Disk, Runtime};
 use crate::types::{Command, LogEntry, LogPosition, Member};
+use crate::wal::scan::Scan;
 use crate::wal::{self, Recovered};
 
 /// A data directory whose parts are intact and fit together, or in which only the checkpoint is corrupt.
@@ -62,18 +63,14 @@ impl Stored {
         let (listed, removed) =
             meta.map(|it| (it.state.members, it.state.removed_members)).unwrap_or_default();
         let damage = damage(&listed);
-        let scan = read_log::<R>(disk, log, applied, &damage).await?;
-        let is_log_lost = match applied {
-            Some(_) => {
-                scan.recovered.last.is_none() && scan.recovered.vote.is_none() && !config.force_new_cluster
-            }
-            // A founder creates the checkpoint's folder after its log, and would begin an empty cluster again.
-            None => {
-                let has_folder = |names: Vec<String>| names.iter().any(|name| name == checkpoint::DIRECTORY);
-                !scan.has_segments && identity.is_founder && disk.list("").await.is_ok_and(has_folder)
+        let scan = match read_log::<R>(disk, log, applied, &damage).await {
+            Ok(scan) => scan,
+            // If the log is intact, the checkpoint is missing or too old for it.
+            Err(refusal) => {
+                return Stored::without_checkpoint::<R>((disk, log), identity, refusal).await.map(Some);
             }
         };
-        if is_log_lost {
+        if is_log_lost(disk, &scan, applied, &identity, config).await {
             return Err(damage.no_log(applied.is_some()));
         }
         let mut members = members_after(Members::restore(listed, removed).unwrap_or_default(), &scan.entries);
@@ -93,19 +90,45 @@ impl Stored {
         error: &CheckpointError,
         damage: &Damage,
     ) -> Result<Stored, OpenError> {
-        let log = wal::scan::read::<R>(disk, log, u64::MAX).await.ok().map(|scan| scan.recovered);
-        let main = checkpoint::main_file(disk).await;
-        let refusal = damage.checkpoint(error, main.zip(log.as_ref()));
-        let is_corrupt = (error.is_damage() || error.is_unreadable()) && !error.is_newer_format();
-        let Some(log) =
-            log.filter(|log| is_corrupt && main == Some(checkpoint::MANIFEST) && log.last.is_some())
+        let recovered = wal::scan::read::<R>(disk, log, u64::MAX).await.ok().map(|scan| scan.recovered);
+        let refusal = damage.checkpoint(error, checkpoint::main_file(disk).await.zip(recovered.as_ref()));
+        if error.is_corruption() {
+            Stored::without_checkpoint::<R>((disk, log), identity, refusal).await
+        } else {
+            Err(refusal)
+        }
+    }
+
+    /// Errors: `refusal`, unless the log is intact and a checkpoint of the current format is all that is missing.
+    async fn without_checkpoint<R: Runtime>(
+        (disk, log): (&R::Disk, &R::Disk),
+        identity: Identity,
+        refusal: OpenError,
+    ) -> Result<Stored, OpenError> {
+        if !matches!(refusal, OpenError::Damaged(_))
+            || checkpoint::main_file(disk).await == Some(checkpoint::FILE)
+        {
+            return Err(refusal);
+        }
+        let meta = peek_manifest::<R>(disk).await;
+        let next = meta.as_ref().map_or(u64::MAX, |meta| meta.applied.index + 1);
+        let Some(scan) =
+            wal::scan::read::<R>(disk, log, next).await.ok().filter(|it| it.recovered.last.is_some())
         else {
             return Err(refusal);
         };
+        let listed = meta.and_then(|it| Members::restore(it.state.members, it.state.removed_members).ok());
         let members =
-            peek_manifest::<R>(disk).await.map_or_else(|| identity.members.clone(), |it| it.state.members);
+            listed.map_or_else(|| identity.members.clone(), |listed| members_after(listed, &scan.entries));
         let is_listed = members.iter().any(|member| member.id == identity.member_id);
-        Ok(Stored { identity, log, applied: None, is_listed, members, corruption: Some(refusal) })
+        Ok(Stored {
+            identity,
+            log: scan.recovered,
+            applied: None,
+            is_listed,
+            members,
+            corruption: Some(refusal),
+        })
     }
 
     /// The index below which the directory has all entries.
@@ -125,6 +148,21 @@ impl Stored {
     pub fn others(&self) -> impl Iterator<Item = &Member> {
         self.members.iter().filter(|member| member.id != self.identity.member_id)
     }
+}
+
+async fn is_log_lost(
+    disk: &impl Disk,
+    scan: &Scan,
+    applied: Option<LogPosition>,
+    identity: &Identity,
+    config: &NodeConfig,
+) -> bool {
+    if applied.is_some() {
+        return scan.recovered.last.is_none() && scan.recovered.vote.is_none() && !config.force_new_cluster;
+    }
+    // A founder creates the checkpoint's folder after its log, and would begin an empty cluster again.
+    let has_folder = |names: Vec<String>| names.iter().any(|name| name == checkpoint::DIRECTORY);
+    !scan.has_segments && identity.is_founder && disk.list("").await.is_ok_and(has_folder)
 }
 
 fn members_after(mut members: Members, entries: &[LogEntry]) -> Vec<Member> {

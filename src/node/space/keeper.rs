@@ -68,13 +68,24 @@ impl<R: Runtime> Keeper<'_, R> {
     async fn look(&self, disk: &mut DiskWatch) -> Option<Shortage> {
         let memory = &self.guard.space.memory;
         memory.stranded_bytes.store(self.guard.consensus.stranded_bytes(), Ordering::Relaxed);
+        memory.tick();
         memory.read::<R>().await;
         self.budgets.fit(memory.last_reading());
         // The log may be on another disk.
         let (data, log) = (self.disk.free_bytes("").await, self.disk.free_bytes(wal::DIRECTORY).await);
         mutant!(LogDiskIgnored => let log = log.map(|_| u64::MAX));
-        let free_bytes = data.ok().into_iter().chain(log.ok()).min();
+        // What the checkpoint has set aside counts as free, also for the log if that seems to be on the same disk.
+        let (data, set_aside) =
+            (data.ok(), self.guard.consensus.reserved_bytes().min(self.config.segment_bytes));
+        let with_set_aside = |free: u64| match data {
+            Some(data) if data.abs_diff(free) < set_aside => free.saturating_add(set_aside),
+            _ => free,
+        };
+        let free_bytes = data.into_iter().chain(log.ok()).map(with_set_aside).min();
         let reserve_bytes = self.config.segment_bytes * RESERVED_SEGMENTS;
+        if free_bytes.is_some_and(|free_bytes| free_bytes < 2 * reserve_bytes) {
+            self.guard.consensus.note_short_disk();
+        }
         let is_disk_low = disk.is_low(free_bytes, reserve_bytes);
         let is_memory_low = memory.is_low() || self.guard.consensus.lacks_memory();
         is_memory_low.then_some(Shortage::Memory).or(is_disk_low.then_some(Shortage::Disk))

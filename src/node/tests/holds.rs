@@ -167,7 +167,7 @@ fn a_slow_watcher_gets_its_compacted_events_and_a_stalled_one_is_canceled() {
         drop(outputs);
         TestRuntime::sleep(Duration::from_secs(35)).await;
         let files = std::fs::read_dir(store.cluster.root.join("n0/checkpoint")).expect("a folder");
-        assert_eq!(files.count(), 10 + 1, "the tables of one round, and the manifest");
+        assert_eq!(files.count(), 2 * (10 + 1) + 1, "one round and the manifest, their copies, the reserve");
         assert_compacted(&mut stalled).await;
     });
 }

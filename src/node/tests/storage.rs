@@ -206,7 +206,9 @@ fn a_write_is_refused_if_any_of_its_paths_needs_a_lost_value() {
 #[test]
 fn a_leader_that_waits_for_a_value_gives_way() {
     block_on(async {
-        let (cluster, context) = (Cluster::new("lacks-value", 3), RequestContext::default());
+        let (mut cluster, context) = (Cluster::new("lacks-value", 3), RequestContext::default());
+        // Otherwise the log would have the value.
+        cluster.configs.iter_mut().for_each(|config| config.catchup_entries = 0);
         let mut nodes = three(&cluster).await;
         nodes[0].put(put("large", &"v".repeat(1000)), context).await.expect("a put");
         let leader = nodes[0].inspect_status().0.leader;
@@ -225,5 +227,40 @@ fn a_leader_that_waits_for_a_value_gives_way() {
                 .await;
         assert!(!matches!(applied, Some(Ok(_))), "no running member has the value");
         assert!(replaced.is_some(), "the other member leads");
+    });
+}
+
+#[test]
+fn an_entry_gets_a_corrupt_value_from_the_log() {
+    block_on(async {
+        let (cluster, large) = (Cluster::new("logged-value", 1), "v".repeat(1000));
+        let node = cluster.start(0).await;
+        node.put(put("large", &large), RequestContext::default()).await.expect("a put");
+        evict_all(&node).await;
+        corrupt(&node, "large");
+        node.propose_as_leader(Command::Put(keep_value("large"))).await.expect("it is applied");
+        assert_eq!(get(&node, "large").await, Some(large.into_bytes()));
+    });
+}
+
+#[test]
+fn leases_that_are_granted_during_a_large_delete_are_listed() {
+    block_on(async {
+        let (cluster, context) = (Cluster::new("listed", 1), RequestContext::default());
+        let node = cluster.start(0).await;
+        for number in 0..100 {
+            node.put(put(&format!("key{number}"), "v"), context).await.expect("a put");
+        }
+        TestRuntime::sleep(SLOW).await;
+        BLOCKING_TIME.set(SLOW);
+        let grants = async {
+            for id in 1..40 {
+                TestRuntime::sleep(SLOW / 20).await;
+                node.lease_grant(id, 600, context).await.expect("a lease");
+                assert!(node.granted_leases(context).await.expect("a list").0.contains(&id), "lease {id}");
+            }
+        };
+        let delete = DeleteRangeRequest { range: KeyRange::new("key", "kez"), prev_kv: false };
+        join(node.delete_range(delete, context), grants).await.0.expect("a delete");
     });
 }

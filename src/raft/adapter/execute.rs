@@ -9,6 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::execute_v2;
+use super::logged_value::repair_from_log;
 use super::replica::{AppliedEntry, Replica, ReplicaState};
 use super::type_config::{self, Entry, EntryPayload, StoredMembership};
 use crate::codec::decode_logged;
@@ -141,7 +142,7 @@ impl<R: Runtime> Replica<R> {
         envelope: Envelope,
         deletes_many: bool,
     ) -> io::Result<PreparedV3> {
-        let resolved = self.resolve(position, Arc::new(envelope.clone())).await?;
+        let resolved = self.resolve(wal, position, Arc::new(envelope.clone())).await?;
         if !deletes_many {
             sometimes!("a committed entry waits for a value on the disk");
             return Ok(PreparedV3 { envelope, resolved, executed: None });
@@ -164,10 +165,25 @@ impl<R: Runtime> Replica<R> {
         Ok(PreparedV3 { envelope, resolved, executed: Some(executed) })
     }
 
-    async fn resolve(&self, position: LogPosition, envelope: Arc<Envelope>) -> io::Result<Resolved> {
+    async fn resolve(
+        &self,
+        wal: &Wal<R>,
+        position: LogPosition,
+        envelope: Arc<Envelope>,
+    ) -> io::Result<Resolved> {
+        let mut searched = None;
         while !self.applied.is_closed() {
             let (state, envelope) = (self.lock().state.clone(), envelope.clone());
-            let resolved = self.values.with(move || state.resolve(&envelope, Reads::Blocking)).await;
+            let resolve = move || state.resolve(&envelope, Reads::Blocking);
+            let resolved = self.values.with(resolve.clone()).await;
+            if resolved.is_err()
+                && let Ok(Err(unread)) = R::spawn_blocking("values", resolve).await
+                && unread.is_damage()
+                && searched.replace(unread.record.revision()) != Some(unread.record.revision())
+                && repair_from_log(wal, &unread.record).await
+            {
+                continue;
+            }
             self.lacks_value.store(resolved.is_err(), Ordering::Relaxed);
             match resolved {
                 Ok(resolved) => return Ok(resolved),
@@ -184,7 +200,7 @@ impl<R: Runtime> Replica<R> {
                 }
                 Err(LoadError::Lost(text) | LoadError::Compacted(text)) => R::crash(&format!(
                     "the data directory is not usable: {} needs a value that is gone: {text}; replace this member, \
-                     or restore a backup if it is the only one",
+                     or salvage the other keys if it is the only one (docs/operate/recover.md, \"Salvage\")",
                     name(position)
                 )),
             }

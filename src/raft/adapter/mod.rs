@@ -8,6 +8,7 @@ mod execute;
 mod execute_v2;
 pub(super) mod inbox;
 pub(super) mod log_store;
+mod logged_value;
 pub(super) mod memory_wait;
 pub(super) mod network;
 mod observe;

@@ -1,6 +1,7 @@
 //! Feeds committed entries to a [`Preview`] while a large delete is applied on another thread.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use super::replica::{AppliedEntry, Previewed, Replica};
@@ -58,6 +59,7 @@ impl<R: Runtime> Replica<R> {
         #[cfg(mutants)]
         observe::<R>(position, envelope, &applied, preview.revision());
         self.set_preview(Some(Previewed { index: position.index, preview: preview.clone() }));
+        self.previewed_index.fetch_max(position.index, Ordering::Release);
         // These ticks start the time of a new lease, so its client must not learn of it later.
         if matches!(envelope.command, Command::LeaseTick(_) | Command::LeaseGrant { .. }) {
             sometimes!("a tick or a grant is answered during a large delete");

@@ -12,7 +12,7 @@ use super::apply_times::ApplyTimes;
 use super::inbox::Inbox;
 use super::type_config::{self, SnapshotMeta, StoredMembership};
 use super::v2_sink::{V2Batch, V2Sink};
-use crate::checkpoint::{Activity, Changes, Incoming, Tables};
+use crate::checkpoint::{Activity, Changes, CheckpointError, Incoming, Tables};
 use crate::metrics::{Counter, Histogram, Page};
 use crate::raft::applied_index::AppliedIndex;
 use crate::raft::peer::Peers;
@@ -168,8 +168,8 @@ pub struct Replica<R: Runtime> {
     pub checkpoint_requested: Notify,
     /// Notified when a save begins or ends.
     pub(super) save_progress: Notify,
-    /// Whether the last save has found the disk full.
-    pub(super) is_save_postponed: AtomicBool,
+    /// Whether the last save was refused, as by a full disk.
+    pub is_save_postponed: AtomicBool,
     /// The payload that may stay unsaved because checkpoints are slow, or 0.
     pub(super) slow_disk_bytes: AtomicU64,
     /// Notified when compaction left records to remove.
@@ -200,6 +200,8 @@ pub struct Replica<R: Runtime> {
     pub milestones: watch::Sender<Milestones>,
     /// Set while a large delete is applied. Invariant: it is ahead of `applied`, and has only committed entries.
     pub(in crate::raft) preview: watch::Sender<Option<Arc<Previewed>>>,
+    /// The last entry that any preview has had. Clients may know its outcome before it is applied.
+    pub previewed_index: AtomicU64,
     /// The last position in a durable checkpoint. Invariant: the log is purged no further.
     pub durable: watch::Sender<Option<LogPosition>>,
 }
@@ -226,6 +228,7 @@ impl<R: Runtime> Replica<R> {
             publishing: Mutex::new(()),
             milestones: watch::channel(Milestones::default()).0,
             preview: watch::channel(None).0,
+            previewed_index: AtomicU64::new(0),
             sink,
             v2_sink,
             inbox: Arc::new(tokio::sync::Mutex::new(Inbox::new(incoming))),
@@ -278,9 +281,9 @@ impl<R: Runtime> Replica<R> {
     }
 
     /// Notes that a received snapshot has found the disk full.
-    pub fn note_full_disk(&self, error: &impl std::fmt::Display) {
+    pub fn note_full_disk(&self, error: &CheckpointError) {
         if !self.snapshot_lacks_space() {
-            tracing::error!(%error, "the disk is full, so this member cannot catch up; free some space on it");
+            tracing::error!(%error, "{}", error.explain("this member cannot catch up"));
         }
         *lock(&self.snapshot_lacked_space) = Some(R::now());
     }
@@ -319,6 +322,8 @@ impl<R: Runtime> Replica<R> {
     /// Adds the checkpoint to the page of metrics.
     pub fn metrics(&self, page: &mut Page) {
         self.values.metrics(page);
+        page.gauge("etched_storage_checkpoint_failing", "1 while the member cannot save a checkpoint.")
+            .value(self.is_save_postponed.load(Ordering::Relaxed));
         page.counter("etcd_debugging_mvcc_db_compaction_keys_total", "Records removed after compactions.")
             .value(self.removed_records.get());
         page.counter("etcd_server_slow_apply_total", "Batches of log entries that took too long to apply.")

@@ -1,5 +1,6 @@
 //! Rewrites tables in the background: to return the space that compaction has freed, and to replace corrupt ones.
 
+use std::io::ErrorKind;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,6 +11,7 @@ use crate::runtime::channel::oneshot;
 use crate::runtime::{Instant, Runtime, select};
 use crate::state::View;
 use crate::types::{KeyValue, Reads, Revision};
+use crate::wal::Wal;
 
 /// Bytes that are copied in one step. Each waits for a turn of the member's thread, which takes long under load.
 const STEP_BYTES: usize = 4 << 20;
@@ -30,7 +32,7 @@ enum Failure {
 
 impl<R: Runtime> Replica<R> {
     /// Runs until its task is dropped.
-    pub async fn rewrite_tables(self: Arc<Self>) {
+    pub async fn rewrite_tables(self: Arc<Self>, wal: Wal<R>) {
         let mut skipped: Vec<(u64, Instant)> = Vec::new();
         loop {
             let requests = std::mem::take(&mut self.lock().rewrite_requests);
@@ -58,6 +60,11 @@ impl<R: Runtime> Replica<R> {
             }
             let sweep = self.checkpoint.lock().await.sweep();
             sweep.await;
+            if wal.is_full() {
+                self.checkpoint.lock().await.release_reserve().await;
+            } else {
+                self.checkpoint.lock().await.fill_reserve().await;
+            }
             requests.into_iter().for_each(|waiting| _ = waiting.send(has_space));
             self.values.forget_removed(&self.lock().state.view());
             select(self.activity.rewrite_due.notified(), R::sleep(SWEEP_INTERVAL)).await;
@@ -80,12 +87,19 @@ impl<R: Runtime> Replica<R> {
             Ok(()) => return Some(self.save().await),
             Err(failure) => failure,
         };
+        if matches!(&failure, Failure::Write(error) if error.is_disk_full()) {
+            let mut checkpoint = self.checkpoint.lock().await;
+            if checkpoint.release_reserve().await {
+                checkpoint.sweep().await;
+                return Some(true);
+            }
+        }
         skipped.extend(sources.into_iter().map(|number| (number, R::now())));
         match failure {
             Failure::Unreadable => Some(true),
-            Failure::Write(error) if error.is_disk_full() => {
+            Failure::Write(error) if error.is_refusal() => {
                 sometimes!("the rewrite of a table finds the disk full");
-                tracing::warn!(%error, "the disk is full, so a table was not rewritten; free some space on it");
+                tracing::warn!(%error, "{}", error.explain("a table was not rewritten"));
                 Some(false)
             }
             Failure::Write(error) => R::crash(&format!("a table cannot be rewritten: {error}")),
@@ -156,7 +170,14 @@ fn push_all<R: Runtime>(
             Ok(_) if record.summary().is_none() => rewrite.push(record, &[]),
             Ok(loaded) => rewrite.push(record, loaded.value()),
             // Its checksum stays the right one, so it is never served, and a later scrub asks for it again.
-            Err(_) => rewrite.push(record, &record.read_unverified().map_err(|_| Failure::Unreadable)?),
+            Err(_) => match record.read_unverified() {
+                Ok(corrupt) => rewrite.push(record, &corrupt),
+                Err(error) if error.kind() == ErrorKind::UnexpectedEof => {
+                    rewrite.push(record, &vec![0; record.value_len()])
+                }
+                // The disk may return it later, so the old table stays.
+                Err(_) => return Err(Failure::Unreadable),
+            },
         };
         pushed.map_err(Failure::Write)?;
     }

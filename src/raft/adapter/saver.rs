@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::replica::{Replica, ReplicaState};
 use super::type_config;
+use crate::checkpoint::CheckpointError;
 use crate::runtime::{Either, Runtime, select};
 
 /// Maximum time between checkpoints while the state changes.
@@ -27,6 +28,7 @@ const WORTHWHILE_BYTES: u64 = 512 << 10;
 impl<R: Runtime> Replica<R> {
     /// Runs until its task is dropped.
     pub async fn save_checkpoints(self: Arc<Self>) {
+        self.checkpoint.lock().await.update_copies(false).await;
         loop {
             let interval = if buggify!("early checkpoint") { INTERVAL / 50 } else { INTERVAL };
             if let Either::Second(()) = select(self.checkpoint_due.notified(), R::sleep(interval)).await {
@@ -41,7 +43,7 @@ impl<R: Runtime> Replica<R> {
         }
     }
 
-    /// Saves the current state. False if the disk is full. Must not be cancelled while the member goes on.
+    /// Saves the current state. False if the disk refuses it. Must not be cancelled while the member goes on.
     pub(super) async fn save(&self) -> bool {
         // Locked before the view is taken: a snapshot installed meanwhile must not be overwritten by an older view.
         let mut checkpoint = self.checkpoint.lock().await;
@@ -61,6 +63,10 @@ impl<R: Runtime> Replica<R> {
             }
             let membership = type_config::encode_stored(&meta.last_membership);
             if !mutant!(PurgeBeforeCheckpoint) {
+                saved = checkpoint.save(&view, position, membership.clone(), &changes, is_busy).await;
+            }
+            if saved.as_ref().is_err_and(CheckpointError::is_disk_full) && checkpoint.release_reserve().await
+            {
                 saved = checkpoint.save(&view, position, membership, &changes, is_busy).await;
             }
         }
@@ -72,11 +78,13 @@ impl<R: Runtime> Replica<R> {
         }
         match &saved {
             Ok(()) => {
+                // Before the log is purged, which makes the older copies useless.
+                checkpoint.update_copies(false).await;
                 self.lock().unreported = Some(meta);
                 applied.into_iter().for_each(|position| self.set_durable(position));
             }
-            Err(error) if error.is_disk_full() => {
-                tracing::error!(%error, "the disk is full, so no checkpoint was saved and the log grows; free some space on it");
+            Err(error) if error.is_refusal() => {
+                tracing::error!(%error, "{}", error.explain("no checkpoint was saved and the log grows"));
                 let mut replica = self.lock();
                 replica.add_unsaved(unsaved);
                 replica.changes.put_back(changes);

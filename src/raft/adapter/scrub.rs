@@ -10,7 +10,7 @@ use std::time::Duration;
 use super::replica::Replica;
 use crate::checkpoint::TableScrub;
 use crate::raft::values::Caching;
-use crate::runtime::Runtime;
+use crate::runtime::{Runtime, timeout};
 use crate::types::limits::SCRUB_INTERVAL_MS;
 use crate::types::{Reads, Revision};
 
@@ -25,7 +25,8 @@ impl<R: Runtime> Replica<R> {
     /// Runs until its task is dropped.
     pub async fn scrub(self: Arc<Self>) {
         loop {
-            R::sleep(Duration::from_millis(SCRUB_INTERVAL_MS)).await;
+            timeout::<R, _>(Duration::from_millis(SCRUB_INTERVAL_MS), self.activity.scrub_due.notified())
+                .await;
             mutant!(NothingScrubbed => continue);
             self.verify_records().await;
             self.verify_checkpoint().await;
@@ -50,7 +51,8 @@ impl<R: Runtime> Replica<R> {
 
     async fn verify_checkpoint(&self) {
         let numbers = {
-            let checkpoint = self.checkpoint.lock().await;
+            let mut checkpoint = self.checkpoint.lock().await;
+            checkpoint.update_copies(true).await;
             if checkpoint.needs_save_to_repair().await {
                 self.checkpoint_due.notify_one();
                 // The repair must not wait out the pause after a save that found the disk full.

@@ -297,7 +297,7 @@ impl<R: Runtime> RaftStateMachine<TypeConfig<R>> for StateMachine<R> {
             };
             match stored {
                 Ok(()) => break,
-                Err(error) if error.is_disk_full() => self.replica.note_full_disk(&error),
+                Err(error) if error.is_refusal() => self.replica.note_full_disk(&error),
                 Err(error) => R::crash(&format!(
                     "the checkpoint cannot store the snapshot at {}: {error}",
                     position.index

@@ -74,7 +74,7 @@ pub(in crate::raft) trait SnapshotHandler: Send {
 
 /// Accepts connections of other members. Runs until its task is dropped.
 pub(in crate::raft) async fn serve<R: Runtime>(
-    mut listener: SecureListener<R>,
+    listener: &mut SecureListener<R>,
     local: LocalMember,
     roster: Arc<Roster<R>>,
     handler: Arc<dyn RequestHandler>,

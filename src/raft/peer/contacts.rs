@@ -25,7 +25,14 @@ impl<R: Runtime> Contacts<R> {
             Ok(file) => {
                 let length = file.len().await?;
                 let bytes = file.read_at(0, usize::try_from(length).unwrap_or(usize::MAX)).await?;
-                contacts::decode(&bytes).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?
+                match contacts::decode(&bytes) {
+                    Ok(directories) => directories,
+                    // The member list has the same facts, except for members that have only just joined.
+                    Err(error) => {
+                        tracing::error!(%error, file = FILE, "the file is corrupt and is ignored; check the disk");
+                        BTreeMap::new()
+                    }
+                }
             }
             Err(error) if error.kind() == io::ErrorKind::NotFound => BTreeMap::new(),
             Err(error) => return Err(error),

@@ -95,7 +95,7 @@ impl LocalMember {
             "cluster id mismatch: the members belong to different clusters; check --initial-cluster and \
              --initial-cluster-token, and restore all members from the same snapshot"
                 .to_owned()
-        } else if hello.to != self.member_id {
+        } else if hello.to != self.member_id && hello.to != peer::ANY_MEMBER {
             "the address belongs to another member; check the peer URLs".to_owned()
         } else if hello.protocol.0 > peer::PROTOCOL.1 || hello.protocol.1 < peer::PROTOCOL.0 {
             let (theirs, ours) = (hello.protocol, peer::PROTOCOL);

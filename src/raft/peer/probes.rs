@@ -32,6 +32,7 @@ impl<R: Runtime> Peers<R> {
             lock(&self.links).retain(|(member, _), _| ids.contains(member));
             self.roster.accepted.end_removed(|member| self.roster.is_removed(member));
             self.roster.incarnations.forget(|member| self.roster.is_removed(member));
+            self.roster.traffic.forget(|member| self.roster.is_removed(member));
             self.roster.callbacks.expire();
             for member in ids.into_iter().filter(|id| *id != self.local.member_id) {
                 probes.push(self.probe(member, &handler));

@@ -107,6 +107,11 @@ impl TrafficByMember {
         lock(&self.0).entry(member).or_default().clone()
     }
 
+    /// Drops the metrics of removed members.
+    pub fn forget(&self, is_removed: impl Fn(u64) -> bool) {
+        lock(&self.0).retain(|member, _| !is_removed(*member));
+    }
+
     /// Adds the traffic with all members to the page.
     pub fn metrics(&self, page: &mut Page) {
         for (member, traffic) in &*lock(&self.0) {

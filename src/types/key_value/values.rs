@@ -17,6 +17,15 @@ pub(crate) enum Reads {
     Blocking,
 }
 
+/// Whether the disk or the file system reports the bytes as corrupt.
+pub(crate) fn is_unreadable(error: &io::Error) -> bool {
+    const EIO: i32 = 5;
+    /// ext4, XFS and btrfs return these two for a wrong checksum or structure.
+    const EBADMSG: i32 = 74;
+    const EUCLEAN: i32 = 117;
+    matches!(error.raw_os_error(), Some(EIO | EBADMSG | EUCLEAN))
+}
+
 /// A record whose value is not at hand.
 #[derive(Debug)]
 pub(crate) struct Unread {
@@ -39,9 +48,8 @@ impl Unread {
 
     /// Whether another read of the same bytes would fail too.
     pub fn is_damage(&self) -> bool {
-        const EIO: i32 = 5;
         matches!(self.error.kind(), io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof)
-            || self.error.raw_os_error() == Some(EIO)
+            || is_unreadable(&self.error)
     }
 }
 
@@ -187,6 +195,9 @@ impl KeyValue {
     pub(crate) fn settle(&self, place: Place) -> bool {
         let mut slot = self.large().expect("only a large value has a place").slot();
         let before = slot.place.replace(place);
+        if before.is_some() && std::mem::take(&mut slot.is_pinned) {
+            slot.value = None;
+        }
         before.is_none() && slot.value.is_some()
     }
 
@@ -202,7 +213,7 @@ impl KeyValue {
         is_missing
     }
 
-    /// Keeps the value of `loaded`, a loaded copy of this record, in memory until it is released.
+    /// Keeps the value of `loaded`, a loaded copy of this record, in memory until it moves or is released.
     pub(crate) fn keep(&self, loaded: &KeyValue) {
         let value = self.value_of_copy(loaded);
         let mut slot = self.large().expect("it has a loaded copy").slot();

@@ -1,7 +1,7 @@
 //! "Damaged logs": a member refuses one, `log dump` locates the damage, and `recover` removes exactly what follows it.
 
 use sim_check::disk_log::segments;
-use sim_check::{Violation, durable_until, last_batch, violation};
+use sim_check::{Checked, Violation, durable_until, last_batch, violation};
 use sim_workloads::counters::Counter;
 use sim_world::{Files, NodeId};
 
@@ -42,18 +42,13 @@ impl Operator {
     /// Damages the log in a copy of `intact`, and repairs it. `None` if the log is too short for that, or beyond repair.
     pub async fn repair_log(&mut self, node: NodeId, intact: &Files) -> Result<Option<Files>, Violation> {
         let Some((damage, segment, damaged)) = self.damage_log(intact) else { return Ok(None) };
+        if let Some(mended) = self.mend_log(node, intact, &damaged).await? {
+            return Ok(Some(mended));
+        }
         self.refuse_start(&format!("a damaged log ({damage:?} at {segment})"), node, &damaged).await?;
         let (path, mut files) = (self.console.path(node), in_folder(node, &damaged));
         if damage == Damage::FlippedBit {
-            let dump = self.console.run(&format!("log dump {path}"), &files, Mishap::None).await;
-            let first = dump.lines().find(|line| line["kind"] == "damage").unwrap_or_default();
-            if dump.code != Some(1) || first["file"].as_str() != segment.strip_prefix("member/wal/") {
-                violation!(
-                    RUNBOOK,
-                    "{segment} is damaged, but `log dump` reports {first} and exits with {:?}",
-                    dump.code
-                );
-            }
+            self.expect_dump(&path, &files, &segment).await?;
         }
         let mut before_damage = damaged.clone();
         before_damage.retain(|path, _| *path <= segment);
@@ -89,6 +84,49 @@ impl Operator {
         self.succeed(&command, &repair.files).await?.expect("The log is not corrupt.")?;
         self.run.count(Counter::LogsRepaired, 1);
         Ok(Some(repaired))
+    }
+
+    async fn expect_dump(&mut self, path: &str, files: &Files, segment: &str) -> Checked {
+        let dump = self.console.run(&format!("log dump {path}"), files, Mishap::None).await;
+        let first = dump.lines().find(|line| line["kind"] == "damage").unwrap_or_default();
+        if dump.code != Some(1) || first["file"].as_str() != segment.strip_prefix("member/wal/") {
+            violation!(
+                RUNBOOK,
+                "{segment} is damaged, but `log dump` reports {first} and exits with {:?}",
+                dump.code
+            );
+        }
+        Ok(())
+    }
+
+    /// The directory after a repair that claims to have lost nothing, which must be true. Otherwise `None`.
+    async fn mend_log(
+        &mut self,
+        node: NodeId,
+        intact: &Files,
+        damaged: &Files,
+    ) -> Result<Option<Files>, Violation> {
+        let command = format!("recover {}", self.console.path(node));
+        let repair = self.console.run(&command, &in_folder(node, damaged), Mishap::None).await;
+        if !repair.text.contains("nothing is lost") {
+            return Ok(None);
+        }
+        let mut mended = repair.expect_success(RUNBOOK)?.folder(node);
+        // The next start would remove them.
+        mended.retain(|path, _| !path.ends_with(".log") || !damaged.contains_key(path));
+        let (before, after) = (read_log(intact), read_log(&mended));
+        if after.last() != before.last()
+            || !before.terms().collect::<Vec<_>>().ends_with(&after.terms().collect::<Vec<_>>())
+        {
+            violation!(
+                RUNBOOK,
+                "a repair without loss left the log up to {:?}, not {:?}",
+                after.last(),
+                before.last()
+            );
+        }
+        self.run.count(Counter::LogsRepaired, 1);
+        Ok(Some(mended))
     }
 
     /// The kind of damage, its segment, and the directory with it.

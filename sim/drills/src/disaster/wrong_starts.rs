@@ -98,7 +98,9 @@ impl Operator {
             self.refuse_start("a damaged identity", owner, &directory).await?;
         }
         let mut directory = own.clone();
-        if let Some(checkpoint) = directory.get_mut("member/checkpoint/manifest") {
+        directory.remove("member/checkpoint/manifest.copy");
+        if let Some(checkpoint) = directory.get_mut("member/checkpoint/manifest").filter(|_| needs_checkpoint)
+        {
             checkpoint.truncate(self.random.between(1, checkpoint.len() as u64 - 1) as usize);
             self.refuse_start("a truncated checkpoint", owner, &directory).await?;
         }

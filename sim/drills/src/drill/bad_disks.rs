@@ -123,18 +123,19 @@ fn damaged_copies(intact: &Files) -> Vec<(&'static str, Files, &'static str)> {
         files.get_mut(path).into_iter().for_each(edit);
         files
     };
-    let lose_last_batch = |image: &mut Vec<u8>| {
-        let start = last_batch(older, image).map_or(0, |batch| batch.start);
-        image[start / 512 * 512..].fill(0);
-    };
+    // Damage that costs no entry is repaired instead (`rebuilds`). This half has one that the checkpoint lacks.
+    let middle = last_batch(older, &intact[older]).map_or(0, |batch| batch.end / 1024 * 512);
     vec![
-        ("a lost end of an older segment", edited(older, &lose_last_batch), "corrupt at offset"),
-        ("a short segment", edited(older, &|image| image.truncate(image.len() - 512)), "and now has"),
+        (
+            "a lost end of an older segment",
+            edited(older, &|image| image[middle..].fill(0)),
+            "corrupt at offset",
+        ),
+        ("a short segment", edited(older, &|image| image.truncate(middle)), "and now has"),
         ("a copied segment", edited(older, &|image| image.clone_from(&intact[newest])), "is not usable"),
         ("a missing segment", without(older), "are missing"),
         ("no newest segment", without(newest), "the newest segment is missing"),
         ("no log", without(".log"), "is missing"),
-        ("no checkpoint", without(CHECKPOINT), "missing or older than its log"),
         ("no identity", without(IDENTITY), "no file identity"),
         ("a changed identity", edited(IDENTITY, &|bytes| bytes[20] ^= 1), "is not usable"),
     ]

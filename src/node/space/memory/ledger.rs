@@ -31,6 +31,9 @@ const OUTDATED_PART: u64 = 8;
 /// ... but readings are too slow for every small entry.
 const MIN_OUTDATED_BYTES: u64 = 512 << 10;
 
+/// A store that leaves just the reserve has worked before a burst, and must work again after this time.
+const CALM_SECONDS: u32 = 15;
+
 /// The eighths of the reserve that must be left.
 #[derive(Clone, Copy)]
 enum Line {
@@ -62,6 +65,7 @@ fn whole_reserve(memory: MachineMemory) -> u64 {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Store {
     pub bytes: u64,
+    pub records: u64,
     /// Kept free, because an expiry cannot be refused.
     pub expiry_bytes: u64,
     pub compact_revision: i64,
@@ -87,6 +91,8 @@ pub struct Ledger {
     overdraft: Growth,
     store: Store,
     is_low: bool,
+    /// The seconds for which memory has counted as low although the whole reserve was free.
+    calm_seconds: u32,
     /// The size of the store when memory became low.
     full_bytes: Option<u64>,
     /// Whether the store has shrunk since, but the process has not. The allocator then has gaps for new records, so
@@ -101,7 +107,8 @@ impl Ledger {
         self.taken
     }
 
-    /// Notes a reading. Low memory ends only when half as much again is free, so that it does not come and go.
+    /// Notes a reading. So that low memory does not come and go, it ends only when half as much again is free, or when
+    /// the reserve has been free for a while.
     pub fn read(&mut self, memory: Option<MachineMemory>, taken: u64) {
         self.reading = memory.map(|memory| (memory, taken));
         let Some(reserve) = memory.filter(|_| self.is_major(0)).map(whole_reserve) else {
@@ -117,10 +124,19 @@ impl Ledger {
         let least_shrinkage = if self.has_gaps { 1 } else { reserve / 2 };
         self.has_gaps = self.full_bytes.is_some_and(|full| store + least_shrinkage <= full);
         let level = self.room().map_or(reserve, |room| room.reserve);
-        self.is_low = spare < if self.is_low { level + level / 2 } else { level };
+        if spare < level || !self.is_low {
+            self.calm_seconds = 0;
+        }
+        self.is_low =
+            spare < if self.is_low && self.calm_seconds < CALM_SECONDS { level + level / 2 } else { level };
         if self.is_low {
             self.full_bytes = self.full_bytes.max(Some(store));
         }
+    }
+
+    /// Call this about once per second.
+    pub fn tick(&mut self) {
+        self.calm_seconds += u32::from(self.is_low);
     }
 
     /// Forgets a shortage. Under an alarm the deletes still count, because other members may be short.
@@ -132,18 +148,15 @@ impl Ledger {
 
     /// Notes a published state, whose entries have now taken their memory.
     pub fn published(&mut self, store: Store) {
-        self.taken += std::mem::take(&mut self.applying);
-        self.overdraft.puts =
-            self.overdraft.puts.saturating_sub(self.store.bytes.saturating_sub(store.bytes));
+        let applied = std::mem::take(&mut self.applying);
+        self.taken += applied;
+        // Only what stays in the store uses up the allowance. Large values pass, and the saver limits how many at a time.
+        let [before, after] = [self.store, store].map(|it| Growth::of_store(it.records, it.bytes));
+        self.overdraft.puts = self.overdraft.puts.saturating_sub((before + applied).saturating_sub(after));
         if store.compact_revision > self.store.compact_revision {
             self.overdraft.deletes = 0;
         }
         self.store = store;
-    }
-
-    /// Notes that a checkpoint has freed `bytes` of large values, whose size never shows in the store.
-    pub fn saved(&mut self, bytes: u64) {
-        self.overdraft.puts = self.overdraft.puts.saturating_sub(bytes);
     }
 
     pub fn is_known(&self) -> bool {

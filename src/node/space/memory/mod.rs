@@ -87,6 +87,11 @@ impl Memory {
         self.is_starting.store(false, Ordering::Relaxed);
     }
 
+    /// See [`Ledger::tick`].
+    pub fn tick(&self) {
+        self.ledger().tick();
+    }
+
     /// Whether the last reading has found memory low.
     pub fn is_low(&self) -> bool {
         self.ledger().is_low()
@@ -103,8 +108,10 @@ impl Memory {
 
     /// Notes a published state. Returns whether a reading is due, because memory seems to have become low.
     pub fn published(&self, view: &View) -> bool {
+        let bytes = view.resident_bytes() + self.stranded_bytes.load(Ordering::Relaxed);
         let store = Store {
-            bytes: view.resident_bytes() + self.stranded_bytes.load(Ordering::Relaxed),
+            bytes,
+            records: view.record_count() as u64,
             expiry_bytes: view.expiry_bytes(),
             compact_revision: view.compact_revision(),
             is_out_of_space: view.is_out_of_space(),
@@ -131,9 +138,7 @@ impl Memory {
         }
         let taken = self.ledger().taken();
         let memory = R::spawn_blocking("memory", R::memory).await.ok().flatten();
-        let mut ledger = self.ledger();
-        ledger.saved(self.cache.take_saved_bytes());
-        ledger.read(memory, taken);
+        self.ledger().read(memory, taken);
     }
 
     /// Promises memory to a command that needs no closer look.

@@ -10,25 +10,30 @@ use crate::runtime::MachineMemory;
 /// that can be dropped.
 const VERSION_1: Groups = Groups {
     folder: "/sys/fs/cgroup/memory",
-    files: ["memory.limit_in_bytes", "memory.usage_in_bytes"],
+    limits: &["memory.limit_in_bytes"],
+    usage: "memory.usage_in_bytes",
     caches: &["total_active_file", "total_inactive_file"],
 };
 const VERSION_2: Groups = Groups {
     folder: "/sys/fs/cgroup",
-    files: ["memory.max", "memory.current"],
+    // Above `memory.high`, the kernel throttles a process until it is as good as dead.
+    limits: &["memory.max", "memory.high"],
+    usage: "memory.current",
     caches: &["active_file", "inactive_file", "slab_reclaimable"],
 };
 
 struct Groups {
     folder: &'static str,
-    files: [&'static str; 2],
+    limits: &'static [&'static str],
+    usage: &'static str,
     caches: &'static [&'static str],
 }
 
-/// The memory of this process now. `None` if the operating system has no `/proc`.
+/// The memory of this process now.
 pub fn memory() -> Option<MachineMemory> {
-    let machine = of_machine(&fs::read_to_string("/proc/meminfo").ok()?)?;
-    let own = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
+    let machine =
+        fs::read_to_string("/proc/meminfo").ok().and_then(|it| of_machine(&it)).or_else(without_meminfo)?;
+    let own = fs::read_to_string("/proc/self/cgroup").unwrap_or_else(|_| "0::/\n1:memory:/".to_owned());
     let limits = own.lines().filter_map(group).flat_map(|(groups, path)| {
         // The limits of all groups above count as well. In a container the path may not exist, but the root does.
         Path::new(path).ancestors().filter_map(move |path| groups.read(path)).collect::<Vec<_>>()
@@ -42,8 +47,19 @@ pub fn memory() -> Option<MachineMemory> {
 /// The limit of `ulimit -m`. Linux does not enforce it, so it sets a limit where there are no control groups.
 fn of_process() -> Option<MachineMemory> {
     let limit = rlimit::Resource::RSS.get_soft().ok().filter(|limit| *limit != rlimit::INFINITY)?;
-    let used_kib = number(&fs::read_to_string("/proc/self/status").ok()?, "RssAnon:")?;
-    Some(of_group(limit, used_kib * 1024, &[]))
+    Some(of_group(limit, own_bytes()?, &[]))
+}
+
+fn own_bytes() -> Option<u64> {
+    Some(number(&fs::read_to_string("/proc/self/status").ok()?, "RssAnon:")? * 1024)
+}
+
+/// The machine's memory where `/proc/meminfo` is hidden, as by systemd's `ProcSubset=pid`. What other processes use
+/// cannot be told from the page cache then.
+#[expect(unsafe_code, reason = "the function takes no pointer")]
+fn without_meminfo() -> Option<MachineMemory> {
+    let pages = u64::try_from(unsafe { libc::sysconf(libc::_SC_PHYS_PAGES) }).ok()?;
+    Some(of_group(pages * rustix::param::page_size() as u64, own_bytes().unwrap_or(0), &[]))
 }
 
 /// The kind of groups and the path in a line of `/proc/self/cgroup`, if that group can limit memory.
@@ -61,11 +77,16 @@ impl Groups {
     /// The limit of one group. `None` if it has none.
     fn read(&self, path: &Path) -> Option<MachineMemory> {
         let folder = Path::new(self.folder).join(path.strip_prefix("/").unwrap_or(path));
-        let text = |name: &str| fs::read_to_string(folder.join(name)).ok();
-        let [total_bytes, used] = self.files.map(|name| text(name)?.trim().parse::<u64>().ok());
+        self.limit(|name| fs::read_to_string(folder.join(name)).ok())
+    }
+
+    /// The same from the `text` of its files.
+    fn limit(&self, text: impl Fn(&str) -> Option<String>) -> Option<MachineMemory> {
+        let bytes = |name: &str| text(name)?.trim().parse::<u64>().ok();
+        let total_bytes = self.limits.iter().filter_map(|name| bytes(name)).min()?;
         let stat = text("memory.stat")?;
         let caches: Vec<u64> = self.caches.iter().filter_map(|name| number(&stat, name)).collect();
-        Some(of_group(total_bytes?, used?, &caches))
+        Some(of_group(total_bytes, bytes(self.usage)?, &caches))
     }
 }
 
@@ -89,6 +110,34 @@ fn number(text: &str, name: &str) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_lower_of_both_limits_of_a_group_counts() {
+        for (max, high, total) in [
+            ("max", "max", None),
+            ("900", "max", Some(900)),
+            ("max", "700", Some(700)),
+            ("900", "700", Some(700)),
+        ] {
+            let text = |name: &str| {
+                Some(
+                    match name {
+                        "memory.max" => max,
+                        "memory.high" => high,
+                        _ => "100",
+                    }
+                    .to_owned()
+                        + "\n",
+                )
+            };
+            assert_eq!(VERSION_2.limit(text).map(|it| it.total_bytes), total);
+        }
+    }
+
+    #[test]
+    fn the_size_of_the_machine_is_known_without_meminfo() {
+        assert!(without_meminfo().unwrap().total_bytes >= memory().unwrap().total_bytes);
+    }
 
     #[test]
     fn the_memory_of_the_machine_is_read() {

@@ -19,11 +19,10 @@ pub fn prefer_short_slices() {
     }
 }
 
-/// systemd kills a service for a system call that its filter denies. Container runtimes return an error.
+/// A seccomp filter may kill the process for a system call that it denies, and there is no way to ask it.
 fn may_be_killed() -> bool {
     let is_unfiltered = |status: String| status.lines().any(|line| line == "Seccomp:\t0");
-    std::env::var_os("INVOCATION_ID").is_some()
-        && !std::fs::read_to_string("/proc/thread-self/status").is_ok_and(is_unfiltered)
+    !std::fs::read_to_string("/proc/thread-self/status").is_ok_and(is_unfiltered)
 }
 
 #[expect(unsafe_code, reason = "the call writes at most `size` bytes, and any bytes are a valid value")]

@@ -4,7 +4,7 @@
 use std::fs::{DirBuilder, Metadata, OpenOptions, TryLockError};
 use std::io;
 use std::ops::Range;
-use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt, symlink};
+use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt, lchown, symlink};
 use std::path::{Path, PathBuf};
 
 use rustix::fs::{FallocateFlags, fallocate, fsync, statvfs};
@@ -27,6 +27,20 @@ pub fn open_options(mode: u32) -> OpenOptions {
 /// Creates a directory and its parents with the permissions `mode`, if they are missing.
 pub fn create_directory(path: &Path, mode: u32) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(mode).create(path)
+}
+
+/// Gives what root has created to the owner of its folder, so that an offline command does not lock the service out.
+pub fn inherit_owner(path: &Path) -> io::Result<()> {
+    let Some(folder) = path.parent().filter(|_| rustix::process::geteuid().is_root()) else { return Ok(()) };
+    let folder = Path::new(".").join(folder).metadata()?;
+    if folder.uid() == 0 || path.symlink_metadata()?.uid() != 0 {
+        return Ok(());
+    }
+    match lchown(path, Some(folder.uid()), Some(folder.gid())) {
+        // Root in a container may lack the capability or the user ID, and is then the service itself.
+        Err(error) if matches!(Errno::from_io_error(&error), Some(Errno::PERM | Errno::INVAL)) => Ok(()),
+        changed => changed,
+    }
 }
 
 pub fn read_at(file: &RawFile, offset: u64, buffer: &mut [u8]) -> io::Result<usize> {

@@ -29,6 +29,11 @@ pub fn create_directory(path: &Path, _mode: u32) -> io::Result<()> {
     std::fs::create_dir_all(path)
 }
 
+/// New files inherit the access rights of their folder anyway.
+pub fn inherit_owner(_path: &Path) -> io::Result<()> {
+    Ok(())
+}
+
 pub fn read_at(file: &RawFile, offset: u64, buffer: &mut [u8]) -> io::Result<usize> {
     file.seek_read(buffer, offset)
 }

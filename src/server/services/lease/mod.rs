@@ -42,7 +42,7 @@ pub async fn call<R: Runtime>(
         Method::TimeToLive => time_to_live(node, body.read(node).await?, context).await,
         Method::Leases => {
             let pb::LeaseLeasesRequest {} = body.read(node).await?;
-            let (ids, header) = node.leases(context).map_err(status)?;
+            let (ids, header) = node.granted_leases(context).await.map_err(status)?;
             let leases = ids.into_iter().map(|id| pb::LeaseStatus { id }).collect();
             let header = Some(response_header(&header));
             sized_response(node, context, &pb::LeaseLeasesResponse { header, leases })

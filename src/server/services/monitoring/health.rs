@@ -5,12 +5,13 @@ use http::{Response, StatusCode};
 use http_body_util::Full;
 
 use super::{PLAIN_TEXT, parameters, respond};
-use crate::node::{DIVERGED, Node, STALLED};
+use crate::node::{DIVERGED, LOST_VALUES, Node, STALLED};
 use crate::runtime::Runtime;
 use crate::types::AlarmKind;
 
 /// Healthy if there is no alarm, the disk responds, the member knows a leader and a linearizable read works. With `serializable=true` a
-/// member without an alarm is healthy if it responds at all. `exclude=NOSPACE` ignores that alarm.
+/// member without an alarm is healthy if it responds at all. `exclude=NOSPACE` ignores that alarm, and
+/// `exclude=DATALOSS` lost values.
 pub async fn serve<R: Runtime>(node: &Node<R>, query: &str) -> Response<Full<Bytes>> {
     let is_local =
         parameters(query).find(|(name, _)| *name == "serializable") == Some(("serializable", "true"));
@@ -22,6 +23,9 @@ pub async fn serve<R: Runtime>(node: &Node<R>, query: &str) -> Response<Full<Byt
         _ if node.has_diverged() => Some(DIVERGED.to_owned()),
         Some(alarm) => Some(reason_of(alarm.kind).to_owned()),
         None if is_local => None,
+        None if node.has_lost_values() && !parameters(query).any(|it| it == ("exclude", "DATALOSS")) => {
+            Some(LOST_VALUES.to_owned())
+        }
         None => fault(node).await,
     };
     node.metrics().count_health(reason.is_none());

@@ -119,9 +119,33 @@ fn an_exhausted_member_applies_puts_only_as_the_store_shrinks() {
     let mut it = ledger(store(900), 0);
     assert_eq!([1, 1, 1].map(|mib| it.take(puts(mib))), [true, true, false]);
     assert!(it.take(Growth::default()), "alarms and compactions take nothing");
-    it.published(store(899));
+    it.published(store(902));
+    assert!(!it.take(puts(1)));
+    it.published(store(901));
     assert_eq!([1, 1].map(|mib| it.take(puts(mib))), [true, false]);
     assert!(ledger(store(100), 0).take(puts(24)), "other programs use the memory");
+}
+
+#[test]
+fn puts_that_leave_nothing_in_memory_never_use_up_the_allowance() {
+    let mut it = ledger(store(900), 0);
+    for _ in 0..10_000 {
+        assert!(it.take(puts(1)));
+        it.published(store(900));
+    }
+}
+
+#[test]
+fn low_memory_ends_once_the_reserve_has_stayed_free() {
+    let mut it = ledger(store(900), 0);
+    let low = it.last_reading().unwrap();
+    let enough = MachineMemory { available_bytes: whole_reserve(low), ..low };
+    for _ in 0..CALM_SECONDS {
+        assert!(it.is_low());
+        it.tick();
+        it.read(Some(enough), it.taken());
+    }
+    assert!(!it.is_low());
 }
 
 #[test]

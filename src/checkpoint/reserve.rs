@@ -1,0 +1,47 @@
+//! Disk space that is set aside, because freeing space first takes some: a delete needs a log segment, dropping a table
+//! needs a new manifest, and shrinking a table needs a copy of its live records.
+
+use std::io;
+use std::sync::atomic::Ordering;
+
+use super::folder::Folder;
+use crate::runtime::{Disk, File, OpenMode, Runtime};
+
+/// It has no content, and nothing depends on its existence.
+pub(super) const FILE: &str = "reserve";
+/// The reserve is a multiple of this part of a table, so that its size rarely changes.
+const STEP_PART: u64 = 8;
+
+#[derive(Default)]
+pub(super) struct Reserve {
+    /// The length of the file, once this process has set it.
+    bytes: Option<u64>,
+}
+
+impl Reserve {
+    /// Reserves the size of one table, or of all if that is less. A failure leaves the rest to the next call.
+    pub async fn fill<R: Runtime>(&mut self, folder: &Folder<R>) {
+        let ((live, garbage), table_bytes) = (folder.activity.live_and_garbage_bytes(), folder.table_bytes());
+        let step = table_bytes.div_ceil(STEP_PART);
+        let wanted = (live + garbage).clamp(1, table_bytes).next_multiple_of(step);
+        if self.bytes != Some(wanted) {
+            self.bytes = resize(&folder.disk, wanted).await.ok();
+            folder.activity.reserved_bytes.store(self.bytes.unwrap_or(0), Ordering::Relaxed);
+        }
+    }
+
+    /// Returns whether that has freed any space.
+    pub async fn release<R: Runtime>(&mut self, folder: &Folder<R>) -> bool {
+        folder.activity.reserved_bytes.store(0, Ordering::Relaxed);
+        let is_freed = self.bytes.replace(0) != Some(0) && folder.disk.remove(FILE).await.is_ok();
+        sometimes!("a full disk takes the reserve", is_freed);
+        is_freed
+    }
+}
+
+/// Returns the new length, which is less than `wanted` on a full disk.
+async fn resize(disk: &impl Disk, wanted: u64) -> io::Result<u64> {
+    let file = disk.open(FILE, OpenMode::Create).await?;
+    let length = wanted.min(file.len().await?.saturating_add(disk.free_bytes("").await?));
+    file.set_len(length).await.map(|()| length)
+}
