@@ -9,6 +9,9 @@ use crate::types::{
     Error, KeyValue, KeyValueFields, RangeRequest, RangeResponse, Reads, SortOrder, SortTarget, Unread,
 };
 
+/// Fewer records are not worth a sort before the end.
+const MIN_SORTED: usize = 16;
+
 impl Store {
     /// Reads a range. `newest` is the newest visible revision: inside a transaction that has written,
     /// it is the store's revision plus one. A sort by value may read values, like [`KeyValue::value`].
@@ -27,14 +30,22 @@ impl Store {
             Ok(cursor) => cursor,
             Err(error) => return Ok(Err(error)),
         };
-        let mut kvs = Vec::new();
+        let (mut kvs, mut found, limit) = (Vec::new(), 0, usize::try_from(request.limit).unwrap_or(0));
+        // These sorts are stable and read nothing, so what falls beyond the limit can go early.
+        let is_by_field =
+            matches!(request.sort_target, SortTarget::Version | SortTarget::Create | SortTarget::Mod);
+        let max_records =
+            if is_by_field && limit > 0 { limit.saturating_mul(4).max(MIN_SORTED) } else { usize::MAX };
         cursor.step(self, usize::MAX, |record| {
+            found += 1;
             kvs.push(record.clone());
+            if kvs.len() >= max_records && sort(&mut kvs, request, reads).is_ok() {
+                kvs.truncate(limit);
+            }
             true
         });
         sort(&mut kvs, request, reads)?;
-        let more = is_cut(request.limit, kvs.len());
-        let limit = usize::try_from(request.limit).unwrap_or(0);
+        let more = is_cut(request.limit, found);
         if limit > 0 {
             kvs.truncate(limit);
         }

@@ -127,6 +127,7 @@ struct Inner<R: Runtime> {
     integrity: Arc<Integrity>,
     slow_requests: SlowLog,
     budgets: Budgets,
+    scratch: read::scratch::Scratch,
     /// Number of client connections so far.
     connections: AtomicU64,
     shown: read::at_leader::ShownRevision,

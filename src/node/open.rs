@@ -12,6 +12,7 @@ use super::metrics::Metrics;
 use super::open_error::OpenError;
 use super::pending::PendingProposals;
 use super::published::Published;
+use super::read::scratch::Scratch;
 use super::sharing::budgets::{Budgets, Sizes};
 use super::sharing::slots::WorkSlots;
 use super::space::{self, Space};
@@ -28,8 +29,8 @@ use crate::state::{State, View};
 use crate::tls::{SecureListener, SecureNet};
 use crate::types::limits::GRPC_OVERHEAD_BYTES;
 
-/// Slow reads that may wait for each slot.
-const READS_PER_SLOT: usize = 1024;
+/// Slow reads that may wait.
+const WAITING_READS: usize = 1024;
 
 impl<R: Runtime> Node<R> {
     /// Opens the member in the data directory `disk`, or creates it, and starts it. The node accepts requests
@@ -60,6 +61,7 @@ impl<R: Runtime> Node<R> {
         let sinks = (sink.clone() as _, v2.clone().map(|hub| hub as _));
         let opened = Consensus::open_with(consensus_config, net.clone(), listeners, storage, sinks);
         let consensus = opened.await.map_err(OpenError::from)?;
+        let budgets = budgets::<R>(&config);
         let node = Node {
             user_name: None,
             inner: Arc::new(Inner {
@@ -78,10 +80,11 @@ impl<R: Runtime> Node<R> {
                 v2,
                 integrity: sink.integrity.clone(),
                 slow_requests: slow_requests(&config),
-                budgets: budgets::<R>(&config),
+                scratch: Scratch::new(budgets.reads().bytes()),
+                budgets,
                 connections: AtomicU64::new(0),
                 shown: Default::default(),
-                slow_reads: WorkSlots::new(config.slow_reads_at_a_time, READS_PER_SLOT),
+                slow_reads: WorkSlots::new(config.slow_reads_at_a_time, WAITING_READS),
                 config,
                 disk,
                 net,

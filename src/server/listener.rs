@@ -17,7 +17,7 @@ use crate::node::sharing::budgets::Budgets;
 use crate::pages::Pages;
 use crate::runtime::channel::{oneshot, watch};
 use crate::runtime::connections::{Connections, Usage};
-use crate::runtime::{ConnectionErrors, Either, Listener, Runtime, Stream, select, timeout};
+use crate::runtime::{ConnectionErrors, Either, Listener, Runtime, Stream, select, timeout, yield_to_io};
 
 /// Time for all connections to end when the member stops. Covers the transfer of leadership, open requests
 /// and the last responses to watchers.
@@ -85,8 +85,7 @@ async fn serve_with<R: Runtime, L: Listener, H: Handler>(
     let _batcher = R::spawn("write batcher", async move { match batcher.run().await {} });
     // Each connection holds the sender that ends it gracefully when it is dropped. They have no common channel,
     // because HTTP/1.1 connections poll the receiver at every wake.
-    let mut connections =
-        Connections::<oneshot::Sender<()>>::new(options.max_connections.min(budgets.max_connections()));
+    let mut connections = Connections::<oneshot::Sender<()>>::new(options.max_connections);
     let refusals = Arc::new(ConnectionErrors::default());
     let mut stopping = pin!(stopping);
     loop {
@@ -110,6 +109,8 @@ async fn serve_with<R: Runtime, L: Listener, H: Handler>(
                     }
                 });
                 connections.add(task, usage, stop);
+                // A connection that has given way frees its memory only when it runs.
+                yield_to_io::<R>().await;
             }
             Either::Second(Ok(stream)) => drop(stream),
             Either::Second(Err(error)) => {

@@ -13,6 +13,7 @@ use tonic::body::Body;
 use super::ServerOptions;
 use super::gateway;
 use super::http::handler::Handler;
+use super::http::long_query::LongQuery;
 use super::http::request_body::RequestBody;
 use super::router::is_grpc;
 use super::services::profile;
@@ -59,7 +60,9 @@ impl<R: Runtime, H: Handler> PlainHttp<R, H> {
         let route = gateway::route(request.uri().path()).filter(|_| self.shared.options.has_gateway);
         let mut response = match route.map(str::to_owned) {
             _ if request.method() == Method::OPTIONS => Response::new(EitherBody::Right(Body::empty())),
-            _ if let Some(location) = clean_location(request.uri()) => {
+            _ if let Some(location) = clean_location(request.uri())
+                && request.extensions().get::<LongQuery>().is_none() =>
+            {
                 let mut redirect = refuse(StatusCode::TEMPORARY_REDIRECT, String::new());
                 redirect.headers_mut().insert(header::LOCATION, location);
                 redirect

@@ -30,6 +30,7 @@ use super::http::request_body::RequestBody;
 use super::services::auth::Auth;
 use super::services::cluster::Cluster;
 use super::services::election::Election;
+use super::services::election_leader;
 use super::services::health::Health;
 use super::services::http_endpoints;
 use super::services::kv;
@@ -91,6 +92,9 @@ impl<R: Runtime> Router<R> {
             _ if request.uri().path() == snapshot::PATH => {
                 snapshot::call(node, request).await.unwrap_or_else(Status::into_http)
             }
+            _ if election_leader::PATHS.contains(&request.uri().path()) => {
+                election_leader::call(node, request).await.unwrap_or_else(Status::into_http)
+            }
             _ => self.call_generated(request).await,
         }
     }
@@ -141,7 +145,7 @@ impl<R: Runtime> Router<R> {
         // A large response counts towards the read budget, like those of the other services.
         let message = response.into_body().collect().await.map(|body| body.to_bytes());
         message
-            .and_then(|message| bytes_response(&services.node, context, message[PREFIX_BYTES..].to_vec()))
+            .and_then(|message| bytes_response(&services.node, context, &message[PREFIX_BYTES..]))
             .unwrap_or_else(Status::into_http)
     }
 }

@@ -45,10 +45,16 @@ impl State {
             return Err(Refusal::Unsupported);
         } else if matches!(command, Command::Write(..)) && self.alarms.has(AlarmKind::CORRUPT) {
             return Err(Error::Corrupt.into());
-        } else if command.space_bytes() > 0 && self.is_out_of_space() {
+        } else if command.space_bytes() > 0 && self.is_out_of_space() && !self.is_essential_v2(command) {
             return Err(Error::NoSpace.into());
         }
         Arc::make_mut(&mut self.v2).apply(command, self.leases.clock(), &mut self.v2_changes)
+    }
+
+    /// Whether `command` passes the quota and the alarm NOSPACE.
+    fn is_essential_v2(&self, command: &Command) -> bool {
+        self.usable_level() > V2_LEVEL
+            && matches!(command, Command::Write(_, write) if self.v2.is_essential(write))
     }
 
     /// Follows a tick of the lease clock.
@@ -76,6 +82,11 @@ impl State {
 }
 
 impl View {
+    /// See [`State::is_essential_v2`].
+    pub(crate) fn is_essential_v2(&self, command: &Command) -> bool {
+        self.0.is_essential_v2(command)
+    }
+
     pub(crate) fn v2(&self) -> &Arc<Store> {
         self.0.v2()
     }

@@ -5,7 +5,7 @@ mod disk;
 mod net;
 
 pub use disk::{FREE_BYTES, SYNC_TIME, TestDisk};
-pub use net::TestNet;
+pub use net::{BUFFER_BYTES, TestNet};
 
 use std::cell::Cell;
 use std::future::Future;

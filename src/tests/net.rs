@@ -9,11 +9,11 @@ use tokio::sync::mpsc;
 
 use crate::runtime::{Listener, Net, Stream};
 
-/// What a connection holds in each direction.
-const BUFFER_BYTES: usize = 2 << 20;
 const BACKLOG: usize = 4096;
 
 thread_local! {
+    /// What a new connection holds in each direction.
+    pub static BUFFER_BYTES: Cell<usize> = const { Cell::new(2 << 20) };
     static PORTS: RefCell<BTreeMap<u16, mpsc::Sender<DuplexStream>>> = RefCell::default();
     static NEXT_PORT: Cell<u16> = const { Cell::new(40_000) };
 }
@@ -54,7 +54,7 @@ impl Net for TestNet {
     }
 
     async fn dial(&self, address: &str) -> io::Result<DuplexStream> {
-        let (port, (near, far)) = (port(address)?, tokio::io::duplex(BUFFER_BYTES));
+        let (port, (near, far)) = (port(address)?, tokio::io::duplex(BUFFER_BYTES.get()));
         let accepted = PORTS.with_borrow(|ports| ports.get(&port)?.try_send(far).ok());
         accepted.map(|()| near).ok_or(ErrorKind::ConnectionRefused.into())
     }

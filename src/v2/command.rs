@@ -71,7 +71,7 @@ impl Write {
     }
 
     /// Any directory on the way may be missing.
-    fn space_bytes(&self) -> usize {
+    pub(super) fn space_bytes(&self) -> usize {
         if self.action().removes() || self.refreshes() {
             return 0;
         }

@@ -62,12 +62,14 @@ impl Path {
         &self.text[..self.slash]
     }
 
-    /// The directories between the root and this path, from the top.
-    pub fn ancestors(&self) -> impl Iterator<Item = Path> {
-        self.ancestor_lengths().map(|length| Path::of(&self.text[..length]))
+    /// The ancestor with `length` bytes.
+    pub fn cut(&self, length: usize) -> Path {
+        assert_eq!(self.text[length], b'/', "an ancestor ends before a slash");
+        Path::of(&self.text[..length])
     }
 
-    pub(super) fn ancestor_lengths(&self) -> impl Iterator<Item = usize> {
+    /// Those of the directories between the root and this path, from the top.
+    pub fn ancestor_lengths(&self) -> impl Iterator<Item = usize> {
         (1..self.text.len()).filter(|at| self.text[*at] == b'/')
     }
 

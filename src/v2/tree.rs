@@ -31,14 +31,21 @@ impl Tree {
         if let Some(node) = self.get(path) {
             return Ok(node);
         }
-        for ancestor in path.ancestors() {
-            match self.get(&ancestor) {
-                None => return Err((Code::KeyNotFound, ancestor)),
-                Some(node) if !node.is_directory() => return Err((Code::NotADirectory, ancestor)),
-                Some(_) => {}
-            }
+        let missing =
+            self.missing_ancestors(path).first().map_or_else(|| path.clone(), |length| path.cut(*length));
+        match missing.parent() {
+            parent if self.get(&parent).is_some_and(Node::is_directory) => Err((Code::KeyNotFound, missing)),
+            parent => Err((Code::NotADirectory, parent)),
         }
-        Err((Code::KeyNotFound, path.clone()))
+    }
+
+    /// The lengths of the ancestors that do not exist, from the top. Looking up each would take quadratic time.
+    pub fn missing_ancestors(&self, path: &Path) -> Vec<usize> {
+        if self.get(&path.parent()).is_some() {
+            return Vec::new();
+        }
+        let mut lengths: Vec<usize> = path.ancestor_lengths().collect();
+        lengths.split_off(lengths.partition_point(|length| self.get(&path.cut(*length)).is_some()))
     }
 
     /// The nodes after `path`, with parents before their entries.

@@ -11,6 +11,17 @@ use crate::types::limits::{LEASE_GRACE_MS, MAX_TICK_EXPIRIES};
 
 /// Timers that one command starts. The next one continues.
 const MAX_STARTED: usize = 4096;
+/// The paths of all directories that one write creates: 255 levels with the shortest names.
+const MAX_NEW_PATH_BYTES: usize = 64 * 1024;
+/// See [`Store::is_essential`]. All members must agree on these.
+const ESSENTIAL_WRITE_BYTES: usize = 8 * 1024;
+const ESSENTIAL_TREE_BYTES: u64 = 1 << 20;
+/// The part of a value that an error quotes. Each failed compare in a batch has a copy.
+const QUOTED_BYTES: usize = 4096;
+
+fn quoted(value: &[u8]) -> &[u8] {
+    &value[..value.len().min(QUOTED_BYTES)]
+}
 
 impl Store {
     /// Executes a write at the lease clock `clock`, whoever has sent it. An error means that nothing has changed.
@@ -70,7 +81,7 @@ impl Store {
             (Action::CompareAndSwap | Action::CompareAndDelete, Some(value)) => {
                 let differs = |expected: &[u8], found: &[u8]| [b"[", expected, b" != ", found, b"]"].concat();
                 let by_value = (!write.prev_value.is_empty() && write.prev_value != **value)
-                    .then(|| differs(&write.prev_value, value));
+                    .then(|| differs(quoted(&write.prev_value), quoted(value)));
                 let by_index = (write.prev_index != 0 && write.prev_index != old.modified)
                     .then(|| format!("[{} != {}]", write.prev_index, old.modified).into_bytes());
                 match by_value.into_iter().chain(by_index).collect::<Vec<_>>().join(&b' ') {
@@ -90,14 +101,25 @@ impl Store {
     }
 
     fn create_ancestors(&mut self, path: &Path, index: u64) {
-        if self.tree.get(&path.parent()).is_some() {
-            return;
+        for length in self.tree.missing_ancestors(path) {
+            self.tree.insert(&path.cut(length), Node::directory(index));
         }
-        for ancestor in path.ancestors() {
-            if self.tree.get(&ancestor).is_none() {
-                self.tree.insert(&ancestor, Node::directory(index));
-            }
-        }
+    }
+
+    /// Whether `write` would create so many directories that it holds up other writes. Each has its whole path.
+    pub fn is_too_deep(&self, write: &Write) -> bool {
+        let missing = self.tree.missing_ancestors(&write.path);
+        matches!(write.action(), Action::Set | Action::Create)
+            && missing.iter().sum::<usize>() > MAX_NEW_PATH_BYTES
+    }
+
+    /// Whether a full store accepts `write`, because a lock may depend on it: it is small, and either replaces a value by
+    /// one that is no longer, or has a TTL and goes into a small tree.
+    pub fn is_essential(&self, write: &Write) -> bool {
+        let old = self.tree.get(&write.path).and_then(|node| node.value.as_ref());
+        let replaces = old.is_some_and(|old| write.value.len() <= old.len());
+        write.space_bytes() <= ESSENTIAL_WRITE_BYTES
+            && (replaces || write.expiry.is_some() && self.tree.bytes < ESSENTIAL_TREE_BYTES)
     }
 
     fn remove(&mut self, action: Action, path: Path, clock: u64, changes: &mut Vec<Change>) -> Arc<Event> {

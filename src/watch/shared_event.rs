@@ -14,7 +14,7 @@ const OVERHEAD_BYTES: usize = 64;
 pub struct SharedEvent {
     event: Event,
     /// Keeps its large values.
-    pub(super) hold: Hold,
+    pub(crate) hold: Hold,
     /// Encoding without the previous record.
     plain: OnceLock<Bytes>,
     /// Encoding with the previous record.

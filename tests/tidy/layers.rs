@@ -118,7 +118,7 @@ const NAMED_IN: &[(&str, &[&str])] = &[
     ("bcrypt", &["node"]),
     ("rustls", &["tls"]),
     ("tokio_rustls", &["tls"]),
-    ("aws_lc_rs", &["backup", "import", "archive", "tls", "jwt", "s3"]),
+    ("aws_lc_rs", &["backup", "import", "archive", "tls", "jwt", "s3", "node"]),
     ("rcgen", &["tls"]),
     ("x509_parser", &["tls"]),
     ("base64", &["tls", "jwt", "server", "os", "config", "cli"]),

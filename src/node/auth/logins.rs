@@ -10,6 +10,7 @@ use rand_chacha::rand_core::Rng;
 use super::Password;
 use super::password::{self, MAX_CLIENT_COST};
 use super::tokens::{self, Tokens};
+use super::verified::Verified;
 use crate::jwt::{Claims, Jwt};
 use crate::node::NodeConfig;
 use crate::node::api::{RequestContext, unexpected};
@@ -20,8 +21,8 @@ use crate::raft::{AppliedEntry, CallError};
 use crate::runtime::{Runtime, SideJob, lock, timeout};
 use crate::types::{AuthCommand, Command, Error, Gauges, LogPosition, Login, Response};
 
-/// Logins that may wait for each slot: about as many as are served before the first of them times out.
-const LOGINS_PER_SLOT: usize = 64;
+/// Logins that may wait.
+const WAITING_LOGINS: usize = 1024;
 /// Letters of a token (etcd:A14).
 const TOKEN_LETTERS: usize = 16;
 const LETTERS: &[u8; 52] = b"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
@@ -33,6 +34,7 @@ pub(in crate::node) struct Logins<R: Runtime> {
     jwt: Option<Arc<Jwt<R>>>,
     /// For hashing passwords. A user is a name here, because anybody may try to log in.
     hashing: WorkSlots<String>,
+    verified: Arc<Verified>,
     bcrypt_cost: u32,
     /// False if only certificates name users.
     has_tokens: bool,
@@ -46,7 +48,8 @@ impl<R: Runtime> Logins<R> {
         Logins {
             tokens: Mutex::new(Tokens::new(Duration::from_millis(config.auth_token_ttl_ms), recovered)),
             jwt,
-            hashing: WorkSlots::new(config.hashes_at_a_time, LOGINS_PER_SLOT),
+            hashing: WorkSlots::new(config.hashes_at_a_time, WAITING_LOGINS),
+            verified: Arc::new(Verified::new(R::rng("verified passwords"))),
             bcrypt_cost: config.bcrypt_cost,
             has_tokens: config.auth_token_ttl_ms > 0,
             secrets: Mutex::new(R::rng("secrets")),
@@ -204,7 +207,9 @@ impl<R: Runtime> Logins<R> {
         hash: Vec<u8>,
         context: RequestContext,
     ) -> Result<bool, Error> {
-        self.hashing(state, user, context, move || password::verify(&password, &hash)).await
+        // A known password waits for its turn too. Otherwise a quick answer would confirm a guess that costs no hash.
+        let verified = self.verified.clone();
+        self.hashing(state, user, context, move || verified.verify(&password, hash)).await
     }
 
     /// Runs `work`, which hashes a password of `user`, within the limits of `WorkSlots` and the deadline.

@@ -7,6 +7,7 @@ mod logins;
 mod manage;
 mod password;
 mod tokens;
+mod verified;
 
 pub(super) use logins::Logins;
 pub(crate) use password::hash as hash_password;

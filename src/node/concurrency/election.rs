@@ -8,8 +8,8 @@ use crate::node::Node;
 use crate::node::api::{Header, RequestContext};
 use crate::runtime::Runtime;
 use crate::types::{
-    DeleteRangeRequest, Error, KeyRange, KeyValue, LeaseId, PutRequest, RangeRequest, RequestOp, SortOrder,
-    SortTarget, TxnRequest,
+    DeleteRangeRequest, Error, Hold, KeyRange, KeyValue, LeaseId, PutRequest, RangeRequest, RequestOp,
+    SortOrder, SortTarget, TxnRequest,
 };
 
 /// The proof of leadership, as returned by a campaign.
@@ -21,6 +21,23 @@ pub struct LeaderKey {
     pub revision: i64,
     /// The lease; 0 keeps the lease of the key.
     pub lease: LeaseId,
+}
+
+/// The key of a leader, whose value may be on the disk.
+pub(crate) struct FoundLeader {
+    pub record: KeyValue,
+    pub header: Header,
+    pub hold: Hold,
+}
+
+impl FoundLeader {
+    pub async fn load<R: Runtime>(
+        self,
+        node: &Node<R>,
+        context: RequestContext,
+    ) -> Result<(KeyValue, Header), Error> {
+        Ok((node.load_value(&self.record, context).await?, self.header))
+    }
 }
 
 impl<R: Runtime> Node<R> {
@@ -69,8 +86,16 @@ impl<R: Runtime> Node<R> {
         name: &[u8],
         context: RequestContext,
     ) -> Result<(KeyValue, Header), Error> {
-        let (leader, header) = self.oldest(name, context).await?;
-        leader.map(|kv| (kv, header)).ok_or(Error::ElectionNoLeader)
+        self.find_leader(name, context).await?.load(self, context).await
+    }
+
+    /// The same without loading the value.
+    pub(crate) async fn find_leader(
+        &self,
+        name: &[u8],
+        context: RequestContext,
+    ) -> Result<FoundLeader, Error> {
+        self.oldest(name, context).await?.0.ok_or(Error::ElectionNoLeader)
     }
 
     /// The oldest key in the queue of `name`.
@@ -78,16 +103,18 @@ impl<R: Runtime> Node<R> {
         &self,
         name: &[u8],
         context: RequestContext,
-    ) -> Result<(Option<KeyValue>, Header), Error> {
+    ) -> Result<(Option<FoundLeader>, Header), Error> {
         let oldest = RangeRequest {
             limit: 1,
+            keys_only: true,
             sort_order: SortOrder::Ascend,
             sort_target: SortTarget::Create,
             serializable: mutant!(LeaderFromOldView),
             ..RangeRequest::newest(queue_range(name))
         };
+        let hold = self.hold();
         let (response, header) = self.range(oldest, context).await?;
-        Ok((response.kvs.into_iter().next(), header))
+        Ok((response.kvs.into_iter().next().map(|record| FoundLeader { record, header, hold }), header))
     }
 
     /// Election.Observe: the current leader, and all later leaders and proclaimed values.
@@ -108,15 +135,21 @@ pub struct ElectionObserver<R: Runtime> {
 impl<R: Runtime> ElectionObserver<R> {
     /// Waits for the next leader or the next value.
     pub async fn next(&mut self) -> Result<(KeyValue, Header), Error> {
+        self.find_next().await?.load(&self.node, self.context).await
+    }
+
+    /// The same without loading the value.
+    pub(crate) async fn find_next(&mut self) -> Result<FoundLeader, Error> {
         if let Some((created, events)) = &mut self.leader {
             if let Some(event) = events.next().await?
                 && event.kv().fields().create_revision == *created
             {
                 let revision = event.kv().fields().mod_revision;
-                return Ok((
-                    self.node.load_value(event.kv(), self.context).await?,
-                    self.node.header(revision),
-                ));
+                return Ok(FoundLeader {
+                    record: event.kv().clone(),
+                    header: self.node.header(revision),
+                    hold: event.hold.clone(),
+                });
             }
             // The key was deleted or created again, or its events were compacted.
             self.leader = None;
@@ -125,10 +158,10 @@ impl<R: Runtime> ElectionObserver<R> {
             let (leader, header) = self.node.oldest(&self.name, self.context).await?;
             let from = header.revision + 1 + i64::from(mutant!(ObserverStartsLate));
             if let Some(leader) = leader {
-                let key = KeyRange::single(Bytes::copy_from_slice(leader.key()));
+                let key = KeyRange::single(Bytes::copy_from_slice(leader.record.key()));
                 let events = Events::watch(&self.node, key, from, self.context.login).await;
-                self.leader = Some((leader.fields().create_revision, events));
-                return Ok((leader, header));
+                self.leader = Some((leader.record.fields().create_revision, events));
+                return Ok(leader);
             }
             let mut events =
                 Events::watch(&self.node, queue_range(&self.name), from, self.context.login).await;

@@ -2,6 +2,7 @@
 
 pub(super) mod at_leader;
 pub mod range_scan;
+pub(super) mod scratch;
 pub(super) mod values;
 
 use std::time::Duration;

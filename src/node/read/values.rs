@@ -111,8 +111,14 @@ impl<R: Runtime> Node<R> {
         work: fn(&mut S) -> Result<T, Unread>,
     ) -> Result<(T, S), Error> {
         loop {
+            let (keys, step) = (self.view().key_count(), move || (work(&mut subject), subject));
+            let running = self.inner.slow_reads.run_with::<R, _, _>(
+                context.origin(),
+                self.inner.scratch.take(keys),
+                step,
+            );
             let result;
-            (result, subject) = self.read_slowly(context, move || (work(&mut subject), subject)).await?;
+            (result, subject) = Box::pin(running).await?;
             match result {
                 Ok(result) => return Ok((result, subject)),
                 Err(unread) => self

@@ -125,6 +125,15 @@ impl Charge {
         Ok(())
     }
 
+    /// Changes the size for memory that the connection can do without, so it leaves room for what it cannot.
+    pub fn resize_sparing(&mut self, bytes: usize, urgency: Urgency) -> bool {
+        let (account, more) = (&self.account, bytes.saturating_sub(self.bytes));
+        let is_tight = urgency == Urgency::Patient
+            && more > STEP_BYTES
+            && (account.is_nearly_full(more) || account.0.budget.is_crowded(more));
+        !is_tight && self.resize(bytes, urgency).is_ok()
+    }
+
     /// Changes the size for memory that the connection cannot do without. If there is none, the connection is closed.
     pub fn require(&mut self, bytes: usize) {
         if self.resize(bytes, Urgency::Fair).is_err() {

@@ -162,6 +162,12 @@ impl Budget {
         self.0.limits.connection_bytes
     }
 
+    /// Whether less than a quarter of the budget would be left after `more_bytes`.
+    pub(super) fn is_crowded(&self, more_bytes: usize) -> bool {
+        let permits = lock(&self.0.permits);
+        permits.taken.saturating_add(more_bytes) > permits.limit(&self.0.limits) / 4 * 3
+    }
+
     pub(crate) fn is_exceeded(&self) -> bool {
         let permits = lock(&self.0.permits);
         permits.taken > permits.limit(&self.0.limits)

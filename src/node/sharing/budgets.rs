@@ -24,6 +24,8 @@ use super::abandoned::AbandonedWrites;
 use super::account::{Account, Charge};
 use super::budget::{Budget, Limits, Urgency};
 use super::eviction::Eviction;
+use super::kept_values::{KeptValue, KeptValues};
+use super::silent::{Silence, SilentConnections};
 use crate::runtime::{MachineMemory, Runtime};
 use crate::types::{Error, Gauges};
 
@@ -40,6 +42,8 @@ const MIN_BYTES: usize = 8 * MIB;
 const SLACK_BYTES: u64 = 32 << 20;
 /// The buffers of an open connection in h2, hyper and rustls.
 const CONNECTION_BYTES: usize = 48 * 1024;
+/// This many connections without a request are more likely in their handshakes than silent.
+const HANDSHAKES: usize = 32;
 /// What all connections together may read before it is charged, as a part of their budget.
 const READ_AHEAD_PART: usize = 16;
 /// A connection's flow-control window, as a part of what it may hold. The maximum is that of gRPC for Go.
@@ -77,6 +81,8 @@ struct Shared {
     /// Messages of other members.
     peers: Budget,
     abandoned: AbandonedWrites,
+    silent: Arc<SilentConnections>,
+    kept_values: Arc<KeptValues>,
     /// Each client connection holds a clone.
     open: Arc<()>,
     min_request_bytes: usize,
@@ -106,6 +112,8 @@ impl Budgets {
             // More than the log's cache holds, which frees no entry until later ones arrive.
             abandoned: AbandonedWrites::new(requests.max(min_request_bytes).max(MIN_BYTES)),
             open: Arc::default(),
+            silent: Arc::default(),
+            kept_values: Arc::default(),
             min_request_bytes,
             message_bytes: sizes.message_bytes,
         }))
@@ -166,13 +174,20 @@ impl Budgets {
         &self.0.peers
     }
 
-    /// The connections of one listener. A flood of them must not fill the budget, or the busiest client would give way.
+    /// The connections of all listeners. A flood of them must not fill the budget, or the busiest client would give way.
     pub fn max_connections(&self) -> usize {
         self.0.connections.bytes() / 4 * 3 / CONNECTION_BYTES
     }
 
     /// The memory of a new client connection. Errors: TooManyRequests.
     pub fn admit(&self, connection: u64) -> Result<ClientMemory, Error> {
+        let is_at_maximum = Arc::strong_count(&self.0.open) > self.max_connections();
+        if is_at_maximum && !self.0.silent.close_oldest(0) {
+            return Err(Error::TooManyRequests);
+        }
+        if !is_at_maximum && self.0.connections.is_crowded(CONNECTION_BYTES) {
+            self.0.silent.close_oldest(HANDSHAKES);
+        }
         let (origin, eviction) = (Origin { user: 0, connection }, Arc::<Eviction>::default());
         let held = Account::new(&self.0.connections, origin, 0, eviction.clone());
         let watches = Account::new(&self.0.watches, origin, FREE_WATCH_BYTES, eviction.clone());
@@ -181,6 +196,7 @@ impl Budgets {
         buffers.resize(CONNECTION_BYTES - 8 * 1024, Urgency::Fair)?;
         let (budgets, open) = (self.clone(), self.0.open.clone());
         Ok(ClientMemory(Arc::new(Client {
+            silence: self.0.silent.add(eviction.clone()),
             budgets,
             origin,
             eviction,
@@ -210,6 +226,7 @@ struct Client {
     held: Account,
     watches: Account,
     open: Arc<()>,
+    silence: Silence,
     _buffers: Charge,
 }
 
@@ -250,6 +267,21 @@ impl ClientMemory {
         let mut charge = self.0.held.charge();
         charge.require(bytes);
         charge
+    }
+
+    /// Memory for a response. If there is none, the connection is closed, and the response must not be made.
+    pub fn grant(&self, bytes: usize) -> Option<Charge> {
+        Some(self.require(bytes)).filter(|charge| charge.bytes() == bytes)
+    }
+
+    /// The same for a value that a response keeps in memory.
+    pub fn keep(&self, value: &Arc<[u8]>) -> Option<Arc<KeptValue>> {
+        self.0.budgets.0.kept_values.keep(value, || self.grant(value.len()))
+    }
+
+    /// From now on, the connection does not give way to new ones.
+    pub fn note_request(&self) {
+        self.0.silence.end();
     }
 
     /// An empty charge for watch responses.
@@ -293,6 +325,19 @@ mod tests {
 
     fn is_evicted(client: &ClientMemory) -> bool {
         client.evicted().now_or_never().is_some()
+    }
+
+    #[test]
+    fn silent_connections_give_way_to_all_others() {
+        let budgets = Budgets::smallest();
+        let watcher = budgets.admit(0).unwrap();
+        watcher.note_request();
+        let (_watchers, mut silent) = (watcher.reserve(MIB).unwrap(), Vec::new());
+        for number in 1..1500 {
+            silent.push(budgets.admit(number).unwrap());
+            silent.retain(|client| client.evicted().now_or_never().is_none());
+        }
+        assert!(watcher.evicted().now_or_never().is_none() && silent.len() < budgets.max_connections());
     }
 
     #[test]

@@ -6,6 +6,8 @@ pub(crate) mod account;
 pub mod budget;
 pub(crate) mod budgets;
 mod eviction;
+pub(crate) mod kept_values;
+mod silent;
 pub mod slots;
 
 use crate::types::UserId;

@@ -69,8 +69,8 @@ impl<U: User> Drop for InQueue<'_, U> {
 }
 
 impl<U: User> WorkSlots<U> {
-    /// `slots` requests may work at the same time, and `waiting_per_slot` wait for each slot.
-    pub fn new(slots: usize, waiting_per_slot: usize) -> Self {
+    /// `slots` requests may work at the same time, and `max_waiting` wait.
+    pub fn new(slots: usize, max_waiting: usize) -> Self {
         let queue = Queue {
             taken: 0,
             last_number: 0,
@@ -79,7 +79,7 @@ impl<U: User> WorkSlots<U> {
             users_served: BTreeMap::new(),
             connections_served: BTreeMap::new(),
         };
-        WorkSlots(Arc::new(Shared { slots, max_waiting: slots * waiting_per_slot, queue: Mutex::new(queue) }))
+        WorkSlots(Arc::new(Shared { slots, max_waiting, queue: Mutex::new(queue) }))
     }
 
     /// Adds the gauges of running and waiting work.
@@ -98,7 +98,17 @@ impl<U: User> WorkSlots<U> {
         requester: Requester<U>,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Error> {
-        let slot = self.acquire(requester).await?;
+        self.run_with::<R, _, _>(requester, async {}, work).await
+    }
+
+    /// The same for work that also needs `resource`, for which it waits in its turn.
+    pub(crate) async fn run_with<R: Runtime, T: Send + 'static, G: Send + 'static>(
+        &self,
+        requester: Requester<U>,
+        resource: impl Future<Output = G>,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, Error> {
+        let slot = (self.acquire(requester).await?, resource.await);
         let done = R::spawn_blocking("slow work", move || (work(), slot)).await;
         done.map(|(result, _)| result).map_err(|_| Error::Stopped)
     }

@@ -91,11 +91,13 @@ fn a_downgrade_waits_until_the_data_is_deleted() {
 }
 
 #[test]
-fn a_full_store_takes_refreshes_and_deletes_only() {
+fn a_full_store_takes_deletes_and_what_locks_need() {
     block_on(async {
         let mut cluster = cluster("v2-quota", 1);
         cluster.configs[0].quota_bytes = 100_000;
+        cluster.configs[0].newest_level = crate::types::limits::MAX_LEVEL;
         let node = serving(&cluster, 0).await;
+        wait_until("the newest version", || node.view().level() > V2_LEVEL).await;
         let (session, value) = (guest(&node), "v".repeat(1000));
         let mut count = 0;
         while session.write(put(&format!("/d/{count}"), &value)).await.is_ok() {
@@ -107,10 +109,18 @@ fn a_full_store_takes_refreshes_and_deletes_only() {
             .write(lasting(60_000, Write { is_refresh: true, ..put("/d/0", "") }))
             .await
             .expect("a refresh");
+        session.write(put("/d/0", &value)).await.expect("a renewal");
+        session.write(lasting(60_000, put("/lock", "holder"))).await.expect("a new lock");
+        assert_eq!(session.write(put("/d/0", &value.repeat(2))).await, Err(Error::NoSpace.into()));
+        assert_eq!(
+            session.write(lasting(60_000, put("/large", &value.repeat(9)))).await,
+            Err(Error::NoSpace.into())
+        );
         session.write(delete("/d")).await.expect("a large delete");
         wait_until("the end of the alarm", || !node.view().is_out_of_space()).await;
+        assert_eq!(session.write(put(&"/d".repeat(257), "")).await, Err(Error::RequestTooLarge.into()));
         assert_eq!(
-            session.write(put(&"/d".repeat(1000), "")).await,
+            session.write(put(&"/d".repeat(256), &value.repeat(10))).await,
             Err(Error::NoSpace.into()),
             "its directories count"
         );

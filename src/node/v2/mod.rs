@@ -16,13 +16,13 @@ pub(super) use level::follow_members;
 pub(crate) use statistics::Statistics;
 pub(crate) use watch::{Watch, Watcher};
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use super::Node;
 use super::api::RequestContext;
 use super::auth::Password;
 use super::sharing::budgets::ClientMemory;
-use crate::runtime::{Runtime, lock};
+use crate::runtime::Runtime;
 use crate::types::{Error, Member};
 use crate::v2::{Access, AuthChange, Caller, Command, Listing, Need, Outcome, Read, Refusal, Write};
 
@@ -39,8 +39,6 @@ pub(crate) struct V2Session<R: Runtime> {
     node: Node<R>,
     hub: Arc<Hub<R>>,
     credentials: Credentials,
-    /// The hash that the password has matched last. Saves hashing it again.
-    verified: Mutex<Option<Vec<u8>>>,
     pub context: RequestContext,
 }
 
@@ -51,13 +49,7 @@ impl<R: Runtime> Node<R> {
 
     /// `None` without `--enable-v2`.
     pub(crate) fn v2(&self, credentials: Credentials, context: RequestContext) -> Option<V2Session<R>> {
-        Some(V2Session {
-            node: self.clone(),
-            hub: self.inner.v2.clone()?,
-            credentials,
-            verified: Mutex::default(),
-            context,
-        })
+        Some(V2Session { node: self.clone(), hub: self.inner.v2.clone()?, credentials, context })
     }
 
     /// v3 users and roles do not protect v2 keys, which surprises operators.
@@ -106,12 +98,11 @@ impl<R: Runtime> V2Session<R> {
         };
         let Ok(user) = access.user(name) else { return Ok(Caller::Unverified) };
         let (logins, state, hash) = (&self.node.inner.logins, self.node.reader(), user.password_hash);
-        let is_known = lock(&self.verified).as_ref() == Some(&hash);
-        if !is_known && !logins.verify(state, name, password.clone(), hash.clone(), self.context).await? {
+        if !logins.verify(state, name, password.clone(), hash.clone(), self.context).await? {
             tracing::warn!(user = name, "v2 request with a wrong password");
             return Ok(Caller::Unverified);
         }
-        *lock(&self.verified) = Some(hash.clone());
+
         Ok(Caller::User { name: user.name, password_hash: Some(hash) })
     }
 
@@ -159,6 +150,12 @@ impl<R: Runtime> V2Session<R> {
     pub async fn write(&self, write: Write) -> Outcome {
         let need = write.need();
         let caller = self.admitted(&need).await?;
+        // A member that lags may lack the directories.
+        if self.hub.snapshot().store.is_too_deep(&write)
+            && self.snapshot(true).await?.store.is_too_deep(&write)
+        {
+            return Err(Error::RequestTooLarge.into());
+        }
         self.commit(&need, caller, |caller| Command::Write(caller, write.clone())).await
     }
 

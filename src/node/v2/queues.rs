@@ -52,6 +52,8 @@ pub(super) struct Queues {
     by_id: BTreeMap<u64, Queue>,
     /// Invariant: has the paths of `by_id`.
     by_path: BTreeSet<(Path, u64)>,
+    /// The lengths of those paths, so that an event looks up only the ancestors that may be watched.
+    by_length: BTreeSet<(usize, u64)>,
     last_id: u64,
 }
 
@@ -63,6 +65,7 @@ impl Queues {
     pub fn add(&mut self, queue: Queue) -> u64 {
         self.last_id += 1;
         self.by_path.insert((queue.path.clone(), self.last_id));
+        self.by_length.insert((queue.path.as_bytes().len(), self.last_id));
         self.by_id.insert(self.last_id, queue);
         self.last_id
     }
@@ -73,6 +76,7 @@ impl Queues {
 
     pub fn remove(&mut self, id: u64) {
         let queue = self.by_id.remove(&id).expect("a queue is removed once");
+        self.by_length.remove(&(queue.path.as_bytes().len(), id));
         self.by_path.remove(&(queue.path, id));
     }
 
@@ -93,7 +97,15 @@ impl Queues {
             .chain(own)
             .chain([&event.path])
             .for_each(|path| self.at(path, |queue| queue.push(event)));
-        for directory in event.path.ancestors().chain([Path::root()]).filter(|it| event.is_visible_in(it)) {
+        let is_watched =
+            |length: &usize| self.by_length.range((*length, 0)..(*length + 1, 0)).next().is_some();
+        let lengths: Vec<usize> = event.path.ancestor_lengths().filter(is_watched).collect();
+        for directory in lengths
+            .into_iter()
+            .map(|length| event.path.cut(length))
+            .chain([Path::root()])
+            .filter(|it| event.is_visible_in(it))
+        {
             self.at(&directory, |queue| {
                 if queue.is_recursive {
                     queue.push(event);

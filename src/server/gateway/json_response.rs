@@ -1,10 +1,11 @@
 //! A gRPC response as JSON. Messages are converted as they arrive, so a large response takes as little memory as
-//! over gRPC. Only a message of a stream is sent whole and alone, because clients parse each HTTP chunk by itself.
+//! over gRPC. Only a message of a stream is sent whole and alone, because clients parse each HTTP chunk by itself,
+//! unless there is no memory for that.
 
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
-use bytes::{Buf, Bytes, BytesMut};
+use bytes::{Buf, Bytes};
 use futures_util::future::poll_fn;
 use http::{HeaderValue, Response, header};
 use http_body::{Body as _, Frame};
@@ -15,21 +16,26 @@ use tonic::{Code, Status};
 
 use super::error_response::{error_response, stream_error};
 use super::json_writer::{JsonWriter, TextForm};
-use crate::node::sharing::account::{Charge, guarded};
+use crate::node::sharing::account::Charge;
+use crate::node::sharing::budget::Urgency;
+use crate::node::sharing::budgets::ClientMemory;
 use crate::server::grpc::framing::{MAX_SENT_BYTES, PREFIX_BYTES, message_length};
-use crate::server::http::door::{FRAME_OVERHEAD_BYTES, Prepaid, PrepaidJson, SMALL_BYTES};
+use crate::server::grpc::status::status;
+use crate::server::http::door::{FRAME_OVERHEAD_BYTES, PrepaidJson};
+use crate::server::http::paid::{Paid, paid, paid_whole};
 use crate::server::http::revocation::Revocation;
+use crate::types::Error;
 
-/// JSON above this size gives back most of its spare capacity, which is charged too.
-const LARGE_BYTES: usize = 256 * 1024;
+/// The bytes that are converted at a time. Their JSON is charged or freed before any other task runs.
+const STEP_BYTES: usize = 48 * 1024;
 
 /// Converts a response whose messages have the type `message`. Waits for the first message or the refusal, which
-/// decides about the HTTP status. `charge` grows with the conversion.
+/// decides about the HTTP status.
 pub async fn json_response(
     response: Response<Body>,
     message: MessageDescriptor,
     is_stream: bool,
-    charge: Charge,
+    client: ClientMemory,
 ) -> Response<Body> {
     let (mut parts, body) = response.into_parts();
     if let Some(refused) = Status::from_header_map(&parts.headers).filter(|status| status.code() != Code::Ok)
@@ -37,15 +43,16 @@ pub async fn json_response(
         return error_response(&refused, is_stream);
     }
     let prepaid = parts.extensions.remove().unwrap_or_default();
-    let (received, json, sources, source_bytes) = Default::default();
+    let (source, partial, whole, next) = Default::default();
     let mut messages = JsonMessages {
         body,
-        received,
-        json,
-        sources,
-        source_bytes,
+        source,
+        partial,
+        partial_charge: client.require(0),
+        whole,
+        next,
         prepaid,
-        charge,
+        client,
         message,
         writer: None,
         is_stream,
@@ -59,34 +66,75 @@ pub async fn json_response(
         // The metrics count a call whose status is not read as canceled.
         let _ = poll_fn(|cx| messages.poll_next(cx)).await;
     }
-    let mut response = Response::new(match is_complete {
-        true => Body::new(Full::new(first)),
-        false => Body::new(JsonBody { first: Some(first), rest: Some(messages) }),
-    });
+    let mut response = match is_complete {
+        true => paid_whole(first, |json| Response::new(Body::new(Full::new(json)))),
+        false => {
+            paid(JsonBody { first: Some(first), rest: Some(messages) }, |body| Response::new(Body::new(body)))
+        }
+    };
     if let Some(revocation) = parts.extensions.remove::<Revocation>() {
         response.extensions_mut().insert(revocation);
     }
-    response.extensions_mut().insert(Prepaid);
+
     let headers = response.headers_mut();
     headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
     headers.insert("grpc-metadata-content-type", HeaderValue::from_static("application/grpc"));
     response
 }
 
+/// A message of a stream, which is collected so that it can be sent whole.
+struct Whole {
+    json: Vec<u8>,
+    /// The part of the capacity that the charges of `sources` cover.
+    credit: usize,
+    sources: Vec<Bytes>,
+    /// For the rest.
+    charge: Charge,
+}
+
+impl Whole {
+    /// For a message of `length` bytes. `None` without the memory.
+    fn begin(length: usize, credit: usize, client: &ClientMemory) -> Option<Whole> {
+        let mut whole = Whole { json: Vec::new(), credit, sources: Vec::new(), charge: client.require(0) };
+        whole.reserve(length / 2 * 3).then_some(whole)
+    }
+
+    /// Makes room for `more` bytes, if they are granted.
+    fn reserve(&mut self, more: usize) -> bool {
+        let needed = self.json.len() + more;
+        if needed <= self.json.capacity() {
+            return true;
+        }
+        let capacity = needed.max(self.json.capacity() / 2 * 3);
+        // A buffer that grows may be copied.
+        let bytes = (capacity + self.json.len()).saturating_sub(self.credit);
+        // Small messages must not be split because other clients fill the budget.
+        let urgency = if capacity <= STEP_BYTES { Urgency::Fair } else { Urgency::Patient };
+        let is_granted = self.charge.resize_sparing(bytes + FRAME_OVERHEAD_BYTES, urgency);
+        if is_granted {
+            self.json.reserve_exact(capacity - self.json.len());
+        }
+        is_granted
+    }
+
+    fn finish(self) -> Paid {
+        Paid::by_charge(self.json, self.charge).keeping(self.sources)
+    }
+}
+
 /// The messages of a gRPC body.
 struct JsonMessages {
     body: Body,
-    /// Received and not converted yet: the start of a field, or further messages.
-    received: BytesMut,
-    /// Converted and not returned yet: the start of a message of a stream.
-    json: Vec<u8>,
-    /// The data that `json` is made of. Its charge counts until the JSON is sent.
-    sources: Vec<Bytes>,
-    /// The total length of `sources`, of which a large revision has thousands.
-    source_bytes: usize,
+    /// The unconverted rest of the last frame.
+    source: Bytes,
+    /// The start of a field that `source` continues.
+    partial: Vec<u8>,
+    partial_charge: Charge,
+    whole: Option<Whole>,
+    /// The piece that has not fitted into `whole`.
+    next: Option<Paid>,
     prepaid: PrepaidJson,
-    /// For `received`, and the part of `json` that is not prepaid.
-    charge: Charge,
+    client: ClientMemory,
     message: MessageDescriptor,
     /// The message that has begun.
     writer: Option<JsonWriter>,
@@ -95,28 +143,22 @@ struct JsonMessages {
 
 impl JsonMessages {
     /// The next piece of JSON, `None` at the end. Errors: the status of a call that failed.
-    fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Result<Option<Bytes>, Status>> {
+    fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Result<Option<Paid>, Status>> {
         loop {
-            self.convert();
-            self.json.shrink_to(LARGE_BYTES.max(self.json.len() / 8 * 9));
-            let credit = self.prepaid.credit(self.source_bytes);
-            let json_bytes = self.json.capacity().saturating_sub(credit) + FRAME_OVERHEAD_BYTES;
-            self.charge.require(json_bytes + self.received.len());
-            if !self.json.is_empty() && (!self.is_stream || self.writer.is_none()) {
-                self.source_bytes = 0;
-                let charges = (std::mem::take(&mut self.sources), self.charge.split(json_bytes));
-                return Poll::Ready(Ok(Some(guarded(std::mem::take(&mut self.json), charges))));
+            if let Some(piece) = self.next.take() {
+                return Poll::Ready(Ok(Some(piece)));
+            }
+            while !self.source.is_empty() {
+                if let Some(piece) = self.step()? {
+                    return Poll::Ready(Ok(Some(piece)));
+                }
             }
             let frame = match ready!(Pin::new(&mut self.body).poll_frame(cx)) {
                 Some(frame) => frame?,
                 None => return Poll::Ready(Ok(None)),
             };
             match frame.into_data() {
-                Ok(data) => {
-                    self.received.extend_from_slice(&data);
-                    self.source_bytes += data.len();
-                    self.sources.push(data);
-                }
+                Ok(data) => self.source = data,
                 Err(frame) => {
                     let trailers = frame.into_trailers().unwrap_or_default();
                     let status = Status::from_header_map(&trailers);
@@ -127,53 +169,79 @@ impl JsonMessages {
         }
     }
 
-    /// Converts what has been received, up to the end of a message.
-    fn convert(&mut self) {
-        let (json, mut rest) = (&mut self.json, &self.received[..]);
-        loop {
-            let Some(writer) = &mut self.writer else {
-                let Ok(Some(length)) = message_length(rest, MAX_SENT_BYTES) else { break };
-                rest.advance(PREFIX_BYTES);
-                let (start, text): (&[u8], _) = match self.is_stream {
-                    true => (b"{\"result\":", TextForm::ForHtml),
-                    false => (b"", TextForm::Plain),
-                };
-                json.extend_from_slice(start);
-                self.writer = Some(JsonWriter::new(self.message.clone(), length, text, json));
-                continue;
-            };
-            if !writer.write(&mut rest, json) {
-                break;
-            }
-            self.writer = None;
+    /// Converts a part of `source`. Returns the piece to send, if that completes one.
+    fn step(&mut self) -> Result<Option<Paid>, Status> {
+        let (source, mut json, mut joined) =
+            (std::mem::take(&mut self.source), Vec::new(), std::mem::take(&mut self.partial));
+        let mut taken = source.len().min(STEP_BYTES);
+        let mut rest = &source[..taken];
+        if !joined.is_empty() {
+            joined.extend_from_slice(rest);
+            rest = &joined;
+        }
+        let is_complete = self.convert(&mut rest, &mut json);
+        if is_complete {
+            taken -= rest.len()
+        } else {
+            self.partial = rest.to_vec()
+        }
+        self.partial_charge.resize(self.partial.len(), Urgency::Fair).map_err(status)?;
+        // An empty slice would keep the frame and its charge.
+        self.source = if taken < source.len() { source.slice(taken..) } else { Bytes::new() };
+        if let Some(whole) = &mut self.whole
+            && whole.reserve(json.len())
+        {
+            whole.json.extend_from_slice(&json);
+            whole.sources.extend((whole.credit > 0).then_some(source));
+            return Ok(self.whole.take_if(|_| is_complete).map(Whole::finish));
+        }
+        if !json.is_empty() {
+            json.shrink_to_fit();
+            // The permit of the source ends a response that is not read.
+            self.next = Some(self.piece(json)?.keeping(source));
+        }
+        Ok(self.whole.take().filter(|it| !it.json.is_empty()).map(Whole::finish).or_else(|| self.next.take()))
+    }
+
+    fn piece(&self, json: impl AsRef<[u8]> + Send + 'static) -> Result<Paid, Status> {
+        let charge = self.client.grant(json.as_ref().len() + FRAME_OVERHEAD_BYTES);
+        Ok(Paid::by_charge(json, charge.ok_or_else(|| status(Error::TooManyRequests))?))
+    }
+
+    /// Converts the start of `bytes`. True if that ends a message.
+    fn convert(&mut self, bytes: &mut &[u8], json: &mut Vec<u8>) -> bool {
+        if self.writer.is_none() {
+            let Ok(Some(length)) = message_length(bytes, MAX_SENT_BYTES) else { return false };
+            bytes.advance(PREFIX_BYTES);
             if self.is_stream {
-                json.extend_from_slice(b"}\n");
+                json.extend_from_slice(b"{\"result\":");
+                self.whole = Whole::begin(length, self.prepaid.credit(length), &self.client);
             }
-            break;
+            let text = if self.is_stream { TextForm::ForHtml } else { TextForm::Plain };
+            self.writer = Some(JsonWriter::new(self.message.clone(), length, text, json));
         }
-        let converted = self.received.len() - rest.len();
-        self.received.advance(converted);
-        if self.received.is_empty() && converted > SMALL_BYTES {
-            // An idle stream would keep the memory of its largest message.
-            self.received = BytesMut::new();
+        let is_complete = self.writer.take_if(|writer| writer.write(bytes, json)).is_some();
+        if is_complete && self.is_stream {
+            json.extend_from_slice(b"}\n");
         }
+        is_complete
     }
 }
 
 /// A body of several pieces.
 struct JsonBody {
-    first: Option<Bytes>,
+    first: Option<Paid>,
     /// `None` at the end.
     rest: Option<JsonMessages>,
 }
 
 impl http_body::Body for JsonBody {
-    type Data = Bytes;
+    type Data = Paid;
     type Error = Status;
 
-    fn poll_frame(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
+    fn poll_frame(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Paid>, Status>>> {
         let this = self.get_mut();
-        if let Some(first) = this.first.take().filter(|first| !first.is_empty()) {
+        if let Some(first) = this.first.take().filter(Buf::has_remaining) {
             return Poll::Ready(Some(Ok(Frame::data(first))));
         }
         let Some(messages) = &mut this.rest else { return Poll::Ready(None) };
@@ -181,10 +249,10 @@ impl http_body::Body for JsonBody {
         if let Ok(Some(json)) = next {
             return Poll::Ready(Some(Ok(Frame::data(json))));
         }
-        let is_stream = messages.is_stream;
-        this.rest = None;
+        let messages = this.rest.take().expect("it was just polled");
+        let is_between_lines = messages.is_stream && (messages.writer.is_none() || messages.whole.is_some());
         Poll::Ready(match next {
-            Err(status) if is_stream => Some(Ok(Frame::data(stream_error(&status)))),
+            Err(status) if is_between_lines => Some(messages.piece(stream_error(&status)).map(Frame::data)),
             // The client has half a message, so its connection breaks.
             Err(status) => Some(Err(status)),
             Ok(_) => None,
@@ -209,8 +277,8 @@ mod tests {
         mvccpb::KeyValue { value: vec![0; 1536 * 1024].into(), ..Default::default() }
     }
 
-    /// Whether a member without free memory closes the connection instead of converting `message`.
-    fn is_evicted(route: &str, message: &impl Message) -> bool {
+    /// The number of pieces in which a member without free memory sends `message`.
+    fn pieces(route: &str, message: &impl Message) -> usize {
         let budgets = Budgets::smallest();
         budgets.fit(Some(MachineMemory { total_bytes: 1 << 27, available_bytes: 0 }));
         let (client, method) = (budgets.admit(1).unwrap(), routes::method(route).unwrap());
@@ -220,22 +288,30 @@ mod tests {
         if is_watch {
             response.extensions_mut().insert(PrepaidJson { max_bytes: client.max_watch_bytes() });
         }
-        let converted = json_response(response, method.output(), is_watch, client.require(0));
-        assert_eq!(converted.now_or_never().unwrap().status(), 200);
-        client.evicted().now_or_never().is_some()
+        let converted = json_response(response, method.output(), is_watch, client.clone());
+        let (mut body, mut pieces) = (converted.now_or_never().unwrap().into_body(), Vec::new());
+        while let Some(frame) = http_body_util::BodyExt::frame(&mut body).now_or_never().unwrap() {
+            pieces.push(frame.unwrap().into_data().unwrap().to_vec());
+        }
+        assert!(client.evicted().now_or_never().is_none());
+        let json: serde_json::Value = serde_json::from_slice(&pieces.concat()).unwrap();
+        let json = if is_watch { &json["result"] } else { &json };
+        let parsed = prost_reflect::DynamicMessage::deserialize(method.output(), json).unwrap();
+        assert!(parsed.encode_to_vec() == message.encode_to_vec());
+        pieces.len()
     }
 
     #[test]
     fn the_largest_record_is_read_without_free_memory() {
         let range = pb::RangeResponse { kvs: vec![largest_record()], ..Default::default() };
-        assert!(!is_evicted("kv/range", &range));
+        assert!(pieces("kv/range", &range) > 1);
     }
 
     #[test]
-    fn only_json_beyond_the_charge_of_a_watch_counts_against_its_connection() {
-        let (kv, prev_kv) = (Some(largest_record()), Some(largest_record()));
+    fn a_watch_response_is_split_only_if_it_does_not_fit() {
+        let (kv, prev_kv) = (Some(largest_record()), None);
         let event = mvccpb::Event { kv, prev_kv, ..Default::default() };
         let watched = |count| pb::WatchResponse { events: vec![event.clone(); count], ..Default::default() };
-        assert_eq!([1, 2].map(|count| is_evicted("watch", &watched(count))), [false, true]);
+        assert_eq!([1, 4].map(|count| pieces("watch", &watched(count)) > 1), [false, true]);
     }
 }

@@ -11,6 +11,8 @@ use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor};
 pub struct JsonWriter {
     /// The messages that have begun, the innermost last. Empty once the message is complete.
     open: Vec<OpenMessage>,
+    /// The unwritten length of a field of bytes that has begun.
+    bytes_left: Option<usize>,
     text: TextForm,
 }
 
@@ -43,12 +45,14 @@ impl JsonWriter {
     /// Begins a message of `length` bytes.
     pub fn new(message: MessageDescriptor, length: usize, text: TextForm, into: &mut Vec<u8>) -> Self {
         into.push(b'{');
-        JsonWriter { open: vec![OpenMessage::new(message, length)], text }
+        JsonWriter { open: vec![OpenMessage::new(message, length)], bytes_left: None, text }
     }
 
     /// Removes all complete fields from the start of `bytes` and writes them. True once the message is complete.
     pub fn write(&mut self, bytes: &mut &[u8], into: &mut Vec<u8>) -> bool {
-        while let Some(open) = self.open.last_mut() {
+        while self.write_bytes(bytes, into)
+            && let Some(open) = self.open.last_mut()
+        {
             if open.left == 0 {
                 open.close_list(into);
                 into.push(b'}');
@@ -62,6 +66,7 @@ impl JsonWriter {
                 (Payload::Length(length), Some(Kind::Message(inner))) => {
                     Some(OpenMessage::new(inner, *length))
                 }
+                (_, Some(Kind::Bytes)) => None,
                 (Payload::Length(length), _) if *length > rest.len() => return false,
                 _ => None,
             };
@@ -78,6 +83,11 @@ impl JsonWriter {
                     self.open.push(inner);
                     continue;
                 }
+                (None, Some(descriptor)) if descriptor.kind() == Kind::Bytes => {
+                    into.push(b'"');
+                    self.bytes_left = Some(length);
+                    continue;
+                }
                 (None, Some(descriptor)) => {
                     write_value(&descriptor.kind(), &payload, &rest[..length], self.text, into);
                 }
@@ -85,7 +95,21 @@ impl JsonWriter {
             }
             bytes.advance(length);
         }
-        true
+        self.open.is_empty()
+    }
+
+    /// Continues a field of bytes, which may be too large to wait for. False while it is incomplete.
+    fn write_bytes(&mut self, bytes: &mut &[u8], into: &mut Vec<u8>) -> bool {
+        let Some(left) = self.bytes_left else { return true };
+        let (start, taken) = (into.len(), if left <= bytes.len() { left } else { bytes.len() / 3 * 3 });
+        into.resize(start + taken.div_ceil(3) * 4, 0);
+        STANDARD
+            .encode_slice(&bytes[..taken], &mut into[start..])
+            .expect("the space is what padded base64 takes");
+        bytes.advance(taken);
+        self.bytes_left = Some(left - taken).filter(|left| *left > 0);
+        into.extend(self.bytes_left.is_none().then_some(b'"'));
+        self.bytes_left.is_none()
     }
 }
 
@@ -144,15 +168,6 @@ fn write_value(kind: &Kind, payload: &Payload, bytes: &[u8], text: TextForm, int
             None => (*value as i32).to_string(),
         },
         (_, Payload::Number(value)) => value.to_string(),
-        (Kind::Bytes, Payload::Length(_)) => {
-            into.push(b'"');
-            let start = into.len();
-            into.resize(start + bytes.len().div_ceil(3) * 4, 0);
-            // Cannot fail: the space is what padded base64 takes.
-            let _ = STANDARD.encode_slice(bytes, &mut into[start..]);
-            into.push(b'"');
-            return;
-        }
         (_, Payload::Length(_)) => return write_text(&String::from_utf8_lossy(bytes), text, into),
     };
     into.extend_from_slice(json.as_bytes());

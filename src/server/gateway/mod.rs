@@ -21,6 +21,8 @@ use tonic::body::Body;
 use self::error_response::error_response;
 use self::json_requests::{ConvertedBody, JsonRequests, max_json_bytes};
 use self::json_response::json_response;
+#[cfg(test)]
+pub(super) use self::routes::ROUTES;
 pub(super) use self::routes::route;
 pub(super) use self::websocket::is_asked_for as asks_for_websocket;
 use crate::node::Node;
@@ -63,9 +65,9 @@ async fn serve_method<R: Runtime, F: Future<Output = Response<Body>>>(
     call: impl FnOnce(Request<RequestBody>) -> F,
 ) -> Response<Body> {
     let is_stream = method.is_client_streaming() || method.is_server_streaming();
-    let charge = request.body().memory().require(0);
+    let client = request.body().memory().clone();
     match grpc_request(node, method, request).await {
-        Ok(request) => json_response(call(request).await, method.output(), is_stream, charge).await,
+        Ok(request) => json_response(call(request).await, method.output(), is_stream, client).await,
         Err(refused) => error_response(&refused, is_stream),
     }
 }

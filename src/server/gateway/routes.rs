@@ -6,7 +6,7 @@ use etched_proto::DESCRIPTORS;
 use prost_reflect::{DescriptorPool, MethodDescriptor};
 
 /// Path behind `/v3/`, service and method.
-const ROUTES: &[(&str, &str, &str)] = &[
+pub const ROUTES: &[(&str, &str, &str)] = &[
     ("kv/range", "etcdserverpb.KV", "Range"),
     ("kv/put", "etcdserverpb.KV", "Put"),
     ("kv/deleterange", "etcdserverpb.KV", "DeleteRange"),

@@ -41,7 +41,11 @@ impl ChunkEncoder {
                 continue;
             }
             if let Some(Segment::Bytes(bytes)) = self.segments.front_mut() {
-                self.chunk.append(bytes);
+                if self.chunk.is_empty() {
+                    std::mem::swap(&mut self.chunk, bytes)
+                } else {
+                    self.chunk.append(bytes)
+                }
             }
             let (chunk, mut missing) = (&mut self.chunk, None);
             take_records(&mut self.segments, |field, shown, record| {

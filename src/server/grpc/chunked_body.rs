@@ -10,7 +10,6 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
-use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use http::Response;
 use http_body::Frame;
@@ -19,17 +18,18 @@ use tonic::Status;
 use tonic::body::Body;
 
 use super::chunk_encoder::ChunkEncoder;
-use super::framing::{MAX_SENT_BYTES, message_prefix, response_too_large};
+use super::framing::{MAX_SENT_BYTES, PREFIX_BYTES, message_prefix, response_too_large};
 use super::response::{encoded_response, grpc_response, ok_trailers, trailers, unary_response};
 use super::status::{status, value_status, value_status_after_write};
 use crate::node::api::RequestContext;
-use crate::node::sharing::account::guarded;
+
 use crate::node::sharing::budget::{Permit, Revoked};
 use crate::node::{Caching, Node, ValueError};
 use crate::runtime::Runtime;
 use crate::server::convert::response_encoder::{Encoded, Segment};
 use crate::server::http::SEND_BUFFER_BYTES;
-use crate::server::http::door::{Prepaid, SMALL_BYTES};
+use crate::server::http::door::SMALL_BYTES;
+use crate::server::http::paid::{Paid, paid};
 use crate::server::http::revocation::Revocation;
 use crate::types::{Hold, KeyValue};
 
@@ -129,7 +129,7 @@ pub fn sized_response<R: Runtime>(
 ) -> Result<Response<Body>, Status> {
     match message.encoded_len() {
         ..=SMALL_BYTES => Ok(unary_response(message)),
-        _ => bytes_response(node, context, message.encode_to_vec()),
+        length => written_response(node, context, length, |buffer| message.encode_raw(buffer)),
     }
 }
 
@@ -137,17 +137,30 @@ pub fn sized_response<R: Runtime>(
 pub fn bytes_response<R: Runtime>(
     node: &Node<R>,
     context: RequestContext,
-    message: Vec<u8>,
+    message: &[u8],
 ) -> Result<Response<Body>, Status> {
     match message.len() {
-        length @ ..=SMALL_BYTES => Ok(encoded_response([&message_prefix(length), &message[..]].concat())),
-        length => chunked_response(
-            node,
-            context,
-            Hold::default(),
-            Encoded { length, segments: vec![Segment::Bytes(message)] },
-        ),
+        length @ ..=SMALL_BYTES => Ok(encoded_response([&message_prefix(length)[..], message].concat())),
+        length => written_response(node, context, length, |buffer| buffer.extend_from_slice(message)),
     }
+}
+
+/// A response with a message of `length` bytes, which `write` appends once they are charged.
+fn written_response<R: Runtime>(
+    node: &Node<R>,
+    context: RequestContext,
+    length: usize,
+    write: impl FnOnce(&mut Vec<u8>),
+) -> Result<Response<Body>, Status> {
+    if length > MAX_SENT_BYTES {
+        return Err(response_too_large(length));
+    }
+    let (permit, revoked) = node.take_read_budget(context.origin(), length).map_err(status)?;
+    let mut body = ChunkedBody::new(node, context, permit, length, NoMoreMessages { _hold: Hold::default() });
+    let mut buffer = Vec::with_capacity(PREFIX_BYTES + length);
+    write(&mut buffer);
+    body.begin(Encoded { length, segments: vec![Segment::Bytes(buffer)] });
+    Ok(revocable(body, revoked))
 }
 
 /// A response with all messages of `source`, which itself holds `held_bytes`. Errors: ResourceExhausted if
@@ -165,9 +178,9 @@ pub fn streaming_response<R: Runtime>(
 
 /// A response whose stream is reset when its permit is revoked.
 fn revocable<R: Runtime, M: MessageSource>(body: ChunkedBody<R, M>, revoked: Revoked) -> Response<Body> {
-    let mut response = grpc_response(body);
+    let mut response = paid(body, grpc_response);
     response.extensions_mut().insert(Revocation::new(revoked));
-    response.extensions_mut().insert(Prepaid);
+
     response
 }
 
@@ -280,13 +293,13 @@ impl<R: Runtime, M: MessageSource> ChunkedBody<R, M> {
 }
 
 impl<R: Runtime, M: MessageSource> http_body::Body for ChunkedBody<R, M> {
-    type Data = Bytes;
+    type Data = Paid;
     type Error = Infallible;
 
     fn poll_frame(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
+    ) -> Poll<Option<Result<Frame<Paid>, Infallible>>> {
         let Some(permit) = self.permit.clone() else { return Poll::Ready(None) };
         if !std::mem::take(&mut self.must_yield) {
             match ready!(self.poll_chunk(&permit, cx)) {
@@ -295,7 +308,7 @@ impl<R: Runtime, M: MessageSource> http_body::Body for ChunkedBody<R, M> {
                     permit.touch();
                     self.must_yield = self.encoder.has_more();
                     mutant!(ReadBudgetLost => std::mem::forget(permit.clone()));
-                    return Poll::Ready(Some(Ok(Frame::data(guarded(bytes, permit)))));
+                    return Poll::Ready(Some(Ok(Frame::data(Paid::by_permit(bytes, permit)))));
                 }
                 Ok(Next::Yield) => {}
                 end => {

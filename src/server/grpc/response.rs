@@ -49,7 +49,7 @@ pub fn encoded_response(bytes: Vec<u8>) -> Response<Body> {
 }
 
 /// The trailers of a stream that ends with `status`.
-pub fn trailers(status: &Status) -> Frame<Bytes> {
+pub fn trailers<T>(status: &Status) -> Frame<T> {
     let mut trailers = HeaderMap::new();
     // Cannot fail: the message is percent-encoded.
     let _ = status.add_header(&mut trailers);
@@ -57,7 +57,7 @@ pub fn trailers(status: &Status) -> Frame<Bytes> {
 }
 
 /// The trailers of a successful response.
-pub fn ok_trailers() -> Frame<Bytes> {
+pub fn ok_trailers<T>() -> Frame<T> {
     let mut trailers = HeaderMap::with_capacity(1);
     trailers.insert(&STATUS, HeaderValue::from_static("0"));
     Frame::trailers(trailers)

@@ -20,6 +20,7 @@ use super::door::{self, MAX_HEAD_BYTES};
 use super::h2_connection::{self, SEND_BUFFER_BYTES};
 use super::handler::{Client, Handler};
 use super::hyper_adapter::{HyperIo, Timer};
+use super::long_query::{Filtered, Queries};
 use super::request_body::Source;
 use super::revocation::{Revocation, Revoked};
 use super::rewind::Rewind;
@@ -64,8 +65,8 @@ pub async fn serve<R: Runtime, S: Stream, H: Handler>(
     match select(memory.evicted(), serve_any::<R, _, _>(stream, client, writes, handler, options, stop)).await
     {
         Either::First(()) => {
-            let reason = "it holds more than its share of memory; the client must read its responses, or open fewer \
-                          streams and watches";
+            let reason = "it is unused or holds more than its share of memory; the client must read its \
+                          responses, or open fewer streams and watches";
             Err(io::Error::new(io::ErrorKind::InvalidData, reason).into())
         }
         Either::Second(ended) => ended,
@@ -128,12 +129,17 @@ async fn serve_http1<R: Runtime, S: Stream, H: Handler>(
     let revoked = Arc::new(Mutex::new(None));
     let upgrade = Arc::new(Mutex::new(None));
     let (sending, upgrading) = (revoked.clone(), upgrade.clone());
-    let service = service_fn(move |request: Request<Incoming>| {
+    let queries = Queries::new(client.memory.clone());
+    let stream = Filtered(stream, queries.clone());
+    let service = service_fn(move |mut request: Request<Incoming>| {
         client.usage.begin();
+        queries.begin(&mut request);
+        let queries = queries.clone();
         let (sending, upgrading) = (sending.clone(), upgrading.clone());
         let response = door::enter(handler.clone(), &client.memory, request.map(Source::Http1));
         async move {
             let mut response = response.map_err(|error| error.text())?.await;
+            queries.end();
             let revocation = response.extensions_mut().remove::<Revocation>();
             *lock(&sending) = revocation.and_then(|revocation| revocation.take());
             *lock(&upgrading) = response.extensions_mut().remove::<Upgrade>();
@@ -162,7 +168,7 @@ async fn serve_http1<R: Runtime, S: Stream, H: Handler>(
     if let Some((session, stop)) = session.zip(stop) {
         let http1::Parts { io, read_buf, .. } = connection.into_parts();
         let stopped = stop.then(|_| R::sleep(UPGRADED_GRACE));
-        select(session(Box::new(Rewind::new(io.into_inner(), read_buf))), stopped).await;
+        select(session(Box::new(Rewind::new(io.into_inner().0, read_buf))), stopped).await;
     }
     Ok(())
 }

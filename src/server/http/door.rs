@@ -12,6 +12,7 @@ use http_body::{Body, Frame, SizeHint};
 
 use super::handler::Handler;
 pub use super::inbox::SMALL_BYTES;
+use super::paid::Prepaid;
 use super::request_body::{RequestBody, Source};
 use crate::node::sharing::account::{Charge, guarded};
 use crate::node::sharing::budgets::ClientMemory;
@@ -28,14 +29,10 @@ const HEADER_BYTES: usize = 128;
 /// Approximate memory of a queued frame besides its data.
 pub const FRAME_OVERHEAD_BYTES: usize = 256;
 
-/// An extension of a response whose data is charged already.
-#[derive(Clone)]
-pub struct Prepaid;
-
 /// An extension of a response whose charge also covers the gateway's copies, as a message and as JSON.
 #[derive(Clone, Copy, Default)]
 pub struct PrepaidJson {
-    /// No charge exceeds this, however large the message.
+    /// A message whose charge would exceed this comes in parts, which pay only for themselves.
     pub max_bytes: usize,
 }
 
@@ -45,7 +42,7 @@ impl PrepaidJson {
 
     /// The part of a message's charge that is left for the copies.
     pub fn credit(self, message_bytes: usize) -> usize {
-        (message_bytes * Self::FACTOR).min(self.max_bytes) / Self::FACTOR * (Self::FACTOR - 1)
+        if message_bytes * Self::FACTOR <= self.max_bytes { message_bytes * (Self::FACTOR - 1) } else { 0 }
     }
 }
 
@@ -60,13 +57,14 @@ pub(super) fn enter<H: Handler>(
     memory: &ClientMemory,
     request: Request<Source>,
 ) -> Result<impl Future<Output = Response<ChargedBody<H::ResponseBody>>> + Send + use<H>, Error> {
+    memory.note_request();
     let path = request.uri().path_and_query().map_or(0, |path| path.as_str().len());
     let head = memory.reserve((2 * path + head_bytes(request.headers())).saturating_sub(SMALL_HEAD_BYTES))?;
     let memory = memory.clone();
     let response = handler.handle(request.map(|source| RequestBody::new(source, memory.clone())));
     Ok(response.map(move |mut response| {
         let memory = response.extensions_mut().remove::<Prepaid>().is_none().then_some(memory);
-        response.map(|body| ChargedBody { body, memory, is_first: true, _head: head })
+        response.map(|body| ChargedBody { body, memory, is_first: true, is_refused: false, _head: head })
     }))
 }
 
@@ -76,6 +74,7 @@ pub struct ChargedBody<B> {
     /// `None` if it is [`Prepaid`].
     memory: Option<ClientMemory>,
     is_first: bool,
+    is_refused: bool,
     _head: Charge,
 }
 
@@ -88,19 +87,25 @@ impl<B: Body<Data = Bytes> + Unpin> Body for ChargedBody<B> {
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, B::Error>>> {
         let this = self.get_mut();
+        if this.is_refused {
+            return Poll::Pending;
+        }
         let frame = ready!(Pin::new(&mut this.body).poll_frame(cx));
-        let Some(memory) = &this.memory else { return Poll::Ready(frame) };
-        let is_first = std::mem::take(&mut this.is_first);
-        Poll::Ready(frame).map_ok(|frame| {
-            frame.map_data(|data| match data.len() {
-                ..=SMALL_BYTES if is_first => data,
-                length => guarded(data, memory.require(length + FRAME_OVERHEAD_BYTES)),
-            })
-        })
+        let (Some(memory), Some(Ok(next))) = (&this.memory, &frame) else { return Poll::Ready(frame) };
+        let length = next.data_ref().map_or(0, Bytes::len);
+        if std::mem::take(&mut this.is_first) && length <= SMALL_BYTES || length == 0 {
+            return Poll::Ready(frame);
+        }
+        let Some(charge) = memory.grant(length + FRAME_OVERHEAD_BYTES) else {
+            // The connection is closing. Other responses would be made before it has, so the data goes now.
+            this.is_refused = true;
+            return Poll::Pending;
+        };
+        Poll::Ready(frame).map_ok(|frame| frame.map_data(|data| guarded(data, charge)))
     }
 
     fn is_end_stream(&self) -> bool {
-        self.body.is_end_stream()
+        !self.is_refused && self.body.is_end_stream()
     }
 
     fn size_hint(&self) -> SizeHint {

@@ -13,6 +13,8 @@ pub(crate) mod hyper_adapter;
 pub(super) mod idle_hint;
 mod inbox;
 mod keepalive;
+pub mod long_query;
+pub mod paid;
 mod ping_enforcer;
 mod ping_policy;
 pub(super) mod request_body;

@@ -1,18 +1,15 @@
 //! v3electionpb.Election (etcd:E1–E4, etcd:E6, etcd:E7).
 
 use etched_proto::v3electionpb as pb;
-use futures_util::stream::{empty, unfold};
 use tonic::{Request, Response, Status};
 
-use crate::node::api::Header;
 use crate::node::{LeaderKey, Node};
-use crate::runtime::{Either, Runtime, select};
-use crate::server::convert::{key_value, response_header};
-use crate::server::grpc::metadata::{embedded_client_context, requires_leader};
+use crate::runtime::Runtime;
+use crate::server::convert::response_header;
+use crate::server::grpc::metadata::embedded_client_context;
 use crate::server::grpc::response::ResponseStream;
-use crate::server::grpc::status::{embedded_client_status, status};
-use crate::server::grpc::stream_deadline::StreamDeadline;
-use crate::types::{Error, KeyValue};
+use crate::server::grpc::status::embedded_client_status;
+use crate::types::Error;
 
 /// The Election service of one member.
 pub struct Election<R: Runtime>(pub Node<R>);
@@ -24,10 +21,6 @@ fn leader_key(leader: Option<pb::LeaderKey>) -> Result<LeaderKey, Status> {
         return Err(embedded_client_status(Error::EmptyKey));
     }
     Ok(LeaderKey { key: leader.key, revision: leader.rev, lease: leader.lease })
-}
-
-fn leader_response((kv, header): (KeyValue, Header)) -> pb::LeaderResponse {
-    pb::LeaderResponse { header: Some(response_header(&header)), kv: Some(key_value(&kv)) }
 }
 
 #[tonic::async_trait]
@@ -56,44 +49,14 @@ impl<R: Runtime> pb::election_server::Election for Election<R> {
         Ok(Response::new(pb::ProclaimResponse { header: Some(response_header(&header)) }))
     }
 
-    async fn leader(
-        &self,
-        request: Request<pb::LeaderRequest>,
-    ) -> Result<Response<pb::LeaderResponse>, Status> {
-        let context = embedded_client_context(&self.0, request.metadata()).await?;
-        let leader = self.0.election_leader(&request.into_inner().name, context).await;
-        Ok(Response::new(leader_response(leader.map_err(embedded_client_status)?)))
+    async fn leader(&self, _: Request<pb::LeaderRequest>) -> Result<Response<pb::LeaderResponse>, Status> {
+        unreachable!("the router passes it to `election_leader`")
     }
 
     type ObserveStream = ResponseStream<pb::LeaderResponse>;
 
-    async fn observe(
-        &self,
-        request: Request<pb::LeaderRequest>,
-    ) -> Result<Response<Self::ObserveStream>, Status> {
-        let context = match embedded_client_context(&self.0, request.metadata()).await {
-            // An invalid token ends the stream without an error, as in etcd.
-            Err(refused) if refused.message() == Error::InvalidAuthToken.text() => {
-                return Ok(Response::new(Box::pin(empty())));
-            }
-            given => given?,
-        };
-        let deadline = StreamDeadline::new(&self.0, context.deadline, requires_leader(request.metadata()));
-        let observed = self.0.observe_election(request.into_inner().name, context);
-        let stream = unfold(Some((self.0.clone(), observed, deadline)), |state| async move {
-            let (node, mut observed, mut deadline) = state?;
-            let next = match select(observed.next(), deadline.expired(&node)).await {
-                Either::First(next) => next,
-                Either::Second(error) => return Some((Err(status(error)), None)),
-            };
-            match next {
-                Ok(leader) => Some((Ok(leader_response(leader)), Some((node, observed, deadline)))),
-                // Without permission the stream ends without an error, as in etcd.
-                Err(Error::PermissionDenied | Error::UserEmpty | Error::InvalidAuthToken) => None,
-                Err(error) => Some((Err(embedded_client_status(error)), None)),
-            }
-        });
-        Ok(Response::new(Box::pin(stream)))
+    async fn observe(&self, _: Request<pb::LeaderRequest>) -> Result<Response<Self::ObserveStream>, Status> {
+        unreachable!("the router passes it to `election_leader`")
     }
 
     async fn resign(

@@ -3,6 +3,7 @@
 pub(super) mod auth;
 pub(super) mod cluster;
 pub(super) mod election;
+pub mod election_leader;
 pub(super) mod health;
 pub(super) mod http_endpoints;
 pub(super) mod kv;

@@ -4,6 +4,7 @@ mod alarms;
 mod auth;
 mod connections;
 mod coordination;
+mod every_route;
 mod gateway;
 mod gateway_streams;
 mod grpc;

@@ -2,7 +2,7 @@
 
 use super::*;
 
-async fn start(name: &str, flags: &[&str]) -> Member {
+pub(super) async fn start(name: &str, flags: &[&str]) -> Member {
     let data_dir = std::env::temp_dir().join(format!("etched-server-{}-{name}", std::process::id()));
     let _ = std::fs::remove_dir_all(&data_dir);
     let own = [
@@ -17,7 +17,7 @@ async fn start(name: &str, flags: &[&str]) -> Member {
 }
 
 /// Takes "METHOD PATH [FORM]", and returns "STATUS INDEX BODY".
-async fn call(member: &Member, request: &str) -> String {
+pub(super) async fn call(member: &Member, request: &str) -> String {
     let words: Vec<&str> = request.split(' ').collect();
     let (method, path, form) = (words[0], words[1], words.get(2).unwrap_or(&""));
     let (mut reader, mut writer) =
@@ -86,6 +86,52 @@ fn nothing_is_served_without_the_flag() {
         for request in ["PUT /v2/keys/k value=v", "GET /v2/members", "GET /v2/stats/self"] {
             assert_eq!(call(&member, request).await, "404 - 404 page not found");
         }
+        member.stop().await;
+    });
+}
+
+#[test]
+fn long_values_are_compared_on_a_kept_connection() {
+    block_on(async {
+        let member = start("v2-long-query", &["--enable-v2"]).await;
+        for (length, buffer_bytes, expected) in
+            [(9, 1, "200"), (20_000, 7, "200"), (700_000, 1 << 20, "200"), (1_100_000, 1 << 20, "400")]
+        {
+            crate::tests::BUFFER_BYTES.set(buffer_bytes);
+            let (mut stream, value) =
+                (TestNet.dial(&member.address).await.expect("a connection"), "v".repeat(length));
+            assert!(call(&member, &format!("PUT /v2/keys/k value={value}")).await.starts_with("20"));
+            // The second body looks like a request, and must arrive unchanged.
+            let form = format!("PUT /v2/keys/k?&value={value}");
+            for method in ["PUT", "PUT", "DELETE"] {
+                let form = if method == "PUT" { &form[..] } else { "" };
+                let head = format!(
+                    "host: x\r\ncontent-type: application/x-www-form-urlencoded\r\ncontent-length: {}",
+                    form.len()
+                );
+                let request =
+                    format!("{method} /v2/keys/k?prevValue={value} HTTP/1.1\r\n{head}\r\n\r\n{form}");
+                stream.write_all(request.as_bytes()).await.expect("sent");
+                let mut response = Vec::new();
+                timeout::<TestRuntime, _>(Duration::from_secs(1), stream.read_to_end(&mut response)).await;
+                assert_eq!(String::from_utf8_lossy(&response[9..12]), expected, "{method} of {length} bytes");
+            }
+        }
+        member.stop().await;
+    });
+}
+
+#[test]
+fn hundreds_of_requests_with_a_password_succeed_at_once() {
+    block_on(async {
+        let member = start("v2-burst", &["--enable-v2", "--bcrypt-cost=4"]).await;
+        call(&member, r#"PUT /v2/auth/users/root {"user":"root","password":"secret"}"#).await;
+        assert!(call(&member, "PUT /v2/auth/enable").await.starts_with("200"));
+        let reads = (0..300).map(async |_| {
+            let root = crate::node::v2::Credentials::Basic { name: "root".into(), password: "secret".into() };
+            member.node.v2(root, Default::default()).expect("it serves v2").access(false).await.is_ok()
+        });
+        assert_eq!(futures_util::future::join_all(reads).await, [true; 300]);
         member.stop().await;
     });
 }

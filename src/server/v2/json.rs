@@ -1,11 +1,26 @@
 //! Writes JSON as Go does: fields in order, and characters of HTML escaped.
 
+use std::collections::VecDeque;
 use std::fmt::{Display, Write};
+use std::sync::Arc;
 
 use crate::runtime::WallTime;
 
+/// Longer values are escaped only when they are sent.
+const COPIED_BYTES: usize = 1024;
+/// The longest escape of one byte.
+const ESCAPE_BYTES: usize = 6;
+
+/// The unsent rest of a text, which begins at this position.
+enum Part {
+    Text(String, usize),
+    Value(Arc<[u8]>, usize),
+}
+
 #[derive(Default)]
 pub(super) struct Json {
+    /// They precede `text`.
+    parts: VecDeque<Part>,
     text: String,
     needs_comma: bool,
 }
@@ -18,16 +33,70 @@ impl Json {
         json
     }
 
+    /// The unsent length, without the escapes of long values.
     pub fn len(&self) -> usize {
-        self.text.len()
+        let left = |part: &Part| match part {
+            Part::Text(text, at) => text.len() - at,
+            Part::Value(value, at) => value.len() - at,
+        };
+        self.parts.iter().map(left).sum::<usize>() + self.text.len()
+    }
+
+    /// The same with them, at most.
+    pub fn max_len(&self) -> usize {
+        self.len() * if self.values().next().is_some() { ESCAPE_BYTES } else { 1 }
+    }
+
+    /// The long values that it keeps in memory.
+    pub fn values(&self) -> impl Iterator<Item = &Arc<[u8]>> {
+        self.parts.iter().filter_map(|part| if let Part::Value(value, _) = part { Some(value) } else { None })
     }
 
     /// Takes what is written so far.
     pub fn take(&mut self) -> String {
-        std::mem::take(&mut self.text)
+        if self.parts.is_empty() {
+            return std::mem::take(&mut self.text);
+        }
+        let mut all = String::new();
+        self.drain(&mut all, usize::MAX);
+        all
     }
 
-    /// The same with a line break.
+    /// Moves the start of what is written to `chunk`, until that has nearly `max_bytes`.
+    pub fn drain(&mut self, chunk: &mut String, max_bytes: usize) {
+        self.end_text();
+        // Room for the longest character, so that each round makes progress.
+        while let room @ 4.. = (max_bytes - chunk.len()) / ESCAPE_BYTES
+            && let Some(part) = self.parts.front_mut()
+        {
+            let is_sent = match part {
+                Part::Text(text, at) => {
+                    let end = at.saturating_add(room * ESCAPE_BYTES).min(text.len());
+                    let end = (0..=end).rfind(|end| text.is_char_boundary(*end)).expect("0 is one");
+                    *chunk += &text[std::mem::replace(at, end)..end];
+                    end == text.len()
+                }
+                Part::Value(value, at) => {
+                    let end = boundary(value, *at + room);
+                    escape(&value[std::mem::replace(at, end)..end], chunk);
+                    end == value.len()
+                }
+            };
+            if is_sent {
+                self.parts.pop_front();
+            }
+        }
+    }
+
+    fn end_text(&mut self) {
+        self.parts.extend((!self.text.is_empty()).then(|| Part::Text(std::mem::take(&mut self.text), 0)));
+    }
+
+    pub fn end_line(&mut self) {
+        self.text.push('\n');
+    }
+
+    /// What is written, with a line break.
     pub fn line(mut self) -> String {
         self.take() + "\n"
     }
@@ -79,22 +148,18 @@ impl Json {
     /// Each byte that is not UTF-8 becomes a replacement character.
     pub fn string(&mut self, bytes: impl AsRef<[u8]>) {
         self.literal('"');
-        for chunk in bytes.as_ref().utf8_chunks() {
-            for character in chunk.valid().chars() {
-                match character {
-                    '"' | '\\' => self.text.extend(['\\', character]),
-                    '\n' => self.text += "\\n",
-                    '\r' => self.text += "\\r",
-                    '\t' => self.text += "\\t",
-                    ..' ' | '<' | '>' | '&' | '\u{2028}' | '\u{2029}' => {
-                        write!(self.text, "\\u{:04x}", u32::from(character))
-                            .expect("a string takes any text");
-                    }
-                    _ => self.text.push(character),
-                }
-            }
-            self.text.extend(chunk.invalid().iter().map(|_| "\\ufffd"));
+        escape(bytes.as_ref(), &mut self.text);
+        self.text.push('"');
+    }
+
+    /// The same for a stored value, which is not copied if it is long.
+    pub fn value(&mut self, value: &Arc<[u8]>) {
+        if value.len() <= COPIED_BYTES {
+            return self.string(value);
         }
+        self.literal('"');
+        self.end_text();
+        self.parts.push_back(Part::Value(value.clone(), 0));
         self.text.push('"');
     }
 
@@ -104,5 +169,53 @@ impl Json {
 
     pub fn time(&mut self, time: WallTime) {
         self.string(time.to_string());
+    }
+}
+
+/// A position at or just before `at` that splits no character of `bytes`.
+fn boundary(bytes: &[u8], at: usize) -> usize {
+    if at >= bytes.len() {
+        return bytes.len();
+    }
+    (at - 3..=at).rfind(|at| bytes[*at] & 0xc0 != 0x80).unwrap_or(at)
+}
+
+fn escape(bytes: &[u8], text: &mut String) {
+    for chunk in bytes.utf8_chunks() {
+        for character in chunk.valid().chars() {
+            match character {
+                '"' | '\\' => text.extend(['\\', character]),
+                '\n' => *text += "\\n",
+                '\r' => *text += "\\r",
+                '\t' => *text += "\\t",
+                ..' ' | '<' | '>' | '&' | '\u{2028}' | '\u{2029}' => {
+                    write!(text, "\\u{:04x}", u32::from(character)).expect("a string takes any text");
+                }
+                _ => text.push(character),
+            }
+        }
+        text.extend(chunk.invalid().iter().map(|_| "\\ufffd"));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn chunks_of_any_size_add_up_to_the_same_text() {
+        let value: Arc<[u8]> =
+            ["a<ü€😀\u{2028}\n".as_bytes(), b"\x80\x80\x80\x80\xf0\x9f"].concat().repeat(100).into();
+        let expected = Json::of(|json| json.field("ü€😀").string(&value)).take();
+        for max_bytes in 24..200 {
+            let (mut json, mut all) = (Json::of(|json| json.field("ü€😀").value(&value)), String::new());
+            while json.len() > 0 {
+                let mut chunk = String::new();
+                json.drain(&mut chunk, max_bytes);
+                assert!((1..=max_bytes).contains(&chunk.len()));
+                all += &chunk;
+            }
+            assert_eq!(all, expected);
+        }
     }
 }

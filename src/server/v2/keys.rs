@@ -6,12 +6,12 @@ use tonic::body::Body;
 
 use super::form::Form;
 use super::nodes::{self, Chunks};
+use super::paced;
 use super::request::Call;
-use super::response::{
-    Refused, Served, chunked, json, key_error, of_cluster, refused_key, respond, streamed, with_number,
-};
-use crate::node::v2::{V2Session, Watch};
+use super::response::{Refused, Served, chunked, key_error, of_cluster, refused_key, with_number};
+use crate::node::v2::Watch;
 use crate::runtime::{Either, Runtime, select};
+use crate::server::http::long_query::LongQuery;
 use crate::v2::{Action, Expiry, Method, Path, Read, Reply, Timer, Write};
 
 /// The parameters of a request, whatever its method.
@@ -37,26 +37,24 @@ async fn dispatch<R: Runtime>(call: &mut Call<R>, method: &str, key: &[u8]) -> S
         form.add(&body).map_err(|cause| key_error(210, cause, 0))?;
         _charge = Some(charge);
     }
-    form.add(call.head.uri.query().unwrap_or_default().as_bytes())
-        .map_err(|cause| key_error(210, cause, 0))?;
+    let query = match call.head.extensions.get::<LongQuery>() {
+        Some(LongQuery(query)) => query.as_deref().map_err(|error| refused_key((*error).into()))?,
+        None => call.head.uri.query().unwrap_or_default().as_bytes(),
+    };
+    form.add(query).map_err(|cause| key_error(210, cause, 0))?;
     let Parameters { read, write, watch, is_quorum, has_nodes } = parse::<R>(form, method, key)?;
     let session = &call.session;
     let (response, index) = match (method, watch) {
         ("GET", Some(watch)) => follow(call, &read, watch).await?,
-        ("GET" | "HEAD", _) => get(session, &read, is_quorum && method == "GET").await?,
+        ("GET" | "HEAD", _) => get(call, &read, is_quorum && method == "GET").await?,
         _ => {
             let Reply::Event(event) = session.write(write).await.map_err(refused_key)? else {
                 unreachable!("a write has an event")
             };
             let is_new =
                 event.action == Action::Create || event.action == Action::Set && event.previous.is_none();
-            (
-                json(
-                    if is_new { 201 } else { 200 },
-                    nodes::event(&event, has_nodes || event.action.removes()),
-                ),
-                event.index(),
-            )
+            let json = nodes::event(&event, has_nodes || event.action.removes());
+            (paced::one::<R>(if is_new { 201 } else { 200 }, json, call.body.memory()), event.index())
         }
     };
     let (raft_index, term) = session.raft_position();
@@ -122,16 +120,15 @@ fn parse<R: Runtime>(form: Form, method: &str, key: &[u8]) -> Result<Parameters,
 
 /// The response, and the store's index.
 async fn get<R: Runtime>(
-    session: &V2Session<R>,
+    Call { session, body, .. }: &Call<R>,
     read: &Read,
     is_quorum: bool,
 ) -> Result<(Response<Body>, u64), Refused> {
     let (listing, snapshot) = session.get(read, is_quorum).await.map_err(refused_key)?;
     let mut chunks = Chunks::new(listing, snapshot.clock, R::wall_time());
-    let first = chunks.next().expect("a listing has its top");
-    let response = match chunks.is_finished() {
-        true => json(200, first),
-        false => chunked(session, first, chunks).map_err(|error| refused_key(error.into()))?,
+    let response = match chunks.whole() {
+        Some(json) => paced::one::<R>(200, json, body.memory()),
+        None => chunked(session, chunks).map_err(|error| refused_key(error.into()))?,
     };
     Ok((response, snapshot.store.index()))
 }
@@ -145,7 +142,7 @@ async fn follow<R: Runtime>(
     let (watcher, index) = call.session.watch(read, watch, call.body.memory()).await.map_err(refused_key)?;
     let events = stream::unfold((watcher, call.session.node().clone()), async |(mut watcher, node)| {
         let Either::First(Some(event)) = select(watcher.next(), node.stopping()).await else { return None };
-        Some((nodes::event(&event, true).into(), (watcher, node)))
+        Some((nodes::event(&event, true), (watcher, node)))
     });
-    Ok((respond(200, "application/json", streamed(events)), index))
+    Ok((paced::all::<R>(200, events, call.body.memory()), index))
 }

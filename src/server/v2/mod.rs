@@ -6,6 +6,7 @@ mod json;
 mod keys;
 mod members;
 mod nodes;
+mod paced;
 mod request;
 mod response;
 mod stats;

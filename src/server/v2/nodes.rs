@@ -17,7 +17,7 @@ fn begin(json: &mut Json, path: &Path, node: &Shown) {
     if !path.is_root() {
         json.field("key").string(path.as_bytes());
     }
-    node.value.iter().for_each(|value| json.field("value").string(value));
+    node.value.iter().for_each(|value| json.field("value").value(value));
     if node.is_directory {
         json.field("dir").literal(true);
     }
@@ -36,9 +36,9 @@ fn end(json: &mut Json, modified: u64, created: u64) {
     json.close('}');
 }
 
-pub(super) fn event(event: &Event, has_nodes: bool) -> String {
+pub(super) fn event(event: &Event, has_nodes: bool) -> Json {
     let nodes = [("node", Some(&event.node)), ("prevNode", event.previous.as_ref())];
-    let json = Json::of(|json| {
+    let mut json = Json::of(|json| {
         json.field("action").string(event.action.name());
         for (name, node) in
             nodes.into_iter().filter_map(|(name, node)| Some((name, node.filter(|_| has_nodes)?)))
@@ -47,7 +47,8 @@ pub(super) fn event(event: &Event, has_nodes: bool) -> String {
             end(json, node.modified, node.created);
         }
     });
-    json.line()
+    json.end_line();
+    json
 }
 
 /// The chunks of the response to a get.
@@ -74,8 +75,10 @@ impl Chunks {
         }
     }
 
-    pub fn is_finished(&mut self) -> bool {
-        self.steps.peek().is_none()
+    /// The whole response if it has few nodes, so that it need not keep the store.
+    pub fn whole(&mut self) -> Option<Json> {
+        self.write_nodes();
+        self.steps.peek().is_none().then(|| std::mem::take(&mut self.json))
     }
 
     fn shown(&self, node: &Node) -> Shown {
@@ -92,13 +95,11 @@ impl Chunks {
         }
         node.shown(clock)
     }
-}
 
-impl Iterator for Chunks {
-    type Item = String;
-
-    fn next(&mut self) -> Option<String> {
-        self.steps.peek()?;
+    fn write_nodes(&mut self) {
+        if self.steps.peek().is_none() {
+            return;
+        }
         while let Some(step) =
             self.steps.next_if(|step| self.json.len() < CHUNK_BYTES || matches!(step, Step::Leave(..)))
         {
@@ -119,6 +120,20 @@ impl Iterator for Chunks {
                 }
             }
         }
-        Some(self.json.take() + if self.is_finished() { "}\n" } else { "" })
+        if self.steps.peek().is_none() {
+            self.json.close('}');
+            self.json.end_line();
+        }
+    }
+}
+
+impl Iterator for Chunks {
+    type Item = String;
+
+    fn next(&mut self) -> Option<String> {
+        self.write_nodes();
+        let mut chunk = String::with_capacity(CHUNK_BYTES);
+        self.json.drain(&mut chunk, CHUNK_BYTES);
+        Some(chunk).filter(|chunk| !chunk.is_empty())
     }
 }

@@ -1,21 +1,19 @@
 //! Responses of the v2 API, and its two forms of errors.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 
-use bytes::Bytes;
-use futures_util::{Stream, StreamExt, stream};
+use futures_util::{StreamExt, stream};
 use http::{HeaderName, HeaderValue, Response, StatusCode, header};
 use http_body::Frame;
 use http_body_util::StreamBody;
 use tonic::body::Body;
 
 use super::json::Json;
-use crate::node::sharing::account::guarded;
+
 use crate::node::v2::V2Session;
 use crate::runtime::{Runtime, yield_to_io};
 use crate::server::http::SEND_BUFFER_BYTES;
-use crate::server::http::door::Prepaid;
+use crate::server::http::paid::{Paid, paid};
 use crate::server::http::revocation::Revocation;
 use crate::types::Error;
 use crate::v2::Refusal;
@@ -67,34 +65,26 @@ pub(super) fn of_cluster<R: Runtime>(session: &V2Session<R>, served: Served) -> 
     Ok(response)
 }
 
-pub(super) fn streamed(chunks: impl Stream<Item = Bytes> + Send + 'static) -> Body {
-    Body::new(StreamBody::new(chunks.map(|chunk| Ok::<_, Infallible>(Frame::data(chunk)))))
-}
-
 /// JSON of any size within the read budget. `next` makes each chunk when the connection has taken the one before.
 pub(super) fn chunked<R: Runtime>(
     session: &V2Session<R>,
-    first: String,
+
     next: impl Iterator<Item = String> + Send + 'static,
 ) -> Result<Response<Body>, Error> {
-    let held_bytes = |chunk: &String| SEND_BUFFER_BYTES + 2 * chunk.len().max(CHUNK_BYTES);
-    let (permit, revoked) = session.node().take_read_budget(session.context.origin(), held_bytes(&first))?;
-    let (permit, mut most) = (Arc::new(permit), held_bytes(&first));
-    let chunks = [first].into_iter().chain(next).map(move |chunk| {
-        if held_bytes(&chunk) > most {
-            most = held_bytes(&chunk);
-            permit.resize(most)?;
-        }
+    let (permit, revoked) =
+        session.node().take_read_budget(session.context.origin(), SEND_BUFFER_BYTES + 4 * CHUNK_BYTES)?;
+    let permit = Arc::new(permit);
+    let chunks = next.map(move |chunk| {
         permit.touch();
-        Ok::<_, Error>(Frame::data(guarded(chunk, permit.clone())))
+        Ok::<_, Error>(Frame::data(Paid::by_permit(chunk, permit.clone())))
     });
     let paced = stream::iter(chunks).then(async |frame| {
         yield_to_io::<R>().await;
         frame
     });
-    let mut response = respond(200, "application/json", Body::new(StreamBody::new(paced)));
+    let mut response = paid(StreamBody::new(paced), |body| respond(200, "application/json", Body::new(body)));
     response.extensions_mut().insert(Revocation::new(revoked));
-    response.extensions_mut().insert(Prepaid);
+
     Ok(response)
 }
 

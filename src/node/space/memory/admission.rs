@@ -54,6 +54,12 @@ impl<'a, R: Runtime> SpaceGuard<'a, R> {
     ) -> Result<Promise<'a>, Error> {
         let bytes = command.space_bytes();
         if bytes > 0 && !self.space.has_space(bytes) {
+            // A member that lags may not know the lock that this renews.
+            if self.state.view().is_essential_v2(command)
+                || self.state.barrier(context).await?.is_essential_v2(command)
+            {
+                return Ok(Promise { memory: &self.space.memory, growth: Growth::default() });
+            }
             self.admit(bytes, context).await?;
         }
         let left = self.state.deadline(context) - R::now();

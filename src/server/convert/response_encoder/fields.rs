@@ -128,15 +128,26 @@ pub fn put_loaded(field: u32, record: &KeyValue, shown: RecordFields, into: &mut
 /// An event as an element of `WatchResponse.events`, with the previous record if there is one. Such elements,
 /// one behind the other after the other fields, are a whole response. Both records must be loaded.
 pub fn event_field(record: &KeyValue, previous: Option<&KeyValue>) -> Bytes {
-    let kind = i64::from(record.is_tombstone());
-    let previous_len = previous.map_or(0, |previous| record_len(previous, RecordFields::ALL));
-    let length = number_len(kind) + record_len(record, RecordFields::ALL) + previous_len;
-    let mut bytes = Vec::with_capacity(field_len(length));
-    put_field_head(EVENTS, length, &mut bytes);
-    put_number(1, kind, &mut bytes);
-    put_loaded(2, record, RecordFields::ALL, &mut bytes);
-    if let Some(previous) = previous {
-        put_loaded(3, previous, RecordFields::ALL, &mut bytes);
-    }
+    let mut bytes = Vec::with_capacity(event_field_len(record, previous));
+    put_event_field(record, previous, &mut bytes);
     bytes.into()
+}
+
+/// Its length, which needs no value.
+pub(crate) fn event_field_len(record: &KeyValue, previous: Option<&KeyValue>) -> usize {
+    field_len(event_len(record, previous))
+}
+
+fn event_len(record: &KeyValue, previous: Option<&KeyValue>) -> usize {
+    let previous_len = previous.map_or(0, |previous| record_len(previous, RecordFields::ALL));
+    number_len(i64::from(record.is_tombstone())) + record_len(record, RecordFields::ALL) + previous_len
+}
+
+pub(crate) fn put_event_field(record: &KeyValue, previous: Option<&KeyValue>, bytes: &mut Vec<u8>) {
+    put_field_head(EVENTS, event_len(record, previous), bytes);
+    put_number(1, i64::from(record.is_tombstone()), bytes);
+    put_loaded(2, record, RecordFields::ALL, bytes);
+    if let Some(previous) = previous {
+        put_loaded(3, previous, RecordFields::ALL, bytes);
+    }
 }

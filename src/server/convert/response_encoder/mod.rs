@@ -3,6 +3,8 @@
 //! sent in pieces.
 
 mod fields;
+
+pub(crate) use fields::{event_field_len, put_event_field};
 #[cfg(test)]
 mod tests;
 

@@ -12,12 +12,12 @@ use http_body_util::Full;
 
 use crate::node::Node;
 use crate::node::sharing::Origin;
-use crate::node::sharing::account::guarded;
+
 use crate::pages::{Page, Pages};
 use crate::runtime::channel::watch;
 use crate::runtime::{Runtime, SideJob};
-use crate::server::http::door::Prepaid;
 use crate::server::http::handler::Handler;
+use crate::server::http::paid::{Paid, paid_whole};
 use crate::server::http::request_body::RequestBody;
 use crate::server::http::revocation::Revocation;
 use crate::types::Error;
@@ -110,9 +110,10 @@ async fn metrics<R: Runtime>(node: &Node<R>, origin: Origin) -> Result<Response<
         }
     };
     let (permit, revoked) = node.take_read_budget(origin, text.capacity())?;
-    let mut response = respond(StatusCode::OK, METRICS, guarded(text, permit));
+    let mut response =
+        paid_whole(Paid::by_permit(text, Arc::new(permit)), |text| respond(StatusCode::OK, METRICS, text));
     response.extensions_mut().insert(Revocation::new(revoked));
-    response.extensions_mut().insert(Prepaid);
+
     Ok(response)
 }
 

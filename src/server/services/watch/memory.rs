@@ -8,10 +8,10 @@ use etched_proto::etcdserverpb as pb;
 
 use crate::node::api::{SharedEvent, WatchOutput};
 use crate::node::sharing::account::Charge;
-use crate::node::sharing::budget::Urgency;
 use crate::node::sharing::budgets::ClientMemory;
 use crate::runtime::Runtime;
 use crate::server::http::door::{FRAME_OVERHEAD_BYTES, PrepaidJson};
+use crate::server::http::paid::wait_for_charge;
 
 /// Approximate memory of a watcher in the hub and its index, besides its keys.
 const WATCHER_BYTES: usize = 512;
@@ -19,12 +19,6 @@ const WATCHER_BYTES: usize = 512;
 const EVENT_BYTES: usize = 128;
 /// Approximate size of a response besides its events.
 const RESPONSE_BYTES: usize = 64;
-/// Pauses between two attempts to get memory.
-const FIRST_PAUSE: Duration = Duration::from_millis(2);
-const LONGEST_PAUSE: Duration = Duration::from_millis(500);
-/// The part of the transfer timeout for which a stream waits before others must give way. A burst of large events
-/// fills the budget, but clients that read soon free it.
-const PATIENCE_PART: u32 = 12;
 
 pub struct StreamMemory {
     client: ClientMemory,
@@ -64,30 +58,29 @@ impl StreamMemory {
         }
     }
 
-    /// Waits for the memory to encode `outputs`; the stream's watchers lag meanwhile. After `timeout` the connection is
-    /// closed, so that its client resumes elsewhere.
-    pub async fn reserve<R: Runtime>(&self, outputs: &[WatchOutput], timeout: Duration) -> Charge {
-        let encoded: usize = outputs.iter().map(|output| RESPONSE_BYTES + output.bytes()).sum();
-        let bytes = (FRAME_OVERHEAD_BYTES + encoded) * if self.is_json { PrepaidJson::FACTOR } else { 1 };
-        // A revision is never split, so one of any size must get through.
-        let (bytes, mut charge) = (bytes.min(self.client.max_watch_bytes()), self.client.watch_charge());
-        if charge.resize(bytes, Urgency::Patient).is_ok() {
-            return charge;
-        }
-        let _waiting = self.client.require(outputs.iter().map(unencoded_bytes).sum());
-        let (began, mut pause) = (R::now(), FIRST_PAUSE);
-        loop {
-            R::sleep(pause).await;
-            pause = LONGEST_PAUSE.min(2 * pause);
-            let waited = R::now() - began;
-            let urgency = if waited < timeout / PATIENCE_PART { Urgency::Patient } else { Urgency::Fair };
-            if charge.resize(bytes, urgency).is_ok() {
-                return charge;
-            }
-            if waited >= timeout {
-                self.client.evict();
-            }
-        }
+    /// The charge for messages of `bytes`, unless that is more than a connection can get.
+    pub fn whole_charge(&self, bytes: usize) -> Option<usize> {
+        Some(bytes * if self.is_json { PrepaidJson::FACTOR } else { 1 })
+            .filter(|charge| *charge <= self.client.max_watch_bytes())
+    }
+
+    /// The same for all of `outputs`.
+    pub fn charge_for(&self, outputs: &[WatchOutput]) -> Option<usize> {
+        self.whole_charge(
+            FRAME_OVERHEAD_BYTES
+                + outputs.iter().map(|output| RESPONSE_BYTES + output.bytes()).sum::<usize>(),
+        )
+    }
+
+    /// Waits for `bytes`, with which `outputs` will be encoded. The stream's watchers lag meanwhile.
+    pub async fn reserve<R: Runtime>(
+        &self,
+        bytes: usize,
+        outputs: &[WatchOutput],
+        timeout: Duration,
+    ) -> Charge {
+        let waiting = || self.client.require(outputs.iter().map(unencoded_bytes).sum());
+        wait_for_charge::<R, _>(&self.client, bytes, timeout, waiting).await
     }
 }
 

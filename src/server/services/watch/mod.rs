@@ -6,8 +6,10 @@
 
 mod large_events;
 mod memory;
+mod parts;
 mod response_writer;
 
+use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::future::poll_fn;
 use std::pin::Pin;
@@ -16,7 +18,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use bytes::Bytes;
 use etched_proto::etcdserverpb as pb;
 use etched_proto::etcdserverpb::watch_request::RequestUnion;
 use futures_util::Stream;
@@ -28,7 +29,7 @@ use tonic::body::Body;
 use tonic::metadata::MetadataMap;
 
 use crate::node::api::{Header, WatchOutput};
-use crate::node::sharing::account::{Charge, guarded};
+use crate::node::sharing::account::Charge;
 use crate::node::{Node, WatchSession};
 use crate::runtime::{Either, Runtime, select};
 use crate::server::convert;
@@ -37,10 +38,12 @@ use crate::server::grpc::metadata::{anonymous_context, is_from_gateway, requires
 use crate::server::grpc::response::{FRAME_BYTES, grpc_response, trailers};
 use crate::server::grpc::status::{max_message_bytes, status, unknown_method, value_status};
 use crate::server::grpc::stream_deadline::StreamDeadline;
-use crate::server::http::door::{Prepaid, PrepaidJson};
+use crate::server::http::door::PrepaidJson;
+use crate::server::http::paid::{Paid, paid};
 use crate::server::http::request_body::RequestBody;
 use crate::types::Error;
 use memory::StreamMemory;
+use parts::Part;
 use response_writer::ResponseWriter;
 
 /// Serves one request of the service.
@@ -61,6 +64,7 @@ pub fn call<R: Runtime>(node: &Node<R>, request: Request<RequestBody>) -> Result
         node: node.clone(),
         requests: MessageStream::new(path, body, node),
         outputs_first: false,
+        parts: VecDeque::new(),
         is_loading: Arc::default(),
         stream_deadline: StreamDeadline::new(node, deadline, requires_leader(&metadata)),
         is_half_closed: false,
@@ -71,49 +75,62 @@ pub fn call<R: Runtime>(node: &Node<R>, request: Request<RequestBody>) -> Result
         let batch = stream.next().await?;
         Some((batch, stream))
     });
-    let mut response = grpc_response(WatchBody {
+    let body = WatchBody {
+        encoded: VecDeque::new(),
         unsent,
         batches: Box::pin(batches),
         is_loading,
         writer: ResponseWriter::new(if buggify!("small fragments") { 100 } else { max_message_bytes(node) }),
         end: None,
         is_ended: false,
-    });
-    response.extensions_mut().insert(Prepaid);
+    };
+    let mut response = paid(body, grpc_response);
     if let Some(json) = json {
         response.extensions_mut().insert(json);
     }
     Ok(response)
 }
 
-/// Outputs of a stream with the header and the charge of their responses, or the error that ends the stream.
-type Batch = Result<(Vec<WatchOutput>, Header, Charge), Status>;
+/// What a stream sends next.
+enum Batch {
+    /// With the header and the charge of their responses.
+    Outputs(Vec<WatchOutput>, Header, Charge),
+    Frames(Vec<Paid>),
+}
 
 /// The responses of one stream as HTTP/2 frames. Responses that are ready together share a frame.
 struct WatchBody {
-    batches: Pin<Box<dyn Stream<Item = Batch> + Send>>,
+    batches: Pin<Box<dyn Stream<Item = Result<Batch, Status>> + Send>>,
     /// Whether the next batch waits for values from the disk.
     is_loading: Arc<AtomicBool>,
     writer: ResponseWriter,
     /// For the bytes in `writer`.
     unsent: Charge,
+    /// They follow the bytes in `writer`.
+    encoded: VecDeque<Paid>,
     /// The status that ends the stream, once all responses before it are sent.
     end: Option<Status>,
     is_ended: bool,
 }
 
 impl http_body::Body for WatchBody {
-    type Data = Bytes;
+    type Data = Paid;
     type Error = Infallible;
 
     fn poll_frame(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
+    ) -> Poll<Option<Result<Frame<Paid>, Infallible>>> {
         let mut is_pending = false;
-        while self.end.is_none() && !self.is_ended && !is_pending && self.writer.len() < FRAME_BYTES {
+        while self.end.is_none()
+            && !self.is_ended
+            && !is_pending
+            && self.encoded.is_empty()
+            && self.writer.len() < FRAME_BYTES
+        {
             match self.batches.as_mut().poll_next(cx) {
-                Poll::Ready(Some(Ok((outputs, header, charge)))) => {
+                Poll::Ready(Some(Ok(Batch::Frames(frames)))) => self.encoded = frames.into(),
+                Poll::Ready(Some(Ok(Batch::Outputs(outputs, header, charge)))) => {
                     self.unsent.merge(charge);
                     self.writer.write(&outputs, header);
                 }
@@ -129,7 +146,10 @@ impl http_body::Body for WatchBody {
             // Each frame takes its part of the charge, and the last one the rest.
             let bytes = self.unsent.bytes() / (frame.len() + self.writer.len()).div_ceil(frame.len());
             let charge = self.unsent.split(bytes);
-            return Poll::Ready(Some(Ok(Frame::data(guarded(frame, charge)))));
+            return Poll::Ready(Some(Ok(Frame::data(Paid::by_charge(frame, charge)))));
+        }
+        if let Some(frame) = self.encoded.pop_front() {
+            return Poll::Ready(Some(Ok(Frame::data(frame))));
         }
         let Some(end) = self.end.take() else {
             return if self.is_ended { Poll::Ready(None) } else { Poll::Pending };
@@ -148,6 +168,8 @@ struct WatchStream<R: Runtime> {
     node: Node<R>,
     session: WatchSession<R>,
     memory: StreamMemory,
+    /// The unsent rest of outputs that are too large to be encoded at once.
+    parts: VecDeque<Part>,
     requests: MessageStream<pb::WatchRequest>,
     /// Whether outputs come before requests in the next step. They take turns, so that neither direction
     /// starves the other.
@@ -169,8 +191,13 @@ enum Step {
 
 impl<R: Runtime> WatchStream<R> {
     /// The next outputs for the client. After an error comes `None`.
-    async fn next(&mut self) -> Option<Batch> {
+    async fn next(&mut self) -> Option<Result<Batch, Status>> {
         while !self.ended {
+            if let Some(part) = self.parts.pop_front() {
+                let frames = Box::pin(self.encode_part(part)).await;
+                self.ended = frames.is_err();
+                return Some(frames.map(Batch::Frames));
+            }
             let step = self.step().await;
             self.outputs_first = matches!(step, Step::Request(_));
             let end = match step {
@@ -179,7 +206,10 @@ impl<R: Runtime> WatchStream<R> {
                     continue;
                 }
                 Step::Outputs(Some(outputs)) => match self.prepare(&outputs).await {
-                    Ok(charge) => return Some(Ok((outputs, self.node.header(0), charge))),
+                    Ok(Some(charge)) => {
+                        return Some(Ok(Batch::Outputs(outputs, self.node.header(0), charge)));
+                    }
+                    Ok(None) => continue,
                     Err(error) => error,
                 },
                 Step::Request(Ok(None)) if mutant!(HalfCloseEndsWatches) => Status::ok(""),
@@ -199,9 +229,20 @@ impl<R: Runtime> WatchStream<R> {
         None
     }
 
-    /// Gets all that the writer needs for `outputs`.
-    async fn prepare(&mut self, outputs: &[WatchOutput]) -> Result<Charge, Status> {
-        let charge = self.charge(outputs).await.map_err(status)?;
+    async fn encode_part(&mut self, part: Part) -> Result<Vec<Paid>, Status> {
+        let charge = self.charge(part.charge_bytes, &[]).await.map_err(status)?;
+        part.encode(&self.node, charge).await.map_err(value_status)
+    }
+
+    /// Gets all that the writer needs for `outputs`. `None` if they are sent in parts instead.
+    async fn prepare(&mut self, outputs: &[WatchOutput]) -> Result<Option<Charge>, Status> {
+        self.memory.note(outputs);
+        let Some(bytes) = self.memory.charge_for(outputs) else {
+            self.parts =
+                parts::split(outputs, self.node.header(0), max_message_bytes(&self.node), &self.memory);
+            return Ok(None);
+        };
+        let charge = self.charge(bytes, outputs).await.map_err(status)?;
         let large = large_events::find(outputs);
         if !large.is_empty() {
             self.is_loading.store(true, Ordering::Relaxed);
@@ -209,15 +250,14 @@ impl<R: Runtime> WatchStream<R> {
             self.is_loading.store(false, Ordering::Relaxed);
             encoded.map_err(value_status)?;
         }
-        Ok(charge)
+        Ok(Some(charge))
     }
 
     /// Waits for the memory of the responses. Errors: those that end the stream meanwhile.
-    async fn charge(&mut self, outputs: &[WatchOutput]) -> Result<Charge, Error> {
-        self.memory.note(outputs);
+    async fn charge(&mut self, bytes: usize, outputs: &[WatchOutput]) -> Result<Charge, Error> {
         let timeout = Duration::from_millis(self.node.config().transfer_timeout_ms);
         let end = select(self.stream_deadline.expired(&self.node), self.node.stops_serving());
-        match select(self.memory.reserve::<R>(outputs, timeout), end).await {
+        match select(self.memory.reserve::<R>(bytes, outputs, timeout), end).await {
             Either::First(charge) => Ok(charge),
             Either::Second(Either::First(error)) => Err(error),
             Either::Second(Either::Second(())) => Err(Error::Stopped),

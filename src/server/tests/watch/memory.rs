@@ -57,3 +57,26 @@ fn stalled_watchers_give_way_only_to_one_that_needs_the_memory() {
         member.stop().await;
     });
 }
+
+#[test]
+fn a_revision_beyond_the_budget_arrives_whole() {
+    block_on(async {
+        let member = small_member("watch-parts").await;
+        let (mut kv, value) = (member.kv().await, |number: usize| number.to_string().repeat(30_000));
+        for number in 10..100 {
+            kv.put(put(&format!("k{number}"), &value(number))).await.expect("a put");
+        }
+        let mut stream = Stream::open(&member).await;
+        stream.create(pb::WatchCreateRequest { prev_kv: true, fragment: true, ..on("k", "l") }).await;
+        kv.delete_range(pb::DeleteRangeRequest { key: "k".into(), range_end: "l".into(), prev_kv: false })
+            .await
+            .expect("a delete");
+        let responses = [stream.next().await, stream.next().await, stream.next().await];
+        assert_eq!(responses.each_ref().map(|it| it.fragment), [true, true, false]);
+        let previous =
+            responses.into_iter().flat_map(|it| it.events).map(|it| it.prev_kv.expect("asked for").value);
+        assert!(previous.eq((10..100).map(value)));
+        drop((stream, kv));
+        member.stop().await;
+    });
+}
