@@ -64,7 +64,7 @@ Options:
   --jobs N         number of seeds to run in parallel (2; fuzz: all cores)
   --mutant ID      enable a known bug; `cargo sim describe` lists the IDs
   --no-mutant      replay, explain, shrink: disable the mutant with which a saved run failed
-  --all            run, coverage: all built-in scenarios except the corpus
+  --all            run, coverage: all built-in scenarios except the corpus and long/
   --fail-fast      run, fuzz: stop at the first failure
   --cpu-seconds N  run, fuzz: stop once the seeds have used this much CPU time
   --version        print the commit of this build
@@ -444,8 +444,11 @@ fn mutant_options(arguments: &Arguments) -> MutantOptions {
 
 fn list() -> Result<i32, String> {
     let mut subject = String::new();
-    for file in
-        scenario_files::all()?.into_iter().chain(scenario_files::corpus()?).filter(|file| !file.is_plan())
+    for file in scenario_files::all()?
+        .into_iter()
+        .chain(scenario_files::long()?)
+        .chain(scenario_files::corpus()?)
+        .filter(|file| !file.is_plan())
     {
         if file.subject != subject {
             println!("{}{}", if subject.is_empty() { "" } else { "\n" }, file.subject);

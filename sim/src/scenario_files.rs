@@ -10,6 +10,7 @@ use crate::build_info;
 
 /// The subject of the regressions.
 const CORPUS: &str = "corpus";
+const LONG: &str = "long";
 
 /// The file of a scenario or of a plan.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -61,9 +62,17 @@ fn built_in() -> Result<Vec<ScenarioFile>, String> {
     Ok(files)
 }
 
-/// All built-in scenarios except the corpus.
+/// All built-in scenarios except the corpus, and the long ones, of which one seed takes minutes.
 pub fn all() -> Result<Vec<ScenarioFile>, String> {
-    Ok(built_in()?.into_iter().filter(|file| file.subject != CORPUS && !file.is_plan()).collect())
+    Ok(built_in()?
+        .into_iter()
+        .filter(|file| ![CORPUS, LONG].contains(&file.subject.as_str()) && !file.is_plan())
+        .collect())
+}
+
+/// Those long ones.
+pub(crate) fn long() -> Result<Vec<ScenarioFile>, String> {
+    Ok(built_in()?.into_iter().filter(|file| file.subject == LONG).collect())
 }
 
 /// The scripts and plans of the corpus.

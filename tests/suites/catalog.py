@@ -79,6 +79,7 @@ SUITES = [
     ),
     Suite("seeds-all", 120, ["{sim} run --all --seeds 0..19"]),
     Suite("seeds-fresh", 120, ["{sim} run --all --seeds {seeds}"]),
+    Suite("weeks", 90, ["{sim} run weeks --seeds 0..1"]),
     Suite("search", 60, ["{sim} fuzz {target}/search --cpu-seconds 1800"]),
     Suite("takeover", 120, ["tests/takeover/run -etched {etched}"], EVERY_ETCD),
     Suite("api", 60, ["tests/api/run"], PROTOC),

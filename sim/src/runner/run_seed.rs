@@ -41,6 +41,8 @@ use super::verdict::{REFUSED_FLAG, Verdict};
 
 /// Time of good contact after which members must refuse a vote against their leader.
 const PRE_VOTE_SETTLE_NS: u64 = 3_000_000_000;
+/// The checks that need no event run every 20 ms, but no more often than this, which only a run of hours reaches.
+const MAX_POLLS: u64 = 200_000;
 
 /// Options of one run.
 #[derive(Clone, Debug, Default)]
@@ -313,7 +315,8 @@ async fn simulate(
     let world = &run.world;
     let operator = era.handover().map(|handover| handover.install(run, cluster));
     start_members(run, cluster, scenario)?;
-    let _keep_alive = SimRuntime::spawn("keep alive", cluster.clone().keep_alive());
+    let poll = Duration::from_millis((scenario.duration_ms / MAX_POLLS).max(20));
+    let _keep_alive = SimRuntime::spawn("keep alive", cluster.clone().keep_alive(poll));
     set_conditions(nemesis, plan);
     script.start(nemesis, &plan.steps);
     prepare_ambushes(nemesis, &plan.faults);
@@ -334,7 +337,7 @@ async fn simulate(
     }
     let mut inspections = Inspections::default();
     while !run.is_over() {
-        world.sleep(Duration::from_millis(20)).await;
+        world.sleep(poll).await;
         run.check(|checks| checks.on_time(world.now_ns()));
         resources::check_running(run, cluster);
         check_leader_reports(run, cluster);

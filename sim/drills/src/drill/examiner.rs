@@ -200,8 +200,9 @@ impl Examiner {
         what: &str,
         work: impl Future<Output = Result<T, E>>,
     ) -> Examined<T> {
-        let result = timeout::<SimRuntime, _>(PATIENCE, work).await;
-        let result = result.ok_or_else(|| self.failure(format!("waited {PATIENCE:?} for {what}")))?;
+        let patience = PATIENCE.max(Duration::from_millis(5 * self.number("election-timeout", 0)));
+        let result = timeout::<SimRuntime, _>(patience, work).await;
+        let result = result.ok_or_else(|| self.failure(format!("waited {patience:?} for {what}")))?;
         result.map_err(|error| self.failure(format!("{error:?} instead of {what}")))
     }
 

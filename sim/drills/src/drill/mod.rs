@@ -1,6 +1,7 @@
 //! The client of a drill. It goes through the exercises in a random order. Each sets up a situation, hits a documented
 //! boundary from both sides, and leaves the cluster healthy.
 
+mod age;
 mod alarms;
 mod authority;
 mod bad_disks;
@@ -11,6 +12,7 @@ mod counts;
 mod embedded_ports;
 mod examiner;
 mod frames;
+mod freed_disk;
 mod gateway_tokens;
 mod grpc;
 mod gzip;
@@ -114,6 +116,7 @@ fn exercises(drill: Drill) -> Vec<Exercise> {
             "auth:permissions-enforced": lagging_reads::permissions;
         },
         Drill::Conditions => condition_exercises(),
+        Drill::Age => exercises! { "cluster:no-leak": age::days; },
         Drill::Startup => startup_exercises(),
         Drill::Storage => storage_exercises(),
         Drill::Memory => exercises! { "cluster:memory-limit": memory::large_values, memory::small_values; },
@@ -133,10 +136,10 @@ fn condition_exercises() -> Vec<Exercise> {
 fn storage_exercises() -> Vec<Exercise> {
     exercises! {
         "cluster:damage-found": tables::repairs, tables::lost_value;
-        "cluster:bounded-log": tables::garbage;
+        "cluster:bounded-log": tables::garbage, freed_disk::by_deletes;
         "raft:peer-protocol": tables::resumed_snapshot;
         "cluster:runbook": tables::downgrade;
-        "cluster:runbook": rebuilds::corrupt_files, rebuilds::without_quorum, rebuilds::compacted_value;
+        "cluster:runbook": rebuilds::corrupt_files, rebuilds::without_quorum, rebuilds::compacted_value, rebuilds::saved_entry;
     }
 }
 

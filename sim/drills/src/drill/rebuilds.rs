@@ -36,15 +36,17 @@ async fn expect_recovery(it: &mut Examiner, sites: &[Site]) -> Checked {
 pub async fn corrupt_files(it: &mut Examiner) -> Checked {
     clear(it).await?;
     write_values(it, 0..12).await?;
-    for (suffix, is_removed) in [("manifest", false), (".table", false), (".table", true)] {
+    for (name, is_removed) in
+        [("manifest", false), (".table", false), (".table", true), ("checkpoint/", true)]
+    {
         let (leader, node) = (it.use_follower()?, it.member());
         it.settle().await?;
         defragment(it).await?;
         let (site, disk) = (stop(it, node), it.run.world.disk(node));
         let mut files = disk.durable_files();
-        files.retain(|path, _| !(is_removed && path.ends_with(suffix)));
+        files.retain(|path, _| !(is_removed && path.contains(name)));
         let ends =
-            files.iter_mut().filter(|(path, _)| path.ends_with(suffix)).filter_map(|(_, it)| it.last_mut());
+            files.iter_mut().filter(|(path, _)| path.contains(name)).filter_map(|(_, it)| it.last_mut());
         ends.for_each(|byte| *byte ^= 1);
         disk.set_files(&files);
         it.use_member(leader);
@@ -64,13 +66,15 @@ pub async fn corrupt_files(it: &mut Examiner) -> Checked {
 
 /// Alone it refuses to start and changes nothing. One other member is enough, although that has no quorum.
 pub async fn without_quorum(it: &mut Examiner) -> Checked {
-    write_values(it, 0..3).await?;
+    write_values(it, 0..8).await?;
     defragment(it).await?;
     pause(1500).await;
     let corrupt = it.member();
     let mut sites: Vec<Site> = it.run.members.clone().into_iter().map(|node| stop(it, node)).collect();
     sites.sort_by_key(|site| site.node != corrupt);
-    it.run.world.disk(corrupt).rot("member/checkpoint/manifest", 20, 1);
+    for name in ["manifest", "manifest.copy"] {
+        it.run.world.disk(corrupt).rot(&format!("member/checkpoint/{name}"), 20, 1);
+    }
     sites[0].refuse("a corrupt checkpoint and no other member", "is not usable").await?;
     sites.swap(0, 1);
     expect_recovery(it, &sites).await
@@ -80,6 +84,8 @@ pub async fn without_quorum(it: &mut Examiner) -> Checked {
 pub async fn compacted_value(it: &mut Examiner) -> Checked {
     clear(it).await?;
     it.call("a put", Request::Put(filled("moved", 0xc0, VALUE_BYTES)), "").await?;
+    // The member's own log must not have the value either.
+    write_values(it, 0..8).await?;
     // No checkpoint may purge the entries that follow.
     for node in it.run.members.clone() {
         it.use_member(node);
@@ -96,5 +102,25 @@ pub async fn compacted_value(it: &mut Examiner) -> Checked {
     it.run.world.boot(node);
     pause(3000).await;
     it.expect("whether the member runs without the value", it.run.world.is_alive(node), false)?;
+    expect_recovery(it, &[site]).await
+}
+
+/// The log is damaged only before the end of the checkpoint. The member keeps its vote and its later entries.
+pub async fn saved_entry(it: &mut Examiner) -> Checked {
+    it.use_follower()?;
+    it.call("a put", Request::Put(filled("saved", 0xc1, 600)), "").await?;
+    it.settle().await?;
+    defragment(it).await?;
+    write_values(it, 0..2).await?;
+    it.settle().await?;
+    let (site, disk) = (stop(it, it.member()), it.run.world.disk(it.member()));
+    for (path, image) in disk.durable_files().iter().filter(|(path, _)| path.ends_with(".log")) {
+        let found = image.windows(100).position(|bytes| bytes == [0xc1; 100]);
+        found.inspect(|at| _ = disk.rot(path, *at as u64, 1));
+    }
+    for _ in 0..3 {
+        let operations = it.random.below(100);
+        site.start_disturbed(|disk| disk.cut_after(operations)).await?;
+    }
     expect_recovery(it, &[site]).await
 }

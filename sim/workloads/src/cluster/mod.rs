@@ -340,7 +340,7 @@ impl Cluster {
     }
 
     /// Restarts dead members when they are due. Never returns.
-    pub async fn keep_alive(self) {
+    pub async fn keep_alive(self, poll: Duration) {
         loop {
             for node in &self.members {
                 let stays_down = lock(&self.refused).contains(node) || self.is_retired(*node);
@@ -355,7 +355,7 @@ impl Cluster {
                     self.world.boot(*node);
                 }
             }
-            self.world.sleep(Duration::from_millis(20)).await;
+            self.world.sleep(poll).await;
         }
     }
 

@@ -38,6 +38,8 @@ pub enum Drill {
     Memory,
     /// Where leadership goes, and what clients get, while members are slow.
     Conditions,
+    /// Memory, disk space and metrics over many mostly idle days.
+    Age,
 }
 
 impl Drill {
@@ -50,7 +52,7 @@ impl Drill {
         let has_settings = match self {
             Drill::Limits => shape.bounds.is_some(),
             Drill::Alarms => QUOTAS.contains(&shape.quota_bytes),
-            Drill::Memory => shape.memory_bytes.is_some(),
+            Drill::Memory | Drill::Age => shape.memory_bytes.is_some(),
             Drill::Api | Drill::Storage | Drill::Conditions => true,
             Drill::Protocol | Drill::Outages | Drill::Repairs | Drill::Replicas | Drill::Startup => true,
         };
@@ -119,6 +121,12 @@ impl Drill {
             Drill::Outages => optional.push(("enable-distributed-tracing", "true".to_owned())),
             Drill::Api | Drill::Alarms | Drill::Repairs | Drill::Startup | Drill::Storage => {}
             Drill::Conditions => shape.segment_bytes = 1 << 20,
+            Drill::Age => {
+                (shape.memory_bytes, shape.segment_bytes) = (Some(256 << 20), 64 << 10);
+                // What is meant to fill up does so within the first days.
+                shape.flags.insert("value-cache-bytes".to_owned(), "20000".to_owned());
+                shape.flags.insert("max-wals".to_owned(), "1".to_owned());
+            }
             Drill::Memory => {
                 (shape.memory_bytes, shape.segment_bytes) = (Some(random.between(24, 28) << 20), 1 << 20);
                 shape.flags.insert("value-cache-bytes".to_owned(), "-1".to_owned());

@@ -375,6 +375,11 @@ impl World {
         self.state.nodes()[node.0 as usize].memory_limit = Some(limit);
     }
 
+    /// The memory that the running process has now.
+    pub fn used_memory(&self, node: NodeId) -> Option<u64> {
+        Some(self.state.nodes()[node.0 as usize].account()?.used().0)
+    }
+
     /// The most memory that the running process has had.
     pub fn peak_memory(&self, node: NodeId) -> Option<u64> {
         Some(self.state.nodes()[node.0 as usize].account()?.used().1)
