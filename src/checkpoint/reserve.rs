@@ -11,6 +11,8 @@ use crate::runtime::{Disk, File, OpenMode, Runtime};
 pub(super) const FILE: &str = "reserve";
 /// The reserve is a multiple of this part of a table, so that its size rarely changes.
 const STEP_PART: u64 = 8;
+/// The part of a table that the log gets at a time: one short segment.
+const LOG_PART: u64 = 16;
 
 #[derive(Default)]
 pub(super) struct Reserve {
@@ -25,23 +27,36 @@ impl Reserve {
         let step = table_bytes.div_ceil(STEP_PART);
         let wanted = (live + garbage).clamp(1, table_bytes).next_multiple_of(step);
         if self.bytes != Some(wanted) {
-            self.bytes = resize(&folder.disk, wanted).await.ok();
-            folder.activity.reserved_bytes.store(self.bytes.unwrap_or(0), Ordering::Relaxed);
+            self.set(folder, resize(&folder.disk, |_| wanted).await.ok());
         }
+    }
+
+    /// Frees enough for a short segment of the log, and keeps the rest for the checkpoint that will release older ones.
+    pub async fn lend_to_log<R: Runtime>(&mut self, folder: &Folder<R>) {
+        let part = folder.table_bytes() / LOG_PART;
+        if folder.disk.free_bytes("").await.is_ok_and(|free| free < folder.table_bytes()) {
+            self.set(folder, resize(&folder.disk, |length| length - part.min(length / 2)).await.ok());
+        }
+    }
+
+    fn set<R: Runtime>(&mut self, folder: &Folder<R>, bytes: Option<u64>) {
+        self.bytes = bytes;
+        folder.activity.reserved_bytes.store(bytes.unwrap_or(0), Ordering::Relaxed);
     }
 
     /// Returns whether that has freed any space.
     pub async fn release<R: Runtime>(&mut self, folder: &Folder<R>) -> bool {
-        folder.activity.reserved_bytes.store(0, Ordering::Relaxed);
-        let is_freed = self.bytes.replace(0) != Some(0) && folder.disk.remove(FILE).await.is_ok();
+        let is_freed = self.bytes != Some(0) && folder.disk.remove(FILE).await.is_ok();
+        self.set(folder, Some(0));
         sometimes!("a full disk takes the reserve", is_freed);
         is_freed
     }
 }
 
-/// Returns the new length, which is less than `wanted` on a full disk.
-async fn resize(disk: &impl Disk, wanted: u64) -> io::Result<u64> {
+/// `wanted` gets the old length. Returns the new one, which is less on a full disk.
+async fn resize(disk: &impl Disk, wanted: impl FnOnce(u64) -> u64) -> io::Result<u64> {
     let file = disk.open(FILE, OpenMode::Create).await?;
-    let length = wanted.min(file.len().await?.saturating_add(disk.free_bytes("").await?));
+    let before = file.len().await?;
+    let length = wanted(before).min(before.saturating_add(disk.free_bytes("").await?));
     file.set_len(length).await.map(|()| length)
 }

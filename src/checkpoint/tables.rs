@@ -246,9 +246,13 @@ impl<R: Runtime> Tables<R> {
         }
     }
 
-    /// Sets disk space aside, as far as there is any.
-    pub async fn fill_reserve(&mut self) {
-        self.reserve.fill(&self.folder).await;
+    /// Sets disk space aside as far as there is any, or gives some of it to a log that waits.
+    pub async fn adjust_reserve(&mut self, is_log_full: bool) {
+        if is_log_full {
+            self.reserve.lend_to_log(&self.folder).await
+        } else {
+            self.reserve.fill(&self.folder).await
+        }
     }
 
     /// Gives that space back. False if there was none.

@@ -36,8 +36,10 @@ impl<R: Runtime> RaftMember<R> {
         if self.wal.segments_from(unsaved) > 1 || !self.replica.lock().changes.removed.is_empty() {
             self.replica.checkpoint_due.notify_one();
         }
-        // After an error the member ends anyway.
-        let _ = self.trim_log().await;
+        // A log that fills up meanwhile waits for the next purge. After an error the member ends anyway.
+        timeout::<R, _>(2 * PURGE_TIMEOUT, self.trim_log()).await;
+        // What the log has borrowed returns to the reserve, before another program takes it.
+        self.replica.values.sweep_soon();
     }
 }
 

@@ -2,7 +2,8 @@
 //!
 //! One writer task appends batches of records to preallocated segments, which are reused after a purge.
 //! Entries, votes, truncations, purges and commit positions share one stream of records, so their order on
-//! disk is the order of the calls. Format and recovery rules: docs/internals/format.md.
+//! disk is the order of the calls, except that a purge may overtake entries on a full disk.
+//! Format and recovery rules: docs/internals/format.md.
 
 #[path = "../deprecated/wal.rs"]
 mod deprecated;
@@ -213,6 +214,11 @@ impl<R: Runtime> Wal<R> {
     /// Whether the disk has no space for the log. Operations wait until there is some.
     pub fn is_full(&self) -> bool {
         self.shared.is_full()
+    }
+
+    /// Lets a log that waits for space try again at once, before another program takes it.
+    pub(crate) fn note_freed_space(&self) {
+        self.shared.space_freed.notify_waiters();
     }
 
     /// Since when the log has waited for the sync or other disk operation that is under way.

@@ -42,6 +42,8 @@ pub(super) struct Shared<R: Runtime> {
     waits_since: Mutex<Option<Instant>>,
     /// Notified once the log is closed.
     pub(super) closing: Notify,
+    /// Notified when a write that has found the disk full may succeed now.
+    pub(super) space_freed: Notify,
     /// Seconds that a write with its sync takes.
     pub(super) sync_seconds: Histogram,
     pub(super) sync_times: Mutex<SyncTimes>,
@@ -72,6 +74,7 @@ impl<R: Runtime> Shared<R> {
             is_full: AtomicBool::new(false),
             waits_since: Mutex::new(None),
             closing: Notify::new(),
+            space_freed: Notify::new(),
             sync_seconds,
             sync_times: Mutex::default(),
             written_bytes,

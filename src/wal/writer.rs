@@ -10,10 +10,12 @@ use crate::codec::log::sector::{
     SECTOR_BYTES, SECTOR_DATA_BYTES, capacity, file_bytes, file_range, offset_in_sector, stamped_after,
 };
 use crate::codec::log::{BatchBuilder, HEAD_BYTES, Record, SegmentEnd, SegmentStart};
-use crate::runtime::{Disk, Either, File, Observation, OpenMode, Runtime, is_disk_full, is_refusal, select};
+use crate::runtime::{
+    Disk, Either, File, Observation, OpenMode, Runtime, is_disk_full, is_refusal, select, timeout,
+};
 
 use super::WalOptions;
-use super::log_state::LogState;
+use super::log_state::{LogState, next_index};
 use super::newest_segment::NewestSegment;
 use super::replay::{ReplayedSegment, Tail};
 use super::segment::{FIRST_GENERATION, segment_name, spare_name};
@@ -35,7 +37,7 @@ const MEMORY_PART: u64 = 128;
 const SEGMENT_SYNCS: usize = 4;
 /// The length of a segment for an oversized entry is a multiple of this.
 const SEGMENT_UNIT_BYTES: u64 = 4096;
-/// On a full disk a segment has this part of the usual length, which fits into the checkpoint's reserve.
+/// On a nearly full disk a segment has this part of the usual length, which fits into the checkpoint's reserve.
 const SHORT_PART: u64 = 16;
 /// Time between attempts to write while the disk is full.
 const FULL_DISK_PAUSE: Duration = Duration::from_secs(1);
@@ -124,6 +126,7 @@ impl<R: Runtime> Writer<R> {
                 Ok(true) => {
                     self.shared.set_full(false);
                 }
+                Ok(false) if self.advance_purge() => {}
                 Ok(false) => {
                     mutant!(FullDiskAcknowledges => super::mutants::acknowledge_waiting(&mut self));
                     if !wait_for_space::<R>(&self.shared, &self.disk).await {
@@ -136,6 +139,21 @@ impl<R: Runtime> Writer<R> {
                 }
             }
         }
+    }
+
+    /// Moves a purge of durable entries before the operations that wait for space, because it may release a segment for
+    /// them. False if there is none.
+    fn advance_purge(&mut self) -> bool {
+        let is_durable = |it: &Operation| matches!(it, Operation::Purge(upto) if next_index(self.durable.last) > upto.index);
+        let mut movable = self.pending.iter().take_while(|it| !matches!(it, Operation::Truncate(_)));
+        let Some(purge) =
+            movable.position(is_durable).filter(|at| *at > 0).and_then(|at| self.pending.remove(at))
+        else {
+            return false;
+        };
+        sometimes!("a purge overtakes entries that wait for space");
+        self.pending.push_front(purge);
+        true
     }
 
     /// Fails all operations from now on. A later one must not be written without those before it.
@@ -263,6 +281,14 @@ impl<R: Runtime> Writer<R> {
     /// and shorter if the disk is nearly full.
     async fn next_roomy_file(&mut self, needed: usize) -> io::Result<NextFile<R>> {
         let usual = self.options.segment_bytes;
+        // A whole segment must not take the space that a checkpoint needs to release the older ones.
+        if self.active.is_some()
+            && let Ok(free) = self.disk.free_bytes("").await
+            && free < 2 * usual
+        {
+            let short = (usual / SHORT_PART).min(free);
+            return self.next_file(needed, short - short % SEGMENT_UNIT_BYTES).await;
+        }
         let backlog = self.pending.iter().map(encoded_bytes).sum::<usize>().min(self.max_batch_bytes());
         if self.is_slow() && backlog as u64 >= usual / 2 {
             match self.next_file(needed.max(SEGMENT_SYNCS * backlog), usual).await {
@@ -270,12 +296,7 @@ impl<R: Runtime> Writer<R> {
                 file => return file,
             }
         }
-        match self.next_file(needed, usual).await {
-            Err(error) if is_disk_full(&error) && self.active.is_some() => {
-                self.next_file(needed, (usual / SHORT_PART).next_multiple_of(SEGMENT_UNIT_BYTES)).await
-            }
-            file => file,
-        }
+        self.next_file(needed, usual).await
     }
 
     /// The file for the next segment, with space for `needed` bytes after the first batch. An error changes nothing that a
@@ -409,8 +430,10 @@ async fn wait_for_space<R: Runtime>(shared: &Shared<R>, disk: &R::Disk) -> bool 
     }
     sometimes!("the log waits for space on its disk");
     mutant!(FullDiskForever => std::future::pending::<()>().await);
-    let ended = select(shared.closing.notified(), R::sleep(FULL_DISK_PAUSE)).await;
-    matches!(ended, Either::Second(()))
+    let ended =
+        select(shared.closing.notified(), timeout::<R, _>(FULL_DISK_PAUSE, shared.space_freed.notified()))
+            .await;
+    matches!(ended, Either::Second(_))
 }
 
 /// A copy of an error, which `io::Error` does not offer.

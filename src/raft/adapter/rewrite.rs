@@ -60,11 +60,8 @@ impl<R: Runtime> Replica<R> {
             }
             let sweep = self.checkpoint.lock().await.sweep();
             sweep.await;
-            if wal.is_full() {
-                self.checkpoint.lock().await.release_reserve().await;
-            } else {
-                self.checkpoint.lock().await.fill_reserve().await;
-            }
+            self.checkpoint.lock().await.adjust_reserve(wal.is_full()).await;
+            wal.note_freed_space();
             requests.into_iter().for_each(|waiting| _ = waiting.send(has_space));
             self.values.forget_removed(&self.lock().state.view());
             select(self.activity.rewrite_due.notified(), R::sleep(SWEEP_INTERVAL)).await;

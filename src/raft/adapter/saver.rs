@@ -68,6 +68,8 @@ impl<R: Runtime> Replica<R> {
             if saved.as_ref().is_err_and(CheckpointError::is_disk_full) && checkpoint.release_reserve().await
             {
                 saved = checkpoint.save(&view, position, membership, &changes, is_busy).await;
+                // At once, before another program takes the space.
+                checkpoint.adjust_reserve(false).await;
             }
         }
         if R::now() - began < LONG_WAIT {

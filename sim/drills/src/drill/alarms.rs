@@ -268,11 +268,20 @@ pub async fn disks(it: &mut Examiner) -> Checked {
     let (low, mut nodes) = (2 * it.shape.segment_bytes, it.run.members.clone());
     nodes.remove(it.random.below(3) as usize);
     let (ids, enough) = ([it.id_of(nodes[0]), it.id_of(nodes[1])], low * 3 / 2);
+    // The reserve counts as free. It follows the size of the checkpoint, so that must be current and small.
+    clear(it).await?;
+    for node in &nodes {
+        it.use_member(*node);
+        it.settle().await?;
+        it.unary::<()>("/etcdserverpb.Maintenance/Defragment", message(&())).await?;
+    }
     nodes.iter().for_each(|node| it.set_healthy(*node, false));
     for (free, full) in
         [([low - 1, low], 1), ([enough - 1, low - 1], 2), ([0, enough], 1), ([u64::MAX; 2], 0)]
     {
-        nodes.iter().zip(free).for_each(|(node, free)| it.run.world.disk(*node).report_free(Some(free)));
+        for (disk, free) in nodes.iter().map(|node| it.run.world.disk(*node)).zip(free) {
+            disk.report_free(Some(free.saturating_sub(disk.file_bytes("member/checkpoint/reserve"))));
+        }
         pause(LOOK_MS).await;
         expect_full(it, &format!("with {free:?} bytes free"), &ids[..full]).await?;
         expect_refusals(it, if full == 2 { NO_SPACE } else { "" }).await?;

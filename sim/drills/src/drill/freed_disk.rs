@@ -20,11 +20,20 @@ pub async fn by_deletes(it: &mut Examiner) -> Checked {
     it.set_healthy(node, false);
     disk.set_faults(DiskFaults { capacity_bytes: Some(capacity), ..DiskFaults::default() });
     it.use_member(leader);
+    // Entries that store nothing use up the log's segment.
+    for _ in 0..50 {
+        it.call(
+            "a delete",
+            Request::DeleteRange(delete(&"x".repeat(it.shape.segment_bytes as usize / 40))),
+            "",
+        )
+        .await?;
+    }
     for number in (0..60).filter(|number| number % 3 != 0) {
         it.call("a delete", Request::DeleteRange(delete(&format!("key{number}"))), "").await?;
     }
     compact(it, "").await?;
-    pause(12_000).await;
+    pause(20_000).await;
     it.expect_in("the bytes that are freed", capacity - disk.used_bytes(), 30 * VALUE_BYTES as u64..)?;
     disk.end_faults();
     pause(2000).await;

@@ -140,6 +140,11 @@ impl DiskControl {
         self.edit(|tree| tree.used_bytes())
     }
 
+    /// The length of the file `path`; 0 if there is none.
+    pub fn file_bytes(&self, path: &str) -> u64 {
+        self.edit(|tree| tree.paths(false).get(path).map_or(0, |inode| tree.content(*inode).length()))
+    }
+
     /// Bytes of the files that are deleted, but still open.
     pub fn deleted_bytes(&self) -> u64 {
         self.edit(|tree| tree.deleted_bytes())
