@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::sync::{Arc, LazyLock, Mutex};
 
+use super::owner;
 use super::platform::{self, RawFile};
 use crate::runtime::channel::oneshot;
 use crate::runtime::{BlockFile, Disk, File, OpenMode, lock};
@@ -123,7 +124,7 @@ fn open(path: &Path, mode: OpenMode) -> io::Result<RawFile> {
     let file = options.open(path)?;
     if matches!(mode, OpenMode::Create | OpenMode::CreateNew) && file.metadata()?.len() == 0 {
         platform::disable_copy_on_write(&file);
-        platform::inherit_owner(path)?;
+        owner::inherit_owner(path)?;
     }
     Ok(file)
 }
@@ -337,7 +338,7 @@ impl Disk for OsDisk {
 
     async fn create_dir(&self, path: &str) -> io::Result<()> {
         let path = self.path(path)?;
-        self.run(move || create_private(&path).and_then(|()| platform::inherit_owner(&path))).await
+        self.run(move || create_private(&path).and_then(|()| owner::inherit_owner(&path))).await
     }
 
     async fn list(&self, path: &str) -> io::Result<Vec<String>> {

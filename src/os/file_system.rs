@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
 use super::read_only::{PathLock, ReadOnlyFile, is_locked};
-use super::{OsDisk, OsHost, platform};
+use super::{OsDisk, OsHost, owner, platform};
 use crate::runtime::{FileKind, FileStatus, FileSystem, WallTime};
 
 fn status(path: &Path, found: Metadata) -> FileStatus {
@@ -64,7 +64,7 @@ impl FileSystem for OsHost {
 
     fn create_file(&self, path: &Path, content: &[u8]) -> io::Result<()> {
         let mut file = platform::open_options(0o600).write(true).create_new(true).open(path)?;
-        platform::inherit_owner(path)?;
+        owner::inherit_owner(path)?;
         file.write_all(content).and_then(|()| platform::sync_all(&file))
     }
 
@@ -79,7 +79,7 @@ impl FileSystem for OsHost {
     }
 
     fn inherit_owner(&self, path: &Path) -> io::Result<()> {
-        platform::inherit_owner(path)
+        owner::inherit_owner(path)
     }
 
     fn create_link(&self, path: &Path, target: &Path) -> io::Result<()> {

@@ -13,6 +13,7 @@ mod group;
 mod host;
 mod net;
 mod output_queue;
+mod owner;
 mod platform;
 mod read_only;
 mod shared_listener;
@@ -29,6 +30,7 @@ pub(crate) use group::launch;
 pub use host::OsHost;
 pub use net::{OsListener, OsNet, OsStream};
 pub(crate) use output_queue::{flush_outputs, flush_outputs_on_abort, print_error};
+pub(crate) use owner::keep_owners;
 #[cfg(mutants)]
 pub use platform::children_cpu_time;
 pub(crate) use platform::{abort, defer_huge_pages, path_of_url, stop_signals};

@@ -61,7 +61,7 @@ pub trait FileSystem: Machine {
     fn append(&self, path: &Path, mode: u32) -> io::Result<(Self::Appender, u64)>;
     /// Creates a folder and its parents with the permissions `mode`, if they are missing.
     fn create_folder(&self, path: &Path, mode: u32) -> io::Result<()>;
-    /// Gives a folder that root has created to the owner of the folder above it.
+    /// In an offline command, gives a folder that root has created to the owner of the folder above it.
     fn inherit_owner(&self, _path: &Path) -> io::Result<()> {
         Ok(())
     }

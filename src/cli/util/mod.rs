@@ -34,7 +34,7 @@ use std::process::ExitCode;
 use serde_json::Value;
 
 use crate::embed::directories::MEMBER;
-use crate::os::{OsHost, raise_open_file_limit};
+use crate::os::{OsHost, keep_owners, raise_open_file_limit};
 pub use host::UtilHost;
 
 const USAGE: &str = "usage: etched util snapshot status FILE, etched util snapshot restore FILE --data-dir=DIR, \
@@ -87,6 +87,7 @@ pub(super) fn run(arguments: &[String]) -> ExitCode {
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
     // Each table of a checkpoint stays open. A limit that remains too low is reported by the open that fails.
     let _ = raise_open_file_limit();
+    keep_owners();
     let (code, error) = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime.block_on(run_util(&OsHost, &arguments, BufWriter::new(io::stdout()))),
         Err(error) => (1, Some(format!("cannot start the async runtime: {error}"))),
