@@ -110,7 +110,9 @@ async fn serve_with<R: Runtime, L: Listener, H: Handler>(
                 });
                 connections.add(task, usage, stop);
                 // A connection that has given way frees its memory only when it runs.
-                yield_to_io::<R>().await;
+                if budgets.is_short_of_connections() {
+                    yield_to_io::<R>().await;
+                }
             }
             Either::Second(Ok(stream)) => drop(stream),
             Either::Second(Err(error)) => {

@@ -179,13 +179,20 @@ impl Budgets {
         self.0.connections.bytes() / 4 * 3 / CONNECTION_BYTES
     }
 
+    fn is_at_max_connections(&self) -> bool {
+        Arc::strong_count(&self.0.open) > self.max_connections()
+    }
+
+    /// Whether a new connection displaces a silent one.
+    pub fn is_short_of_connections(&self) -> bool {
+        self.is_at_max_connections() || self.0.connections.is_crowded(CONNECTION_BYTES)
+    }
+
     /// The memory of a new client connection. Errors: TooManyRequests.
     pub fn admit(&self, connection: u64) -> Result<ClientMemory, Error> {
-        let is_at_maximum = Arc::strong_count(&self.0.open) > self.max_connections();
-        if is_at_maximum && !self.0.silent.close_oldest(0) {
-            return Err(Error::TooManyRequests);
-        }
-        if !is_at_maximum && self.0.connections.is_crowded(CONNECTION_BYTES) {
+        if self.is_at_max_connections() {
+            self.0.silent.close_oldest(0).then_some(()).ok_or(Error::TooManyRequests)?;
+        } else if self.is_short_of_connections() {
             self.0.silent.close_oldest(HANDSHAKES);
         }
         let (origin, eviction) = (Origin { user: 0, connection }, Arc::<Eviction>::default());
