@@ -42,6 +42,8 @@ const BINARY: &str = env!("CARGO_BIN_EXE_etched");
 fn command(program: &str, arguments: &[&str], folder: &Path) -> Command {
     let mut command = Command::new(program);
     command.args(arguments).env_clear().current_dir(folder);
+    // For the suite `threads-limits`.
+    command.envs(std::env::vars_os().filter(|(name, _)| name == "ETCD_CONNECTION_THREADS"));
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
     command
 }

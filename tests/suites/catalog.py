@@ -68,6 +68,7 @@ SUITES = [
     ),
     Suite("v2-differential", 30, ["tests/v2/differential {etched}"], EVERY_ETCD),
     *also_with_threads(Suite("v2-limits", 20, ["tests/v2/limits {etched}"], {"root on x86-64 Debian": needs.namespaces})),
+    Suite("threads-limits", 30, ["env ETCD_CONNECTION_THREADS=4 cargo test --test integration outside::limits"]),
     Suite("v2-moves", 30, ["tests/v2/moves {etched}"], EVERY_ETCD),
     Suite("v2-programs", 45, ["tests/v2/programs {etched}"], EVERY_ETCD | apt("pg_ctlcluster", "postgresql")),
     *also_with_threads(Suite("kubernetes", 60, ["tests/kubernetes/run {etched}"], module(programs.KUBERNETES))),

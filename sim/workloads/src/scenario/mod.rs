@@ -349,7 +349,11 @@ fn check_limits(scenario: &Scenario) -> Result<(), String> {
     let workload = scenario.workload.map(|of| vec![of.put, of.range, of.delete_range, of.txn, of.compact]);
     let fates = scenario.lease_fates.as_ref().map(|fates| fates.values().copied().collect());
     let limits = [
-        ("duration_ms", Some(scenario.duration_ms), 0..=DAY_MS),
+        (
+            "duration_ms",
+            Some(scenario.duration_ms),
+            0..=if scenario.drill.is_some() { 366 * DAY_MS } else { DAY_MS },
+        ),
         ("liveness_ms", Some(scenario.liveness_ms), 0..=DAY_MS),
         ("stagger_ms", Some(scenario.stagger_ms), 0..=DAY_MS),
         ("backup_interval_ms", scenario.backup_interval_ms.map(u64::from), 50..=5000),
