@@ -37,9 +37,9 @@ def check_defragmentation(lab: Lab, page: Page) -> None:
     (defragment,) = page.under("Defragmentation", 1)
     cluster.start(lab.three)
     checkpoints = [machine.path("/var/lib/etched/member/checkpoint") for machine in lab.three]
-    assert not any(list(checkpoint.iterdir()) for checkpoint in checkpoints)
+    assert not any((checkpoint / "manifest").exists() for checkpoint in checkpoints)
     lab.a.retry(defragment)
-    assert all(list(checkpoint.iterdir()) for checkpoint in checkpoints)
+    assert all((checkpoint / "manifest").exists() for checkpoint in checkpoints)
     cluster.assert_serves(lab.three)
 
 
