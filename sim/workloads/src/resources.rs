@@ -54,7 +54,9 @@ fn gauges(run: &RunContext, cluster: &Cluster, node: NodeId) -> Option<Gauges> {
     let tasks = run.world.tasks(node).saturating_sub(of_links);
     gauges.add("world.tasks", tasks).idle_limit(TASKS + LEADER_TASKS * others);
     let timers = run.world.timers(node).saturating_sub(gauges.get("raft.unanswered_messages").unwrap_or(0));
-    gauges.add("world.timers", timers).idle_limit(TIMERS + LEADER_TASKS * others);
+    // Each link has a timer for its next ping. Those to former leaders and for snapshots stay open too.
+    let further_links = gauges.get("raft.links").unwrap_or(0).saturating_sub(LEADER_TASKS * others);
+    gauges.add("world.timers", timers).idle_limit(TIMERS + LEADER_TASKS * others + further_links);
     Some(gauges)
 }
 
