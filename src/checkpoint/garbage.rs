@@ -113,6 +113,10 @@ impl Garbage {
         self.table_bytes.load(Ordering::Relaxed)
     }
 
+    pub fn held_value_bytes(&self) -> u64 {
+        self.value_bytes.load(Ordering::Relaxed)
+    }
+
     pub fn gauges(&self, gauges: &mut Gauges) {
         gauges.add(
             "checkpoint.held_table_bytes",
@@ -125,7 +129,7 @@ impl Garbage {
         page.gauge("etched_storage_held_bytes", "Disk space of compacted tables that readers still hold.")
             .value(self.held_table_bytes());
         page.gauge("etched_storage_held_memory_bytes", "Memory of compacted values that readers still hold.")
-            .value(self.value_bytes.load(Ordering::Relaxed));
+            .value(self.held_value_bytes());
         page.counter(
             "etched_storage_revoked_holds_total",
             "Times that readers lost such tables for lack of space.",

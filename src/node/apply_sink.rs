@@ -84,6 +84,7 @@ impl<R: Runtime> ApplySink for NodeApplySink<R> {
     }
 
     fn skipped(&self, index: u64) {
+        self.space.memory.old_views.replaced_all();
         self.published.pending().cover(index);
     }
 

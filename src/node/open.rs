@@ -55,13 +55,13 @@ impl<R: Runtime> Node<R> {
         listeners.iter().for_each(|it| tracing::info!(address = it.local_address(), "serving peer traffic"));
         let storage = Storage::<R>::open(&disk, &config, imported).await?;
         let consensus_config = consensus_config(&config, &identity, &storage, &disk)?;
-        let sink = Arc::new(new_sink(&config, &identity, &storage, jwt, cache_bytes));
+        let budgets = budgets::<R>(&config);
+        let sink = Arc::new(new_sink(&config, &identity, &storage, jwt, cache_bytes, &budgets));
         let storage = storage.for_consensus(&disk);
         let v2 = serves_v2.then(|| Arc::new(v2::Hub::new(&sink.published.view())));
         let sinks = (sink.clone() as _, v2.clone().map(|hub| hub as _));
         let opened = Consensus::open_with(consensus_config, net.clone(), listeners, storage, sinks);
         let consensus = opened.await.map_err(OpenError::from)?;
-        let budgets = budgets::<R>(&config);
         let node = Node {
             user_name: None,
             inner: Arc::new(Inner {
@@ -115,6 +115,7 @@ fn new_sink<R: Runtime>(
     storage: &Storage<R>,
     jwt: Option<Arc<Jwt<R>>>,
     cache_bytes: Option<u64>,
+    budgets: &Budgets,
 ) -> NodeApplySink<R> {
     let (cache, published) = (storage.checkpoint.tables.cache(), publish_recovered_state(identity, storage));
     cache_bytes.into_iter().for_each(|bytes| cache.set_capacity(bytes, R::memory()));
@@ -122,7 +123,13 @@ fn new_sink<R: Runtime>(
         lessor: Arc::new(Lessor::new(R::rng("lease ids"))),
         logins: Arc::new(Logins::new(config, jwt, storage.recovered.last)),
         metrics: Metrics::new(config.extensive_metrics),
-        space: Arc::new(Space::new::<R>(identity.member_id, config.quota_bytes, &published.view(), cache)),
+        space: Arc::new(Space::new::<R>(
+            identity.member_id,
+            config.quota_bytes,
+            &published.view(),
+            cache,
+            budgets.reads().clone(),
+        )),
         integrity: Arc::<Integrity>::default(),
         backlog: config.backup.as_ref().map(|_| Arc::default()),
         published,

@@ -58,6 +58,8 @@ struct Permits {
     last_number: u64,
     /// Counts the rounds of [`Budget::end_idle`].
     round: u32,
+    /// The sum of all [`Budget::note_change`].
+    changed_bytes: u64,
     /// Invariant: no share is empty.
     shares: BTreeMap<Origin, Share>,
 }
@@ -74,6 +76,8 @@ struct Entry {
     bytes: usize,
     /// Round of the last progress.
     active: u32,
+    /// [`Permits::changed_bytes`] when the permit was taken.
+    changed_before: u64,
     holder: Holder,
 }
 
@@ -146,11 +150,11 @@ impl Budget {
         }
         permits.held += 1;
         permits.last_number += 1;
-        let (number, active) = (permits.last_number, permits.round);
+        let (number, active, changed_before) = (permits.last_number, permits.round, permits.changed_bytes);
         permits.taken += bytes;
         let share = permits.shares.entry(origin).or_default();
         share.bytes += bytes;
-        share.permits.insert(number, Entry { bytes, active, holder });
+        share.permits.insert(number, Entry { bytes, active, changed_before, holder });
         Ok(Permit { budget: self.clone(), origin, number })
     }
 
@@ -177,6 +181,20 @@ impl Budget {
     pub(super) fn restrict(&self, more_bytes: usize, min_bytes: usize) {
         let mut permits = lock(&self.0.permits);
         permits.ceiling = Some(permits.taken.saturating_add(more_bytes).max(min_bytes));
+    }
+
+    /// Notes that `bytes` of the state in memory have changed. A response keeps the state that it began with, so each
+    /// one under way may now keep that much more alive.
+    pub(crate) fn note_change(&self, bytes: u64) {
+        lock(&self.0.permits).changed_bytes += bytes;
+    }
+
+    /// Revokes the oldest transfers, until the others have outlived no more change than the size of the budget.
+    /// Returns their number.
+    pub(crate) fn end_outdated(&self) -> usize {
+        let (limits, mut permits) = (self.0.limits, lock(&self.0.permits));
+        let oldest = permits.changed_bytes.saturating_sub(limits.bytes as u64);
+        permits.revoke_transfers(limits.error, |entry| entry.changed_before < oldest)
     }
 
     /// Revokes permits that made no progress for `time`, or up to a quarter longer.
@@ -388,15 +406,19 @@ impl Permits {
                 entry.active = round - 1;
             }
         }
-        let idle: Vec<(Origin, u64)> = self
+        self.revoke_transfers(Error::Timeout, |entry| round - entry.active > IDLE_ROUNDS);
+    }
+
+    fn revoke_transfers(&mut self, reason: Error, must_end: impl Fn(&Entry) -> bool) -> usize {
+        let ending: Vec<(Origin, u64)> = self
             .entries()
-            .filter(|(.., entry)| matches!(entry.holder, Holder::Transfer(_)))
-            .filter(|(.., entry)| round - entry.active > IDLE_ROUNDS)
+            .filter(|(.., entry)| matches!(entry.holder, Holder::Transfer(_)) && must_end(entry))
             .map(|(origin, number, _)| (origin, number))
             .collect();
-        for (origin, number) in idle {
-            self.revoke(origin, number, Error::Timeout);
+        for (origin, number) in &ending {
+            self.revoke(*origin, *number, reason);
         }
+        ending.len()
     }
 }
 

@@ -57,6 +57,7 @@ impl<R: Runtime> Keeper<'_, R> {
     /// Takes compacted tables from watch streams that do not read, and from all readers before the disk runs short.
     fn review_holds(&self) {
         let values = self.guard.consensus.values();
+        self.guard.space.memory.old_views.held_values(values.garbage().held_value_bytes());
         if values.garbage().held_table_bytes() > 0 {
             let looks = self.config.transfer_timeout_ms.div_ceil(INTERVAL.as_millis() as u64);
             self.published.hub().shed_stalled(looks);

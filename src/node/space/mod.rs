@@ -19,6 +19,7 @@ pub(super) use memory::Promise;
 
 use super::Node;
 use crate::checkpoint::Cache;
+use crate::node::sharing::budget::Budget;
 use crate::runtime::channel::Notify;
 use crate::runtime::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use crate::runtime::{Runtime, select};
@@ -51,7 +52,13 @@ pub(super) struct Space {
 
 impl Space {
     /// `quota_bytes` is as in the configuration. `view` is the recovered state.
-    pub fn new<R: Runtime>(member_id: u64, quota_bytes: i64, view: &View, cache: Arc<Cache>) -> Self {
+    pub fn new<R: Runtime>(
+        member_id: u64,
+        quota_bytes: i64,
+        view: &View,
+        cache: Arc<Cache>,
+        reads: Budget,
+    ) -> Self {
         mutant!(QuotaIgnored => let quota_bytes = -1);
         Space {
             member_id,
@@ -60,7 +67,7 @@ impl Space {
             is_refusing: AtomicBool::new(view.is_out_of_space()),
             has_exceeded: AtomicBool::new(false),
             is_machine_short: AtomicBool::new(false),
-            memory: Memory::new(view, R::memory(), cache),
+            memory: Memory::new(view, R::memory(), cache, reads),
             exceeded: Notify::new(),
             raising: tokio::sync::Mutex::new(()),
         }

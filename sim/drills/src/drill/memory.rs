@@ -2,12 +2,16 @@
 
 use etched_proto::etcdserverpb as pb;
 use etched_testkit::Request;
+use futures_util::FutureExt;
 use futures_util::future::join_all;
+use http::Version;
 use pb::request_op::Request as Op;
 use sim_check::{Checked, Outcome};
 use sim_workloads::clients::session::Session;
+use sim_workloads::clients::transport::plain::{self, Reply};
+use sim_workloads::cluster::CLIENT_PORT;
 
-use super::alarms::{LOOK_MS, clear, compact};
+use super::alarms::{LOOK_MS, clear, compact, expect_full};
 use super::examiner::*;
 use super::membership::restart;
 use super::tables::{all_keys, defragment, filled};
@@ -47,6 +51,32 @@ pub async fn large_values(it: &mut Examiner) -> Checked {
 
 fn key(batch: usize, number: usize) -> String {
     format!("{batch:05}/{number:0>KEY_BYTES$}")
+}
+
+/// Unread responses keep one generation of the keys each, which together would not fit. They give way to the writes.
+pub async fn old_views(it: &mut Examiner) -> Checked {
+    let (http, mut unread) = (it.connect_to(CLIENT_PORT, Version::HTTP_2, 16_000).await?, Vec::new());
+    let (batches, is_snapshot) = (limit(it) / 8 / (KEYS * KEY_BYTES), it.random.coin());
+    for generation in 0..6 {
+        for batch in generation * batches..(generation + 1) * batches {
+            let puts = (0..KEYS).map(|number| Op::RequestPut(put(&key(batch, number), 0)));
+            it.call("a transaction", Request::Txn(txn(puts.collect(), Vec::new())), "").await?;
+        }
+        let request = match is_snapshot {
+            true => plain::grpc("/etcdserverpb.Maintenance/Snapshot", &[], message(&())),
+            false => plain::grpc(RANGE, &[], message(&all_keys())),
+        };
+        unread.push(it.wait("a response", http.send(request)).await?);
+        expect_full(it, "while responses are unread", &[]).await?;
+        let all = pb::DeleteRangeRequest { range_end: "\0".into(), ..delete("\0") };
+        it.call("a delete", Request::DeleteRange(all), "").await?;
+        // A compaction keeps the tombstones of its own revision.
+        it.call("a put", Request::Put(put("x", 1)), "").await?;
+        compact(it, "").await?;
+        pause(LOOK_MS).await;
+    }
+    let oldest = it.wait("a reset", Reply::read(unread.swap_remove(0)).unit_error()).await?;
+    it.expect("whether the oldest response is lost", oldest.is_err(), true)
 }
 
 /// Keys fill the memory. Writes are refused in time, so is a delete that does not fit, and the runbook makes room.

@@ -119,7 +119,9 @@ fn exercises(drill: Drill) -> Vec<Exercise> {
         Drill::Age => exercises! { "cluster:no-leak": age::days; },
         Drill::Startup => startup_exercises(),
         Drill::Storage => storage_exercises(),
-        Drill::Memory => exercises! { "cluster:memory-limit": memory::large_values, memory::small_values; },
+        Drill::Memory => exercises! {
+            "cluster:memory-limit": memory::large_values, memory::old_views, memory::small_values;
+        },
     }
 }
 

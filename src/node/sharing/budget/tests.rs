@@ -114,3 +114,15 @@ fn a_permit_can_grow() {
     assert_eq!((permit.resize(50), permit.resize(51)), (Ok(()), Err(Error::TooManyRequests)));
     assert_eq!((permit.resize(5), lock(&budget.0.permits).taken), (Ok(()), 5));
 }
+
+#[test]
+fn only_transfers_that_have_outlived_much_change_end() {
+    let budget = budget();
+    let (mut old, work) = (budget.take(of(0, 1), 1).unwrap(), budget.keep(of(0, 1), 1).unwrap());
+    budget.note_change(1);
+    let mut recent = budget.take(of(0, 1), 1).unwrap();
+    budget.note_change(100);
+    assert_eq!(budget.end_outdated(), 1);
+    assert_eq!(old.1.try_recv(), Ok(Error::TooManyRequests));
+    assert!(recent.1.try_recv().is_err() && work.resize(2).is_ok());
+}

@@ -6,6 +6,7 @@
 
 mod admission;
 mod ledger;
+mod old_views;
 mod reports;
 
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -14,10 +15,12 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use ledger::{Ledger, Store};
+use old_views::OldViews;
 use reports::Reports;
 
 use crate::checkpoint::Cache;
 use crate::codec::decode_logged;
+use crate::node::sharing::budget::Budget;
 use crate::runtime::channel::Notify;
 use crate::runtime::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use crate::runtime::{Instant, MachineMemory, Runtime, lock};
@@ -38,6 +41,7 @@ pub(in crate::node) struct Memory {
     reports: Reports,
     /// Gives way to everything else.
     cache: Arc<Cache>,
+    pub old_views: OldViews,
     /// Large values count as part of the store while a full disk keeps them in memory.
     pub stranded_bytes: AtomicU64,
     /// Whether the member still replays its log.
@@ -62,13 +66,14 @@ impl Drop for Promise<'_> {
 
 impl Memory {
     /// `view` is the recovered state.
-    pub fn new(view: &View, reading: Option<MachineMemory>, cache: Arc<Cache>) -> Self {
+    pub fn new(view: &View, reading: Option<MachineMemory>, cache: Arc<Cache>, reads: Budget) -> Self {
         let memory = Memory {
             ledger: Mutex::default(),
             reading: tokio::sync::Mutex::new(None),
             turn: tokio::sync::Mutex::new(()),
             reports: Reports::default(),
             cache,
+            old_views: OldViews::new(reads),
             stranded_bytes: AtomicU64::new(0),
             is_starting: AtomicBool::new(true),
             lacking: Notify::new(),
@@ -108,6 +113,7 @@ impl Memory {
 
     /// Notes a published state. Returns whether a reading is due, because memory seems to have become low.
     pub fn published(&self, view: &View) -> bool {
+        self.old_views.published(view.resident_bytes());
         let bytes = view.resident_bytes() + self.stranded_bytes.load(Ordering::Relaxed);
         let store = Store {
             bytes,
@@ -130,9 +136,13 @@ impl Memory {
             let cache = self.cache.clone();
             let _ = R::spawn_blocking("memory", move || cache.suspend(is_needed)).await;
         }
+        if self.is_tight() {
+            self.old_views.give_way();
+        }
         let is_due =
             released.is_none_or(|at| R::now() - at >= RELEASE_INTERVAL) || self.ledger().is_outdated();
-        if is_due && self.is_tight() {
+        // Also with memory to spare: left alone, the allocator keeps several times what a small store needs.
+        if is_due {
             R::release_memory();
             *released = Some(R::now());
         }
@@ -161,12 +171,19 @@ impl Memory {
     pub fn take(&self, state: &State, encoded: &Bytes, is_removing: bool) -> bool {
         match decode_logged(encoded) {
             Ok(Logged::V3(envelope)) => self.take_for(state, &envelope, is_removing),
-            Ok(Logged::V2(_, command)) => self
-                .verdict_for_all()
-                .unwrap_or_else(|| state.is_out_of_space() || self.ledger().take(Growth::of_v2(&command))),
+            Ok(Logged::V2(_, command)) => self.take_for_v2(state, Growth::of_v2(&command)),
             // Applying it reports the error.
             Err(_) => true,
         }
+    }
+
+    fn take_for_v2(&self, state: &State, growth: Growth) -> bool {
+        let fits =
+            self.verdict_for_all().unwrap_or_else(|| state.is_out_of_space() || self.ledger().take(growth));
+        if fits {
+            self.old_views.replaced(growth.puts);
+        }
+        fits
     }
 
     /// Every entry fits if the memory is unknown, and none until an outdated reading is renewed.
