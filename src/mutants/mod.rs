@@ -19,6 +19,8 @@
 //! module includes as its private child `mutants`, so that it can use private items.
 
 #[cfg(mutants)]
+pub mod blocks;
+#[cfg(mutants)]
 mod buggify;
 #[cfg(mutants)]
 pub mod marks;

@@ -2,6 +2,9 @@
 
 /// `path` from the name of its library on, or unchanged for Etched's own files.
 pub fn shortened(path: &str) -> &str {
+    // The simulator compiles a copy of the source, whose place must not affect a run.
+    #[cfg(mutants)]
+    let path = path.strip_prefix(concat!(env!("OUT_DIR"), "/")).unwrap_or(path);
     // .cargo/registry/src/REGISTRY/LIBRARY/src/lib.rs
     match path.split_once("/registry/src/").and_then(|(_, path)| path.split_once('/')) {
         Some((_, path)) => path,

@@ -79,9 +79,11 @@ fn own_frames(backtrace: &str) -> Vec<String> {
 
 /// The path from `src/` or `sim/` on.
 fn short(path: &str) -> &str {
+    if let Some(copy) = path.rfind("/out/src/") {
+        return &path[copy + "/out/".len()..];
+    }
     let Some(source) = path.find("src/") else { return path };
-    let is_own =
-        |at: &usize| path[*at..source].matches('/').count() <= 2 && !path[*at..].starts_with("sim/mutants/");
+    let is_own = |at: &usize| path[*at..source].matches('/').count() <= 2;
     &path[path[..source].rfind("sim/").filter(is_own).unwrap_or(source)..]
 }
 
@@ -97,7 +99,7 @@ mod tests {
              at /work/sim/world/src/node/panic.rs:40:9
    2: core::panicking::panic_fmt
    3: etched_mutants::lease::leases::Leases::grant
-             at /work/sim/mutants/../../src/lease/leases.rs:12:5
+             at /src/target/debug/build/etched-mutants-1/out/src/lease/leases.rs:12:5
    4: etched_sim_workloads::clients::kv::run::{{closure}}
    5: etched_sim_world::isolated
              at /work/sim/world/src/lib.rs:7:1
