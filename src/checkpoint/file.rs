@@ -185,6 +185,7 @@ impl ValueFile for OpenFile {
 
     fn note_damage(&self) {
         if !self.is_damaged.swap(true, Ordering::Relaxed) {
+            sometimes!("a corrupt file of the checkpoint is to be written anew");
             tracing::error!(file = self.path, "{}", CheckpointError::WRITTEN_ANEW);
         }
         self.activity.rewrite_due.notify_one();

@@ -30,6 +30,7 @@ impl Rebuild {
         net: R::Net,
         disk: &R::Disk,
     ) -> Result<(), OpenError> {
+        sometimes!("a start rebuilds corrupt files");
         let (part, source, rebuilt) = match self {
             Rebuild::FromPeers(donors) => return donors.pull::<R>(config, net, disk).await,
             Rebuild::Log(mended) => ("the write-ahead log", "its intact part", mended.write(disk).await),

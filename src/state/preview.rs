@@ -83,6 +83,10 @@ impl Preview {
             return self.abridge(envelope.clone(), &resolved);
         }
         let applied = self.state.apply_resolved(envelope, &resolved);
+        assert!(
+            applied.events.iter().all(|event| !event.kv.is_tombstone() || self.knows_key(event.kv.key())),
+            "a preview never deletes a key that the real state has deleted before"
+        );
         self.state.take_touched_leases();
         Some((self, applied))
     }
@@ -125,6 +129,7 @@ impl Preview {
     /// Reduces a range that is deleted to its first live key.
     fn narrow(&mut self, range: &mut KeyRange) {
         let Some(first) = self.state.store.live(range).next().filter(|_| !range.is_single()) else { return };
+        assert!(range.contains(first.key()), "an abridged delete is a part of the whole one");
         let range = std::mem::replace(range, KeyRange::single(Bytes::copy_from_slice(first.key())));
         self.skipped.push(Skipped { range, lease: None, before: self.state.store.clone() });
     }
@@ -209,7 +214,6 @@ impl Preview {
 
 /// Reads.
 impl Preview {
-    #[cfg(any(test, mutants))]
     pub fn revision(&self) -> i64 {
         self.state.revision()
     }

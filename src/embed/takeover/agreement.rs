@@ -186,6 +186,11 @@ impl<H: FileSystem> Agreement<'_, H> {
     }
 
     fn enter(&mut self, stage: Stage, is_provisional: bool) {
+        assert!(self.own.stage.decision().is_none(), "a decision is final");
+        assert!(
+            !is_provisional || self.own.is_provisional || stage != self.own.stage,
+            "a binding vote never becomes provisional again"
+        );
         (self.own.stage, self.own.is_provisional, self.since) = (stage, is_provisional, H::Runtime::now());
     }
 
@@ -231,11 +236,16 @@ impl<H: FileSystem> Agreement<'_, H> {
 
     /// Returns the id of the attempt.
     fn propose(&mut self) -> Result<u64, String> {
+        assert!(self.imported.is_none(), "each attempt imports the log anew");
         self.durably(EtcdFiles::bar)?;
         Ok(self.random.next_u64())
     }
 
     fn endorse(&mut self, stage: Stage, is_provisional: bool) -> Result<(), String> {
+        assert!(
+            self.own.stage == Stage::NonVoting || self.own.stage == stage,
+            "a member votes for one attempt at a time"
+        );
         let record = Status { stage: stage.clone(), is_provisional, ..self.own.clone() };
         self.durably(|files| files.bar().and_then(|()| files.write_record(&record)))?;
         sometimes!("a member endorses the log of another one");
@@ -283,6 +293,8 @@ impl<H: FileSystem> Agreement<'_, H> {
     async fn conclude(&mut self) -> Result<Imported<H::Runtime>, String> {
         let (decision, imported) = self.imported.take().expect("the import precedes the decision");
         let Decision { proposer, attempt, .. } = decision;
+        assert_eq!(self.own.stage, Stage::Proposing { attempt }, "only the current attempt is decided");
+        assert_eq!(decision.log, self.own.log, "the decided log is the one that was voted for");
         let peers = self.peers.statuses(&self.own, self.since);
         let endorsers =
             peers.iter().filter(|it| it.status.stage == Stage::Endorsing { proposer, attempt }).count();

@@ -159,9 +159,18 @@ impl<R: Runtime> Replica<R> {
             std::future::pending().await
         };
         let (Either::First(executed) | Either::Second(executed)) = select(executed, preview).await;
+        let previewed = self.preview.borrow().as_ref().map(|it| (it.index, it.preview.revision()));
         self.set_preview(None);
         let executed =
             executed.unwrap_or_else(|_| R::crash(&format!("applying {} panicked", name(position))));
+        if let Some((index, revision)) = previewed {
+            let real = executed.0.revision();
+            assert!(
+                revision == real || revision > real && index > position.index,
+                "a preview has shown revision {revision} at index {index}, but {} leads to {real}",
+                name(position)
+            );
+        }
         Ok(PreparedV3 { envelope, resolved, executed: Some(executed) })
     }
 

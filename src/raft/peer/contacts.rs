@@ -29,6 +29,7 @@ impl<R: Runtime> Contacts<R> {
                     Ok(directories) => directories,
                     // The member list has the same facts, except for members that have only just joined.
                     Err(error) => {
+                        sometimes!("a start ignores a corrupt file of contacts");
                         tracing::error!(%error, file = FILE, "the file is corrupt and is ignored; check the disk");
                         BTreeMap::new()
                     }

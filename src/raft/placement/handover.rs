@@ -112,9 +112,10 @@ impl<R: Runtime> RaftMember<R> {
         }
         self.transfer_to(successor).await;
         // The successor waits one election timeout for the rest of the log. A starved leader may need longer to send it,
-// and would then win the next election with the longest log.
-let patience = self.leadership.election_timeout * 3 / 4;
-if decision.is_urgent || timeout::<R, _>(patience, self.leadership.deposed(term)).await.is_none() { self.urge(successor, term).await;
+        // and would then win the next election with the longest log.
+        let patience = self.leadership.election_timeout * 3 / 4;
+        if decision.is_urgent || timeout::<R, _>(patience, self.leadership.deposed(term)).await.is_none() {
+            self.urge(successor, term).await;
         }
         self.leadership.deposed(term).await;
         if decision.reason == Reason::Slow {

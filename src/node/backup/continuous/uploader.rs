@@ -137,6 +137,7 @@ impl<'a, R: Runtime> Uploader<'a, R> {
             }
         }
         self.backlog.failures.increment();
+        sometimes!("the backup has lost objects");
         tracing::error!(lost = ?loss, "backup objects were removed or corrupted; saving the full state again");
     }
 
