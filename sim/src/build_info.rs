@@ -79,8 +79,11 @@ impl fmt::Display for Build {
 }
 
 #[test]
-fn the_marks_of_events_exist() {
-    for (mark, _) in sim_workloads::faults::EVENT_MARKS {
+fn the_marks_of_events_repairs_and_exercises_exist() {
+    let events = sim_workloads::faults::EVENT_MARKS.map(|(mark, _)| mark);
+    let repairs = sim_workloads::causes::REPAIRS.map(|(mark, _)| mark);
+    let subjects = sim_drills::drill::subjects::ALL.iter().map(|(_, mark)| *mark);
+    for mark in subjects.chain(events).chain(repairs) {
         assert!(get().marks.iter().any(|(_, text)| *text == mark), "{mark}");
     }
 }

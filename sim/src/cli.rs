@@ -419,6 +419,10 @@ fn run_fuzz(arguments: &Arguments, sweep: SweepOptions) -> Result<i32, String> {
         stop: arguments.stop,
         limit: arguments.limit,
         shrink_limit: Duration::from_secs(arguments.seconds.unwrap_or(60)),
+        focus: vec![],
+        since: None,
+        is_cold: false,
+        requires_probes: true,
     };
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     fuzz::run(Path::new(folder), &options, SweepOptions { jobs: arguments.jobs.unwrap_or(cores), ..sweep })

@@ -11,6 +11,8 @@ use crate::build_info;
 /// The subject of the regressions.
 const CORPUS: &str = "corpus";
 const LONG: &str = "long";
+/// Released scenarios that others cover. They run only by name.
+const MERGED: &str = "merged";
 
 /// The file of a scenario or of a plan.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -62,11 +64,11 @@ fn built_in() -> Result<Vec<ScenarioFile>, String> {
     Ok(files)
 }
 
-/// All built-in scenarios except the corpus, and the long ones, of which one seed takes minutes.
+/// All built-in scenarios except the corpus, the merged ones, and the long ones, of which one seed takes minutes.
 pub fn all() -> Result<Vec<ScenarioFile>, String> {
     Ok(built_in()?
         .into_iter()
-        .filter(|file| ![CORPUS, LONG].contains(&file.subject.as_str()) && !file.is_plan())
+        .filter(|file| ![CORPUS, LONG, MERGED].contains(&file.subject.as_str()) && !file.is_plan())
         .collect())
 }
 
@@ -142,6 +144,12 @@ fn check_labels(scenario: Scenario) -> Result<Scenario, String> {
             names::check_label("coverage probe", mark, build_info::get().marks)
                 .map_err(|error| format!("the step at line {}: {error}", planned.line))?;
         }
+        if let Some(code) = planned.step.code().filter(|code| etched::mutants::blocks::find(code).is_none()) {
+            return Err(format!(
+                "the step at line {}: there is no code {code:?}; write it as \"src/FILE.rs:FUNCTION\"",
+                planned.line
+            ));
+        }
     }
     Ok(scenario)
 }
@@ -159,5 +167,25 @@ mod tests {
         files.iter().for_each(|file| drop(file.read().expect("valid")));
         let names: BTreeSet<&str> = files.iter().map(|file| file.name.as_str()).collect();
         assert_eq!(names.len(), files.len());
+    }
+
+    #[test]
+    fn a_scenario_says_why_it_varies_less() {
+        let narrows = |line: &str| {
+            ["varied = false", "buggify = false", "lasting_conditions = false", "excluded_variations"]
+                .iter()
+                .any(|key| line.starts_with(key))
+        };
+        for file in built_in().expect("readable") {
+            let lines: Vec<&str> = file.text.lines().collect();
+            for pair in lines.windows(2).filter(|pair| narrows(pair[1]) && !narrows(pair[0])) {
+                assert!(
+                    pair[0].starts_with('#'),
+                    "{}: put the reason for `{}` in a comment above it",
+                    file.name,
+                    pair[1]
+                );
+            }
+        }
     }
 }

@@ -6,7 +6,7 @@ use pb::compare::{CompareResult, CompareTarget, TargetUnion};
 use pb::request_op::Request as Op;
 
 /// The key with which the holder of `lease` queues for `name` (etcd:E1).
-pub(super) fn key(name: &[u8], lease: i64) -> Vec<u8> {
+pub fn key(name: &[u8], lease: i64) -> Vec<u8> {
     let sign = if lease < 0 { "-" } else { "" };
     [name, format!("/{sign}{:x}", lease.unsigned_abs()).as_bytes()].concat()
 }

@@ -47,6 +47,7 @@ pub fn check(history: &[Operation]) -> Checked {
             return Ok(());
         }
         if seen.len() > MAX_STATES {
+            crate::unjudged::note("kv:linearizability", "gave up its search");
             return Ok(());
         }
         // Revisions never go back. Without this cut, a dead end tries all orders of the writes with unknown outcomes.

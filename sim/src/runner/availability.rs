@@ -35,6 +35,10 @@ impl AvailabilityReport {
         }
     }
 
+    pub fn was_judged(&self) -> bool {
+        self.judged_ms > 0
+    }
+
     pub fn add(&mut self, other: &Self) {
         self.judged_ms += other.judged_ms;
         self.exempt_ms += other.exempt_ms;

@@ -62,7 +62,9 @@ impl<'a> Era<'a> {
             .faults
             .iter()
             .all(|it| ![ClockDrift, ClockFreeze, ClockJump, ClockRate].contains(&it.fault.kind()));
-        let is_fast = !scenario.varied
+        let is_fast = plan.routes.is_empty()
+            && plan.environment == Default::default()
+            && plan.bytes_per_second(scenario).is_none()
             && !plan.has_large_values()
             && plan.network == NetworkProfile::Rack
             && scenario.sync_ms.is_none();
@@ -83,6 +85,7 @@ pub fn combine(earlier: &Verdict, mut last: Verdict) -> Verdict {
     earlier.struck.iter().for_each(|(kind, times)| *last.struck.entry(*kind).or_default() += times);
     last.features.extend(&earlier.features);
     last.trace_events += earlier.trace_events;
+    last.moved_bytes += earlier.moved_bytes;
     last.counters.add_all(&earlier.counters);
     if !last.message.is_empty() {
         last.message += " (in the cluster after the disaster)";

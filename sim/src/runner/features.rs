@@ -34,7 +34,9 @@ impl Features {
         let tracker = Arc::new(Mutex::new(Tracker { members, ..Tracker::default() }));
         let (shared, clock) = (tracker.clone(), world.clone());
         world.add_activity_hook(Box::new(move |node, activity| {
-            lock(&shared).see(node, activity, (clock.now_ns() / 1_000_000) as u32);
+            if matches!(activity, Activity::Marked(_) | Activity::Observed(_) | Activity::Exited) {
+                lock(&shared).see(node, activity, (clock.now_ns() / 1_000_000) as u32);
+            }
         }));
         Features(tracker)
     }
@@ -155,7 +157,7 @@ impl Tracker {
             }
             Activity::Observed(observation) => member.observe(observation),
             Activity::Exited => Some("exit"),
-            Activity::Renamed(_) | Activity::Removed(_) | Activity::Synced(_) => None,
+            _ => None,
         };
         let Some(event) = event else { return };
         self.probe(node, event, at_ms);

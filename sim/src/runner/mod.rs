@@ -9,6 +9,7 @@ pub(crate) mod describe;
 pub(crate) mod determinism;
 pub(crate) mod entry;
 mod eras;
+mod executed;
 pub(crate) mod explain;
 pub(crate) mod failure;
 mod features;
@@ -28,6 +29,7 @@ mod script_client;
 pub(crate) mod shrink;
 mod summary;
 pub(crate) mod sweep;
+mod unjudged;
 pub(crate) mod verdict;
 
 use etched::mutants::Mutant;

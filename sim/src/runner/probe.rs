@@ -29,7 +29,8 @@ const IDLE_WATCH_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The size of the value that must be replicated in time. A long route has as much bandwidth as a short one.
 pub fn probe_bytes(plan: &Plan) -> usize {
-    if plan.routes.is_empty() { 5 } else { (plan.cluster.max_request_bytes * 3 / 4).min(200_000) }
+    let fitting = (plan.cluster.max_request_bytes * 3 / 4).min(plan.cluster.quota_bytes as usize / 20);
+    if plan.routes.is_empty() { 5 } else { fitting.min(200_000) }
 }
 
 /// Sends one put of `value_bytes` and one linearizable read, each until it is answered.

@@ -8,7 +8,8 @@ use etched::runtime::{Observation, Runtime};
 use etched::types::DAMAGED_RECORD;
 use sim_check::{CheckConfig, Checks, EndState, MisconfiguredMember, Violation};
 use sim_drills::disaster::{Remains, check_final_backup};
-use sim_workloads::clients::start_clients;
+use sim_workloads::causes::Causes;
+use sim_workloads::clients::{Clients, start_clients};
 use sim_workloads::cluster::{Cluster, ClusterOptions, backup, discovery, is_refusal, spelling};
 use sim_workloads::counters::{Counter, Counters};
 use sim_workloads::faults::{Impairments, Nemesis, UsualLinks, heal, limit_links, prepare_ambushes};
@@ -31,12 +32,14 @@ use sim_world::{
 
 use super::availability::{self, AvailabilityReport};
 use super::eras::{self, Era};
+use super::executed::Executed;
 use super::failure::replay_command;
 use super::features::Features;
 use super::inspections::{Inspections, check_all_ready};
 use super::probe::probe_stop;
 use super::recovery::recover;
 use super::script::Script;
+use super::unjudged;
 use super::verdict::{REFUSED_FLAG, Verdict};
 
 /// Time of good contact after which members must refuse a vote against their leader.
@@ -64,12 +67,21 @@ pub struct RunOptions {
 
 /// Runs one seed of a scenario.
 pub fn run(name: &str, scenario: &Scenario, seed: u64, options: RunOptions) -> Verdict {
+    let mut verdict = run_eras(name, scenario, seed, &options);
+    unjudged::add_to(&mut verdict, scenario);
+    if options.with_features {
+        verdict.executed = Executed::in_this_process();
+    }
+    verdict
+}
+
+fn run_eras(name: &str, scenario: &Scenario, seed: u64, options: &RunOptions) -> Verdict {
     mutants::activate(options.mutant);
     // Clients write small values, which would otherwise never leave memory.
     let inline_bytes = RandomStream::new(seed, "plan.inline", 0, 0, 0).pick(&[1, 1, 8, 64, 512]).copied();
     etched::types::set_inline_bytes(inline_bytes.unwrap_or(1));
     set_replay_command(replay_command(name, seed, options.mutant));
-    let (plan, options) = (&options.plan.clone().unwrap_or_else(|| draw_plan(scenario, seed)), &options);
+    let plan = &options.plan.clone().unwrap_or_else(|| draw_plan(scenario, seed));
     let Some(runbook) = RandomStream::new(seed, "plan.runbook", 0, 0, 0).pick(&scenario.runbooks) else {
         return run_era(name, scenario, seed, options, plan, Era::Whole).0;
     };
@@ -81,6 +93,7 @@ pub fn run(name: &str, scenario: &Scenario, seed: u64, options: RunOptions) -> V
     cluster.clear();
     verdict.digest = format!("{:032x}", remains.run.world.trace_hash() ^ world.trace_hash());
     verdict.trace_events += world.trace_events();
+    verdict.moved_bytes += world.moved_bytes();
     let Ok(Some(handover)) = &followed else {
         verdict.set_violation(followed.err());
         return with_counts(verdict, &remains.run, options);
@@ -145,10 +158,12 @@ fn run_era(
     (context.history, context.clients_hop) =
         (options.history.clone(), plan.variations.contains(&Variation::Hopping));
     context.idle_ms = plan.environment.idle_ms;
-    connect_checks(&context, &cluster);
+
     let features = options.with_features.then(|| Features::collect(&world, &cluster.members));
     let (nemesis, script) = (&nemesis(&context, &cluster, scenario, &plan), &Script::default());
-    let ended = world.run(async move { simulate(nemesis, scenario, &plan, script, era).await });
+    let causes = &Causes::watch(nemesis, scenario);
+    connect_checks(&context, &cluster, causes.clone());
+    let ended = world.run(async move { simulate(nemesis, causes, scenario, &plan, script, era).await });
     cluster.clear();
     let revision = context.checks().revision();
     let member_ids = context.checks().member_ids();
@@ -157,6 +172,7 @@ fn run_era(
         seed,
         digest: format!("{:032x}", world.trace_hash()),
         trace_events: world.trace_events(),
+        moved_bytes: world.moved_bytes(),
         simulated_ms: world.now_ns() / 1_000_000,
         revision,
         scripted: script.injected(),
@@ -232,7 +248,7 @@ fn usual_disk(scenario: &Scenario) -> DiskFaults {
 }
 
 /// Connects the callbacks of the world with the checks.
-fn connect_checks(context: &RunContext, cluster: &Cluster) {
+fn connect_checks(context: &RunContext, cluster: &Cluster, causes: Causes) {
     let (run, members) = (context.clone(), cluster.clone());
     let mut misconfigured = MisconfiguredMember::default();
     context.world.set_observer(Box::new(move |seen| {
@@ -254,6 +270,7 @@ fn connect_checks(context: &RunContext, cluster: &Cluster) {
         members.forget_intact_log(death.node, None);
         run.checks().on_member_exit(run.world.now_ns(), death.node.0);
         run.judge(check_death(&run.world, death, members.is_held(death.node)));
+        run.judge(causes.check_exit(death));
     }));
     let (run, members) = (context.clone(), cluster.clone());
     context.world.set_sync_hook(Box::new(move |event| {
@@ -306,6 +323,7 @@ enum End {
 /// The whole run. The error is a violation that no check of an event found.
 async fn simulate(
     nemesis: &Nemesis,
+    causes: &Causes,
     scenario: &Scenario,
     plan: &Plan,
     script: &Script,
@@ -325,7 +343,7 @@ async fn simulate(
         world.call_at(at_ms * 1_000_000, move |world| world.reseed(salt));
     }
     let mut clients = match scenario.drill.filter(|drill| drill.fits(&plan.cluster)) {
-        Some(drill) => sim_drills::drill::start(run, cluster, &plan.cluster, drill),
+        Some(drill) => sim_drills::drill::start(run, cluster, plan, drill),
         None => start_clients(run, cluster, scenario, plan),
     };
     clients.writers.extend(operator);
@@ -354,7 +372,20 @@ async fn simulate(
     // Links that stay slow are reported as faults after this.
     run.checks().on_heal(world.now_ns());
     heal(run, cluster, *usual_links);
-    let end_states = recover(run, cluster, scenario, plan, &clients).await?;
+    check_recovery(nemesis, causes, scenario, plan, &clients, era).await
+}
+
+/// Waits for the cluster to recover, and runs the final checks.
+async fn check_recovery(
+    Nemesis { run, cluster, .. }: &Nemesis,
+    causes: &Causes,
+    scenario: &Scenario,
+    plan: &Plan,
+    clients: &Clients,
+    era: Era<'_>,
+) -> Result<End, Violation> {
+    let end_states = recover(run, cluster, scenario, plan, clients).await?;
+    causes.check_end().await?;
     resources::check_recovered(run, cluster, clients.frozen).await?;
     era.handover().map_or(Ok(()), |handover| handover.check_end(run, cluster))?;
     check_final_backup(run, cluster).await?;

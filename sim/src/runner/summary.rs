@@ -12,6 +12,7 @@ use sim_workloads::scenario::runbook::Runbook;
 
 use super::availability::AvailabilityReport;
 use super::coverage::Coverage;
+use super::unjudged::Unjudged;
 use super::verdict::Verdict;
 
 /// Sweeps with fewer seeds may miss any event by chance.
@@ -30,6 +31,8 @@ pub struct Summary {
     counters: Counters,
     #[serde(default)]
     availability: AvailabilityReport,
+    #[serde(default)]
+    unjudged: Unjudged,
     pub coverage: Coverage,
     pub histogram: Histogram,
 }
@@ -56,6 +59,7 @@ impl Summary {
         self.simulated_ms += verdict.simulated_ms;
         self.counters.add_all(&verdict.counters);
         self.availability.add(&verdict.availability);
+        self.unjudged.add(verdict);
         self.coverage.add(verdict);
         self.histogram.add_all(&verdict.histogram);
     }
@@ -74,6 +78,7 @@ impl Summary {
         self.simulated_ms += other.simulated_ms;
         self.counters.add_all(&other.counters);
         self.availability.add(&other.availability);
+        self.unjudged.merge(&other.unjudged);
         self.coverage.merge(&other.coverage);
         self.histogram.add_all(&other.histogram);
     }
@@ -122,6 +127,7 @@ impl Summary {
         let (seeds, failures, seconds) = (self.seeds, self.failures(), self.simulated_ms / 1000);
         let _ = writeln!(text, "  {}", self.counters);
         let _ = writeln!(text, "{}", self.availability);
+        text += &self.unjudged.to_string();
         let _ = writeln!(
             text,
             "  {} coverage probes hit ({} coverage)",
@@ -189,7 +195,7 @@ fn required(scenario: &Scenario) -> Vec<(Counter, f64)> {
     let probes: [(u32, f64, &[Counter]); 3] = [
         (scenario.gateway.into(), 20.0, &[Counter::GatewayCalls]),
         (scenario.monitors, 1.0, &[Counter::HealthChecksJudged, Counter::MetricsPagesJudged]),
-        (scenario.drill.is_some().into(), 0.8, &[Counter::DrillsCompleted]),
+        (scenario.drill.is_some().into(), 1.0, &[Counter::DrillsCompleted]),
     ];
     let present = groups.into_iter().chain(operators).chain(probes).filter(|(clients, ..)| *clients > 0);
     present.flat_map(|(_, per_seed, counters)| counters.iter().map(move |it| (*it, per_seed))).collect()

@@ -1,6 +1,6 @@
 //! The result of one seed.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use etched_testkit::histogram::Histogram;
 use serde::{Deserialize, Serialize};
@@ -9,6 +9,7 @@ use sim_workloads::counters::Counters;
 use sim_workloads::faults::{FaultCounts, TimedFault};
 
 use super::availability::AvailabilityReport;
+use super::executed::Executed;
 use super::features::Feature;
 
 /// Exit codes of `cargo sim`.
@@ -61,6 +62,9 @@ pub struct Verdict {
     /// The trace hash.
     pub digest: String,
     pub trace_events: u64,
+    /// The bytes that went through the network and the disks.
+    #[serde(default)]
+    pub moved_bytes: u64,
     pub simulated_ms: u64,
     /// The store's revision at the end.
     pub revision: i64,
@@ -77,6 +81,11 @@ pub struct Verdict {
     /// What the run reached, if that was asked for.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub features: Vec<Feature>,
+    #[serde(default, skip_serializing_if = "Executed::is_unknown")]
+    pub executed: Executed,
+    /// The checks that gave up or did not apply.
+    #[serde(default)]
+    pub unjudged: BTreeSet<String>,
     /// How often the active mutant's hook was executed.
     pub reached: u64,
     /// The `sometimes!` marks that were hit, with their counts.
@@ -112,7 +121,7 @@ fn code_of(invariant: &str) -> i32 {
     match invariant {
         "cluster:no-panic" => PANIC,
         "cluster:liveness" => LIVENESS,
-        UNFINISHED_SCRIPT => VACUOUS,
+        UNFINISHED_SCRIPT | sim_drills::drill::UNFINISHED => VACUOUS,
         REFUSED_FLAG => COMMAND_ERROR,
         _ if CLIENT_VISIBLE.iter().any(|area| invariant.starts_with(area)) => HISTORY,
         _ => INVARIANT,

@@ -2,6 +2,7 @@
 //!
 //! This crate is a layer of `etched-sim`. Its API is internal and may change in any release.
 
+pub mod causes;
 pub mod clients;
 pub mod cluster;
 pub mod conditions;

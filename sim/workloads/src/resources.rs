@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use etched::types::Gauges;
-use sim_check::{Checked, Violation, check_growth, check_idle, check_limits};
+use sim_check::{Checked, Violation, check_growth, check_idle, check_limits, unjudged};
 use sim_world::{NodeId, OpenConnection};
 
 use crate::cluster::Cluster;
@@ -122,6 +122,8 @@ pub async fn check_recovered(run: &RunContext, cluster: &Cluster, frozen: Option
     wait_until(run, || check_all_idle(run, cluster)).await?;
     if run.world.stream("idle period", 0).below(IDLE_SEEDS) == 0 {
         check_idle_period(run, cluster).await?;
+    } else {
+        unjudged::note("cluster:no-leak", "had no idle period in which to look for growth");
     }
     Ok(())
 }
@@ -165,6 +167,7 @@ async fn check_idle_period(run: &RunContext, cluster: &Cluster) -> Checked {
     wait_until(run, || check_all_idle(run, cluster)).await?;
     let later = samples(run, cluster).await?;
     if cluster.leader() != leader {
+        unjudged::note("cluster:no-leak", "gave up because the leader changed in the idle period");
         return Ok(());
     }
     let mut members = cluster.usable().into_iter().zip(earlier.iter().zip(&later));

@@ -1,7 +1,7 @@
 //! The state that all parts of one run share.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -28,6 +28,8 @@ pub struct RunContext {
     pub members: Vec<NodeId>,
     /// True time at which clients and faults stop.
     pub until_ns: u64,
+    /// Whether they have stopped before that time.
+    has_ended_early: Arc<AtomicBool>,
     /// True time from which on nothing is written any more; `u64::MAX` before.
     settled_ns: Arc<AtomicU64>,
     /// Whether clients wait at the end of the run for everything that is to come.
@@ -55,6 +57,7 @@ impl RunContext {
             world: world.clone(),
             members: members.to_vec(),
             until_ns,
+            has_ended_early: Arc::default(),
             judges_silence: checks.judges_silence(),
             timing: checks.timing(),
             settled_ns: Arc::new(AtomicU64::new(u64::MAX)),
@@ -141,7 +144,14 @@ impl RunContext {
 
     /// Whether clients and faults must stop.
     pub fn is_over(&self) -> bool {
-        self.world.now_ns() >= self.until_ns || self.is_broken()
+        self.world.now_ns() >= self.until_ns
+            || self.has_ended_early.load(Ordering::Relaxed)
+            || self.is_broken()
+    }
+
+    /// The only client is done, so the recovery can begin.
+    pub fn end_early(&self) {
+        self.has_ended_early.store(true, Ordering::Relaxed);
     }
 
     /// Nothing is written from now on.

@@ -1,5 +1,7 @@
 //! What processes do, as it happens. The steps of a script and ambushes wait for it.
 
+use std::sync::atomic::Ordering;
+
 use etched::runtime::Observation;
 
 use super::process_id::current_process;
@@ -18,11 +20,24 @@ pub enum Activity<'a> {
     /// It synced the file with this path.
     Synced(&'a str),
     Exited,
+    /// It is about to change its disk. Reported only after [`World::report_steps`].
+    ChangesDisk,
+    /// It is about to create a file.
+    Created,
+    /// One of its tasks has reached an await, or its end. Reported only after [`World::report_steps`].
+    Yielded,
 }
 
 pub(super) type ActivityHook = Box<dyn FnMut(NodeId, Activity<'_>) + Send>;
 
 impl WorldState {
+    /// Reports an activity that is too frequent to report to everybody.
+    pub(super) fn report_step(&self, node: u32, activity: Activity<'_>) {
+        if self.reports_steps.load(Ordering::Relaxed) {
+            self.report(NodeId(node), activity);
+        }
+    }
+
     pub(super) fn report(&self, node: NodeId, activity: Activity<'_>) {
         let _unowned = etched::types::allocations::unowned();
         let mut hooks = std::mem::take(&mut lock(&self.hooks).activity);
@@ -34,6 +49,16 @@ impl WorldState {
 }
 
 impl World {
+    /// Reports each step of a task and of a disk from now on.
+    pub fn report_steps(&self) {
+        self.state.reports_steps.store(true, Ordering::Relaxed);
+    }
+
+    /// Holds the running task for `ns` at its next await, while the others run on. For activity hooks.
+    pub fn stall_task(&self, ns: u64) {
+        self.state.stall_ns.store(ns, Ordering::Relaxed);
+    }
+
     /// Adds a callback for all activity. It runs inside the process, which may hold locks.
     pub fn add_activity_hook(&self, hook: ActivityHook) {
         lock(&self.state.hooks).activity.push(hook);

@@ -9,6 +9,8 @@ use super::NodeId;
 pub struct FaultAtlas {
     voters: BTreeSet<NodeId>,
     damaged: BTreeSet<NodeId>,
+    /// Those of them that no copy can help.
+    beyond_repair: BTreeSet<NodeId>,
 }
 
 impl FaultAtlas {
@@ -20,6 +22,18 @@ impl FaultAtlas {
     /// Notes that the durable data of `node` is about to be damaged. False if that is not allowed, because a
     /// quorum could lose its data.
     pub fn claim(&mut self, node: NodeId) -> bool {
+        let allowed = self.claim_repairable(node);
+        self.beyond_repair.extend(allowed.then_some(node));
+        allowed
+    }
+
+    /// Whether `node` may refuse to start even once the others answer.
+    pub fn is_beyond_repair(&self, node: NodeId) -> bool {
+        self.beyond_repair.contains(&node)
+    }
+
+    /// As [`FaultAtlas::claim`], for damage that the other members' copies make up for.
+    pub fn claim_repairable(&mut self, node: NodeId) -> bool {
         let mut damaged = self.damaged.clone();
         damaged.insert(node);
         let minority = self.voters.len().saturating_sub(1) / 2;

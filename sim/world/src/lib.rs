@@ -38,7 +38,7 @@ pub mod watchdog;
 pub use activity::Activity;
 pub use atlas::FaultAtlas;
 pub use clock::ClockControl;
-pub use disk::{BadWrite, Volume};
+pub use disk::{BadWrite, Mishaps, Volume};
 pub use disk::{DiskControl, DiskFaults, Files, Inode, Kind, SimAppender, SimDisk, SimLock, SyncEvent, Tree};
 pub use facts::{Fact, FactLog, Facts, Message};
 #[doc(hidden)]
@@ -153,6 +153,10 @@ struct WorldState {
     /// Changes the random streams that processes create; see [`World::reseed`].
     salt: AtomicU64,
     spawned: AtomicU64,
+    reports_steps: AtomicBool,
+    /// See [`World::stall_task`].
+    stall_ns: AtomicU64,
+    moved_bytes: AtomicU64,
     ended: AtomicBool,
 }
 
@@ -162,6 +166,10 @@ pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl WorldState {
+    fn count_moved(&self, bytes: usize) {
+        self.moved_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
+    }
+
     fn current() -> Arc<WorldState> {
         WORLD.with_borrow(|world| world.clone()).expect("no world runs on this thread")
     }
@@ -268,6 +276,9 @@ impl World {
             buggify: Mutex::new(buggify::Buggify::new(seed, config.buggify)),
             salt: AtomicU64::new(0),
             spawned: AtomicU64::new(0),
+            reports_steps: AtomicBool::new(false),
+            stall_ns: AtomicU64::new(0),
+            moved_bytes: AtomicU64::new(0),
             ended: AtomicBool::new(false),
             config,
         });
@@ -411,6 +422,11 @@ impl World {
     /// Events in the trace so far.
     pub fn trace_events(&self) -> u64 {
         lock(&self.state.trace).events()
+    }
+
+    /// The bytes that were sent, and read from or written to a disk.
+    pub fn moved_bytes(&self) -> u64 {
+        self.state.moved_bytes.load(Ordering::Relaxed)
     }
 }
 

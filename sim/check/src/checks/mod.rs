@@ -437,6 +437,9 @@ impl Checks {
             }
         }
         self.watches.finish(self.history.model())?;
+        if self.search.is_none() {
+            crate::unjudged::note("kv:linearizability", "did not apply");
+        }
         self.search.as_ref().map_or(Ok(()), SearchWindow::check)
     }
 

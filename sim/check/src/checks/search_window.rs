@@ -77,6 +77,9 @@ impl SearchWindow {
     pub fn check(&self) -> Checked {
         let operations: Vec<Operation> =
             self.operations[..self.complete].iter().map(|(_, operation)| operation.clone()).collect();
+        if operations.len() < 10 {
+            crate::unjudged::note("kv:linearizability", "could model fewer than ten operations");
+        }
         wgl::check(&operations)
     }
 }

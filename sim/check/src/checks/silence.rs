@@ -46,6 +46,11 @@ impl Checks {
         self.faults.faults_of(node) == Some(1) && self.faults.node_changed_ns(node) <= time_ns
     }
 
+    /// Whether the member of `node` has run without a fault for a second.
+    pub fn is_unharmed(&self, time_ns: u64, node: u32) -> bool {
+        self.faults.is_healthy(node) && self.faults.node_changed_ns(node) + 1_000_000_000 <= time_ns
+    }
+
     /// Connections were reset, or a clock jumped: an election may follow.
     pub fn on_disturbance(&mut self, time_ns: u64) {
         self.faults.disturbed(time_ns);
@@ -150,6 +155,7 @@ impl Checks {
         let Some(calm_ns) = self.faults.calm_since() else { return Ok(()) };
         let is_calm = calm_ns <= answered_ns || self.circumstances(time_ns).is_settled_since(answered_ns);
         if !is_calm || !self.faults.has_run_since(node, answered_ns) {
+            crate::unjudged::note("lease:session-kept", "excused a session that was lost near a fault");
             return Ok(());
         }
         let since = answered_ns as f64 / 1e9;
@@ -161,6 +167,7 @@ impl Checks {
 
     /// A member stays down, because a fault has damaged its data.
     pub fn on_member_refused(&mut self, node: u32) {
+        crate::unjudged::note("cluster:convergence", "left out a member that is beyond repair");
         self.faults.refused(node);
     }
 

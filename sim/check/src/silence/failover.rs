@@ -21,6 +21,9 @@ impl Failover {
         let quiet_ns = faults.quiet_beside(node).map(|quiet_ns| quiet_ns.max(faults.node_changed_ns(node)));
         let is_quiet = quiet_ns.is_some_and(|quiet_ns| quiet_ns + faults.timing().reconnect_ns() <= time_ns);
         let is_judged = is_quiet && faults.is_healthy(node) && faults.leader() == node;
+        if !is_judged && faults.leader() == node {
+            crate::unjudged::note("cluster:failover", "left out a kill that closely followed another fault");
+        }
         self.0 = is_judged.then_some(Kill { node, time_ns });
     }
 

@@ -128,6 +128,10 @@ impl Operator {
         let last = read_log(directory).last().max(self.checkpoint_end(directory).await?).unwrap_or_default();
         let checks = self.run.checks();
         let Some(state) = checks.ledger().after_log(checks.history().model(), &entries, last) else {
+            sim_check::unjudged::note(
+                "cluster:runbook",
+                "gave up on an uncommitted entry that the model cannot replay",
+            );
             return Ok(None);
         };
         let id = checks.member_ids().into_iter().find(|(own, _)| *own == node.0).map_or(0, |(_, id)| id);

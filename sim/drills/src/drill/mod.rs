@@ -33,6 +33,7 @@ mod repairs;
 mod sizes;
 mod spans;
 mod startup;
+pub mod subjects;
 mod tables;
 mod transcripts;
 mod users;
@@ -41,17 +42,22 @@ mod websockets;
 
 use std::time::Duration;
 
+use etched::mutants::marks;
 use etched::runtime::timeout;
 use futures_util::future::BoxFuture;
-use sim_check::{Checked, Violation};
+use sim_check::{Checked, Violation, violation};
 use sim_workloads::clients::{Clients, start_only_client};
-use sim_workloads::cluster::{Cluster, ClusterShape};
+use sim_workloads::cluster::Cluster;
 use sim_workloads::counters::Counter;
 use sim_workloads::run_context::RunContext;
 use sim_workloads::scenario::drill::Drill;
-use sim_world::{NodeId, SimRuntime};
+use sim_workloads::scenario::plan::Plan;
+use sim_world::SimRuntime;
 
-use examiner::{Examiner, pause};
+use examiner::Examiner;
+
+/// The invariant that a run violates if an exercise does not end or does not reach its subject.
+pub const UNFINISHED: &str = "cluster:drill-completed";
 
 struct Exercise {
     name: &'static str,
@@ -173,36 +179,21 @@ fn startup_exercises() -> Vec<Exercise> {
     }
 }
 
-/// Starts the client of `drill`, which has the cluster to itself.
-pub fn start(context: &RunContext, cluster: &Cluster, shape: &ClusterShape, drill: Drill) -> Clients {
-    start_only_client(context, |context, node, number| {
-        run(context, node, number, cluster.clone(), shape.clone(), drill)
-    })
+/// The names of the exercises of `drill`.
+pub fn exercise_names(drill: Drill) -> Vec<&'static str> {
+    exercises(drill).iter().map(|exercise| exercise.name).collect()
 }
 
-/// Runs the drill, or as much of it as fits into the run.
-async fn run(
-    context: RunContext,
-    node: NodeId,
-    number: u64,
-    cluster: Cluster,
-    shape: ClusterShape,
-    drill: Drill,
-) {
-    let mut examiner = Examiner::new(&context, &cluster, shape, node, number);
-    let left = Duration::from_nanos(context.until_ns.saturating_sub(context.world.now_ns()));
-    let ended = timeout::<SimRuntime, _>(left, examine(&mut examiner, exercises(drill))).await;
-    match ended {
-        Some(checked) => context.judge(checked),
-        None => {
-            cluster.backup().inspect(|backup| backup.set_error_ppm(0));
-            pause(500).await;
-            // What cannot be undone keeps the cluster from recovering, and is reported there.
-            while alarms::clear(&mut examiner).await.is_err() {
-                pause(500).await;
-            }
-        }
-    }
+/// Starts the client of `drill`, which has the cluster to itself.
+pub fn start(context: &RunContext, cluster: &Cluster, plan: &Plan, drill: Drill) -> Clients {
+    let mut exercises = exercises(drill);
+    exercises.retain(|it| plan.exercises.is_empty() || plan.exercises.iter().any(|name| name == it.name));
+    let (cluster, shape) = (cluster.clone(), plan.cluster.clone());
+    start_only_client(context, |context, node, number| async move {
+        let mut examiner = Examiner::new(&context, &cluster, shape, node, number);
+        context.judge(examine(&mut examiner, exercises).await);
+        context.end_early();
+    })
 }
 
 async fn examine(it: &mut Examiner, mut exercises: Vec<Exercise>) -> Checked {
@@ -211,9 +202,18 @@ async fn examine(it: &mut Examiner, mut exercises: Vec<Exercise>) -> Checked {
             exercises.swap_remove(it.random.below(exercises.len() as u64) as usize);
         it.begin(invariant).await?;
         it.run.world.note(it.node, name);
-        run(it)
-            .await
-            .map_err(|failed| Violation::new(failed.checker, format!("{name}: {}", failed.message)))?;
+        let (left, before) = (it.run.until_ns.saturating_sub(it.run.world.now_ns()), marks::hits());
+        let Some(checked) = timeout::<SimRuntime, _>(Duration::from_nanos(left), run(it)).await else {
+            violation!(
+                UNFINISHED,
+                "{name} has not ended with the run; if it does not hang, raise duration_ms"
+            );
+        };
+        checked.map_err(|failed| Violation::new(failed.checker, format!("{name}: {}", failed.message)))?;
+        let after = marks::hits();
+        if let Some(missed) = subjects::of(name).find(|mark| before.get(mark) == after.get(mark)) {
+            violation!(UNFINISHED, "{name} has missed its subject: {missed}");
+        }
     }
     it.run.count(Counter::DrillsCompleted, 1);
     Ok(())

@@ -189,13 +189,15 @@ pub async fn resumed_snapshot(it: &mut Examiner) -> Checked {
     }
     it.use_member(node);
     world.boot(node);
-    let half = async {
-        while table_bytes(it) < 150 * VALUE_BYTES {
+    let most = async {
+        // The names of received tables become durable only with the install, which is too late.
+        let disk = world.disk(node);
+        while disk.tables().iter().map(|path| disk.file_bytes(path)).sum::<u64>() < 190 * VALUE_BYTES as u64 {
             world.sleep(std::time::Duration::from_micros(500)).await;
         }
         std::io::Result::Ok(())
     };
-    it.wait("half of the snapshot", half).await?;
+    it.wait("most of the snapshot", most).await?;
     world.kill(node);
     it.cluster.release(node);
     it.cluster.start_at(node, 0);

@@ -8,18 +8,27 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use sim_world::rng::{RandomStream, label_hash};
 
+use super::reach::Reach;
 use crate::build_info::Build;
 use crate::runner::entry::Entry;
+use crate::runner::executed::Executed;
 use crate::runner::features::Feature;
 use crate::scenario_files;
 
 /// A run's file.
 #[derive(Debug, Serialize, Deserialize)]
-struct Saved {
-    run: Entry,
+pub struct Saved {
+    pub run: Entry,
     /// The features that were new.
-    features: Vec<Feature>,
-    cost: u64,
+    pub features: Vec<Feature>,
+    pub cost: u64,
+    #[serde(default)]
+    pub executed: Executed,
+    #[serde(default)]
+    pub probes: BTreeSet<String>,
+    /// Whether the search controls its faults. Those of drills, scripts and runbooks follow from the seed.
+    #[serde(default)]
+    pub is_steerable: bool,
 }
 
 #[derive(Debug)]
@@ -31,6 +40,7 @@ struct Parent {
 
 #[derive(Debug)]
 pub struct Corpus {
+    pub reach: Reach,
     folder: PathBuf,
     /// The files that were read or written.
     files: BTreeSet<PathBuf>,
@@ -43,10 +53,11 @@ pub struct Corpus {
 }
 
 impl Corpus {
-    pub fn open(folder: &Path) -> Result<Corpus, String> {
+    pub fn open(folder: &Path, reach: Reach) -> Result<Corpus, String> {
         std::fs::create_dir_all(folder)
             .map_err(|error| format!("cannot create {}: {error}", folder.display()))?;
         let mut corpus = Corpus {
+            reach,
             folder: folder.to_owned(),
             files: BTreeSet::new(),
             parents: BTreeMap::new(),
@@ -67,6 +78,7 @@ impl Corpus {
             let Ok(text) = std::fs::read(&path) else { continue };
             match serde_json::from_slice::<Saved>(&text) {
                 Ok(saved) if saved.run.build.as_ref().is_some_and(|build| build.source_hash == current) => {
+                    self.reach.add(&saved.executed, saved.cost, saved.is_steerable);
                     self.keep(saved)
                 }
                 Ok(saved) => self.outdated.push((path, saved.run)),
@@ -79,22 +91,25 @@ impl Corpus {
     }
 
     fn keep(&mut self, saved: Saved) {
+        self.reach.probes.extend(saved.probes.iter().cloned());
         saved.features.iter().for_each(|Feature(id, _)| _ = self.hits.entry(*id).or_insert(1));
         self.parents.entry(saved.run.scenario.clone()).or_default().push(Parent { saved, children: 0 });
     }
 
-    /// Counts the features of a run, and keeps it if one is new. Returns whether it was kept.
-    pub fn add(&mut self, run: &Entry, mut features: Vec<Feature>, cost: u64) -> Result<bool, String> {
-        features
+    /// Counts what a run has reached, and keeps it if any of that is new. Returns whether it was kept.
+    pub fn add(&mut self, mut saved: Saved) -> Result<bool, String> {
+        let is_new = self.reach.add(&saved.executed, saved.cost, saved.is_steerable);
+        saved
+            .features
             .retain(|Feature(id, _)| *self.hits.entry(*id).and_modify(|hits| *hits += 1).or_insert(1) == 1);
-        if features.is_empty() {
+        if saved.features.is_empty() && !is_new {
             return Ok(false);
         }
-        let saved = Saved { run: run.clone(), features, cost };
+
         let text = serde_json::to_string(&saved).map_err(|error| error.to_string())?;
         let path = self.folder.join(format!(
             "{}-{:016x}.json",
-            scenario_files::short_name(&run.scenario),
+            scenario_files::short_name(&saved.run.scenario),
             label_hash(&text)
         ));
         // Other machines must not see half a file.
@@ -128,10 +143,35 @@ impl Corpus {
         let Feature(_, at_ms) = features[weighted(&features.iter().map(rarity).collect::<Vec<_>>(), random)?];
         Some((&parent.saved.run, at_ms.into()))
     }
+
+    /// A run of an allowed scenario that has executed `block`: preferably often, at little cost, and with few children.
+    pub fn choose_for(
+        &mut self,
+        block: usize,
+        is_allowed: impl Fn(&Entry) -> bool,
+        random: &mut RandomStream,
+    ) -> Option<&Saved> {
+        let all = self.parents.values_mut().flatten();
+        let mut parents: Vec<_> =
+            all.filter(|it| it.saved.executed.count(block) > 0 && is_allowed(&it.saved.run)).collect();
+        let promise = |Parent { saved, children }: &Parent| {
+            let yield_per_cost = saved.executed.count(block) as f64 / saved.cost.max(1) as f64;
+            yield_per_cost.sqrt() / (2 + children) as f64 * if saved.is_steerable { 1.0 } else { 0.25 }
+        };
+        let parent =
+            parents.swap_remove(weighted(&parents.iter().map(|it| promise(it)).collect::<Vec<_>>(), random)?);
+        parent.children += 1;
+        Some(&parent.saved)
+    }
+
+    /// The runs of this build.
+    pub fn runs(&self) -> impl Iterator<Item = &Saved> {
+        self.parents.values().flatten().map(|parent| &parent.saved)
+    }
 }
 
 /// A position, with a chance in proportion to its weight.
-fn weighted(weights: &[f64], random: &mut RandomStream) -> Option<usize> {
+pub fn weighted(weights: &[f64], random: &mut RandomStream) -> Option<usize> {
     let mut left = weights.iter().sum::<f64>() * random.word() as f64 / u64::MAX as f64;
     let last = weights.len().checked_sub(1)?;
     let found = weights.iter().position(|weight| {
@@ -159,16 +199,24 @@ mod tests {
     #[test]
     fn corpora_keep_what_is_new_merge_and_prefer_the_rare() {
         let folder = std::env::temp_dir().join(format!("corpus-{}", std::process::id()));
-        let (mut own, mut other) =
-            (Corpus::open(&folder).expect("created"), Corpus::open(&folder).expect("opened"));
-        let run = |seed| Entry::draw("calm", seed, None).expect("a scenario");
-        assert_eq!(own.add(&run(1), vec![Feature(1, 100)], 5), Ok(true));
+        let open = || Corpus::open(&folder, Reach::new(Vec::new(), BTreeSet::new())).expect("opened");
+        let (mut own, mut other) = (open(), open());
+        let run = |seed, feature| Saved {
+            run: Entry::draw("calm", seed, None).expect("a scenario"),
+            features: vec![feature],
+            cost: 5,
+            executed: Executed::default(),
+            probes: BTreeSet::new(),
+            is_steerable: true,
+        };
+        assert_eq!(own.add(run(1, Feature(1, 100))), Ok(true));
         for _ in 0..99 {
-            assert_eq!(own.add(&run(2), vec![Feature(1, 200)], 5), Ok(false));
+            assert_eq!(own.add(run(2, Feature(1, 200))), Ok(false));
         }
-        assert_eq!(other.add(&run(3), vec![Feature(2, 300)], 5), Ok(true));
-        let older = Entry { build: None, ..run(4) };
-        assert_eq!(other.add(&older, vec![Feature(3, 400)], 5), Ok(true));
+        assert_eq!(other.add(run(3, Feature(2, 300))), Ok(true));
+        let mut older = run(4, Feature(3, 400));
+        older.run.build = None;
+        assert_eq!(other.add(older), Ok(true));
         std::fs::write(folder.join("notes.json"), "{}").expect("written");
 
         own.merge().expect("readable");

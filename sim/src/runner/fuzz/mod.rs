@@ -6,8 +6,11 @@
 
 mod corpus;
 mod findings;
+mod focus;
 mod mutate;
+mod reach;
 mod search;
+mod starters;
 
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
@@ -17,11 +20,15 @@ use sim_world::RealDeadline;
 
 use self::corpus::Corpus;
 use self::findings::Findings;
+use self::reach::Reach;
 use self::search::{Candidate, Search};
+pub use self::starters::distill;
 use super::SweepOptions;
 use super::process::{SeedProcess, children_cpu_ms};
 use super::progress::Progress;
 use super::sweep::Stop;
+use super::unjudged::Unjudged;
+use super::verdict::{GOOD, VACUOUS};
 
 /// Runs between two looks for files that other machines have added to the corpus.
 const MERGE_INTERVAL: u64 = 200;
@@ -36,12 +43,18 @@ pub struct FuzzOptions {
     pub limit: Option<Duration>,
     /// Time to shrink each failure. Without any, failures are not explained either.
     pub shrink_limit: Duration,
+    pub focus: Vec<String>,
+    pub since: Option<String>,
+    pub is_cold: bool,
+    pub requires_probes: bool,
 }
 
 /// Searches until a limit ends it. Returns the exit code of the worst failure.
 pub fn run(folder: &Path, options: &FuzzOptions, sweep: SweepOptions) -> Result<i32, String> {
-    let mut search =
-        Search::new(&options.scenarios, options.seed, Corpus::open(&folder.join("corpus"))?, sweep.mutant)?;
+    let blocks = etched::mutants::blocks::all();
+    let focus = focus::select(&blocks, &options.focus, options.since.as_deref())?;
+    let corpus = Corpus::open(&folder.join("corpus"), Reach::new(blocks, focus))?;
+    let (mut search, mut unjudged) = (Search::new(options, corpus, sweep.mutant)?, Unjudged::default());
     let mut findings = Findings::new(folder.join("failures"), options.shrink_limit, sweep);
     println!("search {} in {}: {}", options.seed, folder.display(), search.corpus);
     // `cargo run` passes on the time of the compiler.
@@ -56,6 +69,7 @@ pub fn run(folder: &Path, options: &FuzzOptions, sweep: SweepOptions) -> Result<
             || options.stop.at_failure && !findings.is_empty();
         if is_over {
             progress.clear();
+            print!("{unjudged}{}", search.corpus.reach.report(options.requires_probes));
             println!("{}{status}", findings.list());
             return Ok(findings.code());
         }
@@ -67,6 +81,7 @@ pub fn run(folder: &Path, options: &FuzzOptions, sweep: SweepOptions) -> Result<
         let (candidate, process) = running.processes.pop_front().expect("one was started");
         let verdict = process.wait()?;
         runs += 1;
+        unjudged.add(&verdict);
         if search.learn(&candidate, &verdict)? {
             progress.clear();
             findings.add(candidate.entry, &verdict, runs, cpu_ms())?;

@@ -1,10 +1,12 @@
 //! Draws and mutates plans. They keep to the kinds of faults that their scenario has, because its clients and checks
 //! expect no others.
 
-use sim_workloads::faults::{self, Draw, Event, FaultKind, TimedFault};
+use sim_drills::drill::exercise_names;
+use sim_workloads::faults::{Ambush, Draw, Event, Fault, FaultKind, Strike, TimedFault};
 use sim_workloads::scenario::Scenario;
 use sim_workloads::scenario::environment::draw_plan;
 use sim_workloads::scenario::plan::{self, Plan, Reseed};
+use sim_workloads::scenario::variation::Variation;
 use sim_world::rng::RandomStream;
 
 /// A cluster has no leader before this time.
@@ -30,7 +32,9 @@ const PROTOCOL_EVENTS: [Event; 14] = [
     Event::ExpiredLease,
 ];
 /// Those at which only a crash changes much.
-const STORAGE_EVENTS: [Event; 8] = [
+const STORAGE_EVENTS: [Event; 10] = [
+    Event::CreatedFile,
+    Event::CreatedFile,
     Event::SentPart,
     Event::Compacted,
     Event::Checkpointed,
@@ -40,8 +44,24 @@ const STORAGE_EVENTS: [Event; 8] = [
     Event::RenamedFile,
     Event::RenamedFile,
 ];
-const CRASHES: [FaultKind; 4] =
-    [FaultKind::Kill, FaultKind::KillLeader, FaultKind::PowerCut, FaultKind::PowerCutAll];
+
+/// Each of these can double the cost of a run. Aimed runs bring them back for the code that needs them.
+const COSTLY: [Variation; 7] = [
+    Variation::LongValues,
+    Variation::LongTxns,
+    Variation::BulkWriter,
+    Variation::Gateway,
+    Variation::Monitor,
+    Variation::FrozenWatcher,
+    Variation::GreedyClient,
+];
+
+/// Whether a search may change the faults of a scenario. The steps of a script, the exercises of a drill and the
+/// mishaps in a runbook depend on each other, so only their seed changes.
+pub fn is_steerable(scenario: &Scenario) -> bool {
+    let is_scripted = scenario.drill.is_some() || !scenario.steps.is_empty() || !scenario.runbooks.is_empty();
+    !is_scripted && scenario.faults.values().any(|mean_ms| *mean_ms > 0)
+}
 
 pub struct Mutator<'a> {
     pub scenario: &'a Scenario,
@@ -49,13 +69,18 @@ pub struct Mutator<'a> {
 }
 
 impl Mutator<'_> {
-    /// The steps of a script and the exercises of a drill depend on each other, so only their seed changes.
-    pub fn may_mutate(&self) -> bool {
-        self.scenario.drill.is_none() && self.scenario.steps.is_empty() && !self.kinds().is_empty()
-    }
-
     fn kinds(&self) -> Vec<FaultKind> {
         self.scenario.faults.iter().filter(|(_, mean_ms)| **mean_ms > 0).map(|(kind, _)| *kind).collect()
+    }
+
+    /// A scenario that copes with a crash copes with a stall, which is much milder.
+    fn strikes(&self) -> Vec<Strike> {
+        let mut strikes: Vec<Strike> = self.kinds().into_iter().filter_map(Strike::like).collect();
+        if strikes.iter().any(|strike| strike.is_crash()) {
+            strikes.extend(vec![Strike::Stall; 1 + strikes.len() / 2]);
+            strikes.push(Strike::PowerCut);
+        }
+        strikes
     }
 
     fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
@@ -66,8 +91,15 @@ impl Mutator<'_> {
     pub fn draw(&mut self, run: u64) -> (u64, Plan) {
         let (seed, mut dense) = (self.random.word() >> 32, self.scenario.clone());
         if self.scenario.drill.is_some() || !self.scenario.steps.is_empty() {
-            // A search prefers many short runs to the time that slow conditions need.
-            return (seed, Plan { end_ms: None, ..draw_plan(self.scenario, seed) });
+            // One exercise at a time, so that the search learns what each of them executes.
+            let names = self.scenario.drill.map(exercise_names).unwrap_or_default();
+            let exercises =
+                names.iter().cycle().nth(run as usize).map(|name| name.to_string()).into_iter().collect();
+            return (seed, Plan { exercises, ..draw_plan(self.scenario, seed) });
+        }
+        // Only full seeds have lasting conditions, which need their time.
+        if run.is_multiple_of(24) {
+            return (seed, draw_plan(self.scenario, seed));
         }
         // The first runs are the shortest, so that a short search sees many scenarios.
         let longest_ms =
@@ -77,36 +109,121 @@ impl Mutator<'_> {
         let (density, haste) = (self.pick(&[1, 2, 3, 5]), self.pick(&[1, 2, 4]));
         dense.faults.values_mut().for_each(|mean_ms| *mean_ms = mean_ms.div_ceil(density));
         let mut plan = Plan { end_ms: Some(dense.duration_ms), ..plan::draw(&dense, seed) };
+        plan.variations
+            .retain(|it| !COSTLY.contains(it) || dense.variations.contains(it) || self.random.below(3) == 0);
         let ambushes_in_4 = self.pick(&[0, 1, 2]);
         for mut timed in std::mem::take(&mut plan.faults) {
             timed.for_ms = timed.for_ms.div_ceil(haste);
             let as_ambush = self.random.below(4) < ambushes_in_4;
             self.add(&mut plan, timed, as_ambush);
         }
-        plan.skips_recovery = self.skips_recovery();
+        self.add_last_crash(&mut plan);
         (seed, plan)
     }
 
-    fn skips_recovery(&mut self) -> bool {
-        self.random.below(6) > 0
+    /// What is wrong on a disk shows only at the next start.
+    fn add_last_crash(&mut self, plan: &mut Plan) {
+        if is_steerable(self.scenario)
+            && self.strikes().contains(&Strike::PowerCut)
+            && self.random.below(3) == 0
+        {
+            let at_ms =
+                plan.end_ms.unwrap_or(self.scenario.duration_ms).saturating_sub(self.random.between(1, 300));
+            let crash = TimedFault { for_ms: 1, ..self.draw_fault(plan, FaultKind::PowerCutAll, at_ms) };
+            plan.faults.insert(plan.faults.partition_point(|timed| timed.at_ms <= crash.at_ms), crash);
+        }
     }
 
     /// Adds a fault. As an ambush it waits for an event, if one of its kind can.
     fn add(&mut self, plan: &mut Plan, timed: TimedFault, as_ambush: bool) {
-        let (kind, is_crash) = (timed.fault.kind(), CRASHES.contains(&timed.fault.kind()));
-        let events: &[Event] =
-            if is_crash && self.random.coin() { &STORAGE_EVENTS } else { &PROTOCOL_EVENTS };
-        let event = (self.random.below(4) > 0).then(|| self.pick(events));
-        let Some(fault) = faults::at_event(kind, event).filter(|_| as_ambush) else {
+        let Some(strike) = Strike::like(timed.fault.kind()).filter(|_| as_ambush) else {
             return plan.faults.push(timed);
         };
+        let is_of_storage = strike.is_crash() && self.random.coin();
+        let events: &[Event] = if is_of_storage { &STORAGE_EVENTS } else { &PROTOCOL_EVENTS };
+        let event = (self.random.below(4) > 0).then(|| self.pick(events));
+        let fault = Fault::Ambush(Ambush { event, ..self.draw_ambush(strike, is_of_storage) });
         plan.faults.push(TimedFault { fault, ..timed });
+    }
+
+    fn draw_ambush(&mut self, strike: Strike, counts_operations: bool) -> Ambush {
+        let after_operations =
+            (counts_operations && self.random.coin()).then(|| self.random.log_uniform(1, 16) as u32 - 1);
         // A recovery that trusts what the crash left shows only after a second crash.
-        let crashes: Vec<FaultKind> = self.kinds().into_iter().filter(|it| CRASHES.contains(it)).collect();
-        if is_crash && !crashes.is_empty() && self.random.below(3) == 0 {
-            let second = faults::at_event(self.pick(&crashes), Some(Event::Started));
-            plan.faults.extend(second.map(|fault| TimedFault { fault, ..timed }));
+        let again_after_operations =
+            (strike.is_crash() && self.random.below(3) == 0).then(|| self.random.below(30) as u32);
+        Ambush { after_operations, again_after_operations, ..Ambush::new(strike) }
+    }
+
+    /// The plan of another build, fitted to what the scenario is now.
+    pub fn adopt(&self, seed: u64, mut plan: Plan) -> Plan {
+        let drawn = draw_plan(self.scenario, seed);
+        if self.scenario.drill.is_some() || !self.scenario.steps.is_empty() {
+            return Plan { exercises: plan.exercises, ..drawn };
         }
+        plan.faults.retain(|timed| self.expects(&timed.fault));
+        plan.variations.retain(|variation| {
+            self.scenario.varied && !self.scenario.excluded_variations.contains(variation)
+        });
+        plan.variations.extend(&self.scenario.variations);
+        plan.cluster.flags.extend(self.scenario.flags.clone());
+        Plan { skips_recovery: false, ..plan }
+    }
+
+    fn expects(&self, fault: &Fault) -> bool {
+        match fault {
+            Fault::Ambush(Ambush { strike, .. }) if !strike.is_crash() => self.strikes().contains(strike),
+            Fault::Ambush(_) | Fault::PowerCutAll(_) => self.strikes().contains(&Strike::PowerCut),
+            _ => self.kinds().contains(&fault.kind()),
+        }
+    }
+
+    /// The same plan with other luck. A seed that stays keeps its buggify sites and its clients' requests.
+    pub fn shake(&mut self, seed: u64, mut plan: Plan) -> (u64, Plan) {
+        if self.random.coin() && is_steerable(self.scenario) {
+            self.reseed(&mut plan, 0);
+            return (seed, plan);
+        }
+        let seed = self.random.word() >> 32;
+        (seed, self.adopt(seed, plan))
+    }
+
+    /// A relative of a run that has executed the block `code` about `count` times. Most have an ambush there.
+    pub fn aim(&mut self, mut seed: u64, mut plan: Plan, code: &str, count: u64) -> (u64, Plan) {
+        if !is_steerable(self.scenario) {
+            return self.shake(seed, plan);
+        }
+        let strikes = self.strikes();
+        let has_ambush = !strikes.is_empty() && self.random.below(3) > 0;
+        // Only the parent's own run is sure to reach a rare block, and an ambush changes nothing until it strikes.
+        let repeats_parent = has_ambush && self.random.below(count + 2) < 2;
+        if !repeats_parent && self.random.below(3) == 0 {
+            let drawn;
+            (seed, drawn) = self.draw(2);
+            plan = Plan { variations: plan.variations, ..drawn };
+        } else if !repeats_parent {
+            plan.faults.retain(|timed| timed.at_ms > 0 || self.random.coin());
+            (seed, plan) = self.shake(seed, plan);
+        }
+        if has_ambush {
+            let strike = self.pick(&strikes);
+            let ambush = Ambush {
+                code: Some(code.to_owned()),
+                skip: Some(self.random.below(count.div_ceil(2).min(u32::MAX.into())) as u32),
+                times: Some(self.random.log_uniform(1, if strike == Strike::Stall { 60 } else { 10 }) as u32),
+                ..self.draw_ambush(strike, strike.is_crash() || strike == Strike::DiskError)
+            };
+            let least_ms = if matches!(strike, Strike::Isolate | Strike::Pause) { 800 } else { 20 };
+            plan.faults.insert(
+                0,
+                TimedFault {
+                    at_ms: 0,
+                    for_ms: self.random.log_uniform(least_ms, 2500),
+                    fault: Fault::Ambush(ambush),
+                },
+            );
+        }
+        (seed, plan)
     }
 
     /// A relative of a run that reached a rare feature at `rare_ms`, or at an unknown time if that is 0. `other` is
@@ -114,6 +231,8 @@ impl Mutator<'_> {
     pub fn mutate(&mut self, mut seed: u64, mut plan: Plan, rare_ms: u64, other: &Plan) -> (u64, Plan) {
         let end_ms = plan.end_ms.unwrap_or(self.scenario.duration_ms);
         let at_ms = if (1..end_ms).contains(&rare_ms) { rare_ms } else { self.random.below(end_ms) };
+        // Lasting conditions need the full length of their seed.
+        plan.environment = Default::default();
         // What follows the rare moment is the new ground.
         let end_ms = (at_ms + self.random.log_uniform(2000, 8000)).min(self.scenario.duration_ms);
         plan.end_ms = Some(end_ms);
@@ -136,7 +255,7 @@ impl Mutator<'_> {
         plan.faults.retain(|timed| timed.at_ms < end_ms);
         plan.faults.sort_by_key(|timed| timed.at_ms);
         plan.faults.truncate(MAX_FAULTS);
-        plan.skips_recovery = self.skips_recovery();
+        self.add_last_crash(&mut plan);
         (seed, plan)
     }
 
@@ -220,14 +339,16 @@ mod tests {
             let (scenario, mut random) = (file.read().expect("valid"), RandomStream::new(1, "test", 0, 0, 0));
             let mut mutator = Mutator { scenario: &scenario, random: &mut random };
             let ((mut seed, mut plan), (_, other)) = (mutator.draw(1), mutator.draw(9));
-            for generation in 0..if mutator.may_mutate() { 100 } else { 0 } {
+            for generation in 0..if is_steerable(&scenario) { 100 } else { 0 } {
                 (seed, plan) = mutator.mutate(seed, plan, generation * 97, &other);
                 let end_ms = plan.end_ms.expect("an end");
                 assert!(end_ms <= scenario.duration_ms && plan.faults.is_sorted_by_key(|timed| timed.at_ms));
                 for TimedFault { at_ms, fault, .. } in &plan.faults {
-                    let is_known =
-                        fault.kind() == FaultKind::Ambush || scenario.faults.contains_key(&fault.kind());
-                    assert!(is_known && *at_ms < end_ms, "{}: {fault} at {at_ms} ms", file.name);
+                    assert!(
+                        mutator.expects(fault) && *at_ms < end_ms,
+                        "{}: {fault} at {at_ms} ms",
+                        file.name
+                    );
                 }
             }
         }

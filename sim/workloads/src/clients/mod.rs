@@ -51,6 +51,14 @@ pub fn start_clients(run: &RunContext, cluster: &Cluster, scenario: &Scenario, p
     if plan.variations.contains(&Variation::Session) {
         start.client(lease_holder::keep_sessions);
     }
+    // They have no users. With authentication, two administrators collide instead.
+    if plan.variations.contains(&Variation::Collisions) && (!plan.users || scenario.auth_stays_disabled) {
+        for position in 0..lease_holder::COLLIDERS {
+            start.client(|run, node, number| {
+                lease_holder::collide(run, node, number, position, scenario.buggify)
+            });
+        }
+    }
     if plan.variations.contains(&Variation::FrozenWatcher) {
         start.clients.frozen = Some(start.start(|run, node, _| frozen_watcher::run(run, node)).1);
     }
@@ -102,7 +110,7 @@ fn start_workloads(start: &mut Start<'_>, cluster: &Cluster, scenario: &Scenario
         }
     }
     if plan.users {
-        start_users(start, cluster, scenario);
+        start_users(start, cluster, scenario, varies(Variation::Collisions));
     }
     // The gateway refuses clients whose certificates name a user (etcd:A16).
     let has_named_clients = cluster.flag(cluster.members[0], "client-cert-auth").is_some();
@@ -139,11 +147,14 @@ fn start_monitors(start: &mut Start<'_>, cluster: &Cluster, scenario: &Scenario,
 }
 
 /// Starts the users and their administrator. Chooses their credentials, so no member may have started.
-fn start_users(start: &mut Start<'_>, cluster: &Cluster, scenario: &Scenario) {
+fn start_users(start: &mut Start<'_>, cluster: &Cluster, scenario: &Scenario, has_rival: bool) {
     let enables = !scenario.auth_stays_disabled;
     let certificates = auth_user::choose_certificates(start.run, cluster, scenario);
     let user = |run, node, number| auth_user::run(run, node, number, enables, certificates);
     let users: Vec<u64> = (0..scenario.auth_users).map(|_| start.client(user)).collect();
+    if has_rival {
+        start.client(|run, node, number| auth_user::run_rival(run, node, number, users.clone()));
+    }
     start.client(|run, node, number| auth_user::run_admin(run, node, number, enables, users));
     if enables {
         start.client(token_tester::run);

@@ -133,6 +133,11 @@ impl Monitor {
             self.run
                 .count(if is_page { Counter::MetricsPagesJudged } else { Counter::HealthChecksJudged }, 1);
             self.run.count(Counter::ProblemsReported, u64::from(reply.status != 200));
+        } else {
+            sim_check::unjudged::note(
+                "cluster:health",
+                "left out a response during which the member changed",
+            );
         }
         Ok(Some(reply))
     }

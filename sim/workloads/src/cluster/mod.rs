@@ -292,12 +292,12 @@ impl Cluster {
         self.members.iter().copied().filter(|node| !refused.contains(node)).collect()
     }
 
-    /// Whether a dead member refused to start because its data was damaged. Such a member stays down.
+    /// Whether a dead member refused to start because its data is beyond repair. Such a member stays down.
     fn has_refused(&self, node: NodeId) -> bool {
         let deaths = self.world.deaths();
         let last = deaths.iter().rev().find(|death| death.node == node);
-        let has_refused = last.is_some_and(|death| is_refusal(&death.cause))
-            && self.world.atlas().damaged().contains(&node);
+        let has_refused =
+            last.is_some_and(|death| is_refusal(&death.cause)) && self.world.atlas().is_beyond_repair(node);
         if has_refused {
             lock(&self.refused).insert(node);
         }

@@ -5,7 +5,7 @@ use sim_check::durable_until;
 use sim_world::rng::Latency;
 use sim_world::{DiskFaults, NodeId};
 
-use super::{Draw, Effect, Inject, Nemesis};
+use super::{Draw, Effect, FaultKind, Inject, Nemesis};
 
 const SLOW_SYNC: Latency = Latency::uniform_us(300_000, 700_000);
 
@@ -131,6 +131,73 @@ impl Inject for BitRot {
             world.note(node, &format!("a byte of {path} at {offset} rots"));
             disk.rot(path, offset, 1 << (self.choice >> 8 & 7));
         }
+        Some(Effect::Struck)
+    }
+}
+
+/// Kills a member and damages one of the files of which it has a second copy, or else the index at the end of a table.
+/// It must start with all its data, even without peers.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct RotIndex {
+    member: u32,
+    /// Chooses the file, the offset and the bit.
+    choice: u64,
+}
+
+impl Inject for RotIndex {
+    fn draw(draw: &mut Draw<'_>) -> Self {
+        RotIndex { member: draw.member(), choice: draw.random.word() >> 1 }
+    }
+
+    fn inject(&self, nemesis: &Nemesis, until_ns: u64) -> Option<Effect> {
+        let (node, world) = (nemesis.member(self.member)?, &nemesis.run.world);
+        let manifest = world.disk(node).files().into_iter().find(|path| path.ends_with("/manifest"))?;
+        let (saved, fault, nemesis) =
+            (world.disk(node).synced_image(&manifest), self.clone(), nemesis.clone());
+        // Copies follow each manifest a moment later.
+        world.call_at(world.now_ns() + 2 * nemesis.run.timing.delay_ns(), move |world| {
+            let has_copies = world.disk(node).synced_image(&manifest) == saved
+                && nemesis.run.checks().is_unharmed(world.now_ns(), node.0);
+            if has_copies
+                && !nemesis.run.is_over()
+                && world.now_ns() < until_ns
+                && fault.strike(&nemesis, node, until_ns).is_some()
+            {
+                nemesis.count_struck(FaultKind::RotIndex);
+            }
+        });
+        Some(Effect::Pending)
+    }
+}
+
+impl RotIndex {
+    fn strike(&self, nemesis: &Nemesis, node: NodeId, until_ns: u64) -> Option<Effect> {
+        let world = &nemesis.run.world;
+        let disk = world.disk(node);
+        let mut files = disk.files();
+        files.retain(|path| ["/manifest", ".table", ".leases", ".v2"].iter().any(|end| path.ends_with(end)));
+        let path = files.get(self.choice as usize % files.len().max(1))?;
+        let length = disk.synced_image(path)?.len() as u64;
+        let reach = if path.ends_with(".table") { length.min(8) } else { length };
+        let from_end = (self.choice >> 16).checked_rem(reach)?;
+        let is_alone = nemesis.cluster.members.len() == 1;
+        // After a failed or full disk, copies may be missing until the next save.
+        let may_lack_copies =
+            disk.mishaps().has_failed || disk.mishaps().was_full || !nemesis.cluster.is_ready(node);
+        if may_lack_copies
+            || nemesis.run.checks().has_older_members()
+            || !is_alone && !world.atlas().claim_repairable(node)
+        {
+            return None;
+        }
+        if !is_alone {
+            // It cannot start while no other member answers.
+            nemesis.impair(node);
+        }
+        nemesis.keep_down_until(node, until_ns);
+        world.kill(node);
+        world.note(node, &format!("a byte of {path} rots"));
+        disk.rot(path, length - 1 - from_end, 1 << (self.choice >> 8 & 7));
         Some(Effect::Struck)
     }
 }

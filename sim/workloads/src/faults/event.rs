@@ -34,6 +34,8 @@ pub enum Event {
     SyncedFile,
     /// Another membership has taken effect, committed or not, or the first after a start.
     Reconfigured,
+    /// A change of several steps begins with this, such as a checkpoint.
+    CreatedFile,
 }
 
 /// Events that the product reports by a mark.
@@ -52,7 +54,8 @@ impl Event {
             Activity::Renamed(_) => Some(Event::RenamedFile),
             Activity::Synced(_) => Some(Event::SyncedFile),
             Activity::Exited => Some(Event::Exited),
-            Activity::Removed(_) => None,
+            Activity::Created => Some(Event::CreatedFile),
+            Activity::Removed(_) | Activity::ChangesDisk | Activity::Yielded => None,
         }
     }
 

@@ -21,6 +21,7 @@ mod nemesis;
 mod network;
 mod processes;
 mod split_data;
+mod stall;
 mod stops;
 mod wrong_data;
 
@@ -29,11 +30,10 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use sim_world::rng::RandomStream;
 
-use ambush::Ambush;
 use bad_blocks::BadBlock;
 use clocks::{ClockDrift, ClockFreeze, ClockJump, ClockRate};
 use damaged_file::DamageFile;
-use disks::{BitRot, DiskError, FullDisk, SlowDisk, SlowSync};
+use disks::{BitRot, DiskError, FullDisk, RotIndex, SlowDisk, SlowSync};
 use diverge::Diverge;
 use downgrade::{EnableDowngrade, InstallOlder};
 use housekeeping::Housekeeping;
@@ -43,11 +43,11 @@ use memory::ShortMemory;
 use network::{ClosedPort, Isolate, Lag, NarrowLink, OneWay, Partition, Reset, ResetAll, SlowLink};
 use processes::{Kill, KillFollowers, KillLeader, Pause, PauseAll, PowerCut, PowerCutAll};
 use split_data::SplitData;
+use stall::Stall;
 use stops::{RollingRestart, Stop};
 use wrong_data::{FlipBit, RotCheckpoint};
 
-pub use ambush::at_event;
-pub use ambush::prepare_ambushes;
+pub use ambush::{Ambush, Strike, prepare_ambushes};
 pub use event::{Event, MARKS as EVENT_MARKS};
 pub use impairments::Impairments;
 pub use nemesis::FaultCounts;
@@ -221,4 +221,6 @@ faults! {
     "lag": Lag Timed,
     "kill_followers": KillFollowers Timed,
     "pause_all": PauseAll Timed,
+    "stall": Stall Timed,
+    "rot_index": RotIndex Timed,
 }

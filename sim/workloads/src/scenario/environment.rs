@@ -22,7 +22,9 @@ pub fn draw_plan(scenario: &Scenario, seed: u64) -> Plan {
 
 /// Gives `plan` an environment, and the time in which the checks can judge it.
 fn add(scenario: &Scenario, plan: &mut Plan, mut random: RandomStream) {
-    let has_own = scenario.sync_ms.is_some() || scenario.link_bytes_per_second.is_some();
+    let has_own = !scenario.lasting_conditions
+        || scenario.sync_ms.is_some()
+        || scenario.link_bytes_per_second.is_some();
     if !scenario.varied || has_own || !scenario.script.is_empty() || !scenario.runbooks.is_empty() {
         return;
     }

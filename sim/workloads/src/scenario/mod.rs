@@ -112,9 +112,15 @@ pub struct Scenario {
     /// Whether each seed varies the members' settings and the clients' behaviour.
     #[serde(default = "yes")]
     pub varied: bool,
+    /// Whether varied seeds also have distant members, and disks, links or CPUs that stay slow.
+    #[serde(default = "yes")]
+    pub lasting_conditions: bool,
     /// Variations that all seeds have.
     #[serde(default)]
     pub variations: Vec<variation::Variation>,
+    /// Variations that no seed draws.
+    #[serde(default)]
+    pub excluded_variations: Vec<variation::Variation>,
     /// Whether the buggify sites of the product may fire.
     #[serde(default = "yes")]
     pub buggify: bool,
@@ -294,6 +300,13 @@ pub fn parse(text: &str) -> Result<Scenario, String> {
     if scenario.members.iter().chain(&scenario.sizes).any(|members| !(1..=9).contains(members)) {
         return Err("members must be 1 to 9, also in sizes".to_string());
     }
+    if scenario.drill.is_some() || !scenario.steps.is_empty() {
+        // Unless the file says otherwise, nothing unusual happens besides the drill or the script.
+        let keys: toml::Table = toml::from_str(text).map_err(|error| error.to_string())?;
+        scenario.varied &= keys.contains_key("varied");
+        scenario.buggify &= keys.contains_key("buggify");
+    }
+
     scenario.drill.map_or(Ok(()), |drill| drill.check(&scenario))?;
     let has_own_requests =
         scenario.drill.is_some() || scenario.steps.iter().any(|step| step.get_ref().has_request());
@@ -308,10 +321,6 @@ pub fn parse(text: &str) -> Result<Scenario, String> {
     }
     check_runbooks(&scenario)?;
     if !scenario.steps.is_empty() {
-        // Unless the file says otherwise, nothing unusual happens besides the script.
-        let keys: toml::Table = toml::from_str(text).map_err(|error| error.to_string())?;
-        scenario.varied &= keys.contains_key("varied");
-        scenario.buggify &= keys.contains_key("buggify");
         let members = *scenario.members.get_or_insert(3);
         scenario.script =
             script::expand(text, &scenario.steps, scenario.rounds, members, scenario.duration_ms)?;

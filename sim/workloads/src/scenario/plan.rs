@@ -65,7 +65,10 @@ pub struct Plan {
     /// Times from which the world makes other random choices, in order.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub reseeds: Vec<Reseed>,
-    /// Ends the run with its faults. The recovery often costs more than they do.
+    /// The exercises of a drill that run, if not all do.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub exercises: Vec<String>,
+    /// Ends the run with its faults. Only plans of earlier releases have this.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub skips_recovery: bool,
 }

@@ -24,7 +24,10 @@ pub struct Route {
 
 /// The routes of a seed. They are long from the start, or become long under open connections, and some change again.
 pub fn draw(scenario: &Scenario, members: u32, mut random: RandomStream) -> Vec<Route> {
-    let is_drawn = scenario.varied && scenario.drill.is_none() && scenario.link_bytes_per_second.is_none();
+    let is_drawn = scenario.varied
+        && scenario.lasting_conditions
+        && scenario.drill.is_none()
+        && scenario.link_bytes_per_second.is_none();
     if !is_drawn || random.below(DISTANT_SEEDS) != 0 {
         return Vec::new();
     }

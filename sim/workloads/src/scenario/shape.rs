@@ -35,6 +35,7 @@ pub fn draw(scenario: &Scenario, mut random: RandomStream) -> ClusterShape {
         2 => Retention::Revisions(random.between(1, 300) as i64),
         _ => Retention::All,
     };
+    let rules: Vec<_> = draw_rules(scenario, &mut random).collect();
     ClusterShape {
         members,
         quota_bytes,
@@ -44,7 +45,7 @@ pub fn draw(scenario: &Scenario, mut random: RandomStream) -> ClusterShape {
         retention,
         bounds: None,
         memory_bytes: None,
-        flags: draw_flags(&mut random).chain(scenario.flags.clone()).collect(),
+        flags: draw_flags(&mut random).chain(rules).chain(scenario.flags.clone()).collect(),
     }
 }
 

@@ -54,6 +54,8 @@ pub enum Variation {
     FrozenWatcher,
     /// A client that keeps a lease alive as etcd's Go client does.
     Session,
+    /// Clients that act on the same key, lease, lock or user at the same moment.
+    Collisions,
 }
 
 /// Each variation with its chance in percent.
@@ -86,5 +88,7 @@ pub fn draw(scenario: &Scenario, mut random: RandomStream) -> BTreeSet<Variation
     drawn.extend((random.below(4) == 0).then_some(Variation::Hopping));
     drawn.extend((random.below(6) == 0).then_some(Variation::FrozenWatcher));
     drawn.extend((scenario.lease_holders > 0 && random.coin()).then_some(Variation::Session));
+    drawn.extend((random.below(3) == 0).then_some(Variation::Collisions));
+    drawn.retain(|variation| !scenario.excluded_variations.contains(variation));
     if scenario.varied { drawn } else { BTreeSet::new() }
 }

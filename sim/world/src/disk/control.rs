@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
-use super::{BadWrite, DiskNode, Inode, Kind, Tree};
+use super::{BadWrite, DiskNode, Inode, Kind, Mishaps, Tree};
 use crate::rng::Latency;
 
 /// Delays and faults of a disk.
@@ -86,7 +86,18 @@ pub struct DiskControl {
 impl DiskControl {
     /// Replaces delays and faults.
     pub fn set_faults(&self, faults: DiskFaults) {
-        self.disk.medium().faults = faults;
+        let mut medium = self.disk.medium();
+        medium.mishaps.was_full |= faults.capacity_bytes.is_some();
+        medium.faults = faults;
+    }
+
+    pub fn mishaps(&self) -> Mishaps {
+        self.disk.medium().mishaps
+    }
+
+    /// Lets the next operation fail, unless the faults end first.
+    pub fn fail_next(&self) {
+        self.disk.medium().fails_next = true;
     }
 
     /// Lets operations hang until the faults end or change.
@@ -228,19 +239,21 @@ impl DiskControl {
 
     /// Makes the disk report this much free space, whatever is written. `None` for the true number.
     pub fn report_free(&self, bytes: Option<u64>) {
-        self.disk.medium().reported_free = bytes;
+        let mut medium = self.disk.medium();
+        (medium.reported_free, medium.mishaps.was_full) = (bytes, true);
     }
 
     /// Leaves no space on one volume until the faults end.
     pub fn fill_volume(&self, volume: Volume) {
-        self.disk.medium().full_volume = Some(volume);
+        let mut medium = self.disk.medium();
+        (medium.full_volume, medium.mishaps.was_full) = (Some(volume), true);
     }
 
     /// Replaces delays and faults by the usual ones.
     pub fn end_faults(&self) {
         let mut medium = self.disk.medium();
         medium.faults = medium.usual.clone();
-        (medium.full_volume, medium.bad_write) = (None, None);
+        (medium.full_volume, medium.bad_write, medium.fails_next) = (None, None, false);
     }
 
     /// Replaces the disk by an empty one.
@@ -251,6 +264,7 @@ impl DiskControl {
     /// Makes reads of these bytes of a file fail with EIO, as after a checksum error of the file system.
     pub fn make_unreadable(&self, path: &str, bytes: Range<u64>) {
         let mut medium = self.disk.medium();
+        medium.mishaps.has_damaged = true;
         medium.unreadable = medium.tree.find_file(path).ok().map(|id| (id, bytes));
     }
 
@@ -276,6 +290,7 @@ impl DiskControl {
     pub fn rot(&self, path: &str, offset: u64, mask: u8) -> bool {
         let mut medium = self.disk.medium();
         let Ok(id) = medium.tree.find_file(path) else { return false };
+        medium.mishaps.has_damaged = true;
         medium.tree.content_mut(id).rot(usize::try_from(offset).unwrap_or(usize::MAX), mask);
         true
     }
@@ -285,6 +300,7 @@ impl DiskControl {
     pub fn rot_behind_cache(&self, path: &str, offset: u64, mask: u8) {
         let mut medium = self.disk.medium();
         if let Ok(id) = medium.tree.find_file(path) {
+            medium.mishaps.has_damaged = true;
             medium.tree.content_mut(id).rot_behind_cache(usize::try_from(offset).unwrap_or(usize::MAX), mask);
         }
     }

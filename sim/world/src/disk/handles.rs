@@ -67,6 +67,11 @@ impl SimDisk {
     }
 
     pub(super) fn open_now(&self, path: &str, mode: OpenMode) -> io::Result<OpenFile> {
+        if matches!(mode, OpenMode::Create | OpenMode::CreateNew)
+            && self.disk.medium().tree.find_file(path).is_err()
+        {
+            self.world.report(NodeId(self.disk.node), Activity::Created);
+        }
         let mut medium = self.disk.medium();
         let id = match (medium.tree.find_file(path), mode) {
             (Err(_), OpenMode::Create) | (_, OpenMode::CreateNew) => medium.tree.create(path, Kind::File)?,
@@ -110,11 +115,13 @@ impl OpenFile {
 
     fn read(&self, offset: u64, length: usize) -> Vec<u8> {
         let mut read = Vec::with_capacity(length.min(self.len() as usize));
+        self.world.count_moved(read.capacity());
         read.extend_from_slice(self.disk.medium().tree.content(self.id).read(offset, length));
         read
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+        self.world.count_moved(data.len());
         let mut medium = self.disk.medium();
         // The files of a checkpoint grow as they are written. The others are allocated in advance.
         if medium.is_on_full_volume(&self.path) && self.path.contains("checkpoint/") {
@@ -122,6 +129,7 @@ impl OpenFile {
         }
         medium.check_growth(self.id, offset + data.len() as u64)?;
         let bad_write = medium.bad_write.take_if(|_| self.is_table);
+        medium.mishaps.has_damaged |= bad_write.is_some();
         let content = medium.tree.content_mut(self.id);
         match bad_write {
             None => content.write(offset, data),

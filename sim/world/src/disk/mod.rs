@@ -27,7 +27,7 @@ use etched::types::allocations::{Owned, unowned};
 use super::process_id::ProcessId;
 use super::rng::RandomStream;
 use super::trace::EventKind;
-use super::{Fact, Facts, NodeId, WorldState, lock};
+use super::{Activity, Fact, Facts, NodeId, WorldState, lock};
 use content::Loss;
 
 /// A file was synced.
@@ -49,6 +49,17 @@ struct Holder {
     is_shared_in_process: bool,
 }
 
+/// What a disk has done wrong so far. Nothing else is a reason to repair its files or to give up.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Mishaps {
+    /// Durable bytes have changed or cannot be read.
+    pub has_damaged: bool,
+    /// An operation of the node's last process has failed.
+    pub has_failed: bool,
+    /// Its space was limited.
+    pub was_full: bool,
+}
+
 struct Medium {
     tree: Tree,
     faults: DiskFaults,
@@ -63,6 +74,9 @@ struct Medium {
     /// What becomes of the next write to a table.
     bad_write: Option<BadWrite>,
     operations: u64,
+    mishaps: Mishaps,
+    /// Whether the next operation fails.
+    fails_next: bool,
     /// The power is cut when this many operations have begun.
     cut_at: Option<u64>,
     /// All operations fail until the node is started again.
@@ -116,6 +130,8 @@ impl DiskNode {
             faults: world.config.disk.clone(),
             usual: world.config.disk.clone(),
             operations: 0,
+            mishaps: Mishaps::default(),
+            fails_next: false,
             reported_free: None,
             full_volume: None,
             unreadable: None,
@@ -147,6 +163,7 @@ impl DiskNode {
     pub fn node_started(&self, incarnation: u32) {
         let mut medium = self.medium();
         medium.cut = false;
+        medium.mishaps.has_failed = false;
         // A cut that was scheduled before the first start counts the operations after it.
         if incarnation > 1 {
             medium.cut_at = None;
@@ -175,6 +192,9 @@ impl DiskNode {
         path: &str,
     ) -> io::Result<()> {
         Self::check_owner(world, owner)?;
+        if !matches!(what, "read" | "list" | "open" | "lock") {
+            world.report_step(self.node, Activity::ChangesDisk);
+        }
         let process = world.acting_process(self.node);
         let mut medium = self.medium();
         medium.operations += 1;
@@ -225,7 +245,8 @@ impl DiskNode {
             ns += medium.faults.stall_ns;
         }
         let ppm = if sync { medium.faults.sync_error_ppm } else { medium.faults.error_ppm };
-        let failed = medium.errors.chance_ppm(ppm);
+        let failed = medium.errors.chance_ppm(ppm) | std::mem::take(&mut medium.fails_next);
+        medium.mishaps.has_failed |= failed;
         Ok((ns, failed.then(|| io::Error::other("simulated I/O error"))))
     }
 }

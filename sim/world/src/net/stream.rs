@@ -66,6 +66,7 @@ impl SimStream {
                         data.extend_from_slice(&piece[..take]);
                     }
                     if total > 0 {
+                        self.world.count_moved(total);
                         net.send(slot, side, Payload::Data(data), now, effects);
                     }
                     Poll::Ready(Ok(total))

@@ -6,7 +6,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 
 use etched::runtime::AbortOnDrop;
 use etched::types::allocations::owned_by;
@@ -14,9 +14,10 @@ use futures_util::future::BoxFuture;
 
 use super::panic::panic_text;
 use super::{Cause, Process};
-use crate::WorldState;
 use crate::memory::Account;
 use crate::process_id::{ProcessId, current_process, enter};
+use crate::runtime::SimSleep;
+use crate::{Activity, NodeId, WorldState};
 
 /// A process whose tasks take this many steps within [`BUSY_NS`] is in a busy loop. A step takes 50 to 100 ns of
 /// virtual time, so such a run would take hours.
@@ -28,6 +29,8 @@ pub(super) struct NodeTask {
     world: Arc<WorldState>,
     process: Arc<Process>,
     future: Option<BoxFuture<'static, ()>>,
+    /// It takes no step before this timer is due.
+    stall: Option<SimSleep>,
 }
 
 impl Future for NodeTask {
@@ -37,6 +40,9 @@ impl Future for NodeTask {
         let task = &mut *self;
         if !task.process.alive.load(Ordering::Relaxed) {
             return Poll::Ready(());
+        }
+        if let Some(stall) = &mut task.stall {
+            ready!(Pin::new(stall).poll(cx));
         }
         let _enter = enter(task.process.id);
         let _log = task.process.log.get().map(tracing::dispatcher::set_default);
@@ -48,6 +54,13 @@ impl Future for NodeTask {
         let poll = polled.unwrap_or_else(|payload| {
             task.world.task_panicked(task.process.id, payload);
             Poll::Ready(())
+        });
+        if task.process.alive.load(Ordering::Relaxed) {
+            task.world.report_step(task.process.id.node, Activity::Yielded);
+        }
+        let stall_ns = task.world.stall_ns.swap(0, Ordering::Relaxed);
+        task.stall = (stall_ns > 0).then(|| {
+            SimSleep::new(task.world.clone(), NodeId::SUPERVISOR.0, task.world.true_now() + stall_ns)
         });
         if task.process.doomed.load(Ordering::Relaxed) {
             task.world.end(task.process.id, Cause::PowerCut);
@@ -69,7 +82,7 @@ impl NodeTask {
         future: BoxFuture<'static, ()>,
     ) -> NodeTask {
         process.tasks.fetch_add(1, Ordering::Relaxed);
-        NodeTask { world: world.clone(), process, future: Some(future) }
+        NodeTask { world: world.clone(), process, future: Some(future), stall: None }
     }
 
     fn count_step(&self) {

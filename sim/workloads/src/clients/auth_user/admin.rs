@@ -36,6 +36,25 @@ pub async fn run(context: RunContext, node: NodeId, number: u64, enables: bool, 
     admin.change_until_applied(&Change::Disable).await;
 }
 
+/// A second administrator, who changes one user in quick succession while that user and the first administrator work.
+pub async fn run_rival(context: RunContext, node: NodeId, number: u64, users: Vec<u64>) {
+    let mut rival = AuthUser::new(&context, node, number, false, ROOT.to_string());
+    while !context.is_over() {
+        SimRuntime::sleep(Duration::from_millis(rival.random.between(500, 2000))).await;
+        let user = user_name(*rival.random.pick(&users).expect("there are users"));
+        // The tokens and roles of the deleted user must not pass to its namesake.
+        let password = rival.random.pick(&passwords_of(&user)).cloned();
+        let mut changes = vec![Change::UserDelete(user.clone()), Change::UserAdd(user.clone(), password)];
+        changes.truncate(if rival.random.coin() { 2 } else { 0 });
+        changes.push(Change::UserGrantRole(user.clone(), ROLES[rival.random.below(2) as usize].into()));
+        changes.push(rival.draw_change(&[user]));
+        for change in changes.iter().filter(|change| !matches!(change, Change::Disable) && !context.is_over())
+        {
+            rival.change_as_root(change).await;
+        }
+    }
+}
+
 /// The changes before authentication is enabled. The last user has no roles.
 fn setup(users: &[String]) -> Vec<Change> {
     let add = |name: &str| Change::UserAdd(name.to_string(), Some(passwords_of(name)[0].clone()));

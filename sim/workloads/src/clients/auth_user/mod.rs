@@ -26,7 +26,7 @@ use crate::run_context::RunContext;
 use credentials::Certificates;
 use tokens::HeldToken;
 
-pub use admin::run as run_admin;
+pub use admin::{run as run_admin, run_rival};
 pub use credentials::{choose_certificates, choose_tokens, rotate_key};
 pub use root::Root;
 

@@ -50,7 +50,7 @@ impl LeaseHolder {
     }
 
     /// Waits for a lock. Returns the client's key and its fencing token.
-    async fn take_lock(&mut self, name: &str, id: i64, ttl_ms: u64) -> Option<(Bytes, i64)> {
+    pub(super) async fn take_lock(&mut self, name: &str, id: i64, ttl_ms: u64) -> Option<(Bytes, i64)> {
         let (wanted, response) = self.acquire_lock(name, id, ttl_ms).await?;
         let token = response.header.as_ref().map_or(0, |header| header.revision);
         self.session.run.check(|checks| checks.on_lock_return(&wanted, &response.key, token));

@@ -3,6 +3,7 @@
 //! A client attaches keys to its lease and queries its remaining time. The plan chooses the fate of each
 //! lease ([`LeaseFate`]).
 
+mod collider;
 mod election;
 mod keep_alive;
 mod last_round;
@@ -27,6 +28,7 @@ use crate::scenario::plan::LeaseFate;
 use crate::timeline::ClientCall;
 use keep_alive::KeepAliveStream;
 
+pub use collider::{COLLIDERS, collide};
 pub use election::{ELECTIONS, query_leader};
 pub use steady::keep_sessions;
 

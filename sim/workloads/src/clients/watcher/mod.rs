@@ -239,8 +239,15 @@ async fn follow(
         if habits.hasty && random.below(10) == 0 {
             stream.pause(Duration::from_millis(20 + random.below(600))).await;
             stream.request_progress();
-            if let Some(id) = pick_id(&ids, random).filter(|id| stream.cancel(*id)) {
-                ids.remove(&id);
+            let cancelled = pick_id(&ids, random).filter(|id| stream.cancel(*id));
+            // The next watch takes the id at once, and must get nothing that was queued for the last.
+            if let Some((watch_id, watch)) = cancelled.and_then(|id| ids.remove_entry(&id))
+                && !habits.errs
+            {
+                watches[watch] = Watch::draw(random, watch, false);
+                let create =
+                    pb::WatchCreateRequest { watch_id, ..watches[watch].create_request(run, random) };
+                uncreated.extend(stream.create(create).then_some(watch));
             }
         }
         if habits.stalls && random.below(12) == 0 {

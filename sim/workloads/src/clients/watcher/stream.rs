@@ -96,6 +96,15 @@ impl<'a> WatchStream<'a> {
         is_sent
     }
 
+    /// Creates a further watch. False if the queue of requests is full.
+    pub fn create(&self, create: pb::WatchCreateRequest) -> bool {
+        let is_sent = self.request(RequestUnion::CreateRequest(create.clone()));
+        if is_sent {
+            self.run.checks().on_watch_create(self.number, create);
+        }
+        is_sent
+    }
+
     /// Reads nothing for a while. The member queues events in the meantime.
     pub async fn pause(&self, duration: Duration) {
         self.run.checks().on_watch_pause(self.number, true);

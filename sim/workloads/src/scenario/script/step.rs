@@ -151,6 +151,11 @@ impl Step {
         Ok(template)
     }
 
+    /// The code for which its ambush waits.
+    pub fn code(&self) -> Option<&str> {
+        self.parameters.get("code")?.as_str()
+    }
+
     /// The members for the parameter `key`.
     fn members(
         &self,

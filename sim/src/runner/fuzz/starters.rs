@@ -1,0 +1,144 @@
+//! The starting corpus: a few cheap runs that together reach what a long search has reached, and `cargo sim distill`,
+//! which selects them.
+//!
+//! Any change to the code turns a plan into another run, but one with the same settings, clients and faults. So a starter
+//! names no blocks, only the files and probes that it is good for, and the search varies it until it hits them again.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+use sim_workloads::scenario::plan::Plan;
+
+use super::corpus::{Corpus, Saved};
+use super::reach::Reach;
+use crate::runner::verdict::{GOOD, VACUOUS};
+use crate::{build_info, scenario_files};
+
+const FILE: &str = "sim/data/starting-corpus.jsonl";
+/// A probe that more starters hit needs no second attempt.
+const RARE_PROBE_RUNS: usize = 6;
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Starter {
+    pub scenario: String,
+    pub seed: u64,
+    /// The files in which it executes blocks that cheaper starters do not.
+    pub files: BTreeSet<String>,
+    /// The rare probes that it has hit.
+    pub probes: BTreeSet<String>,
+    pub plan: Plan,
+}
+
+/// The most productive first.
+pub fn built_in() -> Vec<Starter> {
+    let lines = include_str!("../../../data/starting-corpus.jsonl").lines();
+    lines.map(|line| serde_json::from_str(line).expect("saved plans stay readable")).collect()
+}
+
+/// Replaces the checkout's starting corpus by the essence of the search in `folder`.
+pub fn distill(folder: &Path) -> Result<i32, String> {
+    let path = build_info::checkout().unwrap_or(Path::new(".")).join(FILE);
+    if !path.is_file() || !folder.join("corpus").is_dir() {
+        return Err(format!(
+            "distill needs a checkout with {FILE}, and the directory of a search; run `fuzz DIR` first"
+        ));
+    }
+    let corpus =
+        Corpus::open(&folder.join("corpus"), Reach::new(etched::mutants::blocks::all(), BTreeSet::new()))?;
+    print!("{}", corpus.reach.report(true));
+    if !corpus.reach.missed_probes().is_empty() && std::env::var("XXX").is_err() {
+        println!("{FILE} is unchanged; continue the search with this build until it has hit every probe");
+        return Ok(VACUOUS);
+    }
+    let runs: Vec<&Saved> =
+        corpus.runs().filter(|saved| !scenario_files::is_path(&saved.run.scenario)).collect();
+    let starters = describe(&select(&runs, &corpus.reach), &corpus.reach);
+    let lines = starters.iter().map(|starter| serde_json::to_string(starter).expect("plain data") + "\n");
+    let next = path.with_extension("next");
+    let written =
+        std::fs::write(&next, lines.collect::<String>()).and_then(|()| std::fs::rename(&next, &path));
+    written.map_err(|error| format!("cannot write {}: {error}", path.display()))?;
+    println!("{} of {} runs are in {FILE}", starters.len(), runs.len());
+    Ok(GOOD)
+}
+
+/// Runs that cover every block, probe and exercise. An exercise has checks of its own even if it executes nothing new.
+fn select<'a>(runs: &[&'a Saved], reach: &Reach) -> Vec<&'a Saved> {
+    let mut numbers = BTreeMap::new();
+    let mut number = |name: &'a String| {
+        let next = reach.blocks.len() + numbers.len();
+        *numbers.entry(name).or_insert(next)
+    };
+    let sets = runs.iter().map(|saved| {
+        let named = saved.probes.iter().chain(&saved.run.plan.exercises).map(&mut number);
+        (saved.cost, saved.executed.blocks().chain(named).collect())
+    });
+    cover(sets.collect()).into_iter().map(|position| runs[position]).collect()
+}
+
+fn describe(runs: &[&Saved], reach: &Reach) -> Vec<Starter> {
+    let is_rare = |probe: &&String| {
+        runs.iter().filter(|saved| saved.probes.contains(*probe)).count() <= RARE_PROBE_RUNS
+    };
+    let starter = |Saved { run, probes, .. }: &Saved| Starter {
+        scenario: run.scenario.clone(),
+        seed: run.seed,
+        files: BTreeSet::new(),
+        probes: probes.iter().filter(is_rare).cloned().collect(),
+        plan: Plan { steps: Vec::new(), ..run.plan.clone() },
+    };
+    let mut starters: Vec<Starter> = runs.iter().map(|saved| starter(saved)).collect();
+    let mut first = 0;
+    for file in reach.blocks.chunk_by(|one, next| one.file == next.file) {
+        // Drills know the exact answers, and only the other runs can be steered, so a focus needs both.
+        for is_steerable in [true, false] {
+            let sets = runs.iter().map(|saved| {
+                let executed = (0..file.len())
+                    .filter(|at| saved.is_steerable == is_steerable && saved.executed.count(first + at) > 0);
+                (saved.cost, executed.collect())
+            });
+            cover(sets.collect())
+                .into_iter()
+                .for_each(|at| _ = starters[at].files.insert(file[0].file.to_owned()));
+        }
+        first += file.len();
+    }
+    starters
+}
+
+/// The greedy weighted set cover: positions of the sets that add the most for their cost, until none adds anything.
+fn cover(mut sets: Vec<(u64, Vec<usize>)>) -> Vec<usize> {
+    let mut is_covered = vec![false; sets.iter().flat_map(|(_, set)| set).max().map_or(0, |last| last + 1)];
+    let mut chosen = Vec::new();
+    loop {
+        let useful = sets.iter().enumerate().filter(|(_, (_, set))| !set.is_empty());
+        let Some((best, (_, set))) = useful.min_by_key(|(_, (cost, set))| 1000 * cost / set.len() as u64)
+        else {
+            return chosen;
+        };
+        set.iter().for_each(|element| is_covered[*element] = true);
+        sets.iter_mut().for_each(|(_, set)| set.retain(|element| !is_covered[*element]));
+        chosen.push(best);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cover_takes_the_cheap_sets_and_misses_nothing() {
+        assert_eq!(
+            cover(vec![(50, vec![0, 1, 2]), (3, vec![2]), (1, vec![0, 1]), (99, vec![1, 7])]),
+            [2, 1, 3]
+        );
+    }
+
+    #[test]
+    fn starters_name_built_in_scenarios() {
+        let names: BTreeSet<String> = built_in().into_iter().map(|starter| starter.scenario).collect();
+        assert!(names.len() > 20, "{names:?}");
+        names.iter().for_each(|name| drop(scenario_files::load(name).expect("built in")));
+    }
+}

@@ -1,0 +1,162 @@
+//! `cluster:repair-cause`: a member repairs, rebuilds, raises an alarm or exits only for a fault, and stops repairing once
+//! the faults have ended. Otherwise self-repair would hide the bugs that destroy data.
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use etched::runtime::Observation;
+use etched::types::limits::SCRUB_INTERVAL_MS;
+use sim_check::{Checked, violation};
+use sim_world::{Activity, Cause, Death, NodeId, lock};
+
+use crate::faults::{FaultKind, Nemesis};
+use crate::scenario::Scenario;
+
+const NAME: &str = "cluster:repair-cause";
+/// Scrubs in which the members must have repaired all that the faults have left.
+const LAST_SCRUBS: u32 = 12;
+
+#[derive(Clone, Copy, Debug)]
+pub enum Need {
+    /// The member's own data was damaged, or its disk has failed.
+    OwnDamage,
+    /// Some member's data was.
+    AnyDamage,
+    /// Only a drill does this.
+    Drill,
+}
+
+/// The coverage probes at repairs.
+pub const REPAIRS: [(&str, Need); 12] = [
+    ("a start rebuilds corrupt files", Need::OwnDamage),
+    ("a start ignores a corrupt file of contacts", Need::OwnDamage),
+    ("a corrupt file of the checkpoint is to be written anew", Need::OwnDamage),
+    ("a scrub finds a corrupt index", Need::OwnDamage),
+    ("a scrub finds a corrupt manifest", Need::OwnDamage),
+    ("a scrub finds a corrupt value", Need::OwnDamage),
+    ("a value is repaired with another member's copy", Need::OwnDamage),
+    ("a snapshot cannot build on what the member holds", Need::AnyDamage),
+    ("a member that lost its data is replaced at its own request", Need::AnyDamage),
+    ("a member returns with an emptied data directory", Need::AnyDamage),
+    ("all copies of a value are corrupt", Need::Drill),
+    ("the backup has lost objects", Need::Drill),
+];
+
+#[derive(Clone)]
+pub struct Causes {
+    nemesis: Nemesis,
+    /// A drill raises alarms and ends members itself, and judges each of these.
+    is_drill: bool,
+    has_quota: bool,
+    removes_members: bool,
+    last_repair: Arc<Mutex<Option<(NodeId, &'static str)>>>,
+}
+
+impl Causes {
+    /// Judges all that the members do from now on.
+    pub fn watch(nemesis: &Nemesis, scenario: &Scenario) -> Causes {
+        let causes = Causes {
+            nemesis: nemesis.clone(),
+            is_drill: scenario.drill.is_some(),
+            has_quota: scenario.quota_bytes.is_some() || scenario.flags.contains_key("quota-backend-bytes"),
+            removes_members: scenario.reconfigures || scenario.replaces_members,
+            last_repair: Arc::default(),
+        };
+        let own = causes.clone();
+        nemesis.run.world.add_activity_hook(Box::new(move |node, activity| {
+            own.nemesis.run.judge(match activity {
+                _ if !own.nemesis.cluster.members.contains(&node) => Ok(()),
+                Activity::Marked(mark) => own.check_repair(node, mark),
+                Activity::Observed(&Observation::AlarmsChanged { no_space, corrupt, .. }) => {
+                    own.check_alarms(no_space, corrupt)
+                }
+                _ => Ok(()),
+            });
+        }));
+        causes
+    }
+
+    fn has_struck(&self, kind: FaultKind) -> bool {
+        lock(&self.nemesis.struck).contains_key(&kind)
+    }
+
+    /// An operator who holds a member judges what it does.
+    fn is_damaged(&self, node: NodeId) -> bool {
+        let world = &self.nemesis.run.world;
+        world.disk(node).mishaps().has_damaged
+            || world.atlas().damaged().contains(&node)
+            || self.nemesis.cluster.is_held(node)
+    }
+
+    fn check_repair(&self, node: NodeId, mark: &'static str) -> Checked {
+        let Some((_, need)) = REPAIRS.iter().find(|(repair, _)| *repair == mark) else { return Ok(()) };
+        *lock(&self.last_repair) = Some((node, mark));
+        let has_cause = match need {
+            Need::OwnDamage => {
+                self.is_damaged(node) || self.nemesis.run.world.disk(node).mishaps().has_failed
+            }
+            Need::AnyDamage => {
+                self.is_drill || self.nemesis.cluster.members.iter().any(|node| self.is_damaged(*node))
+            }
+            Need::Drill => self.is_drill,
+        };
+        if !has_cause {
+            violation!(NAME, "{mark} on {node}, although no fault has damaged that data");
+        }
+        Ok(())
+    }
+
+    fn check_alarms(&self, no_space: bool, corrupt: bool) -> Checked {
+        let Nemesis { run, .. } = &self.nemesis;
+        let was_full = run.members.iter().any(|node| run.world.disk(*node).mishaps().was_full);
+        if no_space
+            && !(self.is_drill || self.has_quota || was_full || self.has_struck(FaultKind::ShortMemory))
+        {
+            violation!(NAME, "the alarm NOSPACE is raised, although neither space nor memory was ever short");
+        }
+        if corrupt
+            && !(self.is_drill
+                || self.has_struck(FaultKind::SplitData)
+                || self.has_struck(FaultKind::Diverge))
+        {
+            violation!(NAME, "the alarm CORRUPT is raised, although no fault has changed a member's data");
+        }
+        Ok(())
+    }
+
+    /// The cluster restarts a member that has given up, so nothing else would notice.
+    pub fn check_exit(&self, Death { node, cause, .. }: &Death) -> Checked {
+        let (Cause::Crashed(reason), Nemesis { run, cluster, .. }) = (cause, &self.nemesis) else {
+            return Ok(());
+        };
+        if self.is_drill || !cluster.members.contains(node) || cluster.is_misconfigured(*node) {
+            return Ok(());
+        }
+        let disk = run.world.disk(*node).mishaps();
+        let lacks_space = disk.was_full && reason.starts_with("cannot open") && reason.contains("space");
+        // The operator who changes the membership judges why a member cannot join.
+        let is_shut_out = self.removes_members && reason.starts_with("cannot open");
+        if !(disk.has_failed || is_shut_out || lacks_space || self.is_damaged(*node)) {
+            violation!(NAME, "{node} has exited without a fault of its disk: {reason}");
+        }
+        Ok(())
+    }
+
+    /// After the recovery: waits for a scrub that has nothing to repair.
+    pub async fn check_end(&self) -> Checked {
+        let run = &self.nemesis.run;
+        for scrubs in 0.. {
+            let Some((node, repair)) = lock(&self.last_repair).take() else { break };
+            if scrubs == LAST_SCRUBS {
+                violation!(NAME, "{repair} on {node}, still after {scrubs} scrubs without any fault");
+            }
+            run.world
+                .sleep(
+                    Duration::from_millis(SCRUB_INTERVAL_MS + 1000)
+                        + Duration::from_nanos(run.timing.delay_ns()),
+                )
+                .await;
+        }
+        Ok(())
+    }
+}
