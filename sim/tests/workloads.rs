@@ -1,11 +1,30 @@
 //! Tests of the workloads' own logic. As unit tests they would compile and optimise that layer once more.
 
+use etched_proto::etcdserverpb as pb;
+use etched_testkit::Request;
 use sim_workloads::counters::{Counter, Counters};
 use sim_workloads::faults::{Draw, Fault, FaultKind};
 use sim_workloads::names::{distance, unknown};
 use sim_workloads::scenario::exemptions::Exemption;
 use sim_workloads::scenario::{Scenario, parse};
+use sim_workloads::timeline::operation;
 use sim_world::rng::RandomStream;
+
+#[test]
+fn a_transaction_is_told_with_its_conditions() {
+    let compare = vec![
+        pb::Compare::default(),
+        pb::Compare {
+            result: pb::compare::CompareResult::Greater.into(),
+            target: pb::compare::CompareTarget::Mod.into(),
+            key: "\0".into(),
+            range_end: "\0".into(),
+            target_union: Some(pb::compare::TargetUnion::ModRevision(5)),
+        },
+    ];
+    let told = operation::request(&Request::Txn(pb::TxnRequest { compare, ..Default::default() }));
+    assert_eq!(told, "txn if version(the empty key) = 0 and mod(all keys) > 5");
+}
 
 #[test]
 fn every_fault_survives_json_and_names_its_kind() {

@@ -4,6 +4,7 @@ use etched_proto::etcdserverpb as pb;
 use etched_proto::mvccpb::event::EventType;
 use etched_proto::mvccpb::{Event, KeyValue};
 use etched_testkit::{Request, Response};
+use pb::compare::{CompareResult, CompareTarget, TargetUnion};
 use pb::request_op::Request as Op;
 use sim_check::OpId;
 
@@ -25,9 +26,11 @@ fn bytes(value: &[u8]) -> String {
 
 pub fn keys(key: &[u8], end: &[u8]) -> String {
     match (key, end) {
+        (b"", b"") => "the empty key".to_string(),
         (key, b"") => bytes(key),
         (b"" | b"\0", b"\0") => "all keys".to_string(),
         (key, b"\0") => format!("[{}, end)", bytes(key)),
+        (b"", end) => format!("[start, {})", bytes(end)),
         (key, end) => format!("[{}, {})", bytes(key), bytes(end)),
     }
 }
@@ -48,7 +51,7 @@ fn range(range: &pb::RangeRequest) -> String {
 
 fn put(put: &pb::PutRequest) -> String {
     let lease = if put.lease == 0 { String::new() } else { format!(" with lease {}", put.lease) };
-    format!("put {} = \"{}\"{lease}", bytes(&put.key), bytes(&put.value))
+    format!("put {} = \"{}\"{lease}", keys(&put.key, b""), bytes(&put.value))
 }
 
 fn branch(ops: &[pb::RequestOp]) -> String {
@@ -90,9 +93,31 @@ fn txn(txn: &pb::TxnRequest) -> String {
 }
 
 fn compares(txn: &pb::TxnRequest) -> String {
-    let compared: Vec<String> =
-        txn.compare.iter().map(|compare| keys(&compare.key, &compare.range_end)).collect();
-    if compared.is_empty() { "true".to_string() } else { format!("({} matches)", compared.join(", ")) }
+    let compared: Vec<String> = txn.compare.iter().map(compare).collect();
+    if compared.is_empty() { "true".to_string() } else { compared.join(" and ") }
+}
+
+/// As etcdctl spells it: `mod(k) > 5`. An operand for another target counts as zero or empty.
+fn compare(compare: &pb::Compare) -> String {
+    let target = CompareTarget::try_from(compare.target);
+    let operand = match (target, &compare.target_union) {
+        (Ok(CompareTarget::Version), Some(TargetUnion::Version(number)))
+        | (Ok(CompareTarget::Create), Some(TargetUnion::CreateRevision(number)))
+        | (Ok(CompareTarget::Mod), Some(TargetUnion::ModRevision(number)))
+        | (Ok(CompareTarget::Lease), Some(TargetUnion::Lease(number))) => number.to_string(),
+        (Ok(CompareTarget::Value), Some(TargetUnion::Value(value))) => format!("\"{}\"", bytes(value)),
+        (Ok(CompareTarget::Value), _) => "\"\"".to_string(),
+        _ => "0".to_string(),
+    };
+    let relation = match CompareResult::try_from(compare.result) {
+        Ok(CompareResult::Equal) => "=",
+        Ok(CompareResult::Greater) => ">",
+        Ok(CompareResult::Less) => "<",
+        Ok(CompareResult::NotEqual) => "!=",
+        Err(_) => "?",
+    };
+    let target = target.map_or("unknown", |target| target.as_str_name()).to_lowercase();
+    format!("{target}({}) {relation} {operand}", keys(&compare.key, &compare.range_end))
 }
 
 /// The first records of a response.
