@@ -18,6 +18,13 @@ spec:
   completions: 20
   parallelism: 20
   backoffLimitPerIndex: 3
+  # These codes report findings, so another attempt would only double the time.
+  podFailurePolicy:
+    rules:
+      - action: FailIndex
+        onExitCodes:
+          operator: In
+          values: [10, 11, 12, 14, 101]
   template:
     spec:
       restartPolicy: Never

@@ -52,16 +52,10 @@ function select(item) {
   scrollToLane();
 }
 
-// The violation, with the last steps of the story. Of steps much older than the next one, only the needed fault is
-// shown.
+// The violation, with everything since its earliest known cause.
 function showViolation() {
   view.selected = violation;
-  const last = steps.filter((step) => step.weight > 0 && data.end - step.at > 1e6).slice(-5);
-  const ages = last.map((step) => data.end - step.at).reverse();
-  const fault = neededFault ? data.end - neededFault[0] : null;
-  const isNear = (age, oldest) => age < 4 * oldest || age === fault;
-  const oldest = ages.reduce((oldest, age) => (isNear(age, oldest) ? age : oldest), ages[0] ?? 1e7);
-  const length = Math.max(Math.min(oldest, data.end - data.complete_from), 1e6);
+  const length = Math.max(data.end - data.cause, 1e6);
   show(data.end - length * 1.1, data.end + length * 0.1);
   scrollToLane();
 }

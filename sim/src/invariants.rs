@@ -1,5 +1,7 @@
 //! The invariants as sim/data/invariants.md describes them.
 
+use crate::markdown::without_links;
+
 const TABLES: &str = include_str!("../data/invariants.md");
 
 /// One row of the tables.
@@ -33,17 +35,6 @@ pub(crate) fn find(name: &str) -> Option<Invariant> {
     all().into_iter().find(|invariant| invariant.name == name)
 }
 
-/// Replaces each Markdown link by its text.
-fn without_links(text: &str) -> String {
-    if let Some((head, tail)) = text.split_once("](")
-        && let Some((before, label)) = head.rsplit_once('[')
-        && let Some((_, after)) = tail.split_once(')')
-    {
-        return format!("{before}{label}{}", without_links(after));
-    }
-    text.to_owned()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -53,10 +44,5 @@ mod tests {
         let names = TABLES.lines().filter_map(|line| line.strip_prefix("| `")?.split('`').next());
         let names: Vec<&str> = names.filter(|name| name.contains(':')).collect();
         assert_eq!(all().iter().map(|invariant| invariant.name).collect::<Vec<_>>(), names);
-    }
-
-    #[test]
-    fn links_become_text() {
-        assert_eq!(without_links("[a, b) in [one](x) and [two](y)."), "[a, b) in one and two.");
     }
 }

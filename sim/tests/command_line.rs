@@ -5,6 +5,56 @@ use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
 use std::process::Command;
 
+use crate::installation::Installation;
+
+#[test]
+fn each_command_has_its_own_help() {
+    let sim = Installation::new("help");
+    let overview = sim.expect("--help", 0, &["fuzz"]);
+    for line in
+        overview.lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty())
+    {
+        let name = line.split_whitespace().next().expect("a command");
+        let parts = [format!("Usage: etched-sim {name}"), format!("Example:\n  etched-sim {name}")];
+        let help = sim.expect(&format!("{name} --help"), 0, &[&parts[0], &parts[1]]);
+        assert_eq!(help.contains("--focus PATH"), name == "fuzz");
+        assert_eq!(help, sim.expect(&format!("help {name}"), 0, &[]));
+    }
+}
+
+#[test]
+fn no_word_is_silently_ignored() {
+    let sim = Installation::new("ignored");
+    for (arguments, expected) in [
+        ("list --mutant rename-trusted", "--mutant has no effect on list; it is for run, "),
+        ("chaos calm --mutant rename-trusted", "--mutant has no effect on chaos"),
+        ("run calm --only lease", "it is for mutants"),
+        ("fresh --seeds 1..2", "--seeds has no effect"),
+        ("corpus mine.toml", "no use for the operand \"mine.toml\""),
+        ("replay calm --seeds 1..5", "only seed 1 would run"),
+        ("replay 1 --mutant rename-trusted --no-mutant", "contradict"),
+        ("campaign calm", "calm is a scenario"),
+    ] {
+        sim.expect(arguments, 2, &[expected]);
+    }
+    sim.expect(
+        "list --jobs 1 --jobs 2",
+        0,
+        &["warning: --jobs has no effect on list", "only the last --jobs"],
+    );
+}
+
+#[test]
+fn a_replay_ends_with_its_verdict_and_has_json_on_request() {
+    let sim = Installation::new("verdict");
+    sim.write("tiny.toml", "members = 1\nduration_ms = 500\nvaried = false");
+    let text = sim.expect("replay tiny.toml", 0, &[]);
+    assert!(text.lines().count() < 6 && text.ends_with("tiny.toml seed 0 passed\n"), "{text}");
+    let verdict: serde_json::Value =
+        serde_json::from_str(&sim.expect("replay tiny.toml --json", 0, &[])).expect("JSON");
+    assert!(text.contains(verdict["digest"].as_str().expect("a digest")));
+}
+
 #[test]
 fn unknown_commands_and_scenarios_are_answered_with_the_known_ones() {
     for (arguments, expected) in [("rnu", "known are run"), ("run lease --seeds 1", "known are leases")] {

@@ -2,7 +2,11 @@
 
 mod command_line;
 mod deprecated;
+mod failures;
 mod fuzz_targets;
+mod installation;
+#[cfg(target_os = "linux")]
+mod interruptions;
 mod page;
 mod scenario_files;
 mod workloads;

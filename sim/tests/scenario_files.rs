@@ -1,44 +1,8 @@
 //! An installed simulator runs a user's scenario files, outside the checkout.
 
 use std::fs;
-use std::path::{Path, PathBuf};
-use std::process::Command;
 
-/// A folder with the binary, which is not where cargo built it and finds no git.
-struct Installation(PathBuf);
-
-impl Installation {
-    fn new(name: &str) -> Installation {
-        let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{name}-{}", std::process::id()));
-        fs::create_dir_all(&folder).expect("created");
-        fs::hard_link(env!("CARGO_BIN_EXE_etched-sim"), folder.join("etched-sim")).expect("linked");
-        Installation(folder)
-    }
-
-    fn write(&self, file: &str, text: &str) {
-        fs::write(self.0.join(file), text).expect("written");
-    }
-
-    /// Runs a command, and checks its exit code and parts of its output, which it returns.
-    #[track_caller]
-    fn expect(&self, arguments: &str, code: i32, parts: &[&str]) -> String {
-        let mut command = Command::new("etched-sim");
-        command.args(arguments.split(' ')).current_dir(&self.0).env_clear().env("PATH", &self.0);
-        let output = command.output().expect("the simulator runs");
-        let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-        assert_eq!(output.status.code(), Some(code), "{arguments}: {text}");
-        for part in parts {
-            assert!(text.contains(part), "{arguments}: no {part:?} in {text}");
-        }
-        text
-    }
-}
-
-impl Drop for Installation {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.0);
-    }
-}
+use crate::installation::Installation;
 
 const SMALL: &str = "members = 1\nduration_ms = 3000\nvaried = false\nsnapshot_count = 10\n";
 
@@ -54,7 +18,7 @@ fn the_examples_of_the_manual_work() {
         0,
         &["put k = \"v\" at n", "pause {", "1 keys, k = \"v\"", "power_cut {"],
     );
-    sim.expect("run random.toml --cpu-seconds 0", 0, &["0 seeds"]);
+    sim.expect("run random.toml --cpu-seconds 0", 14, &["0 seeds"]);
 }
 
 #[test]
@@ -183,7 +147,7 @@ fn the_fuzzer_finds_shrinks_and_explains_a_bug_and_resumes() {
     let first = sim.expect(&format!("{search} --cpu-seconds 1"), 0, &["corpus of 0 ", "0 failed"]);
     let corpus =
         first.rsplit("; ").nth(1).filter(|corpus| !corpus.starts_with("corpus of 0 ")).expect("runs");
-    sim.expect(&format!("{search} --cpu-seconds 0"), 0, &[&format!("in results: {corpus}")]);
+    sim.expect(&format!("{search} --cpu-seconds 0"), 14, &[&format!("in results: {corpus}")]);
 
     let told = ["failed: raft:monotonic-state", "explained in", "1 failed, 1 causes"];
     let found =

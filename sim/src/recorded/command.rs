@@ -19,7 +19,7 @@ pub fn check(paths: &[PathBuf], html: Option<&Path>) -> Result<bool, String> {
     let timeline = if html.is_some() { Timeline::recording_for_page() } else { Timeline::recording() };
     let violation = match paths {
         [folder] if robustness::is_report(folder) => robustness::judge(folder, timeline.clone()),
-        _ => judge(&Input::read(paths)?, timeline.clone()),
+        _ => judge(&Input::read(paths)?.with_events()?, timeline.clone()),
     }?;
     let recording = timeline.take();
     let report = match &violation {
@@ -36,7 +36,12 @@ pub fn check(paths: &[PathBuf], html: Option<&Path>) -> Result<bool, String> {
             path,
             &recording,
             &report,
-            &RunTitle { scenario: "recorded run".to_string(), command, ..RunTitle::default() },
+            &RunTitle {
+                scenario: "recorded run".to_string(),
+                command,
+                hides_seed: true,
+                ..RunTitle::default()
+            },
         )?;
     }
     Ok(violation.is_none())
@@ -75,8 +80,7 @@ pub fn check_program(
 }
 
 fn write_page(path: &Path, recording: &Recording, report: &Report, title: &RunTitle) -> Result<(), String> {
-    let written = std::fs::write(path, page(recording, report, title));
-    written.map_err(|error| format!("cannot write {}: {error}", path.display()))?;
+    crate::files::replace(path, page(recording, report, title))?;
     println!("page in {}", path.display());
     Ok(())
 }

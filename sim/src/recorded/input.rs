@@ -7,6 +7,8 @@ use etched::os::trace::record::{TraceEvent, TraceRecord, next_record};
 use etched::runtime::Observation;
 use sim_workloads::history_file::{self, Entry};
 
+use crate::scenario_files::files_in;
+
 /// One event of a run.
 #[derive(Debug)]
 pub enum Event {
@@ -44,19 +46,31 @@ impl Input {
                 input.add(path)?;
             }
         }
-        if input.traces.is_empty() && input.histories.is_empty() {
-            return Err("there is no trace and no history; name files of --trace-file".to_string());
-        }
         Ok(input)
     }
 
-    fn add_folder(&mut self, folder: &Path) -> Result<(), String> {
-        for ending in ["trace", "history"] {
-            for file in crate::scenario_files::files_in(folder, ending)? {
-                self.add(&file)?;
-            }
+    /// Refuses files that would pass only because there is nothing in them.
+    pub(crate) fn with_events(self) -> Result<Input, String> {
+        let is_observed = |record: TraceRecord| matches!(record.event, TraceEvent::Observed(_));
+        let is_call =
+            |(_, entry): &(u64, Entry)| matches!(entry, Entry::Call { .. } | Entry::WatchOpened { .. });
+        if self.traces.keys().any(|member| self.records(*member).any(is_observed))
+            || self.entries()?.iter().any(is_call)
+        {
+            return Ok(self);
         }
-        Ok(())
+        Err("the files have no event and no request, so there is nothing to check".to_owned())
+    }
+
+    fn add_folder(&mut self, folder: &Path) -> Result<(), String> {
+        let files = [files_in(folder, "trace")?, files_in(folder, "history")?].concat();
+        if files.is_empty() {
+            return Err(format!(
+                "{} has no *.trace and no *.history; name files of --trace-file",
+                folder.display()
+            ));
+        }
+        files.iter().try_for_each(|file| self.add(file))
     }
 
     fn add(&mut self, path: &Path) -> Result<(), String> {

@@ -85,6 +85,15 @@ impl Report {
         }
     }
 
+    /// The time of the earliest known cause: the fault that began at `fault_ns`, or an event that the violation
+    /// names. Without a fault, the other operations on the same keys count too.
+    pub(crate) fn cause_ns(&self, fault_ns: Option<u64>) -> u64 {
+        let counts = |line: &&Line| {
+            line.reason == Reason::Subject || line.reason == Reason::Context && fault_ns.is_none()
+        };
+        self.lines.iter().filter(counts).map(|line| line.time_ns).chain(fault_ns).min().unwrap_or(0)
+    }
+
     /// Tells of the faults, the leaders, and the calls of the clients for which `is_told` holds.
     pub(crate) fn without_violation(recording: &Recording, headline: &str, is_told: fn(u64) -> bool) -> Self {
         let mut subject = Subject::default();

@@ -12,8 +12,8 @@ use super::entry::Entry;
 use super::failure;
 use super::process::SeedProcess;
 use super::verdict::{GOOD, INVARIANT, Verdict};
-use crate::build_info;
 use crate::scenario_files::{self, ScenarioFile};
+use crate::{build_info, files};
 
 /// The seeds in which a script must hit its bug. A good script hits it in most of them.
 const SEEDS: RangeInclusive<u64> = 0..=7;
@@ -55,14 +55,7 @@ impl Case {
         let Some(entry) = &self.plan else {
             return SeedProcess::start(&self.scenario, seed, mutant, &[])?.wait();
         };
-        // A plan that is compiled in has no file.
-        let path = self.plan_file(seed)?;
-        entry.write(&path)?;
-        entry.start(&path, mutant)?.wait()
-    }
-
-    fn plan_file(&self, seed: u64) -> Result<PathBuf, String> {
-        Ok(failure::folder(&self.scenario, seed)?.join("corpus.json"))
+        entry.start(mutant, &[])?.wait()
     }
 
     /// Runs seeds with and without the mutant until one fails as expected. All must pass without it.
@@ -96,12 +89,14 @@ impl Case {
 
     fn describe(&self, refutation: &Refutation) -> Result<String, String> {
         let Refutation { reason, verdict, mutant } = refutation;
-        let replay = match self.plan {
-            Some(_) => {
-                let replay = failure::replay_file_command(&self.plan_file(verdict.seed)?);
-                mutant.map_or(format!("{replay} --no-mutant"), |mutant| {
-                    format!("{replay} --mutant {}", mutant.id())
-                })
+        let replay = match &self.plan {
+            // A plan that is compiled in has no file.
+            Some(entry) => {
+                let entry = Entry { mutant: mutant.map(|mutant| mutant.id().to_owned()), ..entry.clone() };
+                failure::replay_file_command(&failure::save(
+                    &failure::path(&self.scenario, entry.seed),
+                    &entry,
+                )?)
             }
             None => failure::replay_command(&self.scenario, verdict.seed, *mutant),
         };
@@ -136,6 +131,11 @@ pub fn run(mutant: Option<Mutant>, seeds: Option<RangeInclusive<u64>>) -> Result
     if let Some(mutant) = mutant.filter(|_| expected + unexpected == 0) {
         return Err(format!("the corpus has no script for the mutant {}", mutant.id()));
     }
+    if expected + unexpected == 0 {
+        return Err(
+            "scenarios/corpus/ is empty, so nothing was tested; `promote` adds a regression".to_owned()
+        );
+    }
     println!("corpus: {expected} as expected, {unexpected} not");
     Ok(worst)
 }
@@ -164,8 +164,10 @@ pub fn promote(path: &Path, about: Option<String>) -> Result<i32, String> {
         Entry { about: about.unwrap_or(entry.about), build: None, ..entry }.write(&promoted)?;
     } else {
         promoted = free_path(&folder, &file.name, "toml");
-        std::fs::write(&promoted, file.text)
-            .map_err(|error| format!("cannot write {}: {error}", promoted.display()))?;
+        if about.is_some() {
+            eprintln!("warning: --about has no effect on a script; set `about` in {shown}");
+        }
+        files::replace(&promoted, file.text)?;
     }
     println!("written to {}", promoted.display());
     Ok(GOOD)

@@ -69,16 +69,17 @@ impl Coverage {
 
 /// Runs the seeds of each scenario and lists all marks. Fails if many seeds leave out a mark.
 pub fn run(scenarios: &[String], seeds: &RangeInclusive<u64>, options: SweepOptions) -> Result<i32, String> {
-    let mut coverage = Coverage::default();
+    let (mut coverage, mut worst) = (Coverage::default(), GOOD);
     for scenario in scenarios {
         run_seeds(scenario, seeds.clone(), options, |verdict| {
             coverage.add(&verdict);
+            worst = worst.max(super::failure::report_unexpected(&verdict, options.mutant)?);
             Ok(ControlFlow::Continue(()))
         })?;
     }
     let (text, missed) = coverage.report(&declared());
     println!("{text}");
-    Ok(if missed > 0 && coverage.seeds >= MIN_SEEDS { VACUOUS } else { GOOD })
+    Ok(if worst == GOOD && missed > 0 && coverage.seeds >= MIN_SEEDS { VACUOUS } else { worst })
 }
 
 /// A mark in the source.

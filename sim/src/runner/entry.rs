@@ -10,6 +10,7 @@ use sim_workloads::scenario::plan::Plan;
 
 use super::process::SeedProcess;
 use crate::build_info::Build;
+use crate::files;
 use crate::scenario_files::{self, ScenarioFile};
 
 /// A plan with everything else that its run needs.
@@ -58,8 +59,35 @@ impl Entry {
     }
 
     pub fn write(&self, path: &Path) -> Result<(), String> {
-        let text = serde_json::to_string_pretty(self).map_err(|error| error.to_string())?;
-        std::fs::write(path, text + "\n").map_err(|error| format!("cannot write {}: {error}", path.display()))
+        files::replace(path, self.text())
+    }
+
+    /// The content of its file.
+    pub(crate) fn text(&self) -> String {
+        serde_json::to_string_pretty(self).expect("plain data") + "\n"
+    }
+
+    /// Whether the seed alone gives this run. It does not once the plan was fuzzed, shrunk or edited.
+    pub(crate) fn is_drawn(&self) -> bool {
+        self.load_scenario().is_ok_and(|scenario| draw_plan(&scenario, self.seed) == self.plan)
+    }
+
+    /// The run in a message. It names the seed only if that reproduces the run.
+    pub(crate) fn title(&self) -> String {
+        match self.is_drawn() {
+            true => format!("{} seed {}", self.scenario, self.seed),
+            false => format!("a plan of {}", self.scenario),
+        }
+    }
+
+    /// Whether one build would do the same for both.
+    pub(crate) fn is_same_run(&self, other: &Entry) -> bool {
+        (&self.scenario_text, self.seed, &self.mutant, &self.plan)
+            == (&other.scenario_text, other.seed, &other.mutant, &other.plan)
+    }
+
+    pub(crate) fn is_of_this_build(&self) -> bool {
+        self.build.as_ref().is_some_and(|build| build.source_hash == Build::current().source_hash)
     }
 
     pub fn load_scenario(&self) -> Result<Scenario, String> {
@@ -86,8 +114,8 @@ impl Entry {
         }
     }
 
-    /// Starts a process that runs the entry, which is in the file `path`.
-    pub(super) fn start(&self, path: &Path, mutant: Option<Mutant>) -> Result<SeedProcess, String> {
-        SeedProcess::start(&self.scenario, self.seed, mutant, &["--plan", &path.display().to_string()])
+    /// Starts a process that runs the entry. `arguments` are further arguments of `one`.
+    pub(super) fn start(&self, mutant: Option<Mutant>, arguments: &[&str]) -> Result<SeedProcess, String> {
+        SeedProcess::start_plan(&self.scenario, self.seed, self.text(), mutant, arguments)
     }
 }

@@ -1,28 +1,71 @@
 //! Reports of failed seeds: a message, and a folder with everything that is needed to look into it.
+//!
+//! A folder belongs to the failure in its plan's file. Another failure with the same name gets `NAME.2`, and so on.
 
 use std::path::{Path, PathBuf};
 
 use etched::mutants::Mutant;
 
 use super::entry::Entry;
-use super::process::SeedProcess;
-use super::verdict::Verdict;
+use super::process::PRINT_TRACE;
+use super::verdict::{GOOD, VACUOUS, Verdict};
 use crate::build_info::{Build, program, shell_word};
-use crate::scenario_files;
+use crate::{files, scenario_files};
 
 /// The file in a failure's folder that has all of its run.
 pub const PLAN_FILE: &str = "plan.json";
+pub(crate) const SHRUNK_FILE: &str = "shrunk.json";
+pub(crate) const TRACE_FILE: &str = "trace.txt";
 
-fn path(scenario: &str, seed: u64) -> PathBuf {
+/// The name of the folders of one seed: `failures/SCENARIO-SEED`.
+pub(crate) fn path(scenario: &str, seed: u64) -> PathBuf {
     Path::new("failures").join(format!("{}-{seed}", scenario_files::short_name(scenario)))
 }
 
-/// The folder of one run: `failures/SCENARIO-SEED`.
-pub fn folder(scenario: &str, seed: u64) -> Result<PathBuf, String> {
-    let folder = path(scenario, seed);
-    std::fs::create_dir_all(&folder)
-        .map_err(|error| format!("cannot create {}: {error}", folder.display()))?;
-    Ok(folder)
+/// `NAME`, `NAME.2`, `NAME.3` and so on.
+pub(crate) fn numbered(name: &Path) -> impl Iterator<Item = PathBuf> {
+    let further = (2_u32..).map(|number| name.with_added_extension(number.to_string()));
+    std::iter::once(name.to_owned()).chain(further)
+}
+
+/// The plans that a folder has, the original first.
+pub(crate) fn plans(folder: &Path) -> Vec<PathBuf> {
+    [PLAN_FILE, SHRUNK_FILE].iter().map(|name| folder.join(name)).filter(|path| path.exists()).collect()
+}
+
+/// Whether a file has this run. Another build may fail differently in it, so a known message must be the same too.
+fn holds(file: &Path, entry: &Entry) -> bool {
+    Entry::read(file)
+        .is_ok_and(|saved| saved.is_same_run(entry) && (entry.about.is_empty() || entry.about == saved.about))
+}
+
+/// The first folder of this name that belongs to the run, or to none.
+pub(crate) fn folder(name: &Path, entry: &Entry) -> Result<PathBuf, String> {
+    let fits = |folder: &PathBuf| {
+        let plans = plans(folder);
+        plans.is_empty() || plans.iter().any(|file| holds(file, entry))
+    };
+    let folder = numbered(name).find(fits).expect("the numbers do not end");
+    files::create_folder(&folder).map(|()| folder)
+}
+
+/// Saves a failed run in a folder of this name, which it returns.
+pub(crate) fn save(name: &Path, entry: &Entry) -> Result<PathBuf, String> {
+    loop {
+        let folder = folder(name, entry)?;
+        let file = folder.join(PLAN_FILE);
+        if files::create(&file, entry.text())? {
+            // A run that passed may have left its trace here.
+            let _ = std::fs::remove_file(folder.join(TRACE_FILE));
+        } else if holds(&file, entry) {
+            // It names the last build that failed this way.
+            entry.write(&file)?;
+        } else if !holds(&folder.join(SHRUNK_FILE), entry) {
+            // Another process has just taken the folder.
+            continue;
+        }
+        return Ok(folder);
+    }
 }
 
 /// The failure of this seed, if one has left its folder.
@@ -49,29 +92,43 @@ pub fn replay_file_command(path: &Path) -> String {
 /// Prints a failure and writes its folder. With `with_trace` the seed runs again to write its trace.
 pub fn report(verdict: &Verdict, mutant: Option<Mutant>, with_trace: bool) -> Result<(), String> {
     let Verdict { scenario, seed, checker, message, .. } = verdict;
-    let folder = folder(scenario, *seed)?;
     let replay = replay_command(scenario, *seed, mutant) + " --trace";
+    let describe = command(&format!("describe {checker}"), None);
+    // First, so that neither a full disk nor an interruption hides it.
+    eprintln!("{scenario} seed {seed} failed: {checker}: {message}\n  {replay}\n  {describe}");
     let entry = Entry { about: message.clone(), ..Entry::draw(scenario, *seed, mutant)? };
-    entry.write(&folder.join(PLAN_FILE))?;
+    let folder = save(&path(scenario, *seed), &entry)?;
+    eprintln!("  folder {}", folder.display());
     let contents = [
-        ("scenario.toml", entry.scenario_text.unwrap_or_default()),
+        ("scenario.toml", entry.scenario_text.clone().unwrap_or_default()),
         ("verdict.json", serde_json::to_string_pretty(verdict).unwrap_or_default()),
         ("commit", Build::current().commit),
         ("replay", replay_file_command(&folder) + " --trace"),
     ];
     for (name, content) in contents {
-        let path = folder.join(name);
-        std::fs::write(&path, content + "\n")
-            .map_err(|error| format!("cannot write {}: {error}", path.display()))?;
+        files::replace(&folder.join(name), content + "\n")?;
     }
     if with_trace {
-        let trace = folder.join("trace.txt").display().to_string();
-        SeedProcess::start(scenario, *seed, mutant, &["--trace-file", &trace])?.wait()?;
+        let (_, trace) = entry.start(mutant, &PRINT_TRACE)?.wait_with_text()?;
+        files::replace(&folder.join(TRACE_FILE), trace)?;
     }
-    let describe = command(&format!("describe {checker}"), None);
-    eprintln!(
-        "{scenario} seed {seed} failed: {checker}: {message}\n  {replay}\n  {describe}\n  folder {}",
-        folder.display()
-    );
     Ok(())
+}
+
+/// For commands that run seeds for another purpose: reports a failure that neither a mutant nor the scenario
+/// accounts for. Returns its exit code.
+pub(crate) fn report_unexpected(verdict: &Verdict, mutant: Option<Mutant>) -> Result<i32, String> {
+    if verdict.is_good() || mutant.is_some() {
+        return Ok(GOOD);
+    }
+    match scenario_files::load(&verdict.scenario)?.expected_failure {
+        Some(expected) if expected.invariants.contains(&verdict.checker) => Ok(GOOD),
+        _ => report(verdict, None, false).map(|()| verdict.code),
+    }
+}
+
+/// Says that a command has run no seed. Returns its exit code.
+pub(crate) fn nothing_ran() -> i32 {
+    eprintln!("no seed has run, so nothing was tested; allow more time or more seeds");
+    VACUOUS
 }

@@ -3,8 +3,6 @@
 use std::path::Path;
 use std::time::Duration;
 
-use sim_world::RealDeadline;
-
 use super::verdict::GOOD;
 use super::{SweepOptions, sweep};
 use crate::build_info::Build;
@@ -18,6 +16,7 @@ const SEEDS_PER_COMMIT: u64 = 10_000;
 pub fn run(
     revision: Option<&str>,
     limit: Duration,
+    stop: sweep::Stop,
     is_strict: bool,
     options: SweepOptions,
 ) -> Result<i32, String> {
@@ -29,10 +28,14 @@ pub fn run(
     };
     let first = first_seed(&commit)?;
     println!("commit {commit}: seeds from {first}, for {} seconds", limit.as_secs());
-    let deadline = RealDeadline::after(limit);
-    let seeds = (first..first + SEEDS_PER_COMMIT).take_while(|_| !deadline.has_passed());
-    let code = sweep::run(&["everything".to_owned()], seeds, sweep::Stop::default(), options)?;
-    Ok(if is_strict { code } else { GOOD })
+    let seeds = first..first + SEEDS_PER_COMMIT;
+    let code = sweep::run(&["everything".to_owned()], seeds, stop, Some(limit), options)?;
+    let had_no_time = limit.is_zero() || stop.cpu_seconds == Some(0);
+    if code == GOOD || is_strict || had_no_time {
+        return Ok(code);
+    }
+    eprintln!("warning: the sweep failed, but fresh exits with {code} only if you pass --strict");
+    Ok(GOOD)
 }
 
 fn first_seed(commit: &str) -> Result<u64, String> {

@@ -2,7 +2,9 @@
 //! other file is a command of `cargo sim`.
 
 mod availability;
+pub(crate) mod budget;
 pub(crate) mod campaign;
+pub(crate) mod child;
 pub(crate) mod corpus;
 pub(crate) mod coverage;
 pub(crate) mod describe;
@@ -16,6 +18,7 @@ pub(crate) mod fresh;
 pub(crate) mod fuzz;
 mod inspections;
 pub(crate) mod mutants;
+pub(crate) mod one;
 mod outcomes;
 mod probe;
 mod process;

@@ -3,17 +3,21 @@
 
 use std::collections::VecDeque;
 use std::ops::ControlFlow;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Output};
 
 use etched::mutants::Mutant;
 use sim_world::SIMULATOR_PANIC;
 
 use super::SweepOptions;
+use super::child::{self, Child};
 use super::progress::Progress;
 use super::verdict::{COMMAND_ERROR, PANIC, Verdict};
 use crate::scenario_files;
 
-/// A process that runs one seed with the hidden command `one`.
+/// The arguments with which a process prints its trace, for [`SeedProcess::wait_with_text`].
+pub(crate) const PRINT_TRACE: [&str; 2] = ["--trace-file", "/dev/stdout"];
+
+/// A process that runs one seed with the hidden command `one`. Dropping it kills it.
 pub struct SeedProcess {
     scenario: String,
     seed: u64,
@@ -29,7 +33,20 @@ impl SeedProcess {
         arguments: &[&str],
     ) -> Result<Self, String> {
         let command = command(scenario, seed, mutant, arguments)?;
-        SeedProcess::spawn(scenario, seed, command)
+        SeedProcess::spawn(scenario, seed, command, String::new())
+    }
+
+    /// As [`SeedProcess::start`], with the text of a plan's file instead of the plan that the seed draws.
+    pub(crate) fn start_plan(
+        scenario: &str,
+        seed: u64,
+        plan: String,
+        mutant: Option<Mutant>,
+        arguments: &[&str],
+    ) -> Result<Self, String> {
+        let mut command = command(scenario, seed, mutant, arguments)?;
+        command.args(["--plan", "-"]);
+        SeedProcess::spawn(scenario, seed, command, plan)
     }
 
     /// As [`SeedProcess::start`], but what a run must not depend on is different: addresses, hash keys,
@@ -47,49 +64,47 @@ impl SeedProcess {
         command.args(["--disturbance", &seed.to_string()]).env_clear().current_dir(std::env::temp_dir());
         command.envs([("LANG", "tr_TR.UTF-8"), ("LC_ALL", "tr_TR.UTF-8"), ("TZ", "Pacific/Chatham")]);
         command.env("FILLER", "x".repeat(1 + seed as usize % 5000));
-        SeedProcess::spawn(scenario, seed, command)
+        SeedProcess::spawn(scenario, seed, command, String::new())
     }
 
-    fn spawn(scenario: &str, seed: u64, mut command: Command) -> Result<Self, String> {
-        let child = command
-            .stdin(Stdio::null())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()
+    fn spawn(scenario: &str, seed: u64, command: Command, input: String) -> Result<Self, String> {
+        let child = Child::start(command, input)
             .map_err(|error| format!("cannot start a process for seed {seed}: {error}"))?;
         Ok(SeedProcess { scenario: scenario.to_string(), seed, child })
-    }
-
-    /// Ends the process without a verdict.
-    pub fn stop(mut self) -> Result<(), String> {
-        self.child.kill().and_then(|()| self.child.wait()).map_err(|error| error.to_string())?;
-        Ok(())
     }
 
     /// Waits for the verdict. A process that ends without one has panicked, unless it reports an error of the
     /// command, such as an unreadable scenario.
     pub fn wait(self) -> Result<Verdict, String> {
-        let output = self.child.wait_with_output().map_err(|error| error.to_string())?;
-        let text = String::from_utf8_lossy(&output.stdout);
-        let verdict: Option<Verdict> = text.lines().last().and_then(|line| serde_json::from_str(line).ok());
-        if verdict.is_none() && output.status.code() == Some(COMMAND_ERROR) {
+        self.wait_with_text().map(|(verdict, _)| verdict)
+    }
+
+    /// Also returns what the process printed before its verdict.
+    pub(crate) fn wait_with_text(self) -> Result<(Verdict, String), String> {
+        let SeedProcess { scenario, seed, child } = self;
+        let output = child.wait().map_err(|error| format!("a run of {scenario} has no verdict: {error}"))?;
+        let mut text = String::from_utf8_lossy(&output.stdout).into_owned();
+        let last_line = text.trim_end().rfind('\n').map_or(0, |at| at + 1);
+        if let Ok(verdict) = serde_json::from_str::<Verdict>(&text[last_line..]) {
+            text.truncate(last_line);
+            return Ok((verdict.checked()?, text));
+        }
+        if output.status.code() == Some(COMMAND_ERROR) {
             return Err(String::from_utf8_lossy(&output.stderr).trim().to_string());
         }
-        let verdict = verdict.unwrap_or_else(|| {
-            let errors = String::from_utf8_lossy(&output.stderr);
-            let report = errors.split_once(SIMULATOR_PANIC).map_or(&*errors, |(_, report)| report);
-            let lines = report.lines().map(str::trim).filter(|line| !line.is_empty());
-            let lines: Vec<&str> = lines.take_while(|line| !line.starts_with("Replay")).take(6).collect();
-            Verdict {
-                scenario: self.scenario,
-                seed: self.seed,
-                code: PANIC,
-                checker: "cluster:no-panic".to_string(),
-                message: format!("{SIMULATOR_PANIC}{}", lines.join(" | ")),
-                ..Verdict::default()
-            }
-        });
-        verdict.checked()
+        let (checker, message) = ("cluster:no-panic".to_owned(), panic_message(&output));
+        Ok((Verdict { scenario, seed, code: PANIC, checker, message, ..Verdict::default() }, text))
+    }
+}
+
+fn panic_message(output: &Output) -> String {
+    let errors = String::from_utf8_lossy(&output.stderr);
+    let report = errors.split_once(SIMULATOR_PANIC).map_or(&*errors, |(_, report)| report);
+    let lines = report.lines().map(str::trim).filter(|line| !line.is_empty());
+    let lines: Vec<&str> = lines.take_while(|line| !line.starts_with("Replay")).take(6).collect();
+    match lines.is_empty() {
+        true => format!("the run ends with {}; it may have run out of memory", output.status),
+        false => format!("{SIMULATOR_PANIC}{}", lines.join(" | ")),
     }
 }
 
@@ -100,11 +115,8 @@ pub fn children_cpu_ms() -> u64 {
 
 /// The command that runs one seed.
 fn command(scenario: &str, seed: u64, mutant: Option<Mutant>, arguments: &[&str]) -> Result<Command, String> {
-    let program = std::env::current_exe().map_err(|error| error.to_string())?;
-    let mut command = Command::new(program);
+    let mut command = child::command()?;
     command.args(["one", scenario, &seed.to_string()]).args(arguments);
-    // The allocator keeps freed memory, because a process lives for about a second.
-    command.env("MIMALLOC_PURGE_DELAY", "-1");
     if let Some(mutant) = mutant {
         command.args(["--mutant", mutant.id()]);
     }
@@ -152,7 +164,7 @@ pub fn run_all<'a>(
         done += 1;
         failed += u64::from(!verdict.is_good());
         if judge(verdict)?.is_break() {
-            return running.into_iter().try_for_each(SeedProcess::stop);
+            return Ok(());
         }
     }
 }

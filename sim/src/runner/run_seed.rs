@@ -68,7 +68,9 @@ pub fn run(name: &str, scenario: &Scenario, seed: u64, options: RunOptions) -> V
     // Clients write small values, which would otherwise never leave memory.
     let inline_bytes = RandomStream::new(seed, "plan.inline", 0, 0, 0).pick(&[1, 1, 8, 64, 512]).copied();
     etched::types::set_inline_bytes(inline_bytes.unwrap_or(1));
-    set_replay_command(replay_command(name, seed, options.mutant));
+    if options.plan.is_none() {
+        set_replay_command(replay_command(name, seed, options.mutant));
+    }
     let (plan, options) = (&options.plan.clone().unwrap_or_else(|| draw_plan(scenario, seed)), &options);
     let Some(runbook) = RandomStream::new(seed, "plan.runbook", 0, 0, 0).pick(&scenario.runbooks) else {
         return run_era(name, scenario, seed, options, plan, Era::Whole).0;

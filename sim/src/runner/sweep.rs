@@ -1,9 +1,11 @@
 //! `cargo sim run`: runs seeds of scenarios and sums their verdicts up.
 
 use std::ops::ControlFlow;
+use std::time::Duration;
 
 use sim_workloads::scenario::{ExpectedFailure, Scenario};
 
+use super::budget::Budget;
 use super::process::{children_cpu_ms, known_length, run_all};
 use super::summary::{Summary, is_expected};
 use super::verdict::{GOOD, VACUOUS};
@@ -27,6 +29,7 @@ pub fn run(
     names: &[String],
     seeds: impl Iterator<Item = u64>,
     stop: Stop,
+    limit: Option<Duration>,
     options: SweepOptions,
 ) -> Result<i32, String> {
     let scenarios = names.iter().map(|name| scenario_files::load(name)).collect::<Result<Vec<_>, _>>()?;
@@ -36,13 +39,10 @@ pub fn run(
     let sweep = |scenario| Sweep { scenario, options, summary: Summary::default(), worst: GOOD, cpu_ms: 0 };
     let mut sweeps: Vec<Sweep<'_>> = scenarios.iter().map(sweep).collect();
     let total = known_length(&seeds).and_then(|seeds| seeds.checked_mul(names.len()));
-    // `cargo run` passes on the time of the compiler.
-    let cpu_at_start = children_cpu_ms();
+    let budget = Budget::new(limit, stop.cpu_seconds);
     let runs = seeds.flat_map(|seed| names.iter().map(move |name| (name.as_str(), seed)));
-    let runs = runs.take_while(|_| {
-        stop.cpu_seconds.is_none_or(|limit| (children_cpu_ms() - cpu_at_start) / 1000 < limit)
-    });
-    let (mut done, mut cpu_before) = (0, cpu_at_start);
+    let runs = runs.take_while(|_| !budget.is_spent());
+    let (mut done, mut cpu_before) = (0, children_cpu_ms());
     run_all(runs, total, options, |verdict| {
         let sweep = &mut sweeps[done % names.len()];
         sweep.cpu_ms += children_cpu_ms() - cpu_before;
@@ -64,6 +64,13 @@ pub fn run(
     if names.len() > 1 && !options.json {
         println!("total: {done} seeds, {failed} failed, {cpu_seconds:.1} CPU seconds");
     }
+    if done == 0 {
+        return Ok(failure::nothing_ran());
+    }
+    if worst_failure.is_none() && done < names.len() {
+        eprintln!("the time ended before any seed of {} had run; allow more", names[done..].join(", "));
+        return Ok(VACUOUS);
+    }
     Ok(worst_failure.unwrap_or(worst))
 }
 
@@ -79,16 +86,14 @@ struct Sweep<'a> {
 impl Sweep<'_> {
     fn add(&mut self, verdict: &Verdict) -> Result<(), String> {
         self.summary.add(self.scenario, verdict);
-        if self.options.json {
-            println!("{}", serde_json::to_string(verdict).map_err(|error| error.to_string())?);
-        }
-        if !verdict.is_good() {
-            if is_expected(self.scenario, verdict) {
-                return Ok(());
-            }
+        if !verdict.is_good() && !is_expected(self.scenario, verdict) {
             self.worst = self.worst.max(verdict.code);
             let with_trace = self.summary.failures() <= TRACED_FAILURES;
             failure::report(verdict, self.options.mutant, with_trace)?;
+        }
+        // Last, because a closed pipe ends the command.
+        if self.options.json {
+            println!("{}", serde_json::to_string(verdict).map_err(|error| error.to_string())?);
         }
         Ok(())
     }

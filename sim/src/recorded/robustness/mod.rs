@@ -36,6 +36,12 @@ pub fn judge(folder: &Path, timeline: Timeline) -> Result<Option<Violation>, Str
     let clients = clients?;
     let operations: usize = clients.iter().map(|client| client.operations.len()).sum();
     let watches: usize = clients.iter().map(|client| client.watches.len()).sum();
+    if operations + watches == 0 {
+        return Err(format!(
+            "{} has no request and no watch, so there is nothing to check",
+            folder.display()
+        ));
+    }
     match Replay::new(&clients, timeline).run() {
         Err(violation) => Ok(Some(violation)),
         Ok(revision) => {

@@ -38,6 +38,8 @@ const SCRIPTS: [&str; 9] = [
 pub struct RunTitle {
     pub scenario: String,
     pub seed: u64,
+    /// Whether the seed alone would give another run.
+    pub hides_seed: bool,
     pub mutant: Option<String>,
     /// The command that repeats the run.
     pub command: String,
@@ -72,6 +74,8 @@ struct Data<'a> {
     /// What must hold, and where that is described.
     rule: Option<(&'a str, &'a str)>,
     active_faults: &'a [String],
+    /// Time of the earliest known cause. The page opens on what lies between it and the end.
+    cause: u64,
     /// Time of the violation, or else of the end of the picture.
     end: u64,
     /// The member or the client at which the check fired.
@@ -117,7 +121,8 @@ pub fn page(recording: &Recording, report: &Report, run: &RunTitle) -> String {
     let data = serde_json::to_string(&data(recording, report, run)).unwrap_or_default();
     // No text may end the element that holds the data.
     let data = data.replace('<', "\\u003c");
-    let title = format!("{} · {} seed {}", report.headline, run.scenario, run.seed);
+    let seed = if run.hides_seed { String::new() } else { format!(" seed {}", run.seed) };
+    let title = format!("{} · {}{seed}", report.headline, run.scenario);
     let title = title.replace('&', "&amp;").replace('<', "&lt;").replace('{', "&#123;");
     let (css, script) = (STYLES.concat(), SCRIPTS.concat());
     let parts = [("{{title}}", title.as_str()), ("{{css}}", &css), ("{{script}}", &script)];
@@ -139,6 +144,11 @@ fn data<'a>(recording: &Recording, report: &'a Report, run: &'a RunTitle) -> Dat
         NeededFault::Fault { at_ms, fault, passing } => (position(recording, *at_ms, fault), Some(passing)),
         _ => (None, None),
     };
+    let failing = Picture::new(recording, &names);
+    let suspect = match needed_fault {
+        Some(position) => failing.faults.get(position),
+        None => failing.faults.last().filter(|_| run.needed_fault != NeededFault::None),
+    };
     Data {
         run,
         checker: report.checker.as_deref(),
@@ -146,6 +156,7 @@ fn data<'a>(recording: &Recording, report: &'a Report, run: &'a RunTitle) -> Dat
         message: &report.message,
         rule: report.rule.as_ref().map(|rule| rule.split_once('\n').unwrap_or((rule, ""))),
         active_faults: &report.active_faults,
+        cause: report.cause_ns(suspect.map(|(begin_ns, ..)| *begin_ns)),
         end: report.end_ns,
         place: node(
             &report.checker.as_ref().and(recording.events.back()).and_then(|(_, event)| event.place()),
@@ -153,7 +164,7 @@ fn data<'a>(recording: &Recording, report: &'a Report, run: &'a RunTitle) -> Dat
         story: report.lines.iter().map(story_row).collect(),
         needed_fault,
         needs_no_fault: run.needed_fault == NeededFault::None,
-        failing: Picture::new(recording, &names),
+        failing,
         passing,
     }
 }

@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
-use super::part::{Failure, Part, read_all, replace};
+use super::part::{Failure, Part, read_all};
+use crate::build_info::shell_word;
+use crate::files;
 use crate::runner::coverage::Coverage;
 use crate::runner::entry::Entry;
 use crate::runner::summary::Summary;
@@ -26,7 +28,7 @@ pub(super) fn write(folder: &Path) -> Result<PathBuf, String> {
         ));
     }
     let path = folder.join("summary.md");
-    replace(&path, &text(folder, &parts)?)?;
+    files::replace(&path, &text(folder, &parts)?)?;
     Ok(path)
 }
 
@@ -48,7 +50,7 @@ fn text(folder: &Path, parts: &[Part]) -> Result<String, String> {
         parts.len(),
     );
     for (checker, failures) in by_checker(&failures) {
-        text += &failed_check(folder, checker, &failures)?;
+        text += &failed_check(folder, checker, &failures, parts[0].mutant.as_deref())?;
     }
     text += "\n## Scenarios\n\n| scenario | seeds | simulated | failed |\n|---|---|---|---|\n";
     for (name, it) in &scenarios {
@@ -66,21 +68,27 @@ fn by_checker<'a>(failures: &[&'a Failure]) -> BTreeMap<&'a str, Vec<&'a Failure
 }
 
 /// The section of a check that has failed.
-fn failed_check(folder: &Path, checker: &str, failures: &[&Failure]) -> Result<String, String> {
+fn failed_check(
+    folder: &Path,
+    checker: &str,
+    failures: &[&Failure],
+    mutant: Option<&str>,
+) -> Result<String, String> {
     let mut text = format!("\n## {checker}: {} seeds failed\n\n", failures.len());
     let first = failures.iter().find(|failure| failure.shrunk.is_some()).or(failures.first());
     let Some(Failure { scenario, seed, message, shrunk, .. }) = first else { return Ok(text) };
-    let run = match shrunk {
-        Some(shrunk) => folder.join(shrunk).display().to_string(),
-        None => format!("{seed} {scenario}"),
+    let run = match (shrunk, mutant) {
+        (Some(shrunk), _) => shell_word(folder.join(shrunk).display()),
+        (None, Some(id)) => format!("{seed} {} --mutant {id}", shell_word(scenario)),
+        (None, None) => format!("{seed} {}", shell_word(scenario)),
     };
     let _ = write!(
         text,
         "{message}\n\n```sh\n{} explain {run} --html failure.html\n```\n",
         crate::build_info::program()
     );
-    if shrunk.is_some() {
-        let plan = Entry::read(Path::new(&run))?.plan;
+    if let Some(shrunk) = shrunk {
+        let plan = Entry::read(&folder.join(shrunk))?.plan;
         let _ = writeln!(text, "\nThe smallest plan that fails has {} faults:\n", plan.faults.len());
         for timed in &plan.faults {
             let _ = writeln!(text, "- after {} ms for {} ms: {}", timed.at_ms, timed.for_ms, timed.fault);

@@ -4,23 +4,34 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
+use etched::mutants::Mutant;
 use serde::{Deserialize, Serialize};
+use sim_world::rng::label_hash;
 
 use super::CampaignOptions;
+use crate::build_info::Build;
 use crate::runner::summary::Summary;
-use crate::scenario_files;
+use crate::{files, scenario_files};
 
 /// A part of a campaign.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Part {
     /// Results of different commits are not summed up.
     pub commit: String,
+    /// Covers the code and the scenarios' texts, committed or not.
+    #[serde(default)]
+    hash: u64,
+    #[serde(default)]
+    pub mutant: Option<String>,
     scenarios: Vec<String>,
     seeds: RangeInclusive<u64>,
     /// Which part it is, and the number of parts.
     pub part: (u64, u64),
     /// Batches that have run.
-    pub batches: u64,
+    batches: u64,
+    /// Seeds of the next batch that have run.
+    #[serde(default)]
+    begun: u64,
     /// Results by scenario.
     pub summaries: BTreeMap<String, Summary>,
     pub failures: Vec<Failure>,
@@ -40,7 +51,12 @@ pub(super) struct Failure {
 
 impl Part {
     /// Continues the part whose file is in `folder`, or begins it.
-    pub fn open(folder: &Path, commit: &str, options: &CampaignOptions) -> Result<Part, String> {
+    pub fn open(
+        folder: &Path,
+        build: &Build,
+        mutant: Option<Mutant>,
+        options: &CampaignOptions,
+    ) -> Result<Part, String> {
         let (number, parts) = options.part;
         let path = path(folder, options.part);
         let known = path.exists().then(|| read(&path)).transpose()?;
@@ -49,35 +65,68 @@ impl Part {
             (Some(known), true) => known.scenarios.clone(),
             (None, true) => scenario_files::all()?.into_iter().map(|file| file.name).collect(),
         };
+        let mut inputs = build.source_hash.clone();
         for scenario in &scenarios {
-            scenario_files::load(scenario)?;
+            let file = scenario_files::find(scenario)?;
+            file.read()?;
+            inputs += &file.text;
         }
         let new = Part {
-            commit: commit.to_owned(),
+            commit: build.commit.clone(),
+            hash: label_hash(&inputs),
+            mutant: mutant.map(|mutant| mutant.id().to_owned()),
             scenarios,
             seeds: options.seeds.clone(),
             part: (number, parts),
             batches: 0,
+            begun: 0,
             summaries: BTreeMap::new(),
             failures: Vec::new(),
         };
-        match known {
-            None => Ok(new),
-            Some(known) if known.settings() == new.settings() => Ok(known),
-            Some(known) => Err(format!(
-                "{} belongs to a campaign of commit {} with other seeds or scenarios; go on with the same, or give \
-                 another folder",
-                path.display(),
-                known.commit
+        let others = if folder.is_dir() { read_all(folder)? } else { Vec::new() };
+        match others.iter().find_map(|other| new.difference(other)) {
+            None => Ok(known.unwrap_or(new)),
+            Some(difference) => Err(format!(
+                "{} has a campaign with {difference}; go on with the same, or give another folder",
+                folder.display()
             )),
         }
     }
 
-    fn settings(&self) -> (&str, &[String], &RangeInclusive<u64>) {
-        (&self.commit, &self.scenarios, &self.seeds)
+    /// What keeps the results of a saved part from counting for this one.
+    fn difference(&self, saved: &Part) -> Option<String> {
+        let (is_own, Part { commit, mutant, seeds, scenarios, .. }) = (self.part == saved.part, saved);
+        let differences = [
+            (self.commit != *commit, format!("commit {commit}")),
+            (
+                self.mutant != *mutant,
+                mutant.as_ref().map_or("no mutant".to_owned(), |id| format!("--mutant {id}")),
+            ),
+            (is_own && self.seeds != *seeds, format!("--seeds {}..{}", seeds.start(), seeds.end())),
+            (is_own && self.scenarios != *scenarios, format!("the scenarios {}", scenarios.join(" "))),
+            (is_own && self.hash != saved.hash, "code or scenario files that have changed since".to_owned()),
+        ];
+        differences.into_iter().find_map(|(differs, text)| differs.then_some(text))
     }
 
-    /// The scenario and the seeds of the next batch; `None` at the end.
+    /// The name of the file for a seed's minimal plan.
+    pub fn plan_name(&self, scenario: &str, seed: u64) -> String {
+        let name = scenario_files::short_name(scenario);
+        match self.scenarios.iter().filter(|other| scenario_files::short_name(other) == name).count() {
+            1 => format!("{name}-{seed}.json"),
+            _ => format!("{name}-{:08x}-{seed}.json", label_hash(scenario) as u32),
+        }
+    }
+
+    /// Counts the first seed of the next batch as done.
+    pub fn advance(&mut self, size: u64) {
+        match self.next_batch(size) {
+            Some((_, seeds)) if seeds.start() < seeds.end() => self.begun += 1,
+            _ => (self.batches, self.begun) = (self.batches + 1, 0),
+        }
+    }
+
+    /// The scenario and the remaining seeds of the next batch; `None` at the end.
     pub fn next_batch(&self, size: u64) -> Option<(String, RangeInclusive<u64>)> {
         let (number, parts) = self.part;
         let batch = self.batches.checked_mul(parts)?.checked_add(number)?;
@@ -85,7 +134,7 @@ impl Part {
         let first = (batch / scenarios).checked_mul(size)?.checked_add(*self.seeds.start())?;
         let last = first.saturating_add(size - 1).min(*self.seeds.end());
         let scenario = self.scenarios.get((batch % scenarios) as usize)?;
-        (first <= last).then(|| (scenario.clone(), first..=last))
+        (first <= last).then(|| (scenario.clone(), first + self.begun..=last))
     }
 
     pub fn seeds_done(&self) -> u64 {
@@ -95,7 +144,7 @@ impl Part {
     /// Replaces the part's file as a whole.
     pub fn write(&self, folder: &Path) -> Result<(), String> {
         let content = serde_json::to_string(self).map_err(|error| error.to_string())?;
-        replace(&path(folder, self.part), &content)
+        files::replace(&path(folder, self.part), &content)
     }
 }
 
@@ -114,14 +163,11 @@ fn read(path: &Path) -> Result<Part, String> {
 pub(super) fn read_all(folder: &Path) -> Result<Vec<Part>, String> {
     let files = scenario_files::files_in(folder, "json")?;
     let name = |path: &Path| path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-    files.iter().filter(|path| name(path).starts_with("part-")).map(|path| read(path)).collect()
-}
-
-/// Writes a file under another name first, so that a reader never sees a half.
-pub(super) fn replace(path: &Path, content: &str) -> Result<(), String> {
-    let next = path.with_extension("next");
-    let written = std::fs::write(&next, content).and_then(|()| std::fs::rename(&next, path));
-    written.map_err(|error| format!("cannot write {}: {error}", path.display()))
+    files
+        .iter()
+        .filter(|path| name(path).starts_with("part-") && name(path).contains("-of-"))
+        .map(|path| read(path))
+        .collect()
 }
 
 #[cfg(test)]
@@ -131,6 +177,9 @@ mod tests {
     fn part(number: u64, parts: u64) -> Part {
         Part {
             commit: "c".into(),
+            hash: 0,
+            mutant: None,
+            begun: 0,
             scenarios: vec!["calm".into(), "leases".into(), "members".into()],
             seeds: 10..=119,
             part: (number, parts),
@@ -147,8 +196,8 @@ mod tests {
             for number in 0..parts {
                 let mut part = part(number, parts);
                 while let Some((scenario, seeds)) = part.next_batch(50) {
-                    found.extend(seeds.map(|seed| (scenario.clone(), seed)));
-                    part.batches += 1;
+                    found.push((scenario, *seeds.start()));
+                    part.advance(50);
                 }
             }
             found.sort();
@@ -169,13 +218,17 @@ mod tests {
             part: (0, 1),
             limit: None,
         };
-        let mut part = Part::open(&folder, "c", &options(&["calm"])).expect("new");
-        part.batches = 1;
+        let open = |commit: &str, scenarios: &[&str]| {
+            let build = Build { commit: commit.to_owned(), source_hash: String::new() };
+            Part::open(&folder, &build, None, &options(scenarios))
+        };
+        let mut part = open("c", &["calm"]).expect("new");
+        (0..53).for_each(|_| part.advance(50));
         part.write(&folder).expect("written");
-        let part = Part::open(&folder, "c", &options(&[])).expect("continued");
-        assert_eq!(part.next_batch(50), Some(("calm".to_owned(), 50..=99)));
+        let part = open("c", &[]).expect("continued");
+        assert_eq!(part.next_batch(50), Some(("calm".to_owned(), 53..=99)));
         for (commit, scenarios) in [("d", &["calm"][..]), ("c", &["leases"]), ("c", &["clam"])] {
-            assert!(Part::open(&folder, commit, &options(scenarios)).is_err(), "{commit} {scenarios:?}");
+            assert!(open(commit, scenarios).is_err(), "{commit} {scenarios:?}");
         }
         assert_eq!(read_all(&folder).expect("readable").len(), 1);
         std::fs::remove_dir_all(&folder).expect("removed");

@@ -7,25 +7,26 @@ use std::io::{self, Write};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 
-use etched::mutants::Mutant;
 use sim_workloads::timeline::{SCRIPT_CLIENT, Timeline};
 use sim_world::{SIMULATOR_PANIC, panic_text, watchdog};
 
 use self::needed_fault::Trials;
+use super::budget::Budget;
 use super::entry::Entry;
 use super::failure;
 use super::run_seed::{self, RunOptions};
 use super::verdict::{PANIC, Verdict};
+use crate::files;
 use crate::report::NeededFault;
 use crate::report::Report;
 use crate::report::RunTitle;
 use crate::report::page;
 
-/// Explains a run, which the command line names by `operand`.
-pub fn run(entry: &Entry, operand: &str, html: Option<&Path>) -> Result<i32, String> {
+/// Explains a run, which the command line names by `words`. The budget limits the search for the needed fault.
+pub(crate) fn run(entry: &Entry, words: &str, html: Option<&Path>, budget: Budget) -> Result<i32, String> {
     let Entry { scenario: name, seed, plan, .. } = entry;
     let scenario = entry.load_scenario()?;
-    let mutant = entry.mutant.as_deref().and_then(Mutant::find);
+    let mutant = entry.mutant()?;
     let timeline = if html.is_some() { Timeline::recording_for_page() } else { Timeline::recording() };
     let (plan, recorder) = (Some(plan.clone()), timeline.clone());
     let options = RunOptions { mutant, plan, timeline: recorder, ..RunOptions::default() };
@@ -39,7 +40,8 @@ pub fn run(entry: &Entry, operand: &str, html: Option<&Path>) -> Result<i32, Str
     });
     let verdict = verdict.checked()?;
     let of_mutant = mutant.map_or(String::new(), |mutant| format!(", mutant {}", mutant.id()));
-    let heading = format!("{name} seed {seed}{of_mutant}");
+    let replay = failure::command(&format!("replay {words}"), None);
+    let heading = format!("{}{of_mutant}\n  {replay}", entry.title());
     let mut recording = timeline.take();
     let report = if verdict.is_good() {
         recording.end_with_faults();
@@ -49,20 +51,20 @@ pub fn run(entry: &Entry, operand: &str, html: Option<&Path>) -> Result<i32, Str
     };
     print(&format!("{heading}\n{report}"));
     if let Some(path) = html {
-        let trials = Trials { entry, mutant, end_ns: report.end_ns, page: path };
+        let trials = Trials { entry, mutant, end_ns: report.end_ns, budget };
         let title = RunTitle {
             scenario: name.clone(),
             seed: *seed,
+            hides_seed: !entry.is_drawn(),
             mutant: mutant.map(|mutant| mutant.id().to_string()),
-            command: failure::command(&format!("explain {operand}"), mutant),
+            command: failure::command(&format!("explain {words}"), None),
             needed_fault: if verdict.is_good() {
                 NeededFault::Unknown
             } else {
                 trials.find(&verdict.scripted)?
             },
         };
-        std::fs::write(path, page(&recording, &report, &title))
-            .map_err(|error| format!("cannot write {}: {error}", path.display()))?;
+        files::replace(path, page(&recording, &report, &title))?;
         print(&format!("\npage in {}", path.display()));
     }
     Ok(verdict.code)

@@ -1,15 +1,13 @@
 //! The last fault that a violation needs: without it the same plan passes.
 
-use std::path::{Path, PathBuf};
-
 use etched::mutants::Mutant;
 use serde_json::Value;
 use sim_workloads::faults::TimedFault;
 use sim_workloads::scenario::plan::Plan;
 
 use crate::report::NeededFault;
+use crate::runner::budget::Budget;
 use crate::runner::entry::Entry;
-use crate::runner::process::SeedProcess;
 use crate::runner::verdict::{ScriptedFault, UNFINISHED_SCRIPT};
 
 /// Faults that are left out, one by one, the last one first.
@@ -23,8 +21,7 @@ pub struct Trials<'a> {
     pub mutant: Option<Mutant>,
     /// Time of the violation.
     pub end_ns: u64,
-    /// The page. The files of the trials lie beside it.
-    pub page: &'a Path,
+    pub budget: Budget,
 }
 
 impl Trials<'_> {
@@ -34,14 +31,15 @@ impl Trials<'_> {
         let mut calm = Plan { faults: Vec::new(), ..plan.clone() };
         calm.steps.retain(|planned| planned.step.has_request() || planned.step.name.is_some());
         calm.steps.iter_mut().for_each(|planned| planned.step.fault = None);
-        if self.passes(calm)?.is_none() {
+        if !self.budget.is_spent() && self.passes(calm)?.is_none() {
             return Ok(NeededFault::None);
         }
         let of_steps = scripted.iter().map(|fault| (&fault.timed, Some(fault.step)));
         let mut begun: Vec<_> = plan.faults.iter().map(|timed| (timed, None)).chain(of_steps).collect();
         begun.retain(|(timed, _)| timed.at_ms <= self.end_ns / 1_000_000);
         begun.sort_by_key(|(timed, _)| timed.at_ms);
-        for (timed, step) in begun.into_iter().rev().take(MAX_TRIALS) {
+        for (timed, step) in begun.into_iter().rev().take(MAX_TRIALS).take_while(|_| !self.budget.is_spent())
+        {
             let mut without = plan.clone();
             match without.steps.iter_mut().find(|planned| Some(planned.number) == step) {
                 Some(planned) => planned.step.fault = None,
@@ -59,25 +57,12 @@ impl Trials<'_> {
     /// Returns the picture of the run if it passes.
     fn passes(&self, plan: Plan) -> Result<Option<Value>, String> {
         let mut trial = Entry { plan, ..self.entry.clone() };
-        let (plan, picture) = (self.file("trial.json"), self.file("picture.json"));
         let end_ms = self.end_ns / 1_000_000 + MARGIN_MS;
         trial.plan.end_ms = Some(trial.plan.end_ms.unwrap_or(u64::MAX).min(end_ms));
-        trial.write(&plan)?;
-        let (plan_name, picture_name) = (plan.display().to_string(), picture.display().to_string());
-        let end_ns = self.end_ns.to_string();
-        let arguments = ["--plan", &plan_name, "--picture", &picture_name, "--until-ns", &end_ns];
-        let verdict = SeedProcess::start(&trial.scenario, trial.seed, self.mutant, &arguments)?.wait()?;
-        let text = std::fs::read_to_string(&picture).unwrap_or_default();
-        for file in [plan, picture] {
-            // A run that panics leaves no picture.
-            let _ = std::fs::remove_file(file);
-        }
+        let arguments = ["--picture", "/dev/stdout", "--until-ns", &self.end_ns.to_string()];
+        let (verdict, text) = trial.start(self.mutant, &arguments)?.wait_with_text()?;
         // Later steps may wait for an effect of the fault that was left out.
         let passes = verdict.is_good() || verdict.checker == UNFINISHED_SCRIPT;
         Ok(passes.then(|| serde_json::from_str(&text).unwrap_or_default()))
-    }
-
-    fn file(&self, ending: &str) -> PathBuf {
-        self.page.with_extension(ending)
     }
 }

@@ -97,10 +97,7 @@ impl Corpus {
             scenario_files::short_name(&run.scenario),
             label_hash(&text)
         ));
-        // Other machines must not see half a file.
-        let next = path.with_extension("next");
-        let written = std::fs::write(&next, text).and_then(|()| std::fs::rename(&next, &path));
-        written.map_err(|error| format!("cannot write {}: {error}", path.display()))?;
+        crate::files::replace(&path, text)?;
         self.files.insert(path);
         self.keep(saved);
         Ok(true)

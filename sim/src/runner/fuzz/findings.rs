@@ -1,109 +1,235 @@
 //! The failures of a search, grouped by cause. The first of each cause gets a directory, and is shrunk and explained.
+//!
+//! The failures of earlier searches run again, and count until they pass. No directory is removed or reused.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::io::ErrorKind;
+use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::time::Duration;
 
 use sim_world::rng::label_hash;
 
+use crate::files;
+use crate::runner::budget::Budget;
+use crate::runner::child::{self, Child};
 use crate::runner::entry::Entry;
-use crate::runner::verdict::{GOOD, Verdict};
+use crate::runner::failure::{PLAN_FILE, SHRUNK_FILE};
+use crate::runner::verdict::{GOOD, VACUOUS, Verdict};
 use crate::runner::{SweepOptions, failure, shrink};
 
 /// Words of a message that tell causes apart. Later ones tend to list the members or the data.
 const CAUSE_WORDS: usize = 8;
+/// Written last, so a directory without it is unfinished.
+const EXPLANATION_FILE: &str = "explanation.txt";
+const PAGE_FILE: &str = "page.html";
+/// Ends an explanation that the next search replaces.
+const CUT_SHORT: &str =
+    "The search ran out of time. Run it again to finish shrinking and explaining this failure.";
 
 pub struct Findings {
     folder: PathBuf,
     shrink_limit: Duration,
+    /// That of the whole search.
+    budget: Budget,
     options: SweepOptions,
-    /// The number of failed runs by the name of their cause.
-    counts: BTreeMap<String, u64>,
+    /// By the name of their cause.
+    failures: BTreeMap<String, Finding>,
+    /// The directories of earlier searches.
+    saved: BTreeSet<PathBuf>,
+    /// Whether one of them could not be replayed.
+    has_unknown: bool,
     worst: i32,
 }
 
+struct Finding {
+    /// A plan that fails in this build.
+    file: PathBuf,
+    runs: u64,
+}
+
 impl Findings {
-    pub fn new(folder: PathBuf, shrink_limit: Duration, options: SweepOptions) -> Findings {
-        Findings { folder, shrink_limit, options, counts: BTreeMap::new(), worst: GOOD }
+    /// Replays the failures in `folder`, whatever the budget, and finishes those that an earlier search has not.
+    pub(crate) fn open(
+        folder: PathBuf,
+        shrink_limit: Duration,
+        budget: Budget,
+        options: SweepOptions,
+    ) -> Result<Findings, String> {
+        let saved: BTreeSet<PathBuf> = match std::fs::read_dir(&folder) {
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(BTreeSet::new()),
+            listed => listed.and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect()),
+        }
+        .map_err(|error| format!("cannot read {}: {error}", folder.display()))?;
+        let failures = BTreeMap::new();
+        let mut findings = Findings {
+            folder,
+            shrink_limit,
+            budget,
+            options,
+            failures,
+            saved,
+            has_unknown: false,
+            worst: GOOD,
+        };
+        for folder in findings.saved.clone() {
+            findings.resume(&folder);
+        }
+        Ok(findings)
+    }
+
+    /// A change of the code may turn either plan into another run, so both must pass.
+    fn resume(&mut self, folder: &Path) {
+        let mut errors = Vec::new();
+        for file in failure::plans(folder).into_iter().rev() {
+            match self.replay(&file) {
+                Ok(None) => {}
+                Ok(Some((entry, verdict))) => {
+                    let Verdict { checker, message, .. } = &verdict;
+                    println!("a saved run of {} still fails: {checker}: {message:.400}", entry.scenario);
+                    println!("  {}", failure::replay_file_command(&file));
+                    // Shrinking may have changed the wording, but not the invariant.
+                    let name = folder.file_stem().unwrap_or_default().to_string_lossy().into_owned();
+                    let is_same =
+                        name.rsplit_once('-').is_some_and(|(own, _)| own == checker.replace(':', "-"));
+                    self.count(if is_same { name } else { cause(checker, message) }, &file, &verdict);
+                    if is_same && (!errors.is_empty() || !is_finished(folder, checker)) {
+                        self.finish(entry, verdict, &file);
+                    }
+                    return;
+                }
+                Err(error) => errors.push(error),
+            }
+        }
+        for error in errors {
+            eprintln!("cannot replay the failure in {}; repair or remove it: {error}", folder.display());
+            self.has_unknown = true;
+        }
+    }
+
+    /// Returns the run and its verdict if it still fails. To search without its mutant is to have fixed that bug.
+    fn replay(&self, file: &Path) -> Result<Option<(Entry, Verdict)>, String> {
+        let mut entry = Entry::read(file)?;
+        let disabled = entry.mutant.take_if(|id| self.options.mutant.is_none_or(|mutant| mutant.id() != id));
+        let verdict = entry.start(entry.mutant()?, &[])?.wait()?;
+        if !verdict.is_good() {
+            return Ok(Some((entry, verdict)));
+        }
+        match disabled {
+            Some(id) => println!("{} passes without its mutant {id}", file.display()),
+            None => println!(
+                "{} passes now: its bug is fixed, or the run has changed with the code",
+                file.display()
+            ),
+        }
+        Ok(None)
     }
 
     pub fn is_empty(&self) -> bool {
-        self.counts.is_empty()
+        self.failures.is_empty()
     }
 
-    /// The exit code of the worst failure.
-    pub fn code(&self) -> i32 {
-        self.worst
+    /// The exit code of a search that has made `runs` runs: that of the worst failure.
+    pub fn code(&self, runs: u64) -> i32 {
+        match self.worst {
+            GOOD if self.has_unknown => VACUOUS,
+            GOOD if runs == 0 => failure::nothing_ran(),
+            worst => worst,
+        }
     }
 
     /// Adds run number `run` of the search, which has failed after the search has used `cpu_ms`.
     pub fn add(&mut self, entry: Entry, verdict: &Verdict, run: u64, cpu_ms: u64) -> Result<(), String> {
-        let cause = cause(&verdict.checker, &verdict.message);
-        let folder = self.folder.join(&cause);
-        self.worst = self.worst.max(verdict.code);
-        if *self.counts.entry(cause).and_modify(|count| *count += 1).or_insert(1) > 1 {
+        let Verdict { scenario, checker, message, .. } = verdict;
+        let cause = cause(checker, message);
+        if let Some(known) = self.failures.get_mut(&cause) {
+            known.runs += 1;
             return Ok(());
         }
-        let Verdict { scenario, checker, message, .. } = verdict;
-        println!(
-            "run {run}, after {:.1} CPU seconds: {scenario} failed: {checker}: {message:.400}",
-            cpu_ms as f64 / 1e3
-        );
-        let (entry, path) = (Entry { about: message.clone(), ..entry }, folder.join(failure::PLAN_FILE));
-        let is_own = self.claim(&folder, &entry)?;
-        if is_own {
-            entry.write(&path)?;
-        }
-        println!("  {}", failure::replay_file_command(&path));
-        if is_own && !self.shrink_limit.is_zero() {
-            // A failure that cannot be shrunk still replays, so the search goes on.
-            let explained = shrink::into_folder(entry, &folder, self.shrink_limit, self.options)
-                .and_then(|shrunk| explain(&shrunk));
-            explained.unwrap_or_else(|error| eprintln!("warning: {error}"));
+        let (entry, name) = (Entry { about: message.clone(), ..entry }, self.folder.join(&cause));
+        let shared = self.found_elsewhere(&name, &entry);
+        // A closed pipe must not prevent the saving, nor a full disk the message.
+        let folder = shared.clone().map_or_else(|| failure::save(&name, &entry), Ok);
+        let seconds = cpu_ms as f64 / 1e3;
+        println!("run {run}, after {seconds:.1} CPU seconds: {scenario} failed: {checker}: {message:.400}");
+        let file = folder?.join(PLAN_FILE);
+        println!("  {}", failure::replay_file_command(&file));
+        self.count(cause, &file, verdict);
+        if shared.is_none() {
+            self.finish(entry, verdict.clone(), &file);
         }
         Ok(())
     }
 
-    /// Whether to fill the directory of a cause. Not if a search with this build has done so, here or elsewhere.
-    fn claim(&self, folder: &Path, entry: &Entry) -> Result<bool, String> {
-        let hash = |entry: &Entry| entry.build.as_ref().map(|build| build.source_hash.clone());
-        let failed = |error| format!("cannot create {}: {error}", folder.display());
-        match Entry::read(&folder.join(failure::PLAN_FILE)) {
-            Ok(known) if hash(&known) == hash(entry) && known.mutant == entry.mutant => return Ok(false),
-            Ok(_) => std::fs::remove_dir_all(folder).map_err(failed)?,
-            Err(_) => {}
-        }
-        match std::fs::create_dir_all(folder) {
-            Err(error) if error.kind() != ErrorKind::AlreadyExists => Err(failed(error)),
-            _ => Ok(true),
-        }
+    fn count(&mut self, cause: String, file: &Path, verdict: &Verdict) {
+        self.failures.entry(cause).or_insert_with(|| Finding { file: file.to_owned(), runs: 0 }).runs += 1;
+        self.worst = self.worst.max(verdict.code);
     }
 
-    /// One line for each cause.
+    /// The directory of this name that a concurrent search with the same build has filled.
+    fn found_elsewhere(&self, name: &Path, entry: &Entry) -> Option<PathBuf> {
+        let is_alike = |known: Entry| known.is_of_this_build() && known.mutant == entry.mutant;
+        let mut existing = failure::numbered(name).take_while(|folder| folder.exists());
+        existing.find(|folder| {
+            !self.saved.contains(folder) && Entry::read(&folder.join(PLAN_FILE)).is_ok_and(is_alike)
+        })
+    }
+
+    /// Shrinks and explains the run in `file`.
+    fn finish(&self, entry: Entry, verdict: Verdict, file: &Path) {
+        if self.shrink_limit.is_zero() {
+            return;
+        }
+        let explained = if shrink::is_possible(&verdict.checker) {
+            let (shrunk, budget) = (file.with_file_name(SHRUNK_FILE), self.budget.at_most(self.shrink_limit));
+            shrink::into_file(entry, verdict, &shrunk, budget, self.options.jobs)
+                .and_then(|()| explain(&shrunk, self.budget))
+        } else {
+            explain(file, self.budget)
+        };
+        // The failure still replays, so the search goes on.
+        explained.unwrap_or_else(|error| eprintln!("warning: {error}"));
+    }
+
+    /// For each cause, the number of failed runs and the command that repeats one.
     pub fn list(&self) -> String {
-        let line =
-            |(cause, count): (&String, &u64)| format!("{count:6} in {}\n", self.folder.join(cause).display());
-        self.counts.iter().map(line).collect()
+        let line = |Finding { file, runs }: &Finding| {
+            format!("{runs:6} like: {}\n", failure::replay_file_command(file))
+        };
+        self.failures.values().map(line).collect()
     }
 }
 
 impl fmt::Display for Findings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} failed, {} causes", self.counts.values().sum::<u64>(), self.counts.len())
+        let runs: u64 = self.failures.values().map(|finding| finding.runs).sum();
+        write!(f, "{runs} failed, {} causes", self.failures.len())
     }
 }
 
+fn is_finished(folder: &Path, invariant: &str) -> bool {
+    let explanation = std::fs::read_to_string(folder.join(EXPLANATION_FILE));
+    explanation.is_ok_and(|text| !text.is_empty() && !text.contains(CUT_SHORT))
+        && folder.join(PAGE_FILE).exists()
+        && (folder.join(SHRUNK_FILE).exists() || !shrink::is_possible(invariant))
+}
+
 /// Writes the explanation and the page beside a plan. In a process of its own, because the run may end it.
-fn explain(plan: &Path) -> Result<(), String> {
-    let (text, page) = (plan.with_file_name("explanation.txt"), plan.with_file_name("page.html"));
-    let output = std::env::current_exe()
-        .and_then(|program| Command::new(program).arg("explain").arg(plan).arg("--html").arg(page).output());
-    let written = output.and_then(|output| std::fs::write(&text, [output.stdout, output.stderr].concat()));
-    written.map_err(|error| format!("cannot write {}: {error}", text.display()))?;
-    println!("  explained in {}", text.display());
+fn explain(plan: &Path, budget: Budget) -> Result<(), String> {
+    let mut command = child::command()?;
+    // The commands that it prints name the program as the user did.
+    command.arg0(std::env::args_os().next().unwrap_or_default());
+    command.arg("explain").arg(plan).arg("--html").arg(plan.with_file_name(PAGE_FILE));
+    if let Some(left) = budget.left() {
+        command.args(["--for", &format!("{}s", left.as_secs_f64().ceil())]);
+    }
+    let output = Child::start(command, String::new()).and_then(Child::wait);
+    let output = output.map_err(|error| format!("cannot explain {}: {error}", plan.display()))?;
+    let note = if budget.is_spent() { format!("\n{CUT_SHORT}") } else { String::new() };
+    let path = plan.with_file_name(EXPLANATION_FILE);
+    files::replace(&path, [&output.stdout, &output.stderr, note.as_bytes()].concat())?;
+    println!("  explained in {}{note}", path.display());
     Ok(())
 }
 

@@ -10,16 +10,15 @@ mod mutate;
 mod search;
 
 use std::collections::VecDeque;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
-
-use sim_world::RealDeadline;
 
 use self::corpus::Corpus;
 use self::findings::Findings;
-use self::search::{Candidate, Search};
+use self::search::Search;
 use super::SweepOptions;
-use super::process::{SeedProcess, children_cpu_ms};
+use super::budget::Budget;
+use super::process::children_cpu_ms;
 use super::progress::Progress;
 use super::sweep::Stop;
 
@@ -36,35 +35,42 @@ pub struct FuzzOptions {
     pub limit: Option<Duration>,
     /// Time to shrink each failure. Without any, failures are not explained either.
     pub shrink_limit: Duration,
+    /// The code to spend the time on: `PATH`, `PATH:LINE` or `PATH:FIRST-LAST`.
+    pub focus: Vec<String>,
+    /// The same for the lines that have changed since this commit.
+    pub since: Option<String>,
+    /// Whether to ignore the built-in starting corpus.
+    pub is_cold: bool,
+    /// Whether a coverage probe that is never hit fails the search.
+    pub requires_probes: bool,
 }
 
 /// Searches until a limit ends it. Returns the exit code of the worst failure.
 pub fn run(folder: &Path, options: &FuzzOptions, sweep: SweepOptions) -> Result<i32, String> {
     let mut search =
         Search::new(&options.scenarios, options.seed, Corpus::open(&folder.join("corpus"))?, sweep.mutant)?;
-    let mut findings = Findings::new(folder.join("failures"), options.shrink_limit, sweep);
     println!("search {} in {}: {}", options.seed, folder.display(), search.corpus);
     // `cargo run` passes on the time of the compiler.
-    let (cpu_at_start, deadline) = (children_cpu_ms(), options.limit.map(RealDeadline::after));
+    let (cpu_at_start, budget) = (children_cpu_ms(), Budget::new(options.limit, options.stop.cpu_seconds));
+    let mut findings = Findings::open(folder.join("failures"), options.shrink_limit, budget, sweep)?;
     let cpu_ms = || children_cpu_ms() - cpu_at_start;
-    let (mut running, mut progress, mut runs) = (Running::new()?, Progress::start(), 0_u64);
+    let (mut running, mut progress, mut runs) = (VecDeque::new(), Progress::start(), 0_u64);
     loop {
         let status =
             format!("{runs} runs, {:.1} CPU seconds; {}; {findings}", cpu_ms() as f64 / 1e3, search.corpus);
-        let is_over = deadline.is_some_and(RealDeadline::has_passed)
-            || options.stop.cpu_seconds.is_some_and(|limit| cpu_ms() / 1000 >= limit)
-            || options.stop.at_failure && !findings.is_empty();
-        if is_over {
+        if budget.is_spent() || options.stop.at_failure && !findings.is_empty() {
             progress.clear();
             println!("{}{status}", findings.list());
-            return Ok(findings.code());
+            return Ok(findings.code(runs));
         }
         progress.show(&status);
         // Verdicts are collected in order, so spare processes keep the cores busy behind a slow run.
-        while running.processes.len() < 2 * sweep.jobs - 1 {
-            running.start(search.next(), sweep)?;
+        while running.len() < 2 * sweep.jobs - 1 {
+            let candidate = search.next();
+            let process = candidate.entry.start(sweep.mutant, &["--features"])?;
+            running.push_back((candidate, process));
         }
-        let (candidate, process) = running.processes.pop_front().expect("one was started");
+        let (candidate, process) = running.pop_front().expect("one was started");
         let verdict = process.wait()?;
         runs += 1;
         if search.learn(&candidate, &verdict)? {
@@ -74,41 +80,5 @@ pub fn run(folder: &Path, options: &FuzzOptions, sweep: SweepOptions) -> Result<
         if runs.is_multiple_of(MERGE_INTERVAL) {
             search.corpus.merge()?;
         }
-    }
-}
-
-/// The processes of runs, and a directory for their plans. Dropping it ends them.
-struct Running {
-    processes: VecDeque<(Candidate, SeedProcess)>,
-    folder: PathBuf,
-    started: usize,
-}
-
-impl Running {
-    fn new() -> Result<Running, String> {
-        let folder = std::env::temp_dir().join(format!("etched-fuzz-{}", std::process::id()));
-        std::fs::create_dir_all(&folder)
-            .map_err(|error| format!("cannot create {}: {error}", folder.display()))?;
-        Ok(Running { processes: VecDeque::new(), folder, started: 0 })
-    }
-
-    fn start(&mut self, candidate: Candidate, sweep: SweepOptions) -> Result<(), String> {
-        // Fewer processes than this run at a time, so no file is written while it is read.
-        let path = self.folder.join(format!("{}.json", self.started % (2 * sweep.jobs)));
-        self.started += 1;
-        let entry = &candidate.entry;
-        entry.write(&path)?;
-        let arguments = ["--plan", &path.display().to_string(), "--features"];
-        let process = SeedProcess::start(&entry.scenario, entry.seed, sweep.mutant, &arguments)?;
-        self.processes.push_back((candidate, process));
-        Ok(())
-    }
-}
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        // Nobody is left to tell of an error.
-        self.processes.drain(..).for_each(|(_, process)| _ = process.stop());
-        let _ = std::fs::remove_dir_all(&self.folder);
     }
 }

@@ -41,8 +41,7 @@ pub fn run(options: &MutantOptions, sweep: SweepOptions) -> Result<i32, String> 
         println!("\n{}", table.summary());
     }
     if let Some(path) = &options.report {
-        std::fs::write(path, table.page())
-            .map_err(|error| format!("cannot write {}: {error}", path.display()))?;
+        crate::files::replace(path, table.page())?;
     }
     Ok(if table.all_found() { GOOD } else { INVARIANT })
 }

@@ -7,9 +7,9 @@ use etched::mutants::Mutant;
 use sim_world::RealDeadline;
 
 use super::MutantOptions;
-use crate::runner::SweepOptions;
-use crate::runner::process::{children_cpu_ms, run_seeds};
-use crate::runner::verdict::Verdict;
+use crate::runner::process::{SeedProcess, children_cpu_ms, run_seeds};
+use crate::runner::verdict::{GOOD, Verdict};
+use crate::runner::{SweepOptions, failure};
 
 const PANIC_CHECK: &str = "cluster:no-panic";
 /// Seeds of an unfound mutant that run again without it, to see whether the mutant changed them.
@@ -28,6 +28,8 @@ pub struct Search {
     pub unexpected: Vec<(u64, String)>,
     /// Whether a run of an unfound mutant differs from the run of the same seed without the mutant.
     pub changed_a_run: bool,
+    /// Whether the seed that seemed to find the mutant also fails without it.
+    pub fails_anyway: bool,
     pub cpu_ms: u64,
 }
 
@@ -35,6 +37,8 @@ pub struct Search {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
     Found,
+    /// The seed that failed has a bug of its own, so it proves nothing about the mutant.
+    FailsAnyway,
     /// Runs failed, but only by panics.
     OnlyPanics,
     /// Runs failed, but only by checks that the registry does not list.
@@ -49,6 +53,7 @@ pub enum Outcome {
 impl Search {
     pub fn outcome(&self) -> Outcome {
         match (&self.found, self.unexpected.is_empty()) {
+            _ if self.fails_anyway => Outcome::FailsAnyway,
             (Some(_), _) => Outcome::Found,
             (None, false) if self.unexpected.iter().all(|(_, check)| check == PANIC_CHECK) => {
                 Outcome::OnlyPanics
@@ -92,6 +97,7 @@ impl fmt::Display for Outcome {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Outcome::Found => "found",
+            Outcome::FailsAnyway => "the seed that fails with it also fails without it",
             Outcome::OnlyPanics => "found only by a panic: a check is missing",
             Outcome::OtherCheck => "found only by other checks than the registry lists",
             Outcome::NoCheck => "reached, not found: a check is missing",
@@ -116,7 +122,12 @@ pub fn search(mutant: Mutant, options: &MutantOptions, sweep: SweepOptions) -> R
         let number = verdict.seed - options.seeds.start() + 1;
         Ok(search.add(mutant, number, verdict))
     })?;
-    if search.found.is_none() && search.unexpected.is_empty() {
+    if let Some((number, _)) = search.found {
+        let control = SeedProcess::start(mutant.scenario(), options.seeds.start() + (number - 1), None, &[])?;
+        if failure::report_unexpected(&control.wait()?, None)? != GOOD {
+            (search.found, search.fails_anyway) = (None, true);
+        }
+    } else if search.unexpected.is_empty() {
         let seeds: Vec<u64> = reached.iter().map(|(seed, _)| *seed).collect();
         let without_mutant = SweepOptions { mutant: None, ..sweep };
         run_seeds(mutant.scenario(), seeds.into_iter(), without_mutant, |verdict| {

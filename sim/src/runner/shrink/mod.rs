@@ -3,57 +3,72 @@
 pub(crate) mod reduce;
 mod trials;
 
-use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::path::Path;
 
 use sim_workloads::scenario::Scenario;
 use sim_workloads::scenario::plan::Plan;
-use sim_world::RealDeadline;
 
 use self::reduce::Reduction;
 use self::trials::Trials;
+use super::budget::Budget;
 use super::entry::Entry;
-use super::verdict::{GOOD, UNFINISHED_SCRIPT};
-use super::{SweepOptions, failure};
-use crate::build_info::Build;
+use super::failure;
+use super::verdict::{GOOD, UNFINISHED_SCRIPT, Verdict};
+use crate::build_info::{Build, shell_word};
 
 /// Time that a run continues after the violation of the plan before. A simpler plan may fail later.
 const MARGIN_MS: u64 = 3000;
 
 /// Shrinks a plan, with the mutant that the entry names.
-pub fn run(entry: Entry, limit: Duration, options: SweepOptions) -> Result<i32, String> {
-    let folder = failure::folder(&entry.scenario, entry.seed)?;
-    into_folder(entry, &folder, limit, options).map(|_| GOOD)
+pub(crate) fn run(entry: Entry, budget: Budget, jobs: usize) -> Result<i32, String> {
+    let verdict = confirm(&entry)?;
+    let entry = Entry { about: verdict.message.clone(), build: Some(Build::current()), ..entry };
+    let folder = failure::save(&failure::path(&entry.scenario, entry.seed), &entry)?;
+    into_file(entry, verdict, &folder.join(failure::SHRUNK_FILE), budget, jobs).map(|()| GOOD)
 }
 
-/// The same, with the result in `folder`. Returns its path.
-pub(crate) fn into_folder(
-    mut entry: Entry,
-    folder: &Path,
-    limit: Duration,
-    options: SweepOptions,
-) -> Result<PathBuf, String> {
-    let options = SweepOptions { mutant: entry.mutant()?, ..options };
-    let scenario = entry.load_scenario()?;
-    entry.build = Some(Build::current());
-    let mut trials = Trials::begin(&entry, folder, RealDeadline::after(limit), options)?;
-    if trials.failure.checker == UNFINISHED_SCRIPT {
-        return Err(format!("there is nothing to shrink: {}", trials.failure.message));
+/// Runs the plan as it is, which must fail in a way that can be shrunk.
+pub(crate) fn confirm(entry: &Entry) -> Result<Verdict, String> {
+    let verdict = entry.start(entry.mutant()?, &[])?.wait()?;
+    if verdict.is_good() {
+        let mutant = entry.mutant.as_deref().unwrap_or("without a mutant");
+        return Err(format!("{} does not fail ({mutant})", entry.title()));
     }
-    println!("{} seed {} violates {}", entry.scenario, entry.seed, trials.failure.checker);
+    if !is_possible(&verdict.checker) {
+        return Err(format!("there is nothing to shrink: {}", verdict.message));
+    }
+    Ok(verdict)
+}
+
+/// Any script stays unfinished in a run that is short enough.
+pub(crate) fn is_possible(invariant: &str) -> bool {
+    invariant != UNFINISHED_SCRIPT
+}
+
+/// Shrinks a run that has ended with `verdict`, and writes the smallest plan that the budget allowed it to find.
+pub(crate) fn into_file(
+    mut entry: Entry,
+    verdict: Verdict,
+    path: &Path,
+    budget: Budget,
+    jobs: usize,
+) -> Result<(), String> {
+    let scenario = entry.load_scenario()?;
+    println!("{} violates {}", entry.title(), verdict.checker);
+    let mut trials = Trials::new(entry.clone(), verdict, budget, jobs);
     entry.plan.without.clear();
     entry.plan = reduce(entry.plan, &scenario, &mut trials)?;
-    entry.about.clone_from(&trials.failure.message);
-    let path = folder.join("shrunk.json");
-    entry.write(&path)?;
-    if trials.is_out_of_time() {
-        println!("stopped after {} seconds; --seconds allows more", limit.as_secs());
+    (entry.about, entry.build) = (trials.failure.message, Some(Build::current()));
+    entry.write(path)?;
+    if budget.is_spent() {
+        let again = failure::command(&format!("shrink {}", shell_word(path.display())), None);
+        println!("stopped at the time limit after {} trials; `{again}` continues", trials.count);
     }
     for planned in &entry.plan.steps {
         println!("  line {}: {}", planned.line, planned.step);
     }
-    println!("{}\n  {}", entry.about, failure::replay_file_command(&path));
-    Ok(path)
+    println!("{}\n  {}", entry.about, failure::replay_file_command(path));
+    Ok(())
 }
 
 fn reduce(plan: Plan, scenario: &Scenario, trials: &mut Trials) -> Result<Plan, String> {
@@ -120,5 +135,6 @@ fn clients(plan: &Plan, scenario: &Scenario) -> String {
         ("election observers", plan.elections),
         ("auth users", scenario.auth_users > 0),
     ];
-    kinds.iter().filter(|(_, present)| *present).map(|(kind, _)| *kind).collect::<Vec<_>>().join(", ")
+    let present: Vec<&str> = kinds.iter().filter(|(_, present)| *present).map(|(kind, _)| *kind).collect();
+    if present.is_empty() { "none".to_owned() } else { present.join(", ") }
 }
