@@ -4,6 +4,8 @@ use std::process::Command;
 
 use serde_json::Value;
 
+use crate::installation::Installation;
+
 /// A failed request for a read index counts as the read index of an empty log.
 const MUTANT: &str = "failed-read-index-counts-as-empty-log";
 
@@ -48,6 +50,10 @@ fn the_page_of_a_failure_has_its_check_members_and_last_fault() {
     let needed = data["needed_fault"].as_u64().expect("the run needs a fault") as usize;
     let fault = &list(&data, "faults")[needed];
     assert!(fault[0].as_u64() <= Some(end));
+    assert!(
+        Some(data["cause"].as_u64().expect("a time")) <= fault[0].as_u64(),
+        "the page opens on the fault"
+    );
     assert!(fault[2].as_str().is_some_and(|text| text.starts_with("isolate n")), "{fault}");
     assert!(data["passing"]["faults"].as_array().is_some_and(|faults| !faults.contains(fault)));
     assert!(
@@ -58,4 +64,25 @@ fn the_page_of_a_failure_has_its_check_members_and_last_fault() {
         list(&data, "story").iter().any(|line| line[2].as_str().is_some_and(|text| text.contains(part)))
     };
     assert!(told("takes read index") && told("fault:"));
+}
+
+/// What an explanation says of the script and the read. Times, members and elections change with the code.
+fn story(explanation: &str) -> Vec<String> {
+    let is_stable = |line: &&str| {
+        [", mutant ", " c900 ", " fault: ", " takes read ", " violation of "]
+            .iter()
+            .any(|part| line.contains(part))
+    };
+    explanation.lines().filter(is_stable).map(|line| line.replace(char::is_numeric, "")).collect()
+}
+
+#[test]
+fn the_picture_in_the_readme_shows_what_its_command_gives() {
+    let mut commands =
+        include_str!("../../README.md").lines().filter_map(|line| line.strip_prefix("cargo sim "));
+    let command = commands.find(|command| command.starts_with("explain ")).expect("a command");
+    assert!(include_str!("../../docs/simulate/tutorial.md").contains(command));
+    let told = Installation::new("readme").expect(command, 10, &[" calls "]);
+    let pictured = std::fs::read_to_string("../tests/page/pictured.txt").expect("committed");
+    assert_eq!(story(&told), story(&pictured), "take the picture again with tests/page/run");
 }
