@@ -19,14 +19,16 @@
 //! ! InvalidArgument etcdserver: key is not provided
 //! ```
 //! A request begins at the start of a line and continues on indented lines. Its response follows, in
-//! lines that begin with `=` or `!`. A word is bare or in double quotes, with `\0`, `\xHH`, `\\` and `\"`.
+//! lines that begin with `=` or `!`. sim/data/requests.md describes the requests.
 
 mod deprecated;
 mod parse;
 mod render;
+mod verbs;
+mod words;
 
 pub use deprecated::*;
-pub use parse::parse_request;
+pub use parse::{StepRequest, parse_request, parse_step_request};
 pub use render::{record, render};
 
 use crate::{Failure, Request, Response};
