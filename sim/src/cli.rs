@@ -380,15 +380,16 @@ fn find_run(arguments: &Arguments) -> Result<Entry, String> {
     Ok(entry)
 }
 
-/// A command for runs of real processes. Its exit code is 0 or 1.
+/// A command for runs of real processes.
 fn real_run(command: &str, arguments: &Arguments) -> Result<i32, String> {
     if command == "links" {
         return chaos::lend_links().map(|()| GOOD);
     }
     let (operands, html) = (&arguments.words[1..], arguments.html.as_deref());
     let first = operands.first().ok_or(format!("{command} needs an operand"))?;
-    let is_good = if command == "check" {
-        recorded::check(&operands.iter().map(PathBuf::from).collect::<Vec<_>>(), html)
+    if command == "check" {
+        let is_good = recorded::check(&operands.iter().map(PathBuf::from).collect::<Vec<_>>(), html)?;
+        Ok(if is_good { GOOD } else { VIOLATED })
     } else {
         if let Some(extra) = operands.get(1) {
             return Err(format!("chaos takes one scenario; put -- before a command such as {extra:?}"));
@@ -400,8 +401,7 @@ fn real_run(command: &str, arguments: &Arguments) -> Result<i32, String> {
             arguments.seeds.clone().unwrap_or(0..=0),
             &ChaosCommand { server, html, program, shrink_limit },
         )
-    };
-    Ok(if is_good? { GOOD } else { VIOLATED })
+    }
 }
 
 fn run_fuzz(arguments: &Arguments, sweep: SweepOptions) -> Result<i32, String> {

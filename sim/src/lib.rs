@@ -18,6 +18,7 @@ mod recorded;
 mod report;
 mod runner;
 mod scenario_files;
+mod script;
 
 #[doc(hidden)]
 pub use deprecated::{check, world};

@@ -5,4 +5,5 @@ mod deprecated;
 mod fuzz_targets;
 mod page;
 mod scenario_files;
+mod scripts;
 mod workloads;

@@ -5,23 +5,23 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// A folder with the binary, which is not where cargo built it and finds no git.
-struct Installation(PathBuf);
+pub struct Installation(PathBuf);
 
 impl Installation {
-    fn new(name: &str) -> Installation {
+    pub fn new(name: &str) -> Installation {
         let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{name}-{}", std::process::id()));
         fs::create_dir_all(&folder).expect("created");
         fs::hard_link(env!("CARGO_BIN_EXE_etched-sim"), folder.join("etched-sim")).expect("linked");
         Installation(folder)
     }
 
-    fn write(&self, file: &str, text: &str) {
+    pub fn write(&self, file: &str, text: &str) {
         fs::write(self.0.join(file), text).expect("written");
     }
 
     /// Runs a command, and checks its exit code and parts of its output, which it returns.
     #[track_caller]
-    fn expect(&self, arguments: &str, code: i32, parts: &[&str]) -> String {
+    pub fn expect(&self, arguments: &str, code: i32, parts: &[&str]) -> String {
         let mut command = Command::new("etched-sim");
         command.args(arguments.split(' ')).current_dir(&self.0).env_clear().env("PATH", &self.0);
         let output = command.output().expect("the simulator runs");

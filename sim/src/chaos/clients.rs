@@ -6,7 +6,7 @@ use etched::os::OsRuntime;
 use etched::runtime::{Runtime, timeout};
 use etched_testkit::generate::{Generator, Hint, Weights};
 use etched_testkit::{Request, Response};
-use sim_check::Outcome;
+use sim_check::{OpId, Outcome};
 use sim_workloads::clients::session::{CALL_TIMEOUT, Metadata, outcome_of, send};
 use sim_workloads::clients::transport::Channel;
 use sim_workloads::history_file::Entry;
@@ -14,7 +14,7 @@ use sim_workloads::scenario::plan::Workload;
 use sim_world::rng::{RandomStream, chacha};
 use tonic::Code;
 
-use super::context::ChaosRun;
+use super::context::{ChaosRun, Connection};
 
 /// Sends `rate` requests a second on average, until the run is over.
 pub async fn run(run: ChaosRun, seed: u64, number: u64, rate: u32, workload: Workload) {
@@ -38,23 +38,35 @@ pub async fn run(run: ChaosRun, seed: u64, number: u64, rate: u32, workload: Wor
         sequence += 1;
         let op = number << 32 | sequence;
         let request = generator.request(&hint);
-        run.record(Entry::Call { op, member: number_of_member, request: request.clone() });
-        let metadata = Metadata::new(op).token(connection.token.as_deref());
-        let response = send(Channel::Grpc(connection.channel), request.clone(), false, &metadata);
-        let outcome = match timeout::<OsRuntime, _>(CALL_TIMEOUT, response).await {
-            Some(Ok(response)) => Outcome::Response(response),
-            // The token has expired. The model has no users, and the next connection logs in again.
-            Some(Err(status)) if status.code() == Code::Unauthenticated => Outcome::Unknown,
-            Some(Err(status)) => outcome_of(&status),
-            None => Outcome::Unknown,
-        };
+        let outcome = call(&run, connection, op, number_of_member, &request, CALL_TIMEOUT).await;
         learn(&mut hint, &request, &outcome);
-        let is_lost = outcome.is_unknown();
-        run.record(Entry::Return { op, outcome });
-        if is_lost || pace.below(50) == 0 {
+        if outcome.is_unknown() || pace.below(50) == 0 {
             (member, channel) = (member + 1, None);
         }
     }
+}
+
+/// Sends one request and records it in the history.
+pub async fn call(
+    run: &ChaosRun,
+    connection: Connection,
+    op: OpId,
+    member: u32,
+    request: &Request,
+    limit: Duration,
+) -> Outcome {
+    run.record(Entry::Call { op, member, request: request.clone() });
+    let metadata = Metadata::new(op).token(connection.token.as_deref());
+    let response = send(Channel::Grpc(connection.channel), request.clone(), false, &metadata);
+    let outcome = match timeout::<OsRuntime, _>(limit, response).await {
+        Some(Ok(response)) => Outcome::Response(response),
+        // The token has expired. The model has no users, and the next connection logs in again.
+        Some(Err(status)) if status.code() == Code::Unauthenticated => Outcome::Unknown,
+        Some(Err(status)) => outcome_of(&status),
+        None => Outcome::Unknown,
+    };
+    run.record(Entry::Return { op, outcome: outcome.clone() });
+    outcome
 }
 
 /// Later requests hit revisions and leases that exist.

@@ -12,8 +12,8 @@ use etched::runtime::{Instant, Runtime, lock};
 use etched_testkit::free_port;
 
 use super::links::Links;
-use super::owners;
 use super::security::Security;
+use super::{owners, trace_file};
 
 #[expect(clippy::disallowed_types, reason = "the logs of real processes are real files")]
 type File = std::fs::File;
@@ -289,6 +289,8 @@ fn member(options: &MemberOptions, number: u32, peer: &str, proxy: &str, initial
 
 impl Member {
     fn start(&mut self, server: &Path) -> Result<(), String> {
+        // The member reads the whole file before it starts, which takes seconds on a busy machine.
+        trace_file::trim(&self.log.with_extension("trace"))?;
         let log = File::options().create(true).append(true).open(&self.log);
         let log = log.map_err(|error| format!("cannot write {}: {error}", self.log.display()))?;
         let mut command = Command::new(server);

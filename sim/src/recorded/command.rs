@@ -42,39 +42,31 @@ pub fn check(paths: &[PathBuf], html: Option<&Path>) -> Result<bool, String> {
     Ok(violation.is_none())
 }
 
-/// How a program under test has ended.
-pub struct ProgramEnd {
-    pub has_passed: bool,
-    /// In a sentence.
-    pub text: String,
+/// A run of `chaos` with the verdict of the checks.
+pub struct Judged {
+    pub violation: Option<Violation>,
+    pub recording: Recording,
+    pub history: Vec<(u64, Entry)>,
 }
 
-/// Judges the members of a run whose client was a program, and tells its story. Returns whether both have passed.
-pub fn check_program(
-    folder: &Path,
-    end: &ProgramEnd,
-    title: &RunTitle,
-    html: Option<&Path>,
-) -> Result<bool, String> {
+/// Judges the run in a folder. If its client was a program, only the members are judged.
+pub fn judge_folder(folder: &Path, has_program: bool) -> Result<Judged, String> {
     let (input, timeline) = (Input::read(&[folder.to_owned()])?, Timeline::recording_for_page());
-    let violation = judge_all(
-        Judge::new(&input.members(), false, timeline.clone()),
-        &input,
-        "The members made no mistake.",
-    )?;
-    let recording = timeline.take();
-    let report = match &violation {
-        Some(violation) => Report::new(&recording, violation.checker, &violation.message),
-        None => Report::without_violation(&recording, &end.text, |_| true),
+    let violation = if has_program {
+        let judge = Judge::new(&input.members(), false, timeline.clone());
+        judge_all(judge, &input, "The members made no mistake.")?
+    } else {
+        judge(&input, timeline.clone())?
     };
-    let has_passed = end.has_passed && violation.is_none();
-    println!("{}", if has_passed { format!("{}.", end.text) } else { format!("{report}\n") });
-    let own = (!has_passed).then(|| folder.join("page.html"));
-    html.or(own.as_deref()).map_or(Ok(()), |path| write_page(path, &recording, &report, title))?;
-    Ok(has_passed)
+    Ok(Judged { violation, recording: timeline.take(), history: input.entries()? })
 }
 
-fn write_page(path: &Path, recording: &Recording, report: &Report, title: &RunTitle) -> Result<(), String> {
+pub fn write_page(
+    path: &Path,
+    recording: &Recording,
+    report: &Report,
+    title: &RunTitle,
+) -> Result<(), String> {
     let written = std::fs::write(path, page(recording, report, title));
     written.map_err(|error| format!("cannot write {}: {error}", path.display()))?;
     println!("page in {}", path.display());

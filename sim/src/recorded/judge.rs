@@ -113,6 +113,7 @@ impl Judge {
                 Ok(())
             }
             Event::Observed(..) => Ok(()),
+            Event::Client(Entry::ScriptFailed(failure)) => Err(failure.into()),
             Event::Client(entry) => {
                 self.tell(time_ns, &entry);
                 if self.knows_clients { self.client(entry) } else { Ok(()) }
@@ -171,7 +172,10 @@ impl Judge {
             },
             Entry::Killed { member } => Death { node: NodeId(*member), cause: Cause::Killed },
             Entry::Healed => Healed,
-            Entry::WatchEnded { .. } | Entry::HashKv { .. } => return,
+            Entry::WatchEnded { .. }
+            | Entry::HashKv { .. }
+            | Entry::KeepAlive { .. }
+            | Entry::ScriptFailed(_) => return,
         };
         if let Call { op, .. } | WatchOpened { stream: op, .. } = event {
             self.name_client(op);
@@ -194,9 +198,11 @@ impl Judge {
             Entry::WatchResponse { stream, response } => self.watched(stream, &response)?,
             Entry::WatchEnded { stream } => self.checks.on_watch_stream_end(stream),
             Entry::HashKv { member, response } => self.checks.on_hash_kv(member, &response)?,
+            Entry::KeepAlive { lease } => _ = self.checks.on_keep_alive_call(lease),
             Entry::Fault { .. }
             | Entry::Killed { .. }
             | Entry::Healed
+            | Entry::ScriptFailed(_)
             | Entry::ProgramCall { .. }
             | Entry::ProgramReturn { .. } => {}
         }

@@ -10,4 +10,4 @@ mod robustness;
 #[cfg(test)]
 mod tests;
 
-pub use command::{ProgramEnd, check, check_program};
+pub use command::{Judged, check, judge_folder, write_page};

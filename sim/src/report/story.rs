@@ -85,6 +85,18 @@ impl Report {
         }
     }
 
+    /// Tells of the faults, the leaders, and all of these calls.
+    pub(crate) fn of_calls(recording: &Recording, headline: &str, ops: &[OpId]) -> Self {
+        let mut subject = Subject::default();
+        subject.index(recording.events.iter().map(|(_, event)| event));
+        subject.ops.extend(ops);
+        let limits = [(Reason::Subject, 3 * ops.len()), PASSING_LIMITS[1], PASSING_LIMITS[2]];
+        Report {
+            headline: headline.to_owned(),
+            ..Lines::of(recording, subject).report(limits, recording.end_ns())
+        }
+    }
+
     /// Tells of the faults, the leaders, and the calls of the clients for which `is_told` holds.
     pub(crate) fn without_violation(recording: &Recording, headline: &str, is_told: fn(u64) -> bool) -> Self {
         let mut subject = Subject::default();

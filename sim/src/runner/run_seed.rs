@@ -147,7 +147,7 @@ fn run_era(
     context.idle_ms = plan.environment.idle_ms;
     connect_checks(&context, &cluster);
     let features = options.with_features.then(|| Features::collect(&world, &cluster.members));
-    let (nemesis, script) = (&nemesis(&context, &cluster, scenario, &plan), &Script::default());
+    let (nemesis, script) = (&nemesis(&context, &cluster, scenario, &plan), &Script::of(name));
     let ended = world.run(async move { simulate(nemesis, scenario, &plan, script, era).await });
     cluster.clear();
     let revision = context.checks().revision();

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use sim_check::Violation;
 use sim_workloads::counters::Counters;
 use sim_workloads::faults::{FaultCounts, TimedFault};
+pub use sim_workloads::script_failure::{UNFINISHED_SCRIPT, UNMET_EXPECTATION};
 
 use super::availability::AvailabilityReport;
 use super::features::Feature;
@@ -26,9 +27,6 @@ pub const DETERMINISM: i32 = 13;
 /// No seed failed, but too little happened to prove much.
 pub const VACUOUS: i32 = 14;
 pub const PANIC: i32 = 101;
-
-/// The invariant that a run violates if a step of its script never runs.
-pub const UNFINISHED_SCRIPT: &str = "cluster:script-completed";
 
 /// In place of an invariant: the members refuse a flag of the scenario.
 pub const REFUSED_FLAG: &str = "[flags]";

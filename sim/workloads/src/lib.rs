@@ -13,4 +13,5 @@ pub mod names;
 pub mod resources;
 pub mod run_context;
 pub mod scenario;
+pub mod script_failure;
 pub mod timeline;

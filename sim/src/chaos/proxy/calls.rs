@@ -148,6 +148,12 @@ impl Exchange {
                 }
             }
             (Side::Request, Part::End) if !self.has_called => self.request(None, next_op, seen),
+            // The messages of a WebSocket are not read, so it counts as one call.
+            (Side::Request, Part::Headers(headers))
+                if header(&headers, "upgrade").is_some_and(|it| it.eq_ignore_ascii_case("websocket")) =>
+            {
+                self.request(None, next_op, seen)
+            }
             (Side::Response, Part::Headers(headers)) => {
                 let error =
                     header(&headers, "grpc-message").filter(|_| header(&headers, "grpc-status") != Some("0"));

@@ -21,6 +21,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, split};
 use self::calls::{Calls, Seen};
 use self::wire::Side;
 use super::context::ChaosRun;
+use super::exposure::LOST_RESPONSE;
 use super::owners;
 use super::program::Clients;
 
@@ -189,10 +190,7 @@ impl Connection {
             match seen {
                 Seen::Call { op, text } => run.record(Entry::ProgramCall { op, member: *member, text }),
                 Seen::Return { op, text, .. } if is_lost => {
-                    run.record(Entry::ProgramReturn {
-                        op,
-                        text: format!("no response; the lost one had {text}"),
-                    });
+                    run.record(Entry::ProgramReturn { op, text: format!("{LOST_RESPONSE} {text}") });
                 }
                 Seen::Return { op, text, .. } => run.record(Entry::ProgramReturn { op, text }),
                 Seen::Watching => _ = lock(state).watching.entry(*number).or_default(),

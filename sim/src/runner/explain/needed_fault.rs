@@ -32,7 +32,7 @@ impl Trials<'_> {
     pub fn find(&self, scripted: &[ScriptedFault]) -> Result<NeededFault, String> {
         let plan = &self.entry.plan;
         let mut calm = Plan { faults: Vec::new(), ..plan.clone() };
-        calm.steps.retain(|planned| planned.step.has_request() || planned.step.name.is_some());
+        calm.steps.retain(|it| it.step.has_request() || it.step.has_expectation() || it.step.name.is_some());
         calm.steps.iter_mut().for_each(|planned| planned.step.fault = None);
         if self.passes(calm)?.is_none() {
             return Ok(NeededFault::None);

@@ -13,7 +13,7 @@ use sim_world::RealDeadline;
 use self::reduce::Reduction;
 use self::trials::Trials;
 use super::entry::Entry;
-use super::verdict::{GOOD, UNFINISHED_SCRIPT};
+use super::verdict::{GOOD, UNFINISHED_SCRIPT, UNMET_EXPECTATION};
 use super::{SweepOptions, failure};
 use crate::build_info::Build;
 
@@ -60,6 +60,8 @@ fn reduce(plan: Plan, scenario: &Scenario, trials: &mut Trials) -> Result<Plan, 
     type Pass<'a> = fn(&mut Reduction<'a, Trials>) -> Result<(), String>;
     let passes: [Pass<'_>; 4] =
         [Reduction::drop_steps, Reduction::drop_faults, Reduction::drop_clients, Reduction::simplify];
+    // Any expectation fails without the steps that prepare it, so they all stay.
+    let passes = &passes[usize::from(trials.failure.checker == UNMET_EXPECTATION)..];
     let mut shown = plan.clone();
     let mut reduction = Reduction { plan, oracle: trials };
     end_early(&mut reduction, scenario, MARGIN_MS)?;

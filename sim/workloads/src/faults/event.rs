@@ -4,7 +4,7 @@ use etched::runtime::{Observation, Role};
 use serde::{Deserialize, Serialize};
 use sim_world::Activity;
 
-/// Something that a member has done; see docs/simulate/scenarios.md.
+/// Something that a member has done; see sim/data/steps.md.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Event {

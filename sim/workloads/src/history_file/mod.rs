@@ -14,6 +14,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use sim_check::{OpId, Outcome};
 
+use crate::script_failure::ScriptFailure;
+
 /// One event. Members are numbered from 1; operations and streams have the number of their client in the upper 32 bits.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -57,6 +59,10 @@ pub enum Entry {
     ProgramCall { op: OpId, member: u32, text: String },
     /// That request ended.
     ProgramReturn { op: OpId, text: String },
+    /// A client is about to send a keep-alive.
+    KeepAlive { lease: i64 },
+    /// A step has failed the run.
+    ScriptFailed(ScriptFailure),
 }
 
 /// A request to create a watch.

@@ -16,6 +16,8 @@ pub struct Cast {
     running: BTreeSet<NodeId>,
     /// The term of each member that considers itself the leader.
     leading: BTreeMap<NodeId, u64>,
+    /// The latest term that had a leader, and that leader, even if it has gone since.
+    elected: Option<(u64, NodeId)>,
     names: BTreeMap<String, NodeId>,
 }
 
@@ -28,6 +30,14 @@ impl Cast {
         self.members.len() as u32
     }
 
+    pub fn last_elected(&self) -> Option<(u64, NodeId)> {
+        self.elected
+    }
+
+    pub fn is_role(word: &str) -> bool {
+        ROLES.contains(&word)
+    }
+
     /// Follows starts, exits and changes of role.
     pub fn update(&mut self, node: NodeId, activity: Activity<'_>) {
         match activity {
@@ -36,6 +46,7 @@ impl Cast {
             Activity::Observed(Observation::RoleChanged { term, role, .. }) => {
                 self.leading.remove(&node);
                 self.leading.extend((*role == Role::Leader).then_some((node, *term)));
+                self.elected = self.elected.max((*role == Role::Leader).then_some((*term, node)));
             }
             Activity::Exited => {
                 self.running.remove(&node);
@@ -46,7 +57,7 @@ impl Cast {
     }
 
     pub fn bind(&mut self, name: &str, node: NodeId) -> Result<(), String> {
-        if ROLES.contains(&name) || self.members.iter().any(|member| member.to_string() == name) {
+        if Cast::is_role(name) || self.members.iter().any(|member| member.to_string() == name) {
             return Err(format!("{name:?} already has a meaning; choose another name for `as`"));
         }
         self.names.insert(name.to_owned(), node);

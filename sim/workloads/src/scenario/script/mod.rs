@@ -1,6 +1,7 @@
 //! The script of a scenario: steps that wait for an event or a time, and then act on members chosen by role.
 
 mod cast;
+mod expectation;
 mod step;
 
 use std::num::NonZeroU16;
@@ -10,9 +11,10 @@ use sim_world::NodeId;
 use toml::Spanned;
 
 pub use cast::Cast;
+pub use expectation::{Branch, Expectation, ExpectedFields, ExpectedLeader, ExpectedOutcome};
 pub use step::Step;
 
-const MAX_STEPS: usize = 10_000;
+pub const MAX_STEPS: usize = 10_000;
 
 /// A step in a plan, where repetitions are written out so that `shrink` can drop each of them.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -41,13 +43,18 @@ pub fn expand(
         let located = |error: String| format!("the step at line {line}: {error}");
         let mut step = spanned.get_ref().clone();
         step.check(&mut cast).map_err(located)?;
+        let mut end_ms = 0;
         for _ in times(step.repeat.take()) {
             earliest_ms = u64::from(step.at_ms).max(earliest_ms + u64::from(step.after_ms));
+            end_ms = earliest_ms + step.holds_ms.map_or(0, |ms| u64::from(ms.get()));
+            if !step.background {
+                earliest_ms = end_ms;
+            }
             planned.push(PlannedStep { number: planned.len() as u64 + 1, line, step: step.clone() });
         }
-        if earliest_ms >= duration_ms {
+        if end_ms >= duration_ms {
             return Err(located(format!(
-                "it waits until {earliest_ms} ms; raise `duration_ms` from {duration_ms}"
+                "it waits until {end_ms} ms; raise `duration_ms` from {duration_ms}"
             )));
         }
         if planned.len() > MAX_STEPS {

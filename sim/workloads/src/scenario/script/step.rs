@@ -1,21 +1,21 @@
-//! One step of a script: what it waits for, and the faults that it then injects or the request that it sends.
+//! One step of a script: what it waits for, the faults or the request that follow, and what should result.
 
 use std::fmt;
-use std::num::NonZeroU16;
+use std::num::{NonZeroU16, NonZeroU32};
 
-use etched_testkit::Request;
-use etched_testkit::transcript::parse_request;
+use etched_testkit::transcript::{StepRequest, parse_step_request};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use sim_world::rng::RandomStream;
 use sim_world::{Activity, NodeId};
 
 use super::cast::Cast;
+use super::expectation::{Expectation, ExpectedLeader};
 use crate::faults::Event;
 use crate::faults::{Draw, Fault, FaultKind};
 use crate::names;
 
-const KEYS: [&str; 14] = [
+const KEYS: [&str; 18] = [
     "at_ms",
     "after_ms",
     "when",
@@ -28,19 +28,23 @@ const KEYS: [&str; 14] = [
     "do",
     "for_ms",
     "request",
+    "timeout_ms",
+    "expect",
+    "within_ms",
+    "holds_ms",
     "background",
     "repeat",
 ];
 /// The parameters of faults that hold members.
 const MEMBER_KEYS: [&str; 6] = ["member", "group", "from", "to", "a", "b"];
 
-/// A `[[step]]` of a scenario. docs/simulate/scenarios.md describes the keys.
+/// A `[[step]]` of a scenario. sim/data/steps.md describes the keys.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Step {
     pub at_ms: u32,
     pub after_ms: u32,
-    when: Option<Event>,
+    pub when: Option<Event>,
     pub mark: Option<String>,
     file: Option<String>,
     pub count: Option<NonZeroU16>,
@@ -54,13 +58,21 @@ pub struct Step {
     /// A request to the step's member, as in a transcript: `put k v`.
     #[serde(skip_serializing_if = "Option::is_none")]
     request: Option<String>,
-    /// Whether the next step begins before the request has ended.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub timeout_ms: Option<NonZeroU32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    expect: Option<Value>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub within_ms: Option<NonZeroU32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub holds_ms: Option<NonZeroU32>,
+    /// Whether the next step begins before the request has ended or the expectation is decided.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub background: bool,
     pub(super) repeat: Option<NonZeroU16>,
     /// The parameters of the fault.
     #[serde(flatten)]
-    parameters: Map<String, Value>,
+    pub parameters: Map<String, Value>,
 }
 
 impl Step {
@@ -77,11 +89,21 @@ impl Step {
         self.request.is_some()
     }
 
-    pub fn request(&self) -> Result<Option<Request>, String> {
-        let parsed = self.request.as_ref().map(|text| parse_request(1, text.trim())).transpose();
-        parsed.map_err(|error| {
-            format!("`request`, line {error}; write get, put, del, txn, compact, grant or revoke")
-        })
+    pub fn request(&self) -> Result<Option<StepRequest>, String> {
+        let parsed = self.request.as_ref().map(|text| parse_step_request(text.trim())).transpose();
+        parsed.map_err(|error| format!("`request`, line {error}"))
+    }
+
+    /// Whether the step demands an outcome or has a time limit.
+    pub fn has_expectation(&self) -> bool {
+        self.expect.is_some() || self.within_ms.is_some() || self.holds_ms.is_some()
+    }
+
+    /// A request with a time limit must succeed unless `expect` says otherwise.
+    pub fn expectation(&self) -> Result<Option<Expectation>, String> {
+        let implied = (self.has_request() && self.has_expectation()).then(|| json!("succeeds"));
+        let Some(expect) = self.expect.as_ref().or(implied.as_ref()) else { return Ok(None) };
+        Expectation::parse(expect, self.request()?).map(Some).map_err(|error| format!("`expect`: {error}"))
     }
 
     pub fn is_triggered_by(&self, activity: Activity<'_>) -> bool {
@@ -197,7 +219,6 @@ impl Step {
             (self.count.is_some() && !self.has_trigger(), "`count` needs `when` or `mark`"),
             (self.for_ms.is_some() && self.fault.is_none(), "`for_ms` needs `do`; to wait, use `after_ms`"),
             (self.has_request() && self.fault.is_some(), "a step has `do` or `request`, not both"),
-            (self.background && !self.has_request(), "`background` needs `request`"),
             (self.name.is_some() && !self.has_subject(), "`as` needs `on`, `when` or `mark`"),
             (!self.except.is_empty() && !self.has_subject(), "`except` needs `on`, `when` or `mark`"),
             (
@@ -213,8 +234,34 @@ impl Step {
         if let Some(name) = &self.name {
             cast.bind(name, NodeId(1))?;
         }
+        self.check_expectation(cast)?;
         let subject = self.has_subject().then_some(NodeId(1));
         self.faults(cast, subject, &mut RandomStream::new(0, "script", 0, 0, 0)).map(drop)
+    }
+
+    fn check_expectation(&self, cast: &Cast) -> Result<(), String> {
+        let has_outcome = self.has_request() || self.expect.is_some();
+        let uses_member =
+            self.has_request() || self.has_trigger() || self.fault.is_some() || self.name.is_some();
+        let mistake = match self.expectation()? {
+            _ if self.background && !has_outcome => "`background` needs `request` or `expect`",
+            _ if self.holds_ms.is_some() && !has_outcome => "`holds_ms` needs `request` or `expect`",
+            _ if self.timeout_ms.is_some() && !self.has_request() => {
+                "`timeout_ms` needs `request`; the time limit of a step is `within_ms`"
+            }
+            None if self.within_ms.is_some() && !self.has_subject() => {
+                "`within_ms` needs `request`, `expect`, `when`, `mark` or `on`"
+            }
+            Some(_) if self.on.is_some() && !uses_member => {
+                "all members are asked for the leader; remove `on`, or write expect = { leader = \"NAME\" }"
+            }
+            Some(Expectation::Leader(ExpectedLeader::Named(name))) => match Cast::is_role(&name) {
+                true => "`expect`: `leader` takes n1 to n9 or a name from `as`, not a role",
+                false => return cast.matching(&name, None).map(drop),
+            },
+            _ => return Ok(()),
+        };
+        Err(mistake.to_owned())
     }
 }
 
