@@ -9,4 +9,5 @@ mod installation;
 mod interruptions;
 mod page;
 mod scenario_files;
+mod scripts;
 mod workloads;

@@ -171,7 +171,7 @@ pub(super) fn chaos(arguments: &Arguments) -> Result<i32, String> {
         shrink_limit: arguments.seconds.unwrap_or(2 * MINUTE),
     };
     let seeds = arguments.seeds.clone().unwrap_or(0..=0);
-    Ok(if crate::chaos::chaos(&arguments.operands[0], seeds, &command)? { GOOD } else { VIOLATED })
+    crate::chaos::chaos(&arguments.operands[0], seeds, &command)
 }
 
 pub(super) fn links(_: &Arguments) -> Result<i32, String> {

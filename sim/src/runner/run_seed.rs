@@ -162,7 +162,7 @@ fn run_era(
     context.idle_ms = plan.environment.idle_ms;
 
     let features = options.with_features.then(|| Features::collect(&world, &cluster.members));
-    let (nemesis, script) = (&nemesis(&context, &cluster, scenario, &plan), &Script::default());
+    let (nemesis, script) = (&nemesis(&context, &cluster, scenario, &plan), &Script::of(name));
     let causes = &Causes::watch(nemesis, scenario);
     connect_checks(&context, &cluster, causes.clone());
     let ended = world.run(async move { simulate(nemesis, causes, scenario, &plan, script, era).await });

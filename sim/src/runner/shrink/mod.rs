@@ -13,7 +13,7 @@ use self::trials::Trials;
 use super::budget::Budget;
 use super::entry::Entry;
 use super::failure;
-use super::verdict::{GOOD, UNFINISHED_SCRIPT, Verdict};
+use super::verdict::{GOOD, UNFINISHED_SCRIPT,UNMET_EXPECTATION, Verdict};
 use crate::build_info::{Build, shell_word};
 
 /// Time that a run continues after the violation of the plan before. A simpler plan may fail later.
@@ -75,6 +75,8 @@ fn reduce(plan: Plan, scenario: &Scenario, trials: &mut Trials) -> Result<Plan, 
     type Pass<'a> = fn(&mut Reduction<'a, Trials>) -> Result<(), String>;
     let passes: [Pass<'_>; 4] =
         [Reduction::drop_steps, Reduction::drop_faults, Reduction::drop_clients, Reduction::simplify];
+    // Any expectation fails without the steps that prepare it, so they all stay.
+    let passes = &passes[usize::from(trials.failure.checker == UNMET_EXPECTATION)..];
     let mut shown = plan.clone();
     let mut reduction = Reduction { plan, oracle: trials };
     end_early(&mut reduction, scenario, MARGIN_MS)?;
