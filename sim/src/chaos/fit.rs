@@ -12,7 +12,7 @@ use crate::runner::entry::Entry;
 /// The keys of a scenario that mean the same to real processes, or only shape the plan.
 const HONOURED_KEYS: &str = "about members sizes duration_ms liveness_ms swarm varied buggify snapshot_count \
     catchup_entries quota_bytes replaces_lost_members encrypted auth_users auth_stays_disabled flags faults \
-    exemptions max_unknown_percent fuzz_weight step rounds";
+    exemptions max_unknown_percent fuzz_weight step rounds lasting_conditions";
 /// Those of the simulator's own clients, which a program replaces.
 const CLIENT_KEYS: &str = "clients watchers rate workload";
 

@@ -25,7 +25,7 @@ const MINUTE: Duration = Duration::from_secs(60);
 
 fn sweep_options(arguments: &Arguments) -> SweepOptions {
     let Arguments { jobs, json, histogram, mutant, .. } = *arguments;
-    SweepOptions { jobs: jobs.unwrap_or(2), json, histogram, mutant }
+    SweepOptions { with_features: false, jobs: jobs.unwrap_or(2), json, histogram, mutant }
 }
 
 /// For commands to which `--for` and `--seconds` mean the same.
@@ -79,6 +79,10 @@ pub(super) fn explain(arguments: &Arguments) -> Result<i32, String> {
 pub(super) fn shrink(arguments: &Arguments) -> Result<i32, String> {
     let budget = Budget::new(time_limit(arguments).or(Some(MINUTE)), arguments.stop.cpu_seconds);
     runner::shrink::run(named_run::entry(arguments)?, budget, sweep_options(arguments).jobs)
+}
+
+pub(super) fn distill(arguments: &Arguments) -> Result<i32, String> {
+    runner::fuzz::distill(Path::new(&arguments.operands[0]))
 }
 
 pub(super) fn promote(arguments: &Arguments) -> Result<i32, String> {

@@ -195,6 +195,16 @@ pub(super) const ALL: &[Command] = &[
         run: actions::corpus,
     },
     Command {
+        name: "distill",
+        usage: "DIR",
+        operands: 1..=1,
+        summary: "Regenerate the starting corpus of fuzz from a long search",
+        details: "Run it in a checkout, with the build that has searched in DIR.",
+        options: &[],
+        example: "distill results",
+        run: actions::distill,
+    },
+    Command {
         name: "promote",
         usage: "FILE",
         operands: 1..=1,

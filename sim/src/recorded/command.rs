@@ -66,7 +66,12 @@ pub fn judge_folder(folder: &Path, has_program: bool) -> Result<Judged, String> 
     Ok(Judged { violation, recording: timeline.take(), history: input.entries()? })
 }
 
-pub fn write_page(path: &Path, recording: &Recording, report: &Report, title: &RunTitle) -> Result<(), String> {
+pub fn write_page(
+    path: &Path,
+    recording: &Recording,
+    report: &Report,
+    title: &RunTitle,
+) -> Result<(), String> {
     crate::files::replace(path, page(recording, report, title))?;
     println!("page in {}", path.display());
     Ok(())

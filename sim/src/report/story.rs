@@ -94,7 +94,7 @@ impl Report {
         self.lines.iter().filter(counts).map(|line| line.time_ns).chain(fault_ns).min().unwrap_or(0)
     }
 
-/// Tells of the faults, the leaders, and all of these calls.
+    /// Tells of the faults, the leaders, and all of these calls.
     pub(crate) fn of_calls(recording: &Recording, headline: &str, ops: &[OpId]) -> Self {
         let mut subject = Subject::default();
         subject.index(recording.events.iter().map(|(_, event)| event));

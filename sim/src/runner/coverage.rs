@@ -1,7 +1,7 @@
 //! `cargo sim coverage`: which `sometimes!` marks a sweep hits. A mark that no seed hits shows a missing
 //! workload.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 use std::ops::{ControlFlow, RangeInclusive};
 
@@ -70,16 +70,35 @@ impl Coverage {
 /// Runs the seeds of each scenario and lists all marks. Fails if many seeds leave out a mark.
 pub fn run(scenarios: &[String], seeds: &RangeInclusive<u64>, options: SweepOptions) -> Result<i32, String> {
     let (mut coverage, mut worst) = (Coverage::default(), GOOD);
+    let mut executed = BTreeSet::new();
     for scenario in scenarios {
-        run_seeds(scenario, seeds.clone(), options, |verdict| {
+        run_seeds(scenario, seeds.clone(), SweepOptions { with_features: true, ..options }, |verdict| {
+            executed.extend(verdict.executed.blocks());
             coverage.add(&verdict);
             worst = worst.max(super::failure::report_unexpected(&verdict, options.mutant)?);
             Ok(ControlFlow::Continue(()))
         })?;
     }
     let (text, missed) = coverage.report(&declared());
-    println!("{text}");
+    println!("{}{text}", report_code(&executed));
     Ok(if worst == GOOD && missed > 0 && coverage.seeds >= MIN_SEEDS { VACUOUS } else { worst })
+}
+
+/// The functions that no seed has entered, and the share of each module's blocks that one has.
+fn report_code(executed: &BTreeSet<usize>) -> String {
+    let (blocks, mut text, mut modules) = (etched::mutants::blocks::all(), String::new(), BTreeMap::new());
+    for (position, block) in blocks.iter().enumerate() {
+        let (reached, all) =
+            modules.entry(block.file.split('/').nth(1).unwrap_or_default()).or_insert((0, 0));
+        (*reached, *all) = (*reached + usize::from(executed.contains(&position)), *all + 1);
+        if block.number == 0 && !executed.contains(&position) {
+            text += &format!("not executed: {}:{}: {}\n", block.file, block.lines.start(), block.function);
+        }
+    }
+    text.extend(
+        modules.iter().map(|(module, (reached, all))| format!("{module:14} {reached:5} of {all:5}\n")),
+    );
+    text + &format!("{} of {} blocks outside os/ were executed\n", executed.len(), blocks.len())
 }
 
 /// A mark in the source.
@@ -98,7 +117,6 @@ fn declared() -> Vec<Mark> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::collections::BTreeSet;
 
     #[test]
     fn every_mark_has_a_text_of_its_own() {

@@ -46,6 +46,8 @@ pub struct SweepOptions {
     pub json: bool,
     /// Whether the summary has the outcomes of the clients' requests.
     pub histogram: bool,
+    /// Whether each verdict says what its run has executed.
+    pub with_features: bool,
     /// The bug that is active in every run.
     pub mutant: Option<Mutant>,
 }

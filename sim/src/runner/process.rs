@@ -154,7 +154,12 @@ pub fn run_all<'a>(
         while running.len() < options.jobs
             && let Some((scenario, seed)) = runs.next()
         {
-            running.push_back(SeedProcess::start(scenario, seed, options.mutant, &[])?);
+            running.push_back(SeedProcess::start(
+                scenario,
+                seed,
+                options.mutant,
+                if options.with_features { &["--features"] } else { &[] },
+            )?);
         }
         let Some(next) = running.pop_front() else { return Ok(()) };
         progress

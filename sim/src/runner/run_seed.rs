@@ -84,7 +84,7 @@ fn run_eras(name: &str, scenario: &Scenario, seed: u64, options: &RunOptions) ->
         set_replay_command(replay_command(name, seed, options.mutant));
     }
     let plan = &options.plan.clone().unwrap_or_else(|| draw_plan(scenario, seed));
-let Some(runbook) = RandomStream::new(seed, "plan.runbook", 0, 0, 0).pick(&scenario.runbooks) else {
+    let Some(runbook) = RandomStream::new(seed, "plan.runbook", 0, 0, 0).pick(&scenario.runbooks) else {
         return run_era(name, scenario, seed, options, plan, Era::Whole).0;
     };
     let (mut verdict, remains) = run_era(name, scenario, seed, options, plan, Era::BeforeDisaster);

@@ -155,7 +155,13 @@ fn check_all_tables(run: &RunContext, cluster: &Cluster) -> Checked {
 fn check_all_idle(run: &RunContext, cluster: &Cluster) -> Checked {
     cluster.usable().into_iter().try_for_each(|node| {
         let gauges = gauges_with_storage(run, cluster, node)?;
-        check_idle(node.0, &gauges)
+        check_idle(node.0, &gauges).map_err(|mut violation| {
+            if violation.message.contains("world.tasks") {
+                violation.message +=
+                    &format!("; with those of links, they are {:?}", run.world.tasks_by_name(node));
+            }
+            violation
+        })
     })
 }
 

@@ -45,8 +45,8 @@ impl Runtime for SimRuntime {
         SimSleep::new(WorldState::current(), current_process().node, deadline.0)
     }
 
-    fn spawn_raw(_name: &'static str, future: BoxFuture<'static, ()>) -> AbortOnDrop {
-        spawn_here(&WorldState::current(), future)
+    fn spawn_raw(name: &'static str, future: BoxFuture<'static, ()>) -> AbortOnDrop {
+        spawn_here(&WorldState::current(), name, future)
     }
 
     fn spawn_blocking<T, F>(name: &'static str, work: F) -> Task<T>
@@ -65,7 +65,7 @@ impl Runtime for SimRuntime {
             let _ = sender.send(result);
         };
         // As on a real thread, blocking work continues when its handle is dropped.
-        spawn_here(&world, Box::pin(task)).detach();
+        spawn_here(&world, name, Box::pin(task)).detach();
         Task::new(receiver, AbortOnDrop::new(|| ()))
     }
 

@@ -227,8 +227,10 @@ impl Operator {
             return Ok(None);
         };
         let reach = source.catalog.reach(base);
-        let restore =
-            self.plan_backup_restore(source, &at, Saved::Backup(least.max(base.index)..=applied.min(reach)));
+        // A base after a gap may have a state that is older than its name says.
+        let later = source.catalog.bases.iter().map(|later| later.index).filter(|index| *index <= applied);
+        let most = later.fold(applied.min(reach), u64::max);
+        let restore = self.plan_backup_restore(source, &at, Saved::Backup(least.max(base.index)..=most));
         let is_before_gap = base.history < source.catalog.last_history || source.catalog.has_hole(base);
         let restored = match is_before_gap || named.is_none() {
             true => self.attempt(&restore).await?,

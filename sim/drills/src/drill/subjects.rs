@@ -1,7 +1,29 @@
 //! The rare branches that exercises exist for. Right answers prove nothing if the member has taken another path.
 
 /// Exercises, each with a coverage probe that it must hit.
-pub const ALL: &[(&str, &str)] = &[("tables::resumed_snapshot", "a snapshot continues an interrupted one")];
+pub const ALL: &[(&str, &str)] = &[
+    ("alarms::lost_member", "the leader ends the alarm of a member that is down"),
+    ("bad_disks::restart_when_full", "the log waits for space on its disk"),
+    ("freed_disk::by_deletes", "a full disk takes the reserve"),
+    ("locks", "the key of a client is deleted while the client waits for a lock"),
+    ("memory::old_views", "a slow response gives up its old view"),
+    ("outages::isolation", "a stream ends because it requires a leader"),
+    ("pace::bulk_writer", "a large write waits for earlier ones"),
+    ("peer_protocol::hellos", "a member returns with an emptied data directory"),
+    ("peer_protocol::receipts", "a member reports that a long request is still arriving"),
+    ("peer_snapshots::defects", "a snapshot cannot build on what the member holds"),
+    ("placement::partial_partition", "a leader hands over to a better one"),
+    ("placement::priority", "a leader hands over to a better one"),
+    ("rebuilds::corrupt_files", "a start rebuilds corrupt files"),
+    ("repairs::backup", "the backup has lost objects"),
+    ("repairs::full_disk", "the log waits for space on its disk"),
+    ("tables::garbage", "a table is rewritten"),
+    ("tables::lost_value", "all copies of a value are corrupt"),
+    ("tables::repairs", "a value is repaired with another member's copy"),
+    ("tables::resumed_snapshot", "a snapshot continues an interrupted one"),
+    ("transactions", "a transaction is rolled back after some of its changes"),
+    ("transcripts::large_responses", "a watch response is split into fragments"),
+];
 
 pub(super) fn of(exercise: &str) -> impl Iterator<Item = &'static str> {
     ALL.iter().filter(move |(name, _)| *name == exercise).map(|(_, mark)| *mark)

@@ -59,7 +59,7 @@ pub fn run(folder: &Path, options: &FuzzOptions, sweep: SweepOptions) -> Result<
     let focus = focus::select(&blocks, &options.focus, options.since.as_deref())?;
     let corpus = Corpus::open(&folder.join("corpus"), Reach::new(blocks, focus))?;
     let (mut search, mut unjudged) = (Search::new(options, corpus, sweep.mutant)?, Unjudged::default());
-    
+
     println!("search {} in {}: {}", options.seed, folder.display(), search.corpus);
     // `cargo run` passes on the time of the compiler.
     let (cpu_at_start, budget) = (children_cpu_ms(), Budget::new(options.limit, options.stop.cpu_seconds));
@@ -74,8 +74,9 @@ pub fn run(folder: &Path, options: &FuzzOptions, sweep: SweepOptions) -> Result<
             print!("{unjudged}{}", search.corpus.reach.report(options.requires_probes));
             println!("{}{status}", findings.list());
             let (code, reach) = (findings.code(runs), &search.corpus.reach);
-let has_missed = !reach.focus.is_empty() && reach.reached_in_focus() == 0 || options.requires_probes && !reach.missed_probes().is_empty();
-return Ok(if code == GOOD && has_missed { VACUOUS } else { code });
+            let has_missed = !reach.focus.is_empty() && reach.reached_in_focus() == 0
+                || options.requires_probes && !reach.missed_probes().is_empty();
+            return Ok(if code == GOOD && has_missed { VACUOUS } else { code });
         }
         progress.show(&status);
         // Verdicts are collected in order, so spare processes keep the cores busy behind a slow run.

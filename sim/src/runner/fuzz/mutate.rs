@@ -45,6 +45,8 @@ const STORAGE_EVENTS: [Event; 10] = [
     Event::RenamedFile,
 ];
 
+/// These have no effect unless the run goes on for several seconds.
+const SLOW_FAULTS: [FaultKind; 3] = [FaultKind::Diverge, FaultKind::SplitData, FaultKind::OldCopy];
 /// Each of these can double the cost of a run. Aimed runs bring them back for the code that needs them.
 const COSTLY: [Variation; 7] = [
     Variation::LongValues,
@@ -98,14 +100,16 @@ impl Mutator<'_> {
             return (seed, Plan { exercises, ..draw_plan(self.scenario, seed) });
         }
         // Only full seeds have lasting conditions, which need their time.
-        if run.is_multiple_of(24) {
+        if run.is_multiple_of(16) {
             return (seed, draw_plan(self.scenario, seed));
         }
         // The first runs are the shortest, so that a short search sees many scenarios.
-        let longest_ms =
-            self.scenario.duration_ms.min(SHORTEST_RUN_MS.max(self.scenario.duration_ms / 4) * run);
-        dense.duration_ms =
-            self.random.log_uniform(SHORTEST_RUN_MS.min(longest_ms), longest_ms).min(longest_ms);
+        let is_slow = self.kinds().iter().any(|kind| SLOW_FAULTS.contains(kind))
+            || dense.downgrades
+            || dense.replaces_members;
+        let shortest_ms = dense.duration_ms.min(if is_slow { 3 * SHORTEST_RUN_MS } else { SHORTEST_RUN_MS });
+        let longest_ms = dense.duration_ms.min(shortest_ms.max(dense.duration_ms / 4) * run);
+        dense.duration_ms = self.random.log_uniform(shortest_ms, longest_ms).min(longest_ms);
         let (density, haste) = (self.pick(&[1, 2, 3, 5]), self.pick(&[1, 2, 4]));
         dense.faults.values_mut().for_each(|mean_ms| *mean_ms = mean_ms.div_ceil(density));
         let mut plan = Plan { end_ms: Some(dense.duration_ms), ..plan::draw(&dense, seed) };

@@ -115,6 +115,9 @@ impl Search {
         assert!(!targets.is_empty(), "some built-in scenario has a weight");
         let mut starters = if options.is_cold { Vec::new() } else { starters::built_in() };
         starters.retain(|starter| targets.iter().any(|target| target.template.scenario == starter.scenario));
+        for Target { scenario, template, .. } in &targets {
+            starters.extend(starters::for_new_exercises(&template.scenario, scenario, &starters));
+        }
         let (near_starters, starters) = split(starters, &corpus.reach.focused_files());
         Ok(Search {
             corpus,

@@ -8,6 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
+use sim_drills::drill::exercise_names;
+use sim_workloads::scenario::Scenario;
 use sim_workloads::scenario::plan::Plan;
 
 use super::corpus::{Corpus, Saved};
@@ -19,7 +21,7 @@ const FILE: &str = "sim/data/starting-corpus.jsonl";
 /// A probe that more starters hit needs no second attempt.
 const RARE_PROBE_RUNS: usize = 6;
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Starter {
     pub scenario: String,
     pub seed: u64,
@@ -36,6 +38,18 @@ pub fn built_in() -> Vec<Starter> {
     lines.map(|line| serde_json::from_str(line).expect("saved plans stay readable")).collect()
 }
 
+/// A starter for each exercise of a drill that none of the `known` ones has.
+pub fn for_new_exercises(name: &str, scenario: &Scenario, known: &[Starter]) -> Vec<Starter> {
+    let exercises = scenario.drill.into_iter().flat_map(exercise_names);
+    let new = exercises.filter(|exercise| known.iter().all(|it| it.plan.exercises != [*exercise]));
+    let starter = |exercise: &str| Starter {
+        scenario: name.to_owned(),
+        plan: Plan { exercises: vec![exercise.to_owned()], ..Plan::default() },
+        ..Starter::default()
+    };
+    new.map(starter).collect()
+}
+
 /// Replaces the checkout's starting corpus by the essence of the search in `folder`.
 pub fn distill(folder: &Path) -> Result<i32, String> {
     let path = build_info::checkout().unwrap_or(Path::new(".")).join(FILE);
@@ -47,18 +61,18 @@ pub fn distill(folder: &Path) -> Result<i32, String> {
     let corpus =
         Corpus::open(&folder.join("corpus"), Reach::new(etched::mutants::blocks::all(), BTreeSet::new()))?;
     print!("{}", corpus.reach.report(true));
-    if !corpus.reach.missed_probes().is_empty() && std::env::var("XXX").is_err() {
-        println!("{FILE} is unchanged; continue the search with this build until it has hit every probe");
+    let (lost, known) = (corpus.reach.missed_probes(), built_in());
+    if corpus.runs().next().is_none()
+        || lost.iter().any(|(_, probe)| known.iter().any(|it| it.probes.contains(*probe)))
+    {
+        println!("{FILE} is unchanged, because it reaches more; continue the search with this build");
         return Ok(VACUOUS);
     }
     let runs: Vec<&Saved> =
         corpus.runs().filter(|saved| !scenario_files::is_path(&saved.run.scenario)).collect();
     let starters = describe(&select(&runs, &corpus.reach), &corpus.reach);
     let lines = starters.iter().map(|starter| serde_json::to_string(starter).expect("plain data") + "\n");
-    let next = path.with_extension("next");
-    let written =
-        std::fs::write(&next, lines.collect::<String>()).and_then(|()| std::fs::rename(&next, &path));
-    written.map_err(|error| format!("cannot write {}: {error}", path.display()))?;
+    crate::files::replace(&path, lines.collect::<String>())?;
     println!("{} of {} runs are in {FILE}", starters.len(), runs.len());
     Ok(GOOD)
 }

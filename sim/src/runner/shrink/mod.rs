@@ -13,7 +13,7 @@ use self::trials::Trials;
 use super::budget::Budget;
 use super::entry::Entry;
 use super::failure;
-use super::verdict::{GOOD, UNFINISHED_SCRIPT,UNMET_EXPECTATION, Verdict};
+use super::verdict::{GOOD, UNFINISHED_SCRIPT, UNMET_EXPECTATION, Verdict};
 use crate::build_info::{Build, shell_word};
 
 /// Time that a run continues after the violation of the plan before. A simpler plan may fail later.

@@ -305,9 +305,12 @@ pub fn parse(text: &str) -> Result<Scenario, String> {
         let keys: toml::Table = toml::from_str(text).map_err(|error| error.to_string())?;
         scenario.varied &= keys.contains_key("varied");
         scenario.buggify &= keys.contains_key("buggify");
-// Random clients would delete the keys that the steps expect.
-let expects_response = |step: &Step| step.has_request() && step.has_expectation();
-if !keys.contains_key("clients") && scenario.steps.iter().map(Spanned::get_ref).any(expects_response) { scenario.clients = 0; }
+        // Random clients would delete the keys that the steps expect.
+        let expects_response = |step: &Step| step.has_request() && step.has_expectation();
+        if !keys.contains_key("clients") && scenario.steps.iter().map(Spanned::get_ref).any(expects_response)
+        {
+            scenario.clients = 0;
+        }
     }
 
     scenario.drill.map_or(Ok(()), |drill| drill.check(&scenario))?;

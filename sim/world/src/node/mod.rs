@@ -9,9 +9,10 @@ pub(super) use panic::install_panic_hook;
 pub use panic::{SIMULATOR_PANIC, panic_text, set_replay_command};
 pub(super) use task::{crash, spawn_here};
 
+use std::collections::BTreeMap;
 use std::future::Future;
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use etched::runtime::{AbortOnDrop, MachineMemory};
 use futures_util::future::BoxFuture;
@@ -21,7 +22,7 @@ use tracing::Dispatch;
 use super::memory::{Account, MemoryLimit};
 use super::process_id::{ProcessId, current_process, enter};
 use super::trace::EventKind;
-use super::{Fact, NodeId, World, WorldState};
+use super::{Fact, NodeId, World, WorldState, lock};
 use task::NodeTask;
 
 /// Why a process ended.
@@ -71,8 +72,8 @@ struct Process {
     alive: AtomicBool,
     /// The machine loses power at the process's next yield.
     doomed: AtomicBool,
-    /// Tasks that have not ended.
-    tasks: AtomicUsize,
+    /// The number of tasks that have not ended, by name.
+    tasks: Mutex<BTreeMap<&'static str, usize>>,
     /// Steps of its tasks, and the true time at which the last [`task::BUSY_STEPS`] of them began.
     steps: AtomicU64,
     steps_began_ns: AtomicU64,
@@ -143,13 +144,18 @@ impl WorldState {
     }
 
     /// Spawns a task of `process`. Does nothing if the process has ended.
-    fn spawn_in(self: &Arc<Self>, process: ProcessId, future: BoxFuture<'static, ()>) -> AbortOnDrop {
+    fn spawn_in(
+        self: &Arc<Self>,
+        process: ProcessId,
+        name: &'static str,
+        future: BoxFuture<'static, ()>,
+    ) -> AbortOnDrop {
         let (process, handle) = match &self.nodes()[process.node as usize].process {
             Some((running, handle)) if running.id == process => (running.clone(), handle.clone()),
             _ => return AbortOnDrop::new(|| ()),
         };
         self.prune_task_lists();
-        let task = NodeTask::new(self, process, future);
+        let task = NodeTask::new(self, process, name, future);
         let abort = handle.spawn(task).abort_handle();
         AbortOnDrop::new(move || abort.abort())
     }
@@ -229,7 +235,7 @@ impl World {
             id,
             alive: AtomicBool::new(true),
             doomed: AtomicBool::new(false),
-            tasks: AtomicUsize::new(0),
+            tasks: Mutex::default(),
             steps: AtomicU64::new(0),
             steps_began_ns: AtomicU64::new(state.true_now()),
             log: OnceLock::new(),
@@ -246,7 +252,7 @@ impl World {
             main.await;
             exits.end(id, Cause::Exited);
         };
-        state.spawn_in(id, Box::pin(main)).detach();
+        state.spawn_in(id, "main", Box::pin(main)).detach();
         id.incarnation
     }
 
@@ -398,7 +404,16 @@ impl World {
     pub fn tasks(&self, node: NodeId) -> usize {
         let nodes = self.state.nodes();
         let process = nodes[node.0 as usize].process.as_ref();
-        process.map_or(0, |(process, _)| process.tasks.load(Ordering::Relaxed))
+        process.map_or(0, |(process, _)| lock(&process.tasks).values().sum())
+    }
+
+    /// The same by name.
+    pub fn tasks_by_name(&self, node: NodeId) -> BTreeMap<&'static str, usize> {
+        let process =
+            self.state.nodes()[node.0 as usize].process.as_ref().map(|(process, _)| process.clone());
+        let mut tasks = process.map(|process| lock(&process.tasks).clone()).unwrap_or_default();
+        tasks.retain(|_, count| *count > 0);
+        tasks
     }
 
     /// The number of the node's running process.

@@ -17,7 +17,7 @@ use super::{Cause, Process};
 use crate::memory::Account;
 use crate::process_id::{ProcessId, current_process, enter};
 use crate::runtime::SimSleep;
-use crate::{Activity, NodeId, WorldState};
+use crate::{Activity, NodeId, WorldState, lock};
 
 /// A process whose tasks take this many steps within [`BUSY_NS`] is in a busy loop. A step takes 50 to 100 ns of
 /// virtual time, so such a run would take hours.
@@ -28,6 +28,7 @@ const BUSY_NS: u64 = 250_000_000;
 pub(super) struct NodeTask {
     world: Arc<WorldState>,
     process: Arc<Process>,
+    name: &'static str,
     future: Option<BoxFuture<'static, ()>>,
     /// It takes no step before this timer is due.
     stall: Option<SimSleep>,
@@ -79,10 +80,11 @@ impl NodeTask {
     pub(super) fn new(
         world: &Arc<WorldState>,
         process: Arc<Process>,
+        name: &'static str,
         future: BoxFuture<'static, ()>,
     ) -> NodeTask {
-        process.tasks.fetch_add(1, Ordering::Relaxed);
-        NodeTask { world: world.clone(), process, future: Some(future), stall: None }
+        *lock(&process.tasks).entry(name).or_default() += 1;
+        NodeTask { world: world.clone(), process, name, future: Some(future), stall: None }
     }
 
     fn count_step(&self) {
@@ -106,7 +108,7 @@ impl Drop for NodeTask {
     fn drop(&mut self) {
         let _enter = enter(self.process.id);
         self.drop_future();
-        self.process.tasks.fetch_sub(1, Ordering::Relaxed);
+        lock(&self.process.tasks).entry(self.name).and_modify(|count| *count -= 1);
     }
 }
 
@@ -114,7 +116,11 @@ impl Drop for NodeTask {
 struct CrashPayload;
 
 /// Spawns a task of the current process.
-pub(crate) fn spawn_here(world: &Arc<WorldState>, future: BoxFuture<'static, ()>) -> AbortOnDrop {
+pub(crate) fn spawn_here(
+    world: &Arc<WorldState>,
+    name: &'static str,
+    future: BoxFuture<'static, ()>,
+) -> AbortOnDrop {
     let process = current_process();
     if world.ended() {
         return AbortOnDrop::new(|| ());
@@ -123,7 +129,7 @@ pub(crate) fn spawn_here(world: &Arc<WorldState>, future: BoxFuture<'static, ()>
         let abort = madsim::task::spawn(future).abort_handle();
         return AbortOnDrop::new(move || abort.abort());
     }
-    world.spawn_in(process, future)
+    world.spawn_in(process, name, future)
 }
 
 /// Ends the current process; see `Runtime::crash`.
