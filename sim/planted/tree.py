@@ -23,9 +23,13 @@ pub(crate) fn planted(name: &str) -> bool {
 """
 
 
-def names(patch: Path) -> list[str]:
-    """The bugs of a patch."""
-    return list(dict.fromkeys(re.findall(r'planted\("([^"]+)"\)', patch.read_text())))
+def files(patch: Path) -> dict[str, str]:
+    """The file of each bug. For a bug in openraft, the directory that uses it."""
+    found: dict[str, str] = {}
+    for part in patch.read_text().split("\n+++ b/")[1:]:
+        file = "src/raft" if patch.stem == "openraft" else part.split()[0]
+        found |= dict.fromkeys(re.findall(r'planted\("([^"]+)"\)', part), file)
+    return found
 
 
 def add_switch(crate: Path) -> None:

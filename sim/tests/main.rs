@@ -10,4 +10,5 @@ mod interruptions;
 mod page;
 mod scenario_files;
 mod scripts;
+mod search;
 mod workloads;

@@ -81,6 +81,7 @@ SUITES = [
     Suite("seeds-all", 120, ["{sim} run --all --seeds 0..19"]),
     Suite("seeds-fresh", 120, ["{sim} run --all --seeds {seeds}"]),
     Suite("weeks", 90, ["{sim} run weeks --seeds 0..1"]),
+    Suite("probes", 30, ["rm -rf {target}/probes/corpus", "{sim} fuzz {target}/probes --cpu-seconds 300 --require-probes"]),
     Suite("search", 60, ["{sim} fuzz {target}/search --cpu-seconds 1800"]),
     Suite("takeover", 120, ["tests/takeover/run -etched {etched}"], EVERY_ETCD),
     Suite("api", 60, ["tests/api/run"], PROTOC),
@@ -92,7 +93,7 @@ SUITES = [
     Suite("platform-windows", 90, ["tests/install/platforms windows"], WINDOWS),
     Suite("packages", 180, ["tests/install/packages"], PROTOC, ("docs/simulate/embedding.md",)),
     *also_with_threads(Suite("soak", 75, ["tests/soak/run {etched} -churn 500ms"], GO)),
-    Suite("coverage", 180, ["sim/coverage 0..1"], {"llvm-cov": needs.llvm_tools}),
+    Suite("coverage", 180, ["{sim} coverage --all --seeds 0..1"]),
     Suite("release-files", 240, ["deploy/release", "tests/install/release"], RELEASE_FILES),
     Suite("mutants", 480, ["{sim} mutants --seeds 0..299"]),
 ]

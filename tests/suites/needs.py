@@ -2,7 +2,6 @@
 
 import os
 import platform
-import re
 import shutil
 import subprocess
 import sys
@@ -36,18 +35,6 @@ def conda(program: str, *packages: str) -> None:
 def rust_target(target: str) -> None:
     if not Path(run("rustc", "--print=target-libdir", f"--target={target}").strip()).is_dir():
         show(programs.find("rustup"), "target", "add", target)
-
-
-def llvm_tools() -> None:
-    """Debian's tools will do if they have the major version of the compiler's LLVM."""
-    if "LLVM_BIN" in os.environ or (Path(run("rustc", "--print=target-libdir").strip()).parent / "bin/llvm-cov").exists():
-        return
-    major = re.findall(r"LLVM version: (\d+)", run("rustc", "-vV"))[0]
-    try:
-        apt(f"llvm-cov-{major}", f"llvm-{major}")
-        os.environ["LLVM_BIN"] = str(programs.find(f"llvm-cov-{major}").resolve().parent)
-    except SystemExit:
-        show(programs.find("rustup"), "component", "add", "llvm-tools")
 
 
 def llvm_profdata() -> None:

@@ -14,6 +14,8 @@ const IN_PROGRESS: &str = "etcdserver: cluster has a downgrade job in progress";
 pub const OLDER_STORAGE: &str = "3.6.0";
 /// Time in which a leader lowers the level, and the members save it.
 const LOWERING_NS: u64 = 11 * SECOND;
+/// Time for which a follower keeps its log for a continuous backup. The older version must not get its first entry.
+const HELD_LOG_NS: u64 = 15 * SECOND;
 /// Time until a member tries a checkpoint again that found its disk full.
 const CHECKPOINT_RETRY_NS: u64 = 5 * SECOND;
 
@@ -39,6 +41,7 @@ pub const WRONG_TARGETS: [Target; 11] = [
 /// See the head of this file.
 #[derive(Debug, Default)]
 pub struct Versions {
+    has_backup: bool,
     /// Whether a downgrade was enabled at the last response, and since when that is known.
     is_enabled: bool,
     since_ns: u64,
@@ -49,6 +52,10 @@ pub struct Versions {
 }
 
 impl Versions {
+    pub fn new(has_backup: bool) -> Versions {
+        Versions { has_backup, ..Versions::default() }
+    }
+
     /// Whether a downgrade is enabled, and since when. `None` if that is not known.
     pub fn state(&self) -> Option<(bool, u64)> {
         let is_open = self.doubt_ns.is_some() || self.is_enabled && self.may_complete;
@@ -123,7 +130,9 @@ impl Versions {
         let had = |time_ns: u64| since_ns + time_ns <= called_ns && now.is_settled_since(called_ns - time_ns);
         let shows_downgrade = status.downgrade_info.as_ref().is_some_and(|info| info.enabled);
         let is_late = is_enabled
-            && had(LOWERING_NS + full_disks * CHECKPOINT_RETRY_NS)
+            && had(LOWERING_NS
+                + full_disks * CHECKPOINT_RETRY_NS
+                + if self.has_backup { HELD_LOG_NS } else { 0 })
             && status.storage_version != OLDER_STORAGE;
         if is_late || had(SECOND) && shows_downgrade != is_enabled {
             let (state, seconds) = (if is_enabled { "a" } else { "no" }, (called_ns - since_ns) / SECOND);

@@ -4,6 +4,7 @@ use sim_drills::disaster::{Handover, last_faults};
 use sim_workloads::cluster::backup::BackupPlan;
 use sim_workloads::faults::FaultKind;
 use sim_workloads::scenario::Scenario;
+use sim_workloads::scenario::drill::Drill;
 use sim_workloads::scenario::plan::{NetworkProfile, Plan};
 use sim_workloads::scenario::variation::Variation;
 
@@ -69,7 +70,12 @@ impl<'a> Era<'a> {
             && plan.network == NetworkProfile::Rack
             && scenario.sync_ms.is_none();
         let start_ms = if self.handover().is_some() { scenario.duration_ms as i64 + 2000 } else { 0 };
-        let drawn = BackupPlan::draw(seed, has_right_clocks && is_fast && scenario.drill.is_none());
+        let mut drawn = BackupPlan::draw(seed, has_right_clocks && is_fast && scenario.drill.is_none());
+        if scenario.drill == Some(Drill::Repairs) {
+            // A regular base would replace the lost objects before the member has noticed their loss.
+            (drawn.bases.pieces, drawn.bases.bytes, drawn.bases.age_ms) =
+                (1000, 1 << 30, scenario.duration_ms);
+        }
         let interval_ms = scenario.backup_interval_ms.map_or(drawn.interval_ms, i64::from);
         let has_backup = scenario.continuous_backup || plan.variations.contains(&Variation::Backup);
         has_backup.then_some(BackupPlan { start_ms, interval_ms, ..drawn })

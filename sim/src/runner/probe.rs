@@ -74,14 +74,16 @@ pub async fn probe_watches(run: &RunContext, cluster: &Cluster, node: NodeId, li
                 continue;
             }
             stream += 1;
+            let revision = run.checks().revision();
             let probe = receives_progress(run, node, *member, stream);
             let is_served = timeout::<SimRuntime, _>(WATCH_TIMEOUT, probe).await == Some(true);
             run.checks().on_watch_stream_end(stream);
             if is_served || run.is_broken() {
                 break;
             }
-            // A removed member cannot serve before the operator has added it. `cluster:liveness` limits that time.
-            if cluster.is_retired(*member) {
+            // A removed member cannot serve before the operator has added it. Nor does a watch get periodic progress
+            // while the last clients still cause events. `cluster:liveness` limits both times.
+            if cluster.is_retired(*member) || run.checks().revision() > revision {
                 deadline_ns = deadline();
             }
             if run.world.now_ns() > deadline_ns {

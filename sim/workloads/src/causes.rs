@@ -136,12 +136,10 @@ impl Causes {
         let lacks_space = disk.was_full && reason.starts_with("cannot open") && reason.contains("space");
         // The operator who changes the membership judges why a member cannot join.
         let is_shut_out = self.removes_members && reason.starts_with("cannot open");
-        if !(disk.has_failed
-            || reason.contains("simulated I/O error")
-            || is_shut_out
-            || lacks_space
-            || self.is_damaged(*node))
-        {
+        // An operator replaces the two files of a key pair one after the other.
+        let is_injected =
+            ["simulated I/O error", "does not match priv-key"].iter().any(|text| reason.contains(text));
+        if !(disk.has_failed || is_injected || is_shut_out || lacks_space || self.is_damaged(*node)) {
             violation!(NAME, "{node} has exited without a fault of its disk: {reason}");
         }
         Ok(())

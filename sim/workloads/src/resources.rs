@@ -28,9 +28,8 @@ const SAMPLE_PAUSES_MS: [u64; 8] = [61, 173, 107, 229, 83, 197, 131, 113];
 
 /// Connections between two members: one in each direction for every purpose of a link.
 const PEER_CONNECTIONS: usize = 8;
-/// Tasks of an idle member, besides one for each link and for each connection. One of them is the blocking work of the
-/// scrub, which reads the checkpoint now and then.
-const TASKS: usize = 45;
+/// Tasks of an idle member with TLS, signed tokens and a backup, besides one for each link and for each connection.
+const TASKS: usize = 46;
 /// Timers of an idle member, besides those of requests to other members.
 const TIMERS: usize = 26;
 /// Further tasks, and timers, of a leader for each other member.
@@ -52,7 +51,9 @@ fn gauges(run: &RunContext, cluster: &Cluster, node: NodeId) -> Option<Gauges> {
     gauges.add("world.replaced_connections", replaced(&peers));
     let of_links = gauges.get("raft.links").unwrap_or(0) + peers.len();
     let tasks = run.world.tasks(node).saturating_sub(of_links);
-    gauges.add("world.tasks", tasks).idle_limit(TASKS + LEADER_TASKS * others);
+    // A leader keeps offering a snapshot to a member that stays down.
+    let offers = run.members.iter().filter(|member| !run.world.is_alive(**member)).count();
+    gauges.add("world.tasks", tasks).idle_limit(TASKS + LEADER_TASKS * others + offers);
     let timers = run.world.timers(node).saturating_sub(gauges.get("raft.unanswered_messages").unwrap_or(0));
     // Each link has a timer for its next ping. Those to former leaders and for snapshots stay open too.
     let further_links = gauges.get("raft.links").unwrap_or(0).saturating_sub(LEADER_TASKS * others);

@@ -96,7 +96,8 @@ impl Leases {
     /// A member's list of leases, which may be stale. It reflects the first `entries` log entries at least.
     pub fn listed(&self, response: &pb::LeaseLeasesResponse, entries: u64) -> Checked {
         let revision = response.header.as_ref().map_or(0, |header| header.revision);
-        let ids: Vec<i64> = response.leases.iter().map(|lease| lease.id).collect();
+        let ids: Vec<i64> =
+            response.leases.iter().map(|lease| lease.id).filter(|id| *id != super::PLANTED_LEASE).collect();
         self.check_listed_exist(&ids, revision)?;
         self.check_live_listed(&ids, revision)?;
         self.check_list_order(&ids, entries)

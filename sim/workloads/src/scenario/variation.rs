@@ -90,5 +90,7 @@ pub fn draw(scenario: &Scenario, mut random: RandomStream) -> BTreeSet<Variation
     drawn.extend((scenario.lease_holders > 0 && random.coin()).then_some(Variation::Session));
     drawn.extend((random.below(3) == 0).then_some(Variation::Collisions));
     drawn.retain(|variation| !scenario.excluded_variations.contains(variation));
+    // It would give the members the previous version again after a disaster.
+    drawn.retain(|variation| *variation != Variation::MovedMembers || scenario.runbooks.is_empty());
     if scenario.varied { drawn } else { BTreeSet::new() }
 }

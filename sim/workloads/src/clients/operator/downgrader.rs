@@ -36,8 +36,8 @@ struct Downgrader {
 /// Downgrades and upgrades members until the run is over.
 pub async fn run(context: RunContext, node: NodeId, cluster: Cluster) {
     let random = RandomStream::new(context.world.seed(), "downgrader", node.0, 0, 0);
-    let mut downgrader =
-        Downgrader { run: context.clone(), cluster, node, random, model: Versions::default() };
+    let model = Versions::new(cluster.backup().is_some());
+    let mut downgrader = Downgrader { run: context.clone(), cluster, node, random, model };
     while !context.is_over() {
         context.judge(downgrader.go_back_and_forth().await);
     }
