@@ -392,7 +392,8 @@ async fn check_recovery(
     era.handover().map_or(Ok(()), |handover| handover.check_end(run, cluster))?;
     check_final_backup(run, cluster).await?;
     check_all_ready(cluster)?;
-    cluster.check_logs(!scenario.stops_members)?;
+    cluster
+        .check_logs(!scenario.stops_members || run.world.times_fired("full disk inside a checkpoint") > 0)?;
     resources::trace_metrics(run, cluster);
     probe_stop(run, cluster).await?;
     Ok(End::Recovered(end_states))

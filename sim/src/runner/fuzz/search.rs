@@ -116,7 +116,7 @@ impl Search {
         let mut starters = if options.is_cold { Vec::new() } else { starters::built_in() };
         starters.retain(|starter| targets.iter().any(|target| target.template.scenario == starter.scenario));
         for Target { scenario, template, .. } in &targets {
-            starters.extend(starters::for_new_exercises(&template.scenario, scenario, &starters));
+            starters.extend(starters::missing(&template.scenario, scenario, &starters));
         }
         let (near_starters, starters) = split(starters, &corpus.reach.focused_files());
         Ok(Search {

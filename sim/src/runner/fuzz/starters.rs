@@ -38,14 +38,17 @@ pub fn built_in() -> Vec<Starter> {
     lines.map(|line| serde_json::from_str(line).expect("saved plans stay readable")).collect()
 }
 
-/// A starter for each exercise of a drill that none of the `known` ones has.
-pub fn for_new_exercises(name: &str, scenario: &Scenario, known: &[Starter]) -> Vec<Starter> {
+/// A starter for a script, or for each exercise of a drill, that none of the `known` ones has.
+pub fn missing(name: &str, scenario: &Scenario, known: &[Starter]) -> Vec<Starter> {
+    let whole = || Starter { scenario: name.to_owned(), ..Starter::default() };
+    if !scenario.steps.is_empty() && known.iter().all(|it| it.scenario != name) {
+        return vec![whole()];
+    }
     let exercises = scenario.drill.into_iter().flat_map(exercise_names);
     let new = exercises.filter(|exercise| known.iter().all(|it| it.plan.exercises != [*exercise]));
     let starter = |exercise: &str| Starter {
-        scenario: name.to_owned(),
         plan: Plan { exercises: vec![exercise.to_owned()], ..Plan::default() },
-        ..Starter::default()
+        ..whole()
     };
     new.map(starter).collect()
 }
