@@ -1,9 +1,7 @@
 //! Checks of running members that need no event, and are too costly for each poll.
 
-use std::collections::BTreeSet;
-
 use sim_check::{Checked, violation};
-use sim_workloads::cluster::Cluster;
+use sim_workloads::cluster::{Cluster, check_voters};
 use sim_workloads::run_context::RunContext;
 use sim_world::NodeId;
 
@@ -44,26 +42,6 @@ fn check_segments(run: &RunContext, cluster: &Cluster, node: NodeId) -> Checked 
             "raft:recovery-keeps-acknowledged",
             "{node} has given up segment {first} before purging all of it"
         );
-    }
-    Ok(())
-}
-
-/// `cluster:member-list`: Raft has the members of the list, and none of its learners votes.
-fn check_voters(cluster: &Cluster) -> Checked {
-    for (node, open) in cluster.members.iter().filter_map(|node| Some((node, cluster.node(*node)?))) {
-        let Some((raft, members)) = open.inspect_membership() else { continue };
-        let voters: BTreeSet<u64> = raft.configs.iter().flatten().copied().collect();
-        let all = voters.union(&raft.learners).copied();
-        if !all.eq(members.iter().map(|it| it.id))
-            || members.iter().any(|it| it.is_learner && voters.contains(&it.id))
-        {
-            let listed: Vec<(u64, bool)> = members.iter().map(|it| (it.id, it.is_learner)).collect();
-            violation!(
-                "cluster:member-list",
-                "{node} has the voters {voters:x?} and learners {:x?} in Raft, but lists (id, is learner) {listed:x?}",
-                raft.learners
-            );
-        }
     }
     Ok(())
 }

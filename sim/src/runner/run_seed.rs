@@ -387,6 +387,7 @@ async fn check_recovery(
     era: Era<'_>,
 ) -> Result<End, Violation> {
     let end_states = recover(run, cluster, scenario, plan, clients).await?;
+    Inspections::default().poll(run, cluster);
     causes.check_end().await?;
     resources::check_recovered(run, cluster, clients.frozen).await?;
     era.handover().map_or(Ok(()), |handover| handover.check_end(run, cluster))?;

@@ -75,14 +75,14 @@ impl Catalog {
         self.pieces_after(base).map(|(_, last)| last).max() > Some(self.reach(base))
     }
 
-    /// The first entries that an upload has skipped. A hole that ends at a base is none: two leaders that begin a history
-    /// at the same time leave one.
-    pub fn skipped(&self) -> Option<RangeInclusive<u64>> {
+    /// The first entries that an upload has skipped. Two leaders that begin a history at the same time leave a hole that
+    /// ends at a base, so such a hole counts only if the entry before it `is_of_newest_term`.
+    pub fn skipped(&self, is_of_newest_term: impl Fn(u64) -> bool) -> Option<RangeInclusive<u64>> {
         self.bases.iter().find_map(|base| {
             let reach = self.reach(*base);
             let (next, _) = self.pieces_after(*base).find(|(first, _)| *first > reach)?;
             let has_base = self.sections.keys().any(|it| it.history == base.history && it.index + 1 == next);
-            (!has_base).then_some(reach + 1..=next - 1)
+            (!has_base || is_of_newest_term(reach)).then_some(reach + 1..=next - 1)
         })
     }
 

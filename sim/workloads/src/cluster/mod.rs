@@ -7,6 +7,7 @@ pub mod flags;
 mod logs;
 mod shape;
 pub mod spelling;
+mod voters;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -29,6 +30,7 @@ pub use flags::PREFACE_TIMEOUT_MS;
 use flags::{Flags, client_urls, initial_cluster};
 use logs::Logs;
 pub use shape::{Bounds, ClusterShape, Retention};
+pub use voters::check_voters;
 
 /// The port for clients.
 pub const CLIENT_PORT: u16 = 2379;

@@ -196,6 +196,8 @@ impl RotIndex {
         }
         nemesis.keep_down_until(node, until_ns);
         world.kill(node);
+        // The copies are not synced, so a power cut before the kernel has written them would destroy both.
+        disk.edit(|tree| tree.sync());
         world.note(node, &format!("a byte of {path} rots"));
         disk.rot(path, length - 1 - from_end, 1 << (self.choice >> 8 & 7));
         Some(Effect::Struck)

@@ -55,6 +55,7 @@ impl Operator {
         for node in &running {
             let open = self.cluster.node(*node).expect("it serves");
             compare(&expected, &open.inspect(), &node.to_string())?;
+            sim_workloads::cluster::check_voters(&self.cluster)?;
             let listed: Vec<(u64, bool)> =
                 open.inspect().members().iter().map(|it| (it.id, it.is_learner)).collect();
             if (open.cluster_id(), open.member_id(), &listed) != (CLUSTER_ID, member_id(*node), &ids) {

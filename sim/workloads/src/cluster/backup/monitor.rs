@@ -78,7 +78,12 @@ impl Monitor {
             return Ok(());
         }
         self.check_kept(&before)?;
-        if let Some(entries) = self.catalog.skipped() {
+        let is_of_newest_term = |index| {
+            let term =
+                self.cluster.leader().and_then(|leader| Some(self.cluster.status(leader)?.0.raft_term));
+            self.run.checks().ledger().at(index).is_some_and(|entry| Some(entry.position.term) == term)
+        };
+        if let Some(entries) = self.catalog.skipped(is_of_newest_term) {
             violation!("kv:backup", "the log in the backup skips the entries {entries:?}");
         }
         if !self.backup.plan.is_examined {
