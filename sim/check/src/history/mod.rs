@@ -333,6 +333,9 @@ impl History {
                 );
             }
         }
+        // No alarm holds up an expiry.
+        let alarms = self.model.alarms();
+        self.model.set_alarms(Alarms::default());
         for id in expired {
             self.server_made_changes = true;
             if self.model.apply(&Request::LeaseRevoke(pb::LeaseRevokeRequest { id: *id })).is_err() {
@@ -340,6 +343,7 @@ impl History {
             }
             self.lease_changes.push(LeaseChange::Ended(*id));
         }
+        self.model.set_alarms(alarms);
         Ok(())
     }
 

@@ -118,7 +118,11 @@ pub fn check_status(truth: &Truth, status: &pb::StatusResponse) -> Checked {
     errors.extend((!has_leader).then(|| NO_LEADER.to_owned()));
     errors.extend(condition.is_excluded.then(|| DIFFERS.to_owned()));
     errors.extend(condition.is_stalled.then(|| STALLED.to_owned()));
-    errors.extend(truth.alarms().map(|(name, member)| format!("memberID:{member} alarm:{name}")));
+    // The text format of protobuf leaves out a field that is 0.
+    errors.extend(truth.alarms().map(|(name, member)| match member {
+        0 => format!("alarm:{name}"),
+        _ => format!("memberID:{member} alarm:{name}"),
+    }));
     let size = condition.size_bytes as i64;
     let expected = (has_leader, &errors, condition.is_learner, [size, size, condition.quota_bytes]);
     let sizes = [status.db_size, status.db_size_in_use, status.db_size_quota];
