@@ -78,8 +78,9 @@ impl Source {
     pub fn module(&self) -> Option<&str> {
         let path = self.path.strip_prefix("src/")?;
         let is_registry = path.starts_with("mutants/registry/");
-        let is_shared =
-            is_registry || ["mutants/mod.rs", "mutants/buggify.rs", "mutants/marks.rs"].contains(&path);
+        let is_shared = is_registry
+            || ["mutants/mod.rs", "mutants/blocks.rs", "mutants/buggify.rs", "mutants/marks.rs"]
+                .contains(&path);
         let path = if is_shared { path } else { path.strip_prefix("mutants/").unwrap_or(path) };
         let module = path.split_once('/').map_or_else(|| path.trim_end_matches(".rs"), |(module, _)| module);
         Some(module).filter(|module| !["lib", "main"].contains(module))

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use sim_world::rng::{RandomStream, label_hash};
 
 use super::reach::Reach;
+use super::weighted::weighted;
 use crate::build_info::Build;
 use crate::runner::entry::Entry;
 use crate::runner::executed::Executed;
@@ -165,17 +166,6 @@ impl Corpus {
     pub fn runs(&self) -> impl Iterator<Item = &Saved> {
         self.parents.values().flatten().map(|parent| &parent.saved)
     }
-}
-
-/// A position, with a chance in proportion to its weight.
-pub fn weighted(weights: &[f64], random: &mut RandomStream) -> Option<usize> {
-    let mut left = weights.iter().sum::<f64>() * random.word() as f64 / u64::MAX as f64;
-    let last = weights.len().checked_sub(1)?;
-    let found = weights.iter().position(|weight| {
-        left -= weight;
-        left < 0.0
-    });
-    Some(found.unwrap_or(last))
 }
 
 impl fmt::Display for Corpus {

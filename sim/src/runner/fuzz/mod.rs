@@ -12,6 +12,7 @@ mod mutate;
 mod reach;
 mod search;
 mod starters;
+mod weighted;
 
 use std::collections::VecDeque;
 use std::path::Path;

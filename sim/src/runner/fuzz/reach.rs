@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use etched::mutants::blocks::Block;
 use sim_world::rng::RandomStream;
 
-use super::corpus::weighted;
+use super::weighted::weighted;
 use crate::build_info;
 use crate::runner::executed::{self, Executed};
 

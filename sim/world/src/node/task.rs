@@ -10,14 +10,15 @@ use std::task::{Context, Poll, ready};
 
 use etched::runtime::AbortOnDrop;
 use etched::types::allocations::owned_by;
+use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 
 use super::panic::panic_text;
 use super::{Cause, Process};
 use crate::memory::Account;
 use crate::process_id::{ProcessId, current_process, enter};
-use crate::runtime::SimSleep;
-use crate::{Activity, NodeId, WorldState, lock};
+
+use crate::{Activity, WorldState, lock};
 
 /// A process whose tasks take this many steps within [`BUSY_NS`] is in a busy loop. A step takes 50 to 100 ns of
 /// virtual time, so such a run would take hours.
@@ -31,7 +32,7 @@ pub(super) struct NodeTask {
     name: &'static str,
     future: Option<BoxFuture<'static, ()>>,
     /// It takes no step before this timer is due.
-    stall: Option<SimSleep>,
+    stall: Option<BoxFuture<'static, ()>>,
 }
 
 impl Future for NodeTask {
@@ -61,7 +62,8 @@ impl Future for NodeTask {
         }
         let stall_ns = task.world.stall_ns.swap(0, Ordering::Relaxed);
         task.stall = (stall_ns > 0).then(|| {
-            SimSleep::new(task.world.clone(), NodeId::SUPERVISOR.0, task.world.true_now() + stall_ns)
+            let (world, end_ns) = (task.world.clone(), task.world.true_now() + stall_ns);
+            async move { world.sleep_true(end_ns.saturating_sub(world.true_now())).await }.boxed()
         });
         if task.process.doomed.load(Ordering::Relaxed) {
             task.world.end(task.process.id, Cause::PowerCut);

@@ -71,6 +71,18 @@ impl Watch {
         pb::WatchCreateRequest { start_revision, ..self.create.clone() }
     }
 
+    /// Becomes another watch under the id that was just cancelled. It must get nothing that was queued for the old one.
+    fn replace(
+        &mut self,
+        watch_id: i64,
+        number: usize,
+        run: &RunContext,
+        random: &mut RandomStream,
+    ) -> pb::WatchCreateRequest {
+        *self = Watch::draw(random, number, false);
+        pb::WatchCreateRequest { watch_id, ..self.create_request(run, random) }
+    }
+
     /// Updates the next revision after a response.
     fn advance(&mut self, response: &pb::WatchResponse) {
         let header = response.header.as_ref().map_or(0, |header| header.revision);
@@ -225,10 +237,8 @@ async fn follow(
             stream.half_close();
         }
         let is_for_all = response.watch_id == -1 && !response.created;
-        for (id, watch) in &ids {
-            if *id == response.watch_id || is_for_all {
-                watches[*watch].advance(&response);
-            }
+        for (_, watch) in ids.iter().filter(|(id, _)| **id == response.watch_id || is_for_all) {
+            watches[*watch].advance(&response);
         }
         if response.canceled {
             ids.remove(&response.watch_id);
@@ -240,14 +250,10 @@ async fn follow(
             stream.pause(Duration::from_millis(20 + random.below(600))).await;
             stream.request_progress();
             let cancelled = pick_id(&ids, random).filter(|id| stream.cancel(*id));
-            // The next watch takes the id at once, and must get nothing that was queued for the last.
-            if let Some((watch_id, watch)) = cancelled.and_then(|id| ids.remove_entry(&id))
-                && !habits.errs
+            if let Some((id, watch)) = cancelled.and_then(|id| ids.remove_entry(&id)).filter(|_| !habits.errs)
             {
-                watches[watch] = Watch::draw(random, watch, false);
-                let create =
-                    pb::WatchCreateRequest { watch_id, ..watches[watch].create_request(run, random) };
-                uncreated.extend(stream.create(create).then_some(watch));
+                uncreated
+                    .extend(stream.create(watches[watch].replace(id, watch, run, random)).then_some(watch));
             }
         }
         if habits.stalls && random.below(12) == 0 {
