@@ -81,7 +81,7 @@ SUITES = [
     Suite("seeds-all", 120, ["{sim} run --all --seeds 0..19"]),
     Suite("seeds-fresh", 120, ["{sim} run --all --seeds {seeds}"]),
     Suite("weeks", 90, ["{sim} run weeks --seeds 0..1"]),
-    Suite("probes", 30, ["rm -rf {target}/probes/corpus", "{sim} fuzz {target}/probes --cpu-seconds 300 --require-probes"]),
+    Suite("probes", 30, ["sim/probes {sim} {target}/probes"]),
     Suite("search", 60, ["{sim} fuzz {target}/search --cpu-seconds 1800"]),
     Suite("takeover", 120, ["tests/takeover/run -etched {etched}"], EVERY_ETCD),
     Suite("api", 60, ["tests/api/run"], PROTOC),

@@ -73,7 +73,7 @@ fn every_key_is_described_with_its_default_and_its_values() {
                 "the default of {key}"
             ),
         }
-        if !["faults", "client_faults", "variations"].contains(&key) {
+        if !["faults", "client_faults", "variations", "excluded_variations"].contains(&key) {
             for probe in [json!("?"), json!(["?"]), json!({ "?": 0 })] {
                 assert_mentions(key, accepted::<Scenario>(json!({ key: probe })));
             }
