@@ -131,6 +131,23 @@ fn the_entries_behind_a_lost_one_are_salvaged_or_named() {
 }
 
 #[test]
+fn a_write_that_depends_on_lost_history_is_named() {
+    let mut site = two_blocks("lost history");
+    site.start(0, &[]);
+    put(&site, "stays", "newer");
+    let [key, written] = ["key", "written"].map(|text| BASE64_STANDARD.encode(text));
+    let old = site.call(0, "kv/put", &json!({ "key": key }))["header"]["revision"].clone();
+    put(&site, "key", "kept");
+    save(&site, 0);
+    let read = json!({ "request_range": { "key": key, "revision": old } });
+    site.call(0, "kv/txn", &json!({ "success": [read, { "request_put": { "key": written } }] }));
+    site.kill(0);
+    site.sh("cd d0/member/checkpoint; rm *.copy *1.table");
+    let report = site.sh("etched util recover d0 --data-dir=NEW");
+    assert!(report.contains("uncertain: \"written\"") && !report.contains("between revisions"), "{report}");
+}
+
+#[test]
 fn a_lost_value_that_the_log_needs_costs_only_its_key() {
     let mut site = two_blocks("needed value");
     site.start(0, &[]);

@@ -21,6 +21,7 @@ pub(super) struct Base {
     pub certain_from: Revision,
     /// Whether entries may have other outcomes than they had.
     pub is_inexact: bool,
+    pub lacks_history: bool,
     pub lacks_v2: bool,
     pub losses: Losses,
 }
@@ -70,6 +71,7 @@ impl Base {
         // The digest's sum covers exactly the current records, so it shows whether the holes had only history.
         let is_current = state.meta().sum == meta.sum;
         self.is_inexact = !is_current || state.revision() != meta.revision;
+        self.lacks_history = true;
         self.losses.parts.push(HISTORY_LOST.to_owned());
         if !remains.has_all_leases {
             let text = format!("Leases are lost. Those that have keys get a TTL of {UNKNOWN_TTL_S} s.");

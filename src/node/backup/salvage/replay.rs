@@ -14,8 +14,8 @@ use crate::codec::logged_in;
 use crate::node::OpenError;
 use crate::state::{Applied, Logged, State};
 use crate::types::{
-    Command, CompareTarget, Envelope, KeyRange, KeyValue, LogEntry, PutRequest, Reads, RequestOp, Revision,
-    TxnRequest,
+    Command, CompareTarget, Envelope, Error, KeyRange, KeyValue, LogEntry, PutRequest, Reads, RequestOp,
+    Revision, TxnRequest,
 };
 use crate::v2;
 
@@ -75,8 +75,16 @@ impl<'a> Replay<'a> {
         self.base.is_inexact |= by_value.any(|compare| lost.iter().any(|key| compare.range.contains(key)));
         let applied = self.execute(envelope.clone());
         self.base.is_inexact |= applied.is_none();
-        let is_unconditional =
-            compares().next().is_none() && !puts.iter().any(|it| it.ignore_value || it.ignore_lease);
+        // A transaction that reads an old revision fails without the history, although it may have succeeded with it.
+        let reads_past = txns
+            .iter()
+            .flat_map(|txn| txn.ops())
+            .any(|op| matches!(op, RequestOp::Range(range) if range.revision > 0));
+        let is_compacted = applied.as_ref().is_some_and(|it| matches!(it.response, Err(Error::Compacted)));
+        self.base.is_inexact |= self.base.lacks_history && reads_past && is_compacted;
+        let is_unconditional = !reads_past
+            && compares().next().is_none()
+            && !puts.iter().any(|it| it.ignore_value || it.ignore_lease);
         let is_certain = !self.base.is_inexact
             || is_unconditional && applied.as_ref().is_some_and(|it| it.response.is_ok());
         let (losses, revision) = (&mut self.base.losses, self.base.state.revision());
