@@ -16,6 +16,10 @@ use crate::types::{Member, limits};
 /// How long a start waits for members that do not answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
 
+/// A member that cannot start without a donor waits longer: a greeting takes three round trips with TLS, and a round trip
+/// may take most of an election timeout.
+const DONOR_ELECTIONS: u64 = 3;
+
 /// How the reasons of two refusals begin. Released builds give them in words alone.
 const OTHER_CLUSTER: &str = "cluster id mismatch";
 const NO_MEMBER: &str = "the connecting process is no member";
@@ -34,8 +38,10 @@ pub(super) enum Answer {
 
 /// The most definite answer of the other members. Some of them may lag behind.
 pub(super) async fn ask<R: Runtime>(net: &SecureNet<R>, config: &NodeConfig, stored: &Stored) -> Answer {
-    let greetings: Vec<_> =
-        stored.others().map(|other| greet::<R>(net, other, hello(config, stored, other))).collect();
+    let greetings: Vec<_> = stored
+        .others()
+        .map(|other| greet::<R>(net, other, hello(config, stored, other), ANSWER_TIMEOUT))
+        .collect();
     let answer = |welcome| match welcome {
         Some(Welcome::Accepted { .. }) => Answer::Welcome,
         Some(Welcome::Refused { end: Some(end), .. }) => Answer::End(end),
@@ -59,8 +65,9 @@ pub(super) async fn donors<R: Runtime>(
     stored: &Stored,
     others: &[Member],
 ) -> Option<Vec<(String, Hello)>> {
+    let patience = ANSWER_TIMEOUT + Duration::from_millis(DONOR_ELECTIONS * config.election_timeout_ms);
     let greetings: Vec<_> =
-        others.iter().map(|other| greet::<R>(net, other, hello(config, stored, other))).collect();
+        others.iter().map(|other| greet::<R>(net, other, hello(config, stored, other), patience)).collect();
     let mut donors = Vec::new();
     for (welcome, other) in join_all(greetings).await.into_iter().zip(others) {
         let hello = Hello { purpose: Purpose::Snapshot, ..hello(config, stored, other) };
@@ -86,7 +93,7 @@ pub(super) async fn runs_elsewhere<R: Runtime>(
     own: &Member,
 ) -> bool {
     let hello = Hello { from: 0, directory: DataDirectory::default(), ..hello(config, stored, own) };
-    let welcome = greet::<R>(net, own, hello).await;
+    let welcome = greet::<R>(net, own, hello, ANSWER_TIMEOUT).await;
     matches!(welcome, Some(Welcome::Refused { reason, .. }) if reason.starts_with(NO_MEMBER))
 }
 
@@ -106,11 +113,16 @@ fn hello(config: &NodeConfig, stored: &Stored, to: &Member) -> Hello {
     }
 }
 
-async fn greet<R: Runtime>(net: &SecureNet<R>, to: &Member, hello: Hello) -> Option<Welcome> {
+async fn greet<R: Runtime>(
+    net: &SecureNet<R>,
+    to: &Member,
+    hello: Hello,
+    patience: Duration,
+) -> Option<Welcome> {
     let hello = peer::encode_hello(&hello);
     for url in &to.peer_urls {
         let exchanged = exchange::<R>(net, url, &hello, Kind::PeerWelcome);
-        if let Some(Ok(answer)) = timeout::<R, _>(ANSWER_TIMEOUT, exchanged).await {
+        if let Some(Ok(answer)) = timeout::<R, _>(patience, exchanged).await {
             return peer::decode_welcome(&answer).ok();
         }
     }
