@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::io;
 
 use crate::codec::contacts;
-use crate::runtime::{Disk, File, OpenMode, Runtime, replace_file};
+use crate::runtime::{Disk, File, OpenMode, Runtime, is_refusal, replace_file};
 
 const FILE: &str = "contacts";
 
@@ -46,18 +46,22 @@ impl<R: Runtime> Contacts<R> {
         self.directories.lock().await.get(&member).copied().unwrap_or(0)
     }
 
-    /// The first directory of `member`. Stores `directory` if this is the first contact.
-    pub async fn first(&self, member: u64, directory: u64) -> u64 {
+    /// The first directory of `member`. Stores `directory` if this is the first contact. Errors: the disk refuses that for now.
+    pub async fn first(&self, member: u64, directory: u64) -> io::Result<u64> {
         let mut directories = self.directories.lock().await;
         if let Some(first) = directories.get(&member) {
-            return *first;
+            return Ok(*first);
         }
         let mut next = directories.clone();
         next.insert(member, directory);
         if let Err(error) = replace_file(&self.disk, FILE, contacts::encode(&next)).await {
+            if is_refusal(&error) {
+                sometimes!("a member with a full disk meets another for the first time");
+                return Err(error);
+            }
             R::crash(&format!("{}/{FILE} cannot be written: {error}", self.disk.display()));
         }
         *directories = next;
-        directory
+        Ok(directory)
     }
 }

@@ -191,7 +191,11 @@ impl<R: Runtime> Roster<R> {
             known.members.get(member).map_or((0, 0), |member| (member.directory, member.acknowledged))
         };
         mutant!(EmptiedDirectoryAccepted => return Ok(()));
-        let known = if listed != 0 { listed } else { self.contacts.first(member, directory.id).await };
+        let known = if listed != 0 { Ok(listed) } else { self.contacts.first(member, directory.id).await };
+        let known = known.map_err(|error| Refused {
+            end: None,
+            reason: format!("a first contact cannot be recorded: {error}"),
+        })?;
         let lost = |reason: &str| Err(Refused { end: Some(EndReason::LostData), reason: reason.to_owned() });
         if known != directory.id {
             sometimes!("a member returns with an emptied data directory");
