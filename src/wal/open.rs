@@ -31,10 +31,7 @@ pub(super) async fn open<R: Runtime>(
     let SegmentRun { current, obsolete } = newest_run::<R>(&disk, segments).await?;
     let found = current.last().copied().unwrap_or(0);
     newest.check(found)?;
-    // Also if it has that generation, which may be from a cache whose sync failed.
-    if found > 0 {
-        newest.set(found).await.map_err(|error| WalError::io(&root.display(), error))?;
-    }
+    mutant!(SegmentMarkedBeforeSync if found > 0 => newest.set(found).await.map_err(|error| WalError::io(&root.display(), error))?);
     let (mut replay, mut files) = (Replay::default(), BTreeMap::<u64, FileOf<R>>::new());
     let mut newest_image = SegmentImage::default();
     for generation in &current {
@@ -53,6 +50,11 @@ pub(super) async fn open<R: Runtime>(
         Some(tail) => Some(rewrite_tail::<R>(&files, &mut replay, tail, &newest_image).await?),
         None => None,
     };
+    // Only now is the segment durable. The file is written even if it has that generation, which may be from a cache whose
+    // sync failed.
+    if found > 0 {
+        newest.set(found).await.map_err(|error| WalError::io(&root.display(), error))?;
+    }
     let (recovered, incarnation) = (replay.state, replay.state.incarnation + 1);
     mutant!(IncarnationReused if recovered.incarnation > 0 => let incarnation = recovered.incarnation);
     let log = Log {
@@ -62,6 +64,7 @@ pub(super) async fn open<R: Runtime>(
         recent: RecentEntries::new(next_index(recovered.last), options.recent_bytes),
         index: replay.index,
         files,
+        awaits_purge: false,
     };
     let shared = Arc::new(Shared::new(log));
     let spares = Spares::new(root.subdirectory(DIRECTORY), spares, options.max_wals);

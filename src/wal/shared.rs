@@ -62,6 +62,8 @@ pub(super) struct Log<R: Runtime> {
     pub(super) recent: RecentEntries,
     /// Open segments by generation.
     pub(super) files: BTreeMap<u64, <R::Disk as Disk>::File>,
+    /// Whether the oldest full segment has an index beyond the last purge, if only in an entry that was replaced.
+    pub(super) awaits_purge: bool,
 }
 
 impl<R: Runtime> Shared<R> {
@@ -145,6 +147,7 @@ impl<R: Runtime> Log<R> {
 
     pub(super) fn purge(&mut self, position: LogPosition) {
         self.state.purge(position);
+        self.awaits_purge = false;
         let first = next_index(self.state.purged);
         self.index.purge(first);
         self.recent.purge(first);
@@ -156,10 +159,6 @@ impl<R: Runtime> Log<R> {
     /// skipped.
     pub(super) fn set_locations(&mut self, generation: u64, written: &[(LogPosition, Extent)]) {
         for (position, extent) in written {
-            sometimes!(
-                "an entry is replaced while it is written",
-                self.index.get(position.index).is_some_and(|slot| slot.position != *position)
-            );
             if let Some(slot) = self.index.get_mut(position.index)
                 && slot.position == *position
             {
@@ -177,7 +176,8 @@ impl<R: Runtime> Log<R> {
         gauges.add("log.recent_bytes", self.recent.bytes()).idle_limit(self.recent.max_bytes());
         // A segment is released by the first purge after its end.
         let oldest = self.index.get(self.index.first()).and_then(|slot| slot.location);
-        let is_unneeded = |generation: &u64| oldest.is_some_and(|(oldest, _)| *generation < oldest);
+        let is_unneeded =
+            |generation: &u64| !self.awaits_purge && oldest.is_some_and(|(oldest, _)| *generation < oldest);
         gauges
             .add("log.unneeded_segments", self.files.keys().filter(|it| is_unneeded(it)).count())
             .idle_limit(2);

@@ -406,6 +406,7 @@ impl<R: Runtime> Writer<R> {
             self.disk.rename(&name, &spare).await?;
             self.spares.add(spare);
         }
+        self.shared.lock().awaits_purge = self.full.front().is_some_and(|oldest| oldest.max_index > purged);
         self.spares.delete_surplus();
         Ok(())
     }

@@ -42,4 +42,6 @@ mutants! {
     PurgedSegmentsStay => "purged-segments-stay", "everything", ["cluster:bounded-log"];
     /// The file `newest-segment` is not updated when the log begins another segment.
     NewestSegmentNotMarked => "newest-segment-not-marked", "power-cut", ["raft:recovery-keeps-acknowledged"];
+    /// A start names a segment in `newest-segment` before it has synced the segment.
+    SegmentMarkedBeforeSync => "segment-marked-before-sync", "kill-then-power-cut", ["raft:crash-recovery"];
 }
