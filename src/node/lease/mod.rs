@@ -193,14 +193,20 @@ impl<R: Runtime> Node<R> {
         context: RequestContext,
     ) -> Result<(Vec<LeaseId>, Header), Error> {
         let consensus = &self.inner.consensus;
+        let mut previewed = None;
         if let Some(index) = consensus.unapplied_preview() {
             let applied = consensus.wait_applied(index, self.deadline(context));
             match select(applied, consensus.previewed(index, ReadSet::Nothing)).await {
                 Either::First(applied) => applied.map_err(|error| self.call_error(error, context))?,
-                Either::Second(preview) => return self.leases_in(&preview, context),
+                Either::Second(preview) => previewed = Some(preview),
             }
         }
-        self.leases_in(&self.view(), context)
+        let mut view = previewed.unwrap_or_else(|| self.view());
+        // The header never goes back, and the list must be as new as the header.
+        if view.revision() < self.inner.shown.get() {
+            view = Box::pin(self.view_for(ReadSet::Nothing, true, context)).await?;
+        }
+        self.leases_in(&view, context)
     }
 
     fn leases_in(&self, view: &View, context: RequestContext) -> Result<(Vec<LeaseId>, Header), Error> {
@@ -212,7 +218,7 @@ impl<R: Runtime> Node<R> {
         let ids = view.leases().by_expiry_with(|id| renewed_ms(id).unwrap_or(now_ms));
         view.permit_leases(context.login, &ids)?;
         self.note_shown(view.revision());
-        Ok((ids, self.newest_header(view.revision())))
+        Ok((ids, self.header(view.revision())))
     }
 
     /// The memory to build a list of `bytes`. Errors: ReadBudgetExhausted.

@@ -37,7 +37,7 @@ impl ShownRevision {
         self.0.fetch_max(revision, Ordering::Release);
     }
 
-    pub(super) fn get(&self) -> i64 {
+    pub(in crate::node) fn get(&self) -> i64 {
         self.0.load(Ordering::Acquire)
     }
 }
