@@ -191,7 +191,7 @@ impl Replay {
                 return Ok(None);
             }
         }
-        while self.state.remove_compacted(REMOVAL_RECORDS).more {}
+        while self.state.remove_compacted(knob!(REMOVAL_RECORDS, 8)).more {}
         Ok(None)
     }
 

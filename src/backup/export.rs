@@ -120,9 +120,9 @@ impl Export {
         let fits = |record: &&KeyValue| {
             let before = bytes;
             bytes += record.data_bytes();
-            before < NEEDED_BYTES
+            before < knob!(NEEDED_BYTES, 100)
         };
-        let records = self.view.physical_records_from(*next).take(STEP_RECORDS).take_while(fits);
+        let records = self.view.physical_records_from(*next).take(knob!(STEP_RECORDS, 2)).take_while(fits);
         records.filter(|record| !record.is_loaded()).cloned().collect()
     }
 
@@ -164,7 +164,7 @@ fn put_history(
 ) -> bool {
     let mut bytes = 0;
     for (count, one) in view.physical_records_from(*next).enumerate() {
-        let is_full = count == STEP_RECORDS || bytes > STEP_BYTES;
+        let is_full = count == knob!(STEP_RECORDS, 2) || bytes > STEP_BYTES;
         let loaded = supplied
             .as_mut()
             .and_then(|it| it.pop_front_if(|it| !is_full && it.revision() == one.revision()));
@@ -188,7 +188,7 @@ fn put_leases(leases: &Leases, from: u64, has_remaining_ttls: bool, writer: &mut
     let is_negative = from < 0;
     let same_sign = leases.from(from).take_while(|(id, _)| (*id < 0) == is_negative);
     for (count, (id, lease)) in same_sign.enumerate() {
-        if count == STEP_RECORDS {
+        if count == knob!(STEP_RECORDS, 2) {
             return Some(id.cast_unsigned());
         }
         let mut message = message(id, lease, leases.clock());

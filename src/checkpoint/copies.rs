@@ -72,9 +72,9 @@ impl Part {
         at: u64,
         mut take: impl FnMut(u64, &[u8]) -> io::Result<()>,
     ) -> io::Result<()> {
-        let (mut buffer, mut computed) = (vec![0; self.length.min(STEP_BYTES) as usize], 0);
-        for done in (0..self.length).step_by(STEP_BYTES as usize) {
-            let step = &mut buffer[..STEP_BYTES.min(self.length - done) as usize];
+        let (mut buffer, mut computed) = (vec![0; self.length.min(knob!(STEP_BYTES, 500)) as usize], 0);
+        for done in (0..self.length).step_by(knob!(STEP_BYTES, 500) as usize) {
+            let step = &mut buffer[..knob!(STEP_BYTES, 500).min(self.length - done) as usize];
             file.read_exact_at(at + done, step)?;
             computed = crc32c::crc32c_append(computed, step);
             take(done, step)?;

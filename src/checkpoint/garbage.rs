@@ -86,6 +86,8 @@ impl Garbage {
                 (held_bytes, revision) = (held_bytes + bytes, revision.max(hold.revision()));
             }
         }
+        let kept_bytes: u64 = (0..tables.len()).filter(|at| are_held[*at]).map(|at| tables[at].1).sum();
+        assert_eq!(held_bytes, kept_bytes, "each held table counts once against the limit");
         self.table_bytes.store(held_bytes, Ordering::Relaxed);
         self.spared_revision.store(if held_bytes > limit / 4 { revision } else { 0 }, Ordering::Relaxed);
         are_held

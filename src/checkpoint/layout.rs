@@ -144,6 +144,10 @@ impl Layout {
             table.blocks.retain(|block| block.live.records > 0);
         }
         self.tables.retain(|table| !table.blocks.is_empty());
+        assert!(
+            self.tables.iter().all(|table| table.revisions().end().main <= upto),
+            "a layout has no record after its revision"
+        );
     }
 
     /// Adds tables with records that it lacks.

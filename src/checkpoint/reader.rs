@@ -68,9 +68,11 @@ impl Named<'_> {
     pub fn verify(self, stored: LeaseFileRef) -> Result<(), CheckpointError> {
         const PART_BYTES: u64 = 1 << 20;
         let mut computed = 0;
-        for offset in (0..stored.length).step_by(PART_BYTES as usize) {
-            computed =
-                crc32c::crc32c_append(computed, &self.read(offset, PART_BYTES.min(stored.length - offset))?);
+        for offset in (0..stored.length).step_by(knob!(PART_BYTES, 500) as usize) {
+            computed = crc32c::crc32c_append(
+                computed,
+                &self.read(offset, knob!(PART_BYTES, 500).min(stored.length - offset))?,
+            );
         }
         let differs = CodecError::Checksum { subject: "file", stored: stored.checksum, computed };
         if computed == stored.checksum { Ok(()) } else { Err(CheckpointError::corrupt(self.0, differs)) }

@@ -96,6 +96,10 @@ impl<R: Runtime> Tables<R> {
                 if is_urgent { LARGE_STEP_BYTES } else { SMALL_STEP_BYTES },
             ),
         };
+        assert!(
+            !rewrite.sources.iter().any(|it| skipped.contains(it)),
+            "a rewrite leaves skipped tables alone"
+        );
         self.appendable.take_if(|number| rewrite.sources.contains(number));
         Some(rewrite)
     }

@@ -402,7 +402,7 @@ fn append<R: Runtime>(
     let continues = |table: &mut Table| {
         Some(table.number()) == appendable
             && table.length < folder.table_bytes()
-            && table.blocks.len() < MAX_APPENDED_BLOCKS
+            && table.blocks.len() < knob!(MAX_APPENDED_BLOCKS, 3)
             && !table.claim.open.is_damaged()
     };
     let mut writer = TableWriter::new(folder.clone(), layout.tables.pop_if(continues), step_bytes);

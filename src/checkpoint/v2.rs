@@ -37,7 +37,7 @@ impl SavedV2 {
             file.write_all_at(stored.length, &chunk).map_err(|error| open.failed(error))?;
             stored.length += chunk.len() as u64;
             stored.checksum = crc32c::crc32c_append(stored.checksum, &chunk);
-            if stored.length - synced >= STEP_BYTES {
+            if stored.length - synced >= knob!(STEP_BYTES, 2000) {
                 open.sync(&file)?;
                 synced = stored.length;
             }

@@ -126,7 +126,7 @@ impl<R: Runtime> TableWriter<R> {
             if self.current.as_ref().is_some_and(|table| table.length >= table_bytes) {
                 self.end_table()?;
             }
-        } else if self.buffer.len() >= BUFFER_BYTES {
+        } else if self.buffer.len() >= knob!(BUFFER_BYTES, 300) {
             self.write_buffer(value_bytes)?;
         }
         Ok(())

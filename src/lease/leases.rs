@@ -308,7 +308,6 @@ impl Leases {
             old.deadline.is_some_and(|deadline| deadline > before && deadline <= before + 300)
         );
         if old.deadline.is_some_and(|deadline| deadline <= before) {
-            sometimes!("a keep-alive arrives after the end of a lease that waits for its expiry");
             return None;
         }
         // After a takeover from etcd a deadline is more than a TTL away.

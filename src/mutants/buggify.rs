@@ -1,6 +1,7 @@
-//! The decision about each `buggify!` site. The simulator provides it.
+//! The decision about each `buggify!` site and each `knob!`. The simulator provides it.
 
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 static BUGGIFY: OnceLock<fn(&'static str) -> bool> = OnceLock::new();
 
@@ -12,4 +13,15 @@ pub fn set_buggify(decide: fn(&'static str) -> bool) {
 /// Whether unusual but correct behaviour happens at `site` now.
 pub fn buggify(site: &'static str) -> bool {
     BUGGIFY.get().is_some_and(|decide| decide(site))
+}
+
+static KNOBS: AtomicU64 = AtomicU64::new(0);
+
+/// Each knob follows one of these bits.
+pub fn lower_knobs(bits: u64) {
+    KNOBS.store(bits, Ordering::Relaxed);
+}
+
+pub(crate) fn is_lowered(knob: &str) -> bool {
+    KNOBS.load(Ordering::Relaxed) >> (crc32c::crc32c(knob.as_bytes()) % u64::BITS) & 1 == 1
 }

@@ -27,7 +27,9 @@ pub mod marks;
 #[cfg(mutants)]
 pub(crate) mod registry;
 #[cfg(mutants)]
-pub use buggify::{buggify, set_buggify};
+pub(crate) use buggify::is_lowered;
+#[cfg(mutants)]
+pub use buggify::{buggify, lower_knobs, set_buggify};
 #[cfg(mutants)]
 pub use registry::{Mutant, activate, in_simulator};
 
@@ -91,6 +93,26 @@ macro_rules! buggify {
 macro_rules! buggify {
     ($site:literal) => {
         $crate::mutants::buggify($site)
+    };
+}
+
+/// A threshold that affects only speed or memory. Always `$usual` in the product.
+#[cfg(not(mutants))]
+macro_rules! knob {
+    ($usual:ident, $low:literal) => {
+        $usual
+    };
+}
+
+/// A threshold that affects only speed or memory. Some runs have `$low` throughout, so that a light load takes the paths
+/// of a heavy one. Knobs with the same name and value are lowered together.
+#[cfg(mutants)]
+macro_rules! knob {
+    ($usual:ident, $low:literal) => {
+        match $crate::mutants::is_lowered(concat!(stringify!($usual), $low)) {
+            true => $low,
+            false => $usual,
+        }
     };
 }
 

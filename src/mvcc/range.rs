@@ -34,8 +34,11 @@ impl Store {
         // These sorts are stable and read nothing, so what falls beyond the limit can go early.
         let is_by_field =
             matches!(request.sort_target, SortTarget::Version | SortTarget::Create | SortTarget::Mod);
-        let max_records =
-            if is_by_field && limit > 0 { limit.saturating_mul(4).max(MIN_SORTED) } else { usize::MAX };
+        let max_records = if is_by_field && limit > 0 {
+            limit.saturating_mul(4).max(knob!(MIN_SORTED, 1))
+        } else {
+            usize::MAX
+        };
         cursor.step(self, usize::MAX, |record| {
             found += 1;
             kvs.push(record.clone());

@@ -41,7 +41,7 @@ pub(super) fn newest_by_key(mut records: Vec<Prefixed>) -> impl Iterator<Item = 
 /// Sorts records by key, then revision. Their keys, padded with zeros, are equal before byte `at`.
 fn sort_from(records: &mut [Prefixed], at: usize) {
     let all_keys_ended = records.iter().all(|(_, record)| record.key().len() <= at);
-    if records.len() < SMALL_SLICE || at >= MAX_SHARED_BYTES || all_keys_ended {
+    if records.len() < knob!(SMALL_SLICE, 2) || at >= MAX_SHARED_BYTES || all_keys_ended {
         records.sort_by(|(_, left), (_, right)| {
             left.key().cmp(right.key()).then_with(|| left.revision().cmp(&right.revision()))
         });

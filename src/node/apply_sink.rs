@@ -60,6 +60,10 @@ impl<R: Runtime> ApplySink for NodeApplySink<R> {
     }
 
     fn applied(&self, mut batch: Vec<AppliedEntry>, view: View) {
+        assert!(
+            batch.is_sorted_by(|left, right| left.position.index < right.position.index),
+            "a batch has each entry once, in log order"
+        );
         let mut events =
             batch.first_mut().map_or_else(Vec::new, |first| std::mem::take(&mut first.applied.events));
         events.reserve_exact(batch.iter().map(|entry| entry.applied.events.len()).sum());
@@ -79,6 +83,7 @@ impl<R: Runtime> ApplySink for NodeApplySink<R> {
         }
         let mut pending = self.published.pending();
         for entry in batch {
+            assert!(entry.applied.events.is_empty(), "a write completes only after its events are published");
             pending.complete(entry.request_id, entry.applied);
         }
     }

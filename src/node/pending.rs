@@ -62,6 +62,7 @@ impl PendingProposals {
             return Err(Error::TooManyRequests);
         }
         if let Some(proposal) = self.by_sequence.get_mut(&request_id.sequence) {
+            assert_eq!(proposal.bytes, 0, "a proposal is charged once");
             proposal.bytes += bytes;
             self.bytes += bytes;
         }
@@ -113,6 +114,7 @@ impl PendingProposals {
         if Some(index) <= self.covered {
             self.remove(request_id);
         } else if let Some(proposal) = self.by_sequence.get_mut(&request_id.sequence) {
+            assert!(proposal.index.is_none(), "a proposal learns its log index once");
             proposal.index = Some(index);
         }
     }
@@ -120,9 +122,11 @@ impl PendingProposals {
     /// Fails the proposals in a snapshot up to `index`: this member never applies them, so no outcome will come.
     pub fn cover(&mut self, index: u64) {
         mutant!(CoveredWriteWaits => return);
+        assert!(self.covered < Some(index), "each snapshot covers more of the log than the last");
         self.covered = Some(index);
         let covered = self.by_sequence.extract_if(.., |_, it| it.index.is_some_and(|own| own <= index));
         self.bytes -= covered.map(|(_, proposal)| proposal.bytes).sum::<usize>();
+        self.assert_bytes();
     }
 
     /// Whether [`PendingProposals::close`] was called.
@@ -145,8 +149,16 @@ impl PendingProposals {
     fn remove(&mut self, request_id: RequestId) -> Option<PendingProposal> {
         let proposal = self.by_sequence.remove(&request_id.sequence)?;
         self.bytes -= proposal.bytes;
-        debug_assert!(!self.by_sequence.is_empty() || self.bytes == 0);
+        self.assert_bytes();
+        assert!(
+            proposal.index.is_none() || proposal.index > self.covered,
+            "no proposal waits for an entry that a snapshot has skipped"
+        );
         Some(proposal)
+    }
+
+    fn assert_bytes(&self) {
+        assert!(!self.by_sequence.is_empty() || self.bytes == 0, "only pending proposals are charged");
     }
 }
 

@@ -6,10 +6,15 @@ use std::task::{Context, Poll, ready};
 
 use crate::runtime::channel::oneshot;
 use crate::runtime::lock;
+use crate::runtime::sync::atomic::{AtomicU64, Ordering};
 use crate::runtime::sync::{Mutex, MutexGuard};
 
 /// The index of the last applied entry.
-pub struct AppliedIndex(Mutex<State>);
+pub struct AppliedIndex {
+    state: Mutex<State>,
+    /// The first index that is not applied, so that assertions need no lock.
+    next: AtomicU64,
+}
 
 struct State {
     index: Option<u64>,
@@ -48,16 +53,24 @@ impl Drop for Waiter<'_> {
 
 impl AppliedIndex {
     pub fn new(index: Option<u64>) -> Self {
-        AppliedIndex(Mutex::new(State { index, waiters: BTreeMap::new(), next_waiter: 0, is_closed: false }))
+        AppliedIndex {
+            state: Mutex::new(State { index, waiters: BTreeMap::new(), next_waiter: 0, is_closed: false }),
+            next: AtomicU64::new(index.map_or(0, |index| index.saturating_add(1))),
+        }
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        lock(&self.0)
+        lock(&self.state)
     }
 
     /// The index of the last applied entry; `None` before the first.
     pub fn get(&self) -> Option<u64> {
         self.lock().index
+    }
+
+    /// Whether the entry at `index` is applied. Takes no lock.
+    pub(crate) fn includes(&self, index: u64) -> bool {
+        index < self.next.load(Ordering::Acquire)
     }
 
     /// Number of waiting reads.
@@ -71,6 +84,7 @@ impl AppliedIndex {
             let mut state = self.lock();
             assert!(state.index <= Some(index), "the applied index never decreases");
             state.index = Some(index);
+            self.next.store(index.saturating_add(1), Ordering::Release);
             let first_later = index.saturating_add(1);
             mutant!(ReadWakesOneEntryEarly if state.waiters.keys().any(|(index, _)| *index == first_later) =>
                 let first_later = first_later.saturating_add(1));

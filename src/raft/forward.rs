@@ -40,7 +40,7 @@ impl<R: Runtime> RaftMember<R> {
     /// Forwards queued proposals. Runs until its task is dropped.
     pub async fn forward_proposals(self: Arc<Self>) {
         let begin = || self.forward_batch(take_batch(&self.forwarded_proposals));
-        match Pace::new(EAGER_MESSAGES).serve::<R, _, _, _>(&self.forwarded_proposals, begin).await {}
+        match Pace::new(knob!(EAGER_MESSAGES, 1)).serve::<R, _, _, _>(&self.forwarded_proposals, begin).await {}
     }
 
     async fn forward_batch(&self, batch: Batch) {
@@ -120,7 +120,8 @@ impl<R: Runtime> RaftMember<R> {
 fn take_batch(queue: &ProposalQueue) -> Batch {
     let (mut leader, mut bytes) = (None, 0);
     queue.take_while(|proposal| {
-        let fits = bytes < MESSAGE_BYTES && *leader.get_or_insert(proposal.leader) == proposal.leader;
+        let fits =
+            bytes < knob!(MESSAGE_BYTES, 100) && *leader.get_or_insert(proposal.leader) == proposal.leader;
         bytes += proposal.envelope.len();
         fits
     })

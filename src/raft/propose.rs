@@ -42,7 +42,7 @@ impl<R: Runtime, P: Fn() -> bool + Sync> Call for Propose<'_, R, P> {
 
     async fn attempt(&self, leader: Leader) -> Result<LogPosition, Miss> {
         let (member, envelope) = (self.member, &self.envelope);
-        if envelope.len() <= SMALL_BYTES {
+        if envelope.len() <= knob!(SMALL_BYTES, 40) {
             return member.propose_to(leader, envelope.clone()).await;
         }
         let kept = lock(&self.permit).take();

@@ -82,6 +82,11 @@ impl<R: Runtime> Consensus<R> {
         self.member.confirm().await
     }
 
+    /// Whether this member has applied and published the entry at `index`. Takes no lock.
+    pub(crate) fn has_applied(&self, index: u64) -> bool {
+        self.member.replica.applied.includes(index)
+    }
+
     /// The term of the last applied entry.
     pub(crate) fn applied_term(&self) -> u64 {
         self.member.replica.milestones.borrow().term
@@ -119,6 +124,10 @@ impl<R: Runtime> Consensus<R> {
         match timeout::<R, _>(deadline - R::now(), applied).await {
             Some(Ok(())) => {
                 R::observe(Observation::WaitEnded { index });
+                assert!(
+                    self.has_applied(index) || mutant!(ReadWakesOneEntryEarly),
+                    "a wait for an entry succeeds only once it is applied"
+                );
                 Ok(())
             }
             Some(Err(_)) => Err(CallError::Stopped),

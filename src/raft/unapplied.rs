@@ -23,7 +23,7 @@ impl<R: Runtime> Consensus<R> {
         scan.found.retain(|(at, _)| *at >= first);
         let last = Some(index).filter(|index| Some(*index) <= self.committed_index())?;
         while scan.next <= last {
-            let entries = self.member.wal.read(scan.next, last + 1, READ_BYTES).await.ok()?;
+            let entries = self.member.wal.read(scan.next, last + 1, knob!(READ_BYTES, 1)).await.ok()?;
             entries.first().filter(|entry| entry.position.index == scan.next)?;
             for entry in entries {
                 if let Payload::Command(encoded) = &entry.payload

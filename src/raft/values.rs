@@ -212,7 +212,7 @@ impl<R: Runtime> Values<R> {
                 bytes += unread.record.value_len();
                 bytes <= QUESTION_BYTES
             };
-            let count = rest.iter().take(QUESTION_RECORDS).take_while(fits).count().max(1);
+            let count = rest.iter().take(knob!(QUESTION_RECORDS, 2)).take_while(fits).count().max(1);
             copies.extend(self.ask(&rest[..count]).await);
         }
         let unrepaired =
@@ -355,7 +355,8 @@ impl<R: Runtime> Values<R> {
         let _turn = self.answers.try_acquire().ok()?;
         let answer = move || {
             let mut bytes = 0;
-            let records = revisions.iter().take(QUESTION_RECORDS).map(|at| (at.main, view.record_at(*at)));
+            let records =
+                revisions.iter().take(knob!(QUESTION_RECORDS, 2)).map(|at| (at.main, view.record_at(*at)));
             let fits = |(_, record): &(i64, Option<&KeyValue>)| {
                 let before = bytes;
                 bytes += record.map_or(0, KeyValue::value_len);

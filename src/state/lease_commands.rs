@@ -61,6 +61,10 @@ impl State {
         }
         mutant!(KeysGoBeforeLease => return super::mutants::tick_keys_first(self, tick, before, events));
         let ttls = self.renew(tick, before);
+        sometimes!(
+            "a keep-alive arrives after the end of a lease that waits for its expiry",
+            tick.renewed.iter().zip(&ttls).any(|(id, ttl)| *ttl == 0 && self.leases.get(*id).is_some())
+        );
         mutant!(FreshLeaseUnknown => let ttls = super::mutants::without_pending(ttls, tick, &pending));
         let expired = self.expire(events);
         Ok(Response::LeaseTick(LeaseTickResponse { ttls, expired }))
@@ -111,7 +115,7 @@ impl State {
 
     /// Whether a tick goes on after it has expired so many leases and keys.
     fn expires_more(leases: usize, keys: usize) -> bool {
-        leases < MAX_TICK_EXPIRIES && keys < MAX_TICK_EXPIRED_KEYS
+        leases < knob!(MAX_TICK_EXPIRIES, 1) && keys < knob!(MAX_TICK_EXPIRED_KEYS, 3)
     }
 
     /// The leases that `tick` returns if it is applied next, each with the clock at its last renewal.
@@ -149,7 +153,7 @@ impl State {
         while State::expires_more(expiring.len(), keys)
             && let Some(id) = leases.first_due()
         {
-            leases.keep_first_keys(id, MAX_TICK_EXPIRED_KEYS);
+            leases.keep_first_keys(id, knob!(MAX_TICK_EXPIRED_KEYS, 3));
             let lease = leases.revoke(id).expect("a due lease exists");
             if lease.deadline() <= Some(before) || !renewed.contains(&id) {
                 expiring.push(id);

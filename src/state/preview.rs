@@ -110,7 +110,7 @@ impl Preview {
                 self.state
                     .expiring(tick)
                     .into_iter()
-                    .for_each(|id| self.shorten_lease(id, MAX_TICK_EXPIRED_KEYS));
+                    .for_each(|id| self.shorten_lease(id, knob!(MAX_TICK_EXPIRED_KEYS, 3)));
             }
             _ => {}
         }
@@ -121,8 +121,8 @@ impl Preview {
                 && self.state.revision() > revision
                 && skipped.lease.is_none_or(|id| self.state.leases.get(id).is_none())
         };
-        let is_valid =
-            self.skipped.len() <= MAX_SKIPPED_RANGES && self.skipped[known..].iter().all(is_deleted);
+        let is_valid = self.skipped.len() <= knob!(MAX_SKIPPED_RANGES, 2)
+            && self.skipped[known..].iter().all(is_deleted);
         is_valid.then_some((self, applied))
     }
 
@@ -207,7 +207,7 @@ impl Preview {
     /// False also if the lease has too many keys to tell quickly.
     fn knows_keys_of(&self, id: LeaseId) -> bool {
         let mut keys = self.state.leases.get(id).into_iter().flat_map(|lease| lease.keys());
-        keys.by_ref().take(MAX_TICK_EXPIRED_KEYS).all(|record| self.knows_key(record.key()))
+        keys.by_ref().take(knob!(MAX_TICK_EXPIRED_KEYS, 3)).all(|record| self.knows_key(record.key()))
             && keys.next().is_none()
     }
 }

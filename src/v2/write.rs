@@ -162,7 +162,7 @@ impl Store {
     /// Whether a tick to `clock` may remove more than `nodes` from within directories.
     pub fn expires_many(&self, clock: u64, nodes: usize) -> bool {
         self.due(clock)
-            .take(MAX_TICK_EXPIRIES)
+            .take(knob!(MAX_TICK_EXPIRIES, 1))
             .flat_map(|(_, path)| self.tree.below(path))
             .nth(nodes)
             .is_some()
@@ -184,12 +184,12 @@ impl Store {
 
     /// Follows the lease clock: starts pending timers, and expires the nodes that are due, the earliest first.
     pub fn tick(&mut self, clock: u64, changes: &mut Vec<Change>) {
-        let pending = self.pending().take(MAX_STARTED).map(|(ttl_ms, path)| (ttl_ms, path.clone()));
+        let pending = self.pending().take(knob!(MAX_STARTED, 1)).map(|(ttl_ms, path)| (ttl_ms, path.clone()));
         for (ttl_ms, path) in pending.collect::<Vec<_>>() {
             let deadline = clock.saturating_add(ttl_ms).saturating_add(LEASE_GRACE_MS);
             self.tree.set_timer(&path, |_| Timer::Running { deadline });
         }
-        for _ in 0..MAX_TICK_EXPIRIES {
+        for _ in 0..knob!(MAX_TICK_EXPIRIES, 1) {
             let Some(path) = self.due(clock).next().map(|(_, path)| path.clone()) else { break };
             self.remove(Action::Expire, path, clock, changes);
         }
@@ -198,7 +198,7 @@ impl Store {
     pub(super) fn start_imported(&mut self, now_ns: i64) {
         let imported =
             self.tree.timers_from(Timer::Imported).take_while(|(timer, _)| *timer == Timer::Imported);
-        for (_, path) in imported.take(MAX_STARTED).cloned().collect::<Vec<_>>() {
+        for (_, path) in imported.take(knob!(MAX_STARTED, 1)).cloned().collect::<Vec<_>>() {
             self.tree.set_timer(&path, |expiry| expiry.pending_from(now_ns));
         }
     }

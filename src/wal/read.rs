@@ -105,7 +105,7 @@ impl<R: Runtime> SegmentRead<R> {
     fn can_add(&self, generation: u64, extent: Extent) -> bool {
         self.generation == generation
             && extent.offset > self.start()
-            && extent.offset + extent.length - self.start() <= MAX_READ_BYTES
+            && extent.offset + extent.length - self.start() <= knob!(MAX_READ_BYTES, 2000)
     }
 
     /// Reads the entries, checks them, and appends them to `into`.

@@ -77,7 +77,9 @@ impl<H: History> CatchUp<H> {
             let main = kv.fields().mod_revision;
             if main != last {
                 assert!(main > last, "history is read in revision order");
-                let is_full = examined >= STEP_RECORDS || bytes >= STEP_BYTES || revisions >= STEP_REVISIONS;
+                let is_full = examined >= STEP_RECORDS
+                    || bytes >= knob!(STEP_BYTES, 500)
+                    || revisions >= STEP_REVISIONS;
                 if is_full || examined > 0 && buggify!("short catch-up step") {
                     sometimes!("a catch-up takes several steps");
                     next = main;
@@ -86,7 +88,7 @@ impl<H: History> CatchUp<H> {
                 (last, is_counted) = (main, false);
             }
             let event_bytes = offer(&mut self.watchers, &self.history, &kv);
-            if bytes < STEP_BYTES && bytes + event_bytes >= STEP_BYTES {
+            if bytes < knob!(STEP_BYTES, 500) && bytes + event_bytes >= knob!(STEP_BYTES, 500) {
                 // The step ends with this revision, so this happens once.
                 let fit = |watcher| fit(watcher, &self.history, main, take_memory);
                 self.watchers.iter_mut().for_each(fit);
@@ -173,7 +175,7 @@ impl<H: History> Hub<H> {
         let Some(session) = self.sessions[id.0].as_mut() else { return taken };
         session.lagging.retain(|number| {
             let watcher = self.watchers[*number].as_ref().expect("a lagging watcher exists");
-            let is_taken = near.contains(&watcher.next) && taken.len() < STEP_WATCHERS;
+            let is_taken = near.contains(&watcher.next) && taken.len() < knob!(STEP_WATCHERS, 2);
             if is_taken {
                 let (watch_id, spec, next) = (watcher.watch_id, watcher.spec.clone(), watcher.next);
                 taken.push(LaggingWatcher {
@@ -192,13 +194,16 @@ impl<H: History> Hub<H> {
 
     /// Queues the events of a step. Its watchers are synced if the step has read all published revisions.
     pub fn finish_catch_up(&mut self, step: CaughtUp) {
+        // Another thread can do this while the step runs.
+        if buggify!("queues given back during a step") {
+            self.shed_queues();
+        }
         let revision = self.history.revision();
         let Some(session) = self.sessions[step.session.0].as_mut() else { return };
         let (before, mut cancelled) = (session.queued_bytes(), Vec::new());
         for mut lagging in step.watchers {
             // The watcher may have been cancelled since, and its number reused.
             if session.watchers.get(&lagging.watch_id) != Some(&lagging.number) {
-                sometimes!("a watch is cancelled during a step of its catch-up");
                 continue;
             }
             let watcher = self.watchers[lagging.number].as_mut().expect("a session's watcher exists");

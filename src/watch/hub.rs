@@ -220,7 +220,7 @@ impl<H: History> Hub<H> {
         let Some(session) = self.sessions[id.0].as_mut() else { return };
         let mut taken = 0;
         while taken < max_bytes {
-            let is_step_due = !session.lagging.is_empty() && session.taken >= MESSAGES_PER_CATCH_UP;
+            let is_step_due = !session.lagging.is_empty() && session.taken >= knob!(MESSAGES_PER_CATCH_UP, 1);
             if is_step_due && session.has_capacity() {
                 return;
             }

@@ -49,7 +49,8 @@ impl<H: History> Hub<H> {
         take_memory: TakeMemory<'_>,
     ) -> Option<BTreeSet<usize>> {
         let is_large = || {
-            revision.iter().take(LARGE_EVENTS).map(|it| shared_bytes(it, true)).sum::<u64>() >= LARGE_BYTES
+            revision.iter().take(LARGE_EVENTS).map(|it| shared_bytes(it, true)).sum::<u64>()
+                >= knob!(LARGE_BYTES, 1000)
         };
         if revision.len() == 1 || !is_large() {
             return None;

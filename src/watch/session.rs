@@ -95,7 +95,7 @@ impl Session {
         let is_shared = last.as_ref().is_some_and(|message| message.has_same_event(events));
         let bytes = if is_shared { 0 } else { output.bytes() };
         if let Some(message) = last
-            && message.bytes + bytes <= MERGED_BYTES
+            && message.bytes + bytes <= knob!(MERGED_BYTES, 300)
             && let WatchOutput::Events { watch_id: id, revision: header, events: queued, .. } =
                 &mut message.output
             && id == watch_id

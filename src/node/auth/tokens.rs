@@ -37,7 +37,7 @@ pub(super) struct IssuedToken {
 impl Tokens {
     /// No tokens. `lost` is the end of the log at the start of the member.
     pub fn new(ttl: Duration, lost: Option<LogPosition>) -> Self {
-        Tokens { ttl, lost, issued: BTreeMap::new(), sweep_at: MIN_SWEEP }
+        Tokens { ttl, lost, issued: BTreeMap::new(), sweep_at: knob!(MIN_SWEEP, 2) }
     }
 
     /// Adds the gauge of the tokens. Expired tokens count until the next removal.
@@ -53,10 +53,11 @@ impl Tokens {
         }
         if self.issued.len() >= self.sweep_at {
             self.issued.retain(|_, token| token.expires > now);
-            self.sweep_at = MIN_SWEEP.max(2 * self.issued.len());
+            self.sweep_at = knob!(MIN_SWEEP, 2).max(2 * self.issued.len());
         }
         let token = IssuedToken { user, auth_revision, index: at.index, expires: now + self.ttl };
         self.issued.insert(letters, token);
+        assert!(self.issued.len() <= self.sweep_at, "expired tokens are swept before more are added");
     }
 
     /// The token with `letters`, unless it has expired. Its time begins anew.

@@ -36,7 +36,7 @@ impl Verified {
         let is_right = password::verify(password, &hash);
         if is_right {
             let mut tags = lock(&self.tags);
-            if tags.len() >= MAX_PASSWORDS {
+            if tags.len() >= knob!(MAX_PASSWORDS, 2) {
                 tags.clear();
             }
             tags.insert(hash, hmac::sign(&self.key, &salted));

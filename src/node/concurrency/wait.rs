@@ -50,7 +50,7 @@ impl<R: Runtime> Events<R> {
                 sometimes!("a compaction overtakes a client that waits for a lock or observes an election");
                 return Ok(None);
             }
-            let outputs = self.session.next(OUTPUT_BYTES).await.ok_or(Error::Stopped)?;
+            let outputs = self.session.next(knob!(OUTPUT_BYTES, 1)).await.ok_or(Error::Stopped)?;
             let mut events = Vec::new();
             for output in outputs {
                 match output {

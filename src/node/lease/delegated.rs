@@ -67,6 +67,18 @@ impl Delegated {
             self.queue.remove(&(std::mem::replace(&mut renewal.queued_ms, due_ms), id));
             self.queue.insert((due_ms, id));
         }
+        assert!(
+            renewal.queued_ms <= renewal.at_ms + renewal.ttl_ms + LEASE_GRACE_MS,
+            "a delegated lease is checked no later than it would expire"
+        );
+        self.assert_queued();
+    }
+
+    fn assert_queued(&self) {
+        assert!(
+            self.queue.len() == self.active.len() || mutant!(RenewalLosesTimer),
+            "each active lease is queued exactly once"
+        );
     }
 
     /// The earliest time at which a lease may have to be returned.
@@ -80,11 +92,13 @@ impl Delegated {
         if leases.is_empty() {
             *self = Delegated::default();
         }
-        while self.returning.len() < MAX_TICK_RENEWALS
+        while self.returning.len() < knob!(MAX_TICK_RENEWALS, 2)
             && self.next_check().is_some_and(|at_ms| at_ms <= now_ms)
-            && let Some((_, id)) = self.queue.pop_first()
+            && let Some((due_ms, id)) = self.queue.pop_first()
         {
             let renewal = self.active.remove(&id).expect("a queued lease is active");
+            assert_eq!(renewal.queued_ms, due_ms, "a lease knows its place in the queue");
+            assert!(!self.returning.contains_key(&id), "a lease is never both active and being returned");
             let queued_ms = renewal.return_ms(self.delay_ms).min(now_ms + RECHECK_MS);
             match leases.get(id) {
                 Some(_) if queued_ms > now_ms => {
@@ -103,6 +117,7 @@ impl Delegated {
                 None => {}
             }
         }
+        self.assert_queued();
     }
 
     /// The leases for the next tick to return, with their last renewals.

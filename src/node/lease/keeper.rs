@@ -81,6 +81,8 @@ impl<R: Runtime> Keeper<'_, R> {
 
     /// Proposes ticks. The caller drops this future when this member does not lead `term` any more.
     async fn run_as_leader(&self, term: u64) -> Infallible {
+        assert!(lock(&self.lessor.delegated).is_none(), "no delegation outlives its term");
+        assert!(self.lessor.clock().is_none() || mutant!(ClockRunsOn), "no lease clock outlives its term");
         let mut term = Term {
             schedule: Schedule::new(self.continue_clock(term).await, R::now()),
             needs_plain_tick: false,
@@ -90,7 +92,8 @@ impl<R: Runtime> Keeper<'_, R> {
         self.lessor.set_clock(Some(term.schedule.clock));
         loop {
             self.start_imported().await;
-            let (now, keep_alives) = (R::now(), self.lessor.for_tick.take_queued(MAX_TICK_RENEWALS));
+            let (now, keep_alives) =
+                (R::now(), self.lessor.for_tick.take_queued(knob!(MAX_TICK_RENEWALS, 2)));
             let (next, schedule) = (self.look(&mut term, now), &mut term.schedule);
             let step = match next {
                 _ if !keep_alives.is_empty() => Step::Tick,
@@ -99,6 +102,10 @@ impl<R: Runtime> Keeper<'_, R> {
                     self.run_clock(schedule, next.map(|next| next.check + LATE));
                     // Without leases the wait has no end, and a view keeps compacted records in memory.
                     let has_unsettled = next.is_some() && has_unsettled(&self.state.view());
+                    assert!(
+                        next.is_none_or(|next| next.check <= next.due),
+                        "the keeper wakes in time for its next step"
+                    );
                     self.wait(next.map(|next| next.check), has_unsettled).await;
                     continue;
                 }
@@ -141,14 +148,20 @@ impl<R: Runtime> Keeper<'_, R> {
     async fn tick(&self, term: &mut Term, keep_alives: KeepAlives) -> bool {
         let schedule = &mut term.schedule;
         let renewed: Vec<LeaseId> = keep_alives.iter().map(|queued| queued.request).collect();
+        assert!(!renewed.contains(&0), "a keep-alive for lease 0 never reaches a tick");
         mutant!(NewLeaderRenewsAll =>
             let renewed = super::super::mutants::renew_all(&self.state.view(), renewed, schedule.committed));
         let clock_ms = schedule.clock.at(R::now());
+        assert!(clock_ms >= schedule.ticked_ms || mutant!(LeaseWallClock), "ticks never turn the clock back");
         mutant!(LeaseWallClock =>
             let clock_ms = schedule.clock.clock_ms + super::super::mutants::elapsed_ms::<R>(term.wall_start));
         let mut tick = LeaseTick { term: schedule.clock.term, clock_ms, renewed };
         self.delegate(&mut tick, schedule);
         let ids = tick.renewed.clone();
+        assert!(
+            !term.needs_plain_tick || tick.delegation(DELEGATION_LEVEL).is_none(),
+            "the first tick after a downgrade delegates nothing"
+        );
         let ttls = match self.log.propose_as_leader(Command::LeaseTick(tick)).await.and_then(|it| it.response)
         {
             Ok(Response::LeaseTick(response)) => response.ttls,
@@ -193,7 +206,8 @@ impl<R: Runtime> Keeper<'_, R> {
         let (mut delegated, view) = (lock(&self.lessor.delegated), self.state.view());
         schedule.has_more = false;
         let Some(delegated) = &mut *delegated else { return };
-        let space = if is_current { MAX_TICK_RENEWALS.saturating_sub(tick.renewed.len()) } else { 0 };
+        let space =
+            if is_current { knob!(MAX_TICK_RENEWALS, 2).saturating_sub(tick.renewed.len()) } else { 0 };
         for id in view.leases().pending().take(space) {
             // Its keep-alives need not wait for this tick, because it has no deadline before or after.
             delegated.renew(
@@ -204,7 +218,16 @@ impl<R: Runtime> Keeper<'_, R> {
             );
             tick.renewed.push(id);
         }
-        schedule.has_more = tick.renewed.len().max(delegated.returning().len()) >= MAX_TICK_RENEWALS;
+        schedule.has_more =
+            tick.renewed.len().max(delegated.returning().len()) >= knob!(MAX_TICK_RENEWALS, 2);
+        assert!(
+            tick.renewed.len() <= MAX_TICK_RENEWALS || mutant!(NewLeaderRenewsAll),
+            "a tick delegates no more leases than its limit"
+        );
+        assert!(
+            delegated.returning().len() <= MAX_TICK_RENEWALS,
+            "a tick returns no more leases than its limit"
+        );
         tick.delegate(delegated.returning());
     }
 

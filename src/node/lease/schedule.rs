@@ -72,6 +72,7 @@ impl Schedule {
     }
 
     pub fn answered(&mut self, step: Step, time: Duration) {
+        assert!(self.is_unanswered && self.last.is_some(), "a step is noted before it is answered");
         self.is_unanswered = false;
         self.times[step as usize] = [self.times[step as usize][1], time];
     }
@@ -117,6 +118,10 @@ impl Schedule {
             Some(at) => due = due.min(self.clock.when(at).max(last + SOON)),
             None => {}
         }
+        assert!(
+            due <= now.max(last + IDLE) || mutant!(NoIdleTicks),
+            "while leases exist, a step is due within the idle interval"
+        );
         let retirement =
             delegated.and_then(Delegated::next_check).map(|at| self.clock.when(at).max(now + RETRY));
         Some(Next { step, due, check: retirement.unwrap_or(due).min(due).min(now + BUSY) })

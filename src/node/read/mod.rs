@@ -91,7 +91,7 @@ impl<R: Runtime> Node<R> {
         if buggify!("slow read-only transaction") {
             R::sleep(Duration::from_millis(20)).await;
         }
-        let is_small = view.count_keys(&request, MAX_DIRECT_KEYS) < MAX_DIRECT_KEYS;
+        let is_small = view.count_keys(&request, MAX_DIRECT_KEYS) < knob!(MAX_DIRECT_KEYS, 3);
         let response = match is_small.then(|| view.try_txn(&request, usize::MAX, Reads::Cached)) {
             Some(Ok(response)) => response?,
             Some(Err(_)) => {
@@ -124,7 +124,7 @@ impl<R: Runtime> Node<R> {
         mut applied: Applied,
         context: RequestContext,
     ) -> Result<Applied, Error> {
-        if applied.count_unread_keys(MAX_DIRECT_KEYS) < MAX_DIRECT_KEYS
+        if applied.count_unread_keys(MAX_DIRECT_KEYS) < knob!(MAX_DIRECT_KEYS, 3)
             && let Ok(read) = applied.read_ranges_within(usize::MAX, Reads::Cached)
         {
             return read.map(|()| applied);
@@ -188,11 +188,13 @@ impl<R: Runtime> Node<R> {
             }
             self.call_error(error, context)
         };
+        let mut read_index;
         // Each wait ends at the deadline by itself, so that most reads need only one timer.
         let preview = loop {
             let term = consensus.applied_term();
             let index = consensus.read_index(deadline).await;
             let index = index.map_err(|error| fail(error, &metrics.failed_read_indexes))?;
+            read_index = index;
             if buggify!("slow read") {
                 R::sleep_until(deadline.min(R::now() + Duration::from_millis(50))).await;
             }
@@ -208,6 +210,11 @@ impl<R: Runtime> Node<R> {
                 Either::Second(preview) => break Some(preview),
             }
         };
+        let is_applied = read_index.is_none_or(|index| consensus.has_applied(index));
+        assert!(
+            is_applied || preview.is_some() || mutant!(ReadWakesOneEntryEarly),
+            "a linearizable read waits until its read index is applied or previewed"
+        );
         match preview {
             _ if self.has_diverged() => Err(Error::Stopped),
             None => Ok(self.view()),

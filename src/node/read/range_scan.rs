@@ -58,6 +58,9 @@ impl MeasuredRange {
     /// Passes the next records to `take`, until `take` returns `false` or the step ends. Returns whether
     /// there are more records.
     pub fn step(&mut self, mut take: impl FnMut(&KeyValue) -> bool) -> bool {
+        if let Source::Kept(kept) = &self.source {
+            assert_eq!(kept.len(), self.left, "a range keeps exactly the records that it has yet to return");
+        }
         if self.left == 0 {
             return false;
         }
@@ -207,7 +210,7 @@ async fn measured<R: Runtime>(
                 let size = measure(record);
                 (bytes, largest) = (bytes + size, largest.max(size));
             }
-            if found <= limit.min(MAX_KEPT) {
+            if found <= limit.min(knob!(MAX_KEPT, 2)) {
                 kept.push(record.clone());
             }
             true
@@ -217,9 +220,16 @@ async fn measured<R: Runtime>(
         }
         yield_to_io::<R>().await;
     }
+    assert!(
+        found <= limit.saturating_add(1) || mutant!(SortedReadStopsAtLimit),
+        "a read in key order takes at most one record beyond its limit"
+    );
     let left = found.min(limit);
-    let source =
-        if left <= MAX_KEPT { Source::Kept(kept.into_iter()) } else { Source::Walk(Box::new(second_pass)) };
+    let source = if left <= knob!(MAX_KEPT, 2) {
+        Source::Kept(kept.into_iter())
+    } else {
+        Source::Walk(Box::new(second_pass))
+    };
     Ok(MeasuredRange {
         source,
         hold: view.hold().clone(),

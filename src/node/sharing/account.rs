@@ -41,6 +41,20 @@ struct Balance {
     permit: Option<Permit>,
 }
 
+impl Balance {
+    fn assert_covered(&self, free_bytes: usize) {
+        assert!(
+            self.used.saturating_sub(free_bytes) <= self.covered,
+            "an account's permit covers its charges"
+        );
+        assert_eq!(
+            self.permit.is_some(),
+            self.used > free_bytes,
+            "an account has a permit exactly while it needs one"
+        );
+    }
+}
+
 /// Bytes of an account, which are released on drop.
 #[derive(Debug)]
 pub(crate) struct Charge {
@@ -87,6 +101,7 @@ impl Account {
             balance.covered = covered;
         }
         balance.used += bytes;
+        balance.assert_covered(*free_bytes);
         Ok(())
     }
 
@@ -102,6 +117,7 @@ impl Account {
             // Fails if the connection is being closed.
             let _ = balance.permit.as_ref().map(|permit| permit.resize(balance.covered));
         }
+        balance.assert_covered(self.0.free_bytes);
     }
 }
 

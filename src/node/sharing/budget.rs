@@ -152,6 +152,7 @@ impl Budget {
         permits.last_number += 1;
         let (number, active, changed_before) = (permits.last_number, permits.round, permits.changed_bytes);
         permits.taken += bytes;
+        permits.assert_fits(&self.0.limits, bytes, urgency);
         let share = permits.shares.entry(origin).or_default();
         share.bytes += bytes;
         share.permits.insert(number, Entry { bytes, active, changed_before, holder });
@@ -232,8 +233,12 @@ impl Permit {
         let before = permits.entry(self).map(|entry| entry.bytes).ok_or(limits.error)?;
         if bytes > before {
             permits.make_space(limits, self.origin, bytes - before, urgency)?;
+            assert!(permits.entry(self).is_some(), "a permit never gives way to itself");
         }
         permits.taken = permits.taken + bytes - before;
+        if bytes > before {
+            permits.assert_fits(limits, bytes, urgency);
+        }
         let share = permits.shares.get_mut(&self.origin).ok_or(limits.error)?;
         share.bytes = share.bytes + bytes - before;
         share.permits.get_mut(&self.number).ok_or(limits.error)?.bytes = bytes;
@@ -268,6 +273,14 @@ impl Drop for Permit {
 }
 
 impl Permits {
+    /// After a permit has grown to `bytes`.
+    fn assert_fits(&self, limits: &Limits, bytes: usize, urgency: Urgency) {
+        assert!(
+            self.taken <= self.limit(limits) || self.taken == bytes || urgency == Urgency::Forced,
+            "a permit exceeds the budget only if it is alone or forced"
+        );
+    }
+
     fn entry(&mut self, permit: &Permit) -> Option<&mut Entry> {
         self.shares.get_mut(&permit.origin)?.permits.get_mut(&permit.number)
     }
@@ -278,8 +291,10 @@ impl Permits {
         share.bytes -= entry.bytes;
         self.taken -= entry.bytes;
         if share.permits.is_empty() {
+            assert_eq!(share.bytes, 0, "a share without permits holds no memory");
             self.shares.remove(&origin);
         }
+        assert!(!self.shares.is_empty() || self.taken == 0, "a budget without permits is entirely free");
         Some(entry)
     }
 
@@ -288,7 +303,7 @@ impl Permits {
             // Fails if the holder of the permit is ending.
             Some(Holder::Transfer(revoke)) => drop(revoke.send(reason)),
             Some(Holder::Connection(tenant)) => tenant.eviction.begin(),
-            Some(Holder::Work) | None => {}
+            Some(Holder::Work) | None => unreachable!("only live transfers and connections are revoked"),
         }
     }
 
@@ -397,6 +412,9 @@ impl Permits {
     }
 
     fn end_round(&mut self) {
+        let bytes: usize = self.entries().map(|(.., entry)| entry.bytes).sum();
+        assert_eq!(self.taken, bytes, "the memory taken from a budget is the sum of its permits");
+        assert!(self.entries().count() <= self.held, "a dropped permit leaves its budget");
         self.round += 1;
         let round = self.round;
         for entry in self.shares.values_mut().flat_map(|share| share.permits.values_mut()) {

@@ -127,6 +127,7 @@ impl<U: User> WorkSlots<U> {
     fn grant(&self) {
         loop {
             let mut queue = lock(&self.0.queue);
+            assert!(queue.taken <= self.0.slots, "no more work runs than there are slots");
             if queue.taken >= self.0.slots {
                 return;
             }
@@ -149,6 +150,7 @@ impl<U: User> Queue<U> {
         }
         self.last_number += 1;
         self.waiting.insert(self.last_number, request);
+        assert!(self.waiting.len() <= max_waiting, "a request enters a full queue only in place of another");
         Ok(self.last_number)
     }
 
@@ -186,7 +188,7 @@ impl<U: User> Queue<U> {
 
     /// Bounds the memory for users and connections that no longer wait.
     fn forget_absent(&mut self) {
-        if self.connections_served.len() > 2 * self.waiting.len() + MIN_REMEMBERED {
+        if self.connections_served.len() > 2 * self.waiting.len() + knob!(MIN_REMEMBERED, 1) {
             let waiting: BTreeSet<_> = self.waiting.values().map(|waiting| &waiting.requester).collect();
             let users: BTreeSet<_> = waiting.iter().map(|requester| &requester.user).collect();
             self.users_served.retain(|user, _| users.contains(user));

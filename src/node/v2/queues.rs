@@ -33,7 +33,9 @@ impl Queue {
             return;
         }
         let bytes = self.charge.bytes() as u64 + if self.events.is_empty() { 0 } else { event.bytes() };
-        let fits = bytes <= MAX_QUEUED_BYTES && self.charge.resize(bytes as usize, Urgency::Fair).is_ok();
+        let fits = bytes <= MAX_QUEUED_BYTES
+            && !(self.is_stream && buggify!("full v2 queue"))
+            && self.charge.resize(bytes as usize, Urgency::Fair).is_ok();
         sometimes!("a v2 watcher falls too far behind", !fits);
         self.events.extend(fits.then(|| event.clone()));
         self.is_closed = !fits || !self.is_stream;
@@ -42,7 +44,12 @@ impl Queue {
 
     pub fn pop(&mut self) -> Option<Arc<Event>> {
         let event = self.events.pop_front()?;
+        assert!(
+            self.is_stream || self.is_closed && self.events.is_empty(),
+            "a watch that is not a stream ends with its first event"
+        );
         drop(self.charge.split(self.events.front().map_or(0, |first| first.bytes() as usize)));
+        assert_eq!(self.charge.bytes() > 0, self.events.len() > 1, "all events but the first are charged");
         Some(event)
     }
 }
@@ -78,6 +85,11 @@ impl Queues {
         let queue = self.by_id.remove(&id).expect("a queue is removed once");
         self.by_length.remove(&(queue.path.as_bytes().len(), id));
         self.by_path.remove(&(queue.path, id));
+        assert_eq!(
+            [self.by_path.len(), self.by_length.len()],
+            [self.len(); 2],
+            "both indexes list each queue once"
+        );
     }
 
     fn at(&mut self, path: &Path, mut visit: impl FnMut(&mut Queue)) {

@@ -11,7 +11,9 @@ const READ_BYTES: usize = 1 << 20;
 pub(super) async fn repair_from_log<R: Runtime>(wal: &Wal<R>, record: &KeyValue) -> bool {
     let (mut next, end) =
         (wal.purged().map_or(0, |at| at.index + 1), wal.last().map_or(0, |at| at.index + 1));
-    while let Some(entries) = wal.read(next, end, READ_BYTES).await.ok().filter(|it| !it.is_empty()) {
+    while let Some(entries) =
+        wal.read(next, end, knob!(READ_BYTES, 500)).await.ok().filter(|it| !it.is_empty())
+    {
         next += entries.len() as u64;
         for envelope in entries.iter().filter_map(|entry| command_of(&entry.payload).ok().flatten()) {
             if let Some(put) = envelope.command.puts().iter().find(|put| record.has_value(&put.value)) {

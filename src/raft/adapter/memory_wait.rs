@@ -72,7 +72,7 @@ impl<R: Runtime> Replica<R> {
                 return Err(io::Error::other("the member has stopped while it waited for memory"));
             }
             if self.lock().is_removing {
-                while self.remove_compacted(REMOVAL_STEP) {
+                while self.remove_compacted(knob!(REMOVAL_STEP, 8)) {
                     yield_to_io::<R>().await;
                 }
                 continue;

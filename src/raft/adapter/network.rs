@@ -381,10 +381,7 @@ impl<R: Runtime> RaftNetworkV2<TypeConfig<R>> for PeerClient<R> {
             self.transfers.begin(self.target, snapshot.meta.last_log_id.as_ref().map_or(0, |at| at.index));
         let transfer = self.peers.roster.traffic.of(self.target).sent_snapshots.begin::<R>();
         match select(cancel, self.send_snapshot(vote, snapshot)).await {
-            Either::First(closed) => {
-                sometimes!("the leader gives up the transfer of a snapshot");
-                Err(StreamingError::Closed(closed))
-            }
+            Either::First(closed) => Err(StreamingError::Closed(closed)),
             Either::Second(Ok(vote)) => {
                 transfer.succeeded::<R>();
                 Ok(SnapshotResponse::new(vote))

@@ -43,7 +43,7 @@ where
     F: Future,
 {
     pub fn new(appends: S, max_bytes: usize) -> Self {
-        let (replies, pace) = (FuturesOrdered::new(), Pace::new(EAGER_APPENDS));
+        let (replies, pace) = (FuturesOrdered::new(), Pace::new(knob!(EAGER_APPENDS, 1)));
         Pipeline { appends: Some(appends), replies, bytes: 0, max_bytes, pace, pause: None }
     }
 

@@ -35,7 +35,7 @@ impl<R: Runtime> Replica<R> {
             R::sleep(POLL).await;
             let is_held = |at: &LogPosition| at.index >= next && wal.position(at.index) == Some(*at);
             let Some(committed) = wal.committed().filter(is_held) else { continue };
-            for entry in wal.read(next, committed.index + 1, READ_BYTES).await.ok()? {
+            for entry in wal.read(next, committed.index + 1, knob!(READ_BYTES, 1)).await.ok()? {
                 assert_eq!(entry.position.index, next, "a preview takes entries in order and without gaps");
                 let Payload::Command(encoded) = &entry.payload else { return None };
                 let envelope = envelope::decode(encoded).ok()?;
@@ -58,6 +58,7 @@ impl<R: Runtime> Replica<R> {
     ) -> Preview {
         #[cfg(mutants)]
         observe::<R>(position, envelope, &applied, preview.revision());
+        assert!(!self.applied.includes(position.index), "a preview is ahead of the published state");
         self.set_preview(Some(Previewed { index: position.index, preview: preview.clone() }));
         self.previewed_index.fetch_max(position.index, Ordering::Release);
         // These ticks start the time of a new lease, so its client must not learn of it later.

@@ -80,6 +80,9 @@ impl<R: Runtime> Replica<R> {
             (checkpoint.begin_rewrite(thoroughness, &numbers)?, self.lock().state.view())
         };
         let sources = rewrite.sources().to_vec();
+        if buggify!("slow rewrite") {
+            R::sleep(MAX_PAUSE).await;
+        }
         let failure = match self.copy(rewrite, view).await {
             Ok(()) => return Some(self.save().await),
             Err(failure) => failure,

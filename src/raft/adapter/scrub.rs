@@ -44,7 +44,7 @@ impl<R: Runtime> Replica<R> {
     /// Verifies some records. Returns the first revision that was not reached.
     fn verify_records_from(&self, from: Revision) -> Option<Revision> {
         let view = self.lock().state.view();
-        let step = view.physical_records_from(from).take(STEP);
+        let step = view.physical_records_from(from).take(knob!(STEP, 50));
         let last = step.inspect(|record| record.verify()).last()?.revision();
         Some(Revision { sub: last.sub.saturating_add(1), ..last })
     }

@@ -37,7 +37,7 @@ pub async fn send_chunks<R: Runtime, S: ChunkSink>(
     loop {
         let is_held = |record: &KeyValue| Some(record.revision()) <= held;
         let kept: Vec<KeyValue> =
-            std::iter::from_fn(|| records.next_if(is_held)).take(KEPT_RECORDS).collect();
+            std::iter::from_fn(|| records.next_if(is_held)).take(knob!(KEPT_RECORDS, 8)).collect();
         if kept.is_empty() {
             break;
         }

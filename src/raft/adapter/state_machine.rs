@@ -173,6 +173,7 @@ impl<R: Runtime> StateMachine<R> {
     ) {
         R::observe(Observation::Committed(last));
         observe_applied::<R>(observed, &view);
+        assert!(!self.replica.applied.includes(last.index), "a batch is published before its reads wake");
         self.replica.sink.applied(entries, view);
         self.replica
             .milestones
@@ -200,6 +201,10 @@ impl<R: Runtime> StateMachine<R> {
         };
         replaced.set_hold(Hold::default());
         R::observe(Observation::SnapshotInstalled { position, digest });
+        assert!(
+            !self.replica.applied.includes(position.index),
+            "a snapshot is published before its reads wake"
+        );
         self.replica.publish_snapshot(view);
         self.replica.sink.skipped(position.index);
         self.replica.milestones.send_if_modified(|last| {
@@ -247,6 +252,9 @@ impl<R: Runtime> RaftStateMachine<TypeConfig<R>> for StateMachine<R> {
     {
         let (mut batch, mut bytes) = (Vec::new(), 0);
         let mut stored = None;
+        if (0..2).all(|_| buggify!("slow apply")) {
+            R::sleep(Duration::from_millis(60)).await;
+        }
         while let Some(entry) = entries.next().await {
             let mut entry = entry?;
             if let Entry { log_id, payload: EntryPayload::Unread } = entry.0 {
@@ -258,7 +266,7 @@ impl<R: Runtime> RaftStateMachine<TypeConfig<R>> for StateMachine<R> {
             }
             bytes += entry_bytes(&entry.0);
             batch.push(entry);
-            if batch.len() == BATCH || bytes >= BATCH_BYTES {
+            if batch.len() == knob!(BATCH, 2) || bytes >= BATCH_BYTES {
                 bytes = 0;
                 self.apply_all(std::mem::take(&mut batch)).await?;
                 // Other tasks must run while a member applies a long log.

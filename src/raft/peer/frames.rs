@@ -84,14 +84,14 @@ pub(super) fn take(buffer: &mut BytesMut, limit: usize) -> io::Result<Option<(Ki
         return Ok(None);
     }
     buffer.advance(HEAD_BYTES);
-    let payload = if head.length <= COPIED_BYTES {
+    let payload = if head.length <= knob!(COPIED_BYTES, 50) {
         let copy = Bytes::copy_from_slice(&buffer[..head.length]);
         buffer.advance(head.length);
         copy
     } else {
         buffer.split_to(head.length).freeze()
     };
-    if buffer.is_empty() && head.length > KEPT_BYTES {
+    if buffer.is_empty() && head.length > knob!(KEPT_BYTES, 200) {
         *buffer = BytesMut::new();
     }
     head.check(&payload).map_err(bad)?;

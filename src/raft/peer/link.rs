@@ -62,7 +62,7 @@ pub(in crate::raft) struct Connected {
 impl Link {
     /// Opens a link along `route`.
     pub(super) fn open<R: Runtime>(route: Route<R>) -> Self {
-        let (requests, queue) = mpsc::channel(QUEUE);
+        let (requests, queue) = mpsc::channel(knob!(QUEUE, 32));
         let connected = Arc::new(Mutex::new(None));
         let traffic = route.roster.traffic.of(route.to);
         let dialer =
@@ -332,7 +332,7 @@ impl<R: Runtime> Connection<R> {
             if let Some(frame) = self.encode(queued) {
                 if bytes.is_empty() { bytes = frame } else { bytes.extend_from_slice(&frame) }
             }
-            next = if bytes.len() < WRITE_BYTES { queue.try_recv().ok() } else { None };
+            next = if bytes.len() < knob!(WRITE_BYTES, 100) { queue.try_recv().ok() } else { None };
         }
         for piece in bytes.chunks(PIECE_BYTES) {
             while_heard::<R>(&self.unanswered, self.writer.write_all(piece)).await?;

@@ -173,7 +173,7 @@ impl JsonMessages {
     fn step(&mut self) -> Result<Option<Paid>, Status> {
         let (source, mut json, mut joined) =
             (std::mem::take(&mut self.source), Vec::new(), std::mem::take(&mut self.partial));
-        let mut taken = source.len().min(STEP_BYTES);
+        let mut taken = source.len().min(knob!(STEP_BYTES, 300));
         let mut rest = &source[..taken];
         if !joined.is_empty() {
             joined.extend_from_slice(rest);

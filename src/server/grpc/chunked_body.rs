@@ -267,7 +267,8 @@ impl<R: Runtime, M: MessageSource> ChunkedBody<R, M> {
                 Err(missing) => {
                     let has_room = self.encoder.has_records()
                         && permit.resize_if_free(self.message_bytes + BATCH_BYTES).is_ok();
-                    let batch = self.encoder.batch(missing, if has_room { BATCH_BYTES } else { 0 });
+                    let batch =
+                        self.encoder.batch(missing, if has_room { knob!(BATCH_BYTES, 100) } else { 0 });
                     self.load(Purpose::Encoder, batch);
                 }
             }

@@ -75,7 +75,9 @@ impl Queries {
                 (Stage::Start([last]), byte) if byte == *last => Stage::Path,
                 (Stage::Start([next, rest @ ..]), byte) if byte == *next => Stage::Start(rest),
                 (Stage::Start(_), _) | (Stage::Path, ..=b' ') => Stage::Passing,
-                (Stage::Path, b'?') if query_length(&bytes[at..]).is_some_and(|it| it <= SHORT_BYTES) => {
+                (Stage::Path, b'?')
+                    if query_length(&bytes[at..]).is_some_and(|it| it <= knob!(SHORT_BYTES, 20)) =>
+                {
                     Stage::Passing
                 }
                 (Stage::Path, b'?') => Stage::Query(Ok((Vec::new(), self.1.require(0)))),

@@ -154,7 +154,7 @@ impl Json {
 
     /// The same for a stored value, which is not copied if it is long.
     pub fn value(&mut self, value: &Arc<[u8]>) {
-        if value.len() <= COPIED_BYTES {
+        if value.len() <= knob!(COPIED_BYTES, 2) {
             return self.string(value);
         }
         self.literal('"');

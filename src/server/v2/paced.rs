@@ -70,10 +70,10 @@ impl Sender {
             let _ = unsent.await;
             yield_to_io::<R>().await;
         }
-        let bytes = self.object.max_len().min(CHUNK_BYTES);
+        let bytes = self.object.max_len().min(knob!(CHUNK_BYTES, 100));
         let charge = self.client.grant(bytes + FRAME_OVERHEAD_BYTES).ok_or(Error::TooManyRequests)?;
         let (mut chunk, (guard, unsent)) = (String::with_capacity(bytes), oneshot::channel());
-        self.object.drain(&mut chunk, CHUNK_BYTES);
+        self.object.drain(&mut chunk, knob!(CHUNK_BYTES, 100));
         self.unsent = Some(unsent);
         Ok(Some(Paid::by_charge(chunk, charge).keeping(guard)))
     }

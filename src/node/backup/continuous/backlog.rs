@@ -65,15 +65,25 @@ impl State {
         {
             sample.since = last.since;
         }
+        let index = sample.mark.index;
         self.marks.push_back(sample);
         if self.marks.len() > MAX_MARKS {
             // The last one stays.
             let mut is_kept = self.marks.len().is_multiple_of(2);
-            self.marks.retain(|_| {
+            let mut dropped = None;
+            self.marks.retain_mut(|sample| {
                 is_kept = !is_kept;
+                // A mark also stands for the entries of the dropped one before it.
+                sample.since = dropped.unwrap_or(sample.since);
+                dropped = (!is_kept).then_some(sample.since);
                 is_kept
             });
         }
+        assert_eq!(
+            self.marks.back().map(|last| last.mark.index),
+            Some(index),
+            "thinning keeps the newest mark"
+        );
     }
 
     /// Keeps the newest mark, because an upload may end with it. Returns its index.
@@ -160,7 +170,12 @@ impl Backlog {
     /// The first log entry that a backup may need from this member. It may be one that is not written yet: a busy member
     /// would purge many entries before the next sample.
     pub fn first_needed(&self) -> u64 {
-        self.lock().done + 1
+        let state = self.lock();
+        assert!(
+            state.marks.front().is_none_or(|oldest| oldest.mark.index > state.done),
+            "every marked entry is still needed"
+        );
+        state.done + 1
     }
 
     /// Adds the gauges.
@@ -181,4 +196,15 @@ impl Backlog {
             .value(self.failures.get());
         self.verification.metrics::<R>(page);
     }
+}
+
+#[test]
+fn thinning_never_understates_the_lag() {
+    let mut state = State::default();
+    for index in 1..=MAX_MARKS as u64 + 1 {
+        let mark = Mark { index, time_ms: 0, revision: 1, digest: 0 };
+        state.add(Sample { mark, since: Instant(index), is_open: false });
+    }
+    let first: Vec<_> = state.marks.iter().take(3).map(|it| (it.mark.index, it.since.0)).collect();
+    assert_eq!(first, [(1, 1), (3, 2), (5, 4)]);
 }

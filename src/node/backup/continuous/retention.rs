@@ -38,6 +38,7 @@ impl<R: Runtime> Uploader<'_, R> {
             sections.retain(|section| history < needed || *section < base);
             // First all bases, because a base is of no use without its log, which may be in an earlier section.
             for section in &sections {
+                assert!((history, *section) < (needed, base), "retention spares every base that is needed");
                 self.remove_objects(history, *section, |object| matches!(object, Object::Base { .. }))
                     .await?;
             }

@@ -112,6 +112,10 @@ impl<'a, R: Runtime> Uploader<'a, R> {
     /// What can be restored, as far as this member knows.
     fn saved(&self) -> Option<(Saved, Option<Mark>)> {
         let Place { history, section, last, own, .. } = self.place.as_ref().filter(|place| place.has_base)?;
+        assert!(
+            own.is_none_or(|mark| mark.index <= last.index),
+            "the backup has the entry of each saved mark"
+        );
         Some((Saved { history: *history, section: *section, last: last.index }, *own))
     }
 
@@ -234,8 +238,23 @@ impl<'a, R: Runtime> Uploader<'a, R> {
             };
             let mut piece = LogPiece { previous, marks: Vec::new(), entries };
             let last = piece.last();
+            assert_eq!(
+                last.index,
+                previous.index + piece.entries.len() as u64,
+                "a piece continues the log without a gap"
+            );
+            assert!(last.index <= upto, "only applied entries are uploaded");
             piece.marks = self.backlog.marks(previous.index, last.index);
             let own = piece.marks.last().copied();
+            let indexes = piece.marks.iter().map(|mark| mark.index);
+            assert!(
+                [previous.index]
+                    .into_iter()
+                    .chain(indexes)
+                    .chain([last.index + 1])
+                    .is_sorted_by(|a, b| a < b),
+                "a piece marks only its own entries, in order"
+            );
             // Besides other work: a piece of a busy log has thousands of entries.
             let encoded = R::spawn_blocking("encode log", move || piece::encode(&piece)).await;
             let content = encoded.expect("the log is encoded");
@@ -287,9 +306,14 @@ impl<'a, R: Runtime> Uploader<'a, R> {
         let AppliedState { position, membership, view } = applied;
         // The section before has the log up to here.
         self.upload_log(Some(position.index)).await;
+        assert!(
+            self.place.as_ref().is_none_or(|place| place.last.index >= position.index),
+            "the log of a section reaches the next base"
+        );
         let section = Section { index: mark.index, revision: mark.revision, time_ms: mark.time_ms };
         let head = LogPiece { previous: position, marks: vec![mark], entries: Vec::new() };
         let history = self.begin_section(section, piece::encode(&head)).await;
+        assert_eq!(history.number.saturating_add(1), self.next_number, "a base goes into the newest history");
         self.backlog.saved(position.index);
         self.place = Some(Place { own: Some(mark), ..Place::new::<R>(history, section, position) });
         sometimes!("a base of the backup has its head and nothing else");
@@ -324,6 +348,7 @@ impl<'a, R: Runtime> Uploader<'a, R> {
             yield_to_io::<R>().await;
         }
         if let Some(place) = &mut self.place {
+            assert!(part > 0 && content.is_empty(), "a base counts only once all of it is stored");
             place.has_base = true;
             mutant!(BackupLogAfterBase => if let Some(applied) = self.consensus.applied_state() {
                 place.last = applied.position;

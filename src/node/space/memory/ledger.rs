@@ -110,6 +110,8 @@ impl Ledger {
     /// Notes a reading. So that low memory does not come and go, it ends only when half as much again is free, or when
     /// the reserve has been free for a while.
     pub fn read(&mut self, memory: Option<MachineMemory>, taken: u64) {
+        let earliest = self.reading.map_or(0, |(_, taken)| taken);
+        assert!((earliest..=self.taken).contains(&taken), "readings arrive in the order in which they began");
         self.reading = memory.map(|memory| (memory, taken));
         let Some(reserve) = memory.filter(|_| self.is_major(0)).map(whole_reserve) else {
             self.is_low = false;
@@ -136,6 +138,10 @@ impl Ledger {
 
     /// Call this about once per second.
     pub fn tick(&mut self) {
+        assert!(
+            self.full_bytes.is_some() || !(self.is_low || self.has_gaps),
+            "during a shortage, the size of the full store is known"
+        );
         self.calm_seconds += u32::from(self.is_low);
     }
 
@@ -349,6 +355,7 @@ impl Ledger {
 
     /// The most bytes that the promised deletes of `growth` may have. With `asks`, the least over all voters.
     pub fn left_for_deletes(&self, growth: Growth, asks: bool) -> u64 {
+        assert!(growth.deletes <= self.promised.deletes, "deletes are promised before they are checked");
         let Some(room) = self.room() else { return u64::MAX };
         let others = || self.rooms_of_others().filter(|_| asks);
         let elsewhere = others().fold(0, |sum: u64, (report, _)| sum.saturating_add(report.deleting));
@@ -383,6 +390,7 @@ impl Ledger {
     }
 
     pub fn report_of(&mut self, member: u64, report: Report, taken: u64) {
+        assert!(taken <= self.taken, "the total of memory taken never decreases");
         self.reports.insert(member, (report, taken));
     }
 

@@ -162,7 +162,8 @@ impl Memory {
     }
 
     fn promise_at_once(&self, growth: Growth) -> Option<Promise<'_>> {
-        let fits = growth.bytes() == 0 || self.ledger().promise_at_once(growth);
+        let fits =
+            growth.bytes() == 0 || !buggify!("no memory at first") && self.ledger().promise_at_once(growth);
         fits.then(|| Promise { memory: self, growth })
     }
 

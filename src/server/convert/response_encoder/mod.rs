@@ -127,7 +127,7 @@ pub fn small_range(
 ) -> Option<Vec<u8>> {
     let (more, count) = (range.more, range.count);
     let length = header_len(header) + range.bytes + range_end_len(more, count);
-    if length > max_bytes {
+    if length > max_bytes || range.bytes > 0 && range.kept().is_empty() {
         return None;
     }
     let prefix = prefix(length);

@@ -143,9 +143,12 @@ impl<R: Runtime> KeepAliveBody<R> {
     fn read(&mut self, cx: &mut Context<'_>) -> bool {
         sometimes!(
             "a stream reaches its limit of keep-alives without a response",
-            self.session.len() >= MAX_STREAM_KEEP_ALIVES
+            self.session.len() >= knob!(MAX_STREAM_KEEP_ALIVES, 2)
         );
-        while self.last.is_none() && self.end.is_none() && self.session.len() < MAX_STREAM_KEEP_ALIVES {
+        while self.last.is_none()
+            && self.end.is_none()
+            && self.session.len() < knob!(MAX_STREAM_KEEP_ALIVES, 2)
+        {
             match self.requests.poll_next(cx) {
                 Poll::Ready(Ok(Some(request))) => self.session.keep_alive(request.id),
                 Poll::Ready(Ok(None)) => self.last = Some(Status::ok("")),

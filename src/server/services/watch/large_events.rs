@@ -35,7 +35,7 @@ pub fn find(outputs: &[WatchOutput]) -> Vec<Wanted<'_>> {
 pub async fn encode<R: Runtime>(node: &Node<R>, mut events: &[Wanted<'_>]) -> Result<(), ValueError> {
     while !events.is_empty() {
         let (mut bytes, mut wanted, mut batch) = (0, Vec::new(), Vec::new());
-        while bytes < BATCH_BYTES
+        while bytes < knob!(BATCH_BYTES, 100)
             && let Some(&event) = events.split_off_first()
         {
             // Many watchers of a stream may have the same event.

@@ -60,8 +60,10 @@ impl StreamMemory {
 
     /// The charge for messages of `bytes`, unless that is more than a connection can get.
     pub fn whole_charge(&self, bytes: usize) -> Option<usize> {
-        Some(bytes * if self.is_json { PrepaidJson::FACTOR } else { 1 })
-            .filter(|charge| *charge <= self.client.max_watch_bytes())
+        Some(bytes * if self.is_json { PrepaidJson::FACTOR } else { 1 }).filter(|charge| {
+            *charge <= self.client.max_watch_bytes()
+                && !(bytes > 2 * RESPONSE_BYTES && buggify!("watch response in parts"))
+        })
     }
 
     /// The same for all of `outputs`.

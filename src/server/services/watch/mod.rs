@@ -80,7 +80,7 @@ pub fn call<R: Runtime>(node: &Node<R>, request: Request<RequestBody>) -> Result
         unsent,
         batches: Box::pin(batches),
         is_loading,
-        writer: ResponseWriter::new(if buggify!("small fragments") { 100 } else { max_message_bytes(node) }),
+        writer: ResponseWriter::new(fragment_bytes(node)),
         end: None,
         is_ended: false,
     };
@@ -163,6 +163,10 @@ impl http_body::Body for WatchBody {
     }
 }
 
+fn fragment_bytes<R: Runtime>(node: &Node<R>) -> usize {
+    if buggify!("small fragments") { 100 } else { max_message_bytes(node) }
+}
+
 /// The stream of one client.
 struct WatchStream<R: Runtime> {
     node: Node<R>,
@@ -238,8 +242,7 @@ impl<R: Runtime> WatchStream<R> {
     async fn prepare(&mut self, outputs: &[WatchOutput]) -> Result<Option<Charge>, Status> {
         self.memory.note(outputs);
         let Some(bytes) = self.memory.charge_for(outputs) else {
-            self.parts =
-                parts::split(outputs, self.node.header(0), max_message_bytes(&self.node), &self.memory);
+            self.parts = parts::split(outputs, self.node.header(0), fragment_bytes(&self.node), &self.memory);
             return Ok(None);
         };
         let charge = self.charge(bytes, outputs).await.map_err(status)?;

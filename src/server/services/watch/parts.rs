@@ -93,7 +93,7 @@ fn of_response(
         events: events.to_vec(),
         prev_kv,
     };
-    runs(events, prev_kv, PART_BYTES).into_iter().map(part).collect()
+    runs(events, prev_kv, knob!(PART_BYTES, 100)).into_iter().map(part).collect()
 }
 
 impl Part {
@@ -108,7 +108,7 @@ impl Part {
             let head = charge.split(self.head.len());
             frames.push(Paid::by_charge(self.head, head));
         }
-        for events in runs(&self.events, self.prev_kv, PART_BYTES) {
+        for events in runs(&self.events, self.prev_kv, knob!(PART_BYTES, 100)) {
             let mut records: Vec<KeyValue> = Vec::new();
             for event in events {
                 records.push(event.kv().clone());

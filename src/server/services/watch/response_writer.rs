@@ -137,7 +137,7 @@ impl ResponseWriter {
             self.buffer.put_slice(&[FRAGMENT, 1]);
         }
         for field in fields {
-            if field.len() < SPLICED_BYTES {
+            if field.len() < knob!(SPLICED_BYTES, 40) {
                 self.buffer.put_slice(field);
             } else {
                 self.flush();
