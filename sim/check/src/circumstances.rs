@@ -37,6 +37,8 @@ pub struct Circumstances {
     pub now_ns: u64,
     /// Whether a request may wait for seconds behind a large value.
     pub has_large_values: bool,
+    /// The last time at which a clock jumped.
+    pub(crate) clock_jump_ns: Option<u64>,
     lives: BTreeMap<u64, Life>,
     /// The last member id of each node.
     ids: BTreeMap<u32, u64>,

@@ -80,6 +80,11 @@ impl Divergence {
             .is_some_and(|(data, phase)| data.affects_outcomes && *phase != Phase::Overwritten)
     }
 
+    /// Whether a member with wrong outcomes may answer for the others as their leader. The model does not follow it.
+    pub fn may_mislead(&self) -> bool {
+        self.wrong.keys().any(|node| self.has_wrong_outcomes(*node) && self.is_unnoticed(*node))
+    }
+
     /// Checks an observation of `node`.
     pub fn observe(&mut self, time_ns: u64, node: u32, observation: &Observation) -> Checked {
         use Phase::{Excluded, Overwritten, Restarted, Returned, Unnoticed};

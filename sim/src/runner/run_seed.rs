@@ -17,6 +17,7 @@ use sim_workloads::history_file::ExportedHistory;
 use sim_workloads::names::name_members;
 use sim_workloads::resources;
 use sim_workloads::run_context::RunContext;
+use sim_workloads::scenario::drill::Drill;
 use sim_workloads::scenario::environment::draw_plan;
 use sim_workloads::scenario::exemptions::Exemption;
 use sim_workloads::scenario::plan::{Plan, Reseed};
@@ -84,6 +85,7 @@ fn run_eras(name: &str, scenario: &Scenario, seed: u64, options: &RunOptions) ->
         set_replay_command(replay_command(name, seed, options.mutant));
     }
     let plan = &options.plan.clone().unwrap_or_else(|| draw_plan(scenario, seed));
+    mutants::lower_knobs(draw_knobs(scenario, plan, seed));
     let Some(runbook) = RandomStream::new(seed, "plan.runbook", 0, 0, 0).pick(&scenario.runbooks) else {
         return run_era(name, scenario, seed, options, plan, Era::Whole).0;
     };
@@ -104,6 +106,18 @@ fn run_eras(name: &str, scenario: &Scenario, seed: u64, options: &RunOptions) ->
     options.timeline.take();
     let (last, _) = run_era(name, scenario, seed, options, plan, Era::AfterDisaster(handover));
     eras::combine(&with_counts(verdict, &remains.run, options), last)
+}
+
+/// The time limits under lasting conditions assume the usual batches, and so do most drills. A heavy load needs no help.
+fn draw_knobs(scenario: &Scenario, plan: &Plan, seed: u64) -> u64 {
+    let mut random = RandomStream::new(seed, "plan.knobs", 0, 0, 0);
+    let is_fast = plan.environment == Default::default()
+        && plan.routes.is_empty()
+        && scenario.sync_ms.is_none_or(|ms| ms < 50);
+    let is_light =
+        [Variation::LongValues, Variation::BulkWriter].iter().all(|it| !plan.variations.contains(it));
+    let is_allowed = scenario.buggify && is_fast && is_light || scenario.drill == Some(Drill::Api);
+    if is_allowed && random.below(4) > 0 { random.word() } else { 0 }
 }
 
 /// A world with the machines of the members.
@@ -127,7 +141,7 @@ fn build(
     };
     let world = World::new(era.seed(seed), config);
     etched::types::allocations::set_measured(plan.cluster.memory_bytes.is_some());
-    world.force_buggify(&scenario.buggify_sites);
+    world.force_buggify(&[&scenario.buggify_sites[..], &plan.buggify_sites].concat());
     let sizes = ClusterOptions {
         shape: plan.cluster.clone(),
         snapshot_count: scenario.snapshot_count,
@@ -160,10 +174,13 @@ fn run_era(
     (context.history, context.clients_hop) =
         (options.history.clone(), plan.variations.contains(&Variation::Hopping));
     context.idle_ms = plan.environment.idle_ms;
+    if draw_knobs(scenario, &plan, seed) != 0 {
+        context.checks().allow_short_ticks();
+    }
 
     let features = options.with_features.then(|| Features::collect(&world, &cluster.members));
     let (nemesis, script) = (&nemesis(&context, &cluster, scenario, &plan), &Script::of(name));
-    let causes = &Causes::watch(nemesis, scenario);
+    let causes = &Causes::watch(nemesis, scenario, era.handover().is_some());
     connect_checks(&context, &cluster, causes.clone());
     let ended = world.run(async move { simulate(nemesis, causes, scenario, &plan, script, era).await });
     cluster.clear();
@@ -391,7 +408,7 @@ async fn check_recovery(
     causes.check_end().await?;
     resources::check_recovered(run, cluster, clients.frozen).await?;
     era.handover().map_or(Ok(()), |handover| handover.check_end(run, cluster))?;
-    check_final_backup(run, cluster).await?;
+    check_final_backup(run, cluster, causes.has_diverged()).await?;
     check_all_ready(cluster)?;
     cluster
         .check_logs(!scenario.stops_members || run.world.times_fired("full disk inside a checkpoint") > 0)?;

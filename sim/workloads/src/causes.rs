@@ -22,6 +22,8 @@ pub enum Need {
     OwnDamage,
     /// Some member's data was.
     AnyDamage,
+    /// A leader with wrong data may have written it.
+    Divergence,
     /// Only a drill does this.
     Drill,
 }
@@ -39,7 +41,7 @@ pub const REPAIRS: [(&str, Need); 12] = [
     ("a member that lost its data is replaced at its own request", Need::AnyDamage),
     ("a member returns with an emptied data directory", Need::AnyDamage),
     ("all copies of a value are corrupt", Need::Drill),
-    ("the backup has lost objects", Need::Drill),
+    ("the backup has lost objects", Need::Divergence),
 ];
 
 #[derive(Clone)]
@@ -47,18 +49,21 @@ pub struct Causes {
     nemesis: Nemesis,
     /// A drill raises alarms and ends members itself, and judges each of these.
     is_drill: bool,
-    has_quota: bool,
+    /// The cluster has a quota, or the data of an earlier one with its alarms.
+    may_be_full: bool,
     removes_members: bool,
     last_repair: Arc<Mutex<Option<(NodeId, &'static str)>>>,
 }
 
 impl Causes {
     /// Judges all that the members do from now on.
-    pub fn watch(nemesis: &Nemesis, scenario: &Scenario) -> Causes {
+    pub fn watch(nemesis: &Nemesis, scenario: &Scenario, inherits_alarms: bool) -> Causes {
         let causes = Causes {
             nemesis: nemesis.clone(),
             is_drill: scenario.drill.is_some(),
-            has_quota: scenario.quota_bytes.is_some() || scenario.flags.contains_key("quota-backend-bytes"),
+            may_be_full: inherits_alarms
+                || scenario.quota_bytes.is_some()
+                || scenario.flags.contains_key("quota-backend-bytes"),
             removes_members: scenario.reconfigures || scenario.replaces_members,
             last_repair: Arc::default(),
         };
@@ -80,6 +85,11 @@ impl Causes {
         lock(&self.nemesis.struck).contains_key(&kind)
     }
 
+    /// Whether a fault has changed a member's data.
+    pub fn has_diverged(&self) -> bool {
+        self.has_struck(FaultKind::SplitData) || self.has_struck(FaultKind::Diverge)
+    }
+
     /// An operator who holds a member judges what it does.
     fn is_damaged(&self, node: NodeId) -> bool {
         let world = &self.nemesis.run.world;
@@ -98,6 +108,7 @@ impl Causes {
             Need::AnyDamage => {
                 self.is_drill || self.nemesis.cluster.members.iter().any(|node| self.is_damaged(*node))
             }
+            Need::Divergence => self.is_drill || self.has_diverged(),
             Need::Drill => self.is_drill,
         };
         if !has_cause {
@@ -110,15 +121,11 @@ impl Causes {
         let Nemesis { run, .. } = &self.nemesis;
         let was_full = run.members.iter().any(|node| run.world.disk(*node).mishaps().was_full);
         if no_space
-            && !(self.is_drill || self.has_quota || was_full || self.has_struck(FaultKind::ShortMemory))
+            && !(self.is_drill || self.may_be_full || was_full || self.has_struck(FaultKind::ShortMemory))
         {
             violation!(NAME, "the alarm NOSPACE is raised, although neither space nor memory was ever short");
         }
-        if corrupt
-            && !(self.is_drill
-                || self.has_struck(FaultKind::SplitData)
-                || self.has_struck(FaultKind::Diverge))
-        {
+        if corrupt && !(self.is_drill || self.has_diverged()) {
             violation!(NAME, "the alarm CORRUPT is raised, although no fault has changed a member's data");
         }
         Ok(())
@@ -136,9 +143,10 @@ impl Causes {
         let lacks_space = disk.was_full && reason.starts_with("cannot open") && reason.contains("space");
         // The operator who changes the membership judges why a member cannot join.
         let is_shut_out = self.removes_members && reason.starts_with("cannot open");
-        // An operator replaces the two files of a key pair one after the other.
-        let is_injected =
-            ["simulated I/O error", "does not match priv-key"].iter().any(|text| reason.contains(text));
+        // An operator replaces the files of certificates in steps, and starts a registry before filling it.
+        let injected =
+            ["simulated I/O error", "does not match priv-key", "PEM block", "the registry has no key"];
+        let is_injected = injected.iter().any(|text| reason.contains(text));
         if !(disk.has_failed || is_injected || is_shut_out || lacks_space || self.is_damaged(*node)) {
             violation!(NAME, "{node} has exited without a fault of its disk: {reason}");
         }

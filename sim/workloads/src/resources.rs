@@ -13,8 +13,8 @@ use crate::run_context::RunContext;
 /// checkpoints in an idle member, than the time after which a server gives up a silent client, and than the
 /// removal of some thousand compacted records one by one.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(180);
-/// Time between two checks whether the members are idle.
-const IDLE_POLL: Duration = Duration::from_millis(100);
+/// Time between two checks whether the members are idle. No heartbeat interval divides it.
+const IDLE_POLL: Duration = Duration::from_millis(107);
 /// One seed of this many has an idle period.
 const IDLE_SEEDS: u64 = 8;
 /// Time after which an idle member has saved its last checkpoint, if its disk is fast.
@@ -167,6 +167,8 @@ fn check_all_idle(run: &RunContext, cluster: &Cluster) -> Checked {
 }
 
 async fn check_idle_period(run: &RunContext, cluster: &Cluster) -> Checked {
+    // A power cut may still wait for its disk operation.
+    cluster.members.iter().for_each(|node| run.world.disk(*node).cut_after(u64::MAX / 2));
     run.world.sleep(SETTLE_TIME + Duration::from_nanos(run.timing.delay_ns())).await;
     let leader = cluster.leader();
     let earlier = samples(run, cluster).await?;

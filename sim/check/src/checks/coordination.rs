@@ -117,7 +117,12 @@ impl Checks {
     /// The response to a keep-alive: the TTL in seconds, 0 if the lease was not found.
     pub fn on_keep_alive_return(&mut self, query: &LeaseQuery, ttl: i64) -> Checked {
         let checked = self.leases.keep_alive_returned(query, ttl);
-        self.record(checked)
+        if self.divergence.may_mislead() { Ok(()) } else { self.record(checked) }
+    }
+
+    /// From now on, more leases or keys may be due at once than one tick expires.
+    pub fn allow_short_ticks(&mut self) {
+        self.leases.has_short_ticks = true;
     }
 
     /// A client is about to query the TTL of a lease.
@@ -134,7 +139,7 @@ impl Checks {
         local_ns: impl Fn(u32) -> u64,
     ) -> Checked {
         let checked = self.leases.time_to_live_returned(&self.history, query, with_keys, response, local_ns);
-        self.record(checked)
+        if self.divergence.may_mislead() { Ok(()) } else { self.record(checked) }
     }
 
     /// A member's list of leases.

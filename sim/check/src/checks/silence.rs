@@ -58,6 +58,7 @@ impl Checks {
 
     /// The clock of `node` jumped. To its member, that looks like a pause.
     pub fn on_clock_jump(&mut self, time_ns: u64, node: u32) {
+        self.circumstances.clock_jump_ns = Some(time_ns);
         self.on_disturbance(time_ns);
         self.leases.clock_jumped(time_ns, node);
     }

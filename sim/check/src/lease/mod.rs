@@ -87,6 +87,8 @@ pub struct LeaseCounts {
 /// The checker; see the head of this file.
 #[derive(Debug, Default)]
 pub struct Leases {
+    /// Whether a tick may reach its limit of expiries, and leave due leases to the next one.
+    pub(crate) has_short_ticks: bool,
     clock: Clock,
     quiet: QuietPeriod,
     pub(super) outages: outage::Outages,
@@ -210,7 +212,8 @@ impl Leases {
         }
         self.clock.forget(request_id);
         self.check_expired_after_heal(time_ns)?;
-        if tick.is_some() { self.check_overdue() } else { Ok(()) }
+        let may_be_full = self.has_short_ticks && !changes.is_empty();
+        if tick.is_some() && !may_be_full { self.check_overdue() } else { Ok(()) }
     }
 
     fn grant(&mut self, time_ns: u64, granted: AppliedEntry, id: i64, ttl: i64) {

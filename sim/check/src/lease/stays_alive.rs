@@ -1,7 +1,7 @@
 //! `lease:stays-alive`: until a lease ends, every member finds it with its granted TTL. A keep-alive that
 //! was acknowledged has renewed it in the log, or has met it without a deadline.
 
-use super::{LeaseQuery, Leases};
+use super::{Lease, LeaseQuery, Leases};
 use crate::violation::{Checked, violation};
 
 impl Leases {
@@ -9,8 +9,13 @@ impl Leases {
     pub(super) fn check_found(&self, query: &LeaseQuery, request: &str, granted_ttl: Option<i64>) -> Checked {
         let Some(granted_ttl) = granted_ttl else {
             let mut candidates = self.candidates(query);
-            let live =
-                candidates.find(|lease| lease.granted.index < query.next_index && lease.ended.is_none());
+            let awaits_expiry = |lease: &Lease| {
+                self.has_short_ticks
+                    && lease.check_full_ttl(query.id, self.clock.elapsed(), self.slack_ns).is_ok()
+            };
+            let live = candidates.find(|lease| {
+                lease.granted.index < query.next_index && lease.ended.is_none() && !awaits_expiry(lease)
+            });
             return match live {
                 None => Ok(()),
                 Some(lease) => violation!(

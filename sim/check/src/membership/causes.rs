@@ -195,7 +195,10 @@ impl Decision<'_> {
             self.attempt.change == Change::Remove(*leader) && after.now_ns < before.now_ns + SECOND / 2
         });
         let Some(leader) = self.leader.or(removed_leader) else { return Truth::Maybe };
-        let is_new = life.started_ns.is_none_or(|at| at + for_ns > after.now_ns + SECOND / 4);
+        // A jump of the leader's clock makes its connections look older.
+        let is_new = life
+            .started_ns
+            .is_none_or(|at| at + for_ns > after.now_ns + SECOND / 4 && after.clock_jump_ns < Some(at));
         let is_linked = self.is_linked_since(id, before.now_ns.saturating_sub(for_ns));
         Truth::new(id == leader || is_linked, is_new && life.exited_ns + NOTICE_NS <= before.now_ns)
     }

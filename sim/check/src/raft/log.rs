@@ -62,7 +62,12 @@ impl Raft {
             violation!("raft:leader-append-only", "n{node} leads and removed its log from index {first} on");
         }
         let agreed = self.agreed.get(&first).and_then(|agreed| agreed.position);
+        // The leader of an earlier term than the commit's need not have the entry, and its messages may arrive late. This
+        // member was then no part of the quorum.
+        let commit_term = self.commit_terms.range(..=first).next_back().map_or(0, |(_, term)| *term);
+        let is_outdated = replica.vote.is_some_and(|vote| vote.term < commit_term);
         if commit.is_some_and(|commit| first <= commit.index)
+            && !is_outdated
             && agreed.is_some_and(|agreed| agreed.term == *term)
         {
             violation!(

@@ -81,6 +81,8 @@ pub struct Raft {
     memberships: BTreeMap<u64, (u32, [Vec<u64>; 2])>,
     states: states::States,
     commit: Option<LogPosition>,
+    /// The first index that was committed in each term, with that term.
+    commit_terms: BTreeMap<u64, u64>,
     /// The candidate that each member voted for, by node, member and term. A node may have several members in turn.
     votes: BTreeMap<(u32, Option<u64>, u64), u64>,
 }
@@ -221,6 +223,10 @@ impl Raft {
                 "n{node} has {position:?} committed after {:?}",
                 self.commit
             );
+        }
+        let term = self.replicas.get(&node).and_then(|replica| replica.vote).map_or(0, |vote| vote.term);
+        if self.commit_terms.last_key_value().is_none_or(|(_, last)| *last != term) {
+            self.commit_terms.insert(self.commit.map_or(0, |at| at.index + 1), term);
         }
         self.commit = Some(position);
         self.is_on_quorum(node, position)?;

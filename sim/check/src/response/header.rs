@@ -87,6 +87,10 @@ impl Headers {
                 member.term = member.term.max(*term);
                 self.leaders.extend(leader.map(|leader| (*term, leader)));
             }
+            // The task that reports roles may be stalled.
+            Observation::VoteSaved(vote) if vote.committed => {
+                self.leaders.extend(vote.voted_for.map(|id| (vote.term, id)))
+            }
             Observation::Committed(position) => self.committed = self.committed.max(position.index + 1),
             Observation::Applied { position, .. } | Observation::SnapshotInstalled { position, .. } => {
                 member.applied = position.index + 1;

@@ -194,6 +194,17 @@ impl ActiveFaults {
         self.has_buggify
     }
 
+    /// The time that a fault may add to a request although others pass. A link whose SYN it has dropped waits for the
+    /// retransmission.
+    pub fn dial_delay_ns(&self, sent_ns: u64) -> u64 {
+        (self.links_changed_ns + 1_000_000_000).saturating_sub(sent_ns).min(1_000_000_000)
+    }
+
+    /// Whether a wrong clock may stretch the pauses of the leader's buggify sites.
+    pub fn may_stretch_pauses(&self) -> bool {
+        self.has_buggify && !self.is_healthy(self.leader.1)
+    }
+
     /// Whether the member of `node` runs and has no fault. Its links may have.
     pub fn is_healthy(&self, node: u32) -> bool {
         self.faults_of(node) == Some(0)

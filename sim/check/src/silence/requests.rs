@@ -116,11 +116,17 @@ impl Requests {
         let Some(&OpenRequest { member, sent_ns, .. }) = self.open.get(&request) else { return Ok(()) };
         for (_, earlier) in self.open.range_mut(..request).filter(|(_, earlier)| earlier.member == member) {
             let is_overdue = earlier.awaited.is_prompt()
-                && earlier.overtaken.by(sent_ns, time_ns, faults.timing().large_delay_ns());
+                && earlier.overtaken.by(
+                    sent_ns,
+                    time_ns,
+                    faults.timing().large_delay_ns() + faults.dial_delay_ns(earlier.sent_ns),
+                );
             // A wrong clock stretches the pauses between attempts.
             let is_healthy =
                 faults.is_healthy(member) && faults.node_changed_ns(member) < earlier.overtaken.first_ns;
-            let is_excused = self.doubts.excuse(member, earlier.sent_ns);
+            // Unlike a write, a keep-alive waits for the leader to apply entries.
+            let is_excused = self.doubts.excuse(member, earlier.sent_ns)
+                || matches!(earlier.awaited, Awaited::KeepAlive(_)) && faults.may_stretch_pauses();
             if is_overdue && is_healthy && faults.has_run_since(member, earlier.sent_ns) && !is_excused {
                 violation!(
                     "cluster:definite-answer",

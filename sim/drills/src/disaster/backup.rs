@@ -74,7 +74,7 @@ fn can_decrypt(name: &str, object: &[u8]) -> bool {
 }
 
 /// `kv:backup`: at the end of a run the backup has the last write, and restores what it has.
-pub async fn check_final_backup(run: &RunContext, cluster: &Cluster) -> Checked {
+pub async fn check_final_backup(run: &RunContext, cluster: &Cluster, has_diverged: bool) -> Checked {
     let Some(backup) = cluster.backup() else { return Ok(()) };
     let (last, deadline_ns) = (run.checks().ledger().index_at(u64::MAX), run.world.now_ns() + LAG_LIMIT_NS);
     while backup.catalog().end() < last && !run.is_broken() {
@@ -89,20 +89,25 @@ pub async fn check_final_backup(run: &RunContext, cluster: &Cluster) -> Checked 
     }
     let copy = backup.copy();
     backup.check_inherited(&copy.objects)?;
-    Operator::new(run, cluster, "kv:backup").rehearse(backup, &copy).await.map(drop)
+    Operator::new(run, cluster, "kv:backup").rehearse(backup, &copy, has_diverged).await.map(drop)
 }
 
 impl Operator {
     pub async fn restore_backup(&mut self, remains: &Remains) -> Result<Option<Handover>, Violation> {
         let cluster = self.cluster.clone();
         let (Some(backup), Some(copy)) = (cluster.backup(), &remains.backup) else { return Ok(None) };
-        let restores = self.rehearse(backup, copy).await?;
+        let restores = self.rehearse(backup, copy, false).await?;
         let Some(restore) = self.random.pick(&restores) else { return Ok(None) };
         self.restore_cluster(remains, restore, restores.first()).await.map(Some)
     }
 
     /// Restores the newest state, revisions and times. Returns the commands that have succeeded.
-    async fn rehearse(&mut self, backup: &Backup, copy: &BackupCopy) -> Result<Vec<Restore>, Violation> {
+    async fn rehearse(
+        &mut self,
+        backup: &Backup,
+        copy: &BackupCopy,
+        has_diverged: bool,
+    ) -> Result<Vec<Restore>, Violation> {
         let catalog = Catalog::read(copy.objects.keys(), copy.cluster_id);
         let Some(newest) = catalog.bases.last().copied() else { return Ok(Vec::new()) };
         let source = &Source { backup, copy, url: backup.stage(&copy.objects), catalog, newest };
@@ -113,6 +118,10 @@ impl Operator {
         output.expect(&format!("Restored revision {revision} of cluster {:x},", copy.cluster_id))?;
         if output.text.contains("has a newer part") != (source.catalog.last_history > newest.history) {
             violation!(RUNBOOK, "the note about an incomplete base is missing or wrong: {output}");
+        }
+        if has_diverged {
+            // A leader may have saved its wrong data in an older base, which `verify` then rightly reports.
+            return Ok(vec![all]);
         }
         self.check_backup_status(source).await?;
         self.check_encryption(source, &all).await?;

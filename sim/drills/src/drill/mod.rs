@@ -20,6 +20,7 @@ mod lagging_reads;
 mod large_responses;
 mod membership;
 mod memory;
+mod missing_values;
 mod mock_peer;
 mod outages;
 mod pace;
@@ -137,7 +138,7 @@ fn condition_exercises() -> Vec<Exercise> {
         "cluster:placement": placement::priority, placement::crash_loop, placement::switched_off;
         "cluster:pace": pace::distance, pace::distant_client, pace::bulk_writer;
         "lease:session-kept": renewals::without_disk, renewals::lagging_member;
-        "lease:timely-expiry": renewals::dead_client;
+        "lease:timely-expiry": renewals::dead_client, renewals::mass_expiry;
     }
 }
 
@@ -146,21 +147,28 @@ fn storage_exercises() -> Vec<Exercise> {
         "cluster:damage-found": tables::repairs, tables::lost_value;
         "cluster:bounded-log": tables::garbage, freed_disk::by_deletes;
         "raft:peer-protocol": tables::resumed_snapshot;
-        "cluster:runbook": tables::downgrade;
+        "cluster:damage-found": missing_values::unreachable_copies, rebuilds::mutual_repair;
+        "cluster:bounded-log": missing_values::slow_reader, tables::abandoned_snapshot;
+        "cluster:runbook": tables::downgrade, rebuilds::deposed_leader;
         "cluster:runbook": rebuilds::corrupt_files, rebuilds::without_quorum, rebuilds::compacted_value, rebuilds::saved_entry;
     }
 }
 
 fn api_exercises() -> Vec<Exercise> {
-    use transcripts::{elections, locks, permissions, retries, store, transactions, unions, watches};
+    use startup::writer;
+    use transcripts::{elections, locks, permissions, retries, store, transactions, unions, v2, watches};
     exercises! {
         "cluster:transcript": store, transactions, retries, watches, transcripts::large_responses;
         "cluster:transcript": elections, locks, transcripts::users, permissions, unions;
+        "cluster:transcript": v2::keys, v2::users;
+        "kv:correct-response": writer::many_requests;
     }
 }
 
 fn startup_exercises() -> Vec<Exercise> {
-    use startup::{discovery, embedded, joins, learners, logs, memory, restarts, settings, starts};
+    use startup::{
+        absences, discovery, embedded, joins, learners, logs, memory, restarts, salvage, settings, starts,
+    };
     exercises! {
         "cluster:configuration": settings::command_lines, settings::recorded_files;
         "cluster:configuration": starts::identities, starts::names;
@@ -174,6 +182,10 @@ fn startup_exercises() -> Vec<Exercise> {
         "watch:reliable": restarts::short_snapshot;
         "cluster:runbook": restarts::forced_cluster, learners::lost_data;
         "cluster:mistake-refused": learners::stale_welcome;
+        "cluster:reconfiguration": absences::membership;
+        "watch:reliable": absences::waiters;
+        "auth:permissions-enforced": absences::v2_permissions;
+        "cluster:runbook": salvage::one_directory, salvage::two_directories;
         "cluster:alarms": learners::full_disks, memory::small_member, memory::large_snapshot;
         "cluster:log": logs::messages, logs::rotation, logs::stalled_output, logs::failing_output;
     }

@@ -2,12 +2,15 @@
 
 use etched_proto::etcdserverpb as pb;
 use etched_testkit::Request;
-use sim_check::Checked;
+use sim_check::{Checked, Link};
+use sim_workloads::clients::transport::plain;
 use sim_workloads::faults::housekeeping::site::Site;
 use sim_world::{DiskFaults, NodeId};
 
 use super::alarms::{clear, compact};
 use super::examiner::*;
+use super::outages::set_links;
+use super::placement::set_distance;
 use super::tables::{VALUE_BYTES, all_keys, defragment, filled, find_value, write_values};
 
 fn stop(it: &mut Examiner, node: NodeId) -> Site {
@@ -123,4 +126,61 @@ pub async fn saved_entry(it: &mut Examiner) -> Checked {
         site.start_disturbed(|disk| disk.cut_after(operations)).await?;
     }
     expect_recovery(it, &[site]).await
+}
+
+/// A deposed leader's log goes beyond the checkpoint that it gets, with entries that were never committed. Its donors are far away.
+pub async fn deposed_leader(it: &mut Examiner) -> Checked {
+    write_values(it, 0..8).await?;
+    let (node, follower) = (it.use_follower()?, it.member());
+    it.use_member(node);
+    defragment(it).await?;
+    let http = it.connect().await?;
+    set_links(it, Link::Cut);
+    let _unanswered = [(); 30].map(|()| start(&http, plain::grpc(DELETE, &[], message(&delete("missing")))));
+    pause(100).await;
+    let (site, disk) = (stop(it, node), it.run.world.disk(node));
+    let mut files = disk.durable_files();
+    files.retain(|path, _| !path.contains("checkpoint/"));
+    disk.set_files(&files);
+    pause(5000).await;
+    set_links(it, Link::Good);
+    set_distance(it, node, 300);
+    it.use_member(follower);
+    write_values(it, 0..2).await?;
+    let operations = it.random.below(150);
+    site.start_disturbed(|disk| disk.cut_after(operations)).await?;
+    expect_recovery(it, &[site]).await?;
+    set_distance(it, node, 0);
+    Ok(())
+}
+
+/// Each member needs a value from another one to replay its log.
+pub async fn mutual_repair(it: &mut Examiner) -> Checked {
+    clear(it).await?;
+    write_values(it, 0xe0..0xec).await?;
+    let members = it.run.members.clone();
+    for node in &members {
+        it.use_member(*node);
+        it.settle().await?;
+        defragment(it).await?;
+    }
+    for byte in 0xe0..0xe5 {
+        let kept = pb::PutRequest { ignore_value: true, ..put(&format!("key{byte}"), 0) };
+        it.call("a put", Request::Put(kept), "").await?;
+        it.settle().await?;
+    }
+    let sites: Vec<Site> = members.iter().map(|node| stop(it, *node)).collect();
+    for (node, byte) in members.into_iter().zip(0xe0..) {
+        let (path, offset) = find_value(it, node, byte)?;
+        it.run.world.disk(node).rot(&path, offset, 1);
+        it.run.world.boot(node);
+    }
+    it.settle().await?;
+    for site in sites {
+        it.cluster.release(site.node);
+        it.set_healthy(site.node, true);
+        it.use_member(site.node);
+        it.call("a range", Request::Range(all_keys()), "").await?;
+    }
+    Ok(())
 }

@@ -1,7 +1,9 @@
 //! Leases that the leader renews in memory.
 
+use etched::types::limits::MAX_TICK_EXPIRED_KEYS;
 use etched_proto::etcdserverpb as pb;
 use etched_testkit::Request;
+use pb::request_op::Request as Op;
 use sim_check::Checked;
 use sim_workloads::clients::transport::plain;
 use tonic::Code;
@@ -62,6 +64,7 @@ pub async fn lagging_member(it: &mut Examiner) -> Checked {
     let stream = start(&http, request);
     set_sync(it, slow, Some(20_000));
     move_leader(it, new).await?;
+    it.call("a grant", grant(ID + 1, 20), "").await?;
     it.call("a put", Request::Put(put("lagging", 10)), "").await?;
     let (reply, _) = it.finish("a keep-alive stream", stream).await?;
     it.expect_status("a keep-alive stream that requires a leader", &reply, Code::DeadlineExceeded, "")?;
@@ -73,6 +76,8 @@ pub async fn lagging_member(it: &mut Examiner) -> Checked {
         let response: pb::RangeResponse = it.unary(RANGE, message(&request)).await?;
         it.expect("the keys that the lagging member finds", response.count, 1)?;
     }
+    let reply = it.grpc("/etcdserverpb.Lease/LeaseLeases", &[("grpc-timeout", "1S")], message(&())).await?;
+    it.expect_status("a list of leases that is older than those reads", &reply, Code::DeadlineExceeded, "")?;
     set_sync(it, slow, None);
     // A sync that has begun takes its time.
     pause(22_000).await;
@@ -90,4 +95,31 @@ pub async fn dead_client(it: &mut Examiner) -> Checked {
         move_leader(it, others(it, leader(it)?)[0]).await?;
     }
     it.expect_in("the ms until the expiry", now_ms() - renewed_ms, 4000..)
+}
+
+/// One tick expires only so many keys. The leases that wait for the next one have ended all the same.
+pub async fn mass_expiry(it: &mut Examiner) -> Checked {
+    const KEYS: usize = 125;
+    it.run.checks().allow_short_ticks();
+    for lease in ID - 4..=ID {
+        it.call("a grant", grant(lease, 4), "").await?;
+    }
+    for batch in 0..4 * MAX_TICK_EXPIRED_KEYS / KEYS {
+        let lease = ID - 1 - (batch % 4) as i64;
+        let puts = (0..KEYS)
+            .map(|number| Op::RequestPut(pb::PutRequest { lease, ..put(&format!("{batch}/{number}"), 0) }));
+        it.call("a transaction", Request::Txn(txn(puts.collect(), Vec::new())), "").await?;
+    }
+    pause(2500).await;
+    it.run.members.iter().for_each(|node| set_sync(it, *node, Some(50)));
+    it.use_member(leader(it)?);
+    while it.view()?.leases().len() > 3 {
+        pause(1).await;
+    }
+    let query = it.run.checks().on_keep_alive_call(ID);
+    let response: pb::LeaseKeepAliveResponse =
+        it.unary(KEEP_ALIVE, message(&pb::LeaseKeepAliveRequest { id: ID })).await?;
+    it.run.members.iter().for_each(|node| set_sync(it, *node, None));
+    it.run.checks().on_keep_alive_return(&query, response.ttl)?;
+    it.expect("the TTL of a late keep-alive", response.ttl, 0)
 }

@@ -3,7 +3,7 @@
 use etched::types::limits::SCRUB_INTERVAL_MS;
 use etched_proto::etcdserverpb as pb;
 use etched_testkit::Request;
-use sim_check::Checked;
+use sim_check::{Checked, Link};
 use sim_member::program::run_util;
 use sim_workloads::faults::housekeeping::site::Site;
 use sim_world::{BadWrite, NodeId};
@@ -12,6 +12,7 @@ use tonic::Code;
 use super::alarms::{clear, compact};
 use super::examiner::*;
 use super::membership::restart;
+use super::outages::set_links;
 
 pub const VALUE_BYTES: usize = 20_000;
 const REPAIRED_TABLES: &str = "etched_storage_repaired_tables_total";
@@ -31,7 +32,7 @@ pub async fn defragment(it: &mut Examiner) -> Checked {
 }
 
 /// Leaves the examined member without any large value in memory.
-async fn empty_cache(it: &mut Examiner) -> Checked {
+pub async fn empty_cache(it: &mut Examiner) -> Checked {
     it.settle().await?;
     defragment(it).await?;
     restart(it).await
@@ -168,8 +169,8 @@ pub async fn garbage(it: &mut Examiner) -> Checked {
     it.expect_in("their bytes after a defragmentation", table_bytes(it), dense)
 }
 
-/// A member that is killed while it receives a snapshot gets only the rest, and never what it had before.
-pub async fn resumed_snapshot(it: &mut Examiner) -> Checked {
+/// Examines a member that has 50 values, and has received most of a snapshot with 200 more.
+async fn begin_snapshot(it: &mut Examiner) -> Checked {
     clear(it).await?;
     write_values(it, 0..50).await?;
     let (leader, node) = (it.use_follower()?, it.member());
@@ -197,8 +198,27 @@ pub async fn resumed_snapshot(it: &mut Examiner) -> Checked {
         }
         std::io::Result::Ok(())
     };
-    it.wait("most of the snapshot", most).await?;
-    world.kill(node);
+    it.wait("most of the snapshot", most).await
+}
+
+/// The part of a snapshot that nobody continues does not take space for ever.
+pub async fn abandoned_snapshot(it: &mut Examiner) -> Checked {
+    begin_snapshot(it).await?;
+    set_links(it, Link::Cut);
+    pause(40_000).await;
+    it.expect_in("the bytes of the tables", table_bytes(it), ..60 * VALUE_BYTES)?;
+    set_links(it, Link::Good);
+    it.cluster.release(it.member());
+    it.settle().await?;
+    it.set_healthy(it.member(), true);
+    it.call("a range", Request::Range(all_keys()), "").await
+}
+
+/// A member that is killed while it receives a snapshot gets only the rest, and never what it had before.
+pub async fn resumed_snapshot(it: &mut Examiner) -> Checked {
+    begin_snapshot(it).await?;
+    let node = it.member();
+    it.run.world.kill(node);
     it.cluster.release(node);
     it.cluster.start_at(node, 0);
     it.settle().await?;

@@ -1,6 +1,8 @@
 //! Draws and mutates plans. They keep to the kinds of faults that their scenario has, because its clients and checks
 //! expect no others.
 
+use std::path::Path;
+
 use sim_drills::drill::exercise_names;
 use sim_workloads::faults::{Ambush, Draw, Event, Fault, FaultKind, Strike, TimedFault};
 use sim_workloads::scenario::Scenario;
@@ -8,6 +10,8 @@ use sim_workloads::scenario::environment::draw_plan;
 use sim_workloads::scenario::plan::{self, Plan, Reseed};
 use sim_workloads::scenario::variation::Variation;
 use sim_world::rng::RandomStream;
+
+use crate::build_info;
 
 /// A cluster has no leader before this time.
 const FIRST_FAULT_MS: u64 = 500;
@@ -166,9 +170,7 @@ impl Mutator<'_> {
             return Plan { exercises: plan.exercises, ..drawn };
         }
         plan.faults.retain(|timed| self.expects(&timed.fault));
-        plan.variations.retain(|variation| {
-            self.scenario.varied && !self.scenario.excluded_variations.contains(variation)
-        });
+        plan.variations.retain(|variation| variation.suits(self.scenario));
         plan.variations.extend(&self.scenario.variations);
         plan.cluster.flags.extend(self.scenario.flags.clone());
         Plan { skips_recovery: false, ..plan }
@@ -209,6 +211,9 @@ impl Mutator<'_> {
             plan.faults.retain(|timed| timed.at_ms > 0 || self.random.coin());
             (seed, plan) = self.shake(seed, plan);
         }
+        if !repeats_parent && self.scenario.buggify {
+            plan.buggify_sites = self.sites_near(code);
+        }
         if has_ambush {
             let strike = self.pick(&strikes);
             let ambush = Ambush {
@@ -228,6 +233,13 @@ impl Mutator<'_> {
             );
         }
         (seed, plan)
+    }
+
+    /// Half of the buggify sites in the directory of `code`. Few seeds activate several of them together.
+    fn sites_near(&mut self, code: &str) -> Vec<String> {
+        let sites = build_info::get().buggify_sites.iter();
+        let near = sites.filter(|(file, _)| Path::new(file).parent() == Path::new(code).parent());
+        near.filter(|_| self.random.coin()).map(|(_, site)| site.to_string()).collect()
     }
 
     /// A relative of a run that reached a rare feature at `rare_ms`, or at an unknown time if that is 0. `other` is

@@ -48,7 +48,7 @@ impl Source {
             (Source::NearStarters, _) => 30,
             (Source::Aimed, true) => 9,
             (Source::Broad, _) => 4,
-            (Source::Starters, false) => 5,
+            (Source::Starters, false) => 9,
             (Source::Starters, true) | (Source::Aimed, false) => 1,
         }
     }
@@ -116,7 +116,8 @@ impl Search {
         let mut starters = if options.is_cold { Vec::new() } else { starters::built_in() };
         starters.retain(|starter| targets.iter().any(|target| target.template.scenario == starter.scenario));
         for Target { scenario, template, .. } in &targets {
-            starters.extend(starters::missing(&template.scenario, scenario, &starters));
+            // What is newer than the corpus was probably written for the latest change.
+            starters.splice(..0, starters::missing(&template.scenario, scenario, &starters));
         }
         let (near_starters, starters) = split(starters, &corpus.reach.focused_files());
         Ok(Search {

@@ -5,6 +5,7 @@
 //! names no blocks, only the files and probes that it is good for, and the search varies it until it hits them again.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
@@ -25,7 +26,7 @@ const RARE_PROBE_RUNS: usize = 6;
 pub struct Starter {
     pub scenario: String,
     pub seed: u64,
-    /// The files in which it executes blocks that cheaper starters do not.
+    /// The files for which it is among the best starters.
     pub files: BTreeSet<String>,
     /// The rare probes that it has hit.
     pub probes: BTreeSet<String>,
@@ -80,7 +81,7 @@ pub fn distill(folder: &Path) -> Result<i32, String> {
     Ok(GOOD)
 }
 
-/// Runs that cover every block, probe and exercise. An exercise has checks of its own even if it executes nothing new.
+/// Runs that cover every block, probe, exercise and scenario. The last two have checks of their own even if they execute nothing new.
 fn select<'a>(runs: &[&'a Saved], reach: &Reach) -> Vec<&'a Saved> {
     let mut numbers = BTreeMap::new();
     let mut number = |name: &'a String| {
@@ -88,7 +89,12 @@ fn select<'a>(runs: &[&'a Saved], reach: &Reach) -> Vec<&'a Saved> {
         *numbers.entry(name).or_insert(next)
     };
     let sets = runs.iter().map(|saved| {
-        let named = saved.probes.iter().chain(&saved.run.plan.exercises).map(&mut number);
+        let named = saved
+            .probes
+            .iter()
+            .chain(&saved.run.plan.exercises)
+            .chain([&saved.run.scenario])
+            .map(&mut number);
         (saved.cost, saved.executed.blocks().chain(named).collect())
     });
     cover(sets.collect()).into_iter().map(|position| runs[position]).collect()
@@ -108,20 +114,40 @@ fn describe(runs: &[&Saved], reach: &Reach) -> Vec<Starter> {
     let mut starters: Vec<Starter> = runs.iter().map(|saved| starter(saved)).collect();
     let mut first = 0;
     for file in reach.blocks.chunk_by(|one, next| one.file == next.file) {
-        // Drills know the exact answers, and only the other runs can be steered, so a focus needs both.
-        for is_steerable in [true, false] {
-            let sets = runs.iter().map(|saved| {
-                let executed = (0..file.len())
-                    .filter(|at| saved.is_steerable == is_steerable && saved.executed.count(first + at) > 0);
-                (saved.cost, executed.collect())
-            });
-            cover(sets.collect())
-                .into_iter()
-                .for_each(|at| _ = starters[at].files.insert(file[0].file.to_owned()));
+        for at in best_for(runs, first..first + file.len()) {
+            starters[at].files.insert(file[0].file.to_owned());
         }
         first += file.len();
     }
     starters
+}
+
+/// The positions of the runs with which a search in these blocks begins.
+fn best_for(runs: &[&Saved], blocks: Range<usize>) -> Vec<usize> {
+    let mut best = Vec::new();
+    // Drills know the exact answers, and only the other runs can be steered, so a focus needs both.
+    for is_steerable in [true, false] {
+        let count = |at: usize, block| {
+            if runs[at].is_steerable == is_steerable { runs[at].executed.count(block) } else { 0 }
+        };
+        let executed = |at| blocks.clone().filter(|block| count(at, *block) > 0).collect();
+        best.extend(cover((0..runs.len()).map(|at| (runs[at].cost, executed(at))).collect()));
+        // To execute a block is not yet to notice its bug. So add the runs with the greatest share of all executions, and all
+        // of the few that reach a rare block, because each has other checks.
+        let mut shares = vec![0.0; runs.len()];
+        for block in blocks.clone() {
+            let reaching: Vec<usize> = (0..runs.len()).filter(|at| count(*at, block) > 0).collect();
+            let total: u64 = reaching.iter().map(|at| count(*at, block)).sum();
+            reaching
+                .iter()
+                .for_each(|at| shares[*at] += count(*at, block) as f64 / (total * runs[*at].cost) as f64);
+            best.extend(reaching.iter().filter(|_| reaching.len() <= if is_steerable { 2 } else { 4 }));
+        }
+        let mut ranked: Vec<usize> = (0..runs.len()).filter(|at| shares[*at] > 0.0).collect();
+        ranked.sort_by(|one, other| shares[*other].total_cmp(&shares[*one]));
+        best.extend(ranked.iter().take(2));
+    }
+    best
 }
 
 /// The greedy weighted set cover: positions of the sets that add the most for their cost, until none adds anything.

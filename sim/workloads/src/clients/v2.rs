@@ -184,7 +184,10 @@ impl<'a> Client<'a> {
             0..=2 => put,
             3 => Write { prev_exist: Some(self.random.coin()), ..put },
             4 => Write { key, prev_value, ..put },
-            5 => Write { key, prev_index: Some(index), ..put },
+            5 => {
+                let prev_value = prev_value.filter(|_| self.random.coin());
+                Write { key, prev_index: Some(index - self.random.below(3) / 2), prev_value, ..put }
+            }
             6 => Write { method: "POST", key: "/queue".to_owned(), ..put },
             7 => Write { is_directory: true, value: None, ttl_s: ttl_s.and(Some(DIRECTORY_TTL_S)), ..put },
             8 => Write { key: lock.0, ttl_s: lock.1, prev_exist: Some(false), ..put },

@@ -117,6 +117,10 @@ impl Ambush {
 
     /// Does what cannot wait. No fault can be injected from inside the member, so it stands still until then.
     fn begin_strike(self, nemesis: Nemesis, node: NodeId, mut for_ms: u64) {
+        // An idle disk can take until after the faults for its operations.
+        if nemesis.run.is_over() {
+            return;
+        }
         let world = nemesis.run.world.clone();
         match self.strike {
             Strike::Stall => {

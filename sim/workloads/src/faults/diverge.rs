@@ -87,6 +87,10 @@ impl Part {
 
     /// The difference that spoiling this command would make.
     fn effect(self, state: &State, envelope: &Envelope) -> Option<String> {
+        // This runs on Raft's thread, which must not read values from the disk.
+        if matches!(envelope.command, Command::Txn(_) | Command::Put(PutRequest { ignore_value: true, .. })) {
+            return None;
+        }
         let (mut right, mut wrong, mut spoiled) = (state.clone(), state.clone(), envelope.clone());
         self.spoil(&mut wrong, &mut spoiled.command);
         right.apply(envelope);

@@ -68,6 +68,9 @@ pub struct Plan {
     /// The exercises of a drill that run, if not all do.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub exercises: Vec<String>,
+    /// Buggify sites that are active, besides those of the scenario and the seed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub buggify_sites: Vec<String>,
     /// Ends the run with its faults. Only plans of earlier releases have this.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub skips_recovery: bool,

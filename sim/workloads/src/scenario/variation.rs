@@ -89,8 +89,15 @@ pub fn draw(scenario: &Scenario, mut random: RandomStream) -> BTreeSet<Variation
     drawn.extend((random.below(6) == 0).then_some(Variation::FrozenWatcher));
     drawn.extend((scenario.lease_holders > 0 && random.coin()).then_some(Variation::Session));
     drawn.extend((random.below(3) == 0).then_some(Variation::Collisions));
-    drawn.retain(|variation| !scenario.excluded_variations.contains(variation));
-    // It would give the members the previous version again after a disaster.
-    drawn.retain(|variation| *variation != Variation::MovedMembers || scenario.runbooks.is_empty());
-    if scenario.varied { drawn } else { BTreeSet::new() }
+    drawn.retain(|variation| variation.suits(scenario));
+    drawn
+}
+
+impl Variation {
+    /// Whether a seed of `scenario` may draw it.
+    pub fn suits(self, scenario: &Scenario) -> bool {
+        // It would give the members the previous version again after a disaster.
+        let undoes_upgrade = self == Variation::MovedMembers && !scenario.runbooks.is_empty();
+        scenario.varied && !scenario.excluded_variations.contains(&self) && !undoes_upgrade
+    }
 }

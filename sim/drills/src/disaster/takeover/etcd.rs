@@ -152,7 +152,9 @@ impl Etcd {
         }
         let payload = match members.get(&node) {
             None if self.replicas.contains_key(&node) => return,
-            None => Payload::Add { node, is_learner: random.below(3) == 0 },
+            None => Payload::Add { node, is_learner: random.coin() },
+            // Some learners must last until the takeover.
+            Some(true) if random.below(8) > 0 => return,
             Some(true) if random.coin() => Payload::Promote(node),
             Some(false) if members.values().filter(|learns| !**learns).count() <= 2 => return,
             Some(_) => Payload::Remove(node),

@@ -1,6 +1,7 @@
 //! The `etched` program from its command line to its end. Each exercise runs processes on machines of its own, and sees
 //! only what an operator sees: their ports, files, logs, notifications and exits.
 
+pub mod absences;
 pub mod discovery;
 pub mod embedded;
 pub mod joins;
@@ -9,5 +10,7 @@ pub mod logs;
 pub mod memory;
 pub mod program;
 pub mod restarts;
+pub mod salvage;
 pub mod settings;
 pub mod starts;
+pub mod writer;

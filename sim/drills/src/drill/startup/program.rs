@@ -8,6 +8,7 @@ use etched::runtime::Machine;
 use etched::runtime::channel::mpsc;
 use etched_proto::etcdserverpb as pb;
 use futures_util::stream;
+use http::Version;
 use pb::cluster_client::ClusterClient;
 use serde_json::Value;
 use sim_check::Checked;
@@ -16,6 +17,8 @@ use sim_member::embedded::read_config;
 use sim_member::host::{SimHost, set_variable};
 use sim_member::outputs::{OutputState, STDERR};
 use sim_member::program::{open_log, run_member};
+use sim_workloads::clients::transport::WINDOW_BYTES;
+use sim_workloads::clients::transport::plain::HttpClient;
 use sim_workloads::cluster::flags::Flags;
 use sim_workloads::cluster::{CLIENT_PORT, PEER_PORT};
 use sim_world::lock;
@@ -210,6 +213,11 @@ impl Program {
         it.wait("a connection", client::connect(&net, &address)).await
     }
 
+    pub async fn http(&self, it: &Examiner, version: Version) -> Examined<HttpClient> {
+        let (net, address) = (client::plain(it.cluster.host(it.node).net()), self.client_address());
+        it.wait("a connection", HttpClient::connect(&net, &address, version, WINDOW_BYTES)).await
+    }
+
     pub async fn keys(&self, it: &Examiner) -> Examined<KeysClient> {
         let (net, address) = (client::plain(it.cluster.host(it.node).net()), self.client_address());
         it.wait("a connection", client::connect_keys(&net, &address)).await
@@ -248,9 +256,18 @@ impl Drop for Program {
 
 /// Starts a cluster of `N` members, which accepts any change of its members.
 pub async fn found<const N: usize>(it: &Examiner, names: [&str; N]) -> Examined<[Program; N]> {
+    found_with(it, names, &[]).await
+}
+
+pub async fn found_with<const N: usize>(
+    it: &Examiner,
+    names: [&str; N],
+    flags: &[(&str, &str)],
+) -> Examined<[Program; N]> {
     let mut programs = names.map(|name| Program::new(it, name));
     let members = programs.each_ref().map(Program::entry).join(",");
     for program in &mut programs {
+        flags.iter().for_each(|(flag, value)| _ = program.set(flag, value));
         program.set("initial-cluster", &members).set("strict-reconfig-check", "false").start();
     }
     for program in &programs {

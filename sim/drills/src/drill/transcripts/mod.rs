@@ -4,6 +4,7 @@
 mod call;
 mod fields;
 mod player;
+pub mod v2;
 
 use std::ops::Range;
 

@@ -1,6 +1,7 @@
 //! Clients that act on the same lease, lock and keys at the same moment, through different members, in ways that no
 //! polite client would mix: one renews a lease that the next revokes and a third grants again.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -51,7 +52,7 @@ pub async fn collide(run: RunContext, node: NodeId, number: u64, position: u64, 
     let weights = Weights { lease: 0, invalid_per_mille: 0, ..Weights::default() };
     let mut generator = Generator::new(chacha(seed, "collisions", node.0, 0, 0), weights);
     generator.set_keys([key(0), key(1), key(KEYS - 1), "m/".into(), "m0".into()].map(Vec::from).into());
-    let mut collider = Collider { holder, generator };
+    let (mut collider, mut queued) = (Collider { holder, generator }, BTreeSet::new());
     while run.goes_on().await {
         collider.holder.session.connect().await;
         let round = run.world.now_ns() / ROUND_NS + 1;
@@ -60,6 +61,7 @@ pub async fn collide(run: RunContext, node: NodeId, number: u64, position: u64, 
         let subject = [Subject::Lease, Subject::Lock, Subject::Keys][shared.below(3) as usize];
         let foreign = run.leases().iter().nth(shared.below(6) as usize).copied();
         let lease = foreign.unwrap_or(20 + shared.below(2) as i64);
+        queued.extend(foreign.filter(|_| matches!(subject, Subject::Lock)));
         if position == 0 {
             collider.set_the_scene(subject, lease, round).await;
         }
@@ -74,6 +76,17 @@ pub async fn collide(run: RunContext, node: NodeId, number: u64, position: u64, 
                 Subject::Keys => collider.use_keys(lease).await,
                 Subject::Lock => collider.use_queue(lease).await,
             }
+        }
+    }
+    // The owner of a lease may renew it until the end, and knows nothing of this key.
+    for lease in queued {
+        let key = sim_check::queue_key(LOCKS[0].as_bytes(), lease).into();
+        let delete = Request::DeleteRange(pb::DeleteRangeRequest { key, ..Default::default() });
+        for _ in 0..10 {
+            if collider.holder.call(delete.clone()).await.is_some() {
+                break;
+            }
+            SimRuntime::sleep(Duration::from_nanos(ROUND_NS)).await;
         }
     }
 }
@@ -118,7 +131,13 @@ impl Collider {
         let holder = &mut self.holder;
         match holder.random.below(9) {
             0 | 1 => drop(holder.grant_as(id).await),
-            2 => holder.revoke(id).await,
+            2 => {
+                holder.revoke(id).await;
+                // The leader may apply the revoke later than this member.
+                for _ in 0..2 {
+                    holder.keep_alive(id).await;
+                }
+            }
             3 | 4 => holder.keep_alive(id).await,
             5 => holder.time_to_live(id).await,
             6 => holder.list().await,

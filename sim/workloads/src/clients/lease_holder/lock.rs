@@ -111,7 +111,10 @@ impl LeaseHolder {
 
     /// A long pause, like that of a garbage collection. The lease may end during it.
     pub(super) async fn pause_beyond(&mut self, ttl_ms: u64) {
-        SimRuntime::sleep(Duration::from_millis(ttl_ms + self.random.below(2000))).await;
+        // Several in a row would use up the time for the recovery.
+        if !self.session.run.is_over() {
+            SimRuntime::sleep(Duration::from_millis(ttl_ms + self.random.below(2000))).await;
+        }
     }
 
     /// Waits for the response to operation `op`, which queues with lease `id`.

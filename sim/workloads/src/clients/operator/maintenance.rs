@@ -1,8 +1,8 @@
-//! A client that queries the status, the hashes and the member lists of all members.
+//! A client that queries the status, the hashes and the member lists of all members, and defragments them.
 
 use std::time::Duration;
 
-use etched::runtime::Runtime;
+use etched::runtime::{Runtime, timeout};
 use etched_proto::etcdserverpb as pb;
 use etched_proto::etcdserverpb::cluster_client::ClusterClient;
 use etched_proto::etcdserverpb::maintenance_client::MaintenanceClient;
@@ -20,9 +20,10 @@ pub async fn run(context: RunContext, node: NodeId, number: u64) {
     let mut session = Session::new(&context, node, number);
     while !context.is_over() {
         SimRuntime::sleep(Duration::from_millis(1 + random.below(600))).await;
-        let is_served = match random.below(4) {
+        let is_served = match random.below(5) {
             0 => list_members(&mut session, random.coin()).await,
             1 => query_status(&mut session).await,
+            2 => defragment(&mut session, random.log_uniform_ms(1, 1000)).await,
             _ => {
                 let newest = context.checks().revision();
                 let revision = if random.coin() { newest - random.below(30) as i64 } else { 0 };
@@ -44,6 +45,12 @@ async fn query_status(session: &mut Session) -> Option<()> {
     let response = session.service_call(op, || ClientCall::new("query the status"), response).await?.ok()?;
     session.run.check(|checks| checks.on_status_return(&recipient, &response));
     Some(())
+}
+
+/// It must disturb nobody, whether it completes or is abandoned.
+async fn defragment(session: &mut Session, patience: Duration) -> Option<()> {
+    let mut client = MaintenanceClient::new(session.connect().await?);
+    timeout::<SimRuntime, _>(patience, client.defragment(pb::DefragmentRequest {})).await?.ok().map(drop)
 }
 
 async fn list_members(session: &mut Session, linearizable: bool) -> Option<()> {
