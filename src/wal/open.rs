@@ -25,13 +25,14 @@ pub(super) async fn open<R: Runtime>(
     root: &R::Disk,
     options: WalOptions,
 ) -> Result<(Arc<Shared<R>>, Writer<R>, Recovered), WalError> {
-    let mut newest = NewestSegment::open(root).await.map_err(|error| WalError::io(&root.display(), error))?;
+    let failed = |error| WalError::io(&root.display(), error);
+let mut newest = NewestSegment::open(root).await.map_err(failed)?;
     let disk = create_folder::<R>(root).await?;
     let Listing { segments, spares } = list(&disk).await?;
     let SegmentRun { current, obsolete } = newest_run::<R>(&disk, segments).await?;
     let found = current.last().copied().unwrap_or(0);
     newest.check(found)?;
-    mutant!(SegmentMarkedBeforeSync if found > 0 => newest.set(found).await.map_err(|error| WalError::io(&root.display(), error))?);
+    mutant!(SegmentMarkedBeforeSync if found > 0 => newest.set(found).await.map_err(failed)?);
     let (mut replay, mut files) = (Replay::default(), BTreeMap::<u64, FileOf<R>>::new());
     let mut newest_image = SegmentImage::default();
     for generation in &current {
@@ -46,16 +47,13 @@ pub(super) async fn open<R: Runtime>(
     let mut replay = replay.finish(&segment_name(current.first().copied().unwrap_or(0)))?;
     sometimes!("a start removes segments of an interrupted purge", !obsolete.is_empty());
     remove_segments::<R>(&disk, &obsolete).await?;
-    let active = match replay.tail {
-        Some(tail) => Some(rewrite_tail::<R>(&files, &mut replay, tail, &newest_image).await?),
-        None => None,
-    };
-    // Only now is the segment durable. The file is written even if it has that generation, which may be from a cache whose
-    // sync failed.
-    if found > 0 {
-        newest.set(found).await.map_err(|error| WalError::io(&root.display(), error))?;
-    }
-    let (recovered, incarnation) = (replay.state, replay.state.incarnation + 1);
+    let mut active = None;
+if let Some(tail) = replay.tail {
+active = Some(rewrite_tail::<R>(&files, &mut replay, tail, &newest_image).await?);
+// Only now is the segment durable. The file may name it already, but in a cache whose sync failed.
+newest.set(found).await.map_err(failed)?;
+}
+let (recovered, incarnation) = (replay.state, replay.state.incarnation + 1);
     mutant!(IncarnationReused if recovered.incarnation > 0 => let incarnation = recovered.incarnation);
     let log = Log {
         queue: VecDeque::new(),

@@ -144,8 +144,12 @@ impl Causes {
         // The operator who changes the membership judges why a member cannot join.
         let is_shut_out = self.removes_members && reason.starts_with("cannot open");
         // An operator replaces the files of certificates in steps, and starts a registry before filling it.
-        let injected =
-            ["simulated I/O error", "does not match priv-key", "PEM block", "the registry has no key"];
+        let injected = [
+            "simulated I/O error",
+            "does not match priv-key",
+            "is truncated or corrupt",
+            "the registry has no key",
+        ];
         let is_injected = injected.iter().any(|text| reason.contains(text));
         if !(disk.has_failed || is_injected || is_shut_out || lacks_space || self.is_damaged(*node)) {
             violation!(NAME, "{node} has exited without a fault of its disk: {reason}");
