@@ -26,7 +26,7 @@ pub(super) async fn open<R: Runtime>(
     options: WalOptions,
 ) -> Result<(Arc<Shared<R>>, Writer<R>, Recovered), WalError> {
     let failed = |error| WalError::io(&root.display(), error);
-let mut newest = NewestSegment::open(root).await.map_err(failed)?;
+    let mut newest = NewestSegment::open(root).await.map_err(failed)?;
     let disk = create_folder::<R>(root).await?;
     let Listing { segments, spares } = list(&disk).await?;
     let SegmentRun { current, obsolete } = newest_run::<R>(&disk, segments).await?;
@@ -48,12 +48,12 @@ let mut newest = NewestSegment::open(root).await.map_err(failed)?;
     sometimes!("a start removes segments of an interrupted purge", !obsolete.is_empty());
     remove_segments::<R>(&disk, &obsolete).await?;
     let mut active = None;
-if let Some(tail) = replay.tail {
-active = Some(rewrite_tail::<R>(&files, &mut replay, tail, &newest_image).await?);
-// Only now is the segment durable. The file may name it already, but in a cache whose sync failed.
-newest.set(found).await.map_err(failed)?;
-}
-let (recovered, incarnation) = (replay.state, replay.state.incarnation + 1);
+    if let Some(tail) = replay.tail {
+        active = Some(rewrite_tail::<R>(&files, &mut replay, tail, &newest_image).await?);
+        // Only now is the segment durable. The file may name it already, but in a cache whose sync failed.
+        newest.set(found).await.map_err(failed)?;
+    }
+    let (recovered, incarnation) = (replay.state, replay.state.incarnation + 1);
     mutant!(IncarnationReused if recovered.incarnation > 0 => let incarnation = recovered.incarnation);
     let log = Log {
         queue: VecDeque::new(),

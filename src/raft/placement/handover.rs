@@ -26,6 +26,8 @@ struct Decision {
     reason: Reason,
     /// Whether writes do not commit.
     is_urgent: bool,
+    /// A moving average of this leader's cost. That of a throttled CPU swings widely from one look to the next.
+    usual_cost: u64,
 }
 
 impl Decision {
@@ -65,11 +67,15 @@ impl<R: Runtime> RaftMember<R> {
     async fn decide(&self) -> Decision {
         let limit = self.leadership.election_timeout;
         let (mut evidence, mut awaited, mut waited) = (Duration::ZERO, None, Duration::ZERO);
+        let mut usual_cost = 0;
         loop {
             let began = R::now();
             R::sleep(LOOK).await;
             let (survey, elapsed) = (self.survey(), LONGEST_LOOK.min(R::now() - began));
             waited += LOOK;
+            if let cost @ ..UNABLE = survey.cost(survey.own) {
+                usual_cost = (15 * usual_cost + cost) / 16;
+            }
             if self.wal.committed().map(|at| at.index) >= awaited {
                 (awaited, waited) = (self.wal.last().map(|at| at.index), Duration::ZERO);
             }
@@ -83,13 +89,13 @@ impl<R: Runtime> RaftMember<R> {
                 })
             {
                 sometimes!("a leader that cannot serve hands over");
-                return Decision { survey, successor, reason: Reason::Slow, is_urgent: true };
+                return Decision { survey, successor, reason: Reason::Slow, is_urgent: true, usual_cost };
             }
             let is_automatic = lock(&self.placement).options.is_automatic && !mutant!(SlowLeaderStays);
             match survey.successor().filter(|_| is_automatic) {
                 Some((successor, reason)) if evidence >= PATIENCE => {
                     sometimes!("a leader hands over to a better one");
-                    return Decision { survey, successor, reason, is_urgent: false };
+                    return Decision { survey, successor, reason, is_urgent: false, usual_cost };
                 }
                 Some(_) => evidence += elapsed,
                 None => evidence = evidence.saturating_sub(2 * elapsed),
@@ -108,7 +114,7 @@ impl<R: Runtime> RaftMember<R> {
             let (mut placement, now) = (lock(&self.placement), R::now());
             let is_repeated = placement.rests_until.is_some_and(|until| now < until + COOLDOWN);
             placement.rests_until = Some(now + if is_repeated { COOLDOWN } else { REST });
-            placement.futile = (cost < UNABLE).then_some((cost, now + COOLDOWN));
+            placement.futile = (cost < UNABLE).then_some((cost.max(decision.usual_cost), now + COOLDOWN));
         }
         self.transfer_to(successor).await;
         // The successor waits one election timeout for the rest of the log. A starved leader may need longer to send it,
