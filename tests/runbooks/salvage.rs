@@ -134,6 +134,7 @@ fn the_entries_behind_a_lost_one_are_salvaged_or_named() {
 fn a_write_that_depends_on_lost_history_is_named() {
     let mut site = two_blocks("lost history");
     site.start(0, &[]);
+    site.call(0, "kv/deleterange", &json!({ "key": "AA==", "range_end": "AA==" }));
     put(&site, "stays", "newer");
     let [key, written] = ["key", "written"].map(|text| BASE64_STANDARD.encode(text));
     let old = site.call(0, "kv/put", &json!({ "key": key }))["header"]["revision"].clone();
@@ -142,7 +143,7 @@ fn a_write_that_depends_on_lost_history_is_named() {
     let read = json!({ "request_range": { "key": key, "revision": old } });
     site.call(0, "kv/txn", &json!({ "success": [read, { "request_put": { "key": written } }] }));
     site.kill(0);
-    site.sh("cd d0/member/checkpoint; rm *.copy *1.table");
+    site.sh("cd d0/member/checkpoint; rm *.copy; rm $(grep -aL newer *.table)");
     let report = site.sh("etched util recover d0 --data-dir=NEW");
     assert!(report.contains("uncertain: \"written\"") && !report.contains("between revisions"), "{report}");
 }
