@@ -193,8 +193,11 @@ pub fn create_certificate<M: Machine>(
         return Ok(());
     };
     let (certificate_path, key_path) = (&files.certificate.path, &files.key.path);
-    let is_missing =
-        |path| M::Runtime::read_file(path).is_err_and(|error| error.kind() == ErrorKind::NotFound);
+    // After a power cut, the files of etcd and of older releases may be empty.
+    let is_missing = |path: &str| {
+        M::Runtime::read_file(path)
+            .map_or_else(|error| error.kind() == ErrorKind::NotFound, |it| it.is_empty())
+    };
     if !is_missing(certificate_path) && !is_missing(key_path) {
         return Ok(());
     }
@@ -206,10 +209,13 @@ pub fn create_certificate<M: Machine>(
         format!("--{flag}: cannot create a certificate for {}: {error}", hosts.join(", "))
     })?;
     tracing::warn!(path = certificate_path, years, "creating a self-signed certificate");
-    let written = machine
-        .write_file(certificate_path, certificate.as_bytes(), 0o644)
-        .and_then(|()| machine.write_file(key_path, key.as_bytes(), 0o600));
-    written.map_err(|error| format!("--{flag}: cannot write {}: {error}", files.certificate.path))
+    let mut writes = [(certificate_path, certificate, 0o644), (key_path, key, 0o600)];
+    // A missing file goes last. Otherwise a crash could leave a new file beside an old one, which passes for a pair.
+    writes.sort_by_key(|(path, ..)| is_missing(path));
+    writes.iter().try_for_each(|(path, content, mode)| {
+        let written = machine.write_file(path, content.as_bytes(), *mode);
+        written.map_err(|error| format!("--{flag}: cannot write {path}: {error}"))
+    })
 }
 
 /// Notes for the log about flags that have no effect.

@@ -39,7 +39,12 @@ impl Machine for OsHost {
 
     fn write_file(&self, path: &str, content: &[u8], mode: u32) -> io::Result<()> {
         Path::new(path).parent().map_or(Ok(()), std::fs::create_dir_all)?;
-        platform::open_options(mode).write(true).create(true).truncate(true).open(path)?.write_all(content)
+        // A crash must leave the whole file or none, because the next start keeps what it finds.
+        let staged = format!("{path}.tmp");
+        let mut file = platform::open_options(mode).write(true).create(true).truncate(true).open(&staged)?;
+        file.write_all(content)?;
+        file.sync_all()?;
+        std::fs::rename(staged, path)
     }
 
     fn library_thread(&self, name: &str) -> io::Result<Option<tokio::runtime::Handle>> {

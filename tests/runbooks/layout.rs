@@ -102,3 +102,21 @@ fn a_start_that_fails_for_its_flags_leaves_nothing() {
     }
     site.assert_serves(&[], "kept");
 }
+
+#[test]
+fn an_interrupted_renewal_of_an_automatic_certificate_is_repeated() {
+    let mut site = Site::stopped("automatic certificate", &[]);
+    let urls = format!("--listen-client-urls={},https://127.0.0.1:0", site.client_url(0));
+    let flags = [&urls, "--auto-tls"];
+    site.assert_serves(&flags, "kept");
+    for loss in ["rm cert.pem", "rm key.pem", ": > cert.pem", ": > key.pem"] {
+        for blocked in ["cert.pem.tmp", "key.pem.tmp"] {
+            site.kill(0);
+            site.sh(&format!("cd d0/fixtures/client; {loss}; mkdir {blocked}"));
+            site.start(0, &flags);
+            assert!(site.exit(0).1.contains("--auto-tls: cannot write"), "{loss}, {blocked}");
+            site.sh(&format!("rmdir d0/fixtures/client/{blocked}"));
+            site.assert_serves(&flags, "kept");
+        }
+    }
+}
