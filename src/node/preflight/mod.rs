@@ -102,7 +102,7 @@ impl<R: Runtime> Preflight<'_, R> {
         else {
             return Err(refusal);
         };
-        if peers::runs_elsewhere::<R>(net, config, stored, own).await {
+        if peers::runs_elsewhere::<R>(net, config, stored, own, peers::distant_timeout(config)).await {
             return Err(refusal);
         }
         let local = match plan_repair::<R>(&self.disk, stored.log.purged).await {
@@ -211,8 +211,11 @@ impl<R: Runtime> Preflight<'_, R> {
         let wrong_directory = |own: &Member| {
             OpenError::Config(format!("{}, or with an empty one if it is a new member", self.belongs_to(own)))
         };
+        // A member's own URL may drop packets until it serves, which must not delay every restart.
+        let patience =
+            |own| if self.advertises(own) { peers::ANSWER_TIMEOUT } else { peers::distant_timeout(config) };
         if let Some(own) = stored.own()
-            && peers::runs_elsewhere::<R>(net, config, stored, own).await
+            && peers::runs_elsewhere::<R>(net, config, stored, own, patience(own)).await
         {
             return Err(wrong_directory(own));
         }

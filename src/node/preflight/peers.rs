@@ -14,11 +14,13 @@ use crate::tls::SecureNet;
 use crate::types::{Member, limits};
 
 /// How long a start waits for members that do not answer.
-const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
+pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// A member that cannot start without a donor waits longer: a greeting takes three round trips with TLS, and a round trip
-/// may take most of an election timeout.
-const DONOR_ELECTIONS: u64 = 3;
+/// How long it waits if silence would lead to a wrong decision: a greeting takes three round trips with TLS, and a round
+/// trip may take most of an election timeout.
+pub(super) fn distant_timeout(config: &NodeConfig) -> Duration {
+    ANSWER_TIMEOUT + Duration::from_millis(3 * config.election_timeout_ms)
+}
 
 /// How the reasons of two refusals begin. Released builds give them in words alone.
 const OTHER_CLUSTER: &str = "cluster id mismatch";
@@ -65,7 +67,7 @@ pub(super) async fn donors<R: Runtime>(
     stored: &Stored,
     others: &[Member],
 ) -> Option<Vec<(String, Hello)>> {
-    let patience = ANSWER_TIMEOUT + Duration::from_millis(DONOR_ELECTIONS * config.election_timeout_ms);
+    let patience = distant_timeout(config);
     let greetings: Vec<_> =
         others.iter().map(|other| greet::<R>(net, other, hello(config, stored, other), patience)).collect();
     let mut donors = Vec::new();
@@ -91,9 +93,10 @@ pub(super) async fn runs_elsewhere<R: Runtime>(
     config: &NodeConfig,
     stored: &Stored,
     own: &Member,
+    patience: Duration,
 ) -> bool {
     let hello = Hello { from: 0, directory: DataDirectory::default(), ..hello(config, stored, own) };
-    let welcome = greet::<R>(net, own, hello, ANSWER_TIMEOUT).await;
+    let welcome = greet::<R>(net, own, hello, patience).await;
     matches!(welcome, Some(Welcome::Refused { reason, .. }) if reason.starts_with(NO_MEMBER))
 }
 

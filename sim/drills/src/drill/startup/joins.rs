@@ -41,8 +41,12 @@ pub async fn mistakes(it: &mut Examiner) -> Checked {
     let (ids, disk) = (c.ids(it).await?, world.disk(c.host.node));
     // Until the others have acknowledged that `c` has data.
     pause(500).await;
-    world.disk(new.host.node).set_files(&disk.synced_files());
+    let copy = new.host.node;
+    world.disk(copy).set_files(&disk.synced_files());
+    let distance = |round_trip_ms| world.net().set_distance(copy, c.host.node, round_trip_ms);
+    distance(it.random.below(400) as u32);
     new.expect_refusal(it, "belongs to another member").await?;
+    distance(0);
     new.set("name", "b").expect_refusal(it, "belongs to another member").await?;
     world.disk(new.host.node).wipe();
     new.set("name", "d").set("initial-cluster-state", "existing");
