@@ -131,6 +131,28 @@ fn the_entries_behind_a_lost_one_are_salvaged_or_named() {
 }
 
 #[test]
+fn keys_are_named_if_a_lost_entry_may_have_changed_their_lease() {
+    let mut site = two_blocks("lost lease");
+    site.start(0, &[]);
+    let attach = |site: &Site, key: &str, lease: i64| {
+        site.call(0, "lease/grant", &json!({ "ID": lease, "TTL": 600 }));
+        site.call(0, "kv/put", &json!({ "key": BASE64_STANDARD.encode(key), "lease": lease }));
+    };
+    attach(&site, "detached", 1);
+    attach(&site, "other", 2);
+    save(&site, 0);
+    put(&site, "detached", &large("gone"));
+    site.call(0, "lease/revoke", &json!({ "ID": 1 }));
+    site.call(0, "kv/put", &json!({ "key": BASE64_STANDARD.encode("attached"), "lease": 2 }));
+    attach(&site, "fresh", 3);
+    site.kill(0);
+    flip(&site, &format!("d0/{SEGMENT}"), "<gone>");
+    let report = site.sh("etched util recover d0 --data-dir=NEW");
+    let named = ["detached", "attached", "fresh"].map(|key| report.contains(&format!("uncertain: {key:?}")));
+    assert_eq!(named, [true, true, false], "{report}");
+}
+
+#[test]
 fn a_write_that_depends_on_lost_history_is_named() {
     let mut site = two_blocks("lost history");
     site.start(0, &[]);

@@ -3,7 +3,7 @@
 //! After a loss, a compare may have another outcome than it had, and revisions may have other numbers. From then on only
 //! unconditional writes make a key certain.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 
@@ -24,11 +24,13 @@ pub(super) struct Replay<'a> {
     sources: &'a Sources,
     /// Ranges that may have been deleted, with the main revision up to which that concerns their records.
     doubtful_deletes: BTreeMap<KeyRange, i64>,
+    /// Leases that a lost entry may have revoked, renewed or taken keys from.
+    doubtful_leases: BTreeSet<i64>,
 }
 
 impl<'a> Replay<'a> {
     pub fn new(base: Base, sources: &'a Sources) -> Self {
-        Replay { base, sources, doubtful_deletes: BTreeMap::new() }
+        Replay { base, sources, doubtful_deletes: BTreeMap::new(), doubtful_leases: BTreeSet::new() }
     }
 
     pub fn next_index(&self) -> u64 {
@@ -44,6 +46,7 @@ impl<'a> Replay<'a> {
 
     pub fn lose_entries(&mut self, which: &str) {
         let base = &mut self.base;
+        self.doubtful_leases.extend(base.state.view().lease_records().map(|lease| lease.id));
         (base.certain_from, base.is_inexact) = (Revision { main: base.state.revision() + 1, sub: 0 }, true);
         base.losses
             .parts
@@ -82,7 +85,15 @@ impl<'a> Replay<'a> {
             .any(|op| matches!(op, RequestOp::Range(range) if range.revision > 0));
         let is_compacted = applied.as_ref().is_some_and(|it| matches!(it.response, Err(Error::Compacted)));
         self.base.is_inexact |= self.base.lacks_history && reads_past && is_compacted;
+        let depends_on_lease = match envelope.command {
+            Command::Put(_) | Command::DeleteRange(_) | Command::Txn(_) => {
+                puts.iter().any(|put| self.doubtful_leases.contains(&put.lease))
+            }
+            // Other commands delete only the keys of leases.
+            _ => !self.doubtful_leases.is_empty(),
+        };
         let is_unconditional = !reads_past
+            && !depends_on_lease
             && compares().next().is_none()
             && !puts.iter().any(|it| it.ignore_value || it.ignore_lease);
         let is_certain = !self.base.is_inexact
