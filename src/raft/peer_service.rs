@@ -133,6 +133,11 @@ impl<R: Runtime> RequestHandler for RaftMember<R> {
 /// the highest term would end all elections.
 const MAX_TERM_STEP: u64 = 1 << 32;
 
+/// A member may stop, for example because its data has diverged, while a request waits for its disk.
+fn stopped() -> Reply {
+    Reply::Failed("the member has stopped".to_owned())
+}
+
 fn no_candidate() -> Reply {
     Reply::Failed("a vote without a candidate".to_string())
 }
@@ -186,6 +191,7 @@ impl<R: Runtime> RaftMember<R> {
         };
         self.leadership.note_message(type_config::vote(&vote), arrived);
         match self.raft.append_entries(rpc).await {
+            Ok(_) if self.is_stopped() => stopped(),
             Ok(Ok(_)) => {
                 self.leadership.note_contact(self.failover.last_heard());
                 if let Some(last) = last {
@@ -221,6 +227,7 @@ impl<R: Runtime> RaftMember<R> {
         let is_released = |own: &Vote| transfer && own.term + 1 == term || self.is_for_gone_leader(*own);
         rpc.leadership_transfer_from = self.wal.vote().filter(is_released).and_then(type_config::raft_vote);
         let response = match if pre { self.raft.pre_vote(rpc).await } else { self.raft.vote(rpc).await } {
+            Ok(_) if self.is_stopped() => return stopped(),
             Ok(response) => response,
             Err(error) => return Reply::Failed(error.to_string()),
         };
