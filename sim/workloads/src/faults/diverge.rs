@@ -123,11 +123,12 @@ impl Inject for Diverge {
         if !has_time || !nemesis.has_equal_data(node) || !world.atlas().claim(node) {
             return None;
         }
-        nemesis.reserve_data(end_ns);
+        // On slow disks and links an incident lasts longer, and its end would open the links that the next has blocked.
+        nemesis.reserve_data(u64::MAX);
         let operator = world.add_node("operator");
         world.start(
             operator,
-            Incident { fault: *self, nemesis: nemesis.clone(), node, operator, is_visible }.run(),
+            Incident { fault: *self, nemesis: nemesis.clone(), node, operator, is_visible }.run(end_ns),
         );
         Some(Effect::Struck)
     }
@@ -168,9 +169,11 @@ struct Incident {
 }
 
 impl Incident {
-    async fn run(self) {
+    async fn run(self, end_ns: u64) {
         let (run, node) = (&self.nemesis.run, self.node);
-        let Some(channel) = idle_streams::connect(&run.world, self.operator, node).await else { return };
+        let Some(channel) = idle_streams::connect(&run.world, self.operator, node).await else {
+            return self.nemesis.reserve_data(end_ns);
+        };
         let streams = join(idle_streams::watch(channel.clone()), idle_streams::reports_not_serving(channel));
         let streams = SimRuntime::spawn("idle streams", streams);
         self.nemesis.impairments.begin_of_member(node);
@@ -192,6 +195,7 @@ impl Incident {
             run.world.net().reset_connections(node, client);
             run.world.net().unblock(node, client);
         }
+        self.nemesis.reserve_data(end_ns);
         if run.checks().divergence().is_excluded(node.0) {
             run.count(Counter::ExcludedMembers, 1);
             let have_ended = timeout::<SimRuntime, _>(POLL, streams).await.is_some();
