@@ -132,7 +132,7 @@ impl Causes {
     }
 
     /// The cluster restarts a member that has given up, so nothing else would notice.
-    pub fn check_exit(&self, Death { node, cause, .. }: &Death) -> Checked {
+    pub fn check_exit(&self, Death { node, cause, time_ns, .. }: &Death) -> Checked {
         let (Cause::Crashed(reason), Nemesis { run, cluster, .. }) = (cause, &self.nemesis) else {
             return Ok(());
         };
@@ -143,14 +143,18 @@ impl Causes {
         let lacks_space = disk.was_full && reason.starts_with("cannot open") && reason.contains("space");
         // The operator who changes the membership judges why a member cannot join.
         let is_shut_out = self.removes_members && reason.starts_with("cannot open");
-        // An operator replaces the files of certificates in steps, and starts a registry before filling it.
+        // An operator replaces the keys of tokens in steps, and starts a registry before filling it.
         let injected = [
             "simulated I/O error",
             "does not match priv-key",
             "is truncated or corrupt",
             "the registry has no key",
         ];
-        let is_injected = injected.iter().any(|text| reason.contains(text));
+        // A refused start cleans up before it exits.
+        let is_spoiled = lock(&cluster.spoiled_until_ns).iter().any(|(folder, until_ns)| {
+            reason.contains(folder) && *time_ns <= until_ns.saturating_add(run.timing.exit_ns())
+        });
+        let is_injected = is_spoiled || injected.iter().any(|text| reason.contains(text));
         if !(disk.has_failed || is_injected || is_shut_out || lacks_space || self.is_damaged(*node)) {
             violation!(NAME, "{node} has exited without a fault of its disk: {reason}");
         }

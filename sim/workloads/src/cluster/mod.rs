@@ -74,6 +74,8 @@ pub struct Cluster {
     refused: Arc<Mutex<BTreeSet<NodeId>>>,
     /// Members that start with another initial cluster than the rest.
     misconfigured: Arc<Mutex<BTreeSet<NodeId>>>,
+    /// The TLS folders in which an operator has spoiled a file, each with the time of its last repair.
+    pub spoiled_until_ns: Arc<Mutex<BTreeMap<String, u64>>>,
     /// Members that run the previous version from their next start on.
     older: Arc<Mutex<BTreeSet<NodeId>>>,
     /// Members whose last start was of the previous version.
@@ -109,6 +111,7 @@ impl Cluster {
             restarts: Arc::default(),
             refused: Arc::default(),
             misconfigured: Arc::default(),
+            spoiled_until_ns: Arc::default(),
             older: Arc::default(),
             started_older: Arc::default(),
             flags: Arc::default(),

@@ -6,7 +6,7 @@ use sim_check::Checked;
 use sim_check::admission::Files;
 use sim_check::credentials::certificate::{Certificate, Usage, bundle};
 use sim_check::credentials::pem;
-use sim_world::SimRuntime;
+use sim_world::{SimRuntime, lock};
 
 use super::applicants::REVOCABLE;
 use super::flags::dialling_folder;
@@ -89,6 +89,7 @@ impl Rotator {
         let Files { trusted, .. } = self.files[&port].clone();
         let (name, spoiled) = self.draw_mistake(port);
         let intact = read(port, name);
+        lock(&self.cluster.spoiled_until_ns).insert(path(port, ""), u64::MAX);
         self.run.world.write_file(&path(port, name), spoiled);
         // The second handshake finds a file that the member has seen before.
         for _ in 0..2 {
@@ -100,6 +101,7 @@ impl Rotator {
         if name != "revoked.crl" {
             self.run.world.write_file(&path(port, name), intact);
         }
+        lock(&self.cluster.spoiled_until_ns).insert(path(port, ""), self.run.world.now_ns());
         self.model(port).trusted = trusted;
         Ok(())
     }
