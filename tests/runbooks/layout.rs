@@ -111,7 +111,6 @@ fn an_interrupted_renewal_of_an_automatic_certificate_is_repeated() {
     site.assert_serves(&flags, "kept");
     for loss in ["rm cert.pem", "rm key.pem", ": > cert.pem", ": > key.pem"] {
         for blocked in ["cert.pem.tmp", "key.pem.tmp"] {
-            site.kill(0);
             site.sh(&format!("cd d0/fixtures/client; {loss}; mkdir {blocked}"));
             site.start(0, &flags);
             assert!(site.exit(0).1.contains("--auto-tls: cannot write"), "{loss}, {blocked}");
