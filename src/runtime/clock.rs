@@ -52,7 +52,8 @@ impl Sub for Instant {
     }
 }
 
-/// Time of day in nanoseconds since the Unix epoch. It may jump, so it is only for logs and status.
+/// Time of day in nanoseconds since the Unix epoch. It may jump, so timers use [`Instant`].
+/// [`Runtime::wall_time`](super::Runtime::wall_time) says what depends on it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct WallTime(pub i128);
 

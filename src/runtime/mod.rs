@@ -92,7 +92,8 @@ pub trait Runtime:
     /// The node's monotonic clock. Its speed may differ from other nodes' clocks.
     fn now() -> Instant;
 
-    /// The node's time of day. It may jump, so it is only for logs and status.
+    /// The node's time of day. It may jump, so timers use [`Runtime::now`]. It must still be about right: it
+    /// decides whether certificates and JWTs are valid, dates and expires backups, and goes into new member IDs.
     fn wall_time() -> WallTime;
 
     /// Completes once `now() >= deadline`, on the node's own clock.

@@ -40,7 +40,7 @@ pub const SECTIONS: &[(&str, &[Flag])] = &[
         flag("auto-leader-transfer", Switch, "true",
             "hand over leadership to a voter that is much faster, reaches more members or has a higher priority"),
         flag("snapshot-count", Number(0, MAX_U64), "10000",
-            "applied log entries that trigger a checkpoint, as do 16 MiB of entries or 30s; 0 means 10000"),
+            "applied log entries that trigger a checkpoint, as do 30s or 16 MiB (less with little memory); 0 means 10000"),
         flag("snapshot-catchup-entries", Number(0, MAX_U64), "5000",
             "log entries to keep behind a checkpoint for slow followers; 0 means 5000"),
         flag("max-wals", Number(0, MAX_U64), "5",
