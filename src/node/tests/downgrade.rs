@@ -109,3 +109,21 @@ fn a_cancelled_downgrade_leaves_no_trace() {
         node.stop().await;
     });
 }
+
+#[test]
+fn the_last_older_member_learns_of_its_removal() {
+    block_on(async {
+        let mut cluster = Cluster::new("older-removed", 3);
+        cluster.configs.iter_mut().for_each(|config| config.strict_reconfig_check = false);
+        cluster.configs[2].newest_level = OLDER_LEVEL;
+        let (nodes, older) = ([cluster.start(0).await, cluster.start(1).await], cluster.start(2).await);
+        older.ready().await;
+        older.stop().await;
+        nodes[0].member_remove({ older }.member_id(), NONE).await.expect("removed");
+        wait_until("the upgrade", || nodes.iter().all(|node| node.view().level() == MAX_LEVEL)).await;
+        TestRuntime::sleep(Duration::from_secs(1)).await;
+        let older = cluster.start(2).await;
+        let end = crate::runtime::timeout::<TestRuntime, _>(Duration::from_secs(10), older.must_end()).await;
+        assert_eq!(end.map(|(reason, _)| reason), Some(EndReason::Removed));
+    });
+}

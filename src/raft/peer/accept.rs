@@ -193,7 +193,9 @@ async fn admit<R: Runtime>(
     roster: &Roster<R>,
     handler: &dyn RequestHandler,
 ) -> Result<(), Refused> {
-    local.check(hello, handler.required_level(hello.directory.held))?;
+    // Removing the last member of an older release raises the level, and that member must still learn of its removal.
+    let level = handler.required_level(hello.directory.held).filter(|_| !roster.is_removed(hello.from));
+    local.check(hello, level)?;
     roster.admit(hello).await
 }
 
