@@ -44,6 +44,11 @@ fn add(scenario: &Scenario, plan: &mut Plan, mut random: RandomStream) {
         bytes_per_second: narrow.then(|| 125_000 * random.log_uniform(10, 100)),
         ..Environment::default()
     };
+    if disk && plan.has_large_values() {
+        // Each segment and table costs an fsync, so the small ones of other seeds would make a disk of a few kB/s. No
+        // flag sets their size, and a real member syncs at most once per MiB.
+        plan.cluster.segment_bytes = 1 << 20;
+    }
     if disk || cpu || loss {
         plan.environment.from_ms = random.between(duration_ms / 10, duration_ms / 2) as u32;
         plan.environment.group = if random.coin() { u16::MAX } else { 1 << random.below(members.into()) };
