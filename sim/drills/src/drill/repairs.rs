@@ -73,7 +73,10 @@ pub async fn full_disk(it: &mut Examiner) -> Checked {
     ] {
         it.call("a range with options", Request::Range(request), "").await?;
     }
+    // Any read that has waited for half of its timeout goes to the leader, too.
+    let began_ms = now_ms();
     it.call("a range", Request::Range(range("x")), "").await?;
+    it.expect_in("the ms of a range on a full disk", now_ms() - began_ms, ..500)?;
     it.call("a transaction that reads", Request::Txn(txn(vec![Op::RequestRange(range("x"))], vec![])), "")
         .await?;
     it.call("a serializable range", Request::Range(RangeRequest { serializable: true, ..range("x") }), "")
