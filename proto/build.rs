@@ -2,7 +2,7 @@
 
 use prost::Message;
 
-const PROTOS: [&str; 12] = [
+const PROTOS: [&str; 13] = [
     "authpb/auth.proto",
     "etcdserverpb/auth.proto",
     "etcdserverpb/cluster.proto",
@@ -11,6 +11,7 @@ const PROTOS: [&str; 12] = [
     "etcdserverpb/lease.proto",
     "etcdserverpb/maintenance.proto",
     "etcdserverpb/watch.proto",
+    "etchedpb/insight.proto",
     "grpc/health/health.proto",
     "mvccpb/kv.proto",
     "v3electionpb/election.proto",

@@ -64,6 +64,7 @@ pub mod embed;
 #[doc(hidden)]
 pub mod grpc_client;
 mod import;
+mod insight;
 #[doc(hidden)]
 pub mod jwt;
 #[doc(hidden)]

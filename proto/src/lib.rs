@@ -14,6 +14,11 @@ pub mod etcdserverpb {
     tonic::include_proto!("etcdserverpb");
 }
 
+/// Etched's own service, behind `etched util du` and `etched util top`.
+pub mod etchedpb {
+    tonic::include_proto!("etchedpb");
+}
+
 /// Records and events.
 pub mod mvccpb {
     tonic::include_proto!("mvccpb");

@@ -21,9 +21,17 @@ pub fn read_command_line<H: Host>(
     arguments: Vec<String>,
     variables: Vec<(String, String)>,
 ) -> Result<Config<H>, Printed> {
+    if let Some(proxy) = arguments.first().filter(|first| ["grpc-proxy", "gateway"].contains(&first.as_str()))
+    {
+        let errors = format!(
+            "etched: {proxy} is not part of Etched; the etcd binary serves it and works in front of Etched, so keep \
+             that binary or image for this command (docs/operate/move-from-etcd.md)\n"
+        );
+        return Err(Printed { code: 2, errors, ..Printed::default() });
+    }
     let values = Config::<H>::values(arguments, variables);
     if values.is_on("help") {
-        return Err(Printed { out: flags::help(), ..Printed::default() });
+        return Err(Printed { out: flags::help(&super::util::overview()), ..Printed::default() });
     }
     if values.is_on("version") {
         return Err(Printed { out: version(), ..Printed::default() });

@@ -4,7 +4,7 @@ pub mod arguments;
 pub mod backup;
 pub mod config_file;
 pub mod discovery;
-mod duration;
+pub(crate) mod duration;
 mod feature_gates;
 pub mod flags;
 pub mod log;

@@ -2,8 +2,10 @@
 //! program to find its cluster in the registry of another one.
 
 mod keys;
+mod operator;
 
 pub use keys::{FoundKey, KeysClient, KeysError};
+pub(crate) use operator::{CallError, OperatorClient, Token};
 
 use std::fmt;
 use std::future::Future;

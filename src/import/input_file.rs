@@ -52,6 +52,11 @@ impl<F: BlockFile> InputFile<F> {
         open().map_err(|error: io::Error| format!("cannot read {}: {error}", path.display()))
     }
 
+    /// The file with what has been appended since it was opened.
+    pub fn grown(self) -> io::Result<Self> {
+        Ok(InputFile { length: self.file.len()?, ..self })
+    }
+
     /// Copies the pages that change. `None` if etcd has committed meanwhile.
     pub(super) fn freeze(&self) -> Result<Option<Frozen>, FileError> {
         let copying = Copying { file: self, pieces: RefCell::default() };

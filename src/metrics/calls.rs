@@ -63,6 +63,8 @@ const METHODS: &[(&str, &str)] = &[
     ("/etcdserverpb.Auth/UserGrantRole", UNARY),
     ("/etcdserverpb.Auth/UserList", UNARY),
     ("/etcdserverpb.Auth/UserRevokeRole", UNARY),
+    ("/etchedpb.Insight/Activity", UNARY),
+    ("/etchedpb.Insight/Usage", UNARY),
 ];
 
 /// Names of gRPC's status codes, by number.
@@ -102,6 +104,10 @@ impl Method {
     pub fn find(path: &str) -> Option<Method> {
         let number = METHODS.iter().position(|(known, _)| *known == path)?;
         u8::try_from(number).ok().map(Method)
+    }
+
+    pub(crate) fn path(self) -> &'static str {
+        METHODS[usize::from(self.0)].0
     }
 
     /// Whether a call has more than one request or response.

@@ -11,8 +11,9 @@
 //! Physical compaction examines the records up to C once, in revision order. A record that is dead at
 //! C is also dead at any later compact revision, so a further compaction only extends the work.
 
+use super::size::record_bytes;
 use super::store::Store;
-use crate::types::{Error, KeyValue, Revision};
+use crate::types::{Error, KeyRange, KeyValue, Revision};
 
 /// The result of one step of physical compaction.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -95,6 +96,24 @@ impl Store {
                 next += 1;
             }
             dead.get(next) != Some(&record.revision())
+        })
+    }
+
+    /// The newest record of each key with `prefix`, in key order, and the sizes of that key's records from the newest
+    /// on. Dead records are left out, whatever the progress of physical compaction.
+    pub(crate) fn version_sizes(
+        &self,
+        prefix: &[u8],
+    ) -> impl Iterator<Item = (&KeyValue, impl Iterator<Item = u64>)> {
+        let older = |record: &&KeyValue| {
+            let is_compacted = record.revision().main <= self.compact_revision;
+            let is_dead = is_compacted && self.superseded_by(record).next().is_some();
+            self.history.get(record.previous().filter(|_| !is_dead)?)
+        };
+        let keys = self.index.range(&KeyRange::new(prefix.to_vec(), &[0][..]));
+        keys.take_while(move |newest| newest.key().starts_with(prefix)).map(move |newest| {
+            let records = std::iter::successors(Some(newest), older);
+            (newest, records.take_while(|record| !self.is_dead_tombstone(record)).map(record_bytes))
         })
     }
 

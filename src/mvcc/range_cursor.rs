@@ -23,6 +23,8 @@ pub struct RangeCursor {
     count: i64,
     /// Records returned so far.
     returned: usize,
+    /// Keys examined so far, deleted ones included.
+    pub(crate) examined: u64,
 }
 
 impl RangeCursor {
@@ -51,6 +53,7 @@ impl RangeCursor {
             max_records,
             count: 0,
             returned: 0,
+            examined: 0,
         })
     }
 
@@ -71,6 +74,7 @@ impl RangeCursor {
                     continue 'parts;
                 }
                 left -= 1;
+                self.examined += 1;
                 let Some(record) = store.live_at(newest, self.revision) else { continue };
                 self.count += 1;
                 if self.returned < self.max_records && passes_filters(&self.request, record) {

@@ -115,6 +115,6 @@ fn slot_of(revision: i64) -> (i64, usize) {
     (revision.div_euclid(block), revision.rem_euclid(block) as usize)
 }
 
-fn record_bytes(record: &KeyValue) -> u64 {
+pub(super) fn record_bytes(record: &KeyValue) -> u64 {
     RECORD_OVERHEAD_BYTES + record.data_bytes() as u64
 }

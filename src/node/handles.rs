@@ -53,6 +53,11 @@ impl<R: Runtime> Reader<'_, R> {
         self.0.inner.consensus.wait_applied(index, self.deadline(context))
     }
 
+    /// See [`Node::warn_of_shortage`].
+    pub fn warn_of_shortage(self, message: &'static str) {
+        self.0.warn_of_shortage(message);
+    }
+
     /// See [`Node::deadline`].
     pub fn deadline(self, context: RequestContext) -> Instant {
         self.0.deadline(context)

@@ -34,6 +34,7 @@ mod propose;
 mod published;
 mod read;
 mod rebuild;
+pub(crate) mod requests;
 pub mod sharing;
 mod shutdown;
 mod space;
@@ -93,14 +94,12 @@ use crate::types::UserId;
 /// A running member. Clones refer to the same member.
 pub struct Node<R: Runtime> {
     inner: Arc<Inner<R>>,
-    /// The user in the certificate of the client that uses this handle. Boxed twice, because requests hold the handle
-    /// and few have a name.
-    user_name: Option<Arc<Arc<str>>>,
+    scope: requests::Scope,
 }
 
 impl<R: Runtime> Clone for Node<R> {
     fn clone(&self) -> Self {
-        Node { inner: self.inner.clone(), user_name: self.user_name.clone() }
+        Node { inner: self.inner.clone(), scope: self.scope.clone() }
     }
 }
 
@@ -125,7 +124,10 @@ struct Inner<R: Runtime> {
     /// `None` unless the member serves the v2 API.
     v2: Option<Arc<v2::Hub<R>>>,
     integrity: Arc<Integrity>,
+    /// For work that serves no client.
     slow_requests: SlowLog,
+    request_lines: requests::Throttle,
+    windows: requests::Windows,
     budgets: Budgets,
     scratch: read::scratch::Scratch,
     /// Number of client connections so far.

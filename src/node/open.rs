@@ -13,6 +13,7 @@ use super::open_error::OpenError;
 use super::pending::PendingProposals;
 use super::published::Published;
 use super::read::scratch::Scratch;
+use super::requests::Scope;
 use super::sharing::budgets::{Budgets, Sizes};
 use super::sharing::slots::WorkSlots;
 use super::space::{self, Space};
@@ -63,7 +64,7 @@ impl<R: Runtime> Node<R> {
         let opened = Consensus::open_with(consensus_config, net.clone(), listeners, storage, sinks);
         let consensus = opened.await.map_err(OpenError::from)?;
         let node = Node {
-            user_name: None,
+            scope: Scope::Member,
             inner: Arc::new(Inner {
                 cluster_id: identity.cluster_id,
                 etcd_cluster_id: Default::default(),
@@ -80,6 +81,8 @@ impl<R: Runtime> Node<R> {
                 v2,
                 integrity: sink.integrity.clone(),
                 slow_requests: slow_requests(&config),
+                request_lines: Default::default(),
+                windows: Default::default(),
                 scratch: Scratch::new(budgets.reads().bytes()),
                 budgets,
                 connections: AtomicU64::new(0),

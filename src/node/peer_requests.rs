@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 
+use super::requests::Scope;
 use super::sharing::budget::Urgency;
 use super::{Inner, Node};
 use crate::backup::json_of;
@@ -44,7 +45,7 @@ struct PeerRequests<R: Runtime>(Weak<Inner<R>>);
 
 impl<R: Runtime> NodeRequestHandler for PeerRequests<R> {
     fn handle(&self, request: Request) -> BoxFuture<'static, Reply> {
-        let node = self.0.upgrade().map(|inner| Node { inner, user_name: None });
+        let node = self.0.upgrade().map(|inner| Node { inner, scope: Scope::Member });
         Box::pin(async move {
             let Some(node) = node else { return Reply::Failed("the member is stopping".to_string()) };
             match request {
@@ -65,7 +66,7 @@ impl<R: Runtime> NodeRequestHandler for PeerRequests<R> {
     }
 
     fn read(&self, question: Bytes) -> BoxFuture<'static, Option<Bytes>> {
-        let node = self.0.upgrade().map(|inner| Node { inner, user_name: None });
+        let node = self.0.upgrade().map(|inner| Node { inner, scope: Scope::Member });
         Box::pin(async move {
             if let Some(ids) = lease_reading::decode_question(&question) {
                 let ids = Some(ids).filter(|ids| ids.len() <= MAX_TICK_RENEWALS)?;
@@ -81,7 +82,7 @@ impl<R: Runtime> NodeRequestHandler for PeerRequests<R> {
     }
 
     fn page(&self, path: &str) -> Option<String> {
-        let node = Node { inner: self.0.upgrade()?, user_name: None };
+        let node = Node { inner: self.0.upgrade()?, scope: Scope::Member };
         match path {
             "/members" => {
                 let members: Vec<String> =

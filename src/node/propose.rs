@@ -227,7 +227,9 @@ impl<R: Runtime> Node<R> {
         stages: &[(&'static str, Instant)],
     ) {
         self.inner.metrics.requests.observe(name, is_success, begin, stages);
-        self.inner.slow_requests.check(name, begin, stages);
+        if !self.note_work(name, begin, stages) {
+            self.inner.slow_requests.check(name, begin, stages);
+        }
     }
 
     /// The response to an applied proposal. Not an `async fn`, so that the future of a put does not hold `applied`.

@@ -9,6 +9,7 @@ use rand_chacha::rand_core::Rng;
 
 use super::Node;
 use super::api::{RequestContext, WatchCreate, WatchFilter, WatchOutput};
+use super::requests::Listed;
 use crate::runtime::channel::Notify;
 use crate::runtime::{Instant, Runtime, select, yield_to_io};
 use crate::types::limits::MIN_PROGRESS_INTERVAL_MS;
@@ -22,6 +23,7 @@ pub struct WatchSession<R: Runtime> {
     /// Resolved for each new watcher.
     token: Option<String>,
     id: SessionId,
+    listed: Option<Listed>,
     /// Wakes the stream when it has output.
     notifier: Arc<Notify>,
     /// `None` until the first watcher requests progress notifications.
@@ -34,7 +36,17 @@ impl<R: Runtime> Node<R> {
     /// Opens a watch stream for the user of `token`, or of `context` without a token.
     pub fn watch_session(&self, context: RequestContext, token: Option<String>) -> WatchSession<R> {
         let (id, notifier) = self.inner.published.open_session();
-        WatchSession { node: self.clone(), context, token, id, notifier, progress: None, must_yield: false }
+        let listed = self.list_watchers(Some(id));
+        WatchSession {
+            node: self.clone(),
+            context,
+            token,
+            id,
+            listed,
+            notifier,
+            progress: None,
+            must_yield: false,
+        }
     }
 }
 
@@ -72,16 +84,21 @@ impl<R: Runtime> WatchSession<R> {
         let range = create.range.clone();
         mutant!(WatchFromKeyNotPermitted => let range = super::mutants::first_key(range));
         let permitted = login.and_then(|login| hub.history().permit_range(login, &range));
+        let objection = permitted.err().map(Error::text).or_else(|| hub.objection(self.id, &create));
         match permitted {
             Err(error) if create.start_revision >= 0 => hub.refuse(self.id, refusal_reason(error)),
             _ => hub.create(self.id, create),
         }
         drop(hub);
+        if let Some(reason) = objection {
+            self.node.note_refused_watcher(&range, reason);
+        }
         self.notifier.notify_one();
     }
 
     /// Refuses a watcher for which there is no memory.
-    pub(crate) fn refuse(&self) {
+    pub(crate) fn refuse(&self, range: &KeyRange) {
+        self.node.note_refused_watcher(range, Error::TooManyRequests.text());
         self.node.inner.published.hub().refuse(self.id, refusal_reason(Error::TooManyRequests));
         self.notifier.notify_one();
     }
@@ -214,6 +231,7 @@ impl<R: Runtime> Progress<R> {
 
 impl<R: Runtime> Drop for WatchSession<R> {
     fn drop(&mut self) {
+        drop(self.listed.take());
         self.node.inner.published.close_session(self.id);
     }
 }

@@ -15,9 +15,11 @@ mod net;
 mod output_queue;
 mod owner;
 mod platform;
+mod progress;
 mod read_only;
 mod shared_listener;
 mod sockets;
+mod terminal;
 #[cfg(test)]
 mod tests;
 pub mod trace;
@@ -35,7 +37,9 @@ pub(crate) use owner::keep_owners;
 pub use platform::children_cpu_time;
 pub(crate) use platform::{abort, defer_huge_pages, path_of_url, stop_signals};
 pub use platform::{machine_time, raise_open_file_limit};
+pub(crate) use progress::Progress;
 pub use read_only::{OverlayFile, is_locked};
+pub(crate) use terminal::{Input, Line, Screen, ask_password};
 pub use trace::set_trace_file;
 
 use std::future::Future;

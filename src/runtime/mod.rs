@@ -64,6 +64,8 @@ pub use select::{Either, Select, Timeout, select, timeout};
 #[cfg(not(threads))]
 pub(crate) use side_job::{SideJob, message as panic_message, vital};
 pub use slow_log::SlowLog;
+#[cfg(not(threads))]
+pub(crate) use slow_log::describe_stages;
 pub use task::{AbortOnDrop, Task, TaskError};
 
 use std::fmt::Debug;

@@ -45,14 +45,20 @@ impl SlowLog {
     #[cold]
     fn warn(&self, work: &'static str, begin: Instant, end: Instant, stages: &[(&'static str, Instant)]) {
         let Some(left_out) = lock(&self.recent).admit(end) else { return };
-        let mut from = begin;
-        let stages = stages.iter().map(|(name, end)| {
-            let begin = std::mem::replace(&mut from, *end);
-            format!("{name} {:.1?}", *end - begin)
-        });
-        let (stages, took) = (stages.collect::<Vec<_>>().join(", "), format!("{:.1?}", end - begin));
+        let (stages, took) = (describe_stages(begin, stages), format!("{:.1?}", end - begin));
         tracing::warn!(work, took, expected = ?self.expected, stages, left_out, "{}", self.message);
     }
+}
+
+/// The name and duration of each stage, given their ends.
+pub(crate) fn describe_stages<'a>(
+    mut from: Instant,
+    stages: impl IntoIterator<Item = &'a (&'static str, Instant)>,
+) -> String {
+    let stages = stages
+        .into_iter()
+        .map(|(name, end)| format!("{name} {:.1?}", *end - std::mem::replace(&mut from, *end)));
+    stages.collect::<Vec<_>>().join(", ")
 }
 
 impl Recent {

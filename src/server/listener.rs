@@ -99,8 +99,9 @@ async fn serve_with<R: Runtime, L: Listener, H: Handler>(
                 let (stop, stopped) = oneshot::channel();
                 let client = Client { memory, usage: Usage::default() };
                 let (usage, writes) = (client.usage.clone(), writes.clone());
-                let (handler, options) = (handler.clone(), options.clone());
                 let (address, refusals) = (stream.peer_address(), refusals.clone());
+                let (handler, options) =
+                    (handler.for_connection(client.memory.origin().connection, &address), options.clone());
                 let connection =
                     connection::serve::<R, _, _>(stream, client, writes, handler, options, stopped);
                 let task = R::spawn("client connection", async move {

@@ -106,6 +106,12 @@ impl<R: Runtime, H: Handler> Handler for PlainHttp<R, H> {
         PlainHttp { calls: self.calls.for_user(user_name), shared, ..self }
     }
 
+    fn for_connection(&self, number: u64, address: &str) -> Self {
+        let node = self.shared.node.for_connection(number, address);
+        let shared = Arc::new(Shared { node, options: self.shared.options.clone() });
+        PlainHttp { calls: self.calls.for_connection(number, address), shared, ..*self }
+    }
+
     fn for_encrypted(self) -> Self {
         PlainHttp { is_encrypted: true, ..self }
     }

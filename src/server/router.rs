@@ -8,6 +8,7 @@ use bytes::Bytes;
 use etched_proto::etcdserverpb::auth_server::AuthServer;
 use etched_proto::etcdserverpb::cluster_server::ClusterServer;
 use etched_proto::etcdserverpb::maintenance_server::MaintenanceServer;
+use etched_proto::etchedpb::insight_server::InsightServer;
 use etched_proto::health::health_server::HealthServer;
 use etched_proto::v3electionpb::election_server::ElectionServer;
 use etched_proto::v3lockpb::lock_server::LockServer;
@@ -33,10 +34,12 @@ use super::services::election::Election;
 use super::services::election_leader;
 use super::services::health::Health;
 use super::services::http_endpoints;
+use super::services::insight::Insight;
 use super::services::kv;
 use super::services::lease;
 use super::services::lock::Lock;
 use super::services::maintenance::Maintenance;
+use super::services::notes;
 use super::services::snapshot;
 use super::services::watch;
 use super::spans::Spans;
@@ -51,12 +54,6 @@ use crate::types::Error;
 pub(super) struct Router<R: Runtime>(Arc<Services<R>>);
 
 struct Services<R: Runtime> {
-    auth: AuthServer<Auth<R>>,
-    cluster: ClusterServer<Cluster<R>>,
-    maintenance: MaintenanceServer<Maintenance<R>>,
-    health: HealthServer<Health<R>>,
-    lock: LockServer<Lock<R>>,
-    election: ElectionServer<Election<R>>,
     node: Node<R>,
     spans: Option<Spans>,
 }
@@ -69,23 +66,11 @@ impl<R: Runtime> Clone for Router<R> {
 
 impl<R: Runtime> Router<R> {
     pub fn new(node: &Node<R>, spans: Option<Spans>) -> Self {
-        let max_bytes = max_message_bytes(node);
-        let node = || node.clone();
-        Router(Arc::new(Services {
-            auth: AuthServer::new(Auth(node())).max_decoding_message_size(max_bytes),
-            cluster: ClusterServer::new(Cluster(node())).max_decoding_message_size(max_bytes),
-            maintenance: MaintenanceServer::new(Maintenance(node())).max_decoding_message_size(max_bytes),
-            health: HealthServer::new(Health(node())).max_decoding_message_size(max_bytes),
-            lock: LockServer::new(Lock(node())).max_decoding_message_size(max_bytes),
-            election: ElectionServer::new(Election(node())).max_decoding_message_size(max_bytes),
-            node: node(),
-            spans,
-        }))
+        Router(Arc::new(Services { node: node.clone(), spans }))
     }
 
     /// Handles a gRPC request of any service but KV.
-    async fn call(&self, request: Request<RequestBody>) -> Response<Body> {
-        let node = &self.0.node;
+    async fn call(node: &Node<R>, request: Request<RequestBody>) -> Response<Body> {
         match service(request.uri().path()) {
             "etcdserverpb.Watch" => watch::call(node, request).unwrap_or_else(Status::into_http),
             "etcdserverpb.Lease" => lease::call(node, request).await.unwrap_or_else(Status::into_http),
@@ -95,46 +80,55 @@ impl<R: Runtime> Router<R> {
             _ if election_leader::PATHS.contains(&request.uri().path()) => {
                 election_leader::call(node, request).await.unwrap_or_else(Status::into_http)
             }
-            _ => self.call_generated(request).await,
+            _ => Self::call_generated(node, request).await,
         }
     }
 
     /// The message of a request for generated code, with the charge for what is made of it. That is charged to the connection, because
     /// a lock or an election may keep it for any time.
     async fn read_for_generated(
-        &self,
+        node: &Node<R>,
         path: &str,
         body: RequestBody,
         context: &RequestContext,
     ) -> Result<(Bytes, Charge), Status> {
         let memory = body.memory().clone();
-        let message = UnaryBody::new(body, context).read_framed(&self.0.node).await?;
+        let message = UnaryBody::new(body, context).read_framed(node).await?;
         // tonic's buffer, the decoded message and its copies. In a list of URLs, two bytes become a string.
         let factor = if service(path) == "etcdserverpb.Cluster" { 24 } else { 4 };
         let charge = memory.reserve(factor * message.len()).map_err(status)?;
+        notes::note(node, path, message.slice(PREFIX_BYTES..));
         Ok((Bytes::copy_from_slice(&message), charge))
     }
 
     /// Handles a request of a service that runs behind tonic's generated code. That code would allocate the
     /// memory that the client announces, so it gets the message once it has arrived.
-    async fn call_generated(&self, request: Request<RequestBody>) -> Response<Body> {
+    async fn call_generated(node: &Node<R>, request: Request<RequestBody>) -> Response<Body> {
         let path = request.uri().path().to_string();
-        let services = &self.0;
         let (mut parts, body) = request.into_parts();
         let context = RequestContext { connection: body.connection(), ..RequestContext::default() };
-        let (message, charge) = match self.read_for_generated(&path, body, &context).await {
+        let (message, charge) = match Self::read_for_generated(node, &path, body, &context).await {
             Ok(read) => read,
             Err(refused) => return refused.into_http(),
         };
         parts.extensions.insert(context.origin());
         let request = Request::from_parts(parts, Full::new(message));
+        macro_rules! serve {
+            ($server:ident, $service:ident) => {
+                $server::new($service(node.clone()))
+                    .max_decoding_message_size(max_message_bytes(node))
+                    .call(request)
+                    .await
+            };
+        }
         let Ok::<_, Infallible>(response) = match service(&path) {
-            "etcdserverpb.Auth" => services.auth.clone().call(request).await,
-            "etcdserverpb.Cluster" => services.cluster.clone().call(request).await,
-            "etcdserverpb.Maintenance" => services.maintenance.clone().call(request).await,
-            "grpc.health.v1.Health" => services.health.clone().call(request).await,
-            "v3lockpb.Lock" => services.lock.clone().call(request).await,
-            "v3electionpb.Election" => services.election.clone().call(request).await,
+            "etcdserverpb.Auth" => serve!(AuthServer, Auth),
+            "etcdserverpb.Cluster" => serve!(ClusterServer, Cluster),
+            "etcdserverpb.Maintenance" => serve!(MaintenanceServer, Maintenance),
+            "etchedpb.Insight" => serve!(InsightServer, Insight),
+            "grpc.health.v1.Health" => serve!(HealthServer, Health),
+            "v3lockpb.Lock" => serve!(LockServer, Lock),
+            "v3electionpb.Election" => serve!(ElectionServer, Election),
             other => Ok(Status::unimplemented(format!("unknown service {other}")).into_http()),
         };
         let is_unary = metrics::Method::find(&path).is_some_and(|method| !method.is_stream());
@@ -145,7 +139,7 @@ impl<R: Runtime> Router<R> {
         // A large response counts towards the read budget, like those of the other services.
         let message = response.into_body().collect().await.map(|body| body.to_bytes());
         message
-            .and_then(|message| bytes_response(&services.node, context, &message[PREFIX_BYTES..]))
+            .and_then(|message| bytes_response(node, context, &message[PREFIX_BYTES..]))
             .unwrap_or_else(Status::into_http)
     }
 }
@@ -157,13 +151,18 @@ impl<R: Runtime> Handler for Router<R> {
         Router::new(&self.0.node.for_user(user_name), self.0.spans.clone())
     }
 
+    fn for_connection(&self, number: u64, address: &str) -> Self {
+        Router::new(&self.0.node.for_connection(number, address), self.0.spans.clone())
+    }
+
     fn handle(
         self,
         request: Request<RequestBody>,
     ) -> impl Future<Output = Response<CountedBody<R>>> + Send + 'static {
-        let node = self.0.node.clone();
         let (is_grpc, is_post) = (is_grpc(&request), request.method() == Method::POST);
-        let call = if is_grpc { CountedCall::begin(&node, &request, self.0.spans.as_ref()) } else { None };
+        let call =
+            if is_grpc { CountedCall::begin(&self.0.node, &request, self.0.spans.as_ref()) } else { None };
+        let node = call.as_ref().map_or(&self.0.node, CountedCall::node).clone();
         let request = decompressed(&node, request);
         let refusal = if is_grpc { refusal(&node, request.uri().path()) } else { None };
         if is_grpc && is_post && refusal.is_none() && service(request.uri().path()) == "etcdserverpb.KV" {
@@ -181,7 +180,7 @@ impl<R: Runtime> Handler for Router<R> {
             } else if !is_post {
                 method_not_allowed(request.method())
             } else {
-                self.call(request).await
+                Self::call(&node, request).await
             };
             CountedBody::respond(call, response)
         }))
@@ -205,7 +204,7 @@ fn is_about_member(path: &str) -> bool {
 fn is_for_learners(path: &str) -> bool {
     const METHODS: [&str; 3] =
         ["/etcdserverpb.KV/Range", "/etcdserverpb.Maintenance/Status", "/etcdserverpb.Maintenance/Snapshot"];
-    METHODS.contains(&path) || service(path) == "grpc.health.v1.Health"
+    METHODS.contains(&path) || matches!(service(path), "grpc.health.v1.Health" | "etchedpb.Insight")
 }
 
 /// Whether this is an HTTP/2 request with the content type `application/grpc`, alone or with a subtype or

@@ -35,6 +35,11 @@ impl RangeWalk {
         self.cursor.count()
     }
 
+    /// Number of keys that were examined one by one so far.
+    pub(crate) fn examined(&self) -> u64 {
+        self.cursor.examined
+    }
+
     /// The view that is read.
     pub fn view(&self) -> &View {
         &self.view

@@ -181,6 +181,14 @@ impl View {
         self.0.store.size_bytes() + self.0.leases.len() as u64 * RECORD_OVERHEAD_BYTES + self.0.v2.bytes()
     }
 
+    /// What each key with `prefix` adds to that size: its newest record, and the sizes of its versions, newest first.
+    pub(crate) fn version_sizes(
+        &self,
+        prefix: &[u8],
+    ) -> impl Iterator<Item = (&KeyValue, impl Iterator<Item = u64>)> {
+        self.0.store.version_sizes(prefix)
+    }
+
     /// The memory of the state without large values.
     pub(crate) fn resident_bytes(&self) -> u64 {
         let leases = self.0.leases.len() as u64 * RECORD_OVERHEAD_BYTES;

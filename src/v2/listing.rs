@@ -19,13 +19,14 @@ pub(crate) struct Listing {
     store: Arc<Store>,
     top: Path,
     is_recursive: bool,
+    shows_hidden: bool,
     next: Option<Step>,
 }
 
 impl Listing {
     pub fn new(store: Arc<Store>, top: Path, is_recursive: bool) -> Result<Listing, KeyError> {
         let next = Some(Step::Enter(top.clone(), store.get(&top)?.clone()));
-        Ok(Listing { store, top, is_recursive, next })
+        Ok(Listing { store, top, is_recursive, shows_hidden: false, next })
     }
 
     /// The first entry of `directory` after `bound` that is not hidden.
@@ -33,7 +34,7 @@ impl Listing {
         let (path, node) = self.store.tree.after(bound).next()?;
         if path.directory() != directory.as_bytes() {
             return None;
-        } else if !path.is_hidden() {
+        } else if self.shows_hidden || !path.is_hidden() {
             return Some(Step::Enter(path.clone(), node.clone()));
         }
         // The first name that sorts after all hidden ones.
@@ -42,6 +43,18 @@ impl Listing {
             Some(node) => Some(Step::Enter(visible, node.clone())),
             None => self.entry_after(directory, &visible),
         }
+    }
+}
+
+impl Store {
+    /// The path and size of every node, depth first. The path of a directory ends with a slash.
+    pub fn node_sizes(&self) -> impl Iterator<Item = (Vec<u8>, u64)> + use<> {
+        let all = Listing::new(Arc::new(self.clone()), Path::root(), true).expect("the root exists");
+        Listing { shows_hidden: true, ..all }.skip(1).filter_map(|step| {
+            let Step::Enter(path, node) = step else { return None };
+            let name = path.as_bytes().iter().copied().chain(node.is_directory().then_some(b'/'));
+            Some((name.collect(), node.bytes(&path)))
+        })
     }
 }
 

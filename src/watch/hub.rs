@@ -55,6 +55,20 @@ impl<H: History> Hub<H> {
         &self.history
     }
 
+    /// The first keys of up to `count` watchers of a stream from the watch ID `first` on, and the ID after them.
+    pub(crate) fn watched_keys(
+        &self,
+        id: SessionId,
+        first: i64,
+        count: usize,
+    ) -> (Vec<bytes::Bytes>, Option<i64>) {
+        let session = self.sessions.get(id.0).into_iter().flatten();
+        let mut watchers =
+            session.flat_map(|it| it.watchers.range(first..)).flat_map(|(_, number)| &self.watchers[*number]);
+        let keys = watchers.by_ref().take(count).map(|watcher| watcher.spec.range.key.clone()).collect();
+        (keys, watchers.next().map(|watcher| watcher.watch_id))
+    }
+
     /// Number of open streams and of watchers.
     pub fn counts(&self) -> (usize, usize) {
         let streams = self.sessions.len() - self.free_sessions.len();
@@ -121,6 +135,13 @@ impl<H: History> Hub<H> {
             lagging: next <= revision,
             active: false,
         });
+    }
+
+    /// Why [`Hub::create`] would refuse the watcher, or cancel it at once.
+    pub(crate) fn objection(&self, id: SessionId, spec: &WatcherSpec) -> Option<&'static str> {
+        let is_compacted = (1..self.history.compact_revision()).contains(&spec.start_revision);
+        refusal(self.sessions[id.0].as_ref()?, spec)
+            .or(is_compacted.then_some(crate::types::Error::Compacted.text()))
     }
 
     fn add_watcher(&mut self, watcher: Watcher) {

@@ -23,6 +23,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("backup", &["types", "codec", "lease", "v2", "state", "bbolt"]),
     ("archive", &["types", "runtime", "codec", "v2", "state"]),
     ("watch", &["types"]),
+    ("insight", &["types", "v2", "state"]),
     ("wal", &["types", "metrics", "runtime", "codec"]),
     ("checkpoint", &["types", "metrics", "runtime", "codec", "v2", "state"]),
     ("raft", &["types", "metrics", "runtime", "tls", "pages", "codec", "v2", "state", "wal", "checkpoint"]),
@@ -43,12 +44,13 @@ const MAY_USE: &[(&str, &[&str])] = &[
             "backup",
             "archive",
             "watch",
+            "insight",
             "wal",
             "checkpoint",
             "raft",
         ],
     ),
-    ("server", &["types", "metrics", "runtime", "pages", "v2", "node"]),
+    ("server", &["types", "metrics", "runtime", "pages", "v2", "insight", "node"]),
     (
         "import",
         &["types", "runtime", "codec", "members", "auth", "v2", "state", "bbolt", "backup", "node", "server"],
@@ -109,7 +111,7 @@ const NAMED_IN: &[(&str, &[&str])] = &[
     ("h2", &["server"]),
     ("prost", &["backup", "import", "server"]),
     ("prost_reflect", &["server"]),
-    ("etched_proto", &["backup", "import", "server", "grpc_client"]),
+    ("etched_proto", &["backup", "import", "insight", "server", "grpc_client"]),
     ("libc", &["os"]),
     ("framehop", &["os"]),
     ("object", &["os"]),
@@ -129,13 +131,17 @@ const NAMED_IN: &[(&str, &[&str])] = &[
     ("opentelemetry", &["server"]),
     ("tokio_tungstenite", &["server"]),
     ("tracing_subscriber", &["cli"]),
+    ("clap", &["cli"]),
+    ("crossterm", &["os"]),
     ("libyaml_safer", &["config"]),
     ("yaml_rust2", &["config"]),
 ];
 
 /// Modules without async, time or I/O.
-const PURE: &[&str] =
-    &["types", "mvcc", "lease", "members", "auth", "v2", "state", "watch", "codec", "bbolt", "backup"];
+const PURE: &[&str] = &[
+    "types", "mvcc", "lease", "members", "auth", "v2", "state", "watch", "insight", "codec", "bbolt",
+    "backup",
+];
 
 /// Where clippy's bans (clippy.toml) and `unsafe` may be excepted. Tests and benches measure real time
 /// and files.

@@ -1,7 +1,7 @@
 //! `etched util backup status`, `verify` and `restore`: what a continuous backup holds, whether that restores, and a
 //! data directory from it.
 
-use super::flags::{Given, Takes};
+use super::flags::Given;
 use super::host::UtilHost;
 use super::new_directory;
 use crate::archive::{Archive, Audit, RESIDENT_BYTES, Span, Target, audit, restore_with_doubts, status};
@@ -28,8 +28,7 @@ fn open<H: UtilHost>(host: &H, given: &Given, usage: &str) -> Result<Archive, St
 }
 
 /// The text to print. Errors: one line.
-pub(super) async fn run_status(host: &impl UtilHost, arguments: &[&str]) -> Result<String, String> {
-    let given = Given::read(arguments, &[(KEY_FILE, Takes::Value)])?;
+pub(super) async fn run_status(host: &impl UtilHost, given: Given) -> Result<String, String> {
     let spans = status(&open(host, &given, "etched util backup status URL")?).await?;
     if spans.is_empty() {
         return Err("there is no complete backup here".to_owned());
@@ -42,8 +41,8 @@ pub(super) async fn run_status(host: &impl UtilHost, arguments: &[&str]) -> Resu
 }
 
 /// The text to print. Errors: one line for each problem.
-pub(super) async fn run_verify(host: &impl UtilHost, arguments: &[&str]) -> Result<String, String> {
-    let given = Given::read(arguments, &[KEY_FILE, CLUSTER_ID].map(|name| (name, Takes::Value)))?;
+pub(super) async fn run_verify(host: &impl UtilHost, given: Given) -> Result<String, String> {
+    let _progress = host.progress("replaying the backup", None);
     let audits = audit(&open(host, &given, "etched util backup verify URL")?, cluster_id(&given)?).await?;
     let is_good = audits.iter().all(|audit| audit.problems.is_empty());
     let mut lines = Vec::new();
@@ -65,15 +64,14 @@ fn cluster_id(given: &Given) -> Result<Option<u64>, String> {
 }
 
 /// The text to print. Errors: one line for each problem.
-pub(super) async fn run_restore(host: &impl UtilHost, arguments: &[&str]) -> Result<String, String> {
-    let own = [KEY_FILE, CLUSTER_ID, AT].map(|name| (name, Takes::Value));
-    let given = Given::read(arguments, &new_directory::flags(&own))?;
+pub(super) async fn run_restore(host: &impl UtilHost, given: Given) -> Result<String, String> {
     let target = given.text(AT).map_or(Ok(Target::Newest), target)?;
     let cluster_id = cluster_id(&given)?;
     let bump = new_directory::bump(&given, DEFAULT_BUMP)?;
     let options = new_directory::options(host, &given)?;
     let usage = "etched util backup restore URL --at=REVISION|TIME --data-dir=DIR";
     let archive = open(host, &given, usage)?;
+    let progress = host.progress("replaying the backup", None);
     let (restored, doubts, values) =
         restore_with_doubts(&archive, cluster_id, target, RESIDENT_BYTES).await?;
     let mut text = format!(
@@ -88,7 +86,7 @@ pub(super) async fn run_restore(host: &impl UtilHost, arguments: &[&str]) -> Res
                  not complete.\n";
     }
     let content = (Content::of(&restored.view), v2_of(&restored.view));
-    drop(restored);
+    drop((restored, progress));
     Ok(text + &new_directory::write_from(host, content, Some((&archive, values)), bump, &options).await?)
 }
 
@@ -109,6 +107,7 @@ mod tests {
     use futures_util::FutureExt;
 
     use super::*;
+    use crate::cli::util::parser::given;
 
     #[test]
     fn targets_are_revisions_or_times() {
@@ -122,7 +121,10 @@ mod tests {
     #[test]
     fn bad_input_gets_one_line() {
         let error = |arguments: &[&str]| {
-            run_status(&crate::os::OsHost, arguments).now_or_never().expect("no I/O").expect_err("an error")
+            run_status(&crate::os::OsHost, given("backup status", arguments))
+                .now_or_never()
+                .expect("no I/O")
+                .expect_err("an error")
         };
         assert!(error(&[]).contains("URL"));
         assert!(error(&["/tmp"]).contains("file:///"));

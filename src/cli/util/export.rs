@@ -3,7 +3,7 @@
 use std::io::{self, BufWriter, Write};
 use std::path::Path;
 
-use super::flags::{Given, Takes};
+use super::flags::Given;
 use super::host::UtilHost;
 use super::survivors::read_all;
 use crate::backup::{SnapshotStream, StreamStep};
@@ -15,8 +15,7 @@ const OUTPUT: &str = "output";
 const PRIVATE: u32 = 0o600;
 
 /// The text to print. Errors: one line with the remedy.
-pub(super) async fn run(host: &impl UtilHost, arguments: &[&str]) -> Result<String, String> {
-    let given = Given::read(arguments, &[(OUTPUT, Takes::Value), (DISCARD_FLAG, Takes::Switch)])?;
+pub(super) async fn run(host: &impl UtilHost, given: Given) -> Result<String, String> {
     let Some(output) = given.text(OUTPUT).filter(|_| !given.paths.is_empty()) else {
         return Err(format!(
             "specify the directories of stopped members: etched util export DIR... --{OUTPUT}=FILE"
@@ -52,6 +51,7 @@ pub(super) async fn run(host: &impl UtilHost, arguments: &[&str]) -> Result<Stri
 
 /// The file has its name only once it is complete.
 fn write(host: &impl UtilHost, path: &Path, mut stream: SnapshotStream) -> io::Result<()> {
+    let _progress = host.progress("writing the snapshot", None);
     let partial = host.absolute(path)?.with_added_extension("part");
     // What an interrupted export has left.
     let _ = host.remove_file(&partial);

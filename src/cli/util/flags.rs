@@ -1,16 +1,10 @@
-//! Arguments of `etched util`: paths and flags, spelled as those of `etched`.
+//! The operands and flags that a command of `etched util` was given.
 
 use std::collections::BTreeMap;
 use std::str::FromStr;
+use std::time::Duration;
 
-/// What a flag takes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Takes {
-    /// A value, as `--name=VALUE` or `--name VALUE`.
-    Value,
-    /// Nothing, `true` or `false`.
-    Switch,
-}
+use crate::config::duration;
 
 /// Paths, and the last value of each flag.
 #[derive(Debug, Default)]
@@ -20,34 +14,6 @@ pub(super) struct Given {
 }
 
 impl Given {
-    /// Reads `arguments`, among which only the flags in `known` may be.
-    pub fn read(arguments: &[&str], known: &[(&'static str, Takes)]) -> Result<Given, String> {
-        let mut given = Given::default();
-        let mut arguments = arguments.iter();
-        while let Some(argument) = arguments.next() {
-            let Some(body) = argument.strip_prefix("--").or_else(|| argument.strip_prefix('-')) else {
-                given.paths.push((*argument).to_owned());
-                continue;
-            };
-            let (name, value) =
-                body.split_once('=').map_or((body, None), |(name, value)| (name, Some(value)));
-            let Some((name, takes)) = known.iter().find(|(known, _)| *known == name) else {
-                let known: Vec<String> = known.iter().map(|(name, _)| format!("--{name}")).collect();
-                return Err(format!("unknown flag {argument}; valid flags: {}", known.join(", ")));
-            };
-            let value = match (value, takes) {
-                (Some(value), _) => value,
-                (None, Takes::Switch) => "true",
-                (None, Takes::Value) => arguments
-                    .next()
-                    .copied()
-                    .ok_or_else(|| format!("--{name} needs a value: --{name}=VALUE"))?,
-            };
-            given.values.insert(*name, value.to_owned());
-        }
-        Ok(given)
-    }
-
     /// Sets a flag as if it had been given.
     pub fn set(&mut self, name: &'static str, value: String) {
         self.values.insert(name, value);
@@ -62,6 +28,15 @@ impl Given {
     pub fn parsed<T: FromStr>(&self, name: &str, expected: &str) -> Result<Option<T>, String> {
         let parse =
             |text: &str| text.parse().map_err(|_| format!("--{name} must be {expected}, not {text:?}"));
+        self.text(name).map(parse).transpose()
+    }
+
+    /// The value of a flag as a positive duration in Go's syntax.
+    pub fn duration(&self, name: &str) -> Result<Option<Duration>, String> {
+        let parse = |text: &str| {
+            let parsed = duration::parse(text).filter(|duration| !duration.is_zero());
+            parsed.ok_or_else(|| format!("--{name} must be a duration such as 500ms or 2s, not {text:?}"))
+        };
         self.text(name).map(parse).transpose()
     }
 

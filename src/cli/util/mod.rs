@@ -1,15 +1,11 @@
-//! Commands for a data directory that no member uses.
-//!
-//! `etched util log dump DIR` and `etched util checkpoint dump DIR` print its contents, one JSON object a line, and
-//! change nothing. Damage is reported in a line of kind `damage` and by exit code 1. `etched util recover DIR` removes
-//! the damaged end of a log, or begins a new cluster with what the members of an old one have left. `etched util
-//! snapshot` and `etched util migrate` take the data of etcd, `etched util backup` that of a continuous backup.
-//! `etched util preflight` and `etched util export` come before and after a takeover from etcd, and `etched util
-//! downgrade` before the return to an older release.
+//! `etched util`: the operator's commands, which `commands` lists.
 
 mod backup;
 mod checkpoint;
+mod client;
+mod commands;
 mod downgrade;
+mod du;
 mod etcd_sources;
 mod export;
 mod flags;
@@ -18,14 +14,17 @@ mod log;
 mod migrate;
 mod migrated_members;
 mod new_directory;
+mod parser;
 mod preflight;
 mod recover;
+mod report;
 mod restore;
 mod status;
 mod survivors;
 #[cfg(test)]
 mod tests;
 mod to_json;
+mod top;
 
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
@@ -35,14 +34,11 @@ use serde_json::Value;
 
 use crate::embed::directories::MEMBER;
 use crate::os::{OsHost, keep_owners, raise_open_file_limit};
+use commands::Action;
+pub(super) use commands::overview;
+use flags::Given;
 pub use host::UtilHost;
-
-const USAGE: &str = "usage: etched util snapshot status FILE, etched util snapshot restore FILE --data-dir=DIR, \
-    etched util backup status URL, etched util backup verify URL, \
-    etched util backup restore URL --at=REVISION|TIME --data-dir=DIR, \
-    etched util migrate ETCD_DATA_DIR... --data-dir=DIR, etched util preflight ETCD_FLAGS..., \
-    etched util export DIR... --output=FILE, etched util recover DIR..., etched util downgrade DIR, \
-    etched util log dump DIR, or etched util checkpoint dump DIR";
+use parser::Stop;
 
 /// Why a command ended early.
 #[derive(Debug)]
@@ -56,6 +52,12 @@ enum DumpError {
 impl From<io::Error> for DumpError {
     fn from(error: io::Error) -> Self {
         DumpError::Output(error)
+    }
+}
+
+impl From<String> for DumpError {
+    fn from(error: String) -> Self {
+        DumpError::Input(error)
     }
 }
 
@@ -101,26 +103,10 @@ pub(super) fn run(arguments: &[String]) -> ExitCode {
 /// Runs a command on `host` and prints to `out`. Returns the exit code, and the message for standard error.
 pub async fn run_util<H: UtilHost, W: Write>(host: &H, arguments: &[&str], out: W) -> (u8, Option<String>) {
     let mut lines = Lines { out, damaged: false };
-    let printed = match arguments {
-        ["log", "dump", directory] => log::dump(host, Path::new(directory), &mut lines),
-        ["checkpoint", "dump", directory] => checkpoint::dump(host, Path::new(directory), &mut lines),
-        ["recover", rest @ ..] => lines.print(recover::run(host, rest).await),
-        ["snapshot", "status", rest @ ..] => lines.print(status::run(host, rest)),
-        ["snapshot", "restore", rest @ ..] => lines.print(restore::run(host, rest).await),
-        ["backup", "status", rest @ ..] => lines.print(backup::run_status(host, rest).await),
-        ["backup", "verify", rest @ ..] => lines.print(backup::run_verify(host, rest).await),
-        ["backup", "restore", rest @ ..] | ["restore", rest @ ..] => {
-            lines.print(backup::run_restore(host, rest).await)
-        }
-        ["migrate", rest @ ..] => lines.print(migrate::run(host, rest).await),
-        ["preflight", rest @ ..] => {
-            let report = preflight::run(host, rest).await;
-            lines.damaged = report.is_refused;
-            lines.print(Ok(report.text))
-        }
-        ["downgrade", rest @ ..] => lines.print(downgrade::run(host, rest).await),
-        ["export", rest @ ..] => lines.print(export::run(host, rest).await),
-        _ => return (2, Some(USAGE.to_owned())),
+    let printed = match parser::parse(arguments, |path| host.is_dir(Path::new(path))) {
+        Ok((action, given)) => execute(host, action, given, &mut lines).await,
+        Err(Stop::Help(text)) => lines.print(Ok(text)),
+        Err(Stop::Invalid(code, error)) => return (code, Some(error)),
     };
     match printed.and_then(|()| Ok(lines.out.flush()?)) {
         Ok(()) => (u8::from(lines.damaged), None),
@@ -129,6 +115,36 @@ pub async fn run_util<H: UtilHost, W: Write>(host: &H, arguments: &[&str], out: 
         Err(DumpError::Output(error)) => (1, Some(format!("cannot write the output: {error}"))),
         Err(DumpError::Input(error)) => (1, Some(error)),
     }
+}
+
+async fn execute<W: Write>(
+    host: &impl UtilHost,
+    action: Action,
+    given: Given,
+    lines: &mut Lines<W>,
+) -> Result<(), DumpError> {
+    let text = match action {
+        Action::LogDump => return log::dump(host, Path::new(&given.paths[0]), lines),
+        Action::CheckpointDump => return checkpoint::dump(host, Path::new(&given.paths[0]), lines),
+        Action::Top => return top::run(host, given, &mut lines.out).await,
+        Action::Du => du::run(host, given).await,
+        Action::Recover => recover::run(host, given).await,
+        Action::SnapshotStatus => status::run(host, given),
+        Action::SnapshotRestore => restore::run(host, given).await,
+        Action::BackupStatus => backup::run_status(host, given).await,
+        Action::BackupVerify => backup::run_verify(host, given).await,
+        Action::BackupRestore => backup::run_restore(host, given).await,
+        Action::Migrate => migrate::run(host, given).await,
+        Action::Downgrade => downgrade::run(host, given).await,
+        Action::Export => export::run(host, given).await,
+        Action::Preflight => {
+            let _progress = host.progress("rehearsing the takeover", None);
+            let report = preflight::run(host, &Vec::from_iter(given.paths.iter().map(String::as_str))).await;
+            lines.damaged = report.is_refused;
+            Ok(report.text)
+        }
+    };
+    lines.print(text)
 }
 
 /// The folder `name` of the member in `directory`, or `directory` itself if it has no such folder.

@@ -1,6 +1,6 @@
 //! The data directory of a member that begins with the data of etcd, and the flags that describe the member.
 
-use super::flags::{Given, Takes};
+use super::flags::Given;
 use super::host::UtilHost;
 use crate::archive::{Archive, ArchivedValues};
 use crate::backup::Content;
@@ -21,13 +21,6 @@ const MEMBER_FLAGS: [&str; 6] =
 /// Flags that concern the revision.
 const BUMP_REVISION: &str = "bump-revision";
 const MARK_COMPACTED: &str = "mark-compacted";
-
-/// The flags of a command that writes a data directory: those of the member, of the revision, and `own`.
-pub(super) fn flags(own: &[(&'static str, Takes)]) -> Vec<(&'static str, Takes)> {
-    let member = MEMBER_FLAGS.map(|name| (name, Takes::Value));
-    let revision = [(BUMP_REVISION, Takes::Value), (MARK_COMPACTED, Takes::Switch)];
-    member.into_iter().chain(revision).chain(own.iter().copied()).collect()
-}
 
 /// The member, as `etched` would read its flags.
 pub(super) fn options(host: &impl UtilHost, given: &Given) -> Result<Options, String> {
@@ -86,6 +79,7 @@ pub(super) async fn write_from<H: UtilHost>(
         .summary()
         .map_or(String::new(), |it| format!("The v2 API has {it}; serve them with --{ENABLE_FLAG}.\n"));
     let (revision, path) = (content.revision, options.data_dir.display());
+    let _progress = host.progress("writing the data directory", None);
     let mut claim = host.claim(options).await?;
     // Another process may have used the directory while the data was read.
     if directories::has_member(host, &options.data_dir) {

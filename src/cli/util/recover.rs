@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::flags::{Given, Takes};
+use super::flags::Given;
 use super::host::UtilHost;
 use super::new_directory::{self, DATA_DIR};
 use super::survivors::{Survivors, open, read_all};
@@ -18,8 +18,7 @@ use crate::{checkpoint, wal};
 const KEEP_UNCERTAIN: &str = "keep-uncertain";
 
 /// The text to print. Errors: one line with the remedy.
-pub(super) async fn run(host: &impl UtilHost, arguments: &[&str]) -> Result<String, String> {
-    let given = Given::read(arguments, &new_directory::flags(&[(KEEP_UNCERTAIN, Takes::Switch)]))?;
+pub(super) async fn run(host: &impl UtilHost, given: Given) -> Result<String, String> {
     let keeps_uncertain = given.is_on(KEEP_UNCERTAIN)?;
     match (&given.paths[..], given.text(DATA_DIR)) {
         ([], _) => Err("specify the surviving data directories: etched util recover DIR...".to_owned()),

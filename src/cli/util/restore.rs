@@ -2,19 +2,17 @@
 
 use std::path::Path;
 
-use super::flags::{Given, Takes};
+use super::flags::Given;
 use super::host::UtilHost;
 use super::new_directory;
 use crate::backup::{Content, DEFAULT_BUMP, Data, read_v2};
+use crate::bbolt::Source;
 use crate::import::InputFile;
 
 const SKIP_HASH_CHECK: &str = "skip-hash-check";
-const FLAGS: [(&str, Takes); 2] =
-    [(SKIP_HASH_CHECK, Takes::Switch), ("initial-memory-map-size", Takes::Value)];
 
 /// The text to print. Errors: one line for each problem.
-pub(super) async fn run(host: &impl UtilHost, arguments: &[&str]) -> Result<String, String> {
-    let given = Given::read(arguments, &new_directory::flags(&FLAGS))?;
+pub(super) async fn run(host: &impl UtilHost, given: Given) -> Result<String, String> {
     let [path] = &given.paths[..] else {
         return Err("specify one file: etched util snapshot restore FILE --data-dir DIR".to_owned());
     };
@@ -23,6 +21,7 @@ pub(super) async fn run(host: &impl UtilHost, arguments: &[&str]) -> Result<Stri
     let file = InputFile::open(host, Path::new(path))?;
     let data = Data::of(&file);
     if !given.is_on(SKIP_HASH_CHECK)? {
+        let _progress = host.progress("verifying the snapshot", Some(file.file_bytes()));
         data.check_hash().map_err(|error| {
             format!(
                 "{path} is corrupt, or is a copy of a database file: {error}; for a copy, pass \
@@ -30,8 +29,10 @@ pub(super) async fn run(host: &impl UtilHost, arguments: &[&str]) -> Result<Stri
             )
         })?;
     }
+    let progress = host.progress("reading the snapshot", Some(file.file_bytes()));
     let content = Content::read_with_originals(&data, Some(file.values()))
         .and_then(|(content, _)| Ok((content, read_v2(&data)?)))
         .map_err(|error| format!("{path} cannot be restored: {error}"))?;
+    drop(progress);
     new_directory::write(host, content, bump, &options).await
 }

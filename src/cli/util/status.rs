@@ -4,20 +4,19 @@ use std::path::Path;
 
 use serde_json::json;
 
-use super::flags::{Given, Takes};
+use super::flags::Given;
 use super::host::UtilHost;
 use crate::backup::{self, Data, Status};
+use crate::bbolt::Source;
 use crate::import::InputFile;
-
-const FLAGS: [(&str, Takes); 2] = [("write-out", Takes::Value), ("w", Takes::Value)];
+use crate::insight::size;
 
 /// The text to print. Errors: one line.
-pub(super) fn run(host: &impl UtilHost, arguments: &[&str]) -> Result<String, String> {
-    let given = Given::read(arguments, &FLAGS)?;
+pub(super) fn run(host: &impl UtilHost, given: Given) -> Result<String, String> {
     let [path] = &given.paths[..] else {
         return Err("specify one file: etched util snapshot status FILE".to_owned());
     };
-    let form = given.text("write-out").or(given.text("w")).unwrap_or("simple");
+    let form = given.text("write-out").unwrap_or("simple");
     let show: fn(&Status) -> String = match form {
         "simple" => |status| cells(status).join(", "),
         "fields" => fields,
@@ -26,6 +25,7 @@ pub(super) fn run(host: &impl UtilHost, arguments: &[&str]) -> Result<String, St
         other => return Err(format!("--write-out must be simple, fields, json or table, not {other:?}")),
     };
     let file = InputFile::open(host, Path::new(path))?;
+    let _progress = host.progress("reading the snapshot", Some(file.file_bytes()));
     let status = backup::status(&Data::of(&file));
     let status = status.map_err(|error| format!("{path} is not an etcd snapshot: {error}"))?;
     Ok(show(&status) + "\n")
@@ -71,23 +71,10 @@ fn table(status: &Status) -> String {
     format!("{top}\n│{heads}│\n{between}\n│{row}│\n{bottom}")
 }
 
-/// A size with a decimal unit and two digits at least, such as `25 kB` or `1.3 MB`.
-fn size(bytes: u64) -> String {
-    const UNITS: [&str; 7] = ["B", "kB", "MB", "GB", "TB", "PB", "EB"];
-    let mut unit = 0;
-    let mut value = bytes as f64;
-    while value >= 1000.0 {
-        value /= 1000.0;
-        unit += 1;
-    }
-    let rounded = (value * 10.0).round() / 10.0;
-    let digits = usize::from(unit > 0 && rounded < 10.0);
-    format!("{rounded:.digits$} {}", UNITS[unit])
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cli::util::parser::given;
 
     #[test]
     fn forms_are_those_of_etcdutl() {
@@ -105,11 +92,12 @@ mod tests {
 
     #[test]
     fn bad_input_gets_one_line() {
-        let error = |arguments: &[&str]| run(&crate::os::OsHost, arguments).expect_err("an error");
+        let error = |arguments: &[&str]| {
+            run(&crate::os::OsHost, given("snapshot status", arguments)).expect_err("an error")
+        };
         assert!(error(&[]).contains("FILE"));
         assert!(error(&["x", "--write-out=protobuf"]).contains("protobuf"));
         assert!(error(&["/no/such/file"]).contains("/no/such/file"));
         assert!(error(&["/"]).contains("directory"));
-        assert!(error(&["--what"]).contains("--write-out"));
     }
 }

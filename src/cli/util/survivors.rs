@@ -91,6 +91,7 @@ pub(super) async fn read_all<H: UtilHost>(
     paths: &[String],
     keeps_uncertain: bool,
 ) -> Result<Survivors, String> {
+    let _progress = host.progress("reading and verifying the data", None);
     let (mut found, mut damage) = (Vec::new(), None);
     for path in paths {
         match Survivor::read::<H::Runtime>(&open(host, path)?).await {

@@ -113,22 +113,11 @@ pub fn edit_distance(a: &str, b: &str) -> usize {
     row[b.len()]
 }
 
-/// The text of `--help`.
-pub fn help() -> String {
-    let mut text = String::from(
-        "Etched is an etcd-compatible replicated key-value store.\n\nUsage:\n  \
-         etched [flags]                      start a member\n  \
-         etched util snapshot status FILE    print the summary of a snapshot\n  \
-         etched util snapshot restore FILE   make a data directory from a snapshot\n  \
-         etched util backup status URL       print what a continuous backup can restore\n  \
-         etched util backup verify URL       replay a continuous backup to check that it restores\n  \
-         etched util backup restore URL      make a data directory from a continuous backup\n  \
-         etched util preflight ETCD_FLAGS    check a running etcd before a takeover\n  \
-         etched util migrate ETCD_DATA_DIR   make a data directory from that of a stopped etcd\n  \
-         etched util export DIR              write a snapshot that etcd can restore\n  \
-         etched util log dump DIR            print the write-ahead log of a data directory as JSON\n  \
-         etched util checkpoint dump DIR     print the checkpoint of a data directory as JSON\n  \
-         etched util recover DIR             remove the damaged end of a write-ahead log\n",
+/// The text of `--help`. `commands` has a line for each other way to run the program.
+pub fn help(commands: &str) -> String {
+    let mut text = format!(
+        "Etched is an etcd-compatible replicated key-value store.\n\nUsage:\n  {:38}Start a member\n{commands}",
+        "etched [flags]"
     );
     for (title, flags) in SECTIONS {
         text.push_str(&format!("\n{title}:\n"));

@@ -30,13 +30,13 @@ pub enum Password {
 impl<R: Runtime> Node<R> {
     /// A handle for requests of a client whose certificate names a user.
     pub fn for_user(&self, name: Arc<str>) -> Node<R> {
-        Node { user_name: Some(Arc::new(name)), ..self.clone() }
+        Node { inner: self.inner.clone(), scope: self.scope.with_certificate_user(name) }
     }
 
     /// The login of the user in the client's certificate, for requests without a token (etcd:A16). Without such a user
     /// the login has no permissions.
     pub fn certificate_login(&self) -> Option<Login> {
-        let name = self.user_name.as_ref()?;
+        let name = self.scope.certificate_user()?;
         let user = self.view().auth().user(name).map_or(UNKNOWN_USER, |user| user.id);
         // A new password does not matter to the certificate.
         Some(Login { user, since: u64::MAX })
@@ -44,7 +44,7 @@ impl<R: Runtime> Node<R> {
 
     /// Whether requests without a token have the user in the client's certificate.
     pub fn has_certificate_user(&self) -> bool {
-        self.user_name.is_some() && self.view().auth().is_enabled()
+        self.scope.certificate_user().is_some() && self.view().auth().is_enabled()
     }
 
     /// The login of `token`, `None` while authentication is disabled. Waits until this member has applied
@@ -52,7 +52,8 @@ impl<R: Runtime> Node<R> {
     ///
     /// Errors: InvalidAuthToken (etcd:A5), Stopped.
     pub async fn identify(&self, token: &str, context: RequestContext) -> Result<Option<Login>, Error> {
-        self.inner.logins.identify(self.reader(), token, context).await
+        let login = self.inner.logins.identify(self.reader(), token, context).await?;
+        Ok(login.inspect(|login| self.note_login(*login)))
     }
 
     /// Checks that the user has the role root, as far as this member knows.

@@ -9,7 +9,7 @@ use crate::node::members::identity;
 use crate::node::migration::{Whole, read_whole};
 use crate::node::storage::read_log;
 use crate::runtime::{Disk, Runtime};
-use crate::state::{Logged, State};
+use crate::state::{Logged, State, View};
 use crate::types::{LogPosition, Member, Reads};
 use crate::{v2, wal};
 
@@ -68,6 +68,10 @@ impl Survivor {
     /// The members of the cluster, as this one knew them.
     pub fn members(&self) -> Vec<Member> {
         self.state.members().iter().cloned().collect()
+    }
+
+    pub(crate) fn view(&self) -> View {
+        self.state.view()
     }
 
     /// The newest revision.

@@ -84,7 +84,6 @@ impl<R: Runtime> Node<R> {
         }
         let step = Command::Downgrade(DowngradeStep::Enable(target));
         let (_, header) = self.propose(step, context).await?;
-        tracing::info!(target = target.to_string(), "downgrade enabled");
         Ok((present, header))
     }
 
@@ -97,7 +96,6 @@ impl<R: Runtime> Node<R> {
             return Ok((cluster_version(&view), self.header(view.revision())));
         }
         let (_, header) = self.propose(Command::Downgrade(DowngradeStep::End), context).await?;
-        tracing::info!("downgrade cancelled");
         Ok((cluster_version(&view), header))
     }
 }

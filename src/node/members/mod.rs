@@ -53,6 +53,7 @@ impl<R: Runtime> Node<R> {
         self.permit_admin(context)?;
         let peer_urls = checked_urls(peer_urls)?;
         let id = id::added_member_id(&peer_urls, R::wall_time().0 / 1_000_000_000);
+        self.note_content(format_args!("ID:{id:x}"));
         let member = Member { id, peer_urls, is_learner, ..Member::default() };
         let (members, header) = self.change_members(MemberChange::Add(member.clone()), context).await?;
         Ok((member, members, header))

@@ -126,7 +126,7 @@ impl<R: Runtime> Node<R> {
         let header = self.header(view.revision());
         let in_key_order = request.sort_target == SortTarget::Key && request.sort_order != SortOrder::Descend;
         let range = if in_key_order {
-            measured::<R>(&view, request, measure).await?
+            measured(self, &view, request, measure).await?
         } else {
             Box::pin(self.sorted(view, request, context, measure)).await?
         };
@@ -166,6 +166,7 @@ impl<R: Runtime> Node<R> {
             Some(Ok(response)) => response?,
             _ => self.sort_slowly(view, request.clone(), context).await?,
         };
+        self.note_scan(response.count.unsigned_abs(), response.count);
         let (mut bytes, mut largest) = (0, 0);
         for step in response.kvs.chunks(STEP_KEYS) {
             for size in step.iter().map(&measure) {
@@ -194,6 +195,7 @@ impl<R: Runtime> Node<R> {
 
 /// A range in key order.
 async fn measured<R: Runtime>(
+    node: &Node<R>,
     view: &View,
     request: &RangeRequest,
     measure: impl Fn(&KeyValue) -> usize,
@@ -224,6 +226,7 @@ async fn measured<R: Runtime>(
         found <= limit.saturating_add(1) || mutant!(SortedReadStopsAtLimit),
         "a read in key order takes at most one record beyond its limit"
     );
+    node.note_scan(walk.examined(), walk.count());
     let left = found.min(limit);
     let source = if left <= knob!(MAX_KEPT, 2) {
         Source::Kept(kept.into_iter())

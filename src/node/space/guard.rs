@@ -64,9 +64,8 @@ impl<'a, R: Runtime> SpaceGuard<'a, R> {
         }
         let alarm = Alarm { kind: AlarmKind::NO_SPACE, member: self.space.member_id, cause };
         let change = Command::Alarm(AlarmChange::Raise(alarm));
-        let (used, quota) = (self.state.view().size_bytes(), self.space.quota);
         match self.log.propose(change, RequestContext::default()).await {
-            Ok(_) => tracing::warn!(used, quota, "{}", shortage.explanation()),
+            Ok(_) => self.state.warn_of_shortage(shortage.explanation()),
             Err(error) => tracing::warn!(%error, "cannot raise the NOSPACE alarm"),
         }
     }

@@ -9,6 +9,7 @@ mod disk;
 mod guard;
 mod keeper;
 mod memory;
+mod usage;
 
 use std::sync::Arc;
 
@@ -20,15 +21,18 @@ pub(super) use memory::Promise;
 use super::Node;
 use crate::checkpoint::Cache;
 use crate::node::sharing::budget::Budget;
+use crate::node::sharing::slots::WorkSlots;
 use crate::runtime::channel::Notify;
 use crate::runtime::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use crate::runtime::{Runtime, select};
 use crate::state::View;
+use crate::types::UserId;
 
 /// An alarm because of the quota ends once the store is smaller than this percentage of the quota.
 const RELEASE_PERCENT: u64 = 95;
 /// From this percentage of the quota on, automatic compaction does not wait for the end of its interval.
 const LOW_PERCENT: u64 = 80;
+const WAITING_SURVEYS: usize = 8;
 
 /// The quota, and what the member knows of its use.
 pub(super) struct Space {
@@ -48,6 +52,8 @@ pub(super) struct Space {
     exceeded: Notify,
     /// Locked while this member raises its alarm, so that refused writes raise it once.
     raising: tokio::sync::Mutex<()>,
+    /// Passes over all keys, one at a time. They take no slot of the reads, so that they delay none.
+    pub surveys: WorkSlots<UserId>,
 }
 
 impl Space {
@@ -70,6 +76,7 @@ impl Space {
             memory: Memory::new(view, R::memory(), cache, reads),
             exceeded: Notify::new(),
             raising: tokio::sync::Mutex::new(()),
+            surveys: WorkSlots::new(1, WAITING_SURVEYS),
         }
     }
 

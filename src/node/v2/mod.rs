@@ -22,6 +22,7 @@ use super::Node;
 use super::api::RequestContext;
 use super::auth::Password;
 use super::sharing::budgets::ClientMemory;
+use crate::insight::Quoted;
 use crate::runtime::Runtime;
 use crate::types::{Error, Member};
 use crate::v2::{Access, AuthChange, Caller, Command, Listing, Need, Outcome, Read, Refusal, Write};
@@ -90,7 +91,7 @@ impl<R: Runtime> V2Session<R> {
             Credentials::Basic { name, password } if access.is_enabled() => (name, password),
             Credentials::Basic { .. } | Credentials::Malformed => return Ok(Caller::Unverified),
             Credentials::None => {
-                let named = self.node.user_name.as_ref().and_then(|name| access.user(name).ok());
+                let named = self.node.scope.certificate_user().and_then(|name| access.user(name).ok());
                 return Ok(
                     named.map_or(Caller::Guest, |user| Caller::User { name: user.name, password_hash: None })
                 );
@@ -100,9 +101,11 @@ impl<R: Runtime> V2Session<R> {
         let (logins, state, hash) = (&self.node.inner.logins, self.node.reader(), user.password_hash);
         if !logins.verify(state, name, password.clone(), hash.clone(), self.context).await? {
             tracing::warn!(user = name, "v2 request with a wrong password");
+            self.node.note_content(format_args!("wrong_password_of:{}", Quoted(name)));
             return Ok(Caller::Unverified);
         }
 
+        self.node.note_user(name);
         Ok(Caller::User { name: user.name, password_hash: Some(hash) })
     }
 
@@ -185,7 +188,7 @@ impl<R: Runtime> V2Session<R> {
         memory: &ClientMemory,
     ) -> Result<(Watcher<R>, u64), Refusal> {
         let (_, caller) = self.permitted(&read.need(), false).await?;
-        Watcher::begin(self.hub.clone(), read, watch, caller, memory)
+        Watcher::begin(self.hub.clone(), read, watch, caller, memory, self.node.list_watchers(None))
     }
 
     /// The users and roles, for root.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::hub::Hub;
 use super::queues::Queue;
+use crate::node::requests::Listed;
 use crate::node::sharing::account::Charge;
 use crate::node::sharing::budgets::ClientMemory;
 use crate::runtime::Runtime;
@@ -29,6 +30,7 @@ pub(crate) struct Watcher<R: Runtime> {
     caller: Caller,
     need: Need,
     _charge: Charge,
+    _listed: Option<Listed>,
 }
 
 impl<R: Runtime> Watcher<R> {
@@ -39,6 +41,7 @@ impl<R: Runtime> Watcher<R> {
         Watch { since, is_stream }: Watch,
         caller: Caller,
         memory: &ClientMemory,
+        _listed: Option<Listed>,
     ) -> Result<(Self, u64), Refusal> {
         hub.counts.watches.increment();
         let (path, is_recursive, wake) = (read.path.clone(), read.is_recursive, Arc::new(Notify::new()));
@@ -66,7 +69,7 @@ impl<R: Runtime> Watcher<R> {
         }
         let id = published.queues.add(queue);
         drop(published);
-        Ok((Watcher { hub, id, wake, caller, need: read.need(), _charge }, index))
+        Ok((Watcher { hub, id, wake, caller, need: read.need(), _charge, _listed }, index))
     }
 
     /// `None` at the end of the watch, and once its client has lost the permission.

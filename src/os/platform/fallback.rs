@@ -29,6 +29,10 @@ pub fn max_write_bytes() -> usize {
     1 << 30
 }
 
+pub fn transferred_bytes() -> Option<(u64, u64)> {
+    None
+}
+
 pub fn boot_id() -> u128 {
     0
 }

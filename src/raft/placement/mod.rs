@@ -70,6 +70,15 @@ impl<R: Runtime> Consensus<R> {
         lock(&self.member.placement).options = options;
     }
 
+    /// The vitals of this member, and those last reported by the members that it reaches.
+    pub(crate) fn known_vitals(&self) -> BTreeMap<u64, Vitals> {
+        let (own, placement) = (self.member.vitals(), lock(&self.member.placement));
+        let reported = |id: &u64| Some((*id, placement.others.get(id)?.vitals.clone()?));
+        let mut all: BTreeMap<u64, Vitals> = own.round_trips.keys().filter_map(reported).collect();
+        all.insert(self.member.local.member_id, own);
+        all
+    }
+
     /// About the longest that distance and disks make a small write take.
     pub(crate) fn fixed_delay(&self) -> Duration {
         self.member.write_window.fixed_delay()

@@ -25,9 +25,11 @@ use self::json_response::json_response;
 pub(super) use self::routes::ROUTES;
 pub(super) use self::routes::route;
 pub(super) use self::websocket::is_asked_for as asks_for_websocket;
+use crate::metrics;
 use crate::node::Node;
 use crate::runtime::Runtime;
 use crate::server::grpc::metadata::parse_timeout;
+use crate::server::grpc::tracking::{outcome, track};
 use crate::server::http::request_body::RequestBody;
 
 /// Headers with this prefix become metadata without it.
@@ -68,8 +70,17 @@ async fn serve_method<R: Runtime, F: Future<Output = Response<Body>>>(
     let client = request.body().memory().clone();
     match grpc_request(node, method, request).await {
         Ok(request) => json_response(call(request).await, method.output(), is_stream, client).await,
-        Err(refused) => error_response(&refused, is_stream),
+        Err(refused) => {
+            if let Some(method) = metrics::Method::find(&path(method)) {
+                track(node, method).outcome = outcome(&refused);
+            }
+            error_response(&refused, is_stream)
+        }
     }
+}
+
+fn path(method: &MethodDescriptor) -> String {
+    format!("/{}/{}", method.parent_service().full_name(), method.name())
 }
 
 /// The gRPC request for `method` with the first message of `request`, and the following ones if it is a stream.
@@ -96,8 +107,7 @@ async fn grpc_request<R: Runtime>(
     };
     let body = RequestBody::converted(ConvertedBody { first: Some(first), rest }, memory);
     let mut request = Request::new(body);
-    let path = format!("/{}/{}", method.parent_service().full_name(), method.name());
-    *request.uri_mut() = path.parse().map_err(|_| Status::internal("a method without a path"))?;
+    *request.uri_mut() = path(method).parse().map_err(|_| Status::internal("a method without a path"))?;
     *request.method_mut() = Method::POST;
     *request.version_mut() = Version::HTTP_2;
     *request.headers_mut() = metadata(&parts.headers);

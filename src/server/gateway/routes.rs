@@ -58,6 +58,8 @@ pub const ROUTES: &[(&str, &str, &str)] = &[
     ("election/leader", "v3electionpb.Election", "Leader"),
     ("election/observe", "v3electionpb.Election", "Observe"),
     ("election/resign", "v3electionpb.Election", "Resign"),
+    ("insight/usage", "etchedpb.Insight", "Usage"),
+    ("insight/activity", "etchedpb.Insight", "Activity"),
 ];
 
 static POOL: LazyLock<Option<DescriptorPool>> = LazyLock::new(|| DescriptorPool::decode(DESCRIPTORS).ok());

@@ -1,8 +1,6 @@
 //! Counts the gRPC calls of clients: how they end, their messages and bytes.
 
-use std::marker::PhantomData;
 use std::pin::Pin;
-use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
@@ -14,20 +12,21 @@ use tonic::{Code, Status};
 use super::framing::PREFIX_BYTES;
 use super::metadata::CLIENT_VERSION;
 use super::response::STATUS;
-use crate::metrics::{Calls, Method};
+use super::tracking::{outcome, track};
+use crate::metrics::Method;
 use crate::node::Node;
+use crate::node::requests::{Outcome, Tracked};
 use crate::runtime::{Instant, Runtime};
 use crate::server::spans::{Span, Spans};
 
 /// A call that has begun. If it is dropped before its status is known, its client has given it up.
 pub struct CountedCall<R: Runtime> {
-    calls: Arc<Calls>,
+    request: Tracked<R>,
     method: Method,
     /// Only with extensive metrics.
     began: Option<Instant>,
     span: Option<Box<Span>>,
     is_ended: bool,
-    runtime: PhantomData<fn() -> R>,
 }
 
 impl<R: Runtime> CountedCall<R> {
@@ -43,22 +42,28 @@ impl<R: Runtime> CountedCall<R> {
         metrics.client_versions.count(version, method.is_stream());
         metrics.calls.started(method);
         let began = metrics.calls.has_times().then(R::now);
-        let calls = metrics.calls.clone();
         let span = spans.and_then(|spans| spans.begin(request.uri().path(), request.headers()));
-        Some(CountedCall { calls, method, began, span, is_ended: false, runtime: PhantomData })
+        Some(CountedCall { request: track(node, method), method, began, span, is_ended: false })
+    }
+
+    /// The handle with which to serve the call.
+    pub(in crate::server) fn node(&self) -> &Node<R> {
+        self.request.node()
     }
 
     /// Counts the end of the call if `headers` have its status.
     fn end(&mut self, headers: &HeaderMap) {
         if let Some(status) = headers.get(&STATUS) {
             let code = status.to_str().ok().and_then(|code| code.parse().ok());
+            let failure = (code != Some(0)).then(|| Status::from_header_map(headers)).flatten();
+            self.request.outcome = failure.as_ref().map_or(Outcome::Succeeded, outcome);
             self.count_end(Some(code.unwrap_or(usize::MAX)));
         }
     }
 
     fn count_end(&mut self, code: Option<usize>) {
         if !std::mem::replace(&mut self.is_ended, true) {
-            self.calls.ended(self.method, code, self.began.map(|began| R::now() - began));
+            self.node().metrics().calls.ended(self.method, code, self.began.map(|began| R::now() - began));
             if let Some(span) = self.span.take() {
                 span.end(code.map_or(Code::Cancelled, |code| Code::from_i32(code.try_into().unwrap_or(-1))));
             }
@@ -103,7 +108,8 @@ impl<R: Runtime> http_body::Body for CountedBody<R> {
         if let (Some(Ok(frame)), Some(call)) = (&frame, &mut this.call) {
             if let Some(data) = frame.data_ref() {
                 let (messages, bytes) = this.messages.of(data);
-                call.calls.sent(call.method, messages, bytes);
+                call.node().metrics().calls.sent(call.method, messages, bytes);
+                call.request.sent(bytes);
             } else if let Some(trailers) = frame.trailers_ref() {
                 call.end(trailers);
             }

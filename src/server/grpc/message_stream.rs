@@ -1,7 +1,7 @@
 //! The messages of a client stream, decoded from the connection's read buffer without a copy.
 
 use std::marker::PhantomData;
-use std::sync::Arc;
+
 use std::task::{Context, Poll, ready};
 
 use bytes::Buf;
@@ -11,7 +11,7 @@ use tonic::Status;
 use super::framing::{PREFIX_BYTES, malformed_message};
 use super::message_reader::MessageReader;
 use super::status::max_message_bytes;
-use crate::metrics::{Calls, Method};
+use crate::metrics::Method;
 use crate::node::Node;
 use crate::runtime::Runtime;
 use crate::server::http::request_body::RequestBody;
@@ -19,23 +19,27 @@ use crate::server::http::request_body::RequestBody;
 /// Reads messages of type `M` from a request body.
 pub struct MessageStream<M> {
     reader: MessageReader,
-    /// Counts the messages.
-    calls: Option<(Arc<Calls>, Method)>,
+    /// Counts a message of this size.
+    count: Box<dyn Fn(usize) + Send + Sync>,
     message: PhantomData<fn() -> M>,
 }
 
 impl<M: Message + Default> MessageStream<M> {
     /// Reads the messages of a call of the method with this path.
     pub fn new<R: Runtime>(path: &str, body: RequestBody, node: &Node<R>) -> Self {
-        let calls = Method::find(path).map(|method| (node.metrics().calls.clone(), method));
-        MessageStream { calls, ..MessageStream::with_limit(body, max_message_bytes(node)) }
+        let (method, own) = (Method::find(path).expect("a method of the API"), node.clone());
+        let count = Box::new(move |bytes| {
+            own.metrics().calls.received_message(method, bytes);
+            own.note_received(bytes);
+        });
+        MessageStream { count, ..MessageStream::with_limit(body, max_message_bytes(node)) }
     }
 
     fn with_limit(body: RequestBody, max_bytes: usize) -> Self {
         let origin = body.memory().origin();
         MessageStream {
             reader: MessageReader::new(body, origin, max_bytes),
-            calls: None,
+            count: Box::new(drop),
             message: PhantomData,
         }
     }
@@ -46,9 +50,7 @@ impl<M: Message + Default> MessageStream<M> {
     pub fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Result<Option<M>, Status>> {
         let Some(mut message) = ready!(self.reader.poll_next(cx))? else { return Poll::Ready(Ok(None)) };
         message.advance(PREFIX_BYTES);
-        if let Some((calls, method)) = &self.calls {
-            calls.received_message(*method, message.len());
-        }
+        (self.count)(message.len());
         Poll::Ready(M::decode(message).map(Some).map_err(malformed_message))
     }
 }

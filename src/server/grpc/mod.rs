@@ -12,4 +12,5 @@ pub(super) mod request_buffer;
 pub(super) mod response;
 pub(super) mod status;
 pub(super) mod stream_deadline;
+pub(super) mod tracking;
 pub(super) mod unary_body;

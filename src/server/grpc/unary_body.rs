@@ -63,6 +63,7 @@ impl UnaryBody {
         // Read to the end of the stream: a response before END_STREAM would reset the client's stream.
         poll_fn(|cx| reader.poll_end(message.len(), cx)).await?;
         node.metrics().calls.received_request(message.len() - PREFIX_BYTES);
+        node.note_received(message.len() - PREFIX_BYTES);
         Ok(message)
     }
 }

@@ -25,6 +25,11 @@ pub trait Handler: Clone + Send + Unpin + 'static {
     /// The handler for a connection whose client has a certificate with this user name.
     fn for_user(self, user_name: Arc<str>) -> Self;
 
+    /// The handler for the connection with this number and remote address.
+    fn for_connection(&self, _number: u64, _address: &str) -> Self {
+        self.clone()
+    }
+
     /// The handler for an encrypted connection.
     fn for_encrypted(self) -> Self {
         self

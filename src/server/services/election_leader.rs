@@ -49,6 +49,7 @@ pub async fn call<R: Runtime>(
         (MetadataMap::from_headers(parts.headers), body.memory().clone(), body.connection());
     let anonymous = RequestContext { connection, ..RequestContext::default() };
     let pb::LeaderRequest { name } = UnaryBody::new(body, &anonymous).read(node).await?;
+    node.note_key(&name);
     // An observer may keep it for any time, so it must not keep the request's budget.
     let _name_charge = client.reserve(NAME_COPIES * name.len()).map_err(status)?;
     let name = { name }.to_vec();

@@ -28,13 +28,15 @@ pub async fn call<R: Runtime>(
     node: &Node<R>,
     request: Request<RequestBody>,
 ) -> Result<Response<Body>, Status> {
+    node.note_action("sending a snapshot to a client");
     let (parts, body) = request.into_parts();
     let metadata = MetadataMap::from_headers(parts.headers);
     let context = RequestContext { connection: body.connection(), ..context(node, &metadata).await? };
     let pb::SnapshotRequest {} = UnaryBody::new(body, &context).read(node).await?;
     let snapshot = node.snapshot(context).await.map_err(status)?;
     let (bytes, held_bytes) = (snapshot.remaining_bytes(), snapshot.held_bytes());
-    tracing::info!(bytes, "sending a snapshot to a client");
+    node.note_content(format_args!("bytes:{bytes}"));
+    node.log_action();
     let (seconds, began) = (node.metrics().snapshot_seconds.clone(), R::now());
     let count = move || seconds.observe_time(R::now() - began);
     streaming_response(node, context, Chunks(snapshot, Box::new(count)), held_bytes)

@@ -9,6 +9,7 @@ mod gateway;
 mod gateway_streams;
 mod grpc;
 mod health;
+mod insight;
 mod kubernetes;
 mod kv;
 mod lease;

@@ -5,6 +5,7 @@ use serde_json::Value;
 use super::json::Json;
 use super::request::{Call, field, strings};
 use super::response::{Refused, Served, json, message, of_cluster, refused};
+use super::tracking::note_auth_change;
 use crate::runtime::Runtime;
 use crate::v2::{Access, AuthChange, Permissions, Reply, Role, User};
 
@@ -54,6 +55,7 @@ async fn put<R: Runtime>(
     parse: fn(&Value, String) -> Parsed,
 ) -> Served {
     let (body, _charge) = call.read_json().await.map_err(refused)?;
+    call.session.node().note_password();
     let parsed = body.ok().filter(|body| body.is_object() || body.is_null()).and_then(|body| {
         let named: Option<String> = serde_json::from_value(field(&body, kind).clone()).ok()?;
         Some((parse(&body, name.to_owned())?, named))
@@ -67,6 +69,7 @@ async fn put<R: Runtime>(
 }
 
 async fn execute<R: Runtime>(call: &Call<R>, change: AuthChange, password: Option<String>) -> Served {
+    note_auth_change(call.session.node(), &change, password.is_some());
     let status = |is_created| if is_created { 201 } else { 200 };
     match call.session.change_auth(change, password).await.map_err(refused)? {
         Reply::Role { role, is_created } => line(status(is_created), |json| write_role(json, role)),

@@ -9,6 +9,7 @@ use super::nodes::{self, Chunks};
 use super::paced;
 use super::request::Call;
 use super::response::{Refused, Served, chunked, key_error, of_cluster, refused_key, with_number};
+use crate::node::requests::{Kind, Subject};
 use crate::node::v2::Watch;
 use crate::runtime::{Either, Runtime, select};
 use crate::server::http::long_query::LongQuery;
@@ -25,6 +26,7 @@ struct Parameters {
 
 /// `key` is the rest of the path.
 pub(super) async fn serve<R: Runtime>(mut call: Call<R>, key: &[u8]) -> Served {
+    call.session.node().note_key(key);
     let method = call.allow("HEAD,GET,PUT,POST,DELETE")?;
     let served = dispatch(&mut call, method, key).await;
     of_cluster(&call.session, served)
@@ -41,9 +43,14 @@ async fn dispatch<R: Runtime>(call: &mut Call<R>, method: &str, key: &[u8]) -> S
         Some(LongQuery(query)) => query.as_deref().map_err(|error| refused_key((*error).into()))?,
         None => call.head.uri.query().unwrap_or_default().as_bytes(),
     };
+    call.session.node().note_received(query.len());
     form.add(query).map_err(|cause| key_error(210, cause, 0))?;
     let Parameters { read, write, watch, is_quorum, has_nodes } = parse::<R>(form, method, key)?;
     let session = &call.session;
+    // A directory is counted under its own prefix.
+    let slash: &[u8] = if read.is_recursive && !read.path.is_root() { b"/" } else { b"" };
+    let subject = Subject::new(&[read.path.as_bytes(), slash].concat(), &[]);
+    session.node().note_subject(subject.with("value_size", write.value.len() as i64), 0);
     let (response, index) = match (method, watch) {
         ("GET", Some(watch)) => follow(call, &read, watch).await?,
         ("GET" | "HEAD", _) => get(call, &read, is_quorum && method == "GET").await?,
@@ -126,9 +133,18 @@ async fn get<R: Runtime>(
 ) -> Result<(Response<Body>, u64), Refused> {
     let (listing, snapshot) = session.get(read, is_quorum).await.map_err(refused_key)?;
     let mut chunks = Chunks::new(listing, snapshot.clock, R::wall_time());
-    let response = match chunks.whole() {
+    let (whole, node) = (chunks.whole(), session.node().clone());
+    let note = move |chunks: &mut Chunks| {
+        let nodes = std::mem::take(&mut chunks.written_nodes);
+        node.note_scan(nodes.into(), nodes.into());
+    };
+    note(&mut chunks);
+    let response = match whole {
         Some(json) => paced::one::<R>(200, json, body.memory()),
-        None => chunked(session, chunks).map_err(|error| refused_key(error.into()))?,
+        None => {
+            let noted = std::iter::from_fn(move || chunks.next().inspect(|_| note(&mut chunks)));
+            chunked(session, noted).map_err(|error| refused_key(error.into()))?
+        }
     };
     Ok((response, snapshot.store.index()))
 }
@@ -139,6 +155,7 @@ async fn follow<R: Runtime>(
     read: &Read,
     watch: Watch,
 ) -> Result<(Response<Body>, u64), Refused> {
+    call.session.node().note_kind(Kind::Waiting);
     let (watcher, index) = call.session.watch(read, watch, call.body.memory()).await.map_err(refused_key)?;
     let events = stream::unfold((watcher, call.session.node().clone()), async |(mut watcher, node)| {
         let Either::First(Some(event)) = select(watcher.next(), node.stopping()).await else { return None };

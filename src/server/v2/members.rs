@@ -6,6 +6,7 @@ use tonic::body::Body;
 use super::json::Json;
 use super::request::{Call, field, strings};
 use super::response::{Refused, Served, json, message, of_cluster, plain, refused, text};
+use crate::insight::quoted_urls;
 use crate::runtime::Runtime;
 use crate::types::{Error, Member};
 
@@ -60,7 +61,9 @@ async fn peer_urls<R: Runtime>(call: &mut Call<R>) -> Result<Vec<String>, Refuse
     let (body, _charge) = call.read_json().await.map_err(refused)?;
     let body = body.map_err(|error| message(400, &error.to_string()))?;
     let urls = strings(field(&body, "peerURLs")).flatten().filter(|urls| !urls.is_empty());
-    urls.ok_or_else(|| message(400, "no valid URLs given"))
+    let urls = urls.ok_or_else(|| message(400, "no valid URLs given"))?;
+    call.session.node().note_content(format_args!("peerURLs:{}", quoted_urls(&urls)));
+    Ok(urls)
 }
 
 fn failed(error: Error) -> Refused {
@@ -73,6 +76,7 @@ fn failed(error: Error) -> Refused {
 }
 
 async fn add<R: Runtime>(call: &mut Call<R>) -> Served {
+    call.session.node().note_action("added member");
     let urls = peer_urls(call).await?;
     let (member, ..) =
         call.session.node().member_add(urls, false, call.session.context).await.map_err(failed)?;
@@ -86,6 +90,7 @@ async fn change<R: Runtime>(call: &mut Call<R>, method: &str, name: &str) -> Ser
     let unknown = |name: &str| message(404, &format!("No such member: {name}"));
     let id = u64::from_str_radix(name, 16).map_err(|_| unknown(name))?;
     let (node, context) = (call.session.node().clone(), call.session.context);
+    node.note_action(if method == "PUT" { "updated member" } else { "removed member" });
     let changed = match method {
         "PUT" => node.member_update(id, peer_urls(call).await?, context).await,
         _ => node.member_remove(id, context).await,

@@ -10,6 +10,7 @@ mod paced;
 mod request;
 mod response;
 mod stats;
+mod tracking;
 
 use http::{Method, Request, Response, header};
 use http_body::Body as _;
@@ -24,6 +25,12 @@ use crate::runtime::Runtime;
 
 /// Answers a request whose path begins with `/v2/`, on a member that serves the API.
 pub(super) async fn serve<R: Runtime>(node: &Node<R>, request: Request<RequestBody>) -> Response<Body> {
+    let tracked = tracking::begin(node, &request);
+    let response = route(tracked.node(), request).await;
+    tracking::respond(tracked, response)
+}
+
+async fn route<R: Runtime>(node: &Node<R>, request: Request<RequestBody>) -> Response<Body> {
     let (head, body) = request.into_parts();
     let context = RequestContext { connection: body.connection(), ..RequestContext::default() };
     let session = node.v2(credentials(&head.headers), context).expect("the member serves the v2 API");

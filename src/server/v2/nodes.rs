@@ -59,6 +59,8 @@ pub(super) struct Chunks {
     now: (u64, i64),
     /// Whether the last step has left a node, so that the next one to be left has entries.
     has_left: bool,
+    /// Since the caller has last reset it.
+    pub written_nodes: u32,
 }
 
 impl Chunks {
@@ -72,6 +74,7 @@ impl Chunks {
             json,
             now: (clock, i64::try_from(now.0).unwrap_or(0)),
             has_left: false,
+            written_nodes: 0,
         }
     }
 
@@ -106,6 +109,7 @@ impl Chunks {
             let has_left = std::mem::replace(&mut self.has_left, matches!(step, Step::Leave(..)));
             match step {
                 Step::Enter(path, node) => {
+                    self.written_nodes += 1;
                     let shown = self.shown(&node);
                     begin(&mut self.json, &path, &shown);
                     if matches!(self.steps.peek(), Some(Step::Enter(..))) {

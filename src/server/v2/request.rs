@@ -103,6 +103,7 @@ impl<R: Runtime> Call<R> {
                     None => return Poll::Ready(buffer.finish()),
                     Some(frame) => frame.map_err(|_| status(Error::Timeout))?.into_data().unwrap_or_default(),
                 };
+                self.session.node().note_received(data.len());
                 if buffer.bytes().len() + data.len() > max_bytes {
                     return Poll::Ready(Err(status(Error::RequestTooLarge)));
                 }

@@ -9,6 +9,7 @@ use http_body_util::StreamBody;
 use tonic::body::Body;
 
 use super::json::Json;
+use super::tracking::{Reason, Routine};
 
 use crate::node::v2::V2Session;
 use crate::runtime::{Runtime, yield_to_io};
@@ -118,7 +119,14 @@ pub(super) fn key_error(code: u16, cause: impl AsRef<[u8]>, index: u64) -> Refus
         }
         json.field("index").literal(index);
     });
-    with_number(json(status, body.line()), "x-etcd-index", index).into()
+    let response = with_number(json(status, body.line()), "x-etcd-index", index).into();
+    if matches!(status, 404 | 412) { marked(response, Routine) } else { marked(response, Reason(message)) }
+}
+
+/// Tells the request log the cause.
+pub(super) fn marked(mut response: Refused, cause: impl Clone + Send + Sync + 'static) -> Refused {
+    response.extensions_mut().insert(cause);
+    response
 }
 
 pub(super) fn refused_key(refusal: Refusal) -> Refused {
@@ -126,8 +134,8 @@ pub(super) fn refused_key(refusal: Refusal) -> Refused {
         Refusal::Key(error) => key_error(error.code as u16, error.cause, error.index),
         Refusal::Denied => key_error(110, "Insufficient credentials", 0),
         // Clients repeat a request that has failed with 300.
-        Refusal::Member(error @ Error::RequestTooLarge) => key_error(210, error.text(), 0),
-        Refusal::Member(error) => key_error(300, error.text(), 0),
+        Refusal::Member(error @ Error::RequestTooLarge) => marked(key_error(210, error.text(), 0), error),
+        Refusal::Member(error) => marked(key_error(300, error.text(), 0), error),
         Refusal::Unsupported => key_error(300, UNSUPPORTED, 0),
         Refusal::Auth(..) => unreachable!("a request for a key changes no user"),
     }
@@ -143,9 +151,9 @@ pub(super) fn refused(refusal: impl Into<Refusal>) -> Refused {
         Refusal::Auth(status, text) => message(status, &text),
         Refusal::Denied => message(401, "Insufficient credentials"),
         Refusal::Member(error @ (Error::RequestTooLarge | Error::PasswordTooLong)) => {
-            message(400, error.text())
+            marked(message(400, error.text()), error)
         }
-        Refusal::Member(error) => message(500, error.text()),
+        Refusal::Member(error) => marked(message(500, error.text()), error),
         Refusal::Unsupported => message(500, UNSUPPORTED),
         Refusal::Key(_) => unreachable!("only requests for keys have their errors"),
     }

@@ -2,7 +2,8 @@
 
 use super::json::Json;
 use super::request::Call;
-use super::response::{Refused, Served, json, message};
+use super::response::{Refused, Served, json, marked, message};
+use super::tracking::Routine;
 use crate::node::Node;
 use crate::node::v2::Statistics;
 use crate::runtime::{Role, Runtime};
@@ -49,7 +50,7 @@ fn duration(ms: i128) -> String {
 
 pub(super) fn leader<R: Runtime>(node: &Node<R>, statistics: Statistics) -> Result<Json, Refused> {
     if statistics.leader != Some(node.member_id()) {
-        return Err(message(403, "not current leader"));
+        return Err(marked(message(403, "not current leader"), Routine));
     }
     let followers = |json: &mut Json| {
         for (id, link) in &statistics.links {

@@ -45,7 +45,7 @@ impl Drop for Cluster {
 
 fn run(arguments: &[&str]) -> Result<String, String> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
-    runtime.block_on(super::run(&OsHost, arguments))
+    runtime.block_on(super::run(&OsHost, crate::cli::util::parser::given("recover", arguments)))
 }
 
 async fn put(node: &Node<TestRuntime>, value: &'static [u8]) {

@@ -18,7 +18,7 @@ pub use notify::notify_service_manager;
 pub use page_cache::{
     disable_copy_on_write, disable_read_ahead, drop_cache, max_write_bytes, populate, start_writeback,
 };
-pub use process::usage as process_usage;
+pub use process::{transferred_bytes, usage as process_usage};
 #[cfg(any(target_arch = "x86_64", target_arch = "aarch64"))]
 pub use profile::record as profile_cpu;
 pub use resolver::{resolver_file, resolver_settings};

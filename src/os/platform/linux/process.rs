@@ -24,6 +24,13 @@ pub fn usage() -> Option<ProcessUsage> {
     Some(ProcessUsage { open_files, max_open_files: open_file_limit(), ..usage })
 }
 
+/// The bytes that this process has read from files, and written to them.
+pub fn transferred_bytes() -> Option<(u64, u64)> {
+    let counts = fs::read_to_string("/proc/self/io").ok()?;
+    let count = |name| counts.lines().find_map(|line| line.strip_prefix(name))?.parse().ok();
+    count("rchar: ").zip(count("wchar: "))
+}
+
 /// The resident memory alone, which is cheaper to read.
 pub(super) fn resident_bytes() -> Option<u64> {
     let process = fs::read_to_string("/proc/self/stat").ok()?;

@@ -1,6 +1,7 @@
 //! etcdserverpb.KV. Most requests are for this service, so it does without tonic's generated server.
 
 mod range;
+mod subject;
 
 use std::future::{Future, ready};
 
@@ -12,6 +13,7 @@ use tonic::Status;
 use tonic::body::Body;
 use tonic::metadata::MetadataMap;
 
+use self::subject::{HasSubject, Outline};
 use crate::node::Node;
 use crate::node::api::{Header, RequestContext};
 use crate::node::sharing::account::Charge;
@@ -63,6 +65,9 @@ impl Call {
             "/etcdserverpb.KV/Compact" => Method::Compact,
             other => return Err(unknown_method(other)),
         };
+        if let Method::Compact = method {
+            node.note_action("compacted the history");
+        }
         let metadata = MetadataMap::from_headers(parts.headers);
         mutant!(LeaderAlwaysRequired if !node.has_leader() => return Err(status(Error::NoLeader)));
         let context = RequestContext {
@@ -94,46 +99,59 @@ pub fn call<R: Runtime>(
         let body = UnaryBody::new(call.body, &call.context);
         match call.method {
             Method::Range => {
-                let request = convert::range(body.read(&node).await?).map_err(status)?;
+                let request =
+                    convert::range(HasSubject::noted(body.read(&node).await?, &node)).map_err(status)?;
                 range::range(&node, request, call.context).await
             }
             Method::RangeStream => {
-                let request = convert::range(body.read(&node).await?).map_err(status)?;
+                let request =
+                    convert::range(HasSubject::noted(body.read(&node).await?, &node)).map_err(status)?;
                 // Rare and large: the other requests do not pay for its size.
                 Box::pin(range::range_stream(&node, request, call.context)).await
             }
             Method::Put => {
-                let request = convert::put(body.read(&node).await?).map_err(status)?;
+                let request =
+                    convert::put(HasSubject::noted(body.read(&node).await?, &node)).map_err(status)?;
                 let hold = hold_for(&node, call.context, request.prev_kv)?;
                 let (response, header) = node.put_unloaded(request, call.context).await.map_err(status)?;
                 put_response(&node, call.context, up_to(hold, &header), &header, response)
             }
             Method::DeleteRange => {
-                let request = convert::delete_range(body.read(&node).await?).map_err(status)?;
+                let request = convert::delete_range(HasSubject::noted(body.read(&node).await?, &node))
+                    .map_err(status)?;
                 let hold = hold_for(&node, call.context, request.prev_kv)?;
                 let (done, header) =
                     node.delete_range_unloaded(request, call.context).await.map_err(delete_status)?;
+                node.note_scan(done.deleted.unsigned_abs(), done.deleted);
                 let encoder = response_encoder::delete_range(&header, done);
                 write_response(&node, call.context, up_to(hold, &header), encoder)
             }
             Method::Txn => {
-                let (request, _charge) = decode_txn(&node, &memory, body.read_encoded(&node).await?)?;
+                let (request, outline, _charge) =
+                    decode_txn(&node, &memory, body.read_encoded(&node).await?)?;
                 let has_records = request.success.iter().chain(&request.failure).any(returns_records);
                 let hold = hold_for(&node, call.context, has_records)?;
                 let status = if request.has_puts() { status } else { delete_status };
                 let respond = if request.is_read_only() { chunked_response } else { write_response };
                 let (response, header) = node.txn_unloaded(request, call.context).await.map_err(status)?;
+                outline.note_response(&response, &node);
                 respond(&node, call.context, up_to(hold, &header), response_encoder::txn(&header, response))
             }
-            Method::Compact => {
-                let request = convert::compaction(body.read(&node).await?);
-                // Only writes have numbers for retries.
-                let context = RequestContext { client: None, ..call.context };
-                let header = node.compact(request, context).await.map_err(status)?;
-                Ok(unary_response(&convert::compaction_response(response_header(&header))))
-            }
+            Method::Compact => compact(&node, body, call.context).await,
         }
     }))
+}
+
+async fn compact<R: Runtime>(
+    node: &Node<R>,
+    body: UnaryBody,
+    context: RequestContext,
+) -> Result<Response<Body>, Status> {
+    let request = convert::compaction(body.read(node).await?);
+    node.note_content(format_args!("revision:{}", request.revision));
+    // Only writes have numbers for retries.
+    let header = node.compact(request, RequestContext { client: None, ..context }).await.map_err(status)?;
+    Ok(unary_response(&convert::compaction_response(response_header(&header))))
 }
 
 fn put_response<R: Runtime>(
@@ -160,12 +178,13 @@ fn decode_txn<R: Runtime>(
     node: &Node<R>,
     memory: &ClientMemory,
     message: Bytes,
-) -> Result<(TxnRequest, Charge), Status> {
+) -> Result<(TxnRequest, Outline, Charge), Status> {
     let max_ops = node.config().max_txn_ops;
     let charge = txn_size::decoded_bytes(&message, max_ops).and_then(|bytes| memory.reserve(bytes));
     let charge = charge.map_err(status)?;
     let request = Message::decode(message).map_err(malformed_message)?;
-    Ok((convert::txn(request, max_ops).map_err(status)?, charge))
+    let outline = Outline::noted(&request, node);
+    Ok((convert::txn(request, max_ops).map_err(status)?, outline, charge))
 }
 
 /// The hold for the response to a write. Refuses a numbered write whose response has records: the response that is kept

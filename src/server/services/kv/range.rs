@@ -36,6 +36,7 @@ pub async fn range<R: Runtime>(
             let [ResponseOp::Range(_, range)] = &txn.responses[..] else {
                 return Err(status(Error::Timeout));
             };
+            node.note_scan(0, range.count);
             return sized_response(node, context, &range_response(response_header(&header), range));
         }
     };
@@ -65,7 +66,15 @@ pub async fn range_stream<R: Runtime>(
     let target_bytes = node.config().max_request_bytes;
     let chunk = Chunk { max_records: FIRST_CHUNK_KEYS, ..Chunk::new() };
     let held_bytes = scan.held_bytes();
-    let chunks = Chunks { _hold: scan.hold(), scan: Some(scan), header, fields, target_bytes, chunk };
+    let chunks = Chunks {
+        node: node.clone(),
+        _hold: scan.hold(),
+        scan: Some(scan),
+        header,
+        fields,
+        target_bytes,
+        chunk,
+    };
     streaming_response(node, context, chunks, held_bytes)
 }
 
@@ -111,7 +120,8 @@ impl Chunk {
 }
 
 /// The messages of one stream.
-struct Chunks {
+struct Chunks<R: Runtime> {
+    node: Node<R>,
     /// The last chunk outlives the scan.
     _hold: Hold,
     /// None after the last chunk.
@@ -122,7 +132,7 @@ struct Chunks {
     chunk: Chunk,
 }
 
-impl MessageSource for Chunks {
+impl<R: Runtime> MessageSource for Chunks<R> {
     fn step(&mut self) -> SourceStep {
         let Some(scan) = &mut self.scan else { return SourceStep::End };
         let (chunk, fields, target_bytes) = (&mut self.chunk, self.fields, self.target_bytes);
@@ -142,6 +152,10 @@ impl MessageSource for Chunks {
         }
         let Chunk { records, bytes, .. } = std::mem::replace(chunk, Chunk::new());
         if end.is_some() {
+            // A sort has been counted already.
+            if let RangeScan::Walk { walk, .. } = scan {
+                self.node.note_scan(walk.examined(), walk.count());
+            }
             self.scan = None;
         }
         SourceStep::Message(response_encoder::chunk(records, bytes, fields, end))

@@ -10,6 +10,7 @@ use tonic::metadata::MetadataMap;
 
 use crate::node::Node;
 use crate::node::api::RequestContext;
+use crate::node::requests::Subject;
 use crate::runtime::Runtime;
 use crate::server::convert::response_header;
 use crate::server::grpc::chunked_body::sized_response;
@@ -63,6 +64,7 @@ async fn grant<R: Runtime>(
     request: pb::LeaseGrantRequest,
     context: RequestContext,
 ) -> Result<Response<Body>, Status> {
+    node.note_subject(Subject::default().with("TTL", request.ttl), 0);
     let (granted, header) = node.lease_grant(request.id, request.ttl, context).await.map_err(status)?;
     let (header, error) = (Some(response_header(&header)), String::new());
     Ok(unary_response(&pb::LeaseGrantResponse { header, id: granted.id, ttl: granted.ttl, error }))
@@ -73,6 +75,7 @@ async fn revoke<R: Runtime>(
     request: pb::LeaseRevokeRequest,
     context: RequestContext,
 ) -> Result<Response<Body>, Status> {
+    node.note_content(format_args!("ID:{:x}", request.id));
     let header = node.lease_revoke(request.id, context).await.map_err(delete_status)?;
     Ok(unary_response(&pb::LeaseRevokeResponse { header: Some(response_header(&header)) }))
 }
@@ -83,6 +86,7 @@ async fn time_to_live<R: Runtime>(
     context: RequestContext,
 ) -> Result<Response<Body>, Status> {
     let pb::LeaseTimeToLiveRequest { id, keys } = request;
+    node.note_content(format_args!("ID:{id:x}"));
     let (found, header) = node.lease_time_to_live(id, keys, context).await.map_err(status)?;
     let header = Some(response_header(&header));
     let response = match found {

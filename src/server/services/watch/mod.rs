@@ -41,7 +41,7 @@ use crate::server::grpc::stream_deadline::StreamDeadline;
 use crate::server::http::door::PrepaidJson;
 use crate::server::http::paid::{Paid, paid};
 use crate::server::http::request_body::RequestBody;
-use crate::types::Error;
+use crate::types::{Error, KeyRange};
 use memory::StreamMemory;
 use parts::Part;
 use response_writer::ResponseWriter;
@@ -241,6 +241,7 @@ impl<R: Runtime> WatchStream<R> {
     /// Gets all that the writer needs for `outputs`. `None` if they are sent in parts instead.
     async fn prepare(&mut self, outputs: &[WatchOutput]) -> Result<Option<Charge>, Status> {
         self.memory.note(outputs);
+        self.node.count_events(outputs);
         let Some(bytes) = self.memory.charge_for(outputs) else {
             self.parts = parts::split(outputs, self.node.header(0), fragment_bytes(&self.node), &self.memory);
             return Ok(None);
@@ -297,7 +298,7 @@ impl<R: Runtime> WatchStream<R> {
         match request.request_union {
             Some(RequestUnion::CreateRequest(create)) => match self.memory.admit(&create) {
                 true => self.session.create(convert::watch_create(create)).await,
-                false => self.session.refuse(),
+                false => self.session.refuse(&KeyRange::new(create.key, create.range_end)),
             },
             Some(RequestUnion::CancelRequest(cancel)) => self.session.cancel(cancel.watch_id),
             Some(RequestUnion::ProgressRequest(_)) => self.session.progress(),

@@ -70,6 +70,8 @@ fn cluster_and_maintenance() -> Vec<Case> {
         case("/etcdserverpb.Cluster/MemberPromote", (), Refused),
         case("/etcdserverpb.Maintenance/Alarm", (), Refused),
         case("/etcdserverpb.Maintenance/Status", (), Refused),
+        case("/etchedpb.Insight/Usage", (), Refused),
+        case("/etchedpb.Insight/Activity", (), Refused),
         case("/etcdserverpb.Maintenance/Defragment", (), Refused),
         case("/etcdserverpb.Maintenance/Hash", (), Refused),
         case("/etcdserverpb.Maintenance/HashKV", (), Refused),

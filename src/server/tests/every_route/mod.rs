@@ -1,7 +1,7 @@
 //! No route, on any transport, takes memory that it has not charged. The routes come from the protobuf descriptors and the
 //! gateway's table, and the allocator is the judge.
 
-mod clients;
+pub(super) mod clients;
 mod requests;
 
 use futures_util::future::join_all;

@@ -1,0 +1,101 @@
+//! Measures a data directory or a snapshot file, of Etched or of etcd. Large values stay on the disk.
+
+use std::path::Path;
+
+use super::output::Report;
+use crate::backup::{Content, Data, read_v2};
+use crate::bbolt::Source;
+use crate::cli::util::host::UtilHost;
+use crate::cli::util::survivors;
+use crate::embed::directories::MEMBER;
+use crate::import::{DATABASE, EtcdMember, ImportError, InputFile};
+use crate::insight::{Grouping, usage};
+use crate::node::{NodeConfig, Survivor};
+use crate::v2;
+
+/// etcd may change its files while they are read.
+const READ_ATTEMPTS: usize = 5;
+
+pub(super) async fn measure<H: UtilHost>(
+    host: &H,
+    path: &str,
+    grouping: &Grouping,
+) -> Result<Report, String> {
+    let member = Path::new(path).join(MEMBER);
+    if !host.is_dir(Path::new(path)) {
+        let file = InputFile::open(host, Path::new(path)).map_err(|error| {
+            format!(
+                "{error}; specify an endpoint, a data directory or a snapshot file, and keys with --prefix"
+            )
+        })?;
+        return measure_snapshot(host, &file, path, grouping);
+    }
+    let _progress = host.progress("reading the data directory", None);
+    if host.is_dir(&member.join("snap")) {
+        return measure_etcd(host, path, &member, grouping);
+    }
+    if [&member, Path::new(path)].iter().any(|folder| host.is_locked(&folder.join("LOCK"))) {
+        return Err(format!("{path} is in use; ask its member instead, with --endpoints"));
+    }
+    let survivor = Survivor::read::<H::Runtime>(&survivors::open(host, path)?)
+        .await
+        .map_err(|error| error.to_string())?;
+    Ok(Report {
+        source: path.to_owned(),
+        usage: usage(&survivor.view(), grouping),
+        file_bytes: None,
+        note: None,
+    })
+}
+
+pub(super) fn measure_snapshot<H: UtilHost>(
+    host: &H,
+    file: &InputFile<H::File>,
+    source: &str,
+    grouping: &Grouping,
+) -> Result<Report, String> {
+    let (data, _progress) = (Data::of(file), host.progress("reading the snapshot", Some(file.file_bytes())));
+    let content = Content::read_with_originals(&data, Some(file.values()))
+        .and_then(|(content, _)| Ok((content, read_v2(&data)?)))
+        .map_err(|error| format!("{source} is not an intact snapshot: {error}"))?;
+    report(source, content, data.file_bytes(), grouping)
+}
+
+fn measure_etcd(
+    host: &impl UtilHost,
+    path: &str,
+    member: &Path,
+    grouping: &Grouping,
+) -> Result<Report, String> {
+    let (snap, log) = (member.join("snap"), member.join("wal"));
+    let (database, mut note) = (snap.join(DATABASE), None);
+    let content = |etcd: EtcdMember| {
+        let config = NodeConfig { quota_bytes: -1, ..NodeConfig::new("du", Vec::new()) };
+        Ok::<_, String>((etcd.content(host, &config)?, etcd.v2()?.clone()))
+    };
+    let content = if host.is_locked(&database) {
+        let read = || content(EtcdMember::read_running(host, &snap, &log)?);
+        let read = (1..READ_ATTEMPTS).fold(read(), |result, _| result.or_else(|_| read()));
+        read.map_err(|error| format!("{error}; etcd is running, so try --endpoints instead"))?
+    } else {
+        content(match EtcdMember::read(host, &snap, &log) {
+            Err(ImportError::Log(error)) => {
+                note = Some(format!("The last writes may be missing: {error}"));
+                EtcdMember::read_database(host, &snap, &log)?
+            }
+            etcd => etcd?,
+        })?
+    };
+    Ok(Report { note, ..report(path, content, InputFile::open(host, &database)?.file_bytes(), grouping)? })
+}
+
+fn report(
+    source: &str,
+    (content, v2): (Content, v2::Store),
+    file_bytes: u64,
+    grouping: &Grouping,
+) -> Result<Report, String> {
+    let state = content.into_state(Vec::new()).map_err(|error| format!("{source} is corrupt: {error}"))?;
+    let usage = usage(&state.with_v2(v2).view(), grouping);
+    Ok(Report { source: source.to_owned(), usage, file_bytes: Some(file_bytes), note: None })
+}
