@@ -2,6 +2,7 @@
 
 mod activity;
 pub mod health;
+pub mod insight;
 pub mod metrics;
 mod page;
 mod truth;

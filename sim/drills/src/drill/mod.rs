@@ -167,7 +167,8 @@ fn api_exercises() -> Vec<Exercise> {
 
 fn startup_exercises() -> Vec<Exercise> {
     use startup::{
-        absences, discovery, embedded, joins, learners, logs, memory, restarts, salvage, settings, starts,
+        absences, discovery, embedded, insight, joins, learners, logs, memory, restarts, salvage, settings,
+        starts,
     };
     exercises! {
         "cluster:configuration": settings::command_lines, settings::recorded_files;
@@ -177,6 +178,7 @@ fn startup_exercises() -> Vec<Exercise> {
         "cluster:mistake-refused": starts::refusals, joins::mistakes, embedded::missing_features;
         "cluster:runbook": joins::late_flag, embedded::late_flag;
         "cluster:health": starts::notifications;
+        "cluster:insight": insight::incident;
         "cluster:graceful-stop": restarts::handover;
         "kv:retention": restarts::retention;
         "watch:reliable": restarts::short_snapshot;

@@ -5,11 +5,12 @@ use std::time::Duration;
 
 use etched::runtime::{Runtime, timeout};
 use etched_proto::etcdserverpb as pb;
+use etched_proto::etchedpb::{ActivityRequest, UsageResponse};
 use etched_proto::health::HealthCheckResponse;
 use etched_proto::health::health_check_response::ServingStatus;
 use http::{Request, Version};
 use prost::Message;
-use sim_check::monitoring::{Condition, Moment, Page, Truth, health, metrics};
+use sim_check::monitoring::{Condition, Moment, Page, Truth, health, insight, metrics};
 use sim_check::{Checked, Violation, violation};
 use sim_world::rng::RandomStream;
 use sim_world::{NodeId, SimRuntime, World};
@@ -33,6 +34,10 @@ pub enum Probe {
     },
     Status,
     Metrics,
+    Usage,
+    Activity {
+        window_ms: u32,
+    },
     /// A request to the gateway, with a certificate that names a user (etcd:A16).
     NamedGateway,
 }
@@ -66,11 +71,13 @@ pub async fn run(context: RunContext, node: NodeId, cluster: Cluster, rotates_ce
     while !context.is_over() {
         SimRuntime::sleep(Duration::from_millis(1 + monitor.random.below(400))).await;
         let Some(member) = monitor.random.pick(&context.members).copied() else { return };
-        let probe = match monitor.random.below(10) {
+        let probe = match monitor.random.below(12) {
             0 | 1 => Probe::Metrics,
             2 => Probe::Status,
             3 | 4 => Probe::Grpc { requires_leader: monitor.random.below(4) != 0 },
             5 if is_named => Probe::NamedGateway,
+            10 => Probe::Usage,
+            11 => Probe::Activity { window_ms: monitor.random.log_uniform(1, 600) as u32 },
             _ => monitor.draw_health_check(),
         };
         if let Some(Err(violation)) = timeout::<SimRuntime, _>(TIMEOUT, monitor.probe(member, &probe)).await {
@@ -104,7 +111,7 @@ impl Monitor {
 
     /// Sends a probe on a new connection, without a timeout. `None` if the connection fails.
     pub async fn probe(&mut self, member: NodeId, probe: &Probe) -> Result<Option<Reply>, Violation> {
-        let is_call = matches!(probe, Probe::Grpc { .. } | Probe::Status | Probe::NamedGateway);
+        let is_call = !matches!(probe, Probe::Http(_) | Probe::Metrics);
         let version = if is_call || self.random.below(4) == 0 { Version::HTTP_2 } else { Version::HTTP_11 };
         let is_serving = self.run.moment(member).process.is_serving;
         let address = if is_call || self.random.coin() {
@@ -159,6 +166,15 @@ impl Monitor {
                     violation!("cluster:health", "n{} refused Status: {}", truth.sent.node, status.message())
                 }
             },
+            Probe::Usage => {
+                let Some(open) = self.cluster.node(NodeId(truth.sent.node)) else { return Ok(()) };
+                let usage = message.and_then(|message| UsageResponse::decode(message).ok());
+                insight::check_access(truth, usage.as_ref().map(|_| ()).ok_or(status.message()))?;
+                usage.map_or(Ok(()), |usage| insight::check_usage(&open.inspect(), &usage))
+            }
+            Probe::Activity { .. } => {
+                insight::check_access(truth, message.map(|_| ()).ok_or(status.message()))
+            }
             Probe::NamedGateway => {
                 let (node, has_auth) = (truth.sent.node, truth.condition.has_auth);
                 if has_auth != (reply.status == 400 && reply.text().starts_with("CommonName")) {
@@ -218,6 +234,11 @@ impl Probe {
             Probe::Http(target) => plain::get(target),
             Probe::NamedGateway => plain::request("POST", "/v3/maintenance/status", &[], Body::empty()),
             Probe::Metrics => plain::get("/metrics"),
+            Probe::Usage => plain::grpc("/etchedpb.Insight/Usage", &[], empty),
+            &Probe::Activity { window_ms } => {
+                let request = plain::whole(framed(&ActivityRequest { window_ms, grouping: None }));
+                plain::grpc("/etchedpb.Insight/Activity", &[], request)
+            }
             Probe::Status => plain::grpc("/etcdserverpb.Maintenance/Status", &[], empty),
             Probe::Grpc { requires_leader } => plain::grpc(
                 "/grpc.health.v1.Health/Check",

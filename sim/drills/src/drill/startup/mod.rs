@@ -4,6 +4,7 @@
 pub mod absences;
 pub mod discovery;
 pub mod embedded;
+pub mod insight;
 pub mod joins;
 pub mod learners;
 pub mod logs;
