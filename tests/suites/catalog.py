@@ -53,6 +53,7 @@ RELEASE_FILES |= GO | KUBERNETES | {"podman and Compose": needs.containers, "llv
 SUITES = [
     Suite("page", 20, ["env SIMULATOR={sim} PICTURE={target}/page/failure.png tests/page/run"], {"a browser": needs.browser}),
     Suite("backups", 20, ["tests/backups/run {etched}"], {"MinIO": lambda: programs.conda("minio", "minio-server")}),
+    Suite("operator", 20, ["tests/operator/run {etched}"], ETCD),
     Suite("snapshots", 30, ["tests/snapshots/run {etched}"], ETCD),
     *also_with_threads(Suite("apiserver", 30, ["tests/kubernetes/apiserver {etched}"], KUBERNETES)),
     Suite("apiserver-distant", 30, ["tests/kubernetes/distant {etched}"], KUBERNETES),
