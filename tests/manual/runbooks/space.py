@@ -48,7 +48,7 @@ def put_large(client: Client, number: int) -> int:
 
 
 def check_nospace_alarm(lab: Lab, page: Page) -> None:
-    delete, compact, list_alarms = page.under("The NOSPACE alarm", 3)
+    measure, delete, compact, list_alarms = page.under("The NOSPACE alarm", 4)
     cluster.start([lab.a], QUOTA)
     # Up to 99%, because the alarm clears by itself below 95% of the quota.
     for number in range(9):
@@ -56,6 +56,7 @@ def check_nospace_alarm(lab: Lab, page: Page) -> None:
     lab.a.client.put("large/rest", TENTH_OF_QUOTA[:90_000])
     assert put_large(lab.a.client, 9) == RESOURCE_EXHAUSTED
     eventually("the alarm is listed", lambda: "NOSPACE" in lab.a.run(list_alarms).out)
+    assert " large/\n" in lab.a.run(measure).out
     lab.a.run(delete, PREFIX="large/")
     lab.a.run(compact)
     eventually("the alarm clears", lambda: not lab.a.run(list_alarms).out)
