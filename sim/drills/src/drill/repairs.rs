@@ -39,10 +39,34 @@ pub async fn backup(it: &mut Examiner) -> Checked {
 
 /// Fills the disk of a follower until that falls behind, and examines it from now on.
 pub async fn fill_disk(it: &mut Examiner, value_bytes: usize) -> Checked {
+    fill_disk_to(it, value_bytes, u64::MAX).await
+}
+
+/// The member still applies entries whenever the leader resends them, so a read that waited for them would succeed too.
+async fn expect_reads_at_leader(it: &mut Examiner) -> Checked {
+    let node = it.member();
+    let other = it.run.members.iter().copied().find(|other| *other != node).expect("a follower has a leader");
+    for _ in 0..5 {
+        it.use_member(other);
+        it.call("a put", Request::Put(put("x", 1)), "").await?;
+        let written = it.view()?.revision();
+        it.use_member(node);
+        it.call("a range", Request::Range(range("x")), "").await?;
+        if it.view()?.revision() < written {
+            return Ok(());
+        }
+    }
+    Err(it.failure("each read has waited for the member with the full disk".to_owned()))
+}
+
+async fn fill_disk_to(it: &mut Examiner, value_bytes: usize, max_capacity_bytes: u64) -> Checked {
     let (leader, node) = (it.use_follower()?, it.member());
     let disk = it.run.world.disk(node);
     it.set_healthy(node, false);
-    disk.set_faults(DiskFaults { capacity_bytes: Some(disk.used_bytes()), ..DiskFaults::default() });
+    disk.set_faults(DiskFaults {
+        capacity_bytes: Some(disk.used_bytes().min(max_capacity_bytes)),
+        ..DiskFaults::default()
+    });
     it.use_member(leader);
     let applied = |it: &Examiner, node| it.run.moment(node).process.applied;
     for _ in 0..400 {
@@ -62,8 +86,10 @@ pub async fn full_disk(it: &mut Examiner) -> Checked {
     let lease = 61;
     it.call("a grant", grant(lease, 600), "").await?;
     it.call("a put", Request::Put(PutRequest { lease, ..put("y", 1) }), "").await?;
-    fill_disk(it, it.shape.segment_bytes as usize / 40).await?;
+    // Something else takes the space that the member frees.
+    fill_disk_to(it, it.shape.segment_bytes as usize / 40, 0).await?;
     let node = it.member();
+    expect_reads_at_leader(it).await?;
     let both = RangeRequest { range_end: "z".into(), ..range("x") };
     for request in [
         RangeRequest { keys_only: true, ..both.clone() },
@@ -73,10 +99,7 @@ pub async fn full_disk(it: &mut Examiner) -> Checked {
     ] {
         it.call("a range with options", Request::Range(request), "").await?;
     }
-    // Any read that has waited for half of its timeout goes to the leader, too.
-    let began_ms = now_ms();
     it.call("a range", Request::Range(range("x")), "").await?;
-    it.expect_in("the ms of a range on a full disk", now_ms() - began_ms, ..500)?;
     it.call("a transaction that reads", Request::Txn(txn(vec![Op::RequestRange(range("x"))], vec![])), "")
         .await?;
     it.call("a serializable range", Request::Range(RangeRequest { serializable: true, ..range("x") }), "")
