@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind};
+use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 
@@ -177,6 +178,13 @@ impl ValueFile for OpenFile {
 
     fn read(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
         self.open()?.read_exact_at(offset, buffer)
+    }
+
+    fn read_ahead(&self, bytes: Range<u64>) {
+        // The read itself reports an error.
+        if let Ok(descriptor) = self.open() {
+            descriptor.read_ahead(bytes.start, bytes.end - bytes.start);
+        }
     }
 
     fn note_hit(&self) {

@@ -151,6 +151,7 @@ pub(super) fn verify_indexes(folder: &impl Disk, manifest: &Manifest) -> Result<
     for table in &manifest.tables {
         let name = Kind::Table.name(table.number);
         let file = open(&name, table.length)?;
+        table.blocks.iter().for_each(|it| file.read_ahead(it.offset + it.value_bytes, it.index_bytes));
         table.blocks.iter().try_for_each(|block| Named(&name, &file).read_index(block).map(drop))?;
     }
     for (kind, stored) in [(Kind::Leases, manifest.lease_file), (Kind::V2, manifest.v2_file)] {

@@ -303,6 +303,10 @@ impl BlockFile for OsBlockFile {
         platform::start_writeback(&self.0.raw, offset, length);
     }
 
+    fn read_ahead(&self, offset: u64, length: u64) {
+        platform::read_ahead(&self.0.raw, offset, length);
+    }
+
     fn drop_cache(&self) {
         platform::drop_cache(&self.0.raw);
     }

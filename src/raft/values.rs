@@ -18,7 +18,7 @@ use crate::codec::repair::{self, Found};
 use crate::metrics::Page;
 use crate::runtime::{Instant, Runtime, lock, timeout};
 use crate::state::View;
-use crate::types::{KeyValue, Reads, Revision, Unread, Value};
+use crate::types::{KeyValue, Reads, Revision, Unread, Value, read_ahead};
 
 /// Batches that are read at the same time. Each takes a thread.
 const MAX_READS: usize = 16;
@@ -165,8 +165,11 @@ impl<R: Runtime> Values<R> {
             cache.iter().filter(|_| record.fill(&loaded)).for_each(|cache| cache.admit(record));
             Ok(loaded)
         };
-        let read: Vec<Result<KeyValue, Unread>> =
-            self.blocking(move || records.iter().map(read_one).collect()).await;
+        let read_all = move || {
+            read_ahead(&records);
+            records.iter().map(read_one).collect()
+        };
+        let read: Vec<Result<KeyValue, Unread>> = self.blocking(read_all).await;
         if caching == Caching::Fill {
             sometimes!("a request waits for a value on the disk");
             self.activity.misses.add_size(read.len());

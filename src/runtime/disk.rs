@@ -55,6 +55,8 @@ pub trait BlockFile: std::fmt::Debug + Send + Sync + 'static {
     fn drop_cache(&self) {}
     /// Starts to write these bytes to the disk, so that the next sync is shorter. Makes nothing durable.
     fn start_writeback(&self, _offset: u64, _length: u64) {}
+    /// Starts to fetch these bytes from the disk, because they will be read soon.
+    fn read_ahead(&self, _offset: u64, _length: u64) {}
 }
 
 /// Whether an operation failed because the disk is full. If it was no sync, it may be repeated later.

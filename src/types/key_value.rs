@@ -4,11 +4,13 @@ mod extra;
 #[cfg(any(test, mutants))]
 mod inspect;
 mod large;
+mod read_ahead;
 mod values;
 
 #[cfg(any(test, mutants))]
 pub use inspect::set_inline_bytes;
 pub(crate) use large::{Place, RELEASED, Summary, Value, ValueFile};
+pub(crate) use read_ahead::read_ahead;
 pub(crate) use values::{Reads, Unread, is_unreadable};
 
 use std::borrow::Borrow;

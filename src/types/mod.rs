@@ -40,7 +40,9 @@ pub use key_set::KeySet;
 #[cfg(any(test, mutants))]
 pub use key_value::set_inline_bytes;
 pub use key_value::{ByKey, DAMAGED_RECORD, Event, KeyValue, KeyValueFields, Revision};
-pub(crate) use key_value::{Place, RELEASED, Reads, Summary, Unread, Value, ValueFile, is_unreadable};
+pub(crate) use key_value::{
+    Place, RELEASED, Reads, Summary, Unread, Value, ValueFile, is_unreadable, read_ahead,
+};
 pub use log::{LogEntry, LogPosition, Payload, Vote};
 pub use member::{ClusterVersion, Downgrade, DowngradeStep, Member, MemberChange};
 pub use records::{Alarm, AlarmCause, AlarmChange, AlarmKind, LeaseRecord, Outcome, RetryRecord};

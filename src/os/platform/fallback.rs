@@ -19,6 +19,8 @@ pub fn disable_copy_on_write(_: &RawFile) {}
 
 pub fn disable_read_ahead(_: &RawFile) {}
 
+pub fn read_ahead(_: &RawFile, _: u64, _: u64) {}
+
 pub fn start_writeback(_: &RawFile, _: u64, _: u64) {}
 
 pub fn drop_cache(_: &RawFile) {}

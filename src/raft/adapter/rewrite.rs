@@ -10,7 +10,7 @@ use crate::raft::values::{Caching, LoadError};
 use crate::runtime::channel::oneshot;
 use crate::runtime::{Instant, Runtime, select};
 use crate::state::View;
-use crate::types::{KeyValue, Reads, Revision};
+use crate::types::{KeyValue, Reads, Revision, read_ahead};
 use crate::wal::Wal;
 
 /// Bytes that are copied in one step. Each waits for a turn of the member's thread, which takes long under load.
@@ -146,7 +146,13 @@ fn copy_step<R: Runtime>(
     /// The records that are left to the caller are in memory together.
     const UNREAD_PART: usize = 8;
     let (mut bytes, mut unread, last) = (0, Vec::new(), *rewrite.revisions.end());
-    for record in view.physical_records_from(from).take_while(|record| record.revision() <= last) {
+    let records = || view.physical_records_from(from).take_while(|record| record.revision() <= last);
+    let mut announced = 0;
+    read_ahead(records().take_while(|record| {
+        announced += RECORD_BYTES + record.data_bytes();
+        announced <= STEP_BYTES
+    }));
+    for record in records() {
         if bytes >= STEP_BYTES || bytes > 0 && buggify!("short step of a rewrite") {
             return Ok((rewrite, Some(record.revision()), unread));
         }

@@ -4,7 +4,7 @@
 //! moves. After compaction has removed the record, only a hold (`types/hold`) keeps the value.
 
 use std::io;
-use std::ops::Deref;
+use std::ops::{Deref, Range};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use crate::types::Digest;
@@ -49,6 +49,8 @@ pub(crate) trait ValueFile: Send + Sync {
     fn path(&self) -> &str;
     /// Fills `buffer` from `offset`. Blocks. Errors: [`RELEASED`] if the file was given up.
     fn read(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()>;
+    /// These bytes will be read soon. Blocks, but does not wait for them.
+    fn read_ahead(&self, _bytes: Range<u64>) {}
     /// One of its values was found in the cache.
     fn note_hit(&self) {}
     /// One of its values is corrupt, and there is a good copy.

@@ -1,5 +1,6 @@
 //! Hints to the page cache and the file system. A hint that fails only costs time.
 
+use std::num::NonZeroU64;
 use std::ops::Range;
 use std::os::fd::AsRawFd;
 
@@ -18,6 +19,14 @@ pub fn max_write_bytes() -> usize {
 /// Read-ahead creates large folios too.
 pub fn disable_read_ahead(file: &RawFile) {
     let _ = fadvise(file, 0, None, Advice::Random);
+}
+
+/// Does not wait, so the disk can work on many ranges at once.
+pub fn read_ahead(file: &RawFile, offset: u64, length: u64) {
+    // No length would mean the rest of the file.
+    if let Some(length) = NonZeroU64::new(length) {
+        let _ = fadvise(file, offset, Some(length), Advice::WillNeed);
+    }
 }
 
 /// Makes the next reads go to the disk.
