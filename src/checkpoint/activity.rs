@@ -1,6 +1,6 @@
 //! What the checkpoint reports of itself to other tasks and to metrics.
 
-use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 
 use super::garbage::Garbage;
 use crate::metrics::{Counter, Histogram, Page};
@@ -13,6 +13,8 @@ pub(crate) struct Activity {
     /// Notified when a corrupt value gives reason to verify all files now.
     pub scrub_due: Notify,
     pub garbage: Garbage,
+    /// Whether entries will soon have to wait for the running save, which then syncs less often.
+    pub is_save_urgent: AtomicBool,
     /// The main revision of the last save.
     pub(super) saved_revision: AtomicI64,
     pub(super) tables: AtomicU64,
@@ -38,6 +40,7 @@ impl Default for Activity {
             rewrite_due: Notify::new(),
             scrub_due: Notify::new(),
             garbage: Garbage::default(),
+            is_save_urgent: AtomicBool::new(false),
             saved_revision: AtomicI64::new(0),
             tables: AtomicU64::new(0),
             reserved_bytes: AtomicU64::new(0),

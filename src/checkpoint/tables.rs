@@ -405,7 +405,7 @@ fn append<R: Runtime>(
             && table.blocks.len() < knob!(MAX_APPENDED_BLOCKS, 3)
             && !table.claim.open.is_damaged()
     };
-    let mut writer = TableWriter::new(folder.clone(), layout.tables.pop_if(continues), step_bytes);
+    let mut writer = TableWriter::new(folder.clone(), layout.tables.pop_if(continues), step_bytes).for_save();
     let from = Revision { main: layout.revision + 1, sub: 0 };
     for record in view.physical_records_from(from) {
         mutant!(LargeTxnSavedInPart if record.revision().main == from.main && record.revision().sub > 0 => continue);

@@ -21,7 +21,7 @@ const MIN_BLOCK_BYTES: u64 = 256;
 /// Bytes that are collected for one write.
 const BUFFER_BYTES: usize = 256 * 1024;
 
-/// Bytes between two syncs, while the member is mostly idle and while it is busy. A sync of the log waits for what the
+/// Bytes between two syncs, while there is time and while there is none. A sync of the log waits for what the
 /// same disk has received before it, so that must be little.
 pub(super) const SMALL_STEP_BYTES: u64 = 1 << 20;
 pub(super) const LARGE_STEP_BYTES: u64 = 8 << 20;
@@ -50,6 +50,8 @@ pub(super) struct TableWriter<R: Runtime> {
     buffer: Vec<u8>,
     unsynced_bytes: u64,
     step_bytes: u64,
+    /// Whether this is a save, which takes large steps once it has become urgent.
+    is_save: bool,
     last: Option<Revision>,
     /// The large values of the finished blocks. They can be read, but may not be durable yet.
     pub placed: Vec<(KeyValue, Place)>,
@@ -70,9 +72,15 @@ impl<R: Runtime> TableWriter<R> {
             buffer,
             unsynced_bytes,
             step_bytes,
+            is_save: false,
             last,
             placed,
         }
+    }
+
+    /// The writer for a save.
+    pub fn for_save(self) -> Self {
+        TableWriter { is_save: true, ..self }
     }
 
     /// The tables that are complete and synced.
@@ -140,6 +148,9 @@ impl<R: Runtime> TableWriter<R> {
             Some(file) => file,
             none => none.insert(open.descriptor()?),
         };
+        if self.is_save && self.folder.activity.is_save_urgent.load(Ordering::Relaxed) {
+            self.step_bytes = self.step_bytes.max(LARGE_STEP_BYTES);
+        }
         if self.unsynced_bytes >= self.step_bytes {
             open.sync(file)?;
             self.unsynced_bytes = 0;

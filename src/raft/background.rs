@@ -10,7 +10,7 @@ use openraft::async_runtime::watch::WatchReceiver;
 use super::RaftMember;
 use super::adapter::type_config::Membership;
 use super::leadership::role;
-use crate::runtime::{Either, Observation, Runtime, select, timeout};
+use crate::runtime::{Either, Observation, Runtime, select, timeout, yield_to_io};
 use crate::types::Member;
 
 /// Maximum time between two looks at the log.
@@ -19,6 +19,10 @@ const PURGE_INTERVAL: Duration = Duration::from_secs(30);
 const MAX_KEPT_BYTES: u64 = 1024 * 1024 * 1024;
 /// Time until openraft is asked again for a snapshot. It ignores that while it builds another one.
 const SNAPSHOT_RETRY: Duration = Duration::from_secs(1);
+
+/// Records of a step of the removal that are examined before other tasks run. In a large store each one takes about ten
+/// microseconds, because the records that it makes dead are scattered over the history.
+const REMOVAL_SLICE: usize = 128;
 
 /// The pace at which compacted records are removed.
 #[derive(Clone, Copy, Debug)]
@@ -105,13 +109,25 @@ impl<R: Runtime> RaftMember<R> {
     pub async fn remove_compacted(self: Arc<Self>, pace: RemovalPace) {
         loop {
             let began = self.replica.lock().is_removing.then(R::now);
-            while self.replica.remove_compacted(pace.batch) {
+            while self.remove_in_slices(pace.batch).await {
                 R::sleep(pace.pause).await;
             }
             began.into_iter().for_each(|began| self.replica.count_compaction(R::now() - began));
             self.replica.removal_due.notified().await;
             mutant!(RemovalStops => return);
         }
+    }
+
+    /// Examines `records` records. Returns whether there are more.
+    async fn remove_in_slices(&self, mut records: usize) -> bool {
+        while records > REMOVAL_SLICE {
+            if !self.replica.remove_compacted(REMOVAL_SLICE) {
+                return false;
+            }
+            records -= REMOVAL_SLICE;
+            yield_to_io::<R>().await;
+        }
+        self.replica.remove_compacted(records)
     }
 
     /// Reports each change of role, term, leader or membership. Crashes the member if openraft ends

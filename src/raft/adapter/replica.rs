@@ -63,7 +63,7 @@ pub trait ApplySink: Send + Sync + 'static {
     fn executed(&self, _command: &Command, _applied: &Applied) {}
     /// The state's digest after the log entry at `index`, where all members note theirs.
     fn noted(&self, _index: u64, _digest: Digest) {}
-    /// A committed lease tick or grant will have this response. Its batch follows after a large delete.
+    /// A committed command will have this response. Its batch follows after a large delete.
     #[doc(hidden)]
     fn previewed(&self, _entry: AppliedEntry) {}
     /// A batch was applied; `view` is the state after it.
@@ -170,6 +170,8 @@ pub struct Replica<R: Runtime> {
     pub(super) save_progress: Notify,
     /// Whether the last save was refused, as by a full disk.
     pub is_save_postponed: AtomicBool,
+    /// Whether the last save was slow or became urgent, so that the next one has no time for small steps.
+    pub(super) are_saves_behind: AtomicBool,
     /// The payload that may stay unsaved because checkpoints are slow, or 0.
     pub(super) slow_disk_bytes: AtomicU64,
     /// Notified when compaction left records to remove.
@@ -238,6 +240,7 @@ impl<R: Runtime> Replica<R> {
             checkpoint_due: Notify::new(),
             checkpoint_requested: Notify::new(),
             save_progress: Notify::new(),
+            are_saves_behind: AtomicBool::new(true),
             slow_disk_bytes: AtomicU64::new(0),
             is_save_postponed: AtomicBool::new(false),
             removal_due: Notify::new(),
@@ -366,6 +369,9 @@ impl<R: Runtime> Replica<R> {
             || replica.bytes_since_checkpoint >= self.unsaved_limit();
         if is_full || !self.has_saved_level(replica) {
             self.checkpoint_due.notify_one();
+        }
+        if replica.bytes_since_checkpoint >= self.unsaved_limit() / 2 {
+            self.activity.is_save_urgent.store(true, Ordering::Relaxed);
         }
         if replica.is_removing {
             self.removal_due.notify_one();

@@ -8,6 +8,7 @@ use super::replica::{Replica, ReplicaState};
 use super::type_config;
 use crate::checkpoint::CheckpointError;
 use crate::runtime::{Either, Runtime, select};
+use crate::types::LogPosition;
 
 /// Maximum time between checkpoints while the state changes.
 const INTERVAL: Duration = Duration::from_secs(30);
@@ -53,12 +54,14 @@ impl<R: Runtime> Replica<R> {
             let requests = std::mem::take(&mut replica.checkpoint_requests);
             (replica.state.view(), replica.applied, replica.snapshot_meta(), changes, unsaved, requests)
         };
+        self.activity.is_save_urgent.store(false, Ordering::Relaxed);
         self.save_progress.notify_one();
         let (began, mut saved) = (R::now(), Ok(()));
         if let Some(position) = applied {
-            let is_busy = unsaved.1 >= self.unsaved_limit();
-            // Entries wait for busy saves, so a series of slow ones would be a slow disk that no check knows of.
-            if buggify!("slow checkpoint") && !is_busy {
+            let is_full = unsaved.1 >= self.unsaved_limit();
+            let is_busy = is_full && self.are_saves_behind.load(Ordering::Relaxed);
+            // Entries wait for full saves, so a series of slow ones would be a slow disk that no check knows of.
+            if buggify!("slow checkpoint") && !is_full {
                 R::sleep(Duration::from_millis(300)).await;
             }
             let membership = type_config::encode_stored(&meta.last_membership);
@@ -72,12 +75,7 @@ impl<R: Runtime> Replica<R> {
                 checkpoint.adjust_reserve(false).await;
             }
         }
-        if R::now() - began < LONG_WAIT {
-            self.slow_disk_bytes.store(0, Ordering::Relaxed);
-        }
-        if R::now() - began > SLOW_SAVE {
-            tracing::warn!(index = applied.map(|at| at.index), "a checkpoint is taking longer than usual");
-        }
+        self.note_save_time(R::now() - began, applied);
         match &saved {
             Ok(()) => {
                 // Before the log is purged, which makes the older copies useless.
@@ -100,6 +98,17 @@ impl<R: Runtime> Replica<R> {
         self.save_progress.notify_one();
         requests.into_iter().for_each(|waiting| _ = waiting.send(saved.is_ok()));
         saved.is_ok()
+    }
+
+    fn note_save_time(&self, took: Duration, applied: Option<LogPosition>) {
+        let is_behind = took >= LONG_WAIT || self.activity.is_save_urgent.load(Ordering::Relaxed);
+        self.are_saves_behind.store(is_behind, Ordering::Relaxed);
+        if took < LONG_WAIT {
+            self.slow_disk_bytes.store(0, Ordering::Relaxed);
+        }
+        if took > SLOW_SAVE {
+            tracing::warn!(index = applied.map(|at| at.index), "a checkpoint is taking longer than usual");
+        }
     }
 
     /// The payload bytes at which a checkpoint is due.
