@@ -60,13 +60,13 @@ impl Store {
         }
         let size = Size::new(compact_revision);
         let mut store = Store { revision, compact_revision, size, ..Store::default() };
-        let mut all = Vec::new();
+        let mut superseded = Vec::new();
         let mut last = Revision::default();
         for record in records {
             store.check_next(last, &record)?;
             last = record.revision();
-            all.push(sort::with_prefix(record.clone()));
             let previous = record.previous().and_then(|previous| store.history.get(previous));
+            superseded.extend(previous.filter(|it| it.key() == record.key()).map(KeyValue::revision));
             store.size.add(&record, previous.filter(|previous| !previous.is_tombstone()));
             store.history.push(record);
         }
@@ -75,7 +75,7 @@ impl Store {
             let first_missing = store.first_complete().max(last.main + 1);
             return Err(BadHistory::Gap(Revision { main: first_missing, sub: 0 }));
         }
-        store.build_index(all, live);
+        store.build_index(superseded, live);
         mutant!(RevisionBackAfterCompaction => super::mutants::lose_revision(&mut store));
         store.counts = Counts::of(&store.index, &store.history, compact_revision, store.revision);
         Ok(store)
@@ -110,10 +110,16 @@ impl Store {
     }
 
     /// Inserts the newest record of each key in key order. Sorting first is several times faster than
-    /// inserting in revision order.
-    fn build_index(&mut self, all: Vec<sort::Prefixed>, mut live: impl FnMut(&KeyValue)) {
+    /// inserting in revision order. The `superseded` records have a newer one, and need not be sorted.
+    fn build_index(&mut self, mut superseded: Vec<Revision>, mut live: impl FnMut(&KeyValue)) {
+        superseded.sort_unstable();
+        superseded.dedup();
+        let mut superseded = superseded.into_iter().peekable();
+        let may_be_newest = |record: &&KeyValue| superseded.next_if_eq(&record.revision()).is_none();
+        let candidates = self.history.from(Revision::default()).filter(may_be_newest);
+        let candidates = candidates.cloned().map(sort::with_prefix).collect();
         let mut index = Index::default();
-        for record in sort::newest_by_key(all) {
+        for record in sort::newest_by_key(candidates) {
             mutant!(TombstoneNotRestored => if record.is_tombstone() { continue });
             if !record.is_tombstone() {
                 live(&record);

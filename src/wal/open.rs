@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::io::ErrorKind::StorageFull;
 use std::sync::Arc;
 
-use crate::codec::log::SegmentImage;
 use crate::codec::log::sector::{SECTOR_BYTES, capacity, file_range, offset_in_sector, stamped};
+use crate::codec::log::{SegmentImage, batch_at};
 use crate::runtime::{Disk, File, OpenMode, Runtime};
 
 use super::log_state::{LogState, next_index};
@@ -19,6 +19,9 @@ use super::writer::{ActiveSegment, Writer};
 use super::{Recovered, WalError, WalOptions};
 
 type FileOf<R> = <<R as Runtime>::Disk as Disk>::File;
+
+/// Bytes of a segment that are read at a time.
+const PIECE_BYTES: usize = 1 << 20;
 
 /// Recovers the log below `root`. On return the new incarnation is durable.
 pub(super) async fn open<R: Runtime>(
@@ -101,13 +104,29 @@ pub(super) async fn load<R: Runtime>(
     disk: &R::Disk,
     name: &str,
 ) -> Result<(FileOf<R>, SegmentImage), WalError> {
+    load_unless::<R>(disk, name, |_| false).await
+}
+
+/// The same, but only the first piece if that `suffices`.
+async fn load_unless<R: Runtime>(
+    disk: &R::Disk,
+    name: &str,
+    suffices: impl FnOnce(&SegmentImage) -> bool,
+) -> Result<(FileOf<R>, SegmentImage), WalError> {
     let failed = |error| WalError::io(name, error);
     let file = disk.open(name, OpenMode::Write).await.map_err(failed)?;
-    let length = file.len().await.map_err(failed)?;
+    let length = usize::try_from(file.len().await.map_err(failed)?).unwrap_or(usize::MAX);
     // The allocator does not reuse the memory of the last segment at once.
     R::release_memory();
-    let bytes = file.read_at(0, usize::try_from(length).unwrap_or(usize::MAX)).await.map_err(failed)?;
-    Ok((file, SegmentImage::new(bytes)))
+    let read = |offset: usize| file.read_at(offset as u64, PIECE_BYTES.min(length - offset));
+    let mut image = SegmentImage::new(read(0).await.map_err(failed)?);
+    if length > PIECE_BYTES && !suffices(&image) {
+        image.bytes.reserve_exact(length - image.bytes.len());
+        for offset in (PIECE_BYTES..length).step_by(PIECE_BYTES) {
+            image.append(read(offset).await.map_err(failed)?);
+        }
+    }
+    Ok((file, image))
 }
 
 /// The segments on disk, by generation.
@@ -126,7 +145,8 @@ pub(super) async fn newest_run<R: Runtime>(
 ) -> Result<SegmentRun, WalError> {
     let mut unstarted = None;
     if let Some((newest, older)) = segments.split_last() {
-        let (_, image) = load::<R>(disk, &segment_name(*newest)).await?;
+        let has_batch = |image: &SegmentImage| batch_at(*newest, &image.bytes, 0).is_ok();
+        let (_, image) = load_unless::<R>(disk, &segment_name(*newest), has_batch).await?;
         let follows = *newest == older.last().map_or(FIRST_GENERATION, |last| last + 1);
         if follows && !is_started(*newest, &image) {
             // A crash interrupted its creation, so it holds nothing that was acknowledged.

@@ -7,7 +7,7 @@ use super::log_state::{LogState, next_index};
 use super::open::load;
 use super::segment::{DIRECTORY, list, segment_name};
 use super::{WalError, newest_segment};
-use crate::codec::log::sector::{SECTOR_BYTES, file_bytes, stamped};
+use crate::codec::log::sector::{SECTOR_BYTES, SECTOR_DATA_BYTES, file_bytes, stamped};
 use crate::codec::log::{
     BatchBuilder, EntryRef, Record, Remainder, SegmentImage, SegmentStart, next_batch, remainder,
 };
@@ -92,7 +92,9 @@ impl Remains {
         }
         let is_end = match remainder(generation, image, end) {
             // A cut through the unused part of the file loses nothing.
-            Remainder::Nothing => !is_shortened || end as usize + 2 * SECTOR_BYTES <= image.bytes.len(),
+            Remainder::Nothing => {
+                !is_shortened || end as usize + 2 * SECTOR_BYTES <= image.stamps.len() * SECTOR_DATA_BYTES
+            }
             Remainder::Torn => !is_shortened,
             Remainder::Damaged => false,
         };

@@ -31,7 +31,7 @@ pub enum Stamp {
 /// A segment file as log bytes and stamps.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SegmentImage {
-    /// The log bytes.
+    /// The log bytes. They may end early if only zeros follow.
     pub bytes: Vec<u8>,
     /// The stamp of each sector.
     pub stamps: Vec<Stamp>,
@@ -60,6 +60,22 @@ impl SegmentImage {
         }
         file.truncate(sectors * SECTOR_DATA_BYTES);
         SegmentImage { bytes: file, stamps }
+    }
+
+    /// Adds the next piece of the file, behind whole sectors. The unused end of a segment takes no memory.
+    pub(crate) fn append(&mut self, piece: Vec<u8>) {
+        static ZEROS: [u8; 4096] = [0; 4096];
+        // The unwritten sector stays, so that the head of a batch can be read wherever the last one ends.
+        if self.stamps.last() == Some(&Stamp::Unwritten)
+            && piece.chunks(ZEROS.len()).all(|part| *part == ZEROS[..part.len()])
+        {
+            self.stamps.resize(self.stamps.len() + piece.len() / SECTOR_BYTES, Stamp::Unwritten);
+            return;
+        }
+        let piece = SegmentImage::new(piece);
+        self.bytes.resize(self.stamps.len() * SECTOR_DATA_BYTES, 0);
+        self.bytes.extend_from_slice(&piece.bytes);
+        self.stamps.extend_from_slice(&piece.stamps);
     }
 
     /// Whether `range` was completely written for the segment of `generation`.
@@ -189,6 +205,26 @@ mod tests {
             let padding = vec![0; end.next_multiple_of(SECTOR_DATA_BYTES) - end];
             assert_eq!(image.bytes, [&data[..end], &padding].concat(), "{begun}, {end}");
             assert_eq!(image.stamps, vec![Stamp::Written(7); end.div_ceil(SECTOR_DATA_BYTES)]);
+        }
+    }
+
+    #[test]
+    fn an_image_in_pieces_lacks_only_trailing_zeros() {
+        const PIECE_BYTES: usize = 2 * SECTOR_BYTES;
+        // Each of five pieces is unwritten, half written, or written.
+        for shape in 0..3_usize.pow(5) {
+            let piece = |at: u32| {
+                let mut piece = stamped(7, &vec![1; shape / 3_usize.pow(at) % 3 * SECTOR_DATA_BYTES]);
+                piece.resize(PIECE_BYTES, 0);
+                piece
+            };
+            let (whole, mut image) =
+                (SegmentImage::new((0..5).flat_map(piece).collect()), SegmentImage::new(piece(0)));
+            (1..5).for_each(|at| image.append(piece(at)));
+            let written = whole.stamps.iter().rposition(|stamp| *stamp != Stamp::Unwritten);
+            let kept = written.map_or(1, |last| last + 2).next_multiple_of(2).min(whole.stamps.len());
+            assert_eq!(image.stamps, whole.stamps, "{shape}");
+            assert_eq!(image.bytes, whole.bytes[..kept * SECTOR_DATA_BYTES], "{shape}");
         }
     }
 
