@@ -4,6 +4,9 @@
 //! port refuses new ones. The followers then ask for pre-votes in turn. Each answers by what it sees itself, so a leader
 //! that reaches a majority stays. openraft's timers remain for the case that nobody wins.
 //!
+//! A member that has just started has no connection whose end it could notice. It asks the leader that it followed last,
+//! so a cluster whose members all start again waits for no timeout.
+//!
 //! This decides only when an election begins. Reads and leases do not rely on it.
 
 use std::collections::BTreeSet;
@@ -11,7 +14,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::StreamExt;
-use futures_util::future::join;
+use futures_util::future::{join, join3};
 use futures_util::stream::FuturesUnordered;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::raft::TransferLeaderRequest;
@@ -28,14 +31,23 @@ const TURNS_PER_HEARTBEAT: u32 = 5;
 /// How often a port is dialled, and a voter asked. Another follower may notice the failure a moment later.
 const ATTEMPTS: u32 = 3;
 
+/// How this member has learned that its leader is gone.
+#[derive(Clone, Copy)]
+enum Evidence {
+    /// The leader's port refuses connections. That holds until the leader connects to this member.
+    Refusal,
+    /// At this member's start, the leader was down or had restarted too. That holds until a leader is heard.
+    Start,
+}
+
 /// What this member knows of its leader's failure.
 pub(super) struct Failover {
     /// Time between the campaigns of two followers.
     turn: Duration,
     /// Term and arrival of the newest leader's last append.
     heard: Mutex<(u64, Instant)>,
-    /// The leader, while its port is known to refuse connections.
-    gone: Mutex<Option<Leader>>,
+    /// The leader, while it is known to be gone.
+    gone: Mutex<Option<(Leader, Evidence)>>,
     /// When this member last granted a pre-vote to one whose turn comes earlier.
     deferred: Mutex<Option<Instant>>,
 }
@@ -55,6 +67,11 @@ impl Failover {
     pub fn last_heard(&self) -> Instant {
         lock(&self.heard).1
     }
+
+    /// Whether any leader was heard since the start.
+    fn has_heard(&self) -> bool {
+        lock(&self.heard).0 > 0
+    }
 }
 
 impl<R: Runtime> RaftMember<R> {
@@ -62,7 +79,11 @@ impl<R: Runtime> RaftMember<R> {
     pub async fn watch_leaders(self: Arc<Self>) {
         loop {
             let leader = self.leadership.followed().await;
-            let watch = join(self.replace_when_gone(leader), self.replace_when_silent(leader));
+            let watch = join3(
+                self.replace_at_start(leader),
+                self.replace_when_gone(leader),
+                self.replace_when_silent(leader),
+            );
             select(self.leadership.replaced(leader), watch).await;
             *lock(&self.failover.gone) = None;
         }
@@ -71,7 +92,10 @@ impl<R: Runtime> RaftMember<R> {
     /// Whether `vote` is for a leader that this member has found gone. Its lease does not count then.
     pub fn is_for_gone_leader(&self, vote: Vote) -> bool {
         let gone = *lock(&self.failover.gone);
-        gone.is_some_and(|leader| vote == leader.vote() && !self.peers.is_called_by(leader.id))
+        gone.filter(|(leader, _)| vote == leader.vote()).is_some_and(|(leader, evidence)| match evidence {
+            Evidence::Refusal => !self.peers.is_called_by(leader.id),
+            Evidence::Start => !self.failover.has_heard(),
+        })
     }
 
     /// Notes that this member has granted a pre-vote. If two have granted each other's, only one campaigns.
@@ -79,6 +103,30 @@ impl<R: Runtime> RaftMember<R> {
         if candidate < self.local.member_id {
             *lock(&self.failover.deferred) = Some(R::now());
         }
+    }
+
+    async fn replace_at_start(&self, leader: Leader) {
+        let has_ended = timeout::<R, _>(self.leadership.election_timeout, self.has_ended_unheard(leader));
+        if has_ended.await == Some(true) {
+            sometimes!("a member finds its last leader gone when it starts");
+            *lock(&self.failover.gone) = Some((leader, Evidence::Start));
+            self.campaign(leader, || !self.failover.has_heard()).await;
+        }
+    }
+
+    /// Whether the process that was `leader` has ended. False as soon as a leader is heard.
+    async fn has_ended_unheard(&self, leader: Leader) -> bool {
+        while !self.failover.has_heard() {
+            if let Some((vote, _)) = self.ask_for_pre_vote(leader.id, leader.term + 1).await {
+                // A leader that has restarted keeps its term, but no longer counts its vote as won.
+                return vote == Vote { committed: false, ..leader.vote() };
+            }
+            if !self.peers.is_called_by(leader.id) && self.peers.is_refused_by(leader.id).await {
+                return true;
+            }
+            R::sleep(self.failover.turn).await;
+        }
+        false
     }
 
     async fn replace_when_gone(&self, leader: Leader) {
@@ -91,7 +139,7 @@ impl<R: Runtime> RaftMember<R> {
             }
             sometimes!("a follower finds its leader gone");
             tracing::info!(leader = format!("{:x}", leader.id), "the leader refuses connections");
-            *lock(&self.failover.gone) = Some(leader);
+            *lock(&self.failover.gone) = Some((leader, Evidence::Refusal));
             // The other followers need this member's answers, even if its own campaign has ended.
             let campaign = self.campaign(leader, || self.is_for_gone_leader(leader.vote()));
             join(campaign, R::sleep(self.campaign_time())).await;
@@ -187,12 +235,17 @@ impl<R: Runtime> RaftMember<R> {
     }
 
     async fn would_vote(&self, voter: u64, term: u64) -> bool {
-        if self.election_pause.check::<R>().is_err() {
-            return false;
-        }
+        self.ask_for_pre_vote(voter, term).await.is_some_and(|(_, is_granted)| is_granted)
+    }
+
+    /// The voter's own vote, and whether it grants the pre-vote. `None` without an answer.
+    async fn ask_for_pre_vote(&self, voter: u64, term: u64) -> Option<(Vote, bool)> {
+        self.election_pause.check::<R>().ok()?;
         let vote = Vote { term, voted_for: Some(self.local.member_id), committed: false };
         let request = Request::Vote { vote, last: self.wal.last(), transfer: false, pre: true };
-        let reply = self.peers.call(voter, Purpose::Control, request.into(), self.campaign_time()).await;
-        matches!(reply, Ok(Reply::Vote { granted: true, .. }))
+        match self.peers.call(voter, Purpose::Control, request.into(), self.campaign_time()).await {
+            Ok(Reply::Vote { vote, granted, .. }) => Some((vote, granted)),
+            _ => None,
+        }
     }
 }

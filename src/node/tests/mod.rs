@@ -12,6 +12,7 @@ mod members;
 mod memory;
 mod new_cluster;
 mod quota;
+mod restarts;
 mod side_jobs;
 mod storage;
 mod v2;
