@@ -112,15 +112,48 @@ pub(crate) fn first_meta(stream: &[u8]) -> Result<Meta, CodecError> {
 
 /// The records in some whole chunks.
 pub(crate) fn rows_in(mut chunks: &[u8]) -> Result<Vec<KeyValue>, CodecError> {
-    let mut receiver = Receiver::default();
+    let mut records = Vec::new();
     while !chunks.is_empty() {
         let (kind, payload, rest) = frame::decode(chunks)?;
         if kind == Kind::SnapshotRows {
-            receiver.rows(payload)?;
+            records.extend(rows(payload)?);
         }
         chunks = rest;
     }
-    Ok(receiver.records)
+    Ok(records)
+}
+
+/// Whether [`decode_rows`] applies to `chunk`, whose checksum this does not verify.
+pub(crate) fn has_rows(chunk: &[u8]) -> bool {
+    frame::head(chunk).is_ok_and(|head| head.kind == Kind::SnapshotRows)
+}
+
+/// The records in a chunk of rows, which needs no other chunk. They must then go to [`Receiver::count_rows`].
+pub(crate) fn decode_rows(chunk: &[u8]) -> Result<Vec<KeyValue>, CodecError> {
+    let (kind, payload) = only_frame(chunk)?;
+    assert_eq!(kind, Kind::SnapshotRows, "the chunk has rows");
+    rows(payload)
+}
+
+fn only_frame(chunk: &[u8]) -> Result<(Kind, &[u8]), CodecError> {
+    match frame::decode(chunk)? {
+        (kind, payload, []) => Ok((kind, payload)),
+        _ => Err(malformed("bytes follow a chunk's frame")),
+    }
+}
+
+fn rows(mut payload: &[u8]) -> Result<Vec<KeyValue>, CodecError> {
+    let mut records = Vec::new();
+    while !payload.is_empty() {
+        let (length, rest) =
+            payload.split_first_chunk::<4>().ok_or_else(|| malformed("a row's length is truncated"))?;
+        let (row, rest) = rest
+            .split_at_checked(u32::from_le_bytes(*length) as usize)
+            .ok_or_else(|| malformed("a row is truncated"))?;
+        records.push(row::decode(row)?);
+        payload = rest;
+    }
+    Ok(records)
 }
 
 /// A received snapshot.
@@ -155,10 +188,7 @@ fn malformed(reason: &str) -> CodecError {
 impl Receiver {
     /// Adds the next chunk. Returns the snapshot after the last one.
     pub fn chunk(&mut self, chunk: &[u8]) -> Result<Option<Snapshot>, CodecError> {
-        let (kind, payload, rest) = frame::decode(chunk)?;
-        if !rest.is_empty() {
-            return Err(malformed("bytes follow a chunk's frame"));
-        }
+        let (kind, payload) = only_frame(chunk)?;
         if self.digest.is_some() {
             return Err(malformed("a chunk follows the end"));
         }
@@ -173,7 +203,12 @@ impl Receiver {
                 self.leases.extend(leases.into_iter().map(LeaseRecord::from));
                 Ok(None)
             }
-            (Kind::SnapshotRows, Some(_)) => self.rows(payload).map(|()| None),
+            (Kind::SnapshotRows, Some(_)) => {
+                let records = rows(payload)?;
+                self.count_rows(&records)?;
+                self.records.extend(records);
+                Ok(None)
+            }
             (Kind::SnapshotEnd, Some(_)) => self.end(payload).map(Some),
             (kind, _) => Err(malformed(&format!("a chunk of kind {kind:?} is out of place"))),
         }
@@ -204,17 +239,13 @@ impl Receiver {
         std::mem::take(&mut self.records)
     }
 
-    fn rows(&mut self, mut payload: &[u8]) -> Result<(), CodecError> {
-        while !payload.is_empty() {
-            let (length, rest) =
-                payload.split_first_chunk::<4>().ok_or_else(|| malformed("a row's length is truncated"))?;
-            let (row, rest) = rest
-                .split_at_checked(u32::from_le_bytes(*length) as usize)
-                .ok_or_else(|| malformed("a row is truncated"))?;
-            self.records.push(row::decode(row)?);
-            self.rows += 1;
-            payload = rest;
+    /// Takes note of the next chunk, whose `records` the caller has decoded and keeps.
+    pub(crate) fn count_rows(&mut self, records: &[KeyValue]) -> Result<(), CodecError> {
+        // The end takes the meta.
+        if self.meta.is_none() {
+            return Err(malformed("a chunk of rows is out of place"));
         }
+        self.rows += records.len() as u64;
         Ok(())
     }
 
@@ -294,5 +325,25 @@ mod tests {
         assert!(receiver.chunk(chunks.last().unwrap()).is_err(), "rows missing");
         assert!(receiver.chunk(&chunks[1][..100]).is_err(), "cut off");
         assert!(Receiver::default().chunk(&chunks[3]).is_err(), "rows before meta");
+    }
+
+    #[test]
+    fn rows_that_are_decoded_apart_pass_the_same_checks() {
+        let (_, records, chunks) = stream(1000);
+        let (mut receiver, mut decoded) = (Receiver::default(), Vec::new());
+        assert!(receiver.count_rows(&records).is_err(), "rows before meta");
+        for chunk in &chunks {
+            if !has_rows(chunk) {
+                receiver.chunk(chunk).expect("the end has the count of all rows");
+                continue;
+            }
+            assert!(decode_rows(&[chunk, &b"x"[..]].concat()).is_err(), "bytes after the frame");
+            assert!(decode_rows(&chunk[..chunk.len() - 1]).is_err(), "cut off");
+            let rows = decode_rows(chunk).expect("intact");
+            receiver.count_rows(&rows).expect("in place");
+            decoded.extend(rows);
+        }
+        assert_eq!(decoded, records);
+        assert!(receiver.count_rows(&records).is_err(), "rows after the end");
     }
 }

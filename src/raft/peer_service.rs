@@ -169,7 +169,7 @@ impl<R: Runtime> RaftMember<R> {
         self.peers.received_appends.add(u64::from(!entries.is_empty()));
         if !entries.is_empty() && self.replica.refuses_entries() {
             drop(entries);
-            return no_memory::<R>().await;
+            return Reply::Failed(no_memory::<R>().await);
         }
         let Some(vote) = type_config::raft_vote(vote) else { return no_candidate() };
         if !entries.is_empty() && self.is_core_blocked() {

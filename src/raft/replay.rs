@@ -88,5 +88,7 @@ impl<R: Runtime> SnapshotHandler for Starting<R> {
         Box::pin(async { Answer::Reply(refusal::<R>().await) })
     }
 
-    fn give_up(&mut self) {}
+    fn give_up(&mut self) -> BoxFuture<'_, ()> {
+        Box::pin(async {})
+    }
 }

@@ -1,6 +1,7 @@
 //! Collects the records of one snapshot: new ones go to tables, and the others are found among those that the member has.
 
 use crate::checkpoint::{CheckpointError, Incoming, Staged};
+use crate::codec::CodecError;
 use crate::codec::resume::{self, Kept};
 use crate::codec::snapshot::{Receiver, Snapshot};
 use crate::runtime::Runtime;
@@ -70,6 +71,12 @@ impl Pieces {
         self.resident_bytes += self.receiver.v2_bytes() - v2_bytes;
         self.snapshot = snapshot.or(self.snapshot.take());
         Ok(self.receiver.take_records())
+    }
+
+    /// Takes the place of [`Pieces::decode`] for a chunk of rows that was decoded elsewhere.
+    pub fn count(&mut self, decoded: Result<Vec<KeyValue>, CodecError>) -> Result<Vec<KeyValue>, Failure> {
+        let counted = decoded.and_then(|records| self.receiver.count_rows(&records).map(|()| records));
+        counted.map_err(|error| error.to_string().into())
     }
 
     fn keep<R: Runtime>(&mut self, kept: Kept, incoming: &Incoming<R>, own: &View) -> Result<(), Failure> {

@@ -1,4 +1,7 @@
 //! Receives snapshots from the leader, verifies them and installs them.
+//!
+//! A piece with records is answered once it is decoded. It is written while the next one arrives and is decoded, and
+//! that one's reply reports a failure.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,9 +20,9 @@ use super::snapshot_donor::Donor;
 use super::snapshot_memory::SnapshotMemory;
 use super::snapshot_pieces::{Failure, Pieces};
 use crate::codec::peer::{Answer, Reply, Request};
-use crate::codec::resume;
-use crate::runtime::{Runtime, timeout};
-use crate::types::{LogPosition, Vote};
+use crate::codec::{resume, snapshot};
+use crate::runtime::{Runtime, Task, timeout};
+use crate::types::{KeyValue, LogPosition, Vote};
 
 /// Delay of the refusal of a member whose disk is full. The leader tries again at once.
 const FULL_DISK_PAUSE: Duration = Duration::from_secs(1);
@@ -31,6 +34,8 @@ const BEGIN_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) struct SnapshotReceiver<R: Runtime> {
     member: Arc<RaftMember<R>>,
     transfer: Option<Box<Transfer>>,
+    /// Has the transfer meanwhile, and gives it back or returns why it has ended.
+    writing: Option<Task<Result<Box<Transfer>, String>>>,
     /// Set if the other member pulls a snapshot instead.
     donor: Option<Donor>,
 }
@@ -48,6 +53,7 @@ struct Transfer {
 
 /// A transfer with the inbox, which it owns. Both move to other threads and back.
 struct Step<R: Runtime> {
+    member: Arc<RaftMember<R>>,
     transfer: Box<Transfer>,
     inbox: OwnedMutexGuard<Inbox<R>>,
 }
@@ -59,6 +65,57 @@ impl<R: Runtime> Step<R> {
     ) -> (T, Self) {
         let done = R::spawn_blocking("snapshot", move || (work(&mut self), self)).await;
         done.unwrap_or_else(|_| R::crash("receiving a snapshot panicked"))
+    }
+
+    /// Returns the reason for the sender.
+    async fn fail(mut self, failure: Failure) -> String {
+        match failure {
+            Failure::Refused(reason) => reason,
+            Failure::Differs(reason) => {
+                sometimes!("a snapshot cannot build on what the member holds");
+                self.inbox.distrusts_own = true;
+                self.inbox.discard().await;
+                reason
+            }
+            Failure::Disk(error) if error.is_refusal() => {
+                self.member.replica.note_full_disk(&error);
+                // Tables that no record refers to are removed at once.
+                let Step { transfer, mut inbox, .. } = self;
+                drop(transfer);
+                inbox.discard().await;
+                R::sleep(FULL_DISK_PAUSE).await;
+                "the disk of the member is full".to_owned()
+            }
+            Failure::Disk(error) => R::crash(&format!("the checkpoint cannot store the snapshot: {error}")),
+        }
+    }
+
+    /// Writes the `new` records of a piece, and takes memory for them. Errors: the reason for the sender.
+    async fn store(mut self, new: Vec<KeyValue>) -> Result<Box<Transfer>, String> {
+        if self.transfer.pieces.begins_afresh(&new)
+            && let Err(error) = self.inbox.incoming.reset(0).await
+        {
+            return Err(self.fail(error.into()).await);
+        }
+        if !new.is_empty() {
+            let mut added;
+            (added, self) =
+                self.blocking(move |step| step.transfer.pieces.add(new, &mut step.inbox.incoming)).await;
+            if added.is_ok() {
+                added = self.inbox.incoming.list_full_tables().await.map_err(Failure::Disk);
+            }
+            if let Err(failure) = added {
+                return Err(self.fail(failure).await);
+            }
+        }
+        let Transfer { memory, pieces, .. } = &mut *self.transfer;
+        if !memory.take(&self.member, pieces.resident_bytes, pieces.items()).await {
+            drop(self.transfer);
+            self.inbox.discard().await;
+            R::release_memory();
+            return Err(no_memory::<R>().await);
+        }
+        Ok(self.transfer)
     }
 }
 
@@ -92,14 +149,17 @@ impl<R: Runtime> SnapshotHandler for SnapshotReceiver<R> {
         })
     }
 
-    fn give_up(&mut self) {
-        self.transfer = None;
+    fn give_up(&mut self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let _ = self.finish_writing().await;
+            self.transfer = None;
+        })
     }
 }
 
 impl<R: Runtime> SnapshotReceiver<R> {
     pub fn new(member: Arc<RaftMember<R>>) -> Self {
-        SnapshotReceiver { member, transfer: None, donor: None }
+        SnapshotReceiver { member, transfer: None, writing: None, donor: None }
     }
 
     /// Takes no snapshot before the previous one is installed, since each holds a whole index in memory.
@@ -114,11 +174,14 @@ impl<R: Runtime> SnapshotReceiver<R> {
             return Err("the term is too high".to_owned());
         }
         if self.member.replica.refuses_entries() || self.member.lacks_memory_for_snapshot() {
-            return Ok(no_memory::<R>().await);
+            return Err(no_memory::<R>().await);
         }
         let membership = type_config::decode_stored(membership).map_err(|error| error.to_string())?;
-        sometimes!("a snapshot begins again before its end", self.transfer.is_some());
-        self.transfer = None;
+        sometimes!(
+            "a snapshot begins again before its end",
+            self.transfer.is_some() || self.writing.is_some()
+        );
+        self.give_up().await;
         let appended = timeout::<R, _>(BEGIN_TIMEOUT, async {
             drop(self.member.installation.lock().await);
             // The member may hold all of it, for example if the last connection broke during the installation.
@@ -138,38 +201,25 @@ impl<R: Runtime> SnapshotReceiver<R> {
         Ok(Reply::PieceTaken)
     }
 
+    /// Must precede dropping the task, because the inbox needs a reset after a failed write.
+    async fn finish_writing(&mut self) -> Result<(), String> {
+        if let Some(writing) = self.writing.take() {
+            self.transfer =
+                Some(writing.await.unwrap_or_else(|_| R::crash("receiving a snapshot panicked"))?);
+        }
+        Ok(())
+    }
+
     /// The transfer ends unless it is put back.
     async fn step(&mut self) -> Result<Step<R>, String> {
+        self.finish_writing().await?;
         let transfer = self.transfer.take().ok_or("a part of a snapshot that did not begin")?;
         let mut inbox = self.member.replica.inbox.clone().lock_owned().await;
         if inbox.owner != transfer.number {
             return Err("another snapshot has begun".to_owned());
         }
         inbox.last_use = R::now();
-        Ok(Step { transfer, inbox })
-    }
-
-    /// Returns the reason for the sender.
-    async fn fail(&self, failure: Failure, mut step: Step<R>) -> String {
-        match failure {
-            Failure::Refused(reason) => reason,
-            Failure::Differs(reason) => {
-                sometimes!("a snapshot cannot build on what the member holds");
-                step.inbox.distrusts_own = true;
-                step.inbox.discard().await;
-                reason
-            }
-            Failure::Disk(error) if error.is_refusal() => {
-                self.member.replica.note_full_disk(&error);
-                // Tables that no record refers to are removed at once.
-                let Step { transfer, mut inbox } = step;
-                drop(transfer);
-                inbox.discard().await;
-                R::sleep(FULL_DISK_PAUSE).await;
-                "the disk of the member is full".to_owned()
-            }
-            Failure::Disk(error) => R::crash(&format!("the checkpoint cannot store the snapshot: {error}")),
-        }
+        Ok(Step { member: self.member.clone(), transfer, inbox })
     }
 
     async fn find_held(&mut self) -> Result<Bytes, String> {
@@ -179,49 +229,35 @@ impl<R: Runtime> SnapshotReceiver<R> {
         if (incoming.is_empty() || incoming.held().main <= base)
             && let Err(error) = incoming.reset(base).await
         {
-            return Err(self.fail(error.into(), step).await);
+            return Err(step.fail(error.into()).await);
         }
         self.transfer = Some(step.transfer);
         Ok(resume::encode_answer(step.inbox.incoming.held()))
     }
 
     async fn receive(&mut self, piece: Bytes) -> Result<Reply, String> {
+        if snapshot::has_rows(&piece) {
+            return self.receive_rows(piece).await;
+        }
         let step = self.step().await?;
-        let (stored, mut step) = self.store(piece, step).await;
-        if let Err(failure) = stored {
-            return Err(self.fail(failure, step).await);
+        let own = self.member.replica.lock().state.view();
+        match step.blocking(move |step| step.transfer.pieces.decode(&piece, &step.inbox.incoming, &own)).await
+        {
+            (Ok(new), step) => self.transfer = Some(step.store(new).await?),
+            (Err(failure), step) => return Err(step.fail(failure).await),
         }
-        let Transfer { memory, pieces, .. } = &mut *step.transfer;
-        if !memory.take(&self.member, pieces.resident_bytes, pieces.items()).await {
-            drop(step.transfer);
-            step.inbox.discard().await;
-            R::release_memory();
-            return Ok(no_memory::<R>().await);
-        }
-        self.transfer = Some(step.transfer);
         Ok(Reply::PieceTaken)
     }
 
-    async fn store(&self, piece: Bytes, step: Step<R>) -> (Result<(), Failure>, Step<R>) {
-        let own = self.member.replica.lock().state.view();
-        let (new, mut step) =
-            step.blocking(move |step| step.transfer.pieces.decode(&piece, &step.inbox.incoming, &own)).await;
-        let new = match new {
-            Ok(new) => new,
-            Err(failure) => return (Err(failure), step),
-        };
-        if step.transfer.pieces.begins_afresh(&new)
-            && let Err(error) = step.inbox.incoming.reset(0).await
-        {
-            return (Err(error.into()), step);
+    async fn receive_rows(&mut self, piece: Bytes) -> Result<Reply, String> {
+        let decoded = R::spawn_blocking("snapshot", move || snapshot::decode_rows(&piece)).await;
+        let decoded = decoded.unwrap_or_else(|_| R::crash("receiving a snapshot panicked"));
+        let mut step = self.step().await?;
+        match step.transfer.pieces.count(decoded) {
+            Ok(new) => self.writing = Some(R::spawn("snapshot writer", step.store(new))),
+            Err(failure) => return Err(step.fail(failure).await),
         }
-        if new.is_empty() {
-            return (Ok(()), step);
-        }
-        match step.blocking(move |step| step.transfer.pieces.add(new, &mut step.inbox.incoming)).await {
-            (Ok(()), mut step) => (step.inbox.incoming.list_full_tables().await.map_err(Failure::Disk), step),
-            failed => failed,
-        }
+        Ok(Reply::PieceTaken)
     }
 
     /// Verifies the received snapshot and gives it to openraft.
@@ -231,7 +267,7 @@ impl<R: Runtime> SnapshotReceiver<R> {
         let _installation = member.installation.lock().await;
         let (data, mut step) = match self.step().await?.blocking(verify).await {
             (Ok(data), step) => (data, step),
-            (Err(failure), step) => return Err(self.fail(failure, step).await),
+            (Err(failure), step) => return Err(step.fail(failure).await),
         };
         let Transfer { vote, last, membership, .. } = *step.transfer;
         let raft_vote = type_config::raft_vote(vote).ok_or("a vote without a candidate")?;
@@ -250,7 +286,7 @@ impl<R: Runtime> SnapshotReceiver<R> {
 }
 
 /// Builds the state of a complete snapshot, and makes its tables durable. Blocks.
-fn verify<R: Runtime>(Step { transfer, inbox }: &mut Step<R>) -> Result<Box<SnapshotData>, Failure> {
+fn verify<R: Runtime>(Step { transfer, inbox, .. }: &mut Step<R>) -> Result<Box<SnapshotData>, Failure> {
     let (state, staged) = transfer.pieces.finish(transfer.last, &mut inbox.incoming)?;
     let staged = Some(Arc::new(staged));
     Ok(Box::new(SnapshotData { view: state.view(), received: Some(state), staged }))

@@ -8,7 +8,6 @@ use super::execute::Stage;
 use super::replica::{Replica, ReplicaState};
 use super::type_config::{Entry, EntryPayload, Proposal};
 use crate::codec::decode_logged;
-use crate::codec::peer::Reply;
 use crate::runtime::{Runtime, yield_to_io};
 use crate::state::Logged;
 
@@ -21,10 +20,10 @@ const READINGS_PER_REPORT: u32 = 300;
 /// Compacted records that are examined before other tasks run.
 const REMOVAL_STEP: usize = 4096;
 
-/// The refusal of a member without memory. It is delayed, because the leader tries again at once.
-pub(in crate::raft) async fn no_memory<R: Runtime>() -> Reply {
+/// The reason with which a member without memory refuses. It is delayed, because the leader tries again at once.
+pub(in crate::raft) async fn no_memory<R: Runtime>() -> String {
     R::sleep(Duration::from_millis(500)).await;
-    Reply::Failed("the member is out of memory".to_owned())
+    "the member is out of memory".to_owned()
 }
 
 impl<R: Runtime> Replica<R> {

@@ -1,5 +1,8 @@
 //! Encodes a state as the chunks of a snapshot, without the records that the receiver holds (`codec/resume`).
 
+use std::collections::VecDeque;
+use std::sync::Arc;
+
 use bytes::Bytes;
 
 use crate::codec::meta::Meta;
@@ -11,6 +14,8 @@ use crate::types::{KeyValue, Revision};
 
 /// Records in one list of those that the receiver keeps.
 const KEPT_RECORDS: usize = 4096;
+/// Chunks that are read and encoded at the same time, while an earlier one is sent.
+const ENCODERS: usize = 3;
 
 /// The way to the receiver.
 pub trait ChunkSink: Send {
@@ -24,7 +29,7 @@ pub trait ChunkSink: Send {
 /// Takes the view, so that it keeps no old records in memory while the receiver installs the snapshot.
 pub async fn send_chunks<R: Runtime, S: ChunkSink>(
     sink: &mut S,
-    values: &Values<R>,
+    values: &Arc<Values<R>>,
     (meta, view): (Meta, View),
     held: Option<Revision>,
 ) -> Result<(), S::Error> {
@@ -44,14 +49,24 @@ pub async fn send_chunks<R: Runtime, S: ChunkSink>(
         sink.send(resume::encode_kept(&kept)).await?;
         yield_to_io::<R>().await;
     }
-    while records.peek().is_some() {
-        let batch = match values.load(&snapshot::next_batch(&mut records), Caching::Bypass).await {
-            Ok(batch) => batch,
+    let mut encoders = VecDeque::new();
+    loop {
+        while encoders.len() < ENCODERS && records.peek().is_some() {
+            let batch = snapshot::next_batch(&mut records);
+            rows += batch.len() as u64;
+            encoders.push_back(R::spawn("snapshot chunk", encode(values.clone(), batch)));
+        }
+        let Some(oldest) = encoders.pop_front() else { break };
+        match oldest.await.unwrap_or_else(|_| R::crash("encoding a snapshot panicked")) {
+            Ok(chunk) => sink.send(chunk).await?,
             Err(error) => return Err(sink.fail(error).await),
-        };
-        rows += batch.len() as u64;
-        let chunk = R::spawn_blocking("snapshot", move || snapshot::rows_chunk(&batch)).await;
-        sink.send(chunk.unwrap_or_else(|_| R::crash("encoding a snapshot panicked"))).await?;
+        }
     }
     sink.send(snapshot::end_chunk(rows, view.digest())).await
+}
+
+async fn encode<R: Runtime>(values: Arc<Values<R>>, batch: Vec<KeyValue>) -> Result<Bytes, LoadError> {
+    let loaded = values.load(&batch, Caching::Bypass).await?;
+    let chunk = R::spawn_blocking("snapshot", move || snapshot::rows_chunk(&loaded)).await;
+    Ok(chunk.unwrap_or_else(|_| R::crash("encoding a snapshot panicked")))
 }

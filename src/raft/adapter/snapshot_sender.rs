@@ -5,6 +5,7 @@
 
 use std::collections::VecDeque;
 use std::marker::PhantomData;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -33,7 +34,7 @@ const UNREAD_PAUSE: Duration = Duration::from_secs(1);
 /// Sends the snapshot. Returns the last reply, or the first one that declines a part.
 pub(super) async fn send<R: Runtime>(
     link: &Link,
-    values: &Values<R>,
+    values: &Arc<Values<R>>,
     vote: &RaftVote,
     snapshot: Snapshot,
 ) -> Result<Reply, LinkError> {
@@ -99,7 +100,11 @@ impl<R> Window<'_, R> {
     }
 }
 
-async fn send_all<R: Runtime>(link: &Link, values: &Values<R>, state: (Meta, View)) -> Result<(), Ended> {
+async fn send_all<R: Runtime>(
+    link: &Link,
+    values: &Arc<Values<R>>,
+    state: (Meta, View),
+) -> Result<(), Ended> {
     let held = ask_what_is_held(link).await?;
     let mut window = Window::<R> { link, unanswered: VecDeque::new(), runtime: PhantomData };
     send_chunks(&mut window, values, state, held).await?;

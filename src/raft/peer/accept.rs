@@ -68,8 +68,8 @@ pub(in crate::raft) trait SnapshotHandler: Send {
     fn handle(&mut self, request: Request) -> BoxFuture<'_, Reply>;
     /// Answers a question of `codec/resume`.
     fn answer(&mut self, question: Bytes) -> BoxFuture<'_, Answer>;
-    /// Ends the transfer, which its sender has abandoned.
-    fn give_up(&mut self);
+    /// Ends the transfer, which its sender has abandoned. What has arrived is still written.
+    fn give_up(&mut self) -> BoxFuture<'_, ()>;
 }
 
 /// Accepts connections of other members. Runs until its task is dropped.
@@ -283,7 +283,12 @@ where
 {
     async fn serve(&mut self, purpose: Purpose, handler: Arc<dyn RequestHandler>) -> io::Result<()> {
         match purpose {
-            Purpose::Snapshot => self.serve_in_turn(handler.snapshot()).await,
+            Purpose::Snapshot => {
+                let mut receiver = handler.snapshot();
+                let ended = self.serve_in_turn(&mut *receiver).await;
+                receiver.give_up().await;
+                ended
+            }
             Purpose::Appends => self.serve_concurrently(FuturesOrdered::new(), purpose, &handler).await,
             Purpose::Control | Purpose::Forward => {
                 self.serve_concurrently(FuturesUnordered::new(), purpose, &handler).await
@@ -340,7 +345,7 @@ where
     }
 
     /// Serves one request after the other.
-    async fn serve_in_turn(&mut self, mut handler: Box<dyn SnapshotHandler>) -> io::Result<()> {
+    async fn serve_in_turn(&mut self, handler: &mut dyn SnapshotHandler) -> io::Result<()> {
         let (mut early, mut transfer, mut progress) = (None, None, R::now());
         loop {
             let (number, request) = match early.take() {
@@ -349,7 +354,7 @@ where
                 None => match select(self.next_request(), R::sleep_until(progress + ABANDONED_AFTER)).await {
                     Either::First(arrived) => arrived?.0,
                     Either::Second(()) => {
-                        handler.give_up();
+                        self.while_alive(handler.give_up(), &mut early).await?;
                         transfer = None;
                         continue;
                     }

@@ -10,6 +10,8 @@ use crate::codec::frame::{self, HEAD_BYTES, Kind, MAX_PAYLOAD_BYTES};
 
 /// Buffer space of one read: enough for many small frames.
 const READ_BYTES: usize = 64 * 1024;
+/// The most space that is made for a frame before its bytes arrive. It fits a usual chunk of a snapshot.
+const AHEAD_BYTES: usize = 320 * 1024;
 /// Payloads up to this size are copied out of the buffer. The log keeps recent entries in memory, and an
 /// entry that shares the buffer keeps all of it: 64 KiB for one small put.
 const COPIED_BYTES: usize = 16 * 1024;
@@ -60,8 +62,10 @@ impl<S: AsyncRead + Unpin> FrameReader<S> {
 
     /// Reads once. Errors as [`FrameReader::next`].
     pub async fn fill(&mut self) -> io::Result<()> {
-        if self.buffer.capacity() - self.buffer.len() < READ_BYTES / 2 {
-            self.buffer.reserve(READ_BYTES);
+        let frame_bytes = frame::head(&self.buffer).map_or(0, |head| HEAD_BYTES + head.length);
+        let missing = frame_bytes.saturating_sub(self.buffer.len()).min(AHEAD_BYTES);
+        if self.buffer.capacity() - self.buffer.len() < missing.max(READ_BYTES / 2) {
+            self.buffer.reserve(missing + READ_BYTES);
         }
         match self.stream.read_buf(&mut self.buffer).await? {
             0 => Err(io::Error::new(io::ErrorKind::UnexpectedEof, "the peer closed the link")),

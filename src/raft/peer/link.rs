@@ -20,8 +20,8 @@ use crate::tls::SecureStream;
 const QUEUE: usize = 4096;
 /// Size of a write after which no more requests are added to it.
 const WRITE_BYTES: usize = 1024 * 1024;
-/// Bytes that are handed to the connection at a time.
-const PIECE_BYTES: usize = 16 * 1024;
+/// The most bytes that are handed to the connection at a time. Few in simulations, whose requests are small.
+const PIECE_BYTES: usize = if cfg!(mutants) { 16 * 1024 } else { WRITE_BYTES };
 /// Requests within this time after a failed dial fail at once.
 const BACKOFF: Duration = Duration::from_millis(50);
 /// A connection with unanswered requests is given up after this time without a reply. The link sends pings
@@ -334,20 +334,26 @@ impl<R: Runtime> Connection<R> {
             }
             next = if bytes.len() < knob!(WRITE_BYTES, 100) { queue.try_recv().ok() } else { None };
         }
-        for piece in bytes.chunks(PIECE_BYTES) {
-            while_heard::<R>(&self.unanswered, self.writer.write_all(piece)).await?;
-            self.traffic.sent_bytes.add_size(piece.len());
-            sometimes!("a member sends a part of a request", piece.len() == PIECE_BYTES);
+        let mut rest = &bytes[..];
+        while !rest.is_empty() {
+            let piece = &rest[..rest.len().min(PIECE_BYTES)];
+            let written = while_heard::<R, _>(&self.unanswered, self.writer.write(piece)).await?;
+            if written == 0 {
+                return Err(io::ErrorKind::WriteZero.into());
+            }
+            self.traffic.sent_bytes.add_size(written);
+            rest = &rest[written..];
+            sometimes!("a member sends a part of a request", !rest.is_empty());
         }
-        while_heard::<R>(&self.unanswered, self.writer.flush()).await
+        while_heard::<R, _>(&self.unanswered, self.writer.flush()).await
     }
 }
 
 /// Waits for `write` until the peer has been silent for [`SILENCE_TIMEOUT`].
-async fn while_heard<R: Runtime>(
+async fn while_heard<R: Runtime, T>(
     unanswered: &SharedUnanswered,
-    write: impl Future<Output = io::Result<()>>,
-) -> io::Result<()> {
+    write: impl Future<Output = io::Result<T>>,
+) -> io::Result<T> {
     let mut write = pin!(write);
     if let Some(written) = poll_immediate(&mut write).await {
         return written;
