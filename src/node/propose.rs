@@ -1,5 +1,5 @@
 //! Writes: a command gets a request id and goes through the log. Its outcome comes from this member's own
-//! apply, so that a later read on this member sees the write.
+//! apply or preview, so that a later read on this member sees the write.
 
 use std::time::Duration;
 
@@ -239,6 +239,9 @@ impl<R: Runtime> Node<R> {
         request_id: RequestId,
         context: RequestContext,
     ) -> impl Future<Output = Result<(Response, Header), Error>> + Send {
+        if self.inner.consensus.unapplied_preview().is_some() {
+            self.note_shown(applied.revision);
+        }
         let respond = move |applied: Applied| {
             R::observe(Observation::Answered { request_id });
             let header = self.header(applied.revision);

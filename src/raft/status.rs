@@ -33,7 +33,7 @@ impl<R: Runtime> Consensus<R> {
     pub(crate) fn unapplied_preview(&self) -> Option<u64> {
         let replica = &self.member.replica;
         let index = replica.previewed_index.load(Ordering::Acquire);
-        (index > replica.applied.get().unwrap_or(0)).then_some(index)
+        (index > 0 && !replica.applied.includes(index)).then_some(index)
     }
 
     /// The current status.

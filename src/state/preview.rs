@@ -1,4 +1,4 @@
-//! A copy of the state that runs ahead of a large delete, so that reads and keep-alives need not wait for it.
+//! A copy of the state that runs ahead of a large delete, so that other requests need not wait for it.
 //!
 //! It deletes only the first keys, which advances the revision as the whole delete does, and skips the rest. It is exact
 //! for all other keys, and takes later commands until one depends on a skipped key. Its digest, size and sub-revisions
@@ -64,8 +64,8 @@ fn expires_many_v2(state: &State, command: &Command) -> bool {
 
 /// Writes.
 impl Preview {
-    /// The preview of a delete that `state` applies next. Of each outcome, only the revision, the error and the response
-    /// to a tick or a grant are exact.
+    /// The preview of a delete that `state` applies next. Of each outcome, the revision and the error are exact;
+    /// for the rest, see [`Preview::has_exact_response`].
     pub fn begin(state: State, envelope: &Envelope, resolved: &Resolved) -> Option<(Preview, Applied)> {
         if expires_many_v2(&state, &envelope.command) {
             return None;
@@ -89,6 +89,32 @@ impl Preview {
         );
         self.state.take_touched_leases();
         Some((self, applied))
+    }
+
+    /// Whether a client may get the response to `envelope`, the last command of this preview.
+    pub fn has_exact_response(&self, envelope: &Envelope) -> bool {
+        match &envelope.command {
+            Command::LeaseTick(_) | Command::LeaseGrant { .. } => true,
+            // A repetition gets the stored outcome of an earlier command, which may have been abridged.
+            _ if envelope.client.is_some() => false,
+            Command::Put(put) => self.knows_previous(put),
+            Command::DeleteRange(delete) => self.knows(&delete.range),
+            Command::Txn(txn) => self.knows_results(txn),
+            _ => false,
+        }
+    }
+
+    fn knows_previous(&self, put: &PutRequest) -> bool {
+        !put.prev_kv || self.knows_key(&put.key)
+    }
+
+    fn knows_results(&self, txn: &TxnRequest) -> bool {
+        txn.ops().all(|op| match op {
+            RequestOp::Put(put) => self.knows_previous(put),
+            RequestOp::DeleteRange(delete) => self.knows(&delete.range),
+            RequestOp::Range(range) => self.knows(&range.range),
+            RequestOp::Txn(nested) => self.knows_results(nested),
+        })
     }
 
     fn abridge(mut self, mut envelope: Envelope, resolved: &Resolved) -> Option<(Preview, Applied)> {

@@ -10,9 +10,14 @@ impl<R: Runtime> Node<R> {
     /// Maintenance.Snapshot, for root. The file has the newest state that this member has applied, also without a
     /// quorum. Later writes do not change it, and it does not delay them.
     ///
-    /// Errors: TooManyRequests, Stopped; as those of [`Node::permit_admin`].
+    /// Errors: TooManyRequests, Stopped; Timeout during a large delete; as those of [`Node::permit_admin`].
     pub async fn snapshot(&self, context: RequestContext) -> Result<SnapshotStream, Error> {
         self.permit_admin(context)?;
+        // The file must have every write that this member has acknowledged.
+        if let Some(index) = self.inner.consensus.unapplied_preview() {
+            let applied = self.inner.consensus.wait_applied(index, self.deadline(context)).await;
+            applied.map_err(|error| self.call_error(error, context))?;
+        }
         let status = self.inner.consensus.status();
         let applied_index = status.applied_index.map_or(0, |index| index + 1);
         let origin = Origin { applied_index, term: status.term };

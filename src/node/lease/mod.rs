@@ -92,7 +92,6 @@ impl<R: Runtime> Node<R> {
         let ttl = ttl.max(min_lease_ttl_s(self.inner.config.election_timeout_ms));
         let id = if id == 0 { self.inner.lessor.pick_id() } else { id };
         let (_, header) = self.propose(Command::LeaseGrant { id, ttl }, context).await?;
-        self.note_shown(header.revision);
         Ok((LeaseGrantResponse { id, ttl }, header))
     }
 

@@ -111,6 +111,51 @@ fn linearizable_reads_and_keep_alives_overtake_a_large_delete() {
 }
 
 #[test]
+fn writes_of_other_keys_overtake_a_large_delete_and_stay_visible() {
+    block_on(async {
+        let (cluster, context) = (Cluster::new("preview-writes", 3), RequestContext::default());
+        let nodes = three(&cluster).await;
+        for number in 0..100 {
+            nodes[0].put(put(&format!("key{number}"), "v"), context).await.expect("a put");
+        }
+        TestRuntime::sleep(SLOW).await;
+        let revision = nodes[0].view().revision();
+        let delete = DeleteRangeRequest { range: KeyRange::new("key", "kez"), prev_kv: false };
+        BLOCKING_TIME.set(SLOW);
+        let meanwhile = async {
+            TestRuntime::sleep(SLOW / 10).await;
+            BLOCKING_TIME.set(Duration::from_millis(5));
+            for (node, version) in nodes.iter().zip(0..) {
+                let compare = vec![compare("other", CompareResult::Equal, CompareTarget::Version(version))];
+                let success = vec![RequestOp::Put(put("other", "v"))];
+                let (swap, header) = node
+                    .txn(TxnRequest { compare, success, failure: Vec::new() }, context)
+                    .await
+                    .expect("a txn");
+                assert_eq!((swap.succeeded, header.revision), (true, revision + 2 + version));
+                let read =
+                    RangeRequest { serializable: true, ..RangeRequest::newest(KeyRange::single("other")) };
+                let (found, _) = node.range(read, context).await.expect("a read");
+                assert_eq!(found.kvs[0].fields().mod_revision, header.revision);
+                assert_eq!(node.view().revision(), revision, "the delete is still running");
+            }
+            let (_, header) = nodes[0].put(put("key7", "again"), context).await.expect("a put");
+            assert_eq!((header.revision, nodes[0].view().revision()), (revision + 5, revision));
+            let snapshot = async {
+                nodes[0].snapshot(context).await.expect("a snapshot");
+                assert!(
+                    nodes[0].view().revision() >= header.revision,
+                    "a snapshot waits for acknowledged writes"
+                );
+            };
+            let on_deleted_key = nodes[1].put(PutRequest { prev_kv: true, ..put("key8", "again") }, context);
+            assert_eq!(join(on_deleted_key, snapshot).await.0.expect("a put").0.prev_kv, None);
+        };
+        join(nodes[0].delete_range(delete, context), meanwhile).await.0.expect("a delete");
+    });
+}
+
+#[test]
 fn a_lease_that_is_granted_during_a_large_delete_lasts_from_its_response() {
     block_on(async {
         let (cluster, context) = (Cluster::new("preview-grant", 1), RequestContext::default());

@@ -61,9 +61,10 @@ impl<R: Runtime> Replica<R> {
         assert!(!self.applied.includes(position.index), "a preview is ahead of the published state");
         self.set_preview(Some(Previewed { index: position.index, preview: preview.clone() }));
         self.previewed_index.fetch_max(position.index, Ordering::Release);
-        // These ticks start the time of a new lease, so its client must not learn of it later.
-        if matches!(envelope.command, Command::LeaseTick(_) | Command::LeaseGrant { .. }) {
-            sometimes!("a tick or a grant is answered during a large delete");
+        if preview.has_exact_response(envelope) {
+            let is_of_lease = matches!(envelope.command, Command::LeaseTick(_) | Command::LeaseGrant { .. });
+            sometimes!("a tick or a grant is answered during a large delete", is_of_lease);
+            sometimes!("a write of keys is answered during a large delete", !is_of_lease);
             self.sink.previewed(AppliedEntry { position, request_id: envelope.request_id, applied });
         }
         preview

@@ -7,8 +7,8 @@ use super::*;
 use crate::state::{Preview, ReadSet};
 use crate::types::limits::MAX_TICK_EXPIRED_KEYS;
 use crate::types::{
-    Compare, CompareResult, CompareTarget, KeyValueFields, LeaseTick, RangeResponse, Reads, RequestOp,
-    ResponseOp, TxnRequest, TxnResponse,
+    Compare, CompareResult, CompareTarget, KeyValue, KeyValueFields, LeaseTick, RangeResponse, Reads,
+    RequestOp, ResponseOp, TxnRequest, TxnResponse,
 };
 
 const KEYS: [&str; 5] = ["a", "b", "c", "d", "e"];
@@ -35,6 +35,12 @@ fn any_command() -> impl Strategy<Value = Command> {
     prop_oneof![
         6 => command(),
         1 => key().prop_map(|key| Command::Put(PutRequest { lease: 3, ..put_request(key, "v") })),
+        1 => key().prop_map(|key| Command::Put(PutRequest { prev_kv: true, ..put_request(key, "v") })),
+        1 => (key(), key(), key()).prop_map(|(a, b, c)| {
+            let mut txn = if_exists(a, "", RequestOp::Put(put_request(b, "v")));
+            txn.success.push(RequestOp::Range(read(c, "")));
+            Command::Txn(txn)
+        }),
         1 => (key(), key()).prop_map(|(a, b)| Command::Txn(if_exists(a, "", RequestOp::Put(put_request(b, "v"))))),
         1 => (key(), key(), key())
             .prop_map(|(a, b, end)| Command::Txn(if_exists(a, "", RequestOp::DeleteRange(delete_request(b, end))))),
@@ -54,11 +60,42 @@ fn shown_txn(mut txn: TxnResponse) -> Option<Result<String, Error>> {
     Some(shown(Ok(range)))
 }
 
-fn assert_exact((preview, previewed): &(Preview, Applied), state: &State, applied: &Applied) {
+/// A response as its client sees it.
+fn shown_response(applied: &Applied) -> Result<String, Error> {
+    fn records(kvs: &[KeyValue]) -> String {
+        let range = RangeResponse { kvs: kvs.to_vec(), ..RangeResponse::default() };
+        shown(Ok(range)).expect("no error")
+    }
+    fn results(txn: &TxnResponse) -> String {
+        let result = |op: &ResponseOp| match op {
+            ResponseOp::Range(revision, range) => format!("{revision} {:?}", shown(Ok(range.clone()))),
+            ResponseOp::Put(revision, put) => format!("{revision} {}", records(put.prev_kv.as_slice())),
+            ResponseOp::DeleteRange(revision, it) => {
+                format!("{revision} {} {}", it.deleted, records(&it.prev_kvs))
+            }
+            ResponseOp::Txn(_, nested) => results(nested),
+        };
+        format!("{} {:?}", txn.succeeded, txn.responses.iter().map(result).collect::<Vec<_>>())
+    }
+    let mut applied = applied.clone();
+    applied.read_ranges();
+    applied.response.map(|response| match response {
+        Response::Put(put) => records(put.prev_kv.as_slice()),
+        Response::DeleteRange(delete) => format!("{} {}", delete.deleted, records(&delete.prev_kvs)),
+        Response::Txn(txn) => results(&txn),
+        other => format!("{other:?}"),
+    })
+}
+
+fn assert_exact(
+    (preview, previewed): &(Preview, Applied),
+    state: &State,
+    (envelope, applied): (&Envelope, &Applied),
+) {
     assert_eq!(preview.revision(), state.revision());
     assert_eq!(previewed.response.as_ref().err(), applied.response.as_ref().err());
-    if matches!(applied.response, Ok(Response::LeaseTick(_))) {
-        assert_eq!(previewed.response, applied.response);
+    if preview.has_exact_response(envelope) {
+        assert_eq!(shown_response(previewed), shown_response(applied), "{:?}", envelope.command);
     }
     for (key, end) in KEYS.into_iter().flat_map(|key| ["", "c", "\0"].map(|end| (key, end))) {
         for revision in [0, state.revision() - 1] {
@@ -85,7 +122,7 @@ proptest! {
             let new = begin(&state, &envelope);
             let applied = state.apply(&envelope);
             previews.extend(new.filter(|_| applied.events.len() > 1));
-            previews.iter().for_each(|preview| assert_exact(preview, &state, &applied));
+            previews.iter().for_each(|preview| assert_exact(preview, &state, (&envelope, &applied)));
         }
     }
 }
@@ -106,7 +143,7 @@ fn each_kind_of_delete_is_abridged() {
         let (previewed, mut real) = (begin(&state, &delete).expect("a preview"), state.clone());
         let applied = real.apply(&delete);
         assert!(previewed.1.events.len() < applied.events.len());
-        assert_exact(&previewed, &real, &applied);
+        assert_exact(&previewed, &real, (&delete, &applied));
         let count =
             |request| Some(previewed.0.view_for(ReadSet::Range(&request))?.range(&request).ok()?.count);
         assert_eq!([read("a", "b"), read("b999", ""), read("a", "z")].map(count), [Some(1), Some(0), None]);
