@@ -13,6 +13,25 @@ const SECTOR_BYTES: u64 = 512;
 /// Bytes that are read at a time.
 const READ_BYTES: u64 = 1024 * 1024;
 
+/// The hash of a file that is being written.
+pub(crate) struct FileHash(Context);
+
+impl Default for FileHash {
+    fn default() -> Self {
+        FileHash(Context::new(&SHA256))
+    }
+}
+
+impl FileHash {
+    pub fn add(&mut self, data: &[u8]) {
+        self.0.update(data);
+    }
+
+    pub fn finish(self) -> Vec<u8> {
+        self.0.finish().as_ref().to_vec()
+    }
+}
+
 /// A snapshot file without its hash.
 pub struct Data<'s, S: Source + ?Sized> {
     file: &'s S,

@@ -1,14 +1,13 @@
 //! The chunks of a snapshot file, made while they are sent.
 
-use aws_lc_rs::digest::{Context, SHA256};
-
 use super::export::{Export, NEEDED_BYTES, Origin};
+use super::hash::FileHash;
 use crate::bbolt::Writer;
 use crate::state::View;
 use crate::types::KeyValue;
 
 /// Length of a chunk (etcd:MA10).
-const CHUNK_BYTES: usize = 32 * 1024;
+pub(crate) const CHUNK_BYTES: usize = 32 * 1024;
 
 /// The snapshot file of a view. Its memory does not grow with the file.
 pub struct SnapshotStream {
@@ -21,7 +20,7 @@ pub struct SnapshotStream {
     /// Number of bytes that are not in a chunk yet, without the hash.
     remaining: u64,
     /// Of all chunks so far. `None` after the chunk with the hash.
-    hash: Option<Context>,
+    hash: Option<FileHash>,
     held_bytes: usize,
 }
 
@@ -62,7 +61,7 @@ impl SnapshotStream {
             unsent: Vec::new(),
             chunked: 0,
             remaining: layout.file_bytes(),
-            hash: Some(Context::new(&SHA256)),
+            hash: Some(FileHash::default()),
             held_bytes: layout.writer_bytes()
                 + 2 * CHUNK_BYTES
                 + NEEDED_BYTES.min(usize::try_from(layout.file_bytes()).unwrap_or(usize::MAX)),
@@ -95,6 +94,20 @@ impl SnapshotStream {
 
     /// Does a bounded amount of work. It may read values, like [`KeyValue::value`].
     pub fn step(&mut self) -> StreamStep {
+        let step = self.step_without_hash();
+        match &step {
+            StreamStep::Working => {}
+            StreamStep::Chunk { data, .. } => self.hash.as_mut().expect("the hash comes last").add(data),
+            StreamStep::End => {
+                let hash = self.hash.take();
+                return hash.map_or(step, |hash| StreamStep::Chunk { data: hash.finish(), remaining: 0 });
+            }
+        }
+        step
+    }
+
+    /// The same for a caller that hashes the chunks itself. The end comes in place of the hash.
+    pub(crate) fn step_without_hash(&mut self) -> StreamStep {
         if self.unsent.len() - self.chunked < CHUNK_BYTES
             && let Some(export) = &mut self.export
         {
@@ -106,14 +119,11 @@ impl SnapshotStream {
             self.unsent.extend(self.writer.take());
             return StreamStep::Working;
         }
-        let Some(mut hash) = self.hash.take() else { return StreamStep::End };
         let unsent = &self.unsent[self.chunked..];
         if unsent.is_empty() {
-            return StreamStep::Chunk { data: hash.finish().as_ref().to_vec(), remaining: 0 };
+            return StreamStep::End;
         }
         let data = unsent[..unsent.len().min(CHUNK_BYTES)].to_vec();
-        hash.update(&data);
-        self.hash = Some(hash);
         self.chunked += data.len();
         self.remaining -= data.len() as u64;
         StreamStep::Chunk { data, remaining: self.remaining }

@@ -49,7 +49,7 @@ pub(crate) use advice::shell_word;
 pub use auth::Password;
 pub(crate) use auth::hash_password;
 pub use auto_compaction::AutoCompaction;
-pub(crate) use backup::{Losses, Salvaged, salvage};
+pub(crate) use backup::{BackgroundHash, Losses, Salvaged, salvage};
 pub use backup::{Restored, SnapshotStream, StreamStep, Survivor, restore};
 pub(crate) use backup::{has_seen_backup, restore_from, takeover};
 pub use concurrency::{ElectionObserver, LeaderKey, QueueKey};

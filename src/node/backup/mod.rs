@@ -1,6 +1,7 @@
 //! Snapshot files (etcd:MA10, etcd:MA11): a member streams its state as one, and a new cluster begins with one,
 //! or with what a stopped member has left. The continuous backup.
 
+mod background_hash;
 mod continuous;
 mod restore;
 mod salvage;
@@ -8,6 +9,7 @@ mod snapshot;
 mod survivor;
 pub(crate) mod takeover;
 
+pub(crate) use background_hash::BackgroundHash;
 pub(crate) use continuous::has_seen_backup;
 pub(super) use continuous::{Backlog, run};
 

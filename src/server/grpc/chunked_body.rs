@@ -43,6 +43,10 @@ const BATCH_BYTES: usize = 256 * 1024;
 
 /// Produces the messages of a server stream while they are sent.
 pub trait MessageSource: Send + Unpin + 'static {
+    /// Ready when the next step can be taken. An error ends the response.
+    fn poll_ready(&mut self, _cx: &mut Context<'_>) -> Poll<Result<(), Status>> {
+        Poll::Ready(Ok(()))
+    }
     /// Does a bounded amount of work.
     fn step(&mut self) -> SourceStep;
     /// Takes the loaded copies of the records of [`SourceStep::Needs`].
@@ -262,7 +266,10 @@ impl<R: Runtime, M: MessageSource> ChunkedBody<R, M> {
                 self.loading = None;
             }
             match self.encoder.next_chunk(if buggify!("short response chunk") { 1 } else { CHUNK_BYTES }) {
-                Ok(chunk) if chunk.is_empty() => return Poll::Ready(self.step_source(permit)),
+                Ok(chunk) if chunk.is_empty() => {
+                    ready!(self.source.poll_ready(cx))?;
+                    return Poll::Ready(self.step_source(permit));
+                }
                 Ok(chunk) => return Poll::Ready(Ok(Next::Chunk(chunk))),
                 Err(missing) => {
                     let has_room = self.encoder.has_records()

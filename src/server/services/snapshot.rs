@@ -1,6 +1,9 @@
 //! Maintenance.Snapshot (etcd:MA10), without tonic's generated server: a client that does not read its response loses
 //! it, as with large ranges.
 
+use std::task::{Context, Poll};
+
+use bytes::Bytes;
 use etched_proto::etcdserverpb as pb;
 use http::{Request, Response};
 use prost::Message;
@@ -9,10 +12,11 @@ use tonic::body::Body;
 use tonic::metadata::MetadataMap;
 
 use crate::node::api::RequestContext;
-use crate::node::{Node, SnapshotStream, StreamStep};
+use crate::node::{BackgroundHash, Node, SnapshotStream, StreamStep};
 use crate::runtime::{Runtime, SideJob};
 use crate::server::convert::response_encoder::{Encoded, Segment};
 use crate::server::grpc::chunked_body::{MessageSource, SourceStep, streaming_response};
+use crate::server::grpc::framing::PREFIX_BYTES;
 use crate::server::grpc::metadata::context;
 use crate::server::grpc::status::status;
 use crate::server::grpc::unary_body::UnaryBody;
@@ -34,47 +38,72 @@ pub async fn call<R: Runtime>(
     let context = RequestContext { connection: body.connection(), ..context(node, &metadata).await? };
     let pb::SnapshotRequest {} = UnaryBody::new(body, &context).read(node).await?;
     let snapshot = node.snapshot(context).await.map_err(status)?;
-    let (bytes, held_bytes) = (snapshot.remaining_bytes(), snapshot.held_bytes());
+    let bytes = snapshot.remaining_bytes();
+    let unhashed_bytes = BackgroundHash::<R>::HELD_BYTES.min(usize::try_from(bytes).unwrap_or(usize::MAX));
+    let held_bytes = snapshot.held_bytes() + unhashed_bytes;
     node.note_content(format_args!("bytes:{bytes}"));
     node.log_action();
     let (seconds, began) = (node.metrics().snapshot_seconds.clone(), R::now());
     let count = move || seconds.observe_time(R::now() - began);
-    streaming_response(node, context, Chunks(snapshot, Box::new(count)), held_bytes)
+    let chunks = Chunks::<R> { snapshot, hash: BackgroundHash::new(), count: Box::new(count) };
+    streaming_response(node, context, chunks, held_bytes)
 }
 
-/// The messages of one stream, and what counts its end.
-struct Chunks(SnapshotStream, Box<dyn Fn() + Send + Sync>);
+/// The messages of one stream.
+struct Chunks<R> {
+    snapshot: SnapshotStream,
+    hash: BackgroundHash<R>,
+    /// Counts the stream at its end.
+    count: Box<dyn Fn() + Send + Sync>,
+}
 
-impl MessageSource for Chunks {
+impl<R: Runtime> MessageSource for Chunks<R> {
+    fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), Status>> {
+        self.hash
+            .poll_ready(cx)
+            .map_err(|error| Status::internal(format!("hashing the snapshot failed: {error}")))
+    }
+
     fn supply(&mut self, loaded: Vec<KeyValue>) {
-        self.0.supply(loaded);
+        self.snapshot.supply(loaded);
     }
 
     fn step(&mut self) -> SourceStep {
-        let needed = self.0.needed();
+        let needed = self.snapshot.needed();
         if !needed.is_empty() {
             return SourceStep::Needs(needed);
         }
-        let step = match SideJob::Backup.call(|| self.0.step()) {
-            Ok(step) => step,
-            Err(error) => return SourceStep::Failed(Status::internal(error.to_string())),
-        };
-        match step {
-            StreamStep::Working => SourceStep::Working,
-            StreamStep::End => {
-                (self.1)();
-                SourceStep::End
+        match SideJob::Backup.call(|| self.snapshot.step_without_hash()) {
+            Err(error) => SourceStep::Failed(Status::internal(error.to_string())),
+            Ok(StreamStep::Working) => SourceStep::Working,
+            Ok(StreamStep::Chunk { data, remaining }) => {
+                let data = Bytes::from(data);
+                self.hash.add(data.clone());
+                message(data, remaining)
             }
-            StreamStep::Chunk { data, remaining } => {
-                let message = pb::SnapshotResponse {
-                    header: None,
-                    remaining_bytes: remaining,
-                    blob: data.into(),
-                    version: STORAGE_VERSION.to_owned(),
-                };
-                let bytes = message.encode_to_vec();
-                SourceStep::Message(Encoded { length: bytes.len(), segments: vec![Segment::Bytes(bytes)] })
-            }
+            Ok(StreamStep::End) => self.end(),
         }
     }
+}
+
+impl<R: Runtime> Chunks<R> {
+    /// The steps after the data: the wait for its hash, the message with the hash, and the end.
+    fn end(&mut self) -> SourceStep {
+        if self.hash.close() {
+            return SourceStep::Working;
+        }
+        if let Some(hash) = self.hash.take() {
+            return message(hash.into(), 0);
+        }
+        (self.count)();
+        SourceStep::End
+    }
+}
+
+fn message(blob: Bytes, remaining_bytes: u64) -> SourceStep {
+    let message =
+        pb::SnapshotResponse { header: None, remaining_bytes, blob, version: STORAGE_VERSION.to_owned() };
+    let mut bytes = Vec::with_capacity(PREFIX_BYTES + message.encoded_len());
+    message.encode_raw(&mut bytes);
+    SourceStep::Message(Encoded { length: bytes.len(), segments: vec![Segment::Bytes(bytes)] })
 }
