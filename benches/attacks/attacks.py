@@ -165,3 +165,18 @@ async def fill(target):
 # Members speak another protocol, so whatever is more than a beginning is garbage to them.
 PEER_PORT = [silent, half_hello, garbage, half_puts]
 CLIENT_PORT = PEER_PORT + [resets, continuation, settings, pings, reconnect, unread, large_transaction]
+# The rows of the performance page.
+TITLES = {
+    "none": "No attack",
+    "silent": "1,500 silent connections",
+    "half_hello": "1,500 connections with half a first message",
+    "garbage": "Random bytes on new connections",
+    "half_puts": "3,000 unfinished puts of 2 MB",
+    "resets": "Requests that are cancelled at once",
+    "continuation": "Endless headers",
+    "settings": "A flood of HTTP/2 SETTINGS frames",
+    "pings": "A flood of pings",
+    "reconnect": "1,000 clients that keep reconnecting",
+    "unread": "Unread responses, 1,000 of 5 MB",
+    "large_transaction": "Large transactions, with 3,600 sorted ranges",
+}

@@ -11,10 +11,12 @@ from .results import MIN_ROUNDS, Figure, Results, median, median_and_range
 from .sections import SECTIONS, Section
 
 PAGE = ROOT / "docs/reference/performance.md"
+# The plots, each with its name beside the page.
+PLOTS = {"plot.svg": "performance.svg", "latency.svg": "performance-latency.svg", "churn.svg": "performance-churn.svg"}
 # The rows of the README's table, each with its section and figure.
 HEADLINES = {
-    "Puts per second, three members, 1,000 clients": ("speed", "3, put, 1,000 clients; requests/s"),
-    "Kubernetes-like requests per second with p99 under 25 ms, one member, 400 MB": ("kubernetes", "Sustained requests/s"),
+    "Puts per second, three members, 1,000 clients": ("speed", "Puts, 1,000 clients, three members; requests/s"),
+    "p99 at 1,000 Kubernetes-like requests per second, one member, ms": ("kubernetes", "1,000 requests per second; p99, ms"),
     "One page of a range of a million keys, ms": ("million-keys", "A page, ms"),
     "Restart with 4 GB, s": ("large-store", "Restart after `kill -9`, s"),
     "Longest wait after the leader is killed, ms": ("failover", "SIGKILL; longest wait, ms"),
@@ -26,8 +28,10 @@ def line(cells: list[str]) -> str:
 
 
 def cells(name: str, figure: Figure, section: Section) -> list[str]:
-    other = median_and_range(figure.ratios() if section.shows_ratios else list(figure.etcd.values()))
-    return [median_and_range(list(figure.etched.values())), f"**{other}**" if figure.etcd_wins(name) else other]
+    """Those of Etched, of etcd and of the ratio, as far as the section has them."""
+    etcd = median_and_range(list(figure.etcd.values()))
+    servers = [median_and_range(list(figure.etched.values())), f"**{etcd}**" if figure.etcd_wins(name) else etcd]
+    return servers[: len(section.servers)] + [median_and_range(figure.ratios())] * section.shows_ratios
 
 
 def table(names: list[str], figures: dict[str, Figure], section: Section) -> str:
@@ -36,10 +40,10 @@ def table(names: list[str], figures: dict[str, Figure], section: Section) -> str
     head, body, width = [""], {row: [row] for row in rows}, len(section.servers)
     for column in columns:
         own = ", ".join(filter(None, ["Etched" * (width > 1 or not column), column]))
-        head += [own, "Ratio" if section.shows_ratios else "etcd"][:width]
+        head += [own, "etcd"][:width] + ["Ratio"] * section.shows_ratios
         for row in rows:
             name = f"{row}; {column}" if column else row
-            body[row] += cells(name, figures.get(name, Figure()), section)[:width]
+            body[row] += cells(name, figures.get(name, Figure()), section)
     return line(head) + "|" + "---|" * len(head) + "\n" + "".join(map(line, body.values()))
 
 
@@ -74,8 +78,9 @@ def publish(results: Results) -> None:
     page, readme = PAGE.read_text(), (ROOT / "README.md").read_text()
     for name, section in SECTIONS.items():
         runs = [(step, server) for step in range(len(section.commands)) for server in section.servers]
-        if not all(results.file(name, *run, number).exists() for run in runs for number in range(MIN_ROUNDS)):
-            sys.exit(f"the section {name} lacks some of its {MIN_ROUNDS} rounds; run 'benches/all {name}'")
+        rounds = section.rounds(MIN_ROUNDS)
+        if not all(results.file(name, *run, number).exists() for run in runs for number in range(rounds)):
+            sys.exit(f"the section {name} lacks some of its {rounds} rounds; run 'benches/all {name}'")
         page = with_tables(page, name, tables(results.section(name), section))
     for title, (section, name) in HEADLINES.items():
         figure = results.section(section)[name]
@@ -85,4 +90,5 @@ def publish(results: Results) -> None:
     PAGE.write_text(page)
     write_rounds(results)
     (ROOT / "README.md").write_text(readme)
-    shutil.copy(results.folder / "plot.svg", PAGE.with_suffix(".svg"))
+    for plot, published in PLOTS.items():
+        shutil.copy(results.folder / plot, PAGE.with_name(published))

@@ -1,4 +1,8 @@
-"""Draws plot.svg from the results in the given folder: the ratios to etcd of rates and CPU times."""
+"""Draws the results in the given folder.
+
+plot.svg has the ratios to etcd of rates and CPU times, latency.svg the latency against the rate, and churn.svg the latency
+and the space of an ageing store over time.
+"""
 
 import statistics
 import sys
@@ -7,10 +11,19 @@ from pathlib import Path
 import matplotlib
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
+from matplotlib.ticker import NullFormatter, StrMethodFormatter
 
 from .results import Results
 
 PANELS = {"requests/s": "Requests per second (more is better)", "CPU µs": "CPU time per request (less is better)"}
+SERVERS = {"etched": ("Etched", "#0072b2"), "etcd": ("etcd", "#d55e00")}
+CURVES = {"kubernetes": "Kubernetes workload, 400 MB", "churn": "Aged store"}
+# Each panel's series, with their labels and line styles.
+SERIES = {
+    "requests per second": {"rate": ("", "-")},
+    "p99, ms": {"p99_ms": ("", "-")},
+    "GB": {"disk_gb": (", disk space", "-"), "data_gb": (", data", ":"), "memory_gb": (", anonymous memory", "--")},
+}
 
 
 def draw(axes: Axes, ratios: dict[str, list[float]]) -> None:
@@ -22,9 +35,8 @@ def draw(axes: Axes, ratios: dict[str, list[float]]) -> None:
     axes.set_xlabel("ratio to etcd: median and range")
 
 
-def main(folder: Path) -> None:
-    matplotlib.rcParams.update({"svg.fonttype": "none", "svg.hashsalt": "etched", "font.size": 9})
-    figures = Results(folder).section("speed") | Results(folder).section("busy")
+def ratios_plot(results: Results) -> Figure:
+    figures = results.section("speed") | results.section("busy")
     plot = Figure(figsize=(10, 6), layout="constrained")
     panels = plot.subplots(1, len(PANELS), sharey=True)
     for axes, (column, title) in zip(panels, PANELS.items()):
@@ -32,8 +44,59 @@ def main(folder: Path) -> None:
         draw(axes, {name: ratios for name, ratios in rows.items() if ratios})
         axes.set_title(title)
     panels[0].invert_yaxis()
-    panels[0].set_ylabel("members, workload")
-    plot.savefig(folder / "plot.svg", metadata={"Date": None, "Creator": None})
+    return plot
+
+
+def use_log_scale(axes: Axes, axis: str) -> None:
+    axes.set(**{f"{axis}scale": "log"})
+    getattr(axes, f"{axis}axis").set(major_formatter=StrMethodFormatter("{x:,g}"), minor_formatter=NullFormatter())
+
+
+def draw_curve(axes: Axes, results: Results, section: str) -> None:
+    figures = results.section(section)
+    for server, (label, colour) in SERVERS.items():
+        for column, style in [("p99", "o-"), ("median", ":")]:
+            rows = {name: list(getattr(it, server).values()) for name, it in figures.items() if name.endswith(f"; {column}, ms")}
+            points = {int(name.split()[0].replace(",", "")): values for name, values in rows.items() if values}
+            if not points:
+                continue
+            axes.plot(list(points), list(map(statistics.median, points.values())), style, color=colour, label=f"{label}, {column}")
+            axes.fill_between(list(points), list(map(min, points.values())), list(map(max, points.values())), color=colour, alpha=0.15)
+            use_log_scale(axes, "x")
+            use_log_scale(axes, "y")
+            axes.set_xticks(list(points))
+            axes.legend()
+
+
+def latency_plot(results: Results) -> Figure:
+    plot = Figure(figsize=(10, 4), layout="constrained")
+    for axes, (section, title) in zip(plot.subplots(1, len(CURVES)), CURVES.items()):
+        draw_curve(axes, results, section)
+        axes.set(title=title, xlabel="requests per second", ylabel="latency, ms")
+    return plot
+
+
+def churn_plot(results: Results) -> Figure:
+    plot = Figure(figsize=(10, 7), layout="constrained")
+    panels = plot.subplots(len(SERIES), 1, sharex=True)
+    for axes, (unit, series) in zip(panels, SERIES.items()):
+        axes.set_ylabel(unit)
+        for server, (label, colour) in SERVERS.items():
+            if not (samples := results.samples("churn", server)):
+                continue
+            minutes = [sample["seconds"] / 60 for sample in samples]
+            for name, (suffix, style) in series.items():
+                axes.plot(minutes, [sample[name] for sample in samples], style, color=colour, label=label + suffix)
+            axes.legend()
+    use_log_scale(panels[1], "y")
+    panels[-1].set_xlabel("minutes since the start")
+    return plot
+
+
+def main(folder: Path) -> None:
+    matplotlib.rcParams.update({"svg.fonttype": "none", "svg.hashsalt": "etched", "font.size": 9})
+    for name, make in [("plot.svg", ratios_plot), ("latency.svg", latency_plot), ("churn.svg", churn_plot)]:
+        make(Results(folder)).savefig(folder / name, metadata={"Date": None, "Creator": None})
 
 
 if __name__ == "__main__":

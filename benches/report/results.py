@@ -48,6 +48,11 @@ class Results:
                 getattr(found.setdefault(title, Figure()), server)[int(number)] = value
         return found
 
+    def samples(self, section: str, server: str) -> list[dict[str, float]]:
+        """The time series of the first round."""
+        file = self.file(section, 0, server, 0)
+        return figures.parse_samples(file.read_text()) if file.exists() else []
+
 
 def rounded(value: float, values: list[float]) -> str:
     """Without the digits below the spread of `values`, and with one to three significant ones."""

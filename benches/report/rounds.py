@@ -32,6 +32,8 @@ def run_rounds(sections: dict[str, Section], rounds: int, results: Results, path
     failed = []
     for number in range(rounds):
         for name, section in sections.items():
+            if number >= section.rounds(rounds):
+                continue
             for step, template in enumerate(section.commands):
                 for server in section.servers[:: -1 if number % 2 else 1]:
                     output = results.file(name, step, server, number)

@@ -11,8 +11,13 @@ class Section:
     servers: tuple[str, ...] = SERVERS
     # A regular expression for the figures that the page shows only if etcd wins them.
     minor: str | None = None
-    # Whether the page shows the ratio to etcd instead of etcd's value.
+    # Whether the page shows the ratio to etcd besides etcd's value.
     shows_ratios: bool = False
+    # Whether one run takes so long that it is not repeated.
+    is_single_run: bool = False
+
+    def rounds(self, wanted: int) -> int:
+        return min(wanted, 1) if self.is_single_run else wanted
 
 
 SPEED = "benches/speed/run {server} "
@@ -23,7 +28,7 @@ LONE_PUTS = SPEED + "--workloads put-1 "
 SECTIONS: dict[str, Section] = {
     "speed": Section(
         [SPEED + "--idle 3", SPEED + "--tls --members 1 --workloads put-1000 get-1000"],
-        minor="get, 1 client|get.*TLS|1 client: |^3.*: ",
+        minor="Gets, one client|Gets.*TLS|one client.*: |three members.*: ",
         shows_ratios=True,
     ),
     "threads": Section(
@@ -42,9 +47,11 @@ SECTIONS: dict[str, Section] = {
         minor="CPU",
         shows_ratios=True,
     ),
-    "kubernetes": Section([VERSUS + "kubernetes"], minor="p99"),
+    "kubernetes": Section([VERSUS + "kubernetes"]),
+    "churn": Section([VERSUS + "churn"], is_single_run=True),
     "million-keys": Section([VERSUS + "million-keys"], minor="from before|meanwhile"),
     "large-store": Section([VERSUS + "large-store"], minor="under updates|meanwhile"),
+    "maintenance": Section([VERSUS + "maintenance --megabytes 4000"], minor="anonymous|^Rest"),
     "beyond-memory": Section(
         ["env ETCHED={server} {versus_etcd} --only etched --etched benches/in-500-mb maintenance --megabytes 4000"],
         ("etched",),
@@ -62,13 +69,13 @@ SECTIONS: dict[str, Section] = {
     ),
     "attacks": Section(
         [ATTACKS, ATTACKS + "--tls --only reconnect", ATTACKS + "--peer --only garbage"],
-        minor="^`(?!none|unread|large_transaction)",
+        minor="^(?!No attack|Unread|Large)",
     ),
 }
 # These run only on request, and are not on the page.
 EXTRAS: dict[str, Section] = {
     "footprint": Section([VERSUS + "footprint"]),
-    "maintenance": Section([VERSUS + "maintenance"]),
+    "churn-cluster": Section([VERSUS + "churn --nodes 3 --megabytes 9000"], is_single_run=True),
     "soak": Section([VERSUS + "soak"], ("etched",)),
 }
 # Deprecated names, with the sections that have their figures.

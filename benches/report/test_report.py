@@ -32,6 +32,15 @@ class Rounds(unittest.TestCase):
             self.assertEqual(results.section("s")["rate"].ratios(), [3, 3, 3])
             self.assertEqual(settle.call_count, 7)
 
+    @mock.patch("report.rounds.settle")
+    def test_a_long_section_runs_once_and_keeps_its_time_series(self, _):
+        with tempfile.TemporaryDirectory() as folder, contextlib.redirect_stdout(io.StringIO()):
+            results, script = Results(Path(folder)), "echo sample: seconds=5 rate={server}; echo figure: size = 1"
+            sections = {"long": Section([f"sh -c '{script}'"], is_single_run=True)}
+            self.assertEqual(run_rounds(sections, 3, results, {"etched": "6", "etcd": "2"}), [])
+            self.assertEqual(results.section("long"), {"size": Figure({0: 1}, {0: 1})})
+            self.assertEqual(results.samples("long", "etcd"), [{"seconds": 5, "rate": 2}])
+
     def test_a_run_waits_for_a_quiet_disk_but_not_forever(self):
         for stalls, last in [([], 3), (range(2, 21, 2), 24), (range(1000), 120)]:
             seconds = itertools.count()
@@ -71,7 +80,7 @@ class Tables(unittest.TestCase):
         more, less, tie = Figure({0: 4}, {0: 2}), Figure({0: 1}, {0: 2}), Figure({0: 2}, {0: 2})
         figures = {"a/s": more, "b/s": less, "c, ms": more, "d, ms": less, "e, ms": tie}
         rows = page.tables(figures, Section([], minor=".", shows_ratios=True)).splitlines()[2:]
-        self.assertEqual(rows, ["| b/s | 1 | **0.500** |", "| c, ms | 4 | **2** |"])
+        self.assertEqual(rows, ["| b/s | 1 | **2** | 0.500 |", "| c, ms | 4 | **2** | 2 |"])
 
     def test_the_page_and_the_readme_have_a_place_for_everything(self):
         for name in SECTIONS:

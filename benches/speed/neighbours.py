@@ -15,6 +15,7 @@ from lib.members import Site
 class Neighbour:
     """A shell command that repeats in `count` processes."""
 
+    title: str
     command: str
     count: int
     # With autogroup scheduling, a session gets its own share of the CPU, as a pod does.
@@ -22,9 +23,9 @@ class Neighbour:
 
 
 NEIGHBOURS = {
-    "spinners": Neighbour(":", 4),
-    "compilers": Neighbour('GOCACHE="$PWD/go-cache-$$" go build -a -p 2 std', 2, has_sessions=True),
-    "writers": Neighbour("dd if=/dev/zero of=zeros-$$ bs=1M count=64 conv=fsync status=none", 2),
+    "spinners": Neighbour("four busy loops", ":", 4),
+    "compilers": Neighbour("two Go builds", 'GOCACHE="$PWD/go-cache-$$" go build -a -p 2 std', 2, has_sessions=True),
+    "writers": Neighbour("two disk writers", "dd if=/dev/zero of=zeros-$$ bs=1M count=64 conv=fsync status=none", 2),
 }
 WARM_UP_SECONDS = 2
 

@@ -3,6 +3,7 @@
 //!
 //! `cargo bench --bench versus_etcd -- MODE [OPTION...]`
 
+mod churn;
 mod failover;
 mod faults;
 #[path = "../shared/figure.rs"]
@@ -34,7 +35,8 @@ const HELP: &str = "modes:
   footprint        three members: peak memory during puts, bytes written for a put
   million-keys     memory, restart, a page of a range, a delete of all keys; also named memory and paging
   large-store      gigabytes of 6 kB values: memory, disk space, restart, catch-up, a delete of all keys
-  kubernetes       the load of Kubernetes: highest rate with p99 under 25 ms
+  kubernetes       the load of Kubernetes: latency at a series of rates
+  churn            30 GB of pods and history, rewritten twice: latency, memory, disk space, restart
   soak             that load at one rate: memory, disk space and descriptors each minute
   maintenance      that load during a snapshot, a catch-up and a backup: latency, memory; restart, restore
   failover         three members, the leader killed, frozen, stopped or slow: failed requests, longest wait
@@ -47,7 +49,7 @@ options:
   --etcd PATH      the etcd program; default: etcd on PATH; `none` measures only etched
   --etched PATH    another build of Etched, or a script that starts it
   --only NAME      measure only `etched` or `etcd`
-  --nodes N        number of members (speed: default both 1 and 3; grants, keep-alives, mass-expiry, kubernetes, soak)
+  --nodes N        number of members (speed: default both 1 and 3; grants, keep-alives, mass-expiry, kubernetes, churn, soak)
   --workloads A,B  only these workloads (speed): put-1, put-1000, get-1, get-1000
   --spread TARGET  connect many clients to `all` members (default) or to the `leader` (speed)
   --tls            encrypted connections of the clients (speed)
@@ -55,8 +57,8 @@ options:
   --clients N      number of clients, each with one request in flight (grants, keep-alives)
   --connections N  number of connections (grants, keep-alives)
   --leases N       number of leases (grants, mass-expiry)
-  --megabytes A,B  sizes of the data (kubernetes, soak: default 400; maintenance: 1000; large-store: 4000)
-  --rate N         requests a second (kubernetes: the first step, default 250; soak, maintenance: 500)
+  --megabytes A,B  sizes of the data (kubernetes, soak: default 400; maintenance: 1000; large-store: 4000; churn: 30000)
+  --rate N         requests a second (kubernetes, churn: the first step, default 250; soak, maintenance: 500)
   --minutes N      duration (soak); default 60
   --rounds N       repetitions
   --seconds N      duration of a measurement (failover: of the slow leader)
@@ -167,6 +169,7 @@ async fn run(mode: &str, options: &Options, product: &Product) {
         "million-keys" | "memory" | "paging" => million_keys::run(options, product).await,
         "large-store" => large_store::run(options, product).await,
         "kubernetes" => kubernetes::run(options, product).await,
+        "churn" => churn::run(options, product).await,
         "soak" => kubernetes::soak(options, product).await,
         "maintenance" => kubernetes::maintenance::run(options, product).await,
         "failover" => failover::run(options, product).await,

@@ -16,6 +16,7 @@ const WARM_UP: Duration = Duration::from_millis(1500);
 /// A workload.
 struct Workload {
     name: &'static str,
+    title: &'static str,
     work: Work,
     connections: u64,
     clients: u64,
@@ -24,10 +25,16 @@ struct Workload {
 const PUT: Work = Work::Put { key: |count| count % KEYS };
 
 const WORKLOADS: [Workload; 4] = [
-    Workload { name: "put-1", work: PUT, connections: 1, clients: 1 },
-    Workload { name: "put-1000", work: PUT, connections: 100, clients: 1000 },
-    Workload { name: "get-1", work: Work::Get, connections: 1, clients: 1 },
-    Workload { name: "get-1000", work: Work::Get, connections: 100, clients: 1000 },
+    Workload { name: "put-1", title: "Puts, one client", work: PUT, connections: 1, clients: 1 },
+    Workload { name: "put-1000", title: "Puts, 1,000 clients", work: PUT, connections: 100, clients: 1000 },
+    Workload { name: "get-1", title: "Gets, one client", work: Work::Get, connections: 1, clients: 1 },
+    Workload {
+        name: "get-1000",
+        title: "Gets, 1,000 clients",
+        work: Work::Get,
+        connections: 100,
+        clients: 1000,
+    },
 ];
 
 pub async fn run(options: &Options, product: &Product) {
@@ -55,7 +62,12 @@ async fn measure(options: &Options, cluster: &Cluster, targets: &[&str], workloa
     OsRuntime::sleep_until(span.to).await;
     let (after, outcome) = (cluster.usage(), load.outcome().await);
     assert_eq!(outcome.errors, 0, "all requests succeed");
-    let (row, requests) = (format!("{}, {}", cluster.size(), workload.name), outcome.latencies.len() as f64);
+    let members = match cluster.size() {
+        1 => "one member".to_owned(),
+        3 => "three members".to_owned(),
+        size => format!("{size} members"),
+    };
+    let (row, requests) = (format!("{}, {members}", workload.title), outcome.latencies.len() as f64);
     println!("{row}: p50 {:.2} ms, p99 {:.2} ms", outcome.percentile_ms(0.5), outcome.percentile_ms(0.99));
     figure(&format!("{row}; requests/s"), requests / options.seconds as f64);
     figure(&format!("{row}; CPU µs"), (after.cpu - before.cpu).as_secs_f64() * 1e6 / requests);

@@ -1,6 +1,7 @@
 """The lines in which a benchmark reports its results to benches/all. benches/shared/figure.rs writes them too."""
 
 PREFIX = "figure: "
+SAMPLE_PREFIX = "sample: "
 
 
 def figure(name: str, value: float) -> None:
@@ -12,3 +13,9 @@ def parse(output: str) -> dict[str, float]:
     figures = {name: float(value) for name, _, value in lines}
     assert len(figures) == len(lines), f"a figure is reported twice:\n{output}"
     return figures
+
+
+def parse_samples(output: str) -> list[dict[str, float]]:
+    """A time series: each line has pairs of the form `name=value`."""
+    lines = [line.removeprefix(SAMPLE_PREFIX).split() for line in output.splitlines() if line.startswith(SAMPLE_PREFIX)]
+    return [{name: float(value) for name, value in (pair.split("=") for pair in line)} for line in lines]

@@ -7,39 +7,36 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use etched::grpc_client::GrpcChannel;
-use etched::os::{OsNet, OsRuntime};
+use etched::os::OsRuntime;
 use etched::runtime::{Runtime, Task, timeout};
-use etched::tls::SecureNet;
 use etched_proto::etcdserverpb as pb;
 use futures_util::{StreamExt, stream};
 use pb::kv_client::KvClient;
 use pb::lease_client::LeaseClient;
-use pb::watch_client::WatchClient;
-use tonic::{Code, Status};
+use tonic::Status;
 
+use super::calls::{self, List, connect, get};
 use super::objects::{NODES, Resource, filler};
-use crate::load::any_server;
+use super::offer::Requests;
 use crate::servers::Cluster;
 
 /// Kubernetes compacts every five minutes, and keeps events for an hour. Here a short run must see both.
 pub const COMPACTION_INTERVAL: Duration = Duration::from_secs(10);
 const EVENT_TTL_SECONDS: i64 = 20;
-const PAGE_KEYS: i64 = 500;
 /// Objects in one transaction of the initial load.
 const LOAD_OBJECTS: u64 = 50;
 
 /// The connections, and what the servers remember.
 pub struct ApiServers {
     /// By member, then by resource.
-    channels: Vec<Vec<GrpcChannel>>,
+    channels: Vec<[GrpcChannel; Resource::ALL.len()]>,
     filler: Bytes,
     /// The modification revisions of the pods and of the nodes' leases.
     versions: [Vec<AtomicI64>; 2],
     newest_revision: AtomicI64,
     /// The lease of new events.
     lease: AtomicI64,
-    /// The next key of the running list, and its revision.
-    list: tokio::sync::Mutex<Option<(Bytes, i64)>>,
+    list: List,
     /// Acknowledged puts since the watches began, and the put events that all watches have received.
     puts: AtomicU64,
     events: AtomicU64,
@@ -54,7 +51,7 @@ impl ApiServers {
             versions: [pods, NODES].map(|count| (0..count).map(|_| AtomicI64::new(0)).collect()),
             newest_revision: AtomicI64::new(0),
             lease: AtomicI64::new(0),
-            list: tokio::sync::Mutex::default(),
+            list: List::default(),
             puts: AtomicU64::new(0),
             events: AtomicU64::new(0),
         };
@@ -92,31 +89,6 @@ impl ApiServers {
         tasks
     }
 
-    /// Sends request `number`. Of 1,000 requests, 400 are heartbeats, 300 update a pod, 100 create an event, 199 read a
-    /// pod and one reads a page of pods.
-    pub async fn request(&self, number: u64) -> Result<(), Status> {
-        // A prime step visits all objects before it returns to one.
-        let pod = number * 1_000_003 % self.versions[Resource::Pod as usize].len() as u64;
-        match number % 10 {
-            _ if number % 1000 == 999 => self.read_page(number).await,
-            kind @ 0..4 => self.swap(number, Resource::NodeLease, (number / 10 * 4 + kind) % NODES).await,
-            4..7 => self.swap(number, Resource::Pod, pod).await,
-            7 => self.swap(number, Resource::Event, number / 10).await,
-            _ => self.kv(number, Resource::Pod).range(get(Resource::Pod.key(pod))).await.map(drop),
-        }
-    }
-
-    /// Waits until each watch has received each acknowledged put.
-    pub async fn await_events(&self) {
-        let expected = self.puts.load(Relaxed) * self.channels.len() as u64;
-        let received = async {
-            while self.events.load(Relaxed) < expected {
-                OsRuntime::sleep(Duration::from_millis(10)).await;
-            }
-        };
-        timeout::<OsRuntime, _>(Duration::from_secs(60), received).await.expect("no event is missed");
-    }
-
     fn kv(&self, turn: u64, resource: Resource) -> KvClient<GrpcChannel> {
         let channel = self.channels[turn as usize % self.channels.len()][resource as usize].clone();
         KvClient::new(channel).max_decoding_message_size(usize::MAX)
@@ -133,16 +105,7 @@ impl ApiServers {
     async fn swap(&self, turn: u64, resource: Resource, number: u64) -> Result<(), Status> {
         let version = self.versions.get(resource as usize).map(|versions| &versions[number as usize]);
         let (key, known) = (resource.key(number), version.map_or(0, |version| version.load(Relaxed)));
-        let compare = pb::Compare {
-            key: key.clone(),
-            target: pb::compare::CompareTarget::Mod.into(),
-            target_union: Some(pb::compare::TargetUnion::ModRevision(known)),
-            ..Default::default()
-        };
-        let read = pb::RequestOp { request: Some(pb::request_op::Request::RequestRange(get(key))) };
-        let (success, failure) =
-            (vec![self.put(resource, number)], version.map(|_| read).into_iter().collect());
-        let request = pb::TxnRequest { compare: vec![compare], success, failure };
+        let request = calls::swap(key, known, self.put(resource, number), version.is_some());
         let mut response = self.kv(turn, resource).txn(request).await?.into_inner();
         let revision = match response.responses.pop().and_then(|op| op.response) {
             Some(pb::response_op::Response::ResponseRange(found)) => found.kvs[0].mod_revision,
@@ -151,22 +114,6 @@ impl ApiServers {
         version.inspect(|version| _ = version.fetch_max(revision, Relaxed));
         self.newest_revision.fetch_max(revision, Relaxed);
         self.puts.fetch_add(u64::from(response.succeeded), Relaxed);
-        Ok(())
-    }
-
-    /// Reads the next page of the list of all pods. The list starts again after its end, and after a compaction.
-    async fn read_page(&self, turn: u64) -> Result<(), Status> {
-        let mut list = self.list.lock().await;
-        let (first, range_end) = Resource::Pod.range();
-        let (key, revision) = list.take().unwrap_or((first, 0));
-        let request = pb::RangeRequest { key, range_end, revision, limit: PAGE_KEYS, ..Default::default() };
-        let page = match self.kv(turn, Resource::Pod).range(request).await {
-            Err(status) if status.code() == Code::OutOfRange => return Ok(()),
-            page => page?.into_inner(),
-        };
-        let revision = if revision == 0 { page.header.expect("a header").revision } else { revision };
-        let last = page.kvs.last().filter(|_| page.more);
-        *list = last.map(|last| ([&last.key[..], &[0]].concat().into(), revision));
         Ok(())
     }
 
@@ -192,14 +139,8 @@ impl ApiServers {
     }
 
     async fn watch(self: Arc<Self>, member: usize, resource: Resource, start_revision: i64) {
-        let (key, range_end) = resource.range();
-        let create =
-            pb::WatchCreateRequest { key, range_end, start_revision, prev_kv: true, ..Default::default() };
-        let request_union = Some(pb::watch_request::RequestUnion::CreateRequest(create));
-        let requests = stream::iter([pb::WatchRequest { request_union }]).chain(stream::pending());
         let channel = self.channels[member][resource as usize].clone();
-        let mut client = WatchClient::new(channel).max_decoding_message_size(usize::MAX);
-        let mut responses = client.watch(requests).await.expect("a watch").into_inner();
+        let mut responses = calls::watch(channel, resource, start_revision).await;
         while let Ok(Some(response)) = responses.message().await {
             let puts =
                 response.events.iter().filter(|event| event.kv.as_ref().is_some_and(|kv| kv.version > 0));
@@ -208,18 +149,28 @@ impl ApiServers {
     }
 }
 
-async fn connect(cluster: &Cluster) -> Vec<Vec<GrpcChannel>> {
-    let net = SecureNet::<OsRuntime>::new(OsNet, any_server()).expect("no files are read");
-    let mut channels = vec![Vec::new(); cluster.size()];
-    for (member, channels) in channels.iter_mut().enumerate() {
-        for _ in Resource::ALL {
-            let channel = GrpcChannel::connect::<OsRuntime>(&net, cluster.secure_address(member)).await;
-            channels.push(channel.expect("a connection"));
+impl Requests for ApiServers {
+    /// Of 1,000 requests, 400 are heartbeats, 300 update a pod, 100 create an event, 199 read a
+    /// pod and one reads a page of pods.
+    async fn request(&self, number: u64) -> Result<(), Status> {
+        // A prime step visits all objects before it returns to one.
+        let pod = number * 1_000_003 % self.versions[Resource::Pod as usize].len() as u64;
+        match number % 10 {
+            _ if number % 1000 == 999 => self.list.read_page(self.kv(number, Resource::Pod)).await,
+            kind @ 0..4 => self.swap(number, Resource::NodeLease, (number / 10 * 4 + kind) % NODES).await,
+            4..7 => self.swap(number, Resource::Pod, pod).await,
+            7 => self.swap(number, Resource::Event, number / 10).await,
+            _ => self.kv(number, Resource::Pod).range(get(Resource::Pod.key(pod))).await.map(drop),
         }
     }
-    channels
-}
 
-fn get(key: Bytes) -> pb::RangeRequest {
-    pb::RangeRequest { key, ..Default::default() }
+    async fn await_events(&self) {
+        let expected = self.puts.load(Relaxed) * self.channels.len() as u64;
+        let received = async {
+            while self.events.load(Relaxed) < expected {
+                OsRuntime::sleep(Duration::from_millis(10)).await;
+            }
+        };
+        timeout::<OsRuntime, _>(Duration::from_secs(60), received).await.expect("no event is missed");
+    }
 }

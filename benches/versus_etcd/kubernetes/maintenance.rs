@@ -29,9 +29,9 @@ pub async fn run(options: &Options, product: &Product) {
     run.offer(rate, 2 * COMPACTION_INTERVAL).await;
     let Run { mut cluster, servers, requests } = run;
     let mut load = Load { servers, requests, rate, process: cluster.process_id(0) };
-    load.beside("Nothing", OsRuntime::sleep(COMPACTION_INTERVAL)).await;
-    load.beside("Snapshot", snapshot(&cluster)).await;
-    load.beside("Catch-up", add_learner(&mut cluster)).await;
+    load.beside("The workload alone", OsRuntime::sleep(COMPACTION_INTERVAL)).await;
+    load.beside("Sending a snapshot to a client", snapshot(&cluster)).await;
+    load.beside("Sending all data to a new learner", add_learner(&mut cluster)).await;
     drop(background);
     cluster.remove_member(cluster.size() - 1).await;
     if product.name == "etched" && cluster.size() == 1 {
@@ -69,7 +69,8 @@ async fn back_up(product: &Product, mut cluster: Cluster, mut load: Load) {
             }
         }
     };
-    load.beside("Backup", async { while !util(&["status", &url]).await {} }).await;
+    load.beside("Writing a backup's first full copy", async { while !util(&["status", &url]).await {} })
+        .await;
     drop(background);
     cluster.signal(0, "KILL");
     let target = format!("--data-dir={}", cluster.dir().join("restored").display());
@@ -100,7 +101,7 @@ impl Load {
         let numbers = self.requests..self.requests + self.rate * MAX_SECONDS;
         self.requests = numbers.end;
         let ((), outcome) =
-            join(timed, offer(&self.servers, numbers, self.rate, || took.get().is_some())).await;
+            join(timed, offer(&*self.servers, numbers, self.rate, || took.get().is_some())).await;
         figure(&format!("{name}; seconds"), took.get().unwrap_or_default().as_secs_f64());
         figure(&format!("{name}; p99, ms"), outcome.percentile_ms(0.99));
         figure(&format!("{name}; failed requests"), outcome.errors as f64);

@@ -1,14 +1,15 @@
-//! The load of a Kubernetes cluster: the highest rate that a server sustains, and its resources in a long run.
+//! The load of a Kubernetes cluster: latency against rate, and a server's resources in a long run.
 //!
 //! The mix is 40% node heartbeats, 30% updates of 1–20 kB pods and 10% event creations with leases, all by
 //! compare-and-swap, plus 20% pod reads. One request in 1,000 lists the next page of 500 pods. Each resource has a prefix
-//! watch with `prev_kv`, and the store is compacted every 10 s. The search starts at 250 requests per second, doubles the
-//! rate, then bisects twice.
+//! watch with `prev_kv`, and the store is compacted every 10 s.
 
 mod apiserver;
+pub mod calls;
+pub mod curve;
 pub mod maintenance;
-mod objects;
-mod offer;
+pub mod objects;
+pub mod offer;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,13 +22,6 @@ use super::figure::figure;
 use super::resources::{descriptors, disk_bytes};
 use super::servers::{Cluster, Product};
 
-/// A rate is sustained if no request fails and p99 stays below this.
-const P99_LIMIT_MS: f64 = 25.0;
-const FIRST_RATE: u64 = 250;
-/// The second step, which nearly every search has.
-const REPORTED_RATE: u64 = 2 * FIRST_RATE;
-/// Steps between the highest sustained rate and twice that rate.
-const BISECTIONS: usize = 2;
 const SOAK_RATE: u64 = 500;
 const SOAK_SAMPLE: Duration = Duration::from_secs(60);
 
@@ -39,12 +33,13 @@ struct Run {
     requests: u64,
 }
 
-/// Finds the highest sustained rate.
+/// Measures the latency at a series of rates.
 pub async fn run(options: &Options, product: &Product) {
     let mut run = Run::start(options, product, options.megabytes.unwrap_or(400)).await;
     let _background = run.servers.run_background();
-    let rate = run.highest_rate(options.rate.unwrap_or(FIRST_RATE)).await;
-    figure("Sustained requests/s", rate as f64);
+    // The first compaction goes through all the data.
+    run.offer(options.rate.unwrap_or(curve::FIRST_RATE), 2 * COMPACTION_INTERVAL).await;
+    curve::measure(&*run.servers, run.requests, options.rate, COMPACTION_INTERVAL).await;
 }
 
 /// Offers one rate for a long time, and prints the largest use of resources among the members each minute.
@@ -82,56 +77,6 @@ impl Run {
     async fn offer(&mut self, rate: u64, duration: Duration) -> crate::load::Outcome {
         let first = self.requests;
         self.requests += rate * duration.as_secs();
-        offer(&self.servers, first..self.requests, rate, || false).await
+        offer(&*self.servers, first..self.requests, rate, || false).await
     }
-
-    /// Doubles the rate until two in a row are not sustained, then bisects. 0 if none is sustained.
-    async fn highest_rate(&mut self, mut rate: u64) -> u64 {
-        // The first compaction goes through all the data.
-        self.offer(rate, 2 * COMPACTION_INTERVAL).await;
-        let (mut highest, mut misses) = (0, 0);
-        while misses < 2 {
-            match self.step(rate).await {
-                Verdict::Sustained => (highest, misses) = (rate, 0),
-                Verdict::Slow => misses += 1,
-                Verdict::Overloaded => break,
-            }
-            rate *= 2;
-        }
-        if highest == 0 {
-            return 0;
-        }
-        let mut too_high = 2 * highest;
-        for _ in 0..BISECTIONS {
-            let rate = highest.midpoint(too_high);
-            match self.step(rate).await {
-                Verdict::Sustained => highest = rate,
-                Verdict::Slow | Verdict::Overloaded => too_high = rate,
-            }
-        }
-        highest
-    }
-
-    /// Offers `rate` for as long as it takes to include a compaction, and prints the result.
-    async fn step(&mut self, rate: u64) -> Verdict {
-        let outcome = self.offer(rate, COMPACTION_INTERVAL).await;
-        let (p50, p99, failed) = (outcome.percentile_ms(0.5), outcome.percentile_ms(0.99), outcome.errors);
-        println!("{rate} requests/s: p50 {p50:.1} ms, p99 {p99:.1} ms, {failed} failed");
-        if rate == REPORTED_RATE {
-            figure(&format!("p99 at {rate} a second, ms"), p99);
-        }
-        match (failed, p99 < P99_LIMIT_MS) {
-            (0, true) => Verdict::Sustained,
-            (0, false) if p50 < P99_LIMIT_MS => Verdict::Slow,
-            _ => Verdict::Overloaded,
-        }
-    }
-}
-
-/// How a server has coped with a rate.
-enum Verdict {
-    Sustained,
-    /// Only p99 is too high.
-    Slow,
-    Overloaded,
 }

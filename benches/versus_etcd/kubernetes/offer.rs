@@ -1,23 +1,29 @@
 //! Load at a fixed rate. Latency counts from the time at which a request was due, so a server that stalls cannot
 //! slow the load down and hide its stall.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use etched::os::OsRuntime;
 use etched::runtime::{Either, Runtime, select};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
+use tonic::Status;
 
-use super::apiserver::ApiServers;
 use crate::load::Outcome;
 
 /// The load stops once this many requests wait. The rest count as failed.
 const MAX_WAITING: usize = 4000;
 
+/// A mix of requests, with watches.
+pub trait Requests {
+    async fn request(&self, number: u64) -> Result<(), Status>;
+    /// Waits until each watch has received each acknowledged write.
+    async fn await_events(&self);
+}
+
 /// Sends the requests with the given `numbers`, `rate` of them each second. Stops early once `is_done` says so.
 pub async fn offer(
-    servers: &Arc<ApiServers>,
+    servers: &impl Requests,
     numbers: std::ops::Range<u64>,
     rate: u64,
     is_done: impl Fn() -> bool,
