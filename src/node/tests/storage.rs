@@ -123,7 +123,8 @@ fn writes_of_other_keys_overtake_a_large_delete_and_stay_visible() {
         let delete = DeleteRangeRequest { range: KeyRange::new("key", "kez"), prev_kv: false };
         BLOCKING_TIME.set(SLOW);
         let meanwhile = async {
-            TestRuntime::sleep(SLOW / 10).await;
+            // The delete is first resolved and then applied, and each takes `SLOW`. Only the second has a preview.
+            TestRuntime::sleep(SLOW + SLOW / 10).await;
             BLOCKING_TIME.set(Duration::from_millis(5));
             for (node, version) in nodes.iter().zip(0..) {
                 let compare = vec![compare("other", CompareResult::Equal, CompareTarget::Version(version))];
