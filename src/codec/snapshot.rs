@@ -189,9 +189,7 @@ impl Receiver {
     /// Adds the next chunk. Returns the snapshot after the last one.
     pub fn chunk(&mut self, chunk: &[u8]) -> Result<Option<Snapshot>, CodecError> {
         let (kind, payload) = only_frame(chunk)?;
-        if self.digest.is_some() {
-            return Err(malformed("a chunk follows the end"));
-        }
+        self.require_no_end()?;
         match (kind, &self.meta) {
             (kind, None) if META_KINDS.contains(&kind) => {
                 self.meta = Some(decode_payload(SUBJECT, META_KINDS, kind, payload)?);
@@ -241,11 +239,18 @@ impl Receiver {
 
     /// Takes note of the next chunk, whose `records` the caller has decoded and keeps.
     pub(crate) fn count_rows(&mut self, records: &[KeyValue]) -> Result<(), CodecError> {
-        // The end takes the meta.
+        self.require_no_end()?;
         if self.meta.is_none() {
             return Err(malformed("a chunk of rows is out of place"));
         }
         self.rows += records.len() as u64;
+        Ok(())
+    }
+
+    fn require_no_end(&self) -> Result<(), CodecError> {
+        if self.digest.is_some() {
+            return Err(malformed("a chunk follows the end"));
+        }
         Ok(())
     }
 
