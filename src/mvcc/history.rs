@@ -131,6 +131,33 @@ impl History {
     }
 }
 
+/// The same as [`History::push`] for each record, but every chunk enters the map only once.
+impl FromIterator<KeyValue> for History {
+    fn from_iter<I: IntoIterator<Item = KeyValue>>(records: I) -> History {
+        let (mut history, mut newest) = (History::default(), None::<(i64, Chunk)>);
+        for record in records {
+            let revision = record.revision();
+            if revision.sub != 0 {
+                history.push(record);
+                continue;
+            }
+            history.len += 1;
+            history.resident_bytes += resident_bytes(&record);
+            let (number, slot) = slot_of(revision.main);
+            match newest.take_if(|(newest, _)| *newest != number) {
+                Some((_, chunk)) if chunk.iter().flatten().count() <= SPARSE => {
+                    history.sparse.extend(chunk.into_iter().flatten().map(|it| (it.revision(), it)));
+                }
+                Some((full, chunk)) => drop(history.chunks.insert(full, Arc::new(chunk))),
+                None => {}
+            }
+            newest.get_or_insert_with(|| (number, Chunk::default())).1[slot] = Some(record);
+        }
+        history.chunks.extend(newest.map(|(number, chunk)| (number, Arc::new(chunk))));
+        history
+    }
+}
+
 /// The memory that a record takes whatever the cache holds.
 pub(crate) fn resident_bytes(record: &KeyValue) -> u64 {
     let value = if record.summary().is_some() { RECORD_OVERHEAD_BYTES } else { record.value_len() as u64 };

@@ -59,6 +59,14 @@ impl Size {
 
     /// Counts a record, which may replace a live one. Records must come in revision order.
     pub fn add(&mut self, record: &KeyValue, replaced: Option<&KeyValue>) {
+        self.add_replacing(
+            record,
+            replaced.map(|replaced| (replaced.revision().main, record_bytes(replaced))),
+        );
+    }
+
+    /// The same with only the main revision and the [`record_bytes`] of the replaced record.
+    pub fn add_replacing(&mut self, record: &KeyValue, replaced: Option<(i64, u64)>) {
         let revision = record.revision().main;
         if revision != self.revision {
             self.dead += std::mem::take(&mut self.dead_next);
@@ -69,9 +77,9 @@ impl Size {
         if record.is_tombstone() {
             self.dead_next += bytes;
         }
-        if let Some(replaced) = replaced {
-            let dead = if replaced.revision().main < revision { &mut self.dead } else { &mut self.dead_next };
-            *dead += record_bytes(replaced);
+        if let Some((replaced_revision, replaced_bytes)) = replaced {
+            let dead = if replaced_revision < revision { &mut self.dead } else { &mut self.dead_next };
+            *dead += replaced_bytes;
         }
         Arc::make_mut(&mut self.newest)[slot_of(revision).1] = self.dead;
     }
