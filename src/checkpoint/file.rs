@@ -136,7 +136,7 @@ impl OpenFile {
         let mut state = lock(&self.state);
         let descriptors = match &*state {
             State::Open(descriptor) => return Ok(descriptor.clone()),
-            State::Released => return Err(io::Error::new(RELEASED, "it was removed after a compaction")),
+            State::Released => return Err(released()),
             State::Closed => {
                 descriptors.as_ref().ok_or_else(|| io::Error::other("the member has stopped"))?
             }
@@ -166,6 +166,10 @@ impl OpenFile {
     }
 }
 
+fn released() -> io::Error {
+    io::Error::new(RELEASED, "it was removed after a compaction")
+}
+
 /// A failed sync must not be repeated, also if the disk was full. The new error hides the kind of the old one.
 pub(super) fn unrepeatable(error: io::Error) -> io::Error {
     io::Error::other(error)
@@ -177,7 +181,9 @@ impl ValueFile for OpenFile {
     }
 
     fn read(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
-        self.open()?.read_exact_at(offset, buffer)
+        let read = self.open()?.read_exact_at(offset, buffer);
+        // A removed file may shrink under a read, which must not be mistaken for damage.
+        if matches!(*lock(&self.state), State::Released) { Err(released()) } else { read }
     }
 
     fn read_ahead(&self, bytes: Range<u64>) {

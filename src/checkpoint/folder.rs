@@ -18,6 +18,8 @@ use crate::types::{KeyValue, Place, Removed};
 
 /// A large store has larger tables, so that it has about this many.
 const MANY_TABLES: u64 = 256;
+/// Free space, in tables, from which on that of a removed file is not needed at once.
+const AMPLE_TABLES: u64 = 64;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
@@ -183,7 +185,11 @@ impl<R: Runtime> Folder<R> {
         let (folder, free_bytes) = (self.clone(), self.disk.free_bytes("").await.unwrap_or(u64::MAX));
         let released = R::spawn_blocking("checkpoint", move || folder.release_unused(free_bytes));
         for name in released.await.unwrap_or_default() {
-            match self.disk.remove(&name).await {
+            let removed = match free_bytes / AMPLE_TABLES >= self.table_bytes() {
+                true => self.disk.remove_gradually(&name).await,
+                false => self.disk.remove(&name).await,
+            };
+            match removed {
                 Err(error) if error.kind() != ErrorKind::NotFound => {
                     tracing::warn!(%error, file = name, "an unused file of the checkpoint cannot be removed");
                 }

@@ -8,8 +8,8 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::sync::{Arc, LazyLock, Mutex};
 
-use super::owner;
 use super::platform::{self, RawFile};
+use super::{gradual_removal, owner};
 use crate::runtime::channel::oneshot;
 use crate::runtime::{BlockFile, Disk, File, OpenMode, lock};
 
@@ -338,6 +338,11 @@ impl Disk for OsDisk {
         let path = self.path(path)?;
         self.run(move || if path.is_dir() { std::fs::remove_dir(path) } else { std::fs::remove_file(path) })
             .await
+    }
+
+    async fn remove_gradually(&self, path: &str) -> io::Result<()> {
+        let path = self.path(path)?;
+        self.run(move || gradual_removal::remove(&path)).await
     }
 
     async fn create_dir(&self, path: &str) -> io::Result<()> {

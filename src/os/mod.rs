@@ -9,6 +9,7 @@ pub(crate) mod counting_allocator;
 mod disk;
 mod dns;
 mod file_system;
+mod gradual_removal;
 mod group;
 mod host;
 mod net;

@@ -109,6 +109,11 @@ pub trait Disk: Clone + Send + Sync + 'static {
     fn rename(&self, from: &str, to: &str) -> impl Future<Output = io::Result<()>> + Send;
     /// Removes a file, or an empty folder. Durable after `sync_dir` of its folder.
     fn remove(&self, path: &str) -> impl Future<Output = io::Result<()>> + Send;
+    /// Removes a file, but may free its space later and in steps, so that syncs do not wait for that. Handles that are
+    /// still open may see it shrink.
+    fn remove_gradually(&self, path: &str) -> impl Future<Output = io::Result<()>> + Send {
+        self.remove(path)
+    }
     /// Creates a folder and its parents if they are missing.
     fn create_dir(&self, path: &str) -> impl Future<Output = io::Result<()>> + Send;
     /// Lists the names in a folder, sorted. A missing folder is an error of kind `NotFound`.

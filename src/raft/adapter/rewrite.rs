@@ -15,6 +15,8 @@ use crate::wal::Wal;
 
 /// Bytes that are copied in one step. Each waits for a turn of the member's thread, which takes long under load.
 const STEP_BYTES: usize = 4 << 20;
+/// Bytes that the disk is asked for at a time. The log's fsyncs queue behind them.
+const AHEAD_BYTES: usize = 1 << 20;
 /// The pause after a step, as a multiple of its time. It leaves most of the disk and of one core to requests.
 const PAUSE_FACTOR: u32 = 2;
 const MAX_PAUSE: Duration = Duration::from_millis(100);
@@ -146,15 +148,19 @@ fn copy_step<R: Runtime>(
     /// The records that are left to the caller are in memory together.
     const UNREAD_PART: usize = 8;
     let (mut bytes, mut unread, last) = (0, Vec::new(), *rewrite.revisions.end());
-    let records = || view.physical_records_from(from).take_while(|record| record.revision() <= last);
+    let records = |from| view.physical_records_from(from).take_while(|record| record.revision() <= last);
     let mut announced = 0;
-    read_ahead(records().take_while(|record| {
-        announced += RECORD_BYTES + record.data_bytes();
-        announced <= STEP_BYTES
-    }));
-    for record in records() {
+    for record in records(from) {
         if bytes >= STEP_BYTES || bytes > 0 && buggify!("short step of a rewrite") {
             return Ok((rewrite, Some(record.revision()), unread));
+        }
+        if bytes >= announced {
+            announced = bytes;
+            read_ahead(records(record.revision()).take_while(|record| {
+                let has_room = announced < bytes + AHEAD_BYTES;
+                announced += if has_room { RECORD_BYTES + record.data_bytes() } else { 0 };
+                has_room
+            }));
         }
         match unread.is_empty().then(|| record.fetch(Reads::Blocking)) {
             Some(Ok(value)) => rewrite.push(record, if record.summary().is_some() { &value } else { &[] })?,

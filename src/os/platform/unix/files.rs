@@ -43,6 +43,11 @@ pub fn inherit_owner(path: &Path) -> io::Result<()> {
     }
 }
 
+/// Whether the file has no name left.
+pub fn is_unlinked(file: &RawFile) -> bool {
+    file.metadata().is_ok_and(|status| status.nlink() == 0)
+}
+
 pub fn read_at(file: &RawFile, offset: u64, buffer: &mut [u8]) -> io::Result<usize> {
     file.read_at(buffer, offset)
 }

@@ -34,6 +34,11 @@ pub fn inherit_owner(_path: &Path) -> io::Result<()> {
     Ok(())
 }
 
+/// Never, because a deleted file may keep its name while it is open.
+pub fn is_unlinked(_file: &RawFile) -> bool {
+    false
+}
+
 pub fn read_at(file: &RawFile, offset: u64, buffer: &mut [u8]) -> io::Result<usize> {
     file.seek_read(buffer, offset)
 }
