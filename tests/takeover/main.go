@@ -79,7 +79,10 @@ func (r *round) takeOver() {
 		if i+1 < majority && r.chance(30) {
 			r.startEtched(m)
 			m.awaitHealth()
+			killed := r.killed
 			r.stop(m)
+			_, err := os.Stat(filepath.Join(m.dir, "member", "staged"))
+			require(os.IsNotExist(err) == (r.killed == killed), "%s: only kill -9 leaves the tables of a rehearsal", m.name)
 			r.start(m, r.etcd)
 			m.awaitHealth()
 			r.stop(m)
@@ -185,6 +188,10 @@ func (r *round) rehearse() string {
 		last := revisionOf(root)
 		expected = state(root, first, last)
 		r.goBack()
+		// After a long restore, gRPC's pause between two attempts to connect exceeds the TTL of the leases.
+		for _, client := range append(w.clients, root) {
+			client.ActiveConnection().ResetConnectBackoff()
+		}
 		requireEqual("the state after the way back", expected, state(root, first, last))
 		await("etcd takes writes", func() bool { return revisionOf(root) > last+100 })
 	}
