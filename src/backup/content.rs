@@ -44,6 +44,14 @@ pub(crate) fn marker(revision: i64) -> KeyValue {
     KeyValue::tombstone(b"", Revision { main: revision, sub: 0 }, Revision::default())
 }
 
+/// Gets the records of a file while it is read.
+pub(crate) trait RecordSink {
+    /// The next record, with its value. Records are in revision order unless the file is damaged.
+    fn add(&mut self, record: &KeyValue, value: &[u8]);
+    /// Some records have changed since they were added.
+    fn discard(&mut self);
+}
+
 impl Content {
     /// Reads a file without its hash.
     pub fn read<S: Source + ?Sized>(file: &S) -> Result<Content, FileError> {
@@ -56,10 +64,19 @@ impl Content {
         file: &S,
         values: Option<Arc<dyn ValueFile>>,
     ) -> Result<(Content, Originals), FileError> {
+        Content::read_into(file, values, None)
+    }
+
+    /// The same, and passes each record to `sink`.
+    pub(crate) fn read_into<S: Source + ?Sized>(
+        file: &S,
+        values: Option<Arc<dyn ValueFile>>,
+        sink: Option<&mut dyn RecordSink>,
+    ) -> Result<(Content, Originals), FileError> {
         let file = File::open(file)?;
         let compact_revision = file.compact_revision()?;
         let leases = file.leases()?;
-        let mut history = History::new(compact_revision);
+        let mut history = History::new(compact_revision, sink);
         file.reader.for_each_at(&file.buckets[buckets::KEY.as_bytes()], |key, value, offset| {
             history.add(key, value, values.clone().zip(offset).map(|(file, offset)| Place { file, offset }))
         })?;
@@ -246,18 +263,24 @@ impl<'s, S: Source + ?Sized> File<'s, S> {
 }
 
 /// The records of the bucket `key`, which are linked while they are read.
-struct History {
+struct History<'s> {
     compact_revision: i64,
     records: Vec<KeyValue>,
     /// The newest record of each key so far.
     newest: BTreeSet<ByKey>,
     originals: Originals,
+    sink: Option<&'s mut dyn RecordSink>,
 }
 
-impl History {
-    fn new(compact_revision: i64) -> Self {
+impl<'s> History<'s> {
+    fn new(compact_revision: i64, sink: Option<&'s mut dyn RecordSink>) -> Self {
         let originals = Originals { compact_revision, ..Originals::default() };
-        History { compact_revision, records: Vec::new(), newest: BTreeSet::new(), originals }
+        History { compact_revision, records: Vec::new(), newest: BTreeSet::new(), originals, sink }
+    }
+
+    fn push(&mut self, record: KeyValue, value: &[u8]) {
+        self.sink.iter_mut().for_each(|sink| sink.add(&record, value));
+        self.records.push(record);
     }
 
     fn last(&self) -> Revision {
@@ -279,7 +302,7 @@ impl History {
         if message.key.is_empty() {
             // etcd marks a raised revision in this way.
             self.originals.bumps.extend((!is_tombstone).then_some(revision));
-            self.records.push(KeyValue::tombstone(b"", revision, Revision::default()));
+            self.push(KeyValue::tombstone(b"", revision, Revision::default()), &[]);
             return Ok(());
         }
         let previous =
@@ -309,7 +332,7 @@ impl History {
             record.evict();
         }
         self.newest.replace(ByKey(record.clone()));
-        self.records.push(record);
+        self.push(record, if is_tombstone { &[] } else { &message.value });
         Ok(())
     }
 
@@ -317,13 +340,13 @@ impl History {
     fn complete_compact_revision(&mut self) {
         // The first write has revision 2.
         if self.compact_revision >= 2 && self.last().main < self.compact_revision {
-            self.records.push(marker(self.compact_revision));
+            self.push(marker(self.compact_revision), &[]);
         }
     }
 
     fn finish(mut self, leases: &[LeaseRecord]) -> Result<(Content, Originals), FileError> {
         self.complete_compact_revision();
-        let History { compact_revision, mut records, newest, mut originals } = self;
+        let History { compact_revision, mut records, newest, mut originals, sink } = self;
         let leases: BTreeSet<LeaseId> = leases.iter().map(|lease| lease.id).collect();
         // Keys can outlive their lease in etcd if a crash interrupts its end. They stay for good, here too.
         for record in &mut records {
@@ -335,6 +358,9 @@ impl History {
                 let value = record.fetch(Reads::Blocking).map_err(|unread| unread.error)?;
                 *record = KeyValue::new(KeyValueFields { lease: 0, ..fields }, record.key(), &value);
             }
+        }
+        if let Some(sink) = sink.filter(|_| !originals.leases.is_empty()) {
+            sink.discard();
         }
         let last = records.last().map_or(1, |record| record.revision().main);
         let revision = last.max(compact_revision);

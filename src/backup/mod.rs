@@ -28,7 +28,7 @@ mod stream;
 mod tests;
 
 pub use content::Content;
-pub(crate) use content::{marker, read_v2, v2_of};
+pub(crate) use content::{RecordSink, marker, read_v2, v2_of};
 pub(crate) use etcd_cluster::{EtcdCluster, change_in as membership_change};
 pub(crate) use etcd_database::EtcdDatabase;
 pub(crate) use etcd_hash::Originals;

@@ -9,13 +9,13 @@ use super::format_2::remove;
 use super::layout::Table;
 use super::reader::{Named, load_tables};
 use super::tables::{Staged, Tables, temporary, write_temporary};
-use super::writer::{LARGE_STEP_BYTES, TableWriter};
-use crate::codec::manifest;
+use super::writer::TableWriter;
+use crate::codec::manifest::{self, TableRef};
 use crate::runtime::{Disk, OpenMode, Runtime};
 use crate::types::{KeyValue, Revision};
 
 /// The file that lists the full tables.
-pub(super) const FILE: &str = "incoming";
+pub(crate) const FILE: &str = "incoming";
 
 /// After an error it must be [reset](Incoming::reset).
 pub(crate) struct Incoming<R: Runtime> {
@@ -33,7 +33,7 @@ pub(crate) struct Incoming<R: Runtime> {
 
 impl<R: Runtime> Incoming<R> {
     pub(super) fn new(folder: Arc<Folder<R>>) -> Self {
-        let writer = TableWriter::new(folder.clone(), None, LARGE_STEP_BYTES);
+        let writer = TableWriter::for_bulk(folder.clone());
         Incoming { folder, base: 0, records: Vec::new(), earlier: Vec::new(), writer, listed: 0 }
     }
 
@@ -119,16 +119,9 @@ impl<R: Runtime> Incoming<R> {
             return Ok(());
         }
         let tables: Vec<_> = full().map(Table::to_ref).collect();
-        let (disk, bytes) = (self.folder.disk.clone(), manifest::encode_incoming(self.base, &tables));
-        let written = R::spawn_blocking("snapshot", move || write_temporary(&disk, FILE, &bytes));
-        written.await.map_err(|_| CheckpointError::Stopped)??;
-        // The names need not be durable: a start that misses a file gives up the others.
-        self.folder
-            .disk
-            .rename(&temporary(FILE), FILE)
-            .await
-            .map_err(|error| CheckpointError::io(FILE, error))?;
-        self.listed = tables.len();
+        let count = tables.len();
+        write_list(&self.folder, self.base, tables).await?;
+        self.listed = count;
         Ok(())
     }
 
@@ -138,4 +131,17 @@ impl<R: Runtime> Incoming<R> {
         self.evict_written();
         Ok(Staged { base: self.base, tables: self.earlier.clone() })
     }
+}
+
+/// Replaces [`FILE`]. The content of the `tables` must be durable.
+pub(super) async fn write_list<R: Runtime>(
+    folder: &Folder<R>,
+    base: i64,
+    tables: Vec<TableRef>,
+) -> Result<(), CheckpointError> {
+    let (disk, bytes) = (folder.disk.clone(), manifest::encode_incoming(base, &tables));
+    let written = R::spawn_blocking("snapshot", move || write_temporary(&disk, FILE, &bytes));
+    written.await.map_err(|_| CheckpointError::Stopped)??;
+    // The names need not be durable: a start that misses a file gives up the others.
+    folder.disk.rename(&temporary(FILE), FILE).await.map_err(|error| CheckpointError::io(FILE, error))
 }

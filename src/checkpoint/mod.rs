@@ -10,6 +10,7 @@
 //! - `cache`: the saved values that are in memory
 //! - `rewrite`, `scrub`: returning space, and finding and replacing corrupt tables
 //! - `incoming`, `corrupt`: the tables of a snapshot that is being received, and a checkpoint that needs one
+//! - `draft`: the tables of an import
 //! - `copies`, `remains`: second copies of what a start needs, and what is left of a checkpoint without them
 //! - `reserve`: the space that freeing a full disk takes
 //! - `format_1`, `format_2`, `convert`, `released`: the redb files of earlier releases, and their API
@@ -22,6 +23,7 @@ mod cache;
 mod convert;
 mod copies;
 mod corrupt;
+mod draft;
 mod error;
 mod file;
 mod folder;
@@ -48,10 +50,11 @@ pub(crate) use cache::Cache;
 pub(crate) use convert::downgrade;
 pub(crate) use copies::{LocalRepair, plan_repair};
 pub(crate) use corrupt::{check_unmarked, discard_manifest};
+pub(crate) use draft::Draft;
 pub use error::CheckpointError;
 pub use format_2::read_rows;
 pub(crate) use garbage::Garbage;
-pub(crate) use incoming::Incoming;
+pub(crate) use incoming::{FILE as INCOMING, Incoming};
 pub(crate) use open::Opened;
 pub(crate) use peek::{peek_manifest, peek_meta, peek_state};
 pub(crate) use reader::has_v2;

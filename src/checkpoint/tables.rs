@@ -10,6 +10,7 @@ use bytes::Bytes;
 use super::activity::Activity;
 use super::cache::Cache;
 use super::copies::Copies;
+use super::draft::Drafted;
 use super::error::CheckpointError;
 use super::file::unrepeatable;
 use super::folder::{Claim, Folder};
@@ -212,16 +213,44 @@ impl<R: Runtime> Tables<R> {
         membership: Bytes,
         adopts: bool,
     ) -> Result<(), CheckpointError> {
-        let prepare = |folder: &Arc<Folder<R>>, view: &View| {
-            let prepared = append(folder, view, Layout::default(), None, u64::MAX)?;
-            Ok(Prepared { leases: SavedLeases::of(folder, view)?, ..prepared })
-        };
-        self.forget_state();
         let claims = self.claims();
-        let placed = self.commit(Target { view: view.clone(), applied, membership }, prepare).await?;
+        let placed =
+            self.commit_whole(Target { view: view.clone(), applied, membership }, Layout::default()).await?;
         self.settle(if adopts { placed } else { Vec::new() }, claims).await?;
         observe::<R>(view, applied);
         Ok(())
+    }
+
+    /// Saves the first state, whose older records are `drafted`. All its records then read their values from here.
+    pub async fn save_imported(
+        &mut self,
+        view: &View,
+        applied: LogPosition,
+        membership: Bytes,
+        Drafted { layout, mut placed }: Drafted,
+    ) -> Result<(), CheckpointError> {
+        assert!(self.manifest_checksum.is_none(), "an import begins a checkpoint");
+        // A discarded draft may take the space that is needed.
+        self.sweep().await;
+        placed.extend(self.commit_whole(Target { view: view.clone(), applied, membership }, layout).await?);
+        self.settle(placed, Vec::new()).await?;
+        observe::<R>(view, applied);
+        Ok(())
+    }
+
+    /// Commits a state without building on the present one. `layout` has its records up to some revision.
+    async fn commit_whole(
+        &mut self,
+        target: Target,
+        mut layout: Layout,
+    ) -> Result<Vec<(KeyValue, Place)>, CheckpointError> {
+        let prepare = move |folder: &Arc<Folder<R>>, view: &View| {
+            layout.retain(view, Revision::default());
+            let prepared = append(folder, view, layout, None, u64::MAX)?;
+            Ok(Prepared { leases: SavedLeases::of(folder, view)?, ..prepared })
+        };
+        self.forget_state();
+        self.commit(target, prepare).await
     }
 
     /// Gives up the work that belongs to a state which is about to be replaced.

@@ -24,7 +24,7 @@ use release::Release;
 use replay::Replay;
 
 use crate::backup::{
-    Content, EtcdCluster, EtcdDatabase, EtcdEntry, EtcdLog, Originals, RaftSnapshot, read_v2,
+    Content, EtcdCluster, EtcdDatabase, EtcdEntry, EtcdLog, Originals, RaftSnapshot, RecordSink, read_v2,
 };
 use crate::bbolt::FileError;
 use crate::codec::takeover::{LogEnd, Sample};
@@ -247,9 +247,15 @@ impl EtcdMember {
         self.v2 = Ok(Store::default());
     }
 
-    /// The state after the whole log, with etcd's cluster id, members and alarms. Blocks.
-    pub fn state(&self, host: &impl FileSystem, config: &NodeConfig) -> Result<State, String> {
-        let (state, _) = self.replayed(self.stored(host)?.0, config, self.meta())?;
+    /// The state after the whole log, with etcd's cluster id, members and alarms. `sink` gets the records of the
+    /// database, but not those of the log. Blocks.
+    pub fn state(
+        &self,
+        host: &impl FileSystem,
+        config: &NodeConfig,
+        sink: &mut dyn RecordSink,
+    ) -> Result<State, String> {
+        let (state, _) = self.replayed(self.stored(host, Some(sink))?.0, config, self.meta())?;
         match trial::check_quota(&state.view(), config) {
             // A single member has no rehearsal. In a cluster, a store that serves reads is better than an outage.
             Err(fault) if self.cluster.members.iter().count() == 1 => return Err(fault),
@@ -260,8 +266,13 @@ impl EtcdMember {
     }
 
     /// The same state, for a rehearsal. Blocks.
-    pub fn trial(&self, host: &impl FileSystem, config: &NodeConfig) -> Result<Trial, String> {
-        let (stored, originals) = self.stored(host)?;
+    pub fn trial(
+        &self,
+        host: &impl FileSystem,
+        config: &NodeConfig,
+        sink: Option<&mut dyn RecordSink>,
+    ) -> Result<Trial, String> {
+        let (stored, originals) = self.stored(host, sink)?;
         let (state, committed_revision) = self.replayed(stored, config, self.meta())?;
         Ok(Trial { view: state.view(), originals, committed_revision })
     }
@@ -282,7 +293,7 @@ impl EtcdMember {
 
     /// The data for a new cluster. Blocks.
     pub fn content(&self, host: &impl FileSystem, config: &NodeConfig) -> Result<Content, String> {
-        let (stored, _) = self.stored(host)?;
+        let (stored, _) = self.stored(host, None)?;
         if !self.tail.iter().any(replay::is_command) {
             return Ok(stored);
         }
@@ -290,9 +301,12 @@ impl EtcdMember {
         Ok(Content::of(&state.view()).with_users_numbered())
     }
 
-    fn stored(&self, host: &impl FileSystem) -> Result<(Content, Originals), String> {
-        let read =
-            |file: &InputFile<_>| Content::read_with_originals(&file.with_progress(), Some(file.values()));
+    fn stored(
+        &self,
+        host: &impl FileSystem,
+        sink: Option<&mut dyn RecordSink>,
+    ) -> Result<(Content, Originals), String> {
+        let read = |file: &InputFile<_>| Content::read_into(&file.with_progress(), Some(file.values()), sink);
         with_frozen(host, &self.database_path, &self.frozen, read)
     }
 

@@ -10,7 +10,7 @@ use super::*;
 use crate::backup::RequestHeader;
 use crate::bbolt::Writer;
 use crate::os::OsHost;
-use crate::types::{AlarmKind, ClusterVersion, KeyRange};
+use crate::types::{AlarmKind, ClusterVersion, KeyRange, KeyValue};
 
 const MEMBER: u64 = 0xabcd;
 const AUTH_REVISION: u64 = 10;
@@ -246,6 +246,31 @@ fn the_release_follows_from_the_database_and_the_log() {
         let versions = stored.and_then(ClusterVersion::parse).into_iter().collect();
         assert_eq!(Release::of(&EtcdDatabase { term, versions, ..EtcdDatabase::default() }, &tail), release);
     }
+}
+
+impl RecordSink for Option<Vec<KeyValue>> {
+    fn add(&mut self, record: &KeyValue, value: &[u8]) {
+        self.iter_mut().for_each(|added| added.push(KeyValue::new(record.fields(), record.key(), value)));
+    }
+
+    fn discard(&mut self) {
+        *self = None;
+    }
+}
+
+#[test]
+fn a_sink_gets_the_imported_records_unless_they_change() {
+    let read = |lease| {
+        let records = vec![record((2, 1), "a", "1", [2, 1, lease]), record((5, 0), "b", "", [0, 0, 0])];
+        let file =
+            file_of(&[("key", records), ("meta", vec![("scheduledCompactRev".into(), revision(4, 0))])]);
+        let mut sink = Some(Vec::new());
+        let (content, _) = Content::read_into(&file[..], None, Some(&mut sink)).expect("valid");
+        (content.records, sink)
+    };
+    let (records, added) = read(0);
+    assert_eq!((records.len(), added), (3, Some(records)), "with the marker at the compact revision");
+    assert_eq!(read(9).1, None, "the key is taken off a lease that has ended");
 }
 
 /// The hashes are those of etcd 3.4.23 and 3.7.1 after: a transaction that puts `a`, `b` and `c`; `put a 2`; `del b`;

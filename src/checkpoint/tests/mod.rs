@@ -2,6 +2,7 @@
 
 mod convert;
 mod damage;
+mod draft;
 mod full_disk;
 mod model;
 mod power_cuts;

@@ -207,7 +207,7 @@ impl<R: Runtime> Cluster<R> {
         let urls: Vec<String> = self.members.iter().flat_map(|member| member.peer_urls.clone()).collect();
         let mut fault = String::new();
         for _ in 0..REHEARSAL_ATTEMPTS {
-            match rehearse(host, &read()?, &options.node, &self.peers, &urls).await {
+            match rehearse(host, &read()?, &options.node, (&self.peers, &urls), &mut None).await {
                 Ok(passed) => return Ok(passed),
                 // What a compaction does to the read differs from one attempt to the next.
                 Err(failure) if failure.reason() == fault => return Err(fault),

@@ -17,6 +17,8 @@ use crate::{checkpoint, wal};
 const BAR: &str = ".touch";
 /// The folder in `member/` that keeps etcd's files, as a data directory.
 pub const KEPT: &str = "etcd";
+/// The folder in `member/` with the tables of a rehearsal, as a data directory. etcd ignores it.
+const STAGED: &str = "staged";
 
 /// The bar in `member/` is the first to be set and the last to be lifted.
 pub(super) fn is_barred(files: &Files<impl FileSystem>, member: &Path) -> bool {
@@ -109,6 +111,25 @@ impl<H: FileSystem> EtcdFiles<H> {
     /// Removes what an attempt without a decision has written.
     pub fn remove_checkpoint(&self) -> io::Result<()> {
         self.remove(&self.member.join(checkpoint::DIRECTORY))
+    }
+
+    pub fn staging_folder(&self) -> PathBuf {
+        self.member.join(STAGED)
+    }
+
+    pub fn remove_staged(&self) -> io::Result<()> {
+        let folder = self.staging_folder();
+        if self.files.is_present(&folder) { self.remove(&folder) } else { Ok(()) }
+    }
+
+    /// Makes the staged tables the checkpoint's folder, which must not exist. False if they are incomplete.
+    pub fn adopt_staged(&self) -> io::Result<bool> {
+        let [from, to] = [&self.staging_folder(), &self.member].map(|it| it.join(checkpoint::DIRECTORY));
+        if !self.files.is_file(&from.join(checkpoint::INCOMING)) {
+            return Ok(false);
+        }
+        self.files.rename(&from, &to)?;
+        [to, from].iter().try_for_each(|name| self.files.sync_name(name)).map(|()| true)
     }
 
     /// The last step of a takeover.

@@ -10,8 +10,10 @@ use super::peers::Peers;
 use super::readiness::Keeper;
 use super::route::Route;
 use super::rules::{self, Heard, Step};
+use super::staging::Staging;
 use super::status_pages::{Readiness, Shown, pages_of, serve_peers};
 use super::{advice, forwarding};
+use crate::backup::RecordSink;
 use crate::codec::takeover::{Decision, Stage, Status};
 use crate::config::takeover::{FLAG, TakeoverMode};
 use crate::embed::directories::EtcdFiles;
@@ -34,6 +36,7 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(10);
 
 struct Agreement<'a, H: FileSystem> {
     files: &'a EtcdFiles<H>,
+    staging: &'a Staging<'a, H>,
     etcd: EtcdMember,
     config: &'a NodeConfig,
     mode: TakeoverMode,
@@ -59,6 +62,7 @@ struct Agreement<'a, H: FileSystem> {
 /// Returns this member's status after the decision, which is durable, and the state if it was this member's.
 pub(super) async fn run<H: FileSystem>(
     files: &EtcdFiles<H>,
+    staging: &Staging<'_, H>,
     etcd: EtcdMember,
     own: Status,
     start: Takeover<'_, H::Runtime>,
@@ -74,15 +78,16 @@ pub(super) async fn run<H: FileSystem>(
     let net = peer_net::<H::Runtime>(config, files.host().net()).map_err(|error| error.to_string())?;
     let listeners = listen_for_peers(config, &net).await.map_err(|error| error.to_string())?;
     let (shown, watched) = watch::channel(Shown::new(own.clone()));
-    let (keeper, readiness) = Keeper::new(files.host(), &etcd, start.options, watched.clone());
+    let (keeper, readiness) = Keeper::new(files.host(), staging, &etcd, start.options, watched.clone());
     let pages = pages_of(watched.clone());
     let _ = start.pages.send(Some(pages.clone()));
     let serve =
         |listener| H::Runtime::spawn("takeover pages", serve_peers::<H::Runtime>(listener, pages.clone()));
     let servers: Vec<_> = listeners.into_iter().map(serve).collect();
-    let (peers, since) = (Peers::new(net, own.cluster_id), H::Runtime::now());
+    let (peers, since) = (Peers::new(net, &own), H::Runtime::now());
     let mut agreement = Agreement {
         files,
+        staging,
         etcd,
         config,
         mode: start.mode,
@@ -310,27 +315,23 @@ impl<H: FileSystem> Agreement<'_, H> {
 
     async fn save_state(&self, decision: &Decision) -> Result<Imported<H::Runtime>, String> {
         self.durably(EtcdFiles::remove_checkpoint)?;
+        // The disk need not have space for both.
+        self.staging.clear();
         let (host, etcd, config) = (self.files.host().clone(), self.etcd.clone(), self.config.clone());
         // A leader of etcd renews leases until it notices that it has lost its quorum.
         let extra_ms =
             if etcd.cluster.members.iter().count() > 1 { 2 * config.election_timeout_ms } else { 0 };
-        let read = H::Runtime::spawn_blocking("etcd's database", move || {
-            let mut state = etcd.state(&host, &config)?;
+        let import = move |sink: &mut dyn RecordSink| {
+            let mut state = etcd.state(&host, &config, sink)?;
             state.restart_leases(extra_ms);
-            Ok::<_, String>(state)
-        });
-        let state = read.await.map_err(|error| error.to_string())??;
-        let view = state.view();
-        for alarm in view.alarms().iter() {
-            tracing::warn!(%alarm, "an etcd alarm remains active until an operator disarms it");
-        }
-        tracing::info!(revision = view.revision(), bytes = view.size_bytes(), "writing etcd's data");
+            Ok(state)
+        };
         let disk = self
             .files
             .host()
             .disk(&self.files.member, self.config.sync)
             .map_err(|error| self.files.failed(error))?;
-        takeover::save_state::<H::Runtime>(&disk, self.config, state, decision).await
+        takeover::save_state::<H::Runtime>(&disk, self.config, import, decision).await
     }
 
     /// Discards this member's own log.
@@ -341,6 +342,7 @@ impl<H: FileSystem> Agreement<'_, H> {
             decision.members = members.into_iter().map(|member| (member.id, member.peer_urls)).collect();
         }
         self.durably(|files| files.bar().and_then(|()| files.remove_checkpoint()))?;
+        self.staging.adopt();
         self.record(decision)
     }
 

@@ -6,6 +6,7 @@
 //! - `peers`, `status_pages`: how members learn each other's status. Nothing is sent to a member; each asks.
 //! - `route`, `forwarding`: pass clients on to etcd meanwhile.
 //! - `rehearsal`, `peer_tls`: what is checked while etcd has its quorum. `readiness` runs it in a member.
+//! - `staging`: the tables that a rehearsal leaves for the switch.
 //! - `resources`: the memory and disk space that the data needs.
 
 mod advice;
@@ -18,6 +19,7 @@ pub(crate) mod rehearsal;
 pub(crate) mod resources;
 pub(crate) mod route;
 mod rules;
+mod staging;
 mod status_pages;
 mod v2;
 
@@ -25,6 +27,7 @@ pub(crate) use v2::choose_v2;
 
 use std::collections::BTreeSet;
 
+use self::staging::Staging;
 use super::directories::{Claim, EtcdFiles};
 use super::host::{DataDirectory, Takeover};
 use crate::backup::EtcdDatabase;
@@ -51,6 +54,7 @@ impl<H: FileSystem> Claim<H> {
             tracing::warn!("{}", advice::late_abort());
         }
         let Some(files) = files else { return Ok(None) };
+        let staging = Staging::new(&files);
         let (status, imported) = match record {
             Some(done @ Status { stage: Stage::Done(_), .. }) => {
                 sometimes!("a start completes a takeover");
@@ -59,9 +63,10 @@ impl<H: FileSystem> Claim<H> {
             }
             record => {
                 let (etcd, own) = examine(&files, &start, record).await?;
-                agreement::run(&files, etcd, own, start).await?
+                agreement::run(&files, &staging, etcd, own, start).await?
             }
         };
+        drop(staging);
         let Stage::Done(decision) = &status.stage else { unreachable!("the agreement ends with a decision") };
         self.keep();
         self.complete(&files, options, status.member_id, decision).await.map(|()| imported)

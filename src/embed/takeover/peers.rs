@@ -16,6 +16,8 @@ use crate::types::Member;
 /// Clients wait from the stop of a majority's last etcd until the members have found each other.
 const INTERVAL: Duration = Duration::from_millis(50);
 const ETCD_INTERVAL: Duration = Duration::from_millis(200);
+/// Each question takes a TLS handshake, and nothing waits for a member's answer to itself.
+const OWN_INTERVAL: Duration = Duration::from_secs(1);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 /// Bounds what other members can make this one ask.
 const MAX_URLS: usize = 64;
@@ -57,13 +59,21 @@ type Answers = BTreeMap<String, (Instant, Answer)>;
 pub(super) struct Peers<R: Runtime> {
     net: SecureNet<R>,
     cluster_id: u64,
+    member_id: u64,
     answers: watch::Sender<Answers>,
     askers: BTreeMap<String, Task<()>>,
 }
 
 impl<R: Runtime> Peers<R> {
-    pub fn new(net: SecureNet<R>, cluster_id: u64) -> Self {
-        Peers { net, cluster_id, answers: watch::channel(Answers::new()).0, askers: BTreeMap::new() }
+    pub fn new(net: SecureNet<R>, own: &Status) -> Self {
+        let Status { cluster_id, member_id, .. } = *own;
+        Peers {
+            net,
+            cluster_id,
+            member_id,
+            answers: watch::channel(Answers::new()).0,
+            askers: BTreeMap::new(),
+        }
     }
 
     /// Adds the URLs in the answers to `urls`, and asks all of them from now on.
@@ -79,8 +89,12 @@ impl<R: Runtime> Peers<R> {
         }
         for url in urls.iter() {
             self.askers.entry(url.clone()).or_insert_with(|| {
-                let asking =
-                    keep_asking(self.net.clone(), url.clone(), self.cluster_id, self.answers.clone());
+                let asking = keep_asking(
+                    self.net.clone(),
+                    url.clone(),
+                    (self.cluster_id, self.member_id),
+                    self.answers.clone(),
+                );
                 R::spawn("takeover questions", asking)
             });
         }
@@ -181,7 +195,7 @@ impl<R: Runtime> Peers<R> {
 async fn keep_asking<R: Runtime>(
     net: SecureNet<R>,
     url: String,
-    cluster_id: u64,
+    (cluster_id, member_id): (u64, u64),
     answers: watch::Sender<Answers>,
 ) {
     let mut is_etcd = false;
@@ -189,10 +203,15 @@ async fn keep_asking<R: Runtime>(
         let asked = R::now();
         let answer = ask::<R>(&net, &url, cluster_id, is_etcd).await;
         is_etcd = matches!(answer, Answer::Etcd(_));
+        let interval = match &answer {
+            Answer::Etcd(_) => ETCD_INTERVAL,
+            Answer::Etched(status) if status.member_id == member_id => OWN_INTERVAL,
+            _ => INTERVAL,
+        };
         answers.send_if_modified(|answers| {
             answers.insert(url.clone(), (asked, answer));
             true
         });
-        R::sleep(if is_etcd { ETCD_INTERVAL } else { INTERVAL }).await;
+        R::sleep(interval).await;
     }
 }

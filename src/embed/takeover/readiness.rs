@@ -9,6 +9,7 @@ use serde_json::Value;
 use super::peer_tls;
 use super::rehearsal::{self, Failure, Passed};
 use super::route::Route;
+use super::staging::Staging;
 use super::status_pages::{EtcdHealth, Readiness, Shown};
 use crate::config::options::Options;
 use crate::config::takeover::TakeoverMode;
@@ -37,6 +38,7 @@ pub(crate) fn as_client(own: &TlsSettings) -> TlsSettings {
 
 pub(super) struct Keeper<'a, H: FileSystem> {
     host: &'a H,
+    staging: &'a Staging<'a, H>,
     etcd: EtcdMember,
     options: &'a Options,
     shown: watch::Receiver<Shown>,
@@ -47,12 +49,13 @@ impl<'a, H: FileSystem> Keeper<'a, H> {
     /// The keeper, and what it finds.
     pub fn new(
         host: &'a H,
+        staging: &'a Staging<'a, H>,
         etcd: &EtcdMember,
         options: &'a Options,
         shown: watch::Receiver<Shown>,
     ) -> (Self, watch::Receiver<Readiness>) {
         let (readiness, found) = watch::channel(Readiness::Unchecked);
-        (Keeper { host, etcd: etcd.clone(), options, shown, readiness }, found)
+        (Keeper { host, staging, etcd: etcd.clone(), options, shown, readiness }, found)
     }
 
     /// Runs until it is dropped.
@@ -134,7 +137,13 @@ impl<'a, H: FileSystem> Keeper<'a, H> {
             .await
             .map_err(Failure::Transient)?;
         peer_tls::check_others(&net, &urls).await.map_err(Failure::Transient)?;
-        rehearsal::rehearse(self.host, &self.etcd, config, &net, &urls).await
+        let mut draft = self.staging.begin(config).await;
+        let passed = rehearsal::rehearse(self.host, &self.etcd, config, (&net, &urls), &mut draft).await;
+        match draft.filter(|_| passed.is_ok()) {
+            Some(draft) => self.staging.keep(draft).await,
+            None => self.staging.clear(),
+        }
+        passed
     }
 }
 

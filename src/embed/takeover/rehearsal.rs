@@ -1,4 +1,4 @@
-//! Runs the whole import while etcd still has its quorum, and judges the result. It writes nothing.
+//! Runs the whole import while etcd still has its quorum, and judges the result.
 //!
 //! Hashes are compared at the revision of the commit index, because etcd may replace later entries.
 
@@ -7,6 +7,8 @@ use std::time::Duration;
 
 use serde_json::Value;
 
+use crate::backup::RecordSink;
+use crate::checkpoint::Draft;
 use crate::import::{EtcdMember, Trial};
 use crate::node::NodeConfig;
 use crate::pages::{self, Response};
@@ -21,11 +23,11 @@ const HASH_TIMEOUT: Duration = Duration::from_secs(120);
 /// How often, and at what interval, a member is asked that lacks the revision.
 const LAG_ATTEMPTS: usize = 5;
 const LAG_INTERVAL: Duration = Duration::from_secs(1);
-/// The write pause without data, the rate at which large values add to it, and its ratio to the time of the import,
-/// which is the first of three passes (docs/operate/move-from-etcd.md).
+/// The write pause without data, the rate at which large values add to it, and its ratio to the time of the import
+/// (docs/operate/move-from-etcd.md).
 const PAUSE_SECONDS: f64 = 2.0;
-const PAUSE_BYTES_PER_SECOND: f64 = 90e6;
-const PAUSE_PER_IMPORT: f64 = 4.5;
+const PAUSE_BYTES_PER_SECOND: f64 = 200e6;
+const PAUSE_PER_IMPORT: f64 = 2.0;
 
 /// The findings of a rehearsal that has passed.
 pub(crate) struct Passed {
@@ -58,17 +60,22 @@ pub(crate) fn describe_pause(size_bytes: u64, import_time: Duration) -> String {
     format!("writes pause for about {pause:.0} s, plus the time that a member needs to restart")
 }
 
-/// Imports `etcd`, and compares it with each member of etcd that runs at `peer_urls`.
+/// Imports `etcd`, and compares it with each member of etcd that runs at `peer_urls`. Writes nothing, except to
+/// `draft`.
 pub(crate) async fn rehearse<H: FileSystem>(
     host: &H,
     etcd: &EtcdMember,
     config: &NodeConfig,
-    net: &SecureNet<H::Runtime>,
-    peer_urls: &[String],
+    (net, peer_urls): (&SecureNet<H::Runtime>, &[String]),
+    draft: &mut Option<Draft<H::Runtime>>,
 ) -> Result<Passed, Failure> {
     let (files, member, settings, began) = (host.clone(), etcd.clone(), config.clone(), H::Runtime::now());
-    let import = H::Runtime::spawn_blocking("rehearsal", move || member.trial(&files, &settings));
-    let trial = import.await.map_err(|error| error.to_string()).and_then(|trial| trial);
+    let mut lent = draft.take();
+    let import = H::Runtime::spawn_blocking("rehearsal", move || {
+        (member.trial(&files, &settings, lent.as_mut().map(|draft| draft as &mut dyn RecordSink)), lent)
+    });
+    let trial;
+    (trial, *draft) = import.await.map_err(|error| Failure::Lasting(error.to_string()))?;
     let (trial, import_time) = (Arc::new(trial.map_err(Failure::Lasting)?), H::Runtime::now() - began);
     let (size_bytes, revision) = (trial.size_bytes(), trial.committed_revision);
     let comparison = Comparison { trial, net, cluster_id: etcd.cluster_id };

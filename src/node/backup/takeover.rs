@@ -6,7 +6,8 @@
 use std::collections::BTreeSet;
 use std::fmt::Display;
 
-use crate::checkpoint::{Loaded, Opened, Tables};
+use crate::backup::RecordSink;
+use crate::checkpoint::{Draft, Loaded, Opened, Tables};
 use crate::codec::identity::Identity;
 use crate::codec::membership::{self, Membership};
 use crate::codec::takeover::Decision;
@@ -15,7 +16,7 @@ use crate::node::members::identity;
 use crate::node::storage::Imported;
 use crate::runtime::{Disk, Runtime};
 use crate::state::State;
-use crate::types::{LogPosition, Member, Vote};
+use crate::types::{KeyValue, LogPosition, Member, Vote};
 use crate::wal::{Wal, WalOptions};
 
 /// Term and index go on from etcd's, because clients see them.
@@ -27,14 +28,34 @@ fn failed(disk: &impl Disk, error: &dyn Display) -> String {
     format!("cannot write data directory {}: {error}", disk.display())
 }
 
-/// Writes the checkpoint of the proposer. There must be none.
+impl<R: Runtime> RecordSink for Draft<R> {
+    fn add(&mut self, record: &KeyValue, value: &[u8]) {
+        Draft::add(self, record, value);
+    }
+
+    fn discard(&mut self) {
+        Draft::discard(self);
+    }
+}
+
+/// Writes the checkpoint of the proposer, with the state that `import` returns on another thread. There must be none.
 pub(crate) async fn save_state<R: Runtime>(
     disk: &R::Disk,
     config: &NodeConfig,
-    state: State,
+    import: impl FnOnce(&mut dyn RecordSink) -> Result<State, String> + Send + 'static,
     decision: &Decision,
 ) -> Result<Imported<R>, String> {
-    let view = state.view();
+    let opened = Tables::<R>::open(disk, config.segment_bytes, async { Ok(()) }).await;
+    let Opened { mut tables, incoming, .. } = opened.map_err(|error| failed(disk, &error))?;
+    let mut draft = tables.begin_draft();
+    let read =
+        R::spawn_blocking("etcd's database", move || import(&mut draft).map(|it| (it, draft.finish())));
+    let (state, drafted) = read.await.map_err(|error| error.to_string())??;
+    let (view, drafted) = (state.view(), drafted.map_err(|error| failed(disk, &error))?);
+    for alarm in view.alarms().iter() {
+        tracing::warn!(%alarm, "an etcd alarm remains active until an operator disarms it");
+    }
+    tracing::info!(revision = view.revision(), bytes = view.size_bytes(), "saving etcd's data");
     let (members, first) = (view.members(), first_position(decision));
     let ids = |learners: bool| -> BTreeSet<u64> {
         members.iter().filter(|member| member.is_learner == learners).map(|member| member.id).collect()
@@ -45,19 +66,10 @@ pub(crate) async fn save_state<R: Runtime>(
         learners: ids(true),
         ..Membership::default()
     };
-    let opened = Tables::<R>::open(disk, config.segment_bytes, async { Ok(()) }).await;
-    let (mut opened, membership) =
-        (opened.map_err(|error| failed(disk, &error))?, membership::encode(&membership));
-    opened
-        .tables
-        .replace(&view, first, membership.clone(), true)
-        .await
-        .map_err(|error| failed(disk, &error))?;
-    Ok(Imported(Opened::new(
-        opened.tables,
-        Some(Loaded { state, applied: first, membership }),
-        opened.incoming,
-    )))
+    let membership = membership::encode(&membership);
+    let saved = tables.save_imported(&view, first, membership.clone(), drafted).await;
+    saved.map_err(|error| failed(disk, &error))?;
+    Ok(Imported(Opened::new(tables, Some(Loaded { state, applied: first, membership }), incoming)))
 }
 
 /// Writes the other files of `member_id`, the identity last. Can be repeated after a crash.

@@ -31,6 +31,8 @@ const STATE: &str = "kv:takeover";
 /// The documented steps work.
 const TAKEOVER: &str = "cluster:takeover";
 const FLAG: &str = "take-over-etcd";
+/// The folder with the tables of a rehearsal.
+const STAGED: &str = "member/staged/";
 const ABORT_FLAG: &str = "abort-takeover";
 
 fn compare(expected: &Store, view: &View, whose: &str) -> Checked {
@@ -71,6 +73,9 @@ impl Operator {
                 || !kept.contains_key("member/snap")
             {
                 violation!(TAKEOVER, "{node} has lost etcd's files or its fence: {:?}", kept.keys());
+            }
+            if kept.keys().any(|path| path.starts_with(STAGED)) {
+                violation!(TAKEOVER, "{node} has left the tables of its rehearsal behind: {:?}", kept.keys());
             }
         }
         self.run.count(Counter::RestoredStates, 1);

@@ -11,7 +11,7 @@ use sim_world::{Cause, DiskFaults, NodeId};
 use super::etcd::{Entry, members_after};
 use super::files::member_id;
 use super::machines::{ECHO, Machines};
-use super::{ABORT_FLAG, FLAG, TAKEOVER};
+use super::{ABORT_FLAG, FLAG, STAGED, TAKEOVER};
 use crate::disaster::console::in_folder;
 use crate::disaster::operator::Operator;
 
@@ -110,9 +110,12 @@ impl Operator {
             violation!(TAKEOVER, "{node} does not pass its clients on to etcd");
         }
         let metrics = self.ask(node, "GET /metrics HTTP/1.0\r\n\r\n").await;
-        if !metrics.contains("\netched_takeover_non_voting 1\n")
-            || self.world.disk(node).synced_files() != directory
-        {
+        let mut files = self.world.disk(node).synced_files();
+        if !files.contains_key(&format!("{STAGED}checkpoint/incoming")) {
+            violation!(TAKEOVER, "{node} is ready without the tables of its rehearsal: {:?}", files.keys());
+        }
+        files.retain(|path, _| !path.starts_with(STAGED));
+        if !metrics.contains("\netched_takeover_non_voting 1\n") || files != directory {
             violation!(
                 TAKEOVER,
                 "{node} has changed etcd's files, or does not say that it has no vote: {metrics}"
