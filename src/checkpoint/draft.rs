@@ -7,10 +7,10 @@ use super::error::CheckpointError;
 use super::folder::Folder;
 use super::incoming;
 use super::layout::{Layout, Table};
-use super::tables::Tables;
+use super::tables::{Drafted, Tables};
 use super::writer::TableWriter;
 use crate::runtime::Runtime;
-use crate::types::{KeyValue, Place, Revision};
+use crate::types::{KeyValue, Revision};
 
 /// It leaves the places of the records' values as they are, so it can be given up at any time.
 pub(crate) struct Draft<R: Runtime> {
@@ -18,13 +18,6 @@ pub(crate) struct Draft<R: Runtime> {
     /// `None` once it is discarded. The import goes on after an error, which [`Draft::finish`] reports.
     writer: Result<Option<TableWriter<R>>, CheckpointError>,
     last: Option<Revision>,
-}
-
-/// The durable tables of a draft, and the places of their large values.
-#[derive(Default)]
-pub(crate) struct Drafted {
-    pub(super) layout: Layout,
-    pub(super) placed: Vec<(KeyValue, Place)>,
 }
 
 impl<R: Runtime> Tables<R> {

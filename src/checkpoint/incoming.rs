@@ -15,7 +15,7 @@ use crate::runtime::{Disk, OpenMode, Runtime};
 use crate::types::{KeyValue, Revision};
 
 /// The file that lists the full tables.
-pub(crate) const FILE: &str = "incoming";
+pub(super) const FILE: &str = "incoming";
 
 /// After an error it must be [reset](Incoming::reset).
 pub(crate) struct Incoming<R: Runtime> {

@@ -54,7 +54,7 @@ pub(crate) use draft::Draft;
 pub use error::CheckpointError;
 pub use format_2::read_rows;
 pub(crate) use garbage::Garbage;
-pub(crate) use incoming::{FILE as INCOMING, Incoming};
+pub(crate) use incoming::Incoming;
 pub(crate) use open::Opened;
 pub(crate) use peek::{peek_manifest, peek_meta, peek_state};
 pub(crate) use reader::has_v2;
@@ -80,6 +80,8 @@ pub const DIRECTORY: &str = "checkpoint";
 pub const FILE: &str = "state.redb";
 /// File name of the manifest.
 pub(crate) const MANIFEST: &str = "manifest";
+/// File name of the list of a partly received snapshot's tables.
+pub(crate) const INCOMING: &str = incoming::FILE;
 /// Size of a table unless the member's configuration has another.
 pub(crate) const TABLE_BYTES: u64 = 64_000_000;
 

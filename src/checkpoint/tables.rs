@@ -10,7 +10,6 @@ use bytes::Bytes;
 use super::activity::Activity;
 use super::cache::Cache;
 use super::copies::Copies;
-use super::draft::Drafted;
 use super::error::CheckpointError;
 use super::file::unrepeatable;
 use super::folder::{Claim, Folder};
@@ -65,6 +64,13 @@ pub(super) struct Rewritten {
 pub(crate) struct Staged {
     pub(super) base: i64,
     pub(super) tables: Vec<Table>,
+}
+
+/// The durable tables of a draft, and the places of their large values.
+#[derive(Default)]
+pub(crate) struct Drafted {
+    pub(super) layout: Layout,
+    pub(super) placed: Vec<(KeyValue, Place)>,
 }
 
 /// A state and its position in the log.
