@@ -24,6 +24,7 @@ pub async fn supervise<R: Runtime>(
             notify(STOPPING);
             // A recovery may take long, and is as safe to cut short as by a crash.
             if member.node().now_or_never().is_none() {
+                select(member.abandon_start(), signals.next()).await;
                 return Ok(Exit::Stopped);
             }
         }

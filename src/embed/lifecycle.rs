@@ -38,16 +38,22 @@ pub(super) struct Control<R: Runtime> {
     /// Set while the member is open.
     pub node: watch::Sender<Option<Node<R>>>,
     must_stop: watch::Sender<bool>,
+    /// Set while a takeover from etcd may have files that it removes when it is stopped.
+    pub is_taking_over: watch::Sender<bool>,
 }
 
 impl<R: Runtime> Control<R> {
     pub fn new() -> Self {
         let (phase, node) = (watch::channel(Phase::Opening).0, watch::channel(None).0);
-        Control { phase, node, must_stop: watch::channel(false).0 }
+        Control { phase, node, must_stop: watch::channel(false).0, is_taking_over: watch::channel(false).0 }
     }
 
     pub fn request_stop(&self) {
         self.must_stop.send_if_modified(|must_stop| !std::mem::replace(must_stop, true));
+    }
+
+    fn set_taking_over(&self, is_now: bool) {
+        self.is_taking_over.send_if_modified(|was| std::mem::replace(was, is_now) != is_now);
     }
 
     async fn stop_requested(&self) {
@@ -92,10 +98,13 @@ pub(super) async fn run<H: Host>(
         .await
         .map_err(Error::Start)?;
     let opening = async {
+        control.set_taking_over(true);
         let imported = take_over(&config, &mut directory, &mut listeners, &control).await?;
+        control.set_taking_over(false);
         open(&mut config, &mut directory, imported).await
     };
     let opened = select(opening, control.stop_requested()).await;
+    control.set_taking_over(false);
     let Either::First(opened) = opened else {
         // As after a crash: the member may have told others of its files already.
         directory.keep();

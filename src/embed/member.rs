@@ -6,7 +6,7 @@ use super::lifecycle::{self, Control, Phase};
 use super::{Config, Error, Exit, Host};
 use crate::node::Node;
 use crate::os::OsRuntime;
-use crate::runtime::Runtime;
+use crate::runtime::{Runtime, select};
 
 /// A member of a cluster, with its ports and its data directory.
 ///
@@ -58,6 +58,13 @@ impl<R: Runtime> Member<R> {
     pub async fn stop(&self) -> Result<Exit, Error> {
         self.0.request_stop();
         self.ended().await
+    }
+
+    /// Begins to stop a member that is not open yet. Waits only until a takeover from etcd has cleaned up.
+    pub(crate) async fn abandon_start(&self) {
+        self.0.request_stop();
+        let mut is_taking_over = self.0.is_taking_over.subscribe();
+        select(is_taking_over.wait_for(|is| !*is), self.ended()).await;
     }
 
     /// Waits until the member has ended: after [`Member::stop`], its removal from the cluster, or an error.

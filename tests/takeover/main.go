@@ -13,6 +13,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
 var (
@@ -71,8 +73,15 @@ func (r *round) startEtched(m *member) {
 	}
 }
 
-// takeOver is a rolling update that waits for the health of each member.
-func (r *round) takeOver() {
+// compact removes a part of a transaction, which makes an import number its other records anew.
+func (r *round) compact(revision int64, members []*member) {
+	root := r.connect("root", members...)
+	defer root.Close()
+	must(root.Compact(background, revision, clientv3.WithCompactPhysical()))
+}
+
+// takeOver is a rolling update that waits for the health of each member. It calls `afterFirst` once one is replaced.
+func (r *round) takeOver(afterFirst func()) {
 	majority := len(r.members)/2 + 1
 	for i, m := range r.members {
 		r.stop(m)
@@ -102,6 +111,9 @@ func (r *round) takeOver() {
 		}
 		isNonVoting := strings.Contains(page(m.metrics+"/metrics"), "\netched_takeover_non_voting 1\n")
 		require(isNonVoting == (i+1 < majority), "%s is non-voting: %v", m.name, isNonVoting)
+		if i == 0 {
+			afterFirst()
+		}
 		time.Sleep(time.Second)
 	}
 }
@@ -165,12 +177,19 @@ func (r *round) rehearse() string {
 	root := r.connect("root", r.members...)
 	first, before := prepare(root, *megabytes), ids(root, r.cluster)
 	root.Close()
+	// After a late compaction, the tables of the first member's rehearsal differ from the chosen data.
+	afterFirst := func() {}
+	if len(r.members) > 1 && r.chance(40) {
+		afterFirst = func() { r.compact(first-1, r.members[1:]) }
+	} else {
+		r.compact(first-1, r.members)
+	}
 	w := startWorkload(r.cluster, first)
 	report := run(*etched, append([]string{"util", "preflight"}, r.flags(r.members[0])...)...)
 	require(strings.Count(report, "and is healthy") == len(r.members), "%s", report)
 	require(strings.Contains(report, "matches etcd's HashKV"), "%s", report)
 	time.Sleep(time.Second)
-	r.takeOver()
+	r.takeOver(afterFirst)
 	root = r.connect("root", r.members...)
 	defer root.Close()
 	requireEqual("the ids", before, ids(root, r.cluster))

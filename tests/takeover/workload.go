@@ -48,7 +48,7 @@ func (g *gap) end() {
 	g.last = time.Now()
 }
 
-// prepare adds users and data, compacts, and returns the first revision of the history.
+// prepare adds users and data, and returns the first revision that will not be compacted.
 func prepare(root *clientv3.Client, megabytes int) int64 {
 	for _, name := range []string{"root", "app"} {
 		must(root.RoleAdd(background, name))
@@ -68,7 +68,6 @@ func prepare(root *clientv3.Client, megabytes int) int64 {
 		must(root.Txn(background).Then(puts...).Commit())
 	}
 	revision := must(root.Delete(background, "/data/0/0")).Header.Revision
-	must(root.Compact(background, revision))
 	must(root.AuthEnable(background))
 	return revision + 1
 }
