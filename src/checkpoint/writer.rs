@@ -25,8 +25,6 @@ const BUFFER_BYTES: usize = 256 * 1024;
 /// same disk has received before it, so that must be little.
 pub(super) const SMALL_STEP_BYTES: u64 = 1 << 20;
 pub(super) const LARGE_STEP_BYTES: u64 = 8 << 20;
-/// The same on a member that serves nobody until it has written a whole store. Each sync stalls the transfer.
-const BULK_STEP_BYTES: u64 = 32 << 20;
 
 /// The block that is being filled.
 #[derive(Default)]
@@ -54,7 +52,7 @@ pub(super) struct TableWriter<R: Runtime> {
     step_bytes: u64,
     /// Whether this is a save, which takes large steps once it has become urgent.
     is_save: bool,
-    /// Whether the data leaves the page cache once it is synced, unless there is less than a step of it.
+    /// Whether each step leaves the page cache once it is synced.
     bypasses_page_cache: bool,
     last: Option<Revision>,
     /// The large values of the finished blocks. They can be read, but may not be durable yet.
@@ -85,7 +83,7 @@ impl<R: Runtime> TableWriter<R> {
 
     /// A writer for a whole store. It reuses a few pages of the page cache instead of displacing all others.
     pub fn for_bulk(folder: Arc<Folder<R>>) -> Self {
-        TableWriter { bypasses_page_cache: true, ..TableWriter::new(folder, None, BULK_STEP_BYTES) }
+        TableWriter { bypasses_page_cache: true, ..TableWriter::new(folder, None, LARGE_STEP_BYTES) }
     }
 
     /// The writer for a save.
@@ -209,9 +207,6 @@ impl<R: Runtime> TableWriter<R> {
         if let Some(file) = self.descriptor.take() {
             table.claim.open.sync(&file)?;
             self.unsynced_bytes = 0;
-            if self.bypasses_page_cache && table.length >= self.step_bytes {
-                file.drop_cache();
-            }
         }
         self.full_bytes += table.length;
         self.full.push(table);
