@@ -4,7 +4,7 @@
 use std::io;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::pin::Pin;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use socket2::{SockRef, TcpKeepalive};
@@ -14,7 +14,7 @@ use super::platform::{self, UnixSocket};
 use super::shared_listener::{OpenConnection, Share};
 use super::sockets::Sockets;
 use super::{ConnectionThreads, DnsResolver, OsRuntime};
-use crate::runtime::{Listener, Net, Stream, dial_any};
+use crate::runtime::{Listener, Net, Runtime, Stream, dial_any};
 use crate::types::Url;
 
 mod tcp {
@@ -27,6 +27,10 @@ const BACKLOG: u32 = 4096;
 const KEEPALIVE: TcpKeepalive =
     TcpKeepalive::new().with_time(Duration::from_secs(30)).with_interval(Duration::from_secs(15));
 
+/// Bytes that a connection reads before the others get their turn. tokio only limits the number of reads, in which a fast
+/// sender delivers tens of megabytes. On a member that is short of CPU time, keep-alives would wait for seconds.
+pub(super) const TURN_BYTES: usize = 1024 * 1024;
+
 /// The network of the machine.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct OsNet;
@@ -35,6 +39,8 @@ pub struct OsNet;
 pub struct OsStream {
     inner: tcp::TcpStream,
     peer: String,
+    /// Read since the last turn ended.
+    turn_bytes: usize,
     /// Set for connections of a [`Share`].
     _open: Option<OpenConnection>,
 }
@@ -67,14 +73,14 @@ impl OsListener {
 
 fn stream(inner: tcp::TcpStream, open: Option<OpenConnection>) -> io::Result<OsStream> {
     if SockRef::from(&inner).local_addr()?.is_unix() {
-        return Ok(OsStream { inner, peer: "@".to_owned(), _open: open });
+        return Ok(OsStream { inner, peer: "@".to_owned(), turn_bytes: 0, _open: open });
     }
     inner.set_nodelay(true)?;
     SockRef::from(&inner).set_tcp_keepalive(&KEEPALIVE)?;
     // A socket for both versions of IP reports IPv4 addresses in the form of IPv6.
     let peer = inner.peer_addr().map(|peer| SocketAddr::new(peer.ip().to_canonical(), peer.port()));
     let peer = peer.map(|address| address.to_string()).unwrap_or_default();
-    Ok(OsStream { inner, peer, _open: open })
+    Ok(OsStream { inner, peer, turn_bytes: 0, _open: open })
 }
 
 /// Listens on all addresses of IPv4 and IPv6, as etcd does for `0.0.0.0`. Fails on a machine without IPv6.
@@ -166,7 +172,15 @@ impl AsyncRead for OsStream {
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.inner).poll_read(cx, buffer)
+        if self.turn_bytes >= TURN_BYTES {
+            self.turn_bytes = 0;
+            OsRuntime::yield_to_io(cx);
+            return Poll::Pending;
+        }
+        let before = buffer.filled().len();
+        ready!(Pin::new(&mut self.inner).poll_read(cx, buffer))?;
+        self.turn_bytes += buffer.filled().len() - before;
+        Poll::Ready(Ok(()))
     }
 }
 

@@ -1,6 +1,10 @@
 //! The production runtime on the real operating system.
 
+use std::io::Write;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
+
+use tokio::io::AsyncReadExt;
 
 use super::*;
 use crate::runtime::channel::{mpsc, watch};
@@ -111,6 +115,34 @@ fn paths_stay_inside_and_locks_exclude() {
         let error = second.lock("LOCK").await.expect_err("held");
         assert_eq!(error.kind(), std::io::ErrorKind::WouldBlock);
         let _ = std::fs::remove_dir_all(path);
+    });
+}
+
+#[test]
+fn a_connection_that_always_has_data_lets_other_tasks_run() {
+    const READ_BYTES: usize = 32 * 1024;
+    block_on(async {
+        let mut listener = OsNet.listen("127.0.0.1:0").await.expect("listens");
+        let mut sender = std::net::TcpStream::connect(listener.local_address()).expect("connects");
+        let mut receiver = listener.accept().await.expect("accepts");
+        let (mut buffer, turns) = (vec![0; READ_BYTES], std::sync::Arc::new(AtomicUsize::new(0)));
+        let counted = turns.clone();
+        let _other = OsRuntime::spawn("other", async move {
+            loop {
+                counted.fetch_add(1, Ordering::Relaxed);
+                crate::runtime::yield_to_io::<OsRuntime>().await;
+            }
+        });
+        // With a spare byte in the socket no read is short, so only a limit can end the turn.
+        sender.write_all(&[0]).expect("sent");
+        let mut turn_of_read = Vec::new();
+        for _ in 0..4 * net::TURN_BYTES / READ_BYTES {
+            sender.write_all(&buffer).expect("sent");
+            receiver.read_exact(&mut buffer).await.expect("received");
+            turn_of_read.push(turns.load(Ordering::Relaxed));
+        }
+        let most_reads = turn_of_read.chunk_by(|a, b| a == b).map(<[usize]>::len).max().expect("some reads");
+        assert!(most_reads * READ_BYTES <= net::TURN_BYTES, "{most_reads} reads in one turn");
     });
 }
 

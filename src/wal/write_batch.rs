@@ -1,5 +1,8 @@
 //! Operations that one write and one sync make durable.
 
+use std::collections::VecDeque;
+
+use crate::codec::log::sector::stamped_after;
 use crate::codec::log::{BatchBuilder, EntryRef, Extent, Record};
 use crate::runtime::channel::oneshot;
 use crate::types::{LogPosition, Vote};
@@ -11,9 +14,28 @@ use super::shared::{Callback, Operation};
 /// Upper bound of the padding behind a batch's records.
 pub(super) const PADDING_BYTES: usize = 8;
 
-/// A batch under construction, and the effects that it has once it is durable.
+/// A batch as it is written.
+pub(super) struct Sectors {
+    /// Whole sectors, from the one in which the batch begins.
+    pub(super) bytes: Vec<u8>,
+    /// The length of the batch in the log.
+    pub(super) length: u32,
+    pub(super) crc: u32,
+}
+
+impl Sectors {
+    /// `partial_sector` has the log bytes that precede the batch in its first sector.
+    pub(super) fn new(builder: BatchBuilder, generation: u64, partial_sector: &[u8]) -> Self {
+        let (batch, crc) = builder.finish();
+        let length = u32::try_from(batch.len()).expect("segments are below 4 GiB");
+        Sectors { bytes: stamped_after(generation, partial_sector, &batch), length, crc }
+    }
+}
+
+/// An encoded batch, and the effects that it has once it is durable.
 pub(super) struct WriteBatch {
-    pub(super) builder: BatchBuilder,
+    /// `None` if no operation has a record.
+    pub(super) sectors: Option<Sectors>,
     /// The log's state after the batch.
     pub(super) state: LogState,
     /// Entries in the batch.
@@ -27,58 +49,74 @@ pub(super) struct WriteBatch {
 }
 
 impl WriteBatch {
-    /// An empty batch for the end of the segment at `tail`. `state` is the log's state there.
-    pub(super) fn new(tail: &Tail, state: LogState) -> Self {
+    /// Moves the first operations of `pending` into a batch of at most `max_bytes`, for the end of the segment at `tail`.
+    /// `state` is the log's state there.
+    pub(super) fn encode(
+        pending: &mut VecDeque<Operation>,
+        max_bytes: usize,
+        tail: Tail,
+        partial_sector: &[u8],
+        state: LogState,
+    ) -> Self {
         assert_eq!(tail.durable, tail.end, "a batch is only written after the one before it is durable");
-        WriteBatch {
-            builder: BatchBuilder::new(tail.generation, tail.end, tail.durable, tail.crc),
+        let mut batch = WriteBatch {
+            sectors: None,
             state,
             entries: Vec::new(),
             vote: None,
             purged: None,
             callbacks: Vec::new(),
             removes_spares: Vec::new(),
+        };
+        let mut builder = BatchBuilder::new(tail.generation, tail.end, tail.durable, tail.crc);
+        builder.reserve(backlog_bytes(pending).min(max_bytes));
+        while let Some(operation) =
+            pending.pop_front_if(|next| builder.len() + encoded_bytes(next) + PADDING_BYTES <= max_bytes)
+        {
+            batch.push(&mut builder, operation);
         }
+        batch.sectors = (!builder.is_empty()).then(|| Sectors::new(builder, tail.generation, partial_sector));
+        batch
     }
 
-    /// Length of the batch on disk if `operation` were added, in bytes.
-    pub(super) fn len_with(&self, operation: &Operation) -> usize {
-        self.builder.len() + encoded_bytes(operation) + PADDING_BYTES
-    }
-
-    pub(super) fn push(&mut self, operation: Operation) {
+    fn push(&mut self, builder: &mut BatchBuilder, operation: Operation) {
         match operation {
             Operation::Append(entry) => {
-                let extent = self.builder.push(&Record::Entry(EntryRef::new(&entry)));
+                let extent = builder.push(&Record::Entry(EntryRef::new(&entry)));
                 self.state.last = Some(entry.position);
                 self.entries.push((entry.position, extent));
             }
             Operation::SetIncarnation(incarnation) => {
-                self.builder.push(&Record::Incarnation(incarnation));
+                builder.push(&Record::Incarnation(incarnation));
                 self.state.incarnation = incarnation;
             }
             Operation::SaveVote(vote) => {
-                self.builder.push(&Record::Vote(vote));
+                builder.push(&Record::Vote(vote));
                 self.state.vote = Some(vote);
                 self.vote = Some(vote);
             }
             Operation::Truncate(after) => {
-                self.builder.push(&Record::Truncated(after));
+                builder.push(&Record::Truncated(after));
                 self.state.truncate(after);
             }
             Operation::Purge(position) => {
-                self.builder.push(&Record::Purged(position));
+                builder.push(&Record::Purged(position));
                 self.state.purge(position);
                 self.purged = Some(position);
             }
             Operation::SaveCommitted(position) => {
-                self.builder.push(&Record::Committed(position));
+                builder.push(&Record::Committed(position));
                 self.state.committed = position;
             }
             Operation::RemoveSpares(done) => self.removes_spares.push(done),
             Operation::Notify(callback) => self.callbacks.push(callback),
         }
     }
+}
+
+/// Length of the records of all `pending` operations, in bytes.
+pub(super) fn backlog_bytes(pending: &VecDeque<Operation>) -> usize {
+    pending.iter().map(encoded_bytes).sum()
 }
 
 /// Length of an operation's record, in bytes.

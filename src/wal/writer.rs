@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::codec::log::sector::{
-    SECTOR_BYTES, SECTOR_DATA_BYTES, capacity, file_bytes, file_range, offset_in_sector, stamped_after,
+    SECTOR_BYTES, SECTOR_DATA_BYTES, capacity, file_bytes, file_range, offset_in_sector,
 };
 use crate::codec::log::{BatchBuilder, HEAD_BYTES, Record, SegmentEnd, SegmentStart};
 use crate::runtime::{
@@ -21,7 +21,7 @@ use super::replay::{ReplayedSegment, Tail};
 use super::segment::{FIRST_GENERATION, segment_name, spare_name};
 use super::shared::{Operation, Shared};
 use super::spares::Spares;
-use super::write_batch::{PADDING_BYTES, WriteBatch, encoded_bytes};
+use super::write_batch::{PADDING_BYTES, Sectors, WriteBatch, backlog_bytes, encoded_bytes};
 
 /// Time after which a write with its sync counts as slow.
 const SLOW_SYNC: Duration = Duration::from_secs(1);
@@ -32,6 +32,8 @@ const MAX_BATCH_BYTES: usize = 4 * 1024 * 1024;
 const LONG_BATCH_BYTES: u64 = 64 << 20;
 const LONG_SYNC: Duration = Duration::from_millis(100);
 const MEMORY_PART: u64 = 128;
+/// A longer batch is encoded on another thread, because heartbeats and keep-alives would wait for it.
+const INLINE_BATCH_BYTES: usize = MAX_BATCH_BYTES;
 /// Starting a segment takes this many syncs. On a slow disk it has room for as many batches, so that they get half of the
 /// disk's time.
 const SEGMENT_SYNCS: usize = 4;
@@ -96,17 +98,17 @@ impl<R: Runtime> ActiveSegment<R> {
         self.free().saturating_sub(reserve as usize)
     }
 
-    /// Writes the bytes of a batch at the segment's end and syncs the file.
-    async fn write_sync(&mut self, bytes: Vec<u8>) -> io::Result<()> {
+    /// Writes a batch at the segment's end, syncs the file, and moves the end.
+    async fn append(&mut self, Sectors { bytes, length, crc }: Sectors) -> io::Result<()> {
         assert_eq!(self.partial_sector.len(), offset_in_sector(self.tail.end));
-        let offset = file_range(self.tail.end..self.tail.end).start;
-        let sectors = stamped_after(self.tail.generation, &self.partial_sector, &bytes);
-        let partial_bytes = (self.partial_sector.len() + bytes.len()) % SECTOR_DATA_BYTES;
-        let last_sector = &sectors[sectors.len() - SECTOR_BYTES..];
+        let (offset, end) = (file_range(self.tail.end..self.tail.end).start, self.tail.end + length);
+        assert!(end <= self.capacity, "a batch must fit into its segment");
+        let last_sector = &bytes[bytes.len() - SECTOR_BYTES..];
         self.partial_sector.clear();
-        self.partial_sector.extend_from_slice(&last_sector[..partial_bytes]);
-        drop(bytes);
-        self.file.write_sync(offset, sectors).await
+        self.partial_sector.extend_from_slice(&last_sector[..offset_in_sector(end)]);
+        self.file.write_sync(offset, bytes).await?;
+        self.tail = Tail { end, crc, durable: end, ..self.tail };
+        Ok(())
     }
 }
 
@@ -199,8 +201,7 @@ impl<R: Runtime> Writer<R> {
         }
         let Some(active) = &self.active else { return Ok(true) };
         let limit = if buggify!("short log batch") { needed } else { self.max_batch_bytes().max(needed) };
-        let (tail, free) = (active.tail, active.free_for_entries().max(needed));
-        let batch = self.next_batch(&tail, free.min(limit));
+        let batch = self.next_batch(active.free_for_entries().max(needed).min(limit)).await?;
         mutant!(AckBeforeSync => let batch = super::mutants::acknowledge_early(self, batch));
         self.write_and_sync(batch).await?;
         Ok(true)
@@ -217,26 +218,30 @@ impl<R: Runtime> Writer<R> {
     }
 
     /// Moves pending operations into a batch of at most `max_bytes`.
-    fn next_batch(&mut self, tail: &Tail, max_bytes: usize) -> WriteBatch {
-        let mut batch = WriteBatch::new(tail, self.durable);
-        batch.builder.reserve(self.pending.iter().map(encoded_bytes).sum::<usize>().min(max_bytes));
-        while let Some(operation) = self.pending.pop_front_if(|next| batch.len_with(next) <= max_bytes) {
-            batch.push(operation);
+    async fn next_batch(&mut self, max_bytes: usize) -> io::Result<WriteBatch> {
+        let active = self.active.as_ref().expect("a batch has a segment");
+        let (tail, state, inline_bytes) = (active.tail, self.durable, knob!(INLINE_BATCH_BYTES, 1000));
+        if max_bytes <= inline_bytes || backlog_bytes(&self.pending) <= inline_bytes {
+            return Ok(WriteBatch::encode(&mut self.pending, max_bytes, tail, &active.partial_sector, state));
         }
-        batch
+        sometimes!("a long batch of the log is encoded on another thread");
+        let (mut pending, partial_sector) =
+            (std::mem::take(&mut self.pending), active.partial_sector.clone());
+        let encode =
+            move || (WriteBatch::encode(&mut pending, max_bytes, tail, &partial_sector, state), pending);
+        let encoded = R::spawn_blocking("log batch", encode).await;
+        let (batch, rest) = encoded.map_err(|error| io::Error::other(error.to_string()))?;
+        self.pending = rest;
+        Ok(batch)
     }
 
     /// Makes a batch durable, then publishes its effects and calls its callbacks.
     async fn write_and_sync(&mut self, mut batch: WriteBatch) -> io::Result<()> {
         let Some(active) = self.active.as_mut() else { return Ok(()) };
-        if !batch.builder.is_empty() {
-            let builder = std::mem::replace(&mut batch.builder, BatchBuilder::new(0, 0, 0, 0));
-            let (bytes, crc) = builder.finish();
-            let end = active.tail.end + u32::try_from(bytes.len()).expect("segments are below 4 GiB");
-            assert!(end <= active.capacity, "a batch must fit into its segment");
-            self.shared.written_bytes.add_size(bytes.len());
-            let (began, length) = (R::now(), bytes.len());
-            let written = active.write_sync(bytes).await;
+        if let Some(sectors) = batch.sectors.take() {
+            let (began, length) = (R::now(), sectors.length as usize);
+            self.shared.written_bytes.add_size(length);
+            let written = active.append(sectors).await;
             let took = R::now() - began;
             self.shared.sync_seconds.observe_time(took);
             crate::runtime::lock(&self.shared.sync_times).note(length, took, began + took);
@@ -247,7 +252,6 @@ impl<R: Runtime> Writer<R> {
                 batch.callbacks.drain(..).for_each(|done| done(Err(copy(&error))));
                 return Err(error);
             }
-            active.tail = Tail { end, crc, durable: end, ..active.tail };
             let highest = batch.entries.iter().map(|(position, _)| position.index).max();
             active.max_index = active.max_index.max(highest);
             let generation = active.tail.generation;
@@ -289,7 +293,7 @@ impl<R: Runtime> Writer<R> {
             let short = (usual / SHORT_PART).min(free);
             return self.next_file(needed, short - short % SEGMENT_UNIT_BYTES).await;
         }
-        let backlog = self.pending.iter().map(encoded_bytes).sum::<usize>().min(self.max_batch_bytes());
+        let backlog = backlog_bytes(&self.pending).min(self.max_batch_bytes());
         if self.is_slow() && backlog as u64 >= usual / 2 {
             match self.next_file(needed.max(SEGMENT_SYNCS * backlog), usual).await {
                 Err(error) if is_disk_full(&error) => {}
@@ -341,20 +345,17 @@ impl<R: Runtime> Writer<R> {
         // generation in a file with another name.
         self.disk.sync_dir("").await?;
         self.shared.note_progress();
-        let (bytes, crc) = self.first_batch(generation, previous, length).finish();
-        assert!(bytes.len() <= FIRST_BATCH_BYTES);
-        let tail = Tail { generation, end: 0, durable: 0, crc };
+        let first = Sectors::new(self.first_batch(generation, previous, length), generation, &[]);
+        assert!(first.length as usize <= FIRST_BATCH_BYTES);
         let mut active = ActiveSegment {
             file: file.clone(),
             capacity: capacity(length),
-            tail,
+            tail: Tail { generation, end: 0, durable: 0, crc: 0 },
             partial_sector: Vec::new(),
             max_index: None,
         };
-        let end = u32::try_from(bytes.len()).expect("a few records");
-        active.write_sync(bytes).await?;
+        active.append(first).await?;
         self.shared.note_progress();
-        active.tail = Tail { end, durable: end, ..tail };
         if !mutant!(NewestSegmentNotMarked if generation > 1) {
             self.newest.set(generation).await?;
             self.shared.note_progress();

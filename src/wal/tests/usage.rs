@@ -3,6 +3,7 @@
 use std::sync::{Arc, Mutex};
 
 use crate::runtime::memory::{observations, run, yield_now};
+use crate::tests::{BLOCKING_TIME, TestDisk, TestRuntime, block_on};
 
 use super::*;
 
@@ -56,6 +57,28 @@ fn operations_queued_during_a_sync_form_one_batch() {
         assert_eq!(disk.operations() - before, 2, "one write and one sync");
     })
     .unwrap();
+}
+
+#[test]
+fn only_a_long_batch_is_encoded_on_another_thread() {
+    let path = std::env::temp_dir().join(format!("etched-wal-{}-long-batch", std::process::id()));
+    let entries = [entry(1, 0, 3 << 20), entry(1, 1, 5 << 20), entry(1, 2, 10)];
+    block_on(async {
+        let open = || Wal::<TestRuntime>::open(TestDisk::at(&path), options());
+        let (wal, _) = open().await.expect("opens");
+        for (batch, is_long) in [(&entries[..1], false), (&entries[1..], true)] {
+            let began = TestRuntime::now();
+            wal.append(batch.to_vec(), |written| written.expect("durable"));
+            wal.flush().await.expect("durable");
+            assert_eq!(TestRuntime::now() - began >= BLOCKING_TIME.get(), is_long);
+        }
+        drop(wal);
+        let (wal, _) = open().await.expect("opens");
+        for (index, entry) in (0..).zip(&entries) {
+            assert!(wal.read(index, index + 1, 0).await.expect("readable")[0] == *entry, "entry {index}");
+        }
+    });
+    std::fs::remove_dir_all(path).expect("removed");
 }
 
 #[test]
