@@ -124,6 +124,7 @@ fn a_connection_that_always_has_data_lets_other_tasks_run() {
     block_on(async {
         let mut listener = OsNet.listen("127.0.0.1:0").await.expect("listens");
         let mut sender = std::net::TcpStream::connect(listener.local_address()).expect("connects");
+        sender.set_nodelay(true).expect("set");
         let mut receiver = listener.accept().await.expect("accepts");
         let (mut buffer, turns) = (vec![0; READ_BYTES], std::sync::Arc::new(AtomicUsize::new(0)));
         let counted = turns.clone();

@@ -3,12 +3,13 @@
 
 use std::pin::Pin;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use futures_util::stream::FuturesOrdered;
 use futures_util::{FutureExt, Stream, StreamExt};
 
-use crate::runtime::Runtime;
 use crate::runtime::channel::Pace;
+use crate::runtime::{Instant, Runtime};
 
 /// Unanswered appends beyond which entries wait to share one.
 const EAGER_APPENDS: usize = 64;
@@ -17,6 +18,10 @@ const EAGER_APPENDS: usize = 64;
 const MIN_BYTES: u64 = 8 << 20;
 const MAX_BYTES: u64 = 64 << 20;
 const MEMORY_PART: u64 = 128;
+/// Bytes of a backlog that are encoded before heartbeats and keep-alives get their turn, and the pause for that. A yield
+/// would not do, because each reply that is ready polls the pipeline again.
+const TURN_BYTES: usize = 4 << 20;
+const TURN_PAUSE: Duration = Duration::from_millis(1);
 
 /// Size of the unanswered appends after which no more are sent.
 pub fn max_bytes<R: Runtime>() -> usize {
@@ -32,6 +37,9 @@ pub struct Pipeline<R: Runtime, S, F: Future> {
     bytes: usize,
     max_bytes: usize,
     pace: Pace,
+    /// Sent since the last pause, or since the last time that there was nothing to send.
+    turn_bytes: usize,
+    next_turn: Instant,
     pause: Option<Pin<Box<R::Sleep>>>,
 }
 
@@ -44,24 +52,32 @@ where
 {
     pub fn new(appends: S, max_bytes: usize) -> Self {
         let (replies, pace) = (FuturesOrdered::new(), Pace::new(knob!(EAGER_APPENDS, 1)));
-        Pipeline { appends: Some(appends), replies, bytes: 0, max_bytes, pace, pause: None }
+        let (appends, next_turn) = (Some(appends), Instant(0));
+        Pipeline { appends, replies, bytes: 0, max_bytes, pace, turn_bytes: 0, next_turn, pause: None }
     }
 
     /// Sends appends while the bounds allow it.
     fn send(&mut self, cx: &mut Context<'_>) {
         while let Some(next) = self.pace.next().filter(|_| self.bytes < self.max_bytes) {
-            let now = R::now();
+            let (now, next) = (R::now(), next.max(self.next_turn));
             if next > now && self.pause.insert(Box::pin(R::sleep_until(next))).as_mut().poll(cx).is_pending()
             {
                 return;
             }
             let Some(appends) = &mut self.appends else { return };
             match appends.poll_next_unpin(cx) {
-                Poll::Pending => return,
+                Poll::Pending => {
+                    self.turn_bytes = 0;
+                    return;
+                }
                 Poll::Ready(None) => self.appends = None,
                 Poll::Ready(Some((size, reply))) => {
                     self.bytes += size;
                     self.pace.begin(now);
+                    self.turn_bytes += size;
+                    if self.turn_bytes >= TURN_BYTES {
+                        (self.turn_bytes, self.next_turn) = (0, R::now() + TURN_PAUSE);
+                    }
                     let sized: SizedReply<F::Output> = Box::new(move |reply| (size, reply));
                     self.replies.push_back(reply.map(sized));
                 }
@@ -116,6 +132,17 @@ mod tests {
                 assert_eq!(pipeline.next().now_or_never(), Some(Some(Ok(number))));
             }
             assert_eq!(pipeline.next().now_or_never(), Some(None));
+        });
+    }
+
+    #[test]
+    fn a_backlog_is_sent_in_turns_although_replies_are_ready() {
+        block_on(async {
+            let append = |_| (TURN_BYTES / 4, std::future::ready(TestRuntime::now()));
+            let appends = futures_util::stream::iter(0..10).map(append);
+            let sent: Vec<Instant> = Pipeline::<TestRuntime, _, _>::new(appends, usize::MAX).collect().await;
+            let turns = sent.chunk_by(|earlier, later| *later - *earlier < TURN_PAUSE);
+            assert_eq!(turns.map(<[Instant]>::len).collect::<Vec<_>>(), [4, 4, 2]);
         });
     }
 }
