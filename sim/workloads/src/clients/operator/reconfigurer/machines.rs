@@ -203,6 +203,9 @@ impl Reconfigurer {
             _ => {
                 let down_ms = self.random.between(2000, 6000);
                 self.restart(node, down_ms);
+                if self.random.coin() {
+                    self.change_successor(id).await?;
+                }
             }
         }
         Ok(())

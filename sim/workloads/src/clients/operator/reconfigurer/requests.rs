@@ -6,6 +6,7 @@ use etched_proto::etcdserverpb::cluster_client::ClusterClient;
 use etched_proto::etcdserverpb::kv_client::KvClient;
 use etched_proto::etcdserverpb::lease_client::LeaseClient;
 use etched_proto::etcdserverpb::maintenance_client::MaintenanceClient;
+use futures_util::future::join;
 use sim_check::membership::{Attempt, Change, NOT_FOR_LEARNER, is_refusal};
 use sim_check::{Checked, Violation, violation};
 use sim_world::NodeId;
@@ -16,27 +17,64 @@ use crate::clients::operator::{connect, ended, pause};
 use crate::cluster::certificates::is_encrypted;
 use crate::counters::Counter;
 
+/// A request that has ended.
+struct Ended {
+    attempt: Attempt,
+    /// The recipient's machine.
+    node: NodeId,
+    /// The member list of the response, or the text of the error.
+    outcome: Result<Vec<pb::Member>, String>,
+}
+
 impl Reconfigurer {
     /// Sends a request, and waits until its outcome is known. Returns whether it has changed the member list.
     pub async fn request(&mut self, change: Change) -> Result<bool, Violation> {
+        let request = self.prepare(change).await;
+        self.judge(request.await).await
+    }
+
+    /// Moves the leadership to a member that is down, and to another one while the first request still waits.
+    pub(super) async fn change_successor(&mut self, absent: u64) -> Checked {
+        let (other, patience_ms) = (self.any_member(), self.random.below(1000));
+        let first = self.prepare(Change::MoveLeader(absent)).await;
+        let second = self.prepare(Change::MoveLeader(other)).await;
+        let later = async {
+            pause(patience_ms).await;
+            second.await
+        };
+        let (first, second) = join(first, later).await;
+        self.judge(first).await?;
+        self.judge(second).await.map(drop)
+    }
+
+    /// Connects to a member. The request is sent when the returned future is polled.
+    async fn prepare(&mut self, change: Change) -> impl Future<Output = Ended> + use<> {
         let to_leader = matches!(change, Change::MoveLeader(_)) && self.random.below(4) != 0;
         let (node, recipient, channel) = self.connect(self.cluster.leader().filter(|_| to_leader)).await;
-        let (before, list) = (self.run.circumstances(), self.model.list().clone());
-        match change {
-            Change::Remove(id) => self.report_health(self.machine_with(id)),
-            Change::MoveLeader(id) if list.contains_key(&id) && id != recipient => {
-                self.run.checks().on_move_leader(before.now_ns, node.0);
-            }
-            _ => {}
+        if let Change::Remove(id) = change {
+            self.report_health(self.machine_with(id));
         }
-        let clock = self.run.world.clock(node);
-        let first_second = clock.unix_seconds();
-        let outcome = ended(&self.run, send(channel, change.clone())).await;
-        self.run
-            .world
-            .log(node, || format!("operator: {change:x?} ended with {:?}", outcome.as_ref().map(Vec::len)));
-        let (seconds, after) = (first_second..=clock.unix_seconds(), self.run.circumstances());
-        let mut attempt = Attempt { change, recipient, seconds, before, after };
+        let may_move = matches!(change, Change::MoveLeader(id) if self.model.list().contains_key(&id) && id != recipient);
+        let run = self.run.clone();
+        async move {
+            let before = run.circumstances();
+            if may_move {
+                run.checks().on_move_leader(before.now_ns, node.0);
+            }
+            let clock = run.world.clock(node);
+            let first_second = clock.unix_seconds();
+            let outcome = ended(&run, send(channel, change.clone())).await;
+            run.world.log(node, || {
+                format!("operator: {change:x?} ended with {:?}", outcome.as_ref().map(Vec::len))
+            });
+            let (seconds, after) = (first_second..=clock.unix_seconds(), run.circumstances());
+            Ended { attempt: Attempt { change, recipient, seconds, before, after }, node, outcome }
+        }
+    }
+
+    /// Checks a response, and waits until the outcome is known. Returns whether the member list has changed.
+    async fn judge(&mut self, Ended { mut attempt, node, outcome }: Ended) -> Result<bool, Violation> {
+        let list = self.model.list().clone();
         match &outcome {
             Ok(members) => self.model.succeeded(&attempt, members)?,
             Err(error) => self.model.failed(&attempt, error)?,
@@ -48,8 +86,8 @@ impl Reconfigurer {
         }
         if !is_refused || self.random.below(4) == 0 {
             let (called_ns, members) = self.list(true).await;
-            (attempt.seconds, attempt.after) =
-                (first_second..=clock.unix_seconds(), self.run.circumstances());
+            attempt.seconds = *attempt.seconds.start()..=self.run.world.clock(node).unix_seconds();
+            attempt.after = self.run.circumstances();
             if is_unknown {
                 self.model.resolved(&attempt, &members)?;
             }
