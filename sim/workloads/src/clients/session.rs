@@ -108,6 +108,11 @@ impl Session {
         }
     }
 
+    /// Closes the connections that [`Session::hop`] has left open.
+    pub(crate) fn close_parked(&mut self) {
+        self.parked.clear();
+    }
+
     /// The member in use.
     pub fn member(&self) -> NodeId {
         self.run.members[self.member]
