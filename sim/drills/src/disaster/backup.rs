@@ -229,7 +229,9 @@ impl Operator {
         let (named, first) = (source.catalog.base_at(time_ms), source.catalog.bases[0]);
         let had_first =
             source.catalog.is_logged(first) && applied.is_none_or(|applied| applied >= first.index);
-        let Some(base) = named.or(had_first.then_some(first)) else {
+        // A leader that applies late saves a base that the others have passed, and the log after it has earlier times.
+        let had_passed_first = source.catalog.reach(first) > first.index && applied > Some(first.index);
+        let Some(base) = named.or((had_first || had_passed_first).then_some(first)) else {
             return self.refuse_restore("a time before the backup", source, &at).await.map(|()| None);
         };
         let Some(applied) = applied.filter(|_| self.revision_at(base.index).is_some()) else {
