@@ -20,7 +20,8 @@ impl LeaseHolder {
         }
         // Before this time the checks excuse silence.
         SimRuntime::sleep(Duration::from_nanos(self.session.run.timing.settle_ns())).await;
-        // A connection from before the faults may lead to a machine that is off for good. Nothing would end a wait on it.
+        // A connection from before the faults may lead to a machine that is off for good. Nothing would end a
+        // wait on it.
         self.session.close_parked();
         // Some clients give up first, and must leave the queue.
         self.is_impatient = self.random.coin();

@@ -54,7 +54,8 @@ impl Reconfigurer {
         if let Change::Remove(id) = change {
             self.report_health(self.machine_with(id));
         }
-        let may_move = matches!(change, Change::MoveLeader(id) if self.model.list().contains_key(&id) && id != recipient);
+        let is_other = |id| self.model.list().contains_key(&id) && id != recipient;
+        let may_move = matches!(change, Change::MoveLeader(id) if is_other(id));
         let run = self.run.clone();
         async move {
             let before = run.circumstances();
