@@ -13,11 +13,12 @@ SLOW = "--warning-unary-request-duration=1ms"
 
 
 def fill(member):
+    # This put must be logged. On a busy machine the small ones are slow too, and exhaust the log's rate limit.
+    member.put("/large", "v" * 1_400_000)
     for number in range(60):
         member.put(f"/a/{number % 3}/{number % 7}", "v" * 40 * number)
     member.call("kv/deleterange", key=encode("/a/1/"), range_end=encode("/a/2/"))
     member.call("kv/compaction", revision=30)
-    member.put("/large", "v" * 1_400_000)
 
 
 def check_etcd_gives_the_same_report(site, etched):
