@@ -49,6 +49,7 @@ SECTIONS: dict[str, Section] = {
     ),
     "kubernetes": Section([VERSUS + "kubernetes"]),
     "churn": Section([VERSUS + "churn"], is_single_run=True),
+    "churn-cluster": Section([VERSUS + "churn --nodes 3 --megabytes 9000"], is_single_run=True),
     "million-keys": Section([VERSUS + "million-keys"], minor="from before|meanwhile"),
     "large-store": Section([VERSUS + "large-store"], minor="under updates|meanwhile"),
     "maintenance": Section([VERSUS + "maintenance --megabytes 4000"], minor="anonymous|^Rest"),
@@ -75,7 +76,6 @@ SECTIONS: dict[str, Section] = {
 # These run only on request, and are not on the page.
 EXTRAS: dict[str, Section] = {
     "footprint": Section([VERSUS + "footprint"]),
-    "churn-cluster": Section([VERSUS + "churn --nodes 3 --megabytes 9000"], is_single_run=True),
     "soak": Section([VERSUS + "soak"], ("etched",)),
 }
 # Deprecated names, with the sections that have their figures.
