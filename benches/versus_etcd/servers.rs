@@ -15,6 +15,9 @@ use etched_proto::etcdserverpb::maintenance_client::MaintenanceClient;
 
 use crate::launch::{Process, cpu, free_address, initial_cluster, member_flags};
 
+/// etcd reads its whole database when it starts, which takes many minutes if that exceeds the memory.
+const START_TIMEOUT: Duration = Duration::from_secs(1800);
+
 /// A server program with etcd's API and flags.
 #[derive(Clone, Debug)]
 pub struct Product {
@@ -123,7 +126,7 @@ impl Cluster {
             }
         };
         let log = &self.members[n].log;
-        timeout::<OsRuntime, _>(Duration::from_secs(300), wait).await.unwrap_or_else(|| {
+        timeout::<OsRuntime, _>(START_TIMEOUT, wait).await.unwrap_or_else(|| {
             panic!("{} m{n} is not ready; see its log {}", self.product.name, log.display())
         });
     }
