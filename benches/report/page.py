@@ -2,17 +2,15 @@
 
 import csv
 import re
-import shutil
 import sys
 
 from lib.commands import ROOT
 
-from .results import MIN_ROUNDS, Figure, Results, median, median_and_range
+from .results import MIN_ROUNDS, Figure, Figures, Results, median, median_and_range
 from .sections import SECTIONS, Section
 
 PAGE = ROOT / "docs/reference/performance.md"
-# The plots, each with its name beside the page.
-PLOTS = {"plot.svg": "performance.svg", "latency.svg": "performance-latency.svg", "churn.svg": "performance-churn.svg"}
+README = ROOT / "README.md"
 # The rows of the README's table, each with its section and figure.
 HEADLINES = {
     "Puts per second, three members, 1,000 clients": ("speed", "Puts, 1,000 clients, three members; requests/s"),
@@ -54,12 +52,22 @@ def tables(figures: dict[str, Figure], section: Section) -> str:
     return "\n".join(table(names, figures, section) for names in groups if names)
 
 
-def write_rounds(results: Results) -> None:
+def read_rounds() -> Figures:
+    """The figures that are on the page."""
+    found: Figures = {}
+    with PAGE.with_suffix(".csv").open(newline="") as file:
+        for name, title, server, *values in list(csv.reader(file))[1:]:
+            figure = found.setdefault(name, {}).setdefault(title, Figure())
+            getattr(figure, server).update({number: float(value) for number, value in enumerate(values) if value})
+    return found
+
+
+def write_rounds(figures: Figures) -> None:
     with PAGE.with_suffix(".csv").open("w", newline="") as file:
         writer = csv.writer(file, lineterminator="\n")
         writer.writerow(["section", "figure", "server", *(f"round {it + 1}" for it in range(MIN_ROUNDS))])
         for name, section in SECTIONS.items():
-            for title, figure in results.section(name).items():
+            for title, figure in figures.get(name, {}).items():
                 for server in section.servers:
                     values = getattr(figure, server)
                     rounds = range(max(values, default=-1) + 1)
@@ -74,21 +82,23 @@ def with_tables(page: str, section: str, new: str) -> str:
     return page
 
 
-def publish(results: Results) -> None:
-    page, readme = PAGE.read_text(), (ROOT / "README.md").read_text()
-    for name, section in SECTIONS.items():
+def publish(results: Results, names: list[str]) -> None:
+    """Replaces the figures of the sections `names`, and keeps those of the others."""
+    page, readme, figures = PAGE.read_text(), README.read_text(), read_rounds()
+    for name in names:
+        section = SECTIONS[name]
         runs = [(step, server) for step in range(len(section.commands)) for server in section.servers]
         rounds = section.rounds(MIN_ROUNDS)
         if not all(results.file(name, *run, number).exists() for run in runs for number in range(rounds)):
             sys.exit(f"the section {name} lacks some of its {rounds} rounds; run 'benches/all {name}'")
-        page = with_tables(page, name, tables(results.section(name), section))
-    for title, (section, name) in HEADLINES.items():
-        figure = results.section(section)[name]
-        row = line([title, median(list(figure.etched.values())), median(list(figure.etcd.values()))])
-        readme, count = re.subn(rf"^\| {re.escape(title)} \|.*\n", row, readme, flags=re.MULTILINE)
-        assert count == 1, f"the README needs one row {title!r}"
+        figures[name] = results.section(name)
+        page = with_tables(page, name, tables(figures[name], section))
+    for title, (name, figure_name) in HEADLINES.items():
+        if name in names:
+            figure = figures[name][figure_name]
+            row = line([title, median(list(figure.etched.values())), median(list(figure.etcd.values()))])
+            readme, count = re.subn(rf"^\| {re.escape(title)} \|.*\n", row, readme, flags=re.MULTILINE)
+            assert count == 1, f"the README needs one row {title!r}"
     PAGE.write_text(page)
-    write_rounds(results)
-    (ROOT / "README.md").write_text(readme)
-    for plot, published in PLOTS.items():
-        shutil.copy(results.folder / plot, PAGE.with_name(published))
+    write_rounds(figures)
+    README.write_text(readme)

@@ -1,11 +1,12 @@
 """Draws the results in the given folder.
 
 plot.svg has the ratios to etcd of rates and CPU times, latency.svg the latency against the rate, and churn.svg the latency
-and the space of an ageing store over time.
+and the space of an ageing store over time. With --publish and the sections that were just published, it draws the page's
+plots instead.
 """
 
+import argparse
 import statistics
-import sys
 from pathlib import Path
 
 import matplotlib
@@ -13,7 +14,9 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.ticker import NullFormatter, StrMethodFormatter
 
-from .results import Results
+from . import page
+from .results import Figures, Results
+from .sections import SECTIONS
 
 PANELS = {"requests/s": "Requests per second (more is better)", "CPU µs": "CPU time per request (less is better)"}
 SERVERS = {"etched": ("Etched", "#0072b2"), "etcd": ("etcd", "#d55e00")}
@@ -35,8 +38,8 @@ def draw(axes: Axes, ratios: dict[str, list[float]]) -> None:
     axes.set_xlabel("ratio to etcd: median and range")
 
 
-def ratios_plot(results: Results) -> Figure:
-    figures = results.section("speed") | results.section("busy")
+def ratios_plot(sections: Figures) -> Figure:
+    figures = sections["speed"] | sections["busy"]
     plot = Figure(figsize=(10, 6), layout="constrained")
     panels = plot.subplots(1, len(PANELS), sharey=True)
     for axes, (column, title) in zip(panels, PANELS.items()):
@@ -52,8 +55,8 @@ def use_log_scale(axes: Axes, axis: str) -> None:
     getattr(axes, f"{axis}axis").set(major_formatter=StrMethodFormatter("{x:,g}"), minor_formatter=NullFormatter())
 
 
-def draw_curve(axes: Axes, results: Results, section: str) -> None:
-    figures = results.section(section)
+def draw_curve(axes: Axes, sections: Figures, section: str) -> None:
+    figures = sections[section]
     for server, (label, colour) in SERVERS.items():
         for column, style in [("p99", "o-"), ("median", ":")]:
             rows = {name: list(getattr(it, server).values()) for name, it in figures.items() if name.endswith(f"; {column}, ms")}
@@ -68,10 +71,10 @@ def draw_curve(axes: Axes, results: Results, section: str) -> None:
             axes.legend()
 
 
-def latency_plot(results: Results) -> Figure:
+def latency_plot(sections: Figures) -> Figure:
     plot = Figure(figsize=(10, 4), layout="constrained")
     for axes, (section, title) in zip(plot.subplots(1, len(CURVES)), CURVES.items()):
-        draw_curve(axes, results, section)
+        draw_curve(axes, sections, section)
         axes.set(title=title, xlabel="requests per second", ylabel="latency, ms")
     return plot
 
@@ -93,11 +96,30 @@ def churn_plot(results: Results) -> Figure:
     return plot
 
 
-def main(folder: Path) -> None:
+def save(plot: Figure, file: Path) -> None:
+    plot.savefig(file, metadata={"Date": None, "Creator": None})
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("folder", type=Path)
+    parser.add_argument("--publish", nargs="+", metavar="SECTION")
+    options = parser.parse_args()
+    results = Results(options.folder)
     matplotlib.rcParams.update({"svg.fonttype": "none", "svg.hashsalt": "etched", "font.size": 9})
-    for name, make in [("plot.svg", ratios_plot), ("latency.svg", latency_plot), ("churn.svg", churn_plot)]:
-        make(Results(folder)).savefig(folder / name, metadata={"Date": None, "Creator": None})
+    if options.publish:
+        published = page.read_rounds()
+        save(ratios_plot(published), page.PAGE.with_name("performance.svg"))
+        save(latency_plot(published), page.PAGE.with_name("performance-latency.svg"))
+        # The time series is only in the run's output.
+        if "churn" in options.publish:
+            save(churn_plot(results), page.PAGE.with_name("performance-churn.svg"))
+    else:
+        measured = {name: results.section(name) for name in SECTIONS}
+        save(ratios_plot(measured), results.folder / "plot.svg")
+        save(latency_plot(measured), results.folder / "latency.svg")
+        save(churn_plot(results), results.folder / "churn.svg")
 
 
 if __name__ == "__main__":
-    main(Path(sys.argv[1]))
+    main()

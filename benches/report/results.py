@@ -27,6 +27,10 @@ class Figure:
         return bool(excess) and statistics.median(excess) * (-1 if "/s" in name else 1) > 0
 
 
+# The figures of each section, by their names.
+Figures = dict[str, dict[str, Figure]]
+
+
 class Results:
     def __init__(self, folder: Path) -> None:
         self.folder = folder

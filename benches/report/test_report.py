@@ -3,6 +3,7 @@
 import contextlib
 import io
 import itertools
+import shutil
 import tempfile
 import unittest
 from pathlib import Path
@@ -48,9 +49,38 @@ class Rounds(unittest.TestCase):
                 wait_for_quiet((at, at + 0.25 * (at in stalls)) for at in seconds)
             self.assertEqual(next(seconds) - 1, last)
 
+
+class Publishing(unittest.TestCase):
+    def setUp(self):
+        folder = Path(tempfile.mkdtemp())
+        self.addCleanup(shutil.rmtree, folder)
+        self.files = [Path(shutil.copy(it, folder)) for it in [page.PAGE, page.PAGE.with_suffix(".csv"), page.README]]
+        patch = mock.patch.multiple(page, PAGE=self.files[0], README=self.files[2])
+        patch.start()
+        self.addCleanup(patch.stop)
+        self.results = Results(folder / "results")
+        for number in range(5):
+            for server, value in [("etched", 7), ("etcd", 9)]:
+                self.results.file("million-keys", 0, server, number).write_text(f"figure: A page, ms = {value}\n")
+
+    def lines(self):
+        return {line for file in self.files for line in file.read_text().splitlines()}
+
     def test_nothing_is_published_without_all_rounds(self):
-        with tempfile.TemporaryDirectory() as folder, self.assertRaisesRegex(SystemExit, "lacks some of its 5 rounds"):
-            page.publish(Results(Path(folder)))
+        before = self.lines()
+        with self.assertRaisesRegex(SystemExit, "speed lacks some of its 5 rounds"):
+            page.publish(self.results, ["million-keys", "speed"])
+        self.assertEqual(self.lines(), before)
+
+    def test_a_section_is_published_and_the_others_are_kept(self):
+        lines, figures = self.lines(), page.read_rounds()
+        page.publish(self.results, ["million-keys"])
+        new = {"million-keys": self.results.section("million-keys")}
+        self.assertIn("speed", figures)
+        self.assertEqual(page.read_rounds(), figures | new)
+        rounds = {"million-keys,\"A page, ms\",etched,7,7,7,7,7", "million-keys,\"A page, ms\",etcd,9,9,9,9,9"}
+        rows = {"| A page, ms | 7 | 9 |", "| One page of a range of a million keys, ms | 7 | 9 |"}
+        self.assertEqual(self.lines() - lines, rounds | rows)
 
 
 class Tables(unittest.TestCase):
