@@ -163,7 +163,7 @@ impl<R: Runtime> Consensus<R> {
         let election_ms = election_ms(config.election_ms, wal.measure_sync().await.map_err(failed)?);
         let election_timeout = Duration::from_millis(election_ms);
         let (local, limits) = (config.local_member(election_timeout / 2), config.checkpoint_limits::<R>());
-        let is_new = first_entry::prepare(&wal, config.member_id, &config.start).await.map_err(failed)?;
+        let campaign = first_entry::prepare(&wal, config.member_id, &config.start).await.map_err(failed)?;
         let state = recover(loaded)?;
         let roster = open_roster(&config, disk, &wal, &state).await.map_err(failed)?;
         let (peers, transfers) = (Peers::new(local, net, roster.clone()), Arc::default());
@@ -215,7 +215,7 @@ impl<R: Runtime> Consensus<R> {
             backup_needs: Default::default(),
             disk_is_short: Default::default(),
         });
-        Ok(Consensus::start(member, listeners, saver, &config, is_new).await)
+        Ok(Consensus::start(member, listeners, saver, &config, campaign).await)
     }
 
     async fn start(
@@ -223,12 +223,12 @@ impl<R: Runtime> Consensus<R> {
         listeners: Vec<SecureListener<R>>,
         saver: Task<()>,
         config: &ConsensusConfig,
-        is_new: bool,
+        campaign: first_entry::Campaign,
     ) -> Self {
         let tasks = Mutex::new(member.spawn_tasks(listeners, config).into_iter().chain([saver]).collect());
-        if is_new {
+        if campaign != first_entry::Campaign::AfterTimeout {
             // An error means that openraft has already ended.
-            let _ = member.raft.trigger().elect(false).await;
+            let _ = member.raft.trigger().elect(campaign == first_entry::Campaign::AfterPreVote).await;
         }
         Consensus { member, tasks, idle_log_entries: config.idle_log_entries() }
     }

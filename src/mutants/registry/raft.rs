@@ -102,4 +102,6 @@ mutants! {
     WritesUnbounded => "writes-unbounded", "conditions", ["cluster:pace"];
     /// A stopping leader hands over to a member that is down.
     LostMemberSucceeds => "lost-member-succeeds", "startup", ["cluster:graceful-stop"];
+    /// A member that restarts right after a rebuild from a peer campaigns without a pre-vote. Etched had this bug.
+    RebuiltMemberCampaigns => "rebuilt-member-campaigns", "storage", ["raft:pre-vote"];
 }

@@ -25,26 +25,39 @@ pub enum Start {
     Alone,
 }
 
-/// Prepares the log for `start`. Returns whether the cluster is new, so that an election need not wait.
+/// When a member that starts first tries to become the leader.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::raft) enum Campaign {
+    /// The cluster is new.
+    AtOnce,
+    /// At once too, but only if a quorum grants a pre-vote, because the cluster may have a leader.
+    AfterPreVote,
+    AfterTimeout,
+}
+
+/// Prepares the log for `start`.
 pub(in crate::raft) async fn prepare<R: Runtime>(
     wal: &Wal<R>,
     member_id: u64,
     start: &Start,
-) -> io::Result<bool> {
+) -> io::Result<Campaign> {
     match start {
-        Start::Join(_) => Ok(false),
-        // A takeover from etcd leaves a first state of no leader, in a term without an election.
+        Start::Join(_) => Ok(Campaign::AfterTimeout),
+        // A takeover from etcd leaves a first state of no leader, in a term without an election. A member that was
+        // rebuilt from a peer can look the same, although its term has a leader.
         Start::Bootstrap(_) if wal.last().is_some() => {
-            Ok(wal.last().zip(wal.vote()).is_some_and(|(last, vote)| {
+            let knows_no_leader = wal.last().zip(wal.vote()).is_some_and(|(last, vote)| {
                 last.leader == 0 && last.index > 0 && last.term == vote.term && !vote.committed
-            }))
+            });
+            mutant!(RebuiltMemberCampaigns => if knows_no_leader { return Ok(Campaign::AtOnce) });
+            Ok(if knows_no_leader { Campaign::AfterPreVote } else { Campaign::AfterTimeout })
         }
         Start::Bootstrap(members) => {
             // Every member writes the same bytes, so it does not matter which of them leads first.
             let voters = members.iter().map(|member| member.id).collect();
             let change = MemberChange::Bootstrap(members.clone());
             append(wal, LogPosition::default(), voters, change).await?;
-            Ok(true)
+            Ok(Campaign::AtOnce)
         }
         Start::Alone => {
             let last = wal.last().unwrap_or_default();
@@ -52,7 +65,7 @@ pub(in crate::raft) async fn prepare<R: Runtime>(
             wal.save_vote(Vote { term, voted_for: Some(member_id), committed: false }).await?;
             let position = LogPosition { term, leader: 0, index: last.index + 1 };
             append(wal, position, BTreeSet::from([member_id]), MemberChange::KeepOnly(member_id)).await?;
-            Ok(false)
+            Ok(Campaign::AfterTimeout)
         }
     }
 }
