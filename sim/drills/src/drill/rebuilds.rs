@@ -21,7 +21,7 @@ fn stop(it: &mut Examiner, node: NodeId) -> Site {
     Site { run: it.run.clone(), cluster: it.cluster.clone(), node, random, top: node.mount_point() }
 }
 
-async fn expect_recovery(it: &mut Examiner, sites: &[Site]) -> Checked {
+async fn expect_start(it: &mut Examiner, sites: &[Site]) -> Checked {
     for site in sites {
         site.start().await?;
         it.cluster.release(site.node);
@@ -33,6 +33,23 @@ async fn expect_recovery(it: &mut Examiner, sites: &[Site]) -> Checked {
         it.call("a range", Request::Range(all_keys()), "").await?;
     }
     Ok(())
+}
+
+/// A rebuilt member serves before the leader knows how far it is, so the leader may still send it a snapshot. A write
+/// of that member's own client would then have an unknown outcome, because it arrives within the snapshot.
+async fn expect_replication(it: &mut Examiner) -> Checked {
+    let examined = it.member();
+    let leader = it.use_follower()?;
+    it.use_member(leader);
+    it.call("a delete", Request::DeleteRange(delete("missing")), "").await?;
+    it.settle().await?;
+    it.use_member(examined);
+    Ok(())
+}
+
+async fn expect_recovery(it: &mut Examiner, sites: &[Site]) -> Checked {
+    expect_start(it, sites).await?;
+    expect_replication(it).await
 }
 
 /// Whichever file is corrupt, and however often a full disk or a power cut interrupts the rebuild.
@@ -62,9 +79,9 @@ pub async fn corrupt_files(it: &mut Examiner) -> Checked {
             let operations = it.random.below(150);
             site.start_disturbed(|disk| disk.cut_after(operations)).await?;
         }
-        expect_recovery(it, &[site]).await?;
+        expect_start(it, &[site]).await?;
     }
-    Ok(())
+    expect_replication(it).await
 }
 
 /// Alone it refuses to start and changes nothing. One other member is enough, although that has no quorum.
