@@ -36,7 +36,9 @@ pub async fn connect(run: &RunContext, node: NodeId, member: NodeId) -> Option<G
 
 /// The response, or the text of the error, whose code is checked.
 pub async fn ended<T>(run: &RunContext, call: impl Future<Output = Result<T, Status>>) -> Result<T, String> {
-    timeout::<SimRuntime, _>(CALL_TIMEOUT, call).await.ok_or("no response")?.map_err(|status| {
+    // An entry may wait for a sync that has already begun, on the leader and on a follower, before it gets its own.
+    let patience = CALL_TIMEOUT.max(Duration::from_nanos(3 * run.timing.sync_ns));
+    timeout::<SimRuntime, _>(patience, call).await.ok_or("no response")?.map_err(|status| {
         run.check(|checks| checks.on_error(&status, false));
         status.message().to_owned()
     })
