@@ -15,6 +15,8 @@ use super::flags::Flags;
 const LOG: &str = "cluster:log";
 /// The smallest `maxsize`.
 const FULL_BYTES: usize = 1 << 20;
+/// `maxbackups`, in the runs that do not keep all files.
+const MAX_BACKUPS: usize = 2;
 const CURRENT: &str = "etcd.log";
 /// Files that are there at the beginning, besides a current one that is nearly full.
 const EXPIRED: &str = "etcd-2020-01-31T12-00-00.000.log";
@@ -23,6 +25,13 @@ const NEWER: &str = "etcd-2025-09-02T12-00-00.000.log";
 const FOREIGN: &str = "etcd-notes.log";
 /// Parts of the run's passwords, of their hashes, of signed tokens, of private keys and of the backup's key.
 const SECRETS: [&str; 5] = ["secret of", "$2a$", "eyJ", "PRIVATE KEY", "0123456789abcde"];
+
+/// What a member's log files hold.
+struct Logged {
+    text: String,
+    /// False if the rotation has removed the first of them.
+    has_beginning: bool,
+}
 
 #[derive(Clone)]
 pub struct Logs {
@@ -56,7 +65,7 @@ impl Logs {
     pub fn flags(&self, node: NodeId) -> Flags {
         let rotation = format!(
             r#"{{"maxsize": 1, "MaxAge": 365, "maxbackups": {}}}"#,
-            if self.keeps_all { 0 } else { 2 }
+            if self.keeps_all { 0 } else { MAX_BACKUPS }
         );
         let flags = [
             ("log-outputs", format!("{}/{node}/{CURRENT}", self.server.mount_point())),
@@ -69,7 +78,7 @@ impl Logs {
 
     /// Judges the log of the running member `id`. Only a run with faults may have errors in it.
     pub fn check(&self, node: NodeId, id: u64, had_faults: bool) -> Checked {
-        let (text, mut started) = (self.read(node)?, Value::Null);
+        let (Logged { text, has_beginning }, mut started) = (self.read(node)?, Value::Null);
         for line in text.lines() {
             let fields: Value = serde_json::from_str(line).unwrap_or_default();
             let field = |name: &str| fields[name].as_str().unwrap_or_default();
@@ -88,32 +97,36 @@ impl Logs {
                 started = fields;
             }
         }
-        if self.levels[0] == "info" && started["member-id"] != format!("{id:x}") {
+        let start_is_kept = has_beginning || !started.is_null();
+        if self.levels[0] == "info" && start_is_kept && started["member-id"] != format!("{id:x}") {
             violation!(LOG, "{node} runs as member {id:x}, but the last start in its log is {started}");
         }
         Ok(())
     }
 
-    /// All that the member has logged. Errors: its files are not what the rotation leaves.
-    fn read(&self, node: NodeId) -> Result<String, sim_check::Violation> {
+    /// Errors: the member's files are not what the rotation leaves.
+    fn read(&self, node: NodeId) -> Result<Logged, sim_check::Violation> {
         let disk = self.world.disk(self.server);
         let names = BTreeSet::from_iter(disk.edit(|tree| tree.list(&node.to_string())).unwrap_or_default());
         let first = [EXPIRED, OLDER, NEWER, FOREIGN, CURRENT];
         let full: Vec<&str> = names.iter().map(String::as_str).filter(|name| !first.contains(name)).collect();
-        let is_kept = |name: &&str| full.is_empty() || *name != EXPIRED && (*name != OLDER || self.keeps_all);
+        let max_backups = if self.keeps_all { usize::MAX } else { MAX_BACKUPS };
+        let backups = [OLDER, NEWER].into_iter().chain(full.iter().copied()).rev().take(max_backups);
         let expected: BTreeSet<&str> =
-            first.into_iter().filter(is_kept).chain(full.iter().copied()).collect();
+            backups.chain([FOREIGN, CURRENT]).chain(full.is_empty().then_some(EXPIRED)).collect();
         let read = |name: &&str| disk.edit(|tree| tree.read(&format!("{node}/{name}"))).unwrap_or_default();
         let files: Vec<Vec<u8>> = full.iter().chain(&[CURRENT]).map(read).collect();
         let (lengths, all) = (Vec::from_iter(files.iter().map(Vec::len)), files.concat());
         let is_early = !full.is_empty() && all.len() <= FULL_BYTES;
-        let is_whole = all.iter().take_while(|byte| **byte == b'.').count() == self.first_bytes;
+        let padding = all.iter().take_while(|byte| **byte == b'.').count();
+        let has_beginning = padding == self.first_bytes;
+        let is_whole = has_beginning || padding == 0 && full.len() == max_backups;
         if !names.iter().eq(&expected) || lengths.iter().any(|it| *it > FULL_BYTES) || is_early || !is_whole {
             violation!(
                 LOG,
                 "{node} has the log files {names:?}, of which the new ones have {lengths:?} bytes"
             );
         }
-        Ok(String::from_utf8_lossy(&all[self.first_bytes..]).into_owned())
+        Ok(Logged { text: String::from_utf8_lossy(&all[padding..]).into_owned(), has_beginning })
     }
 }
