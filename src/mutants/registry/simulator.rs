@@ -13,4 +13,6 @@ mutants! {
     ResetKeepsContact => "reset-keeps-contact", "reset-at-a-closed-port", ["raft:pre-vote"];
     /// The check of permissions judges a request that waits for a restart by what the previous process had applied.
     RestartKeepsUsers => "restart-keeps-users", "request-waits-for-a-restart", ["auth:permissions-enforced"];
+    /// The check of watch streams allows no timeout, even if a corrupt value cannot be fetched from a peer.
+    StreamNeverTimesOut => "stream-never-times-out", "watch-of-a-corrupt-value", ["watch:no-silence"];
 }

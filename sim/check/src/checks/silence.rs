@@ -41,6 +41,11 @@ impl Checks {
         self.hung_disks.insert(node);
     }
 
+    /// A fault may have corrupted a value on the disk of `node`.
+    pub fn on_bad_disk(&mut self, node: u32) {
+        self.faults.bad_disk(node);
+    }
+
     /// Whether the member of `node` has run with one and the same fault since `time_ns`.
     pub fn has_one_fault_since(&self, node: u32, time_ns: u64) -> bool {
         self.faults.faults_of(node) == Some(1) && self.faults.node_changed_ns(node) <= time_ns

@@ -24,6 +24,8 @@ pub struct ActiveFaults {
     stopping: BTreeSet<u32>,
     /// The end of the last shortage of memory on each node.
     short_memory_ends: BTreeMap<u32, u64>,
+    /// Nodes on whose disk a fault may have corrupted a value.
+    bad_disks: BTreeSet<u32>,
     /// Term and node of the newest leader.
     leader: (u64, u32),
     /// The last time at which a fault of a link began or ended, connections were reset or a clock jumped.
@@ -98,6 +100,21 @@ impl ActiveFaults {
     pub fn may_wait_for_memory(&self, time_ns: u64, node: u32) -> bool {
         let end_ns = self.short_memory_ends.get(&node);
         end_ns.is_some_and(|end_ns| time_ns.saturating_sub(*end_ns) <= self.timing.request_ns())
+    }
+
+    /// A fault may have corrupted a value on the disk of `node`.
+    pub(crate) fn bad_disk(&mut self, node: u32) {
+        self.bad_disks.insert(node);
+    }
+
+    /// Whether the member of `node` may have needed a peer's copy of a value, at a time since `time_ns` when a fault
+    /// could keep it from getting one.
+    pub(crate) fn may_have_lacked_value(&self, node: u32, time_ns: u64) -> bool {
+        let mut peers = self.voters.iter().copied().filter(|peer| *peer != node);
+        let had_peers = self.links.is_empty()
+            && self.links_changed_ns <= time_ns
+            && peers.all(|peer| self.is_healthy(peer) && self.node_changed_ns(peer) <= time_ns);
+        self.bad_disks.contains(&node) && !had_peers
     }
 
     /// A fault of a link began, or ended.

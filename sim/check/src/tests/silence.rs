@@ -126,6 +126,26 @@ fn streams_end_for_a_reason() {
 }
 
 #[test]
+fn a_stream_times_out_only_with_a_bad_disk_and_without_its_peers() {
+    let watches = stream(&model(), false, &[created()]);
+    let end = |error: &str, bad_disk: u32, fault: fn(&mut ActiveFaults)| {
+        let mut faults = ActiveFaults::new(&[1, 2], false);
+        faults.started(0, 1);
+        faults.started(0, 2);
+        faults.bad_disk(bad_disk);
+        fault(&mut faults);
+        watches.broken(&faults, 1, Some(error))
+    };
+    let timed_out = "etcdserver: request timed out";
+    let kill: fn(&mut ActiveFaults) = |faults| faults.exited(60 * SECOND, 2);
+    assert_eq!(end(timed_out, 1, kill), Ok(()));
+    assert_eq!(end(timed_out, 1, |faults| faults.link(60 * SECOND, 1, 2, false)), Ok(()));
+    assert_eq!(violated(end(timed_out, 1, |_| {})), "watch:no-silence");
+    assert_eq!(violated(end(timed_out, 2, kill)), "watch:no-silence");
+    assert_eq!(violated(end("connection reset", 1, kill)), "watch:no-silence");
+}
+
+#[test]
 fn the_end_of_a_client_excuses_nothing() {
     let mut active = faults();
     active.exited(CALM, 17);

@@ -11,6 +11,8 @@ use crate::violation::{Checked, violation};
 
 /// Errors with which a member may end a watch stream (etcd:W23, etcd:M1).
 const LAWFUL_ENDS: [&str; 2] = ["etcdserver: server stopped", "etcdserver: no leader"];
+/// The error of a member that cannot get an event's value. Its code makes clients resume, possibly on another member.
+const TIMED_OUT: &str = "etcdserver: request timed out";
 
 /// A message that the client of a stream waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -63,11 +65,14 @@ impl Watches {
         stream.waits.progress = (is_current && !stream.watches.is_empty()).then_some(revision);
     }
 
-    /// A member ended `stream`. It may do so only when it stops, or without a leader.
+    /// A member ended `stream`. It may do so only when it stops, has no leader, or cannot get a value.
     pub fn broken(&self, faults: &ActiveFaults, stream: u64, error: Option<&str>) -> Checked {
         let Some(state) = self.streams.get(&stream) else { return Ok(()) };
         let Some((node, opened_ns)) = state.waits.opened else { return Ok(()) };
-        let is_lawful = error.is_some_and(|error| LAWFUL_ENDS.contains(&error));
+        let lacks_value = error == Some(TIMED_OUT)
+            && faults.may_have_lacked_value(node, opened_ns)
+            && !etched::mutants::in_simulator("stream-never-times-out");
+        let is_lawful = lacks_value || error.is_some_and(|error| LAWFUL_ENDS.contains(&error));
         if !is_lawful && faults.has_run_since(node, opened_ns) {
             violation!(
                 "watch:no-silence",

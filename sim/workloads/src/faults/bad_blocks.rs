@@ -44,6 +44,7 @@ impl Inject for BadBlock {
         }
         // A start with a corrupt index is refused while no other member answers.
         nemesis.impair(node);
+        nemesis.run.checks().on_bad_disk(node.0);
         let (disk, choice) = (world.disk(node), self.choice >> 16);
         let tables = disk.tables();
         let sector = tables.get(self.choice as usize % tables.len().max(1)).and_then(|path| {

@@ -28,6 +28,7 @@ impl Inject for DamageFile {
         let node = nemesis.member(self.member).filter(|node| world.atlas().claim(*node))?;
         // The member may refuse to start, so it stays impaired.
         nemesis.impair(node);
+        nemesis.run.checks().on_bad_disk(node.0);
         nemesis.cluster.start_at(node, until_ns);
         world.kill(node);
         let disk = world.disk(node);

@@ -129,6 +129,7 @@ impl Inject for BitRot {
         let end = if path.ends_with(".log") { durable_until(path, &image) } else { image.len() };
         if let Some(offset) = (self.choice >> 16).checked_rem(end as u64) {
             world.note(node, &format!("a byte of {path} at {offset} rots"));
+            nemesis.run.checks().on_bad_disk(node.0);
             disk.rot(path, offset, 1 << (self.choice >> 8 & 7));
         }
         Some(Effect::Struck)
