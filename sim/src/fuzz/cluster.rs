@@ -62,6 +62,7 @@ fn decode(input: &mut Input<'_>) -> (Scenario, u64, Plan) {
         sync_ms: None,
         sync_from_ms: 0,
         link_bytes_per_second: None,
+        round_trip_ms: None,
         expected_failure: None,
         stagger_ms: if switches & 16 != 0 { 500 } else { 0 },
         replaces_lost_members: false,

@@ -157,6 +157,9 @@ pub struct Scenario {
     /// Bandwidth of all links between members in all phases.
     #[serde(default)]
     pub link_bytes_per_second: Option<u64>,
+    /// What distance adds to a round trip between any two members, in all phases.
+    #[serde(default)]
+    pub round_trip_ms: Option<u32>,
     /// A known weakness that the scenario shows.
     #[serde(default)]
     pub expected_failure: Option<ExpectedFailure>,
@@ -375,6 +378,7 @@ fn check_limits(scenario: &Scenario) -> Result<(), String> {
         ("sync_ms", scenario.sync_ms, 0..=DAY_MS),
         ("sync_from_ms", Some(scenario.sync_from_ms), 0..=DAY_MS),
         ("link_bytes_per_second", scenario.link_bytes_per_second, 1..=1_000_000_000_000),
+        ("round_trip_ms", scenario.round_trip_ms.map(u64::from), 1..=10_000),
         ("each time in [faults]", scenario.faults.values().copied().max(), 0..=1000 * DAY_MS),
         (
             "each time in [client_faults]",

@@ -24,6 +24,10 @@ pub struct Route {
 
 /// The routes of a seed. They are long from the start, or become long under open connections, and some change again.
 pub fn draw(scenario: &Scenario, members: u32, mut random: RandomStream) -> Vec<Route> {
+    let pairs = (1..=members).flat_map(|a| (a + 1..=members).map(move |b| (a, b)));
+    if let Some(round_trip_ms) = scenario.round_trip_ms {
+        return pairs.map(|(a, b)| Route { at_ms: 0, a, b, round_trip_ms }).collect();
+    }
     let is_drawn = scenario.varied
         && scenario.lasting_conditions
         && scenario.drill.is_none()
@@ -33,7 +37,6 @@ pub fn draw(scenario: &Scenario, members: u32, mut random: RandomStream) -> Vec<
     }
     let at_ms = if random.coin() { 0 } else { random.below(scenario.duration_ms / 2 + 1) as u32 };
     let longest_ms = random.between(SHORTEST_MS, LONGEST_MS);
-    let pairs = (1..=members).flat_map(|a| (a + 1..=members).map(move |b| (a, b)));
     let shortest_ms = if random.coin() { longest_ms * 2 / 3 } else { 0 };
     let mut routes = Vec::new();
     for (a, b) in pairs {
