@@ -99,9 +99,10 @@ impl<R: Runtime> RaftMember<R> {
     }
 
     /// Notes that this member has granted a pre-vote. If two have granted each other's, only one campaigns.
-    pub fn granted_pre_vote(&self, candidate: u64) {
+    pub fn granted_pre_vote(&self, candidate: u64, term: u64) {
         if candidate < self.local.member_id {
             *lock(&self.failover.deferred) = Some(R::now());
+            self.tie_break.granted(term, R::now());
         }
     }
 

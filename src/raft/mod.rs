@@ -87,6 +87,7 @@ struct RaftMember<R: Runtime> {
     /// Snapshots on their way to other members.
     transfers: Arc<adapter::snapshot_transfers::SnapshotTransfers>,
     election_pause: Arc<adapter::election_pause::ElectionPause>,
+    tie_break: Arc<adapter::tie_break::TieBreak>,
     peers: Arc<peer::Peers<R>>,
     reads: read_index::ReadQueues,
     /// Proposals on their way to the leader, another member.

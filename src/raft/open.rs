@@ -174,10 +174,12 @@ impl<R: Runtime> Consensus<R> {
         let election_pause = log.election_pause.clone();
         let machine =
             StateMachine::new(replica.clone(), roster, log.clone(), config.newest_level, config.slow_apply);
+        let network = Network::new(&peers, election_timeout, &transfers, &election_pause, &replica.values);
+        let tie_break = network.tie_break.clone();
         let raft = Raft::build(
             config.member_id,
             Arc::new(type_config::raft_config(config.heartbeat_ms, election_ms)),
-            Network::new(&peers, election_timeout, &transfers, &election_pause, &replica.values),
+            network,
             log,
             replay(machine, &replica, (&mut listeners, local, &peers.roster)).await,
         );
@@ -193,6 +195,7 @@ impl<R: Runtime> Consensus<R> {
             replica,
             transfers,
             election_pause,
+            tie_break,
             peers,
             reads: ReadQueues::default(),
             forwarded_proposals: ProposalQueue::default(),

@@ -235,7 +235,7 @@ impl<R: Runtime> RaftMember<R> {
         let would_win = term > own.term && last.map(type_config::log_id) >= response.last_log_id;
         let granted = response.vote_granted || pre && would_win && self.is_for_gone_leader(own);
         match candidate.filter(|_| granted) {
-            Some(candidate) if pre => self.granted_pre_vote(candidate),
+            Some(candidate) if pre => self.granted_pre_vote(candidate, term),
             Some(candidate) => R::observe(Observation::VoteGranted { term, candidate }),
             None => {}
         }

@@ -12,6 +12,9 @@ mutants! {
     ReadIndexWithoutRound => "read-index-without-round", "partitions", [
         "kv:no-stale-read", "raft:linearizable-read",
     ];
+    /// Two members that have granted each other's pre-votes both campaign. If they are distant, they split the vote
+    /// for many terms in a row.
+    CrossingPreVotesBothWin => "crossing-pre-votes-both-win", "crossing-pre-votes", ["cluster:script-expectation"];
     /// A new election begins while slow disks still save the votes of the last one.
     ElectionsOvertakeSlowDisks => "elections-overtake-slow-disks", "election-on-slow-disks", [
         "cluster:liveness", "cluster:availability", "cluster:response-time",

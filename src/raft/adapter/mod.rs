@@ -24,5 +24,6 @@ pub(super) mod snapshot_chunks;
 mod snapshot_sender;
 pub(super) mod snapshot_transfers;
 pub(super) mod state_machine;
+pub(super) mod tie_break;
 pub(super) mod type_config;
 pub(super) mod v2_sink;

@@ -21,6 +21,7 @@ use super::pipeline::{self, Pipeline};
 use super::snapshot::{Snapshot, SnapshotData};
 use super::snapshot_sender;
 use super::snapshot_transfers::SnapshotTransfers;
+use super::tie_break::TieBreak;
 use super::type_config::{self, Entry, EntryPayload, LogId, RaftVote, TypeConfig};
 use crate::codec::log_end;
 use crate::codec::peer::{Answer, Message, Purpose, Reply, Request};
@@ -40,6 +41,7 @@ pub struct Network<R: Runtime> {
     /// Keeps the log that a member needs after its snapshot.
     transfers: Arc<SnapshotTransfers>,
     election_pause: Arc<ElectionPause>,
+    pub(in crate::raft) tie_break: Arc<TieBreak>,
     values: Arc<Values<R>>,
     pipeline_bytes: usize,
 }
@@ -51,6 +53,7 @@ pub struct PeerClient<R: Runtime> {
     heartbeat_timeout: Duration,
     transfers: Arc<SnapshotTransfers>,
     election_pause: Arc<ElectionPause>,
+    tie_break: Arc<TieBreak>,
     values: Arc<Values<R>>,
     /// The link for this client's appends. Heartbeats use the control link, so that they do not wait behind
     /// entries.
@@ -93,6 +96,7 @@ impl<R: Runtime> Network<R> {
             heartbeat_timeout,
             transfers,
             election_pause: election_pause.clone(),
+            tie_break: Arc::default(),
             values: values.clone(),
             pipeline_bytes: pipeline::max_bytes::<R>(),
         }
@@ -107,6 +111,7 @@ impl<R: Runtime> Network<R> {
             heartbeat_timeout,
             transfers,
             election_pause,
+            tie_break: self.tie_break.clone(),
             values: self.values.clone(),
             purpose,
             pipeline_bytes: self.pipeline_bytes,
@@ -367,7 +372,12 @@ impl<R: Runtime> RaftNetworkV2<TypeConfig<R>> for PeerClient<R> {
     ) -> Result<VoteResponse<TypeConfig<R>>, RpcError<R>> {
         mutant!(GrantingPreVote => return Ok(VoteResponse::new(rpc.vote, None, true)));
         self.election_pause.check::<R>().map_err(|reason| unexpected(&Reply::Failed(reason)))?;
-        self.request_vote(rpc, true, option.hard_ttl().max(self.heartbeat_timeout)).await
+        let (term, began) = (type_config::vote(&rpc.vote).term, R::now());
+        let response = self.request_vote(rpc, true, option.hard_ttl().max(self.heartbeat_timeout)).await?;
+        if response.vote_granted && self.tie_break.yields(term, began) && !mutant!(CrossingPreVotesBothWin) {
+            return Err(unexpected(&Reply::Failed("a member with a lower ID campaigns too".to_owned())));
+        }
+        Ok(response)
     }
 
     async fn full_snapshot(
