@@ -65,6 +65,8 @@ mutants! {
     StopKeepsLeadership => "stop-keeps-leadership", "graceful-stops", ["cluster:graceful-stop"];
     /// A stopping member does not sync its log.
     StopSkipsSync => "stop-skips-sync", "graceful-stops", ["cluster:graceful-stop"];
+    /// A snapshot is installed in a checkpoint whose save a stop has cancelled, and the member exits with an error.
+    CommitAfterCancelledSave => "commit-after-cancelled-save", "stop-while-a-snapshot-waits", ["cluster:repair-cause"];
     /// A connection of a member that has restarted stays open.
     PeerConnectionStays => "peer-connection-stays", "connections-of-a-lost-machine", ["cluster:no-leak"];
     /// The log is purged after the first checkpoint only.

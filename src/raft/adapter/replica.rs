@@ -168,6 +168,8 @@ pub struct Replica<R: Runtime> {
     pub checkpoint_requested: Notify,
     /// Notified when a save begins or ends.
     pub(super) save_progress: Notify,
+    /// Set for the duration of a save, and for good if the save is cancelled. Guarded by the lock of `checkpoint`.
+    pub(super) is_save_unfinished: AtomicBool,
     /// Whether the last save was refused, as by a full disk.
     pub is_save_postponed: AtomicBool,
     /// Whether the last save was slow or became urgent, so that the next one has no time for small steps.
@@ -242,6 +244,7 @@ impl<R: Runtime> Replica<R> {
             save_progress: Notify::new(),
             are_saves_behind: AtomicBool::new(true),
             slow_disk_bytes: AtomicU64::new(0),
+            is_save_unfinished: AtomicBool::new(false),
             is_save_postponed: AtomicBool::new(false),
             removal_due: Notify::new(),
             limits,

@@ -4,9 +4,11 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use tokio::sync::MutexGuard;
+
 use super::replica::{Replica, ReplicaState};
 use super::type_config;
-use crate::checkpoint::CheckpointError;
+use crate::checkpoint::{CheckpointError, Tables};
 use crate::runtime::{Either, Runtime, select};
 use crate::types::LogPosition;
 
@@ -44,10 +46,19 @@ impl<R: Runtime> Replica<R> {
         }
     }
 
-    /// Saves the current state. False if the disk refuses it. Must not be cancelled while the member goes on.
-    pub(super) async fn save(&self) -> bool {
+    /// Locks the checkpoint in order to write a state to it. `None` if a stop has cancelled a save: its changes are gone,
+    /// and its thread may still be writing. The callers are then openraft's tasks, which outlive the stop.
+    pub(super) async fn lock_for_commit(&self) -> Option<MutexGuard<'_, Tables<R>>> {
+        let checkpoint = self.checkpoint.lock().await;
+        mutant!(CommitAfterCancelledSave => return Some(checkpoint));
+        (!self.is_save_unfinished.load(Ordering::Relaxed)).then_some(checkpoint)
+    }
+
+    /// Saves the current state. False if the disk refuses it. Once a save is cancelled, all later ones fail.
+    pub(in crate::raft) async fn save(&self) -> bool {
         // Locked before the view is taken: a snapshot installed meanwhile must not be overwritten by an older view.
-        let mut checkpoint = self.checkpoint.lock().await;
+        let Some(mut checkpoint) = self.lock_for_commit().await else { return false };
+        self.is_save_unfinished.store(true, Ordering::Relaxed);
         let (view, applied, meta, changes, unsaved, requests) = {
             let mut replica = self.lock();
             let (unsaved, changes) = (replica.take_unsaved(), std::mem::take(&mut replica.changes));
@@ -94,6 +105,7 @@ impl<R: Runtime> Replica<R> {
                 applied.unwrap_or_default().index
             )),
         }
+        self.is_save_unfinished.store(false, Ordering::Relaxed);
         self.is_save_postponed.store(saved.is_err(), Ordering::Relaxed);
         self.save_progress.notify_one();
         requests.into_iter().for_each(|waiting| _ = waiting.send(saved.is_ok()));

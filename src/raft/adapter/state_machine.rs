@@ -295,7 +295,10 @@ impl<R: Runtime> RaftStateMachine<TypeConfig<R>> for StateMachine<R> {
         let view = state.view();
         let membership = type_config::encode_stored(&meta.last_membership);
         self.replica.is_installing.store(true, Ordering::Relaxed);
-        let (mut checkpoint, began) = (self.replica.checkpoint.lock().await, R::now());
+        let Some(mut checkpoint) = self.replica.lock_for_commit().await else {
+            return Err(io::Error::other("the member has stopped while a snapshot waited for a save"));
+        };
+        let began = R::now();
         // Requests read the old state until the new one is published.
         let _old_tables = checkpoint.claims();
         loop {

@@ -10,7 +10,7 @@ use crate::codec::peer::{Purpose, Reply, Request};
 use crate::raft::adapter::type_config::{StoredMembership, encode_stored};
 use crate::raft::peer::RequestHandler;
 use crate::runtime::{Runtime, timeout};
-use crate::tests::{SYNC_TIME, TestRuntime};
+use crate::tests::{BLOCKING_TIME, SYNC_TIME, TestRuntime};
 use crate::types::{LogEntry, LogPosition, Payload, Vote};
 
 /// The leader, a member that has just started behind the leader's log, and the third one.
@@ -147,5 +147,23 @@ fn a_snapshot_that_waited_does_not_revive_its_dead_leader() {
         drop(slow_disk);
         assert_eq!(retry.await, Reply::Installed(vote));
         assert_eq!(behind.consensus.status().leader, None);
+    });
+}
+
+#[test]
+fn no_checkpoint_follows_a_save_that_was_cancelled() {
+    block_on(async {
+        let cluster = Cluster::new("cancelled-save", 1);
+        let running = cluster.start(0).await;
+        let replica = &running.consensus.member.replica;
+        running.consensus.propose(proposal(1), soon()).await.expect("a proposal");
+        assert!(replica.save().await);
+        let durable = *replica.durable.borrow();
+
+        running.consensus.propose(proposal(2), soon()).await.expect("a proposal");
+        BLOCKING_TIME.set(Duration::from_secs(2));
+        assert_eq!(timeout::<TestRuntime, _>(Duration::from_secs(1), replica.save()).await, None);
+        assert!(!replica.save().await);
+        assert_eq!(*replica.durable.borrow(), durable);
     });
 }
