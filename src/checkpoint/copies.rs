@@ -11,14 +11,15 @@
 //! Copies are never synced, and may be torn, outdated or missing. One counts only if the manifest's checksum matches.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::io;
 
 use super::folder::{Folder, Kind};
 use super::reader::{Named, open_listed, read_manifest, verify_indexes};
-use super::{CheckpointError, DIRECTORY, MANIFEST};
+use super::{CheckpointError, DIRECTORY, MANIFEST, if_usable};
 use crate::codec::manifest::{self, Manifest};
 use crate::runtime::{BlockFile, Disk, OpenMode, Runtime, replace_file};
-use crate::types::LogPosition;
+use crate::types::{LogPosition, is_unreadable};
 
 pub(super) const SUFFIX: &str = ".copy";
 const HEAD_BYTES: u64 = 16;
@@ -64,6 +65,18 @@ fn copy_of(name: &str) -> String {
     format!("{name}{SUFFIX}")
 }
 
+/// What was `read`, or `None` if the file is missing or damaged there. Errors: those that a retry may not have.
+fn if_intact<T>(read: io::Result<T>) -> io::Result<Option<T>> {
+    use io::ErrorKind::{InvalidData, NotFound, UnexpectedEof};
+    let is_damage = |error: &io::Error| {
+        matches!(error.kind(), NotFound | UnexpectedEof | InvalidData) || is_unreadable(error)
+    };
+    match read {
+        Err(error) if !is_damage(&error) => Err(error),
+        read => Ok(read.ok()),
+    }
+}
+
 impl Part {
     /// Passes the part, which is at `at` in `file`, to `take` in steps. Errors: also if its checksum is wrong.
     fn read(
@@ -82,8 +95,8 @@ impl Part {
         if computed == self.checksum { Ok(()) } else { Err(io::ErrorKind::InvalidData.into()) }
     }
 
-    fn is_at(self, file: &impl BlockFile, at: u64) -> bool {
-        self.read(file, at, |_, _| Ok(())).is_ok()
+    fn is_at(self, file: &impl BlockFile, at: u64) -> io::Result<bool> {
+        Ok(if_intact(self.read(file, at, |_, _| Ok(())))?.is_some())
     }
 }
 
@@ -97,18 +110,23 @@ struct Contents {
 }
 
 impl Contents {
-    fn read(copy: &impl BlockFile, parts: &[Part]) -> Contents {
+    fn read(copy: &impl BlockFile, parts: &[Part]) -> io::Result<Contents> {
         let (mut contents, mut head, mut at, end) =
-            (Contents::default(), [[0; 8]; 2], 0, copy.len().unwrap_or(0));
-        while at < end && copy.read_exact_at(at, head.as_flattened_mut()).is_ok() && head[1] != [0; 8] {
+            (Contents::default(), [[0; 8]; 2], 0, if_intact(copy.len())?.unwrap_or(0));
+        while at < end
+            && if_intact(copy.read_exact_at(at, head.as_flattened_mut()))?.is_some()
+            && head[1] != [0; 8]
+        {
             let ([offset, length], position) = (head.map(u64::from_le_bytes), at + HEAD_BYTES);
             at = position.saturating_add(length);
-            if parts.iter().any(|it| (it.offset, it.length) == (offset, length) && it.is_at(copy, position)) {
+            if let Some(part) = parts.iter().find(|it| (it.offset, it.length) == (offset, length))
+                && part.is_at(copy, position)?
+            {
                 contents.positions.insert(offset, position);
                 contents.end = at;
             }
         }
-        contents
+        Ok(contents)
     }
 
     fn append(&mut self, original: &impl BlockFile, copy: &impl BlockFile, part: Part) -> io::Result<()> {
@@ -150,7 +168,7 @@ impl Copies {
 
     /// Returns the files that need a copy, or `None` if the manifest cannot be read. Blocks.
     fn write(&mut self, disk: &impl Disk, has_space: bool) -> Option<Vec<Listed>> {
-        let (manifest, bytes) = read_named(disk, MANIFEST)?;
+        let (manifest, bytes) = read_named(disk, MANIFEST).ok()??;
         let mut written = disk.block_file(&copy_of(MANIFEST), OpenMode::Create).and_then(|copy| {
             copy.write_all_at(0, &bytes)?;
             copy.set_len(bytes.len() as u64)
@@ -173,24 +191,35 @@ impl Copies {
         }
         let (original, copy) =
             (disk.block_file(&file.name, OpenMode::Read)?, disk.block_file(&name, OpenMode::Create)?);
-        let contents = self.0.entry(name).or_insert_with(|| Contents::read(&copy, &file.parts));
+        let contents = match self.0.entry(name) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(unknown) => unknown.insert(Contents::read(&copy, &file.parts)?),
+        };
         file.parts.iter().try_for_each(|part| {
             if has(contents, part) { Ok(()) } else { contents.append(&original, &copy, *part) }
         })
     }
 }
 
-fn read_named(folder: &impl Disk, name: &str) -> Option<(Manifest, Vec<u8>)> {
-    let bytes = Named(name, &folder.block_file(name, OpenMode::Read).ok()?).read_all().ok()?;
-    Some((manifest::decode(&bytes).ok()?, bytes))
+/// `None` if the file is missing or corrupt.
+fn read_named(folder: &impl Disk, name: &str) -> Result<Option<(Manifest, Vec<u8>)>, CheckpointError> {
+    let Some(file) = open_if_present(folder, name)? else { return Ok(None) };
+    let bytes = if_usable(Named(name, &file).read_all())?;
+    Ok(bytes.and_then(|bytes| Some((manifest::decode(&bytes).ok()?, bytes))))
+}
+
+fn open_if_present<D: Disk>(folder: &D, name: &str) -> Result<Option<D::BlockFile>, CheckpointError> {
+    if_intact(folder.block_file(name, OpenMode::Read)).map_err(|error| CheckpointError::io(name, error))
 }
 
 /// The manifest, or else its copy, which may be older. Blocks.
 pub(super) fn any_manifest(folder: &impl Disk) -> Result<Manifest, CheckpointError> {
-    read_manifest(folder).map(|(manifest, _)| manifest).or_else(|error| {
-        let copy = error.is_corruption().then(|| read_named(folder, &copy_of(MANIFEST))).flatten();
-        copy.map(|(manifest, _)| manifest).ok_or(error)
-    })
+    match read_manifest(folder) {
+        Err(error) if error.is_corruption() => {
+            read_named(folder, &copy_of(MANIFEST))?.map(|(manifest, _)| manifest).ok_or(error)
+        }
+        read => read.map(|(manifest, _)| manifest),
+    }
 }
 
 /// A repair of a stopped member's checkpoint from its own copies. It can be repeated after a crash.
@@ -205,40 +234,49 @@ enum Plan {
 }
 
 /// `None` unless the copies make up for all damage that a start finds in the data directory `disk`, whose log is purged
-/// up to `purged`. Writes nothing.
+/// up to `purged`. Writes nothing. Errors: a read has failed, and a retry may find a repair.
 pub(crate) async fn plan_repair<R: Runtime>(
     disk: &R::Disk,
     purged: Option<LogPosition>,
-) -> Option<LocalRepair> {
+) -> Result<Option<LocalRepair>, CheckpointError> {
     let folder = disk.subdirectory(DIRECTORY);
     let reaches_log = move |it: &Manifest| purged.is_none_or(|purged| purged.index <= it.meta.applied.index);
     let plan = move || match read_manifest(&folder) {
         Ok((manifest, _)) if reaches_log(&manifest) => plan_parts(&folder, &manifest),
-        Err(error) if !error.is_corruption() => None,
+        Err(error) if !error.is_corruption() => Err(error),
         _ => {
             // An outdated copy is as good as the manifest was then, but only with all of its files.
-            let (manifest, bytes) = read_named(&folder, &copy_of(MANIFEST))?;
-            (reaches_log(&manifest) && verify_indexes(&folder, &manifest).is_ok())
-                .then_some(Plan::Manifest(bytes))
+            let copy = read_named(&folder, &copy_of(MANIFEST))?.filter(|(manifest, _)| reaches_log(manifest));
+            let Some((manifest, bytes)) = copy else { return Ok(None) };
+            Ok(if_usable(verify_indexes(&folder, &manifest))?.map(|()| Plan::Manifest(bytes)))
         }
     };
-    R::spawn_blocking("checkpoint", plan).await.ok()?.map(LocalRepair)
+    let plan = R::spawn_blocking("checkpoint", plan).await.map_err(|_| CheckpointError::Stopped)??;
+    Ok(plan.map(LocalRepair))
 }
 
-fn plan_parts(folder: &impl Disk, manifest: &Manifest) -> Option<Plan> {
+fn plan_parts(folder: &impl Disk, manifest: &Manifest) -> Result<Option<Plan>, CheckpointError> {
     let (mut damaged, open) = (Vec::new(), |name: &str| folder.block_file(name, OpenMode::Read));
     for mut file in listed_in(manifest) {
-        let original = open(&file.name).ok();
-        file.parts
-            .retain(|part| !original.as_ref().is_some_and(|original| part.is_at(original, part.offset)));
-        if !file.parts.is_empty() || open_listed(open, &file.name, file.length).is_err() {
-            let contents = Contents::read(&open(&copy_of(&file.name)).ok()?, &file.parts);
+        if let Some(original) = open_if_present(folder, &file.name)? {
+            for part in std::mem::take(&mut file.parts) {
+                let is_intact = part.is_at(&original, part.offset);
+                if !is_intact.map_err(|error| CheckpointError::io(&file.name, error))? {
+                    file.parts.push(part);
+                }
+            }
+        }
+        if !file.parts.is_empty() || if_usable(open_listed(open, &file.name, file.length))?.is_none() {
+            let name = copy_of(&file.name);
+            let Some(copy) = open_if_present(folder, &name)? else { return Ok(None) };
+            let contents =
+                Contents::read(&copy, &file.parts).map_err(|error| CheckpointError::io(&name, error))?;
             let positions = file.parts.iter().map(|part| contents.positions.get(&part.offset).copied());
-            let positions = positions.collect::<Option<_>>()?;
+            let Some(positions) = positions.collect() else { return Ok(None) };
             damaged.push((file, positions));
         }
     }
-    (!damaged.is_empty()).then_some(Plan::Parts(damaged))
+    Ok((!damaged.is_empty()).then_some(Plan::Parts(damaged)))
 }
 
 impl LocalRepair {

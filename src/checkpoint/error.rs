@@ -91,6 +91,11 @@ impl CheckpointError {
         }
     }
 
+    /// Whether an operation has failed for a reason that says nothing about the file, so that a retry may find it intact.
+    pub(crate) fn is_inconclusive(&self) -> bool {
+        self.is_io() && !self.is_unreadable()
+    }
+
     /// Whether the content of the file is wrong.
     pub fn is_damage(&self) -> bool {
         match self {
@@ -135,6 +140,14 @@ impl CheckpointError {
     /// Whether a newer build wrote the checkpoint, rather than something damaging it.
     pub fn is_newer_format(&self) -> bool {
         matches!(self, CheckpointError::Row { error, .. } if error.is_newer_format())
+    }
+}
+
+/// What was `read`, or `None` if the file is of no use. Errors: those that are inconclusive.
+pub(crate) fn if_usable<T>(read: Result<T, CheckpointError>) -> Result<Option<T>, CheckpointError> {
+    match read {
+        Err(error) if error.is_inconclusive() => Err(error),
+        read => Ok(read.ok()),
     }
 }
 

@@ -52,6 +52,7 @@ pub(crate) use copies::{LocalRepair, plan_repair};
 pub(crate) use corrupt::{check_unmarked, discard_manifest};
 pub(crate) use draft::Draft;
 pub use error::CheckpointError;
+pub(crate) use error::if_usable;
 pub use format_2::read_rows;
 pub(crate) use garbage::Garbage;
 pub(crate) use incoming::Incoming;

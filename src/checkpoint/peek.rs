@@ -1,7 +1,7 @@
 //! Reads the checkpoint of a stopped member, and writes nothing.
 
 use super::folder::Folder;
-use super::{CheckpointError, DIRECTORY, FILE, Loaded, MANIFEST, copies, format_2, reader};
+use super::{CheckpointError, DIRECTORY, FILE, Loaded, MANIFEST, copies, format_2, if_usable, reader};
 use crate::codec::meta::{self, Meta};
 use crate::runtime::{Disk, Runtime};
 
@@ -15,10 +15,10 @@ pub(crate) async fn peek_meta<R: Runtime>(disk: &R::Disk) -> Result<Option<Meta>
 }
 
 /// The meta in the manifest of the data directory `disk` or in its copy, whatever the state of its tables.
-pub(crate) async fn peek_manifest<R: Runtime>(disk: &R::Disk) -> Option<Meta> {
+pub(crate) async fn peek_manifest<R: Runtime>(disk: &R::Disk) -> Result<Option<Meta>, CheckpointError> {
     let folder = disk.subdirectory(DIRECTORY);
     let read = R::spawn_blocking("checkpoint", move || copies::any_manifest(&folder)).await;
-    Some(read.ok()?.ok()?.meta)
+    Ok(if_usable(read.map_err(|_| CheckpointError::Stopped)?)?.map(|manifest| manifest.meta))
 }
 
 /// The content of the checkpoint in the data directory `disk`. Its large values stay on the disk.

@@ -88,18 +88,29 @@ pub(super) async fn open_log<R: Runtime>(
 }
 
 /// A replacement for the damaged log in `folder`, if the damage has hit nothing that the checkpoint lacks.
-pub(crate) async fn mended_log<R: Runtime>(disk: &R::Disk, folder: &R::Disk) -> Option<Mended> {
-    let error = wal::scan::read::<R>(disk, folder, u64::MAX).await.err()?;
-    if error.is_io() || error.is_newer_format() {
-        return None;
+/// Errors: a read has failed, and a retry may find one.
+pub(crate) async fn mended_log<R: Runtime>(
+    disk: &R::Disk,
+    folder: &R::Disk,
+) -> Result<Option<Mended>, OpenError> {
+    let damage = Damage::of(disk.display());
+    match wal::scan::read::<R>(disk, folder, u64::MAX).await {
+        Err(error) if error.is_inconclusive() => return Err(damage.log(&error)),
+        Err(error) if !error.is_io() && !error.is_newer_format() => {}
+        _ => return Ok(None),
     }
-    let meta = checkpoint::peek_meta::<R>(disk).await.ok()?;
+    let meta = checkpoint::if_usable(checkpoint::peek_meta::<R>(disk).await);
+    let Some(meta) = meta.map_err(|error| damage.checkpoint(&error, None))? else { return Ok(None) };
     let applied = meta.as_ref().map(|meta| meta.applied);
-    let remains = wal::remains::read::<R>(disk, folder, applied.map_or(0, |at| at.index + 1)).await.ok()?;
+    let remains = match wal::remains::read::<R>(disk, folder, applied.map_or(0, |at| at.index + 1)).await {
+        Ok(remains) => remains,
+        Err(error) if error.is_inconclusive() => return Err(damage.log(&error)),
+        Err(_) => return Ok(None),
+    };
     let keeps_members =
         !remains.entries.values().any(|entry| matches!(entry.payload, Payload::Membership(_)));
     let members = meta.map(|meta| meta.state.members).filter(|members| members.len() == 1 && keeps_members);
-    remains.mended(applied, members.map(|members| members[0].id))
+    Ok(remains.mended(applied, members.map(|members| members[0].id)))
 }
 
 /// The log in `folder` after a checkpoint that ends at `applied`. Writes nothing.

@@ -4,6 +4,7 @@ use std::fmt;
 use std::io;
 
 use crate::codec::CodecError;
+use crate::types::is_unreadable;
 
 /// The log cannot be opened, and the node must not start.
 #[derive(Debug)]
@@ -68,6 +69,11 @@ impl WalError {
     /// Whether a disk operation failed. The bytes on the disk may still be sound.
     pub fn is_io(&self) -> bool {
         matches!(self, WalError::Io { .. })
+    }
+
+    /// Whether an operation has failed for a reason that says nothing about the file, so that a retry may find it intact.
+    pub(crate) fn is_inconclusive(&self) -> bool {
+        matches!(self, WalError::Io { error, .. } if !is_unreadable(error))
     }
 
     /// Whether a newer build wrote the log. The log is not damaged.

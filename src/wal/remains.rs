@@ -51,8 +51,10 @@ pub(crate) async fn read<R: Runtime>(
             Err(error) => return Err(error),
         }
     }
-    if newest_segment::verify(root, newest_started).await.is_err() {
-        remains.note_gap();
+    match newest_segment::verify(root, newest_started).await {
+        Ok(()) => {}
+        Err(error) if error.is_inconclusive() => return Err(error),
+        Err(_) => remains.note_gap(),
     }
     Ok(remains)
 }

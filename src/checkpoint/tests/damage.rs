@@ -71,6 +71,26 @@ fn corrupt_indexes_and_a_corrupt_manifest_are_written_anew_from_memory() {
 }
 
 #[test]
+fn a_failed_read_is_not_mistaken_for_a_damaged_copy() {
+    for suffix in [".table", "/manifest"] {
+        let disk = MemoryDisk::default();
+        run(saved_member(&disk, 7).tables.update_copies(false)).unwrap();
+        let name = disk.names().into_iter().rfind(|name| name.ends_with(suffix)).expect("a file");
+        flip(&disk, &name, length(&disk, &name) - 1);
+        let mut failed_reads = 0;
+        let repair = loop {
+            disk.fail_read_after(failed_reads);
+            match run(plan_repair::<Memory>(&disk, None)).unwrap() {
+                Ok(repair) => break repair,
+                Err(error) => assert!(error.is_inconclusive(), "{name}: {error}"),
+            }
+            failed_reads += 1;
+        };
+        assert!(repair.is_some() && failed_reads > 2, "{name}: {repair:?} after {failed_reads} failed reads");
+    }
+}
+
+#[test]
 fn a_damaged_database_of_format_2_is_refused_or_loads_its_state() {
     let (disk, mut random, mut model) = (MemoryDisk::default(), 7, Model::default());
     model.steps(120, &mut random);

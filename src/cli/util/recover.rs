@@ -1,6 +1,7 @@
 //! `etched util recover`: gets the data out of what a lost quorum or a damaged log has left.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
 
 use super::flags::Given;
 use super::host::UtilHost;
@@ -38,14 +39,23 @@ async fn repair_log<H: UtilHost>(host: &H, shown: &str) -> Result<String, String
     let disk = open(host, shown)?;
     let locked = disk.lock("LOCK").await;
     locked.map_err(|error| format!("cannot lock {shown}: {error}; stop the member that uses it"))?;
-    if let Some(mended) = mended_log::<H::Runtime>(&disk, &disk.subdirectory(wal::DIRECTORY)).await {
+    let mended = mended_log::<H::Runtime>(&disk, &disk.subdirectory(wal::DIRECTORY)).await;
+    if let Some(mended) = mended.map_err(|error| error.to_string())? {
         mended.write(&disk).await.map_err(|error| format!("cannot write the log in {shown}: {error}"))?;
         return Ok(
             "Repaired the log. The corrupt part was no longer needed, so nothing is lost.\n".to_owned()
         );
     }
-    let saved = checkpoint::peek_manifest::<H::Runtime>(&disk).await.map_or(0, |meta| meta.applied.index + 1);
-    let intact = wal::remains::read::<H::Runtime>(&disk, &disk.subdirectory(wal::DIRECTORY), saved).await;
+    let unread =
+        |error: &dyn Display| format!("cannot read {shown}: {error}; nothing was changed, check the disk");
+    let meta = checkpoint::peek_manifest::<H::Runtime>(&disk).await.map_err(|error| unread(&error))?;
+    let saved = meta.map_or(0, |meta| meta.applied.index + 1);
+    let mut intact =
+        match wal::remains::read::<H::Runtime>(&disk, &disk.subdirectory(wal::DIRECTORY), saved).await {
+            Ok(remains) => remains.entries,
+            Err(error) if error.is_inconclusive() => return Err(unread(&error)),
+            Err(_) => BTreeMap::new(),
+        };
     let hopeless = |error: WalError| {
         format!("the log in {shown} cannot be repaired: {error}; replace this member or restore a backup")
     };
@@ -65,8 +75,7 @@ async fn repair_log<H: UtilHost>(host: &H, shown: &str) -> Result<String, String
         return Ok("The log is not corrupt. Nothing was changed.\n".to_owned());
     }
     let removed: String = found.iter().map(|error| format!("Truncated the log here: {error}\n")).collect();
-    let outdated =
-        list_outdated(intact.unwrap_or_default().entries.split_off(&last.map_or(0, |it| it.index + 1)));
+    let outdated = list_outdated(intact.split_off(&last.map_or(0, |it| it.index + 1)));
     let last = last.map_or("none".to_owned(), |last| format!("{} of term {}", last.index, last.term));
     Ok(format!(
         "{removed}{outdated}Last entry now: {last}. Later entries may have been acknowledged to clients, so any \

@@ -94,7 +94,7 @@ impl Damage {
     /// `log` has the checkpoint's main file, and the member's log if that is intact.
     pub fn checkpoint(&self, error: &CheckpointError, log: Option<(&str, &Recovered)>) -> OpenError {
         const PART: &str = "the checkpoint";
-        if error.is_io() && !error.is_unreadable() {
+        if error.is_inconclusive() {
             return self.io(PART, error);
         }
         let from_log = log.filter(|(_, log)| log.last.is_some() && log.purged.is_none()).map(|(main, _)| {

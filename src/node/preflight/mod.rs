@@ -6,7 +6,7 @@ mod stored;
 
 use std::time::Duration;
 
-use super::advice::{self, shell_word};
+use super::advice::{self, Damage, shell_word};
 use super::members::identity;
 use super::rebuild::{Donors, Rebuild};
 use super::storage::mended_log;
@@ -65,7 +65,7 @@ impl<R: Runtime> Preflight<'_, R> {
             Ok(Some(stored)) => stored,
             Ok(None) => return Ok(Verdict::Open),
             Err(refusal @ OpenError::Damaged(_)) => {
-                let mended = Box::pin(mended_log::<R>(&self.disk, &self.log)).await;
+                let mended = Box::pin(mended_log::<R>(&self.disk, &self.log)).await?;
                 return Ok(Verdict::Rebuild(Rebuild::Log(mended.ok_or(refusal)?)));
             }
             Err(error) => return Err(error),
@@ -106,9 +106,9 @@ impl<R: Runtime> Preflight<'_, R> {
             return Err(refusal);
         }
         let local = match plan_repair::<R>(&self.disk, stored.log.purged).await {
-            Some(repair) if !repair.may_lose_values() => return Ok(Rebuild::FromCopies(repair)),
-            _ if stored.log.purged.is_none() => Some(Rebuild::FromLog),
-            repair => repair.map(Rebuild::FromCopies),
+            Ok(Some(repair)) if !repair.may_lose_values() => return Ok(Rebuild::FromCopies(repair)),
+            _ if stored.log.purged.is_none() => Ok(Some(Rebuild::FromLog)),
+            repair => repair.map(|repair| repair.map(Rebuild::FromCopies)),
         };
         let others = if config.force_new_cluster { Vec::new() } else { self.possible_peers(stored) };
         let deadline = R::now() + DONOR_TIMEOUT;
@@ -118,11 +118,11 @@ impl<R: Runtime> Preflight<'_, R> {
                 Some(donors) if !donors.is_empty() => {
                     return Ok(Rebuild::FromPeers(Donors { refusal, donors }));
                 }
-                Some(_) if local.is_some() => break,
+                Some(_) if matches!(local, Ok(Some(_))) => break,
                 Some(_) => R::sleep(DONOR_PAUSE).await,
             }
         }
-        local.ok_or(refusal)
+        local.map_err(|error| Damage::of(self.disk.display()).checkpoint(&error, None))?.ok_or(refusal)
     }
 
     /// The other members that the directory knows, and those that only the flags name.

@@ -110,12 +110,13 @@ impl Stored {
         {
             return Err(refusal);
         }
-        let meta = peek_manifest::<R>(disk).await;
+        let damage = Damage::of(disk.display());
+        let meta = peek_manifest::<R>(disk).await.map_err(|error| damage.checkpoint(&error, None))?;
         let next = meta.as_ref().map_or(u64::MAX, |meta| meta.applied.index + 1);
-        let Some(scan) =
-            wal::scan::read::<R>(disk, log, next).await.ok().filter(|it| it.recovered.last.is_some())
-        else {
-            return Err(refusal);
+        let scan = match wal::scan::read::<R>(disk, log, next).await {
+            Ok(scan) if scan.recovered.last.is_some() => scan,
+            Err(error) if error.is_inconclusive() => return Err(damage.log(&error)),
+            _ => return Err(refusal),
         };
         let listed = meta.and_then(|it| Members::restore(it.state.members, it.state.removed_members).ok());
         let members =

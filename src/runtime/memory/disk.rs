@@ -44,6 +44,12 @@ impl MemoryDisk {
         lock(&self.medium).fills_at = Some(step);
     }
 
+    /// Fails one block read, after `count` that succeed.
+    #[cfg(test)]
+    pub(crate) fn fail_read_after(&self, count: u64) {
+        lock(&self.medium).good_reads = Some(count);
+    }
+
     /// Number of operations since the last cut.
     pub fn operations(&self) -> u64 {
         lock(&self.medium).operations
@@ -187,6 +193,12 @@ impl File for MemoryFile {
 impl BlockFile for MemoryFile {
     fn read_exact_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
         let mut medium = lock(&self.medium);
+        if let Some(count) = medium.good_reads {
+            medium.good_reads = count.checked_sub(1);
+            if count == 0 {
+                return Err(io::Error::other("the read has failed"));
+            }
+        }
         let bytes = &medium.content(&self.id)?.current;
         let range = bytes.get(offset as usize..offset as usize + buffer.len());
         buffer.copy_from_slice(range.ok_or(io::ErrorKind::UnexpectedEof)?);

@@ -56,6 +56,8 @@ pub struct Medium {
     pub is_full: bool,
     /// Number of the operation at which the disk becomes full.
     pub fills_at: Option<u64>,
+    /// The number of block reads that succeed before one fails.
+    pub good_reads: Option<u64>,
     /// Number of the operation during which the power fails.
     pub fails_at: Option<u64>,
 }

@@ -28,7 +28,8 @@ impl Directory {
         let (member_id, cluster_id) =
             identity::read_if_intact(disk).await?.map_or((0, 0), |it| (it.member_id, it.cluster_id));
         let log = wal::remains::read::<R>(disk, &folder, 0).await.map_err(|error| damage.log(&error))?;
-        if let Some(repair) = plan_repair::<R>(disk, log.purged()).await {
+        let repair = plan_repair::<R>(disk, log.purged()).await;
+        if let Some(repair) = repair.map_err(|error| damage.checkpoint(&error, None))? {
             repair.run::<R>(disk).await.map_err(|error| damage.io("the checkpoint", &error))?;
         }
         let checkpoint = match read_remains::<R>(disk).await {
