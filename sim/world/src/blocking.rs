@@ -24,6 +24,11 @@ pub(super) fn add_delay(ns: u64) {
     }
 }
 
+/// The simulated duration so far of the blocking work that runs now; 0 if none runs.
+pub(super) fn elapsed_ns() -> u64 {
+    DELAY_NS.get().unwrap_or(0)
+}
+
 /// Whether blocking work runs now.
 pub(super) fn is_running() -> bool {
     DELAY_NS.get().is_some()

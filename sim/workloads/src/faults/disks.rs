@@ -12,7 +12,8 @@ const SLOW_SYNC: Latency = Latency::uniform_us(300_000, 700_000);
 fn set_disk_faults(nemesis: &Nemesis, member: u32, faults: DiskFaults, until_ns: u64) {
     let node = NodeId(member);
     nemesis.run.world.disk(node).set_faults(faults);
-    nemesis.impair_until(node, until_ns, move |world| world.disk(node).end_faults());
+    let end_ns = nemesis.impair_until(node, until_ns, move |world| world.disk(node).end_faults());
+    nemesis.run.world.disk(node).end_delays_at(end_ns.min(nemesis.run.until_ns));
 }
 
 /// Makes a member's disk slow, with stalls.

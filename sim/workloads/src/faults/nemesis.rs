@@ -136,13 +136,14 @@ impl Nemesis {
         self.run.checks().on_node_health(self.run.world.now_ns(), node.0, false);
     }
 
-    /// Reports a member as impaired until `until_ns`, when `end` takes the fault back.
+    /// Reports a member as impaired until `until_ns`, when `end` takes the fault back. Returns the time of that, which
+    /// the liveness mode may postpone.
     pub(super) fn impair_until(
         &self,
         node: NodeId,
         until_ns: u64,
         end: impl FnOnce(&World) + Send + 'static,
-    ) {
+    ) -> u64 {
         let until_ns = self.end_of(&[(node, node)], until_ns);
         self.impairments.begin_of_member(node);
         let impairments = self.impairments.clone();
@@ -150,6 +151,7 @@ impl Nemesis {
             end(world);
             impairments.end_of_member(node);
         });
+        until_ns
     }
 
     /// Reports a member as impaired until `until_ns`, when it restarts. The caller ends its process.

@@ -88,7 +88,13 @@ impl DiskControl {
     pub fn set_faults(&self, faults: DiskFaults) {
         let mut medium = self.disk.medium();
         medium.mishaps.was_full |= faults.capacity_bytes.is_some();
-        medium.faults = faults;
+        (medium.faults, medium.delays_end_ns) = (faults, None);
+    }
+
+    /// Announces when the current faults will end. Blocking work draws the delays of all its operations at once, so
+    /// those that begin after the end would otherwise be slow too.
+    pub fn end_delays_at(&self, time_ns: u64) {
+        self.disk.medium().delays_end_ns = Some(time_ns);
     }
 
     pub fn mishaps(&self) -> Mishaps {
@@ -252,7 +258,7 @@ impl DiskControl {
     /// Replaces delays and faults by the usual ones.
     pub fn end_faults(&self) {
         let mut medium = self.disk.medium();
-        medium.faults = medium.usual.clone();
+        (medium.faults, medium.delays_end_ns) = (medium.usual.clone(), None);
         (medium.full_volume, medium.bad_write, medium.fails_next) = (None, None, false);
     }
 

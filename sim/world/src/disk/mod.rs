@@ -27,7 +27,7 @@ use etched::types::allocations::{Owned, unowned};
 use super::process_id::ProcessId;
 use super::rng::RandomStream;
 use super::trace::EventKind;
-use super::{Activity, Fact, Facts, NodeId, WorldState, lock};
+use super::{Activity, Fact, Facts, NodeId, WorldState, blocking, lock};
 use content::Loss;
 
 /// A file was synced.
@@ -63,6 +63,8 @@ pub struct Mishaps {
 struct Medium {
     tree: Tree,
     faults: DiskFaults,
+    /// Operations that begin from this time on have the usual delays.
+    delays_end_ns: Option<u64>,
     /// Delays and faults without a fault of the nemesis.
     usual: DiskFaults,
     /// The free space that the disk reports, whatever is written.
@@ -128,6 +130,7 @@ impl DiskNode {
         let medium = Medium {
             tree: Tree::new(NodeId(node).mount_point()),
             faults: world.config.disk.clone(),
+            delays_end_ns: None,
             usual: world.config.disk.clone(),
             operations: 0,
             mishaps: Mishaps::default(),
@@ -239,10 +242,12 @@ impl DiskNode {
         Self::check_owner(world, owner)?;
         let mut medium = self.medium();
         let medium = &mut *medium;
-        let latency = if sync { medium.faults.sync } else { medium.faults.operation };
+        let has_ended = |end_ns| world.true_now() + blocking::elapsed_ns() >= end_ns;
+        let delays = if medium.delays_end_ns.is_some_and(has_ended) { &medium.usual } else { &medium.faults };
+        let latency = if sync { delays.sync } else { delays.operation };
         let mut ns = latency.draw(&mut medium.delays);
-        if medium.errors.chance_ppm(medium.faults.stall_ppm) {
-            ns += medium.faults.stall_ns;
+        if medium.errors.chance_ppm(delays.stall_ppm) {
+            ns += delays.stall_ns;
         }
         let ppm = if sync { medium.faults.sync_error_ppm } else { medium.faults.error_ppm };
         let failed = medium.errors.chance_ppm(ppm) | std::mem::take(&mut medium.fails_next);

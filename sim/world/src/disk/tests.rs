@@ -1,12 +1,13 @@
-//! Handles of ended processes, failed syncs.
+//! Handles of ended processes, failed syncs, the end of a fault.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use etched::runtime::{Disk, File, OpenMode, Runtime};
+use etched::runtime::{BlockFile, Disk, File, OpenMode, Runtime};
 
 use super::DiskFaults;
 use super::handles::SimFile;
+use crate::rng::Latency;
 use crate::{NodeId, SimRuntime, World, WorldConfig, isolated};
 
 /// A process writes and is killed. The next process writes ten times, while the first one's handle is used
@@ -103,4 +104,28 @@ fn a_later_sync_does_not_write_what_a_failed_one_lost() {
     });
     let at_risk = vec!["f".to_string()];
     assert_eq!(seen, [(true, false, at_risk.clone()), (true, false, at_risk), (true, true, vec![])]);
+}
+
+#[test]
+fn blocking_work_is_slow_only_until_the_fault_ends() {
+    const MS: u64 = 1_000_000;
+    let took_ns = isolated(|| {
+        let world = World::new(7, WorldConfig::default());
+        let (node, main, files) = (world.add_node("n1"), world.clone(), world.clone());
+        let (sender, took_ns) = etched::runtime::channel::oneshot::channel();
+        world.run(async move {
+            main.start(node, async move {
+                let file = files.disk_of(node).block_file("f", OpenMode::Create).expect("a file");
+                let (began_ns, operation) = (files.now_ns(), Latency::uniform_us(10_000, 10_000));
+                files.disk(node).set_faults(DiskFaults { operation, ..DiskFaults::default() });
+                files.disk(node).end_delays_at(began_ns + 35 * MS);
+                let write = move || (0..100).try_for_each(|at| file.write_all_at(at, b"x"));
+                SimRuntime::spawn_blocking("writes", write).await.expect("no panic").expect("written");
+                sender.send(files.now_ns() - began_ns).expect("the test waits");
+                SimRuntime::sleep(Duration::from_secs(9)).await;
+            });
+            took_ns.await.expect("the work ends")
+        })
+    });
+    assert!((40 * MS..46 * MS).contains(&took_ns), "four writes are slow, but all took {took_ns} ns");
 }
