@@ -88,4 +88,6 @@ mutants! {
     UnknownFilterDropsPuts => "unknown-filter-drops-puts", "api", ["cluster:transcript"];
     /// Keep-alives get no response once the client has closed its side of the stream.
     HalfCloseDropsKeepAlives => "half-close-drops-keep-alives", "silence", ["lease:keep-alive-answered"];
+    /// The time for which a member was suspended counts against a client that it has just pinged. Etched had this bug.
+    PauseUsesUpPingTimeout => "pause-uses-up-ping-timeout", "clock-jumps-during-a-ping", ["watch:no-silence"];
 }

@@ -12,6 +12,10 @@ use h2::{Ping, PingPong};
 use crate::runtime::{Instant, Runtime};
 use crate::server::ServerOptions;
 
+/// The timeout passes in at least this many steps, and a step that ends late counts no more than one that ends on time.
+/// Otherwise a pause of this machine could use up the timeout before the client's response has had a chance to arrive.
+const TIMEOUT_STEPS: u32 = 4;
+
 /// The time at which the client's last frame arrived, shared by the reader of the connection and its
 /// [`Keepalive`].
 #[derive(Clone)]
@@ -45,8 +49,8 @@ pub struct Keepalive<R: Runtime> {
     first_frame_deadline: Option<Instant>,
     /// Time of the last known frame, or of the start of the connection.
     active_at: Instant,
-    /// Time of the last ping, if no frame has arrived since.
-    pinged_at: Option<Instant>,
+    /// What is left of the timeout once the timer fires, if no frame has arrived since the last ping.
+    timeout_left: Option<Duration>,
     timer: Pin<Box<R::Sleep>>,
 }
 
@@ -62,7 +66,7 @@ impl<R: Runtime> Keepalive<R> {
             last_received,
             first_frame_deadline: Some(now + options.preface_timeout()),
             active_at: now,
-            pinged_at: None,
+            timeout_left: None,
             timer: Box::pin(R::sleep_until(now + interval.min(options.preface_timeout()))),
         }
     }
@@ -75,26 +79,34 @@ impl<R: Runtime> Keepalive<R> {
             if let Some(received_at) = self.last_received.take() {
                 self.active_at = received_at;
                 self.first_frame_deadline = None;
-                self.pinged_at = None;
+                self.timeout_left = None;
             }
             if self.first_frame_deadline.is_some_and(|deadline| now >= deadline) {
                 return Poll::Ready(());
             }
-            let next = match self.pinged_at {
-                Some(pinged_at) if now >= pinged_at + self.timeout => return Poll::Ready(()),
-                Some(pinged_at) => pinged_at + self.timeout,
+            let next = match self.timeout_left {
+                Some(Duration::ZERO) => return Poll::Ready(()),
+                Some(left) => now + self.take_step(left),
                 None if now < self.active_at + self.interval => self.active_at + self.interval,
                 None => {
                     // h2 sends a ping only after the last pong was polled. Both results are irrelevant: any
                     // frame proves that the client is alive.
                     let _ = self.pings.poll_pong(cx);
                     let _ = self.pings.send_ping(Ping::opaque());
-                    self.pinged_at = Some(now);
-                    now + self.timeout
+                    sometimes!("a member pings an idle client");
+                    now + self.take_step(self.timeout)
                 }
             };
             let next = self.first_frame_deadline.map_or(next, |deadline| next.min(deadline));
-            self.timer = Box::pin(R::sleep_until(next.min(now + self.interval)));
+            self.timer = Box::pin(R::sleep_until(next));
         }
+    }
+
+    /// Deducts the next sleep from the time that is `left` for the client's response, and returns it.
+    fn take_step(&mut self, left: Duration) -> Duration {
+        let steps = if mutant!(PauseUsesUpPingTimeout) { 1 } else { TIMEOUT_STEPS };
+        let step = left.min(self.timeout / steps).min(self.interval);
+        self.timeout_left = Some(left - step);
+        step
     }
 }

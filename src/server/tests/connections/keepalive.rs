@@ -33,3 +33,23 @@ fn active_clients_are_not_pinged() {
         member.stop().await;
     });
 }
+
+#[test]
+fn a_pause_of_the_member_does_not_use_up_the_timeout() {
+    block_on(async {
+        let options = ServerOptions {
+            keep_alive_interval_ms: 4000,
+            keep_alive_timeout_ms: 2000,
+            ..ServerOptions::default()
+        };
+        let member = Member::with("paused", 1, |_| {}, options).await;
+        let mut stream = connect(&member).await;
+        while !read_frame(&mut stream).await.expect("a ping").is_ping() {}
+        tokio::time::advance(Duration::from_secs(10)).await;
+        let resumed = TestRuntime::now();
+        while read_frame(&mut stream).await.is_some() {}
+        let left = TestRuntime::now() - resumed;
+        assert!((1490..=2000).contains(&left.as_millis()), "the client had {left:?} to respond");
+        member.stop().await;
+    });
+}
