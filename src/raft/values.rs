@@ -28,6 +28,8 @@ const QUESTION_RECORDS: usize = 1024;
 /// The time for an answer, besides that for its values on a slow link.
 const QUESTION_TIMEOUT: Duration = Duration::from_secs(2);
 const SLOW_LINK_BYTES_PER_SECOND: f64 = 64_000.0;
+/// Time until a member that could not answer is asked again, while another one is silent.
+const QUESTION_PAUSE: Duration = Duration::from_millis(100);
 /// Questions of other members that are answered at the same time. Their connections may stall, so they never get all reads.
 const MAX_ANSWERS: usize = MAX_READS / 2;
 /// Lost values that are remembered, and that an error names.
@@ -264,7 +266,8 @@ impl<R: Runtime> Values<R> {
         !lock(&self.lost).is_empty()
     }
 
-    /// Loaded copies from other members.
+    /// Loaded copies from other members. Ends when all are there, or when the first question to each member has ended.
+    /// Those that fail are asked again meanwhile, so a silent member does not hold up the retry.
     async fn ask(&self, unread: &[&Unread]) -> Vec<Result<KeyValue, Missing>> {
         let own =
             |unread: &&Unread| Err(if unread.is_damage() { Missing::Lost } else { Missing::Unavailable });
@@ -273,29 +276,28 @@ impl<R: Runtime> Values<R> {
         let question = repair::encode_question(unread.iter().map(|unread| unread.record.revision()));
         let bytes: usize = unread.iter().map(|unread| unread.record.value_len()).sum();
         let limit = QUESTION_TIMEOUT + Duration::from_secs_f64(bytes as f64 / SLOW_LINK_BYTES_PER_SECOND);
-        let ask = async |member: u64| {
+        let answer_of = async |member: u64| {
             let answer = peers.link(member, Purpose::Forward).ok()?.submit(Message::Read(question.clone()));
             match timeout::<R, _>(limit, answer).await? {
                 Ok(Ok(Answer::Read(answer))) => Some(answer),
                 _ => None,
             }
         };
-        let mut answers: FuturesUnordered<_> = peers.others().into_iter().map(ask).collect();
-        while copies.iter().any(Result::is_err)
-            && let Some(answer) = answers.next().await
-        {
+        let ask = async |member: u64, is_retry: bool| {
+            if is_retry {
+                R::sleep(QUESTION_PAUSE).await;
+            }
+            (member, answer_of(member).await)
+        };
+        let mut awaited = peers.others();
+        let mut answers: FuturesUnordered<_> = awaited.iter().map(|member| ask(*member, false)).collect();
+        while !awaited.is_empty() && copies.iter().any(Result::is_err) {
+            let (member, answer) = answers.next().await.expect("each awaited member has a question");
+            awaited.retain(|other| *other != member);
             let found =
                 answer.as_deref().and_then(|answer| repair::decode_answer(answer).ok()).unwrap_or_default();
-            for (at, (copy, Unread { record, .. })) in copies.iter_mut().zip(unread).enumerate() {
-                let Err(so_far) = *copy else { continue };
-                *copy = match found.get(at) {
-                    Some(Found::Value(value)) if record.has_value(value) => {
-                        Ok(record.loaded(Value::Borrowed(value)))
-                    }
-                    Some(Found::Value(_) | Found::Corrupt) => Err(so_far),
-                    Some(Found::NotNow) | None => Err(so_far.max(Missing::Unavailable)),
-                    Some(Found::Compacted) => Err(Missing::Compacted),
-                };
+            if take_copies(&mut copies, unread, &found) && !mutant!(SilentPeerDelaysRepair) {
+                answers.push(ask(member, true));
             }
         }
         copies
@@ -389,6 +391,24 @@ impl<R: Runtime> Values<R> {
         page.gauge("etched_storage_lost_values", "Corrupt values of which no member has a good copy.")
             .value(lock(&self.lost).len());
     }
+}
+
+/// Adds what one member has `found` to the `copies` of `unread`. Returns whether it may have a missing one later.
+fn take_copies(copies: &mut [Result<KeyValue, Missing>], unread: &[&Unread], found: &[Found<'_>]) -> bool {
+    let mut may_have_more = false;
+    for (at, (copy, Unread { record, .. })) in copies.iter_mut().zip(unread).enumerate() {
+        let Err(so_far) = *copy else { continue };
+        *copy = match found.get(at) {
+            Some(Found::Value(value)) if record.has_value(value) => Ok(record.loaded(Value::Borrowed(value))),
+            Some(Found::Value(_) | Found::Corrupt) => Err(so_far),
+            Some(Found::NotNow) | None => {
+                may_have_more = true;
+                Err(so_far.max(Missing::Unavailable))
+            }
+            Some(Found::Compacted) => Err(Missing::Compacted),
+        };
+    }
+    may_have_more
 }
 
 /// `None` if there are no records.

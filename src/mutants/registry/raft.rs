@@ -109,4 +109,6 @@ mutants! {
     LostMemberSucceeds => "lost-member-succeeds", "startup", ["cluster:graceful-stop"];
     /// A member that restarts right after a rebuild from a peer campaigns without a pre-vote. Etched had this bug.
     RebuiltMemberCampaigns => "rebuilt-member-campaigns", "storage", ["raft:pre-vote"];
+    /// A peer that has failed to send a value is asked again only when a silent one has timed out. Etched had this bug.
+    SilentPeerDelaysRepair => "silent-peer-delays-repair", "repair-beside-a-silent-peer", ["cluster:script-expectation"];
 }
