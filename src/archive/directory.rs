@@ -7,7 +7,7 @@ use futures_util::future::BoxFuture;
 
 use super::ObjectStore;
 use super::objects::MAX_OBJECT_BYTES;
-use crate::runtime::{Disk, File, OpenMode};
+use crate::runtime::{Disk, File, OpenMode, names_in};
 
 /// A directory that several members may use at the same time.
 pub struct Directory<D: Disk> {
@@ -101,12 +101,7 @@ impl<D: Disk> ObjectStore for Directory<D> {
     }
 
     fn list<'a>(&'a self, folder: &'a str) -> BoxFuture<'a, io::Result<Vec<String>>> {
-        Box::pin(async move {
-            match self.disk.list(folder).await {
-                Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
-                listed => listed,
-            }
-        })
+        Box::pin(names_in(&self.disk, folder))
     }
 
     fn delete<'a>(&'a self, name: &'a str) -> BoxFuture<'a, io::Result<()>> {

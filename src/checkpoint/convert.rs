@@ -82,7 +82,7 @@ pub(crate) async fn downgrade<R: Runtime>(
     // An earlier attempt may have ended before this.
     folder.sync_dir("").await.map_err(failed)?;
     // Without a database, tables may be all that is left of the data.
-    if main_file(disk).await == Some(FILE) {
+    if main_file(disk).await? == Some(FILE) {
         remove_tables(&folder, &names).await?;
     }
     unfence.await.map_err(failed)

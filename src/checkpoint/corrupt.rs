@@ -9,14 +9,14 @@ use super::reader::read_manifest;
 use super::tables::Tables;
 use super::{CheckpointError, DIRECTORY, MANIFEST};
 use crate::codec::CodecError;
-use crate::runtime::{Disk, Runtime, replace_file};
+use crate::runtime::{Disk, Runtime, names_in, replace_file};
 
 /// An empty file. A start reads no values, so it would not find by itself that one is gone. Opening removes it.
 pub(super) const MARK: &str = "corrupt";
 
 /// Errors: the checkpoint of the data directory `disk` is [marked](Tables::mark_corrupt).
 pub(crate) async fn check_unmarked(disk: &impl Disk) -> Result<(), CheckpointError> {
-    let names = disk.list(DIRECTORY).await.unwrap_or_default();
+    let names = names_in(disk, DIRECTORY).await.map_err(|error| CheckpointError::io(DIRECTORY, error))?;
     if ![MARK, MANIFEST].iter().all(|wanted| names.iter().any(|name| name == wanted)) {
         return Ok(());
     }

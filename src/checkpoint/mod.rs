@@ -71,7 +71,7 @@ pub(crate) use tables::{Staged, Tables};
 use bytes::Bytes;
 
 use crate::codec::meta::Meta;
-use crate::runtime::Disk;
+use crate::runtime::{Disk, names_in};
 use crate::state::State;
 use crate::types::{KeyValue, LeaseId, LeaseRecord, LogPosition, Revision};
 
@@ -87,9 +87,9 @@ pub(crate) const INCOMING: &str = incoming::FILE;
 pub(crate) const TABLE_BYTES: u64 = 64_000_000;
 
 /// The file that makes the folder of the data directory `disk` a checkpoint, if there is one.
-pub(crate) async fn main_file(disk: &impl Disk) -> Option<&'static str> {
-    let names = disk.list(DIRECTORY).await.ok()?;
-    [FILE, MANIFEST].into_iter().find(|main| names.iter().any(|name| name == main))
+pub(crate) async fn main_file(disk: &impl Disk) -> Result<Option<&'static str>, CheckpointError> {
+    let names = names_in(disk, DIRECTORY).await.map_err(|error| CheckpointError::io(DIRECTORY, error))?;
+    Ok([FILE, MANIFEST].into_iter().find(|main| names.iter().any(|name| name == main)))
 }
 
 /// Changes between the last saved view and the next one, except for new records. Later changes must not be

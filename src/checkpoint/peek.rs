@@ -1,7 +1,7 @@
 //! Reads the checkpoint of a stopped member, and writes nothing.
 
 use super::folder::Folder;
-use super::{CheckpointError, DIRECTORY, FILE, Loaded, MANIFEST, copies, format_2, if_usable, reader};
+use super::{CheckpointError, DIRECTORY, FILE, Loaded, copies, format_2, if_usable, main_file, reader};
 use crate::codec::meta::{self, Meta};
 use crate::runtime::{Disk, Runtime};
 
@@ -36,14 +36,8 @@ async fn peek<R: Runtime, T: Send + 'static>(
     of_format_2: fn(R::Disk) -> Result<T, CheckpointError>,
     of_tables: fn(R::Disk) -> Result<T, CheckpointError>,
 ) -> Result<Option<T>, CheckpointError> {
-    let names = match disk.list(DIRECTORY).await {
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
-        listed => listed.map_err(|error| CheckpointError::io(DIRECTORY, error))?,
-    };
-    let formats = [(FILE, of_format_2), (MANIFEST, of_tables)];
-    let Some((_, read)) = formats.into_iter().find(|(main, _)| names.iter().any(|name| name == main)) else {
-        return Ok(None);
-    };
+    let Some(main) = main_file(disk).await? else { return Ok(None) };
+    let read = if main == FILE { of_format_2 } else { of_tables };
     let folder = disk.subdirectory(DIRECTORY);
     R::spawn_blocking("checkpoint", move || read(folder).map(Some))
         .await

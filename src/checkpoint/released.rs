@@ -84,7 +84,7 @@ impl<R: Runtime> Checkpoint<R> {
 
     /// Reads and verifies all files. Writes nothing.
     pub async fn verify(&mut self) -> Result<(), CheckpointError> {
-        let Some(main) = main_file(&self.disk).await else { return Ok(()) };
+        let Some(main) = main_file(&self.disk).await? else { return Ok(()) };
         let folder = self.disk.subdirectory(DIRECTORY);
         let work = R::spawn_blocking("checkpoint", move || {
             let open = |name: &str| folder.block_file(name, OpenMode::Read).inspect(BlockFile::drop_cache);

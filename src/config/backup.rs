@@ -12,7 +12,7 @@ use super::values::{FlagValues, Problems};
 use crate::archive::{BackupKey, BackupSettings, BaseLimits, Directory, ObjectStore};
 use crate::node::has_seen_backup;
 use crate::os::{OsHost, OsRuntime, path_of_url};
-use crate::runtime::{DiskOf, Machine, Runtime};
+use crate::runtime::{Disk, DiskOf, Machine, Runtime};
 pub(crate) use crate::s3::without_secrets;
 use crate::s3::{self, Service};
 
@@ -126,9 +126,11 @@ impl BackupOptions {
         name: &str,
         disk: &DiskOf<M>,
     ) -> Result<BackupSettings, String> {
+        let unreadable =
+            |error| format!("cannot read data directory {}: {error}; check the disk", disk.display());
         if let BackupUrl::Directory(path) = &self.url
             && let Ok(existing) = machine.directory_as_it_is(path).map(|it| directory::<M>(it, name))
-            && has_seen_backup(disk, &*existing).await
+            && has_seen_backup(disk, &*existing).await.map_err(unreadable)?
         {
             return self.settings::<M::Runtime>(existing);
         }

@@ -3,13 +3,14 @@
 use crate::checkpoint;
 use crate::node::advice::Damage;
 use crate::node::members::identity;
+use crate::node::storage::has_any;
 use crate::node::{OpenError, migration};
 use crate::runtime::{Disk, Runtime};
 
 /// Can be repeated, also after an interruption. Fails if the member runs.
 pub(crate) async fn downgrade<R: Runtime>(disk: &R::Disk) -> Result<(), OpenError> {
     let path = disk.display();
-    if !disk.list("").await.is_ok_and(|names| names.iter().any(|name| name == identity::FILE)) {
+    if !has_any(disk, &[identity::FILE]).await? {
         return Err(OpenError::Disk(format!("{path} is not a member's data directory")));
     }
     identity::lock::<R>(disk).await?;

@@ -6,7 +6,7 @@ use super::members::identity;
 use super::open_error::OpenError;
 use crate::checkpoint::{self, Loaded, Opened, Tables};
 use crate::raft::OpenStorage;
-use crate::runtime::{Disk, Runtime};
+use crate::runtime::{Disk, Runtime, names_in};
 use crate::types::{LogPosition, Payload};
 use crate::wal::remains::Mended;
 use crate::wal::scan::Scan;
@@ -39,9 +39,7 @@ impl<R: Runtime> Storage<R> {
         let checkpoint = match opened {
             Ok(checkpoint) => checkpoint,
             Err(error) => {
-                return Err(
-                    damage.checkpoint(&error, checkpoint::main_file(disk).await.zip(Some(&recovered)))
-                );
+                return Err(damage.checkpoint(&error, checkpoint_file(disk).await?.zip(Some(&recovered))));
             }
         };
         let storage = Storage { wal, recovered, checkpoint };
@@ -129,4 +127,17 @@ pub(super) async fn read_log<R: Runtime>(
         Some(purged) if purged.index >= next => Err(damage.gap(next, purged.index)),
         _ => Ok(scan),
     }
+}
+
+/// Whether the data directory `disk` has a file or folder with one of these `names`.
+pub(super) async fn has_any(disk: &impl Disk, names: &[&str]) -> Result<bool, OpenError> {
+    let listed = names_in(disk, "").await.map_err(|error| {
+        OpenError::Disk(format!("cannot list data directory {}: {error}; check the disk", disk.display()))
+    })?;
+    Ok(listed.iter().any(|name| names.contains(&name.as_str())))
+}
+
+/// The checkpoint's main file in the data directory `disk`, if it has one.
+pub(super) async fn checkpoint_file(disk: &impl Disk) -> Result<Option<&'static str>, OpenError> {
+    checkpoint::main_file(disk).await.map_err(|error| Damage::of(disk.display()).io("the checkpoint", &error))
 }

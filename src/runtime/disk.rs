@@ -94,6 +94,14 @@ pub async fn replace_file<D: Disk>(disk: &D, name: &str, content: Vec<u8>) -> io
     disk.sync_dir("").await
 }
 
+/// The names in a folder; none if it is missing. Any other error says nothing about the folder's content.
+pub(crate) async fn names_in(disk: &impl Disk, folder: &str) -> io::Result<Vec<String>> {
+    match disk.list(folder).await {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
+        listed => listed,
+    }
+}
+
 /// A directory of one node.
 pub trait Disk: Clone + Send + Sync + 'static {
     /// A file with asynchronous operations.

@@ -19,6 +19,18 @@ thread_local! {
     pub static SYNC_TIME: Cell<Duration> = const { Cell::new(Duration::ZERO) };
     /// The free space of all disks.
     pub static FREE_BYTES: Cell<u64> = const { Cell::new(u64::MAX) };
+    /// The number of lookups (listings and opens) that succeed before one fails. `None` after that.
+    pub static GOOD_LOOKUPS: Cell<Option<u32>> = const { Cell::new(None) };
+}
+
+/// The text of the error that follows the [`GOOD_LOOKUPS`].
+pub const LOOKUP_FAILURE: &str = "the lookup has failed";
+
+fn count_lookup() -> io::Result<()> {
+    match GOOD_LOOKUPS.replace(GOOD_LOOKUPS.get().and_then(|count| count.checked_sub(1))) {
+        Some(0) => Err(io::Error::other(LOOKUP_FAILURE)),
+        _ => Ok(()),
+    }
 }
 
 /// A directory without syncs.
@@ -62,9 +74,11 @@ impl Disk for TestDisk {
     type BlockFile = OsBlockFile;
 
     async fn open(&self, path: &str, mode: OpenMode) -> io::Result<TestFile> {
+        count_lookup()?;
         at_once(Disk::open(&self.0, path, mode)).await.map(TestFile)
     }
     fn block_file(&self, path: &str, mode: OpenMode) -> io::Result<OsBlockFile> {
+        count_lookup()?;
         self.0.block_file(path, mode)
     }
     async fn rename(&self, from: &str, to: &str) -> io::Result<()> {
@@ -77,6 +91,7 @@ impl Disk for TestDisk {
         at_once(self.0.create_dir(path)).await
     }
     async fn list(&self, path: &str) -> io::Result<Vec<String>> {
+        count_lookup()?;
         at_once(self.0.list(path)).await
     }
     async fn sync_dir(&self, path: &str) -> io::Result<()> {

@@ -69,7 +69,7 @@ fn the_released_checkpoint_keeps_the_format_that_it_finds() {
         let mut model = if has_tables { saved_member(&disk, 2).model } else { Model::default() };
         model.steps(50, &mut 6);
         save_in_format_2(&disk, &model);
-        assert_eq!(run(main_file(&disk)).unwrap(), Some(if has_tables { MANIFEST } else { FILE }));
+        assert_eq!(run(main_file(&disk)).unwrap().unwrap(), Some(if has_tables { MANIFEST } else { FILE }));
         let (mut checkpoint, loaded) = run(Checkpoint::<Memory>::open(disk.clone())).unwrap().unwrap();
         assert_same(&loaded.expect("it was saved").state, &model.state);
         run(checkpoint.verify()).unwrap().expect("it is sound");

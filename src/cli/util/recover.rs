@@ -61,7 +61,7 @@ async fn repair_log<H: UtilHost>(host: &H, shown: &str) -> Result<String, String
     };
     let Repair { found, last } = match migration::repair(&disk).await.map_err(|error| error.to_string())? {
         Some(repair) => repair,
-        None => match total_loss::<H::Runtime>(&disk).await {
+        None => match total_loss::<H::Runtime>(&disk).await.map_err(|error| unread(&error))? {
             Some(error) => return Err(hopeless(error)),
             None => match repair::<H::Runtime>(&disk).await {
                 Err(error @ WalError::Missing { .. }) => {
@@ -93,14 +93,19 @@ fn list_outdated(removed: BTreeMap<u64, LogEntry>) -> String {
     keys.iter().map(|key| format!("outdated: \"{}\"\n", key.escape_ascii())).collect()
 }
 
-/// The damage, if a repair would leave neither a log nor a checkpoint.
-async fn total_loss<R: Runtime>(disk: &R::Disk) -> Option<WalError> {
-    let error = wal::scan::read::<R>(disk, &disk.subdirectory(wal::DIRECTORY), u64::MAX).await.err()?;
+/// The damage, if a repair would leave neither a log nor a checkpoint. Errors: the disk has failed to tell.
+async fn total_loss<R: Runtime>(disk: &R::Disk) -> Result<Option<WalError>, String> {
+    let error = match wal::scan::read::<R>(disk, &disk.subdirectory(wal::DIRECTORY), u64::MAX).await {
+        Ok(_) => return Ok(None),
+        Err(error) if error.is_inconclusive() => return Err(error.to_string()),
+        Err(error) => error,
+    };
     let leaves_nothing = match &error {
         WalError::Corrupt { file, offset: 0, .. } => wal::parse_segment_name(file) == Some(1),
         other => matches!(other, WalError::Deleted { newest: 0, .. }),
     };
-    (leaves_nothing && checkpoint::main_file(disk).await.is_none()).then_some(error)
+    let main_file = checkpoint::main_file(disk).await.map_err(|error| error.to_string())?;
+    Ok((leaves_nothing && main_file.is_none()).then_some(error))
 }
 
 /// What a salvage has lost, with one line for each key.

@@ -7,7 +7,7 @@ use crate::node::OpenError;
 use crate::node::advice::Damage;
 use crate::node::members::identity;
 use crate::node::migration::{Whole, read_whole};
-use crate::node::storage::read_log;
+use crate::node::storage::{has_any, read_log};
 use crate::runtime::{Disk, Runtime};
 use crate::state::{Logged, State, View};
 use crate::types::{LogPosition, Member, Reads};
@@ -29,8 +29,7 @@ impl Survivor {
     /// Reads the data directory `disk`, and leaves its data as it is. Fails if the member runs.
     pub async fn read<R: Runtime>(disk: &R::Disk) -> Result<Survivor, OpenError> {
         let (path, damage) = (disk.display(), Damage::of(disk.display()));
-        let names = disk.list("").await.unwrap_or_default();
-        if !names.iter().any(|name| name == identity::FILE || name == wal::NEWEST_SEGMENT) {
+        if !has_any(disk, &[identity::FILE, wal::NEWEST_SEGMENT]).await? {
             return Err(OpenError::Disk(format!("{path} is not a member's data directory")));
         }
         identity::lock::<R>(disk).await?;

@@ -13,7 +13,7 @@ use crate::members::id;
 use crate::node::advice::Damage;
 use crate::node::open_error::OpenError;
 use crate::node::{InitialMember, NodeConfig, migration};
-use crate::runtime::{Disk, File, OpenMode, Runtime, replace_file};
+use crate::runtime::{Disk, File, OpenMode, Runtime, names_in, replace_file};
 use crate::tls::SecureNet;
 use crate::types::Member;
 use crate::{checkpoint, wal};
@@ -195,7 +195,7 @@ async fn stored(file: &impl File) -> io::Result<Vec<u8>> {
 /// Removes a member that has no data. Its identity goes last.
 pub async fn discard<D: Disk>(disk: &D) -> io::Result<()> {
     // A founder with this folder and no log counts as one that has lost its log.
-    for name in disk.list(checkpoint::DIRECTORY).await.unwrap_or_default() {
+    for name in names_in(disk, checkpoint::DIRECTORY).await? {
         remove_all(disk, &[&format!("{}/{name}", checkpoint::DIRECTORY)]).await?;
     }
     remove_all(disk, &[checkpoint::DIRECTORY]).await?;

@@ -14,7 +14,7 @@ use crate::codec::log::{HEAD_BYTES, Record};
 use crate::codec::{CodecError, envelope, membership};
 use crate::node::advice::shell_word;
 use crate::node::open_error::OpenError;
-use crate::runtime::{Disk, Runtime};
+use crate::runtime::{Disk, Runtime, names_in};
 use crate::types::{Command, Member, Payload};
 use crate::wal::WalError;
 
@@ -94,7 +94,7 @@ impl OldDirectory {
     /// Fails if the log is gone. The first start created the checkpoint's folder right after the log.
     pub(super) async fn require_log<D: Disk>(&self, disk: &D) -> Result<(), OpenError> {
         let path = disk.display();
-        let names = files::names(disk, "").await.map_err(|error| unreadable(&path, &error))?;
+        let names = names_in(disk, "").await.map_err(|error| unreadable(&path, &error))?;
         if !self.generations.is_empty() || !names.iter().any(|name| name == checkpoint::DIRECTORY) {
             return Ok(());
         }
@@ -131,7 +131,7 @@ fn voters_of(encoded: &[u8]) -> Result<BTreeSet<u64>, CodecError> {
 
 async fn read_checkpoint<R: Runtime>(disk: &R::Disk) -> Result<Option<Loaded>, OpenError> {
     let path = disk.display();
-    let names = files::names(disk, checkpoint::DIRECTORY).await.map_err(|error| unreadable(&path, &error))?;
+    let names = names_in(disk, checkpoint::DIRECTORY).await.map_err(|error| unreadable(&path, &error))?;
     if !names.iter().any(|name| name == checkpoint::FILE) {
         return Ok(None);
     }

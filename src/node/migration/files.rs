@@ -3,18 +3,10 @@
 use std::io;
 
 use crate::codec::format_1::batch::Segment;
-use crate::runtime::{Disk, File, OpenMode};
+use crate::runtime::{Disk, File, OpenMode, names_in};
 use crate::wal::{self, parse_segment_name, segment_name};
 
 pub(super) const IDENTITY: &str = "identity";
-
-/// The names in a folder; none if it is missing.
-pub(super) async fn names<D: Disk>(disk: &D, folder: &str) -> io::Result<Vec<String>> {
-    match disk.list(folder).await {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
-        listed => listed,
-    }
-}
 
 /// The content of a file, up to `limit` bytes.
 pub(super) async fn read<D: Disk>(disk: &D, path: &str, limit: u32) -> io::Result<Vec<u8>> {
@@ -32,7 +24,7 @@ pub(super) async fn read_segment<D: Disk>(disk: &D, generation: u64) -> io::Resu
 
 /// The generations of all segment files, oldest first.
 pub(super) async fn generations<D: Disk>(disk: &D) -> io::Result<Vec<u64>> {
-    Ok(names(disk, wal::DIRECTORY).await?.iter().filter_map(|name| parse_segment_name(name)).collect())
+    Ok(names_in(disk, wal::DIRECTORY).await?.iter().filter_map(|name| parse_segment_name(name)).collect())
 }
 
 /// The generations that make up the log. A crash may have left others: a newest one whose creation it interrupted,

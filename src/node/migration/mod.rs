@@ -21,7 +21,7 @@ use super::open_error::OpenError;
 use crate::codec::format_1::UPGRADE_TOGETHER;
 use crate::codec::format_1::identity::Format;
 use crate::members::id;
-use crate::runtime::{Disk, Runtime, is_disk_full};
+use crate::runtime::{Disk, Runtime, is_disk_full, names_in};
 use crate::types::Member;
 use crate::wal;
 use directory::OldDirectory;
@@ -38,13 +38,15 @@ pub(in crate::node) async fn is_due<R: Runtime>(
     log: &R::Disk,
     config: &NodeConfig,
 ) -> Result<bool, OpenError> {
+    if !is_unfinished(disk).await? {
+        return Ok(false);
+    }
+    let unreadable = |error| directory::unreadable(&disk.display(), &error);
     // A log that was just moved to `--wal-dir` is verified once the start has linked it.
-    if files::generations(disk).await.is_ok_and(|linked| linked.is_empty())
-        && files::names(log, "")
-            .await
-            .is_ok_and(|names| names.iter().any(|name| wal::segment::is_log_file(name)))
+    if files::generations(disk).await.map_err(unreadable)?.is_empty()
+        && names_in(log, "").await.map_err(unreadable)?.iter().any(|name| wal::segment::is_log_file(name))
     {
-        return is_unfinished(disk).await;
+        return Ok(true);
     }
     Ok(pending::<R>(disk, config).await?.is_some())
 }

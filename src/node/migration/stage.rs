@@ -15,7 +15,7 @@ use crate::codec::format_1::identity::{Owner, encode_switching};
 use crate::codec::identity::{self, Identity};
 use crate::codec::log::sector::{SECTOR_BYTES, stamped};
 use crate::codec::log::{BatchBuilder, EntryRef, Record, SegmentEnd, SegmentStart};
-use crate::runtime::{Disk, File, OpenMode, Runtime};
+use crate::runtime::{Disk, File, OpenMode, Runtime, names_in};
 use crate::types::Member;
 use crate::wal::parse_segment_name;
 use crate::{checkpoint, wal};
@@ -53,7 +53,7 @@ pub(super) async fn switch<D: Disk>(disk: &D, segments: u64) -> io::Result<()> {
         )));
     }
     for folder in FOLDERS {
-        for name in files::names(disk, folder).await? {
+        for name in names_in(disk, folder).await? {
             if let Some(target) = name.strip_suffix(STAGED) {
                 disk.rename(&format!("{folder}/{name}"), &format!("{folder}/{target}")).await?;
             }
@@ -79,7 +79,7 @@ async fn sync_folders<D: Disk>(disk: &D) -> io::Result<()> {
 /// Removes what an attempt has written. The old build may have run since.
 async fn remove_staged<D: Disk>(disk: &D) -> io::Result<()> {
     for folder in ["", wal::DIRECTORY, checkpoint::DIRECTORY] {
-        for name in files::names(disk, folder).await? {
+        for name in names_in(disk, folder).await? {
             if name.ends_with(STAGED) {
                 disk.remove(format!("{folder}/{name}").trim_start_matches('/')).await?;
             }
@@ -90,7 +90,7 @@ async fn remove_staged<D: Disk>(disk: &D) -> io::Result<()> {
 
 /// Format 2 must not reuse a file of format 1: it would take the old bytes for damaged sector stamps.
 async fn remove_unused_segments<D: Disk>(disk: &D, used: &[u64]) -> io::Result<()> {
-    for name in files::names(disk, wal::DIRECTORY).await? {
+    for name in names_in(disk, wal::DIRECTORY).await? {
         let is_unused = match name.strip_suffix(".spare") {
             Some(stem) => parse_segment_name(&format!("{stem}.log")).is_some(),
             None => parse_segment_name(&name).is_some_and(|generation| !used.contains(&generation)),

@@ -9,7 +9,7 @@ use std::time::Duration;
 use super::advice::{self, Damage, shell_word};
 use super::members::identity;
 use super::rebuild::{Donors, Rebuild};
-use super::storage::mended_log;
+use super::storage::{has_any, mended_log};
 use super::{InitialMember, NodeConfig, OpenError, migration, open};
 use crate::checkpoint::plan_repair;
 use crate::codec::peer::ANY_MEMBER;
@@ -222,7 +222,7 @@ impl<R: Runtime> Preflight<'_, R> {
         let own = stored.own().map(|own| Member { name: config.name.clone(), ..own.clone() });
         let is_leftover = config.joins_existing_cluster && stored.held() <= 1 && stored.applied.is_none();
         let not_meant = stored.own().filter(|own| own.is_started() && !self.describes(own));
-        let is_taken_over = self.disk.list("").await.is_ok_and(|names| names.iter().any(|it| it == RECORD));
+        let is_taken_over = has_any(&self.disk, &[RECORD]).await?;
         match (peers::ask::<R>(net, config, stored).await, not_meant) {
             // The proposer may not answer yet, and the other cluster may be left from an earlier takeover.
             (Answer::OtherCluster, _) if is_taken_over => Ok(Verdict::Open),

@@ -6,7 +6,7 @@ use crate::codec::identity::Identity;
 use crate::members::Members;
 use crate::node::advice::Damage;
 use crate::node::members::identity;
-use crate::node::storage::read_log;
+use crate::node::storage::{checkpoint_file, has_any, read_log};
 use crate::node::{NodeConfig, OpenError};
 use crate::runtime::{Disk, Runtime};
 use crate::types::{Command, LogEntry, LogPosition, Member};
@@ -70,7 +70,7 @@ impl Stored {
                 return Stored::without_checkpoint::<R>((disk, log), identity, refusal).await.map(Some);
             }
         };
-        if is_log_lost(disk, &scan, applied, &identity, config).await {
+        if is_log_lost(disk, &scan, applied, &identity, config).await? {
             return Err(damage.no_log(applied.is_some()));
         }
         let mut members = members_after(Members::restore(listed, removed).unwrap_or_default(), &scan.entries);
@@ -91,7 +91,7 @@ impl Stored {
         damage: &Damage,
     ) -> Result<Stored, OpenError> {
         let recovered = wal::scan::read::<R>(disk, log, u64::MAX).await.ok().map(|scan| scan.recovered);
-        let refusal = damage.checkpoint(error, checkpoint::main_file(disk).await.zip(recovered.as_ref()));
+        let refusal = damage.checkpoint(error, checkpoint_file(disk).await?.zip(recovered.as_ref()));
         if error.is_corruption() {
             Stored::without_checkpoint::<R>((disk, log), identity, refusal).await
         } else {
@@ -105,8 +105,7 @@ impl Stored {
         identity: Identity,
         refusal: OpenError,
     ) -> Result<Stored, OpenError> {
-        if !matches!(refusal, OpenError::Damaged(_))
-            || checkpoint::main_file(disk).await == Some(checkpoint::FILE)
+        if !matches!(refusal, OpenError::Damaged(_)) || checkpoint_file(disk).await? == Some(checkpoint::FILE)
         {
             return Err(refusal);
         }
@@ -157,13 +156,14 @@ async fn is_log_lost(
     applied: Option<LogPosition>,
     identity: &Identity,
     config: &NodeConfig,
-) -> bool {
+) -> Result<bool, OpenError> {
     if applied.is_some() {
-        return scan.recovered.last.is_none() && scan.recovered.vote.is_none() && !config.force_new_cluster;
+        return Ok(scan.recovered.last.is_none()
+            && scan.recovered.vote.is_none()
+            && !config.force_new_cluster);
     }
     // A founder creates the checkpoint's folder after its log, and would begin an empty cluster again.
-    let has_folder = |names: Vec<String>| names.iter().any(|name| name == checkpoint::DIRECTORY);
-    !scan.has_segments && identity.is_founder && disk.list("").await.is_ok_and(has_folder)
+    Ok(!scan.has_segments && identity.is_founder && has_any(disk, &[checkpoint::DIRECTORY]).await?)
 }
 
 fn members_after(mut members: Members, entries: &[LogEntry]) -> Vec<Member> {

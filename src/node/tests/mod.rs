@@ -5,6 +5,7 @@ mod budgets;
 mod certificates;
 mod continuous;
 mod downgrade;
+mod failed_lookups;
 mod holds;
 mod integrity;
 mod leases;

@@ -63,7 +63,7 @@ async fn sample<R: Runtime>(node: &Node<R>, settings: &BackupSettings, clock: &M
 /// Lets a member that has never led learn where the backup is, too.
 async fn note_mount<R: Runtime>(node: &Node<R>, settings: &BackupSettings) {
     let (disk, store) = (&node.inner.disk, &*settings.store);
-    while store.may_be_unmounted() && !has_seen_backup(disk, store).await {
+    while store.may_be_unmounted() && !has_seen_backup(disk, store).await.unwrap_or(false) {
         R::sleep(Duration::from_millis(settings.interval_ms).min(verifier::period(settings))).await;
         // The leader reports errors.
         let _ = mount::check(disk, store).await;

@@ -12,8 +12,11 @@ fn note(store: &dyn ObjectStore) -> String {
 }
 
 /// Whether the member with the data directory `disk` has seen a backup in `store`.
-pub(crate) async fn has_seen_backup(disk: &impl Disk, store: &dyn ObjectStore) -> bool {
-    disk.open(&note(store), OpenMode::Read).await.is_ok()
+pub(crate) async fn has_seen_backup(disk: &impl Disk, store: &dyn ObjectStore) -> io::Result<bool> {
+    match disk.open(&note(store), OpenMode::Read).await {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
+        opened => opened.map(|_| true),
+    }
 }
 
 /// Errors: the backup has vanished with its directory, or cannot be reached.
@@ -22,7 +25,7 @@ pub(super) async fn check(disk: &impl Disk, store: &dyn ObjectStore) -> io::Resu
         return Ok(());
     }
     let names = store.list("").await?;
-    if names.is_empty() && has_seen_backup(disk, store).await {
+    if names.is_empty() && has_seen_backup(disk, store).await? {
         return Err(io::Error::other(format!(
             "the backup directory {store:?} has become empty or missing; mount its share, or start a new \
              backup by creating any file in it"
@@ -30,11 +33,32 @@ pub(super) async fn check(disk: &impl Disk, store: &dyn ObjectStore) -> io::Resu
     }
     // The file of an upload that is under way does not count: a crash may remove it.
     let Some(history) = names.iter().find(|name| History::parse(name).is_some()) else { return Ok(()) };
-    if !has_seen_backup(disk, store).await && !store.list(history).await?.is_empty() {
+    if !has_seen_backup(disk, store).await? && !store.list(history).await?.is_empty() {
         // Without space for the note, the next check tries again.
         if disk.open(&note(store), OpenMode::Create).await.is_ok() {
             let _ = disk.sync_dir("").await;
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::archive::Directory;
+    use crate::runtime::memory::MemoryDisk;
+    use crate::tests::{GOOD_LOOKUPS, TestDisk, block_on};
+
+    #[test]
+    fn an_empty_share_is_not_accepted_because_the_note_cannot_be_opened() {
+        let path = std::env::temp_dir().join(format!("etched-mount-{}", std::process::id()));
+        block_on(async {
+            let (disk, store) = (TestDisk::at(&path), Directory::new(MemoryDisk::default(), "n0"));
+            check(&disk, &store).await.expect("a new backup is empty");
+            disk.open(&note(&store), OpenMode::Create).await.expect("a note");
+            GOOD_LOOKUPS.set(Some(0));
+            check(&disk, &store).await.expect_err("the share may be unmounted");
+        });
+        std::fs::remove_dir_all(path).expect("it was created");
+    }
 }
