@@ -87,6 +87,11 @@ impl Store {
         self.unexamined().next().is_none()
     }
 
+    /// Whether the records that the compactions up to `revision` have made dead are removed.
+    pub(crate) fn has_removed_up_to(&self, revision: i64) -> bool {
+        self.unexamined().next().is_none_or(|record| record.revision().main > revision)
+    }
+
     /// All records except dead ones, in revision order, whatever the progress of physical compaction.
     pub fn records(&self) -> impl Iterator<Item = &KeyValue> {
         let dead = self.dead();

@@ -109,7 +109,14 @@ impl<R: Runtime> Node<R> {
         self.permit_admin(context)?;
         let (_, header) = self.propose(Command::Compaction(request), context).await?;
         if request.physical {
-            self.wait_removed(context).await?;
+            // Only the client's own deadline limits this wait. The compaction has succeeded either way.
+            let removed = self.inner.consensus.wait_removed(request.revision);
+            match context.deadline {
+                Some(deadline) => {
+                    timeout::<R, _>(deadline - R::now(), removed).await.ok_or(Error::DeadlineExceeded)?
+                }
+                None => removed.await,
+            }
         }
         Ok(header)
     }

@@ -11,6 +11,7 @@ use crate::types::Error;
 
 /// Time between two looks at work that others do.
 const POLL: Duration = Duration::from_millis(20);
+const REMOVAL_POLL: Duration = Duration::from_millis(10);
 /// Time for the purge. A slow follower that reads the log holds it up.
 const PURGE_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -55,13 +56,29 @@ impl<R: Runtime> Consensus<R> {
         self.member.replica.values.sweep_soon();
     }
 
+    /// Waits until the compactions up to `revision` have removed their records from memory. Later ones do not count,
+    /// because a busy member may never be done with them.
+    pub(crate) async fn wait_removed(&self, revision: i64) {
+        let is_removing = || {
+            let replica = self.member.replica.lock();
+            replica.is_removing && !replica.state.has_removed_up_to(revision)
+        };
+        while is_removing() {
+            R::sleep(REMOVAL_POLL).await;
+        }
+    }
+
+    /// The same for all compactions that this member has applied so far.
+    pub(crate) async fn wait_removed_so_far(&self) {
+        let revision = self.member.replica.lock().state.compact_revision();
+        self.wait_removed(revision).await;
+    }
+
     /// Requests go on meanwhile, and it is safe to cancel. Errors: NoSpace if a new table does not fit beside the
     /// old one; Stopped.
     pub(crate) async fn defragment(&self) -> Result<(), Error> {
         let member = &self.member;
-        while member.replica.lock().is_removing {
-            R::sleep(POLL).await;
-        }
+        self.wait_removed_so_far().await;
         // The log goes first, which makes space for new tables.
         let mut is_saved = self.save_checkpoint().await?;
         member.trim_log().await.map_err(|_| Error::Stopped)?;

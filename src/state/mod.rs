@@ -208,6 +208,11 @@ impl State {
         self.store.remove_compacted_into(max_records, take)
     }
 
+    /// Whether the records that the compactions up to `revision` have made dead are removed.
+    pub(crate) fn has_removed_up_to(&self, revision: i64) -> bool {
+        self.store.has_removed_up_to(revision)
+    }
+
     /// Gives `hold` to the views from now on. Earlier views keep nothing that is written later.
     pub(crate) fn set_hold(&mut self, hold: Hold) {
         std::mem::replace(&mut self.store.hold, hold).limit_to(self.revision());

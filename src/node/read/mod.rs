@@ -19,9 +19,6 @@ use crate::state::{Applied, ReadSet, View};
 use crate::types::limits::request_timeout_ms;
 use crate::types::{Error, KeyValue, RangeRequest, RangeResponse, Reads, RequestOp, TxnRequest, TxnResponse};
 
-/// Time between checks whether all compacted records are removed.
-const REMOVAL_POLL: Duration = Duration::from_millis(10);
-
 /// Whether a read-only transaction needs no read index: all its ranges are serializable (etcd:T9).
 fn is_serializable(request: &TxnRequest) -> bool {
     let mut ops = request.ops();
@@ -261,18 +258,6 @@ impl<R: Runtime> Node<R> {
         sometimes!("a read is served during a large delete");
         self.inner.shown.raise(preview.revision());
         preview
-    }
-
-    /// Waits until all compacted records are removed from this member's memory (etcd:C3). Only the client's
-    /// own deadline limits the wait. Errors: DeadlineExceeded, although the compaction has succeeded.
-    pub(in crate::node) async fn wait_removed(&self, context: RequestContext) -> Result<(), Error> {
-        while self.inner.consensus.is_removing() {
-            if context.deadline.is_some_and(|deadline| R::now() >= deadline) {
-                return Err(Error::DeadlineExceeded);
-            }
-            R::sleep(REMOVAL_POLL).await;
-        }
-        Ok(())
     }
 
     /// The deadline of a request: the client's own, but at most etcd's request timeout (etcd:ERR49).

@@ -3,6 +3,7 @@
 mod backup;
 mod budgets;
 mod certificates;
+mod compaction;
 mod continuous;
 mod downgrade;
 mod failed_lookups;

@@ -13,7 +13,7 @@ use crate::types::{Command, Error};
 
 /// Time between two readings while puts wait.
 const PUT_POLL: Duration = Duration::from_millis(5);
-/// Time between two looks at whether compacted records are removed.
+/// The least time between two checks of a delete that waits for the removal of compacted records.
 const REMOVAL_POLL: Duration = Duration::from_millis(50);
 
 /// Puts that count as waiting until this is dropped.
@@ -159,9 +159,9 @@ impl<'a, R: Runtime> SpaceGuard<'a, R> {
                 );
                 return Err(Error::NoSpace);
             }
-            while self.consensus.is_removing() {
-                R::sleep(REMOVAL_POLL).await;
-            }
+            // The removal may be complete before its task has noticed, so this loop needs a pause of its own.
+            R::sleep(REMOVAL_POLL).await;
+            self.consensus.wait_removed_so_far().await;
         }
     }
 }
