@@ -118,6 +118,11 @@ impl Session {
         self.run.members[self.member]
     }
 
+    /// Drops the connection, so that the next call dials the same member again.
+    pub(crate) fn disconnect(&mut self) {
+        self.channel = None;
+    }
+
     /// Drops the connection and uses the next member from now on.
     pub fn next_member(&mut self) {
         self.channel = None;

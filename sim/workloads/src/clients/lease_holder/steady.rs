@@ -44,6 +44,8 @@ impl LeaseHolder {
                     if let Some(ttl) = self.keep_all_alive(&[id]).await {
                         return ttl;
                     }
+                    // Unlike gRPC's channel, this one does not dial again when its connection has closed.
+                    self.session.disconnect();
                 }
             };
             if timeout::<SimRuntime, _>(ttl, renewal).await.is_none_or(|ttl| ttl == 0) {
