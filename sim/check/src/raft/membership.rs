@@ -18,6 +18,22 @@ impl Replica {
 }
 
 impl Raft {
+    /// `node` is about to change its voters. A commit is reported only when its entry is applied, so a leader may have
+    /// committed whatever is on a quorum of the former voters by now.
+    pub(super) fn note_former_quorum(&mut self, node: u32) {
+        let Some(replica) = self.replicas.get(&node) else { return };
+        let leader = replica.vote.and_then(|vote| self.leaders.get(&vote.term));
+        if leader.is_none_or(|leader| Some(*leader) != replica.member) {
+            return;
+        }
+        let unreported = replica.log.range(self.commit.map_or(0, |commit| commit.index + 1)..);
+        let held: Vec<(u64, u64)> = unreported
+            .filter(|(index, _)| self.has_on_quorum(node, **index))
+            .map(|(index, term)| (*index, *term))
+            .collect();
+        self.on_former_quorum.extend(held);
+    }
+
     /// `raft:membership-follows-log`, after `node` has applied the entry at `applied`.
     pub(super) fn membership_follows_log(&mut self, node: u32, applied: u64) -> Checked {
         let replica = self.replicas.entry(node).or_default();

@@ -10,7 +10,7 @@ mod reported;
 mod states;
 mod votes;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use etched::runtime::{Observation, Role};
 use etched::types::{LogPosition, Vote};
@@ -81,6 +81,9 @@ pub struct Raft {
     memberships: BTreeMap<u64, (u32, [Vec<u64>; 2])>,
     states: states::States,
     commit: Option<LogPosition>,
+    /// Index and term of the entries that were on a quorum, but not reported as committed, when their leader changed the
+    /// voters.
+    on_former_quorum: BTreeSet<(u64, u64)>,
     /// The first index that was committed in each term, with that term.
     commit_terms: BTreeMap<u64, u64>,
     /// The candidate that each member voted for, by node, member and term. A node may have several members in turn.
@@ -142,6 +145,7 @@ impl Raft {
             Observation::VoteGranted { term, candidate } => self.vote_granted(node, *term, *candidate),
             Observation::RoleChanged { term, role: Role::Leader, .. } => self.leads(node, *term),
             Observation::Membership(members) => {
+                self.note_former_quorum(node);
                 self.replicas.entry(node).or_default().adopt(members);
                 Ok(())
             }
@@ -251,7 +255,7 @@ impl Raft {
         let total = if voters.is_empty() { self.replicas.len() } else { voters.len() };
         let held =
             self.replicas.values().filter(|replica| votes(replica) && replica.has_held(position)).count();
-        if held * 2 <= total {
+        if held * 2 <= total && !self.on_former_quorum.contains(&(position.index, position.term)) {
             violation!(
                 "raft:committed-durable-on-quorum",
                 "{position:?} is committed, but durable on {held} of {total} voters only"

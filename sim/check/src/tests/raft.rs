@@ -219,6 +219,19 @@ fn equal_logs_have_equal_memberships() {
 }
 
 #[test]
+fn a_removed_voter_counts_only_for_what_it_had_before_its_removal() {
+    let sync = |node| Step::Sync(node, vec![entry(1, 2, b"c")]);
+    let commit_after = |steps: [Step; 2]| {
+        let caught_up = Step::Sync(3, vec![entry(1, 0, b"a"), entry(1, 1, b"b")]);
+        let appended = Step::See(1, Observation::Appended(vec![print(1, 2, 12)]));
+        let before = [membership(1, 3), caught_up, appended, sync(1)];
+        checker_after_clean(&[&before, &steps, &see(1, Observation::Committed(at(1, 2)))])
+    };
+    assert_eq!(commit_after([sync(3), membership(1, 2)]), Ok(()));
+    assert_eq!(commit_after([membership(1, 2), sync(3)]), Err("raft:committed-durable-on-quorum"));
+}
+
+#[test]
 fn logs() {
     assert_eq!(after_clean(see(3, Observation::Appended(vec![print(1, 0, 99)]))), "raft:log-matching");
     let prefix = vec![print(1, 0, 10), print(1, 1, 11), print(1, 2, 12)];
