@@ -23,11 +23,20 @@ pub struct Timing {
     pub backlog_ns: u64,
     /// Time in which a client sends or receives the large values that may be ahead of a response.
     pub transfer_ns: u64,
+    /// One record's share of the pause between two batches of a compaction.
+    pub removal_ns: u64,
 }
 
 impl Default for Timing {
     fn default() -> Self {
-        Timing { election_ns: 1_000_000_000, sync_ns: 0, latency_ns: 0, backlog_ns: 0, transfer_ns: 0 }
+        Timing {
+            election_ns: 1_000_000_000,
+            sync_ns: 0,
+            latency_ns: 0,
+            backlog_ns: 0,
+            transfer_ns: 0,
+            removal_ns: 0,
+        }
     }
 }
 

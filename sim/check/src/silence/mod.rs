@@ -14,6 +14,7 @@ mod failover;
 pub mod limits;
 mod majority;
 mod no_leader;
+mod removal;
 mod requests;
 
 pub use active_faults::ActiveFaults;

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use super::definite_answer::{Doubts, Overtaken};
 use super::limits::{DEADLINE_NS, HAND_OVER_NS, RESPONSE_NS};
+use super::removal::Removal;
 use super::{ActiveFaults, AwaitedItems};
 use crate::history::History;
 use crate::lock::AcquireRequest;
@@ -57,6 +58,8 @@ struct OpenRequest {
     overtaken: Overtaken,
     /// The first check after the client has given up.
     given_up_ns: Option<u64>,
+    /// For a physical compaction: the pauses for all that was written before its first check.
+    pauses_ns: Option<u64>,
 }
 
 impl OpenRequest {
@@ -76,6 +79,7 @@ pub struct Requests {
     /// Requests whose response is due, each with a revision that tells two waits of one request apart.
     due: AwaitedItems<(RequestNumber, i64)>,
     pub(crate) doubts: Doubts,
+    removal: Removal,
 }
 
 impl Requests {
@@ -92,6 +96,7 @@ impl Requests {
                 overtaken_ns: None,
                 overtaken: Overtaken::default(),
                 given_up_ns: None,
+                pauses_ns: None,
             },
         );
         self.last
@@ -226,6 +231,7 @@ impl Requests {
     /// True time is now `time_ns`: no response is overdue.
     pub fn check(&mut self, history: &History, faults: &ActiveFaults, time_ns: u64) -> Checked {
         self.check_deadlines(faults, time_ns)?;
+        self.allow_for_removal(history, faults, time_ns);
         self.open.retain(|_, open| match &open.awaited {
             Awaited::Leave(acquire) => {
                 // The member may grant the lock before the cancellation arrives. The key then stays, as in etcd.
@@ -247,8 +253,11 @@ impl Requests {
             served.filter_map(|(number, request)| Some((*number, request.awaited.due(history, faults)?)));
         self.due.update(time_ns, due.collect::<Vec<_>>());
         let delay_ns = faults.timing().large_delay_ns();
-        let limit_ns =
-            |(number, _)| self.open.get(&number).map_or(u64::MAX, |open| open.awaited.limit_ns() + delay_ns);
+        let limit_ns = |(number, _)| {
+            self.open
+                .get(&number)
+                .map_or(u64::MAX, |open| open.awaited.limit_ns() + open.pauses_ns.unwrap_or(0) + delay_ns)
+        };
         let Some(((number, _), waited_ns)) = self.due.overdue(time_ns, calm_ns, limit_ns) else {
             return Ok(());
         };
@@ -262,6 +271,19 @@ impl Requests {
             *sent_ns as f64 / 1e9,
             waited_ns as f64 / 1e9
         );
+    }
+
+    fn allow_for_removal(&mut self, history: &History, faults: &ActiveFaults, time_ns: u64) {
+        let (model, timing) = (history.model(), faults.timing());
+        self.removal.follow(model, timing, time_ns);
+        for open in self.open.values_mut() {
+            if let Awaited::Response(PHYSICAL_COMPACTION) | Awaited::Deadline(PHYSICAL_COMPACTION, _) =
+                open.awaited
+            {
+                open.pauses_ns
+                    .get_or_insert_with(|| self.removal.pauses_ns(model, model.revision(), timing, time_ns));
+            }
+        }
     }
 
     /// `cluster:deadline`: a healthy member ends a request at its deadline, whatever happens to the others.

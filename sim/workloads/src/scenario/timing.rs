@@ -1,5 +1,8 @@
 //! The timers and delays of a run, from which the checks derive their limits.
 
+use std::num::NonZeroU64;
+
+use etched::types::limits::COMPACTION_SLEEP_MS;
 use sim_check::Timing;
 use sim_world::DiskFaults;
 use sim_world::rng::Latency;
@@ -34,6 +37,8 @@ pub fn timing(scenario: &Scenario, plan: &Plan) -> Timing {
     let starved_ms = u64::from(environment.starved_ms.min(99));
     let lost_ns = if environment.loss_ppm > 0 { LOSSES * (RETRANSMIT_NS + 2 * far_ns) } else { 0 };
     let windows = if plan.has_large_values() { LARGE_VALUES * max_bytes.div_ceil(WINDOW_BYTES) } else { 0 };
+    let batch = plan.cluster.flags.get("compaction-batch-limit").and_then(|it| it.parse::<NonZeroU64>().ok());
+    let batch = batch.map_or(plan.cluster.compaction_batch_limit as u64, NonZeroU64::get);
     Timing {
         election_ns: election_ms.map_or(Timing::default().election_ns, |ms| u64::from(ms) * MS),
         sync_ns: slow_ns(sync),
@@ -41,6 +46,7 @@ pub fn timing(scenario: &Scenario, plan: &Plan) -> Timing {
         backlog_ns: plan.bytes_per_second(scenario).map_or(0, |rate| backlog_bytes * 1000 / rate.max(1) * MS)
             + lost_ns,
         transfer_ns: windows * 2 * near_ns * 100 / (100 - starved_ms),
+        removal_ns: COMPACTION_SLEEP_MS * MS / batch.max(1) * 100 / (100 - starved_ms),
     }
 }
 
