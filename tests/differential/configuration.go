@@ -35,7 +35,7 @@ var choices = []struct {
 	{[]string{"", "json", "console"}, "log-format"},
 	{[]string{"", "periodic", "revision"}, "auto-compaction-mode"},
 	{[]string{"", "TLS1.2", "TLS1.3", "TLS1.1"}, "tls-min-version tls-max-version"},
-	{[]string{"", "simple", "simple,a=b", "jwt", "jwt,sign-method=HS256,priv-key=output,ttl=0,a=b"}, "auth-token"},
+	{[]string{"", "simple", "simple,a=b", "jwt", "jwt,sign-method=HS256,priv-key=jwt.key,ttl=0,a=b"}, "auth-token"},
 	{[]string{"", "InitialCorruptCheck=true", " AllAlpha = T ,", "Other=true"}, "feature-gates"},
 	{[]string{"OWN,unix://socket:0", "OWN,unix:///proc/self/cwd/socket", "OWN, http://127.0.0.1:", "OWN,HTTP://[::1]:0?a"},
 		"listen-client-urls listen-peer-urls"},

@@ -79,6 +79,7 @@ func start(binary string, settings []setting, way int) *server {
 		}
 	}
 	must(0, os.WriteFile(filepath.Join(s.folder, "etcd.yml"), file.Bytes(), 0o600))
+	must(0, os.WriteFile(filepath.Join(s.folder, "jwt.key"), []byte("a shared secret that signs the tokens"), 0o600))
 	s.process = launch(command, filepath.Join(s.folder, "output"))
 	plain := grpc.WithTransportCredentials(insecure.NewCredentials())
 	s.connection = must(grpc.NewClient(strings.TrimPrefix(s.url, "http://"), plain))
