@@ -77,6 +77,25 @@ fn members_that_are_added_later_have_etcds_cluster_id() {
 }
 
 #[test]
+fn an_unreadable_record_is_reported_and_the_member_serves() {
+    let mut site = killed("3.7");
+    let record = "d0/member/takeover";
+    for (change, is_reported) in [
+        ("true".to_owned(), false),
+        (format!("truncate --size=10 {record}"), true),
+        (format!("rm {record}; mkdir {record}"), true),
+        (format!("rmdir {record}"), false),
+    ] {
+        site.sh(&change);
+        site.start(0, &[]);
+        assert_answers(&site, true);
+        let log = site.log(0);
+        assert_eq!(log.contains("cannot read the record of the takeover"), is_reported, "{change}: {log}");
+        site.kill(0);
+    }
+}
+
+#[test]
 fn etcds_log_may_have_a_folder_of_its_own() {
     for (prepare, flags) in [("true", &["--wal-dir=wal"][..]), ("ln -s ../../wal d0/member/wal", &[])] {
         let mut site = killed("3.6");

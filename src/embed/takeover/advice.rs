@@ -5,6 +5,9 @@ use crate::config::takeover::ABORT_FLAG;
 const MIGRATE: &str = "stop all members, copy the data directories of the others to each machine, and there run \
                        'etched util migrate OWN_DIR OTHER_DIRS --data-dir=NEW'";
 
+pub(super) const UNREADABLE_RECORD: &str = "cannot read the record of the takeover, so members that still wait for \
+    the switch cannot learn of it from this one; if there are any, repair the file and restart this member";
+
 pub(super) fn silent_proposer(proposer: u64) -> String {
     format!(
         "member {proposer:x} may have completed the takeover, and does not respond; start Etched on it, with \

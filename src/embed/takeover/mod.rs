@@ -26,6 +26,7 @@ mod v2;
 pub(crate) use v2::choose_v2;
 
 use std::collections::BTreeSet;
+use std::io;
 
 use self::staging::Staging;
 use super::directories::{Claim, EtcdFiles};
@@ -182,15 +183,22 @@ fn check_member<R: Runtime>(etcd: &EtcdMember, start: &Takeover<'_, R>) -> Resul
 /// Lets `node` tell members that still have etcd's files of the decision, if it has taken part in one.
 pub(super) async fn announce<R: Runtime>(node: &Node<R>, disk: &R::Disk) {
     let read = async {
-        let file = disk.open(RECORD, OpenMode::Read).await.ok()?;
-        String::from_utf8(file.read_at(0, 1 << 20).await.ok()?).ok()
+        let bytes = disk.open(RECORD, OpenMode::Read).await?.read_at(0, 1 << 20).await?;
+        let page = String::from_utf8(bytes).map_err(io::Error::other)?;
+        io::Result::Ok((serde_json::from_str::<Status>(&page)?.stage, page))
     };
-    if let Some(page) = read.await
-        && let Ok(Status { stage: Stage::Done(decision), .. }) = serde_json::from_str(&page)
-    {
-        if node.view().members().is_empty() {
-            tracing::info!("{}", advice::awaited_data(decision.proposer));
+    match read.await {
+        Ok((Stage::Done(decision), page)) => {
+            if node.view().members().is_empty() {
+                tracing::info!("{}", advice::awaited_data(decision.proposer));
+            }
+            node.serve_takeover(decision.attempt, page);
         }
-        node.serve_takeover(decision.attempt, page);
+        // The member serves anyway, because nobody needs the record once all members have switched.
+        Err(error) if error.kind() != io::ErrorKind::NotFound => {
+            let path = format!("{}/{RECORD}", disk.display());
+            tracing::warn!(path, %error, "{}", advice::UNREADABLE_RECORD);
+        }
+        Ok(_) | Err(_) => {}
     }
 }
