@@ -15,4 +15,6 @@ mutants! {
     RestartKeepsUsers => "restart-keeps-users", "request-waits-for-a-restart", ["auth:permissions-enforced"];
     /// The check of watch streams allows no timeout, even if a corrupt value cannot be fetched from a peer.
     StreamNeverTimesOut => "stream-never-times-out", "watch-of-a-corrupt-value", ["watch:no-silence"];
+    /// The check of sessions expects renewals in memory from a cluster with members of the previous version.
+    OlderClusterDelegates => "older-cluster-delegates", "older-members-on-slow-disks", ["lease:session-kept"];
 }

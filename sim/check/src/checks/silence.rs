@@ -2,7 +2,7 @@
 
 use super::Checks;
 use crate::operation::{NO_SPACE, Outcome};
-use crate::silence::limits::Timing;
+use crate::silence::limits::{RESPONSE_NS, Timing};
 use crate::silence::{Awaited, JudgedTime, RequestNumber};
 use crate::violation::Checked;
 
@@ -155,9 +155,22 @@ impl Checks {
         }
     }
 
-    /// A client of `node` has lost its session with lease `id`, whose last response came at `answered_ns`. No slow disk,
-    /// link or CPU excuses that.
-    pub fn on_session_lost(&mut self, time_ns: u64, node: u32, id: i64, answered_ns: u64) -> Checked {
+    /// A client of `node` has lost its session with lease `id`, whose last response came at `answered_ns`. `waited_ns` is
+    /// for how long its next keep-alive went unanswered, or `None` if the response was that the lease has ended.
+    pub fn on_session_lost(
+        &mut self,
+        time_ns: u64,
+        node: u32,
+        id: i64,
+        answered_ns: u64,
+        waited_ns: Option<u64>,
+    ) -> Checked {
+        // While a member of the previous version could take over, a renewal must be in the log before it is answered.
+        let is_logged = self.has_older_members() && !etched::mutants::in_simulator("older-cluster-delegates");
+        if is_logged && waited_ns.is_some_and(|it| it < RESPONSE_NS + self.timing().delay_ns()) {
+            crate::unjudged::note("lease:session-kept", "excused a logged keep-alive that was not due yet");
+            return Ok(());
+        }
         let Some(calm_ns) = self.faults.calm_since() else { return Ok(()) };
         let is_calm = calm_ns <= answered_ns || self.circumstances(time_ns).is_settled_since(answered_ns);
         if !is_calm || !self.faults.has_run_since(node, answered_ns) {
@@ -257,5 +270,28 @@ impl Checks {
         }
         self.requests.check(&self.history, &self.faults, time_ns)?;
         self.watches.check_silence(self.history.model(), &self.faults, time_ns)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::CheckConfig;
+    use crate::circumstances::SECOND;
+
+    #[test]
+    fn only_a_logged_keep_alive_may_outlast_its_session() {
+        let is_reported = |is_older: bool, sync_ns: u64, waited_ns: Option<u64>| {
+            let timing = Timing { sync_ns, ..Timing::default() };
+            let mut checks = Checks::new(&CheckConfig { voters: vec![1], timing, ..CheckConfig::default() });
+            checks.on_version(1, is_older);
+            checks.faults.started(0, 1);
+            checks.on_session_lost(610 * SECOND, 1, 7, 600 * SECOND, waited_ns).is_err()
+        };
+        let unanswered = Some(6 * SECOND);
+        assert!(!is_reported(true, 2 * SECOND, unanswered));
+        assert!(is_reported(false, 2 * SECOND, unanswered), "current members renew in memory");
+        assert!(is_reported(true, SECOND / 10, unanswered), "the log was fast enough");
+        assert!(is_reported(true, 2 * SECOND, None), "the lease has ended early");
     }
 }
