@@ -10,6 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll};
 use std::thread::JoinHandle;
+use std::time::Duration;
 
 use tokio::runtime::{Builder, Handle};
 
@@ -18,6 +19,9 @@ use crate::runtime::{Either, SideJob, lock, panic_message, select};
 
 /// As much as the main thread of a process has.
 const STACK_BYTES: usize = 8 << 20;
+/// Idle time after which a blocking thread exits. tokio hands work to its idle threads in turn, so a pool shrinks only to
+/// the number of jobs within this time. With tokio's 10 s, light work would keep the threads of the largest burst.
+const BLOCKING_KEEP_ALIVE: Duration = Duration::from_millis(100);
 
 thread_local! {
     static CURRENT: OnceCell<Arc<Group>> = const { OnceCell::new() };
@@ -66,7 +70,11 @@ fn enter(group: Option<Arc<Group>>, job: Option<SideJob>) {
 
 /// A runtime whose blocking threads belong to `group` and work for `job`.
 fn runtime(group: Option<Arc<Group>>, job: Option<SideJob>) -> io::Result<tokio::runtime::Runtime> {
-    Builder::new_current_thread().enable_all().on_thread_start(move || enter(group.clone(), job)).build()
+    Builder::new_current_thread()
+        .enable_all()
+        .thread_keep_alive(BLOCKING_KEEP_ALIVE)
+        .on_thread_start(move || enter(group.clone(), job))
+        .build()
 }
 
 /// Runs `program` on a new thread, as a new group. `report` gets its result once the group has released everything, or
@@ -174,7 +182,9 @@ impl<F: Future> Future for Supervised<F> {
 #[cfg(test)]
 mod tests {
     use std::future::pending;
-    use std::sync::mpsc;
+    use std::sync::{Barrier, mpsc};
+
+    use futures_util::future::join_all;
 
     use super::*;
     use crate::os::{ConnectionThreads, OsRuntime};
@@ -185,6 +195,34 @@ mod tests {
         let (sender, receiver) = mpsc::channel();
         launch(program, move |result| drop(sender.send(result))).expect("a thread");
         receiver.recv().expect("a report")
+    }
+
+    #[test]
+    fn the_threads_of_a_burst_exit_although_light_work_goes_on() {
+        const BURST: usize = 64;
+        thread_local! {
+            /// Dropped when its thread exits.
+            static HELD: OnceCell<Arc<Barrier>> = const { OnceCell::new() };
+        }
+        let ended = outcome(async {
+            let barrier = Arc::new(Barrier::new(BURST));
+            let burst = (0..BURST).map(|_| barrier.clone()).map(|barrier| {
+                OsRuntime::spawn_blocking("burst", move || {
+                    HELD.with(|held| held.get_or_init(|| barrier).wait())
+                })
+            });
+            assert!(join_all(burst).await.iter().all(Result::is_ok));
+            let threads = || Arc::strong_count(&barrier) - 1;
+            for _ in 0..1500 {
+                if threads() <= BURST / 4 {
+                    return;
+                }
+                OsRuntime::sleep(Duration::from_millis(20)).await;
+                OsRuntime::spawn_blocking("light work", || ()).await.expect("no panic");
+            }
+            panic!("{} threads of the burst are left", threads());
+        });
+        assert_eq!(ended, Ok(()));
     }
 
     #[test]
