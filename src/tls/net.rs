@@ -52,16 +52,29 @@ impl<R: Runtime> SecureNet<R> {
     /// Dials. `limit` holds for the connection to each address of the host, but neither for its name server nor for the
     /// TLS handshake, which takes longer on a slow link.
     pub async fn dial_within(&self, address: &str, limit: Duration) -> io::Result<SecureStream<R>> {
-        let url = Url::of_address(address);
+        self.secure(self.connect_within(address, limit).await?, Url::of_address(address)).await
+    }
+
+    /// The first half of [`SecureNet::dial_within`]. [`SecureNet::secure`] is the second.
+    pub(crate) async fn connect_within(
+        &self,
+        address: &str,
+        limit: Duration,
+    ) -> io::Result<<R::Net as Net>::Stream> {
         let dial = async |socket: String| {
             let late = || Err(io::Error::new(io::ErrorKind::TimedOut, "the dial timed out"));
             timeout::<R, _>(limit, self.net.dial(&socket)).await.unwrap_or_else(late)
         };
-        let sockets = self.net.resolve(&url.socket()).await?;
-        self.secure(dial_any::<R, _, _, _>(sockets, dial).await?, url).await
+        let sockets = self.net.resolve(&Url::of_address(address).socket()).await?;
+        dial_any::<R, _, _, _>(sockets, dial).await
     }
 
-    async fn secure(&self, stream: <R::Net as Net>::Stream, url: Url<'_>) -> io::Result<SecureStream<R>> {
+    /// Starts TLS on a connection to `url`, if its scheme asks for it.
+    pub(crate) async fn secure(
+        &self,
+        stream: <R::Net as Net>::Stream,
+        url: Url<'_>,
+    ) -> io::Result<SecureStream<R>> {
         if !url.has_tls() {
             return Ok(SecureStream::plain(stream));
         }

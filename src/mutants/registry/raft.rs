@@ -111,4 +111,6 @@ mutants! {
     RebuiltMemberCampaigns => "rebuilt-member-campaigns", "storage", ["raft:pre-vote"];
     /// A peer that has failed to send a value is asked again only when a silent one has timed out. Etched had this bug.
     SilentPeerDelaysRepair => "silent-peer-delays-repair", "repair-beside-a-silent-peer", ["cluster:script-expectation"];
+    /// A link waits for a SYN that was lost, although the peer has restarted and connected. Etched had this bug.
+    DialOutlivesPeer => "dial-outlives-peer", "dial-during-a-reboot", ["cluster:script-expectation"];
 }

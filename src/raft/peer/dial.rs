@@ -10,8 +10,9 @@ use super::roster::Roster;
 use super::{HANDSHAKE_TIMEOUT, LocalMember};
 use crate::codec::frame::Kind;
 use crate::codec::peer::{self, EndReason, Purpose, Welcome};
-use crate::runtime::{Either, Runtime, select, timeout, worse_failure};
+use crate::runtime::{Either, Net, Runtime, select, timeout, worse_failure};
 use crate::tls::{SecureNet, SecureStream};
+use crate::types::Url;
 
 /// The way from the member `local` to the member `to`.
 pub(super) struct Route<R: Runtime> {
@@ -59,15 +60,9 @@ impl<R: Runtime> Route<R> {
     async fn dial(&mut self) -> io::Result<Welcomed<R>> {
         let mut failure = None;
         for _ in 0..self.addresses.len() {
-            // A round trip may take almost a whole election timeout.
-            let dial = async {
-                self.greet(self.net.dial_within(&self.addresses[0], 2 * self.local.connect_timeout).await?)
-                    .await
-            };
-            let error = match select(dial, self.handshake_expires()).await {
-                Either::First(Ok(welcomed)) => return Ok(welcomed),
-                Either::First(Err(error)) => error,
-                Either::Second(()) => io::Error::new(io::ErrorKind::TimedOut, "the handshake timed out"),
+            let error = match self.dial_address(&self.addresses[0]).await {
+                Ok(welcomed) => return Ok(welcomed),
+                Err(error) => error,
             };
             failure = Some(worse_failure(failure, error));
             self.addresses.rotate_left(1);
@@ -75,13 +70,47 @@ impl<R: Runtime> Route<R> {
         Err(failure.unwrap_or_else(|| io::ErrorKind::NotFound.into()))
     }
 
+    async fn dial_address(&self, address: &str) -> io::Result<Welcomed<R>> {
+        let stream = self.connect(address).await?;
+        let handshake = async { self.greet(self.net.secure(stream, Url::of_address(address)).await?).await };
+        match select(handshake, self.handshake_expires()).await {
+            Either::First(welcomed) => welcomed,
+            Either::Second(()) => Err(io::Error::new(io::ErrorKind::TimedOut, "the handshake timed out")),
+        }
+    }
+
+    /// Starts over once a new process of the member has connected. A machine that is off drops the SYN, and TCP sends
+    /// it again only after a second. Until then the member would get no heartbeat, and could confirm no read.
+    async fn connect(&self, address: &str) -> io::Result<<R::Net as Net>::Stream> {
+        let late = || Err(io::Error::new(io::ErrorKind::TimedOut, "the dial timed out"));
+        loop {
+            // A round trip may take almost a whole election timeout.
+            let connect = self.net.connect_within(address, 2 * self.local.connect_timeout);
+            // This limit covers the name server too.
+            let connect = timeout::<R, _>(HANDSHAKE_TIMEOUT, connect);
+            let is_replaced = async {
+                mutant!(DialOutlivesPeer => std::future::pending::<()>().await);
+                self.peer_restarts().await;
+            };
+            if let Either::First(connected) = select(connect, is_replaced).await {
+                return connected.unwrap_or_else(late);
+            }
+            sometimes!("a dial starts over because the peer has restarted");
+        }
+    }
+
+    /// Waits for a handshake with a later process of the member than the one that is known now.
+    async fn peer_restarts(&self) {
+        let incarnations = &self.roster.incarnations;
+        incarnations.restarted(self.to, incarnations.of(self.to)).await;
+    }
+
     /// A handshake has less time once a new process of the member has connected. If the old one lost power during the
     /// handshake, nothing else ends it.
     async fn handshake_expires(&self) {
         let is_replaced = async {
             mutant!(HandshakeOutlivesPeer => std::future::pending::<()>().await);
-            let incarnations = &self.roster.incarnations;
-            incarnations.restarted(self.to, incarnations.of(self.to)).await;
+            self.peer_restarts().await;
             R::sleep(self.local.connect_timeout).await;
             sometimes!("a handshake is given up because the peer has restarted");
         };
