@@ -10,18 +10,15 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll};
 use std::thread::JoinHandle;
-use std::time::Duration;
 
 use tokio::runtime::{Builder, Handle};
 
+use super::blocking_pool::BlockingPool;
 use crate::runtime::channel::watch;
 use crate::runtime::{Either, SideJob, lock, panic_message, select};
 
 /// As much as the main thread of a process has.
 const STACK_BYTES: usize = 8 << 20;
-/// Idle time after which a blocking thread exits. tokio hands work to its idle threads in turn, so a pool shrinks only to
-/// the number of jobs within this time. With tokio's 10 s, light work would keep the threads of the largest burst.
-const BLOCKING_KEEP_ALIVE: Duration = Duration::from_millis(100);
 
 thread_local! {
     static CURRENT: OnceCell<Arc<Group>> = const { OnceCell::new() };
@@ -33,6 +30,7 @@ struct Group {
     end: watch::Sender<Option<String>>,
     /// All threads but the first.
     threads: Mutex<Vec<JoinHandle<()>>>,
+    blocking: Arc<BlockingPool>,
 }
 
 impl Group {
@@ -50,6 +48,7 @@ impl Group {
     fn join(&self) {
         let threads = std::mem::take(&mut *lock(&self.threads));
         threads.into_iter().for_each(|thread| drop(thread.join()));
+        self.blocking.close();
     }
 
     async fn ended(&self) -> String {
@@ -70,11 +69,7 @@ fn enter(group: Option<Arc<Group>>, job: Option<SideJob>) {
 
 /// A runtime whose blocking threads belong to `group` and work for `job`.
 fn runtime(group: Option<Arc<Group>>, job: Option<SideJob>) -> io::Result<tokio::runtime::Runtime> {
-    Builder::new_current_thread()
-        .enable_all()
-        .thread_keep_alive(BLOCKING_KEEP_ALIVE)
-        .on_thread_start(move || enter(group.clone(), job))
-        .build()
+    Builder::new_current_thread().enable_all().on_thread_start(move || enter(group.clone(), job)).build()
 }
 
 /// Runs `program` on a new thread, as a new group. `report` gets its result once the group has released everything, or
@@ -84,7 +79,7 @@ pub fn launch<T: Send + 'static>(
     report: impl FnOnce(Result<T, String>) + Send + 'static,
 ) -> io::Result<()> {
     let (has_ended, end) = (AtomicBool::new(false), watch::channel(None).0);
-    let group = Arc::new(Group { has_ended, end, threads: Mutex::default() });
+    let group = Arc::new(Group { has_ended, end, threads: Mutex::default(), blocking: Arc::default() });
     let run = move || {
         enter(Some(group.clone()), None);
         let runtime = match runtime(Some(group.clone()), None) {
@@ -131,6 +126,20 @@ pub(super) fn start_thread(
         lock(&group.threads).push(thread);
     }
     Ok(handle)
+}
+
+/// Runs `work` on a blocking thread of the current group, or on one of tokio's if there is no group.
+pub(super) fn spawn_blocking(work: impl FnOnce() + Send + 'static) {
+    let Some(group) = Group::current() else {
+        #[expect(clippy::disallowed_methods, reason = "this is how blocking work is run")]
+        return drop(tokio::task::spawn_blocking(work));
+    };
+    let (pool, runtime) = (group.blocking.clone(), Handle::current());
+    pool.submit(Box::new(move || {
+        enter(Some(group), None);
+        let _context = runtime.enter();
+        work();
+    }));
 }
 
 /// Ends the current group and leaves the current task. Returns if the thread has no group.
@@ -182,9 +191,7 @@ impl<F: Future> Future for Supervised<F> {
 #[cfg(test)]
 mod tests {
     use std::future::pending;
-    use std::sync::{Barrier, mpsc};
-
-    use futures_util::future::join_all;
+    use std::sync::mpsc;
 
     use super::*;
     use crate::os::{ConnectionThreads, OsRuntime};
@@ -195,34 +202,6 @@ mod tests {
         let (sender, receiver) = mpsc::channel();
         launch(program, move |result| drop(sender.send(result))).expect("a thread");
         receiver.recv().expect("a report")
-    }
-
-    #[test]
-    fn the_threads_of_a_burst_exit_although_light_work_goes_on() {
-        const BURST: usize = 64;
-        thread_local! {
-            /// Dropped when its thread exits.
-            static HELD: OnceCell<Arc<Barrier>> = const { OnceCell::new() };
-        }
-        let ended = outcome(async {
-            let barrier = Arc::new(Barrier::new(BURST));
-            let burst = (0..BURST).map(|_| barrier.clone()).map(|barrier| {
-                OsRuntime::spawn_blocking("burst", move || {
-                    HELD.with(|held| held.get_or_init(|| barrier).wait())
-                })
-            });
-            assert!(join_all(burst).await.iter().all(Result::is_ok));
-            let threads = || Arc::strong_count(&barrier) - 1;
-            for _ in 0..1500 {
-                if threads() <= BURST / 4 {
-                    return;
-                }
-                OsRuntime::sleep(Duration::from_millis(20)).await;
-                OsRuntime::spawn_blocking("light work", || ()).await.expect("no panic");
-            }
-            panic!("{} threads of the burst are left", threads());
-        });
-        assert_eq!(ended, Ok(()));
     }
 
     #[test]

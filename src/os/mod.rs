@@ -3,6 +3,7 @@
 
 mod allocator;
 mod authorities;
+mod blocking_pool;
 mod connection_threads;
 #[cfg(test)]
 pub(crate) mod counting_allocator;
@@ -120,12 +121,11 @@ impl Runtime for OsRuntime {
             Some(job) => job.call(work).ok(),
             None => Some(work()),
         };
-        #[expect(clippy::disallowed_methods, reason = "this is how blocking work is run")]
-        drop(tokio::task::spawn_blocking(move || {
+        group::spawn_blocking(move || {
             // Fails if the task was dropped.
             let _ = group::step(work).flatten().map(|result| sender.send(result));
             allocator::follow_releases();
-        }));
+        });
         // Blocking work cannot be aborted.
         Task::new(receiver, AbortOnDrop::new(|| {}))
     }

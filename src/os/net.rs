@@ -2,7 +2,7 @@
 #![expect(clippy::disallowed_types, reason = "this is the network")]
 
 use std::io;
-use std::net::{IpAddr, Ipv6Addr, SocketAddr};
+use std::net::{IpAddr, Ipv6Addr, SocketAddr, ToSocketAddrs};
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
@@ -92,8 +92,21 @@ fn listen_everywhere(port: u16) -> io::Result<tcp::TcpListener> {
     socket.listen(BACKLOG)
 }
 
+/// Asks the system's resolver. tokio's function would need a thread of tokio's own pool.
+async fn ask_resolver(name: impl ToSocketAddrs + Send + 'static) -> io::Result<Vec<SocketAddr>> {
+    let lookup = OsRuntime::spawn_blocking("resolve", move || name.to_socket_addrs().map(Vec::from_iter));
+    lookup.await.map_err(io::Error::other)?
+}
+
+async fn socket_addresses(address: &str) -> io::Result<Vec<SocketAddr>> {
+    match address.parse() {
+        Ok(literal) => Ok(vec![literal]),
+        Err(_) => ask_resolver(address.to_owned()).await,
+    }
+}
+
 async fn look_up(address: &str) -> io::Result<Vec<SocketAddr>> {
-    let mut addresses: Vec<SocketAddr> = tokio::net::lookup_host(address).await?.collect();
+    let mut addresses = socket_addresses(address).await?;
     // Members on `localhost` see each other at 127.0.0.1, as in etcd, and check certificates against that.
     addresses.sort_by_key(|address| address.ip() == Ipv6Addr::LOCALHOST);
     Ok(addresses)
@@ -111,7 +124,7 @@ impl Net for OsNet {
         if let Some(Ok(socket)) = wildcard.map(|address| listen_everywhere(address.port())) {
             return Ok(OsListener::Socket(socket));
         }
-        OsListener::bind(tokio::net::lookup_host(address).await?.collect()).await
+        OsListener::bind(socket_addresses(address).await?).await
     }
 
     async fn dial(&self, address: &str) -> io::Result<OsStream> {
@@ -129,7 +142,7 @@ impl Net for OsNet {
     }
 
     async fn addresses(&self, host: &str) -> io::Result<Vec<IpAddr>> {
-        Ok(tokio::net::lookup_host((host, 0)).await?.map(|address| address.ip()).collect())
+        Ok(ask_resolver((host.to_owned(), 0)).await?.iter().map(SocketAddr::ip).collect())
     }
 
     async fn names(&self, address: IpAddr) -> io::Result<Vec<String>> {
