@@ -32,6 +32,7 @@ struct Window {
     /// The time that a commit takes whatever its size.
     fixed_delay: Duration,
     measured: Option<Measurement>,
+    delivered: Delivered,
     /// All bytes that have got a permit.
     admitted: u64,
     arrivals: u64,
@@ -48,6 +49,14 @@ struct Measurement {
     at: Instant,
 }
 
+/// What has come through the window.
+#[derive(Clone, Copy, Default)]
+struct Delivered {
+    bytes: u64,
+    /// When the last of them were admitted, or when an idle time ended.
+    admitted_at: Instant,
+}
+
 struct Waiter {
     bytes: u64,
     deadline: Instant,
@@ -60,6 +69,9 @@ pub(super) struct Permit {
     bytes: u64,
     /// The bytes in flight at its admission, with its own.
     backlog: u64,
+    admitted_at: Instant,
+    /// As of its admission.
+    delivered: Delivered,
 }
 
 impl WriteWindow {
@@ -104,10 +116,13 @@ impl WriteWindow {
             && let Some(Waiter { bytes, permit, .. }) = window.take_next()
         {
             if !permit.is_closed() {
+                if window.in_flight == 0 {
+                    window.delivered.admitted_at = window.now;
+                }
                 (window.in_flight, window.admitted) = (window.in_flight + bytes, window.admitted + bytes);
-                unwanted.extend(
-                    permit.send(Permit { window: self.clone(), bytes, backlog: window.in_flight }).err(),
-                );
+                let Window { in_flight: backlog, now: admitted_at, delivered, .. } = *window;
+                let granted = Permit { window: self.clone(), bytes, backlog, admitted_at, delivered };
+                unwanted.extend(permit.send(granted).err());
             }
         }
         sometimes!("a large write waits for earlier ones", !window.waiting.is_empty());
@@ -142,9 +157,17 @@ impl Window {
 
 impl Permit {
     /// The proposal has been in flight from `sent` until `now`.
+    ///
+    /// The rate is sampled as in TCP BBR: the bytes delivered since the admission, over the time that it took to admit or to
+    /// deliver them, whichever is longer. The backlog is no measure, because a proposal may pass those that were admitted
+    /// with it, and because proposals that have committed together leave the window one by one.
     pub fn measure(self, sent: Instant, now: Instant) {
         let (mut window, latency) = (lock(&self.window.0), now - sent);
-        let rate = MAX_RATE.min(self.backlog * 1_000_000 / (latency.as_micros() as u64).max(1));
+        window.delivered =
+            Delivered { bytes: window.delivered.bytes + self.bytes, admitted_at: self.admitted_at };
+        let bytes = window.delivered.bytes - self.delivered.bytes;
+        let time = (now - self.admitted_at).max(self.admitted_at - self.delivered.admitted_at);
+        let rate = MAX_RATE.min(bytes.saturating_mul(1_000_000) / (time.as_micros() as u64).max(1));
         // A window that was not used up shows only a lower bound.
         let is_congested = latency > window.target() && self.backlog >= MIN_BYTES;
         let bytes_per_second = if is_congested { rate } else { rate.max(window.rate()) };
@@ -184,6 +207,24 @@ mod tests {
             fill(&window).into_iter().for_each(|permit| permit.measure(at(0), at(latency_ms)));
             assert_eq!(fill(&window).len(), expected, "after a latency of {latency_ms} ms");
         }
+    }
+
+    #[test]
+    fn a_proposal_that_passes_others_shows_no_higher_rate() {
+        let window = Arc::<WriteWindow>::default();
+        let mut permits = fill(&window);
+        permits.pop().expect("a permit").measure(at(0), at(100));
+        assert_eq!(lock(&window.0).rate(), 10 * MB as u64);
+    }
+
+    #[test]
+    fn proposals_that_commit_together_do_not_raise_the_rate_of_the_next() {
+        let window = Arc::<WriteWindow>::default();
+        let permits = fill(&window);
+        let mut next = window.admit(MB, at(0), at(7000));
+        permits.into_iter().for_each(|permit| permit.measure(at(0), at(300)));
+        next.try_recv().expect("a permit").measure(at(300), at(400));
+        assert_eq!(lock(&window.0).rate(), 10 * MB as u64);
     }
 
     #[test]
