@@ -175,6 +175,49 @@ fn two_writers_do_not_damage_the_backup() {
     .expect("no crash");
 }
 
+/// Saves three entries, and a base of them that is `late_ms` late. The successor does not know that base.
+async fn depose(source: &mut Source, late_ms: i64) {
+    let section = source.section;
+    (1..=3).for_each(|number| source.put(number));
+    source.save(1).await;
+    source.clock_error_ms = late_ms;
+    source.base().await;
+    (source.section, source.clock_error_ms) = (section, 0);
+}
+
+#[test]
+fn a_late_base_does_not_hide_the_base_of_a_successor() {
+    run(async {
+        let mut source = Source::new(None).await;
+        let first = source.section;
+        depose(&mut source, 1500).await;
+        source.put(4);
+        source.save(1).await;
+        source.base().await;
+        assert_eq!(source.restored(Target::Time(4500)).await, Ok(source.marks[4].digest));
+        // Retention removes the log that shows which of the bases is late.
+        for object in source.archive.objects(source.history, first).await.expect("listed") {
+            source.archive.delete(source.history, first, object).await.expect("removed");
+        }
+        assert_eq!(source.restored(Target::Time(4500)).await, Ok(source.marks[4].digest));
+    })
+    .expect("no crash");
+}
+
+#[test]
+fn late_bases_in_a_row_do_not_hide_the_log_of_a_successor() {
+    run(async {
+        let mut source = Source::new(None).await;
+        for late_ms in [7100, 4200, 1300] {
+            depose(&mut source, late_ms).await;
+        }
+        source.put(10);
+        source.save(1).await;
+        assert_eq!(source.restored(Target::Time(10_500)).await, Ok(source.marks[10].digest));
+    })
+    .expect("no crash");
+}
+
 #[test]
 fn missing_and_damaged_parts_are_named() {
     run(async {

@@ -82,7 +82,14 @@ async fn read_around(
     let first_later = times.iter().position(|it| *it > time_ms).unwrap_or(times.len());
     // The sections just before may all be from a clock that was behind.
     let is_trusted = |at: &usize| times[..*at].iter().all(|it| it.saturating_sub(times[*at]) <= SKEW_MS);
-    let start = (0..first_later).rfind(is_trusted).unwrap_or(0).saturating_sub(1);
+    let mut start = (0..first_later).rfind(is_trusted).unwrap_or(0).saturating_sub(1);
+    // The log after the section of a deposed leader is in an earlier one.
+    while start > 0
+        && sections[start - 1].0 == sections[start].0
+        && !has_log_until(archive, sections[start], sections[start + 1].1.index).await?
+    {
+        start -= 1;
+    }
     if let Some((history, section)) = sections.last() {
         let mut end = Timeline::default();
         let last = pieces_of(*section, &archive.objects(*history, *section).await?).pop();
@@ -101,6 +108,14 @@ async fn read_around(
         }
     }
     Ok(timeline)
+}
+
+async fn has_log_until(
+    archive: &Archive,
+    (history, section): (History, Section),
+    index: u64,
+) -> io::Result<bool> {
+    Ok(pieces_of(section, &archive.objects(history, section).await?).iter().any(|piece| piece.last >= index))
 }
 
 impl Timeline {
@@ -149,14 +164,16 @@ impl Timeline {
     }
 }
 
-/// The points in the order of the log. A base counts only if its time fits in: a deposed leader saves an old state late.
+/// The points in the order of the log. A base counts only if its time fits between the marks of the log: a deposed leader
+/// saves an old state late. For the same reason, one base never rules out another.
 fn in_order(mut points: Vec<Point>) -> Vec<Point> {
     points.sort();
     let mut kept: Vec<Point> = Vec::new();
     for (at, point) in points.iter().enumerate() {
         let is_near = |other: &&Point| other.history == point.history;
         let next = points[at..].iter().take_while(is_near).find(|next| !next.is_base);
-        let fits = kept.last().filter(is_near).is_none_or(|last| last.time_ms <= point.time_ms)
+        let last = points[..at].iter().rev().take_while(is_near).find(|last| !last.is_base);
+        let fits = last.is_none_or(|last| last.time_ms <= point.time_ms)
             && next.is_none_or(|next| point.time_ms <= next.time_ms);
         if fits || !point.is_base {
             kept.push(*point);
