@@ -44,6 +44,8 @@ pub struct Session {
     channel: Option<Channel>,
     /// Connections that [`Session::hop`] has left open, by the index of their member.
     parked: BTreeMap<usize, Channel>,
+    /// The member and its process, if the client has given up its last call to them.
+    unanswered_by: Option<(NodeId, Option<u32>)>,
     /// Number of the last operation.
     sequence: u64,
 }
@@ -89,6 +91,7 @@ impl Session {
             member,
             channel: None,
             parked: BTreeMap::new(),
+            unanswered_by: None,
             sequence: 0,
         }
     }
@@ -118,6 +121,11 @@ impl Session {
         self.run.members[self.member]
     }
 
+    /// The member in use, and the number of its running process.
+    fn process(&self) -> (NodeId, Option<u32>) {
+        (self.member(), self.run.world.incarnation(self.member()))
+    }
+
     /// Drops the connection, so that the next call dials the same member again.
     pub(crate) fn disconnect(&mut self) {
         self.channel = None;
@@ -136,6 +144,12 @@ impl Session {
 
     /// The connection to the member in use. If it cannot be made, the next member is used from now on.
     pub async fn connect(&mut self) -> Option<Channel> {
+        // The unanswered request may have filled the TCP window. If the machine has lost power since, no more data is
+        // sent that could draw a reset. A real client finds out by its keepalive pings.
+        let (member, process) = self.process();
+        if self.unanswered_by.take_if(|silent| silent.0 == member && silent.1 != process).is_some() {
+            self.disconnect();
+        }
         if self.channel.is_none() {
             let address = certificates::address(&self.run.world, self.member(), CLIENT_PORT);
             self.channel = Channel::connect(&self.run, self.node, &self.net, &address, WINDOW_BYTES).await;
@@ -192,7 +206,7 @@ impl Session {
         let limit = is_patient.then(|| Duration::from_nanos(self.run.timing.request_ns())).or(deadline);
         let patience = limit.filter(|_| is_patient).map_or(self.stretch(options.timeout), |it| it + GRACE);
         let expected = self.expect_end(name_of(&request), limit);
-        let sent = self.run.moment(self.member());
+        let (sent, process) = (self.run.moment(self.member()), self.process());
         let response = send(channel, request.clone(), is_streamed, &metadata);
         let result = timeout::<SimRuntime, _>(patience, response).await;
         self.run.check(|checks| match &result {
@@ -203,6 +217,7 @@ impl Session {
             _ => Ok(()),
         });
         drop(expected);
+        self.unanswered_by = result.is_none().then_some(process);
         if let Some(result) = &result {
             exchange.record(result);
         }
