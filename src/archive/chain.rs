@@ -41,7 +41,10 @@ pub(super) async fn find_log(
     let mut earlier = sections[..first].iter().rev();
     loop {
         let (chain, hole) = link(&mut pieces, from);
-        match earlier.next().filter(|_| hole.is_some()) {
+        // The leader whose log has led to the base may have gone on in the same section.
+        let index = sections[base].index;
+        let has_origin = pieces.iter().any(|piece| (piece.first..=piece.last).contains(&index));
+        match earlier.next().filter(|_| hole.is_some() || !has_origin) {
             Some(section) => pieces.extend(pieces_of(*section, &archive.objects(history, *section).await?)),
             None => return Ok((chain, hole)),
         }
