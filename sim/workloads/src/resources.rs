@@ -21,6 +21,8 @@ const IDLE_SEEDS: u64 = 8;
 const SETTLE_TIME: Duration = Duration::from_secs(35);
 /// Length of the idle period after that.
 const IDLE_PERIOD: Duration = Duration::from_secs(60);
+/// Elections in the idle period. Leadership may still go to a faster member, and then to one that restarted later.
+const IDLE_ELECTIONS: u64 = 2;
 /// The pauses after the samples at both ends of the idle period. They span the second between two probes of a peer,
 /// because the probe of a machine that is down stays unanswered for a good part of it. They differ, so that no
 /// heartbeat interval has all samples in the same phase.
@@ -170,12 +172,19 @@ async fn check_idle_period(run: &RunContext, cluster: &Cluster) -> Checked {
     // A power cut may still wait for its disk operation.
     cluster.members.iter().for_each(|node| run.world.disk(*node).cut_after(u64::MAX / 2));
     run.world.sleep(SETTLE_TIME + Duration::from_nanos(run.timing.delay_ns())).await;
-    let leader = cluster.leader();
+    let term = || cluster.leader().map(|leader| run.moment(leader).process.term);
+    let first_term = term();
     let earlier = samples(run, cluster).await?;
     run.world.sleep(IDLE_PERIOD).await;
     wait_until(run, || check_all_idle(run, cluster)).await?;
     let later = samples(run, cluster).await?;
-    if cluster.leader() != leader {
+    if let Some((first, last)) = first_term.zip(term())
+        && last > first + IDLE_ELECTIONS
+    {
+        let message = format!("the term of an idle cluster has risen from {first} to {last}");
+        return Err(Violation::new("cluster:placement", message));
+    }
+    if term() != first_term {
         unjudged::note("cluster:no-leak", "gave up because the leader changed in the idle period");
         return Ok(());
     }

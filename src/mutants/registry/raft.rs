@@ -103,6 +103,8 @@ mutants! {
     UnableLeaderStays => "unable-leader-stays", "leader-with-late-replies", ["cluster:availability", "cluster:hung-disk"];
     /// A leader keeps its role although another voter would be much faster.
     SlowLeaderStays => "slow-leader-stays", "conditions", ["cluster:placement"];
+    /// A leader takes the other members to be next to one of an older release. Etched had this bug.
+    OlderMemberSeemsNear => "older-member-seems-near", "distant-older-member", ["cluster:script-expectation"];
     /// Large writes enter the log as fast as clients send them.
     WritesUnbounded => "writes-unbounded", "conditions", ["cluster:pace"];
     /// A stopping leader hands over to a member that is down.

@@ -21,7 +21,7 @@ use survey::Survey;
 
 use super::{Consensus, RaftMember};
 use crate::codec::peer::{Answer, Message, Purpose, Request, VITALS};
-use crate::codec::vitals::{self, RoundTrip, Vitals};
+use crate::codec::vitals::{self, Vitals};
 use crate::runtime::{Instant, Runtime, lock, timeout};
 
 /// Mean time between two exchanges. It varies, so that they do not fall in step with a throttled CPU.
@@ -180,27 +180,19 @@ impl<R: Runtime> RaftMember<R> {
     pub(super) fn survey(&self) -> Survey {
         let (own, ours, term) = (self.local.member_id, self.vitals(), self.leadership.term());
         let voters = self.leadership.server.borrow_watched().membership_config.voter_ids().collect();
-        let (vitals, doubtful) = Default::default();
-        let mut survey = Survey { own, voters, vitals, doubtful, is_chosen: ours.chosen_term == term };
+        let (vitals, silent, doubtful) = Default::default();
+        let mut survey =
+            Survey { own, voters, vitals, silent, doubtful, is_chosen: ours.chosen_term == term };
         let placement = lock(&self.placement);
         for (id, other) in placement.others.iter().filter(|(id, _)| ours.round_trips.contains_key(id)) {
-            // An older release is taken to have good links, and a disk like this one.
-            let assumed = || Vitals {
-                sync_us: micros(self.wal.sync_times().expected(R::now())),
-                fixed_us: ours.fixed_us,
-                round_trips: ours
-                    .round_trips
-                    .keys()
-                    .filter(|to| *to != id)
-                    .map(|to| (*to, RoundTrip::default()))
-                    .chain([(own, ours.round_trips[id])])
-                    .collect(),
-                ..Vitals::default()
-            };
-            survey.vitals.insert(*id, other.vitals.clone().unwrap_or_else(assumed));
+            survey.vitals.extend(other.vitals.clone().map(|vitals| (*id, vitals)));
+            survey.silent.extend(other.vitals.is_none().then_some(*id));
             survey.doubtful.extend((other.vitals.is_none() || !other.is_steady(R::now())).then_some(*id));
         }
+        // An older release is taken to have a disk like this one.
+        let (sync_us, fixed_us) = (micros(self.wal.sync_times().expected(R::now())), ours.fixed_us);
         survey.vitals.insert(own, ours);
+        survey.infer_silent(&Vitals { sync_us, fixed_us, ..Vitals::default() });
         survey
     }
 }
