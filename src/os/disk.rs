@@ -1,24 +1,16 @@
-//! Files and directories. Each directory has one I/O thread, which performs a write and its sync without
-//! going back to the caller in between. Reads have a second one, so that they wait for no sync.
+//! Files and directories.
 
 use std::io;
 use std::ops::Range;
 use std::path::{Component, Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::mpsc::{SyncSender, sync_channel};
-use std::sync::{Arc, LazyLock, Mutex};
+use std::sync::{Arc, Mutex};
 
+use super::io_threads::IoThreads;
 use super::platform::{self, RawFile};
 use super::{gradual_removal, owner};
-use crate::runtime::channel::oneshot;
 use crate::runtime::{BlockFile, Disk, File, OpenMode, lock};
 
-type Work = Box<dyn FnOnce() + Send>;
-/// Starts with the first read.
-type ReadThread = Arc<LazyLock<SyncSender<Work>>>;
-
-/// Maximum number of operations queued for an I/O thread.
-const QUEUE_LENGTH: usize = 1024;
 /// Zeros written ahead of the data in an allocated file, see [`OpenFile::write`].
 const ZEROS_BYTES: usize = 1024 * 1024;
 /// No zeros are written ahead once the average write reaches this size. Zeros double the bytes written, while the
@@ -26,14 +18,13 @@ const ZEROS_BYTES: usize = 1024 * 1024;
 const LARGE_WRITE_BYTES: usize = 8 * 1024;
 static ZEROS: [u8; ZEROS_BYTES] = [0; ZEROS_BYTES];
 
-/// A directory and its I/O thread. Clones share both.
+/// A directory and its I/O threads. Clones share them.
 #[derive(Clone)]
 pub struct OsDisk(Arc<Directory>);
 
 struct Directory {
     root: PathBuf,
-    thread: SyncSender<Work>,
-    reads: ReadThread,
+    threads: IoThreads,
     /// The lock file. The lock is held until the last clone is dropped.
     lock: Mutex<Option<RawFile>>,
     /// False with `--unsafe-no-fsync`: syncs do nothing.
@@ -52,12 +43,12 @@ impl OsDisk {
             let parent = created.parent().filter(|parent| !parent.as_os_str().is_empty());
             platform::sync_path(parent.unwrap_or(Path::new(".")))?;
         }
-        Ok(OsDisk::at(root.to_path_buf(), sync, None))
+        OsDisk::at(root.to_path_buf(), sync)
     }
 
-    pub(super) fn at(root: PathBuf, sync: bool, parent: Option<OsDisk>) -> OsDisk {
-        let (thread, reads): (_, ReadThread) = (start_thread(), Arc::new(LazyLock::new(start_thread)));
-        OsDisk(Arc::new(Directory { root, thread, reads, lock: Mutex::new(None), sync, _parent: parent }))
+    pub(super) fn at(root: PathBuf, sync: bool) -> io::Result<OsDisk> {
+        let threads = IoThreads::start()?;
+        Ok(OsDisk(Arc::new(Directory { root, threads, lock: Mutex::new(None), sync, _parent: None })))
     }
 
     fn path(&self, path: &str) -> io::Result<PathBuf> {
@@ -73,38 +64,8 @@ impl OsDisk {
         &self,
         work: impl FnOnce() -> io::Result<T> + Send + 'static,
     ) -> io::Result<T> {
-        run_on(&self.0.thread, work).await
+        self.0.threads.run(work).await
     }
-}
-
-fn start_thread() -> SyncSender<Work> {
-    let (thread, queue) = sync_channel::<Work>(QUEUE_LENGTH);
-    #[expect(clippy::disallowed_methods, reason = "this thread owns the directory's files")]
-    std::thread::spawn(move || {
-        // A sync wakes this thread several times, each for a few microseconds of work.
-        platform::prefer_short_slices();
-        for work in queue {
-            work();
-            super::allocator::follow_releases();
-        }
-    });
-    thread
-}
-
-/// Runs `work` on the I/O thread. Blocks the caller's thread while the queue is full, which only happens if
-/// the disk is the bottleneck.
-async fn run_on<T: Send + 'static>(
-    thread: &SyncSender<Work>,
-    work: impl FnOnce() -> io::Result<T> + Send + 'static,
-) -> io::Result<T> {
-    let gone = || io::Error::other("the directory's I/O thread ended");
-    let (sender, receiver) = oneshot::channel();
-    let work: Work = Box::new(move || {
-        // Fails if the caller was dropped.
-        let _ = sender.send(work());
-    });
-    thread.send(work).map_err(|_| gone())?;
-    receiver.await.map_err(|_| gone())?
 }
 
 /// Creates a folder and those above it for this user alone, because the data includes secrets.
@@ -219,8 +180,7 @@ impl OpenFile {
 #[derive(Clone)]
 pub struct OsFile {
     file: Arc<OpenFile>,
-    thread: SyncSender<Work>,
-    reads: ReadThread,
+    threads: IoThreads,
 }
 
 impl OsFile {
@@ -229,26 +189,27 @@ impl OsFile {
         work: impl FnOnce(&OpenFile) -> io::Result<T> + Send + 'static,
     ) -> io::Result<T> {
         let file = self.file.clone();
-        run_on(&self.thread, move || work(&file)).await
+        self.threads.run(move || work(&file)).await
     }
 }
 
 impl File for OsFile {
     async fn read_at(&self, offset: u64, length: usize) -> io::Result<Vec<u8>> {
         let file = self.file.clone();
-        run_on(&self.reads, move || {
-            let mut buffer = vec![0; length];
-            let mut filled = 0;
-            while filled < length {
-                match platform::read_at(&file.raw, offset + filled as u64, &mut buffer[filled..])? {
-                    0 => break,
-                    read => filled += read,
+        self.threads
+            .read(move || {
+                let mut buffer = vec![0; length];
+                let mut filled = 0;
+                while filled < length {
+                    match platform::read_at(&file.raw, offset + filled as u64, &mut buffer[filled..])? {
+                        0 => break,
+                        read => filled += read,
+                    }
                 }
-            }
-            buffer.truncate(filled);
-            Ok(buffer)
-        })
-        .await
+                buffer.truncate(filled);
+                Ok(buffer)
+            })
+            .await
     }
 
     async fn write_sync(&self, offset: u64, data: Vec<u8>) -> io::Result<()> {
@@ -322,7 +283,7 @@ impl Disk for OsDisk {
         if mode != OpenMode::Read {
             platform::disable_read_ahead(&file.raw);
         }
-        Ok(OsFile { file: Arc::new(file), thread: self.0.thread.clone(), reads: self.0.reads.clone() })
+        Ok(OsFile { file: Arc::new(file), threads: self.0.threads.clone() })
     }
 
     fn block_file(&self, path: &str, mode: OpenMode) -> io::Result<OsBlockFile> {
@@ -368,7 +329,14 @@ impl Disk for OsDisk {
     }
 
     fn subdirectory(&self, path: &str) -> OsDisk {
-        OsDisk::at(self.0.root.join(path), self.0.sync, Some(self.clone()))
+        let (root, threads, sync) = (self.0.root.join(path), self.0.threads.for_subdirectory(), self.0.sync);
+        OsDisk(Arc::new(Directory {
+            root,
+            threads,
+            lock: Mutex::new(None),
+            sync,
+            _parent: Some(self.clone()),
+        }))
     }
 
     async fn lock(&self, path: &str) -> io::Result<()> {

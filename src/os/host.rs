@@ -34,7 +34,7 @@ impl Machine for OsHost {
     }
 
     fn directory_as_it_is(&self, path: &Path) -> io::Result<OsDisk> {
-        Ok(OsDisk::at(path.to_owned(), true, None))
+        OsDisk::at(path.to_owned(), true)
     }
 
     fn write_file(&self, path: &str, content: &[u8], mode: u32) -> io::Result<()> {

@@ -13,6 +13,7 @@ mod file_system;
 mod gradual_removal;
 mod group;
 mod host;
+mod io_threads;
 mod net;
 mod output_queue;
 mod owner;
