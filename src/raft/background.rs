@@ -9,7 +9,7 @@ use openraft::async_runtime::watch::WatchReceiver;
 
 use super::RaftMember;
 use super::adapter::type_config::Membership;
-use super::leadership::role;
+use super::leadership::{Leader, role};
 use crate::runtime::{Either, Observation, Runtime, select, timeout, yield_to_io};
 use crate::types::Member;
 
@@ -138,7 +138,8 @@ impl<R: Runtime> RaftMember<R> {
         loop {
             let (current, membership) = {
                 let server = server.borrow_and_update();
-                let current = (server.vote.leader_id.term, role(server.state), server.current_leader);
+                let leader = Leader::of(&server).map(|leader| leader.id);
+                let current = (server.vote.leader_id.term, role(server.state), leader);
                 (current, server.membership_config.clone())
             };
             if last != Some(current) {

@@ -26,8 +26,13 @@ pub(super) struct Leader {
 }
 
 impl Leader {
-    fn of<R: Runtime>(server: &RaftServerMetrics<TypeConfig<R>>) -> Option<Leader> {
-        server.current_leader.map(|id| Leader { id, term: server.vote.leader_id.term })
+    /// openraft names the member of the last committed vote, even if that is this one and it has stepped down. A removed
+    /// leader does that, and never hears of its successor.
+    pub(super) fn of<R: Runtime>(server: &RaftServerMetrics<TypeConfig<R>>) -> Option<Leader> {
+        let id = server.current_leader?;
+        let has_stepped_down = id == server.id && server.state != ServerState::Leader;
+        mutant!(RemovedLeaderStillLeads => let has_stepped_down = false);
+        (!has_stepped_down).then_some(Leader { id, term: server.vote.leader_id.term })
     }
 
     /// The vote of its followers.
@@ -70,7 +75,7 @@ impl<R: Runtime> Leadership<R> {
 
     /// The last known leader, which may have failed since.
     pub fn leader(&self) -> Option<u64> {
-        self.server.borrow_watched().current_leader
+        self.current().map(|leader| leader.id)
     }
 
     /// The same with its term.

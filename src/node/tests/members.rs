@@ -79,7 +79,9 @@ fn a_cluster_grows_to_three_members_and_shrinks_to_the_last_one() {
         let (reason, _) =
             timeout::<TestRuntime, _>(Duration::from_secs(10), first.must_end()).await.expect("told");
         assert_eq!(reason, EndReason::Removed);
+        let stopping = TestRuntime::now();
         first.stop().await;
+        assert!(TestRuntime::now() - stopping < Duration::from_secs(1), "it has no leadership to transfer");
         third.put(put("k", "3"), NONE).await.expect("a put without the first member");
         third.member_remove(second.member_id(), NONE).await.expect("removed");
         assert_eq!(get(&third, "k").await.as_deref(), Some(b"3".as_slice()));

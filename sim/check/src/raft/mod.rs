@@ -144,6 +144,7 @@ impl Raft {
             Observation::VoteSaved(vote) => self.vote_saved(node, *vote),
             Observation::VoteGranted { term, candidate } => self.vote_granted(node, *term, *candidate),
             Observation::RoleChanged { term, role: Role::Leader, .. } => self.leads(node, *term),
+            Observation::RoleChanged { term, leader: Some(leader), .. } => self.follows(node, *term, *leader),
             Observation::Membership(members) => {
                 self.note_former_quorum(node);
                 self.replicas.entry(node).or_default().adopt(members);

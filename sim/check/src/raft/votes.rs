@@ -134,6 +134,18 @@ impl Raft {
         Ok(())
     }
 
+    /// `raft:election-safety` for a member in any other role. One that names itself would do a leader's work beside its
+    /// successor.
+    pub(super) fn follows(&self, node: u32, term: u64, leader: u64) -> Checked {
+        if self.replicas.get(&node).is_some_and(|replica| replica.member == Some(leader)) {
+            violation!(
+                "raft:election-safety",
+                "n{node} has stepped down in term {term}, but names itself as the leader"
+            );
+        }
+        Ok(())
+    }
+
     fn note_inherited_entries(&mut self, node: u32, term: u64) {
         let replica = &self.replicas[&node];
         // The entries before an uncommitted change of the membership may have had one voter less.

@@ -107,6 +107,8 @@ fn a_clean_history_passes() {
 fn elections() {
     let leads = |term| Observation::RoleChanged { term, role: Role::Leader, leader: None };
     assert_eq!(after_clean(see(2, leads(1))), "raft:election-safety");
+    let stepped_down = Observation::RoleChanged { term: 1, role: Role::Learner, leader: Some(1) };
+    assert_eq!(after_clean(see(1, stepped_down)), "raft:election-safety");
     assert_eq!(
         after_clean(see(3, leads(2))),
         "raft:leader-completeness",
