@@ -22,7 +22,7 @@ impl<R: Runtime> Node<R> {
         self.inner.consensus.metrics(&mut page);
         self.inner.lessor.metrics(&mut page);
         if self.inner.config.backup.is_some() {
-            self.inner.backlog.metrics::<R>(&mut page);
+            self.inner.backlog.metrics::<R>(&mut page, self.inner.consensus.leadership().is_leader());
         }
         self.inner.v2.iter().for_each(|hub| hub.metrics(&mut page));
         self.add_server(&mut page, &view, &gauges);

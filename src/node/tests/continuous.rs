@@ -94,6 +94,10 @@ fn a_backup_follows_the_leader() {
         }
         let page = nodes[(at + 1) % 3].metrics_page().text();
         assert!(page.contains("etched_backup_lag_seconds"), "{page}");
+        let page = nodes[at].metrics_page().text();
+        for gauge in ["etched_backup_lag_seconds", "etched_backup_verified_age_seconds"] {
+            assert!(page.contains(&format!("\n{gauge} 0\n")), "the former leader reports {gauge}: {page}");
+        }
         for node in nodes {
             node.stop().await;
         }

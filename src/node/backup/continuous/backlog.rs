@@ -32,7 +32,6 @@ pub(in crate::node) struct Backlog {
 
 #[derive(Default)]
 struct State {
-    is_leading: bool,
     /// In the order of their indexes.
     marks: VecDeque<Sample>,
     /// Index of the last mark that was removed. The backup has the entries up to there, or they are too old.
@@ -121,14 +120,14 @@ impl Backlog {
     }
 
     /// Notes the time at which this state was applied. Returns its mark.
-    pub fn sample<R: Runtime>(&self, applied: &AppliedState) -> Mark {
+    pub fn sample<R: Runtime>(&self, applied: &AppliedState, is_leading: bool) -> Mark {
         let mark = mark::<R>(applied.position.index, &applied.view);
         let now = R::now();
         let mut state = self.lock();
         let since = state.sampled.replace(now).unwrap_or(now);
         state.add(Sample { mark, since, is_open: false });
         state.close();
-        if !state.is_leading {
+        if !is_leading {
             while let Some(sample) = state.marks.front()
                 && now - sample.since > HELD
             {
@@ -138,12 +137,6 @@ impl Backlog {
         }
         self.sampled.notify_one();
         mark
-    }
-
-    /// Whether this member uploads the backup.
-    pub fn set_leading<R: Runtime>(&self, is_leading: bool) {
-        self.verification.reset(is_leading.then(R::now));
-        self.lock().is_leading = is_leading;
     }
 
     /// Index of the newest mark.
@@ -184,17 +177,17 @@ impl Backlog {
     }
 
     /// Adds the backup to the page of metrics.
-    pub fn metrics<R: Runtime>(&self, page: &mut Page) {
+    pub fn metrics<R: Runtime>(&self, page: &mut Page, is_leading: bool) {
         let lag = {
             let state = self.lock();
-            let oldest = state.marks.front().filter(|_| state.is_leading);
+            let oldest = state.marks.front().filter(|_| is_leading);
             oldest.map_or(Duration::ZERO, |oldest| R::now() - oldest.since)
         };
         let help = "Age of the oldest write that the backup lacks. 0 on members that do not lead.";
         page.gauge("etched_backup_lag_seconds", help).value(lag.as_secs_f64());
         page.counter("etched_backup_failures_total", "Failed attempts to read or write the backup.")
             .value(self.failures.get());
-        self.verification.metrics::<R>(page);
+        self.verification.metrics::<R>(page, is_leading);
     }
 }
 

@@ -52,7 +52,7 @@ async fn sample<R: Runtime>(node: &Node<R>, settings: &BackupSettings, clock: &M
     backlog.begin::<R>();
     loop {
         if let Some(applied) = consensus.applied_state() {
-            backlog.sample::<R>(&applied);
+            backlog.sample::<R>(&applied, consensus.leadership().is_leader());
         }
         lock(clock).note(Reading::take::<R>());
         consensus.keep_log(Some(backlog.first_needed()));
@@ -93,18 +93,18 @@ async fn upload<R: Runtime>(
     settings: &BackupSettings,
     clock: &Mutex<Clock>,
 ) {
-    let leadership = node.inner.consensus.leadership();
+    let (leadership, verification) = (node.inner.consensus.leadership(), &node.inner.backlog.verification);
     // A panic may have ended the last run in the middle of a term.
-    node.inner.backlog.set_leading::<R>(false);
+    verification.reset(None);
     loop {
         let term = leadership.elected().await;
-        node.inner.backlog.set_leading::<R>(true);
+        verification.reset(Some(R::now()));
         let uploader = Uploader::new(node, archive, settings, clock);
         select(
             leadership.deposed(term),
             future::join3(uploader.run(), verifier::run(node, archive, settings), mark_clock_steps(node)),
         )
         .await;
-        node.inner.backlog.set_leading::<R>(false);
+        verification.reset(None);
     }
 }

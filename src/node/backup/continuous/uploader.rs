@@ -302,7 +302,7 @@ impl<'a, R: Runtime> Uploader<'a, R> {
     /// if there was a gap in the log meanwhile.
     async fn save_base(&mut self) -> bool {
         let Some(applied) = self.consensus.applied_state() else { return false };
-        let mark = self.backlog.sample::<R>(&applied);
+        let mark = self.backlog.sample::<R>(&applied, true);
         let AppliedState { position, membership, view } = applied;
         // The section before has the log up to here.
         self.upload_log(Some(position.index)).await;

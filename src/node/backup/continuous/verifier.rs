@@ -45,10 +45,11 @@ impl Verification {
         lock(&self.0).lost.take()
     }
 
-    pub fn metrics<R: Runtime>(&self, page: &mut Page) {
+    pub fn metrics<R: Runtime>(&self, page: &mut Page, is_leading: bool) {
         let help =
             "Age of the last restore point that was replayed and matched. 0 on members that do not lead.";
-        let age = lock(&self.0).verified.map_or(Duration::ZERO, |verified| R::now() - verified);
+        let verified = lock(&self.0).verified.filter(|_| is_leading);
+        let age = verified.map_or(Duration::ZERO, |verified| R::now() - verified);
         page.gauge("etched_backup_verified_age_seconds", help).value(age.as_secs_f64());
     }
 }
