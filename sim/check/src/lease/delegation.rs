@@ -8,9 +8,26 @@ use crate::violation::{Checked, violation};
 /// The product rounds both readings of its clock.
 const ROUNDING_NS: u64 = 2_000_000;
 
+/// The leader on `node` has acknowledged a keep-alive when its own clock showed `local_ns`.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Answer {
+    pub time_ns: u64,
+    pub node: u32,
+    pub local_ns: u64,
+    pub id: i64,
+}
+
 impl Leases {
-    /// The leader on `node` has acknowledged a keep-alive when its own clock showed `local_ns`.
-    pub(super) fn answered(&mut self, time_ns: u64, node: u32, local_ns: u64, id: i64) {
+    /// The entries of a leader with wrong data are replayed only when another member applies them. Its answers keep their
+    /// place behind its ticks.
+    pub(super) fn note_answer(&mut self, answer: Answer) {
+        match self.ticks.range_mut(self.next_index..).rfind(|(_, tick)| tick.node == answer.node) {
+            Some((_, tick)) => tick.answers.push(answer),
+            None => self.answered(answer),
+        }
+    }
+
+    pub(super) fn answered(&mut self, Answer { time_ns, node, local_ns, id }: Answer) {
         self.counts.kept_alive += 1;
         let Some(lease) = self.last_mut(id) else { return };
         (lease.renewed_ns, lease.least_remaining) = (time_ns, None);

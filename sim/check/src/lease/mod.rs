@@ -30,6 +30,7 @@ use super::history::LeaseChange;
 use super::tick::lists;
 use super::violation::Checked;
 use clock::{Clock, Elapsed, TimedTick};
+use delegation::Answer;
 pub use queries::LeaseQuery;
 use quiet_period::QuietPeriod;
 
@@ -69,6 +70,10 @@ struct Tick {
     term: u64,
     clock_ms: u64,
     renewed: Vec<i64>,
+    /// The member that has applied it first.
+    node: u32,
+    /// The keep-alives that it has answered since.
+    answers: Vec<Answer>,
 }
 
 /// Numbers of leases in a run.
@@ -175,9 +180,13 @@ impl Leases {
                 self.clock.leads(*term, node, local_ns);
                 self.by_id.values_mut().flatten().for_each(|lease| lease.least_remaining = None);
             }
-            Observation::KeepAliveAnswered { id, ttl: 1.. } => self.answered(time_ns, node, local_ns, *id),
+            Observation::KeepAliveAnswered { id, ttl: 1.. } => {
+                self.note_answer(Answer { time_ns, node, local_ns, id: *id });
+            }
             Observation::LeaseTicked { index, term, clock_ms, renewed, .. } if *index >= self.next_index => {
-                let tick = Tick { term: *term, clock_ms: *clock_ms, renewed: renewed.clone() };
+                let (node, answers) =
+                    self.ticks.remove(index).map_or((node, Vec::new()), |first| (first.node, first.answers));
+                let tick = Tick { term: *term, clock_ms: *clock_ms, renewed: renewed.clone(), node, answers };
                 self.ticks.insert(*index, tick);
             }
             _ => {}
@@ -203,6 +212,7 @@ impl Leases {
         let tick = self.ticks.remove(&position.index);
         if let Some(tick) = &tick {
             self.tick(time_ns, entry, tick, request_id)?;
+            tick.answers.iter().for_each(|answer| self.answered(*answer));
         }
         for change in changes {
             match *change {

@@ -72,6 +72,21 @@ impl Script {
         renewed: &[i64],
         expired: &[i64],
     ) -> Checked {
+        let request_id = self.report_tick(node, term, at, clock_ms, renewed, expired);
+        self.history.proposed(request_id, None)?;
+        self.applied(at, request_id)
+    }
+
+    /// The same, but the entry is not replayed yet.
+    fn report_tick(
+        &mut self,
+        node: u32,
+        term: u64,
+        at: u64,
+        clock_ms: u64,
+        renewed: &[i64],
+        expired: &[i64],
+    ) -> RequestId {
         self.op += 1;
         self.at = at;
         let request_id = RequestId { member: node.into(), incarnation: 1, sequence: self.op };
@@ -84,8 +99,7 @@ impl Script {
         self.leases.observe(at * 1_000_000, node, at * 1_000_000, &own);
         let ticked = Observation::LeaseTicked { index: self.index, term, clock_ms, renewed, expired };
         self.leases.observe(at * 1_000_000, node, at * 1_000_000, &ticked);
-        self.history.proposed(request_id, None)?;
-        self.applied(at, request_id)
+        request_id
     }
 
     /// A client keeps lease 7 alive from now on.
@@ -307,4 +321,28 @@ fn a_stale_response() {
         violated(script.leases.time_to_live_returned(&script.history, &query, false, &response, |_| 0)),
         "kv:no-stale-read"
     );
+}
+
+#[test]
+fn an_answer_counts_against_a_returned_lease_only_if_it_came_before_the_tick() {
+    let judge = |is_before: bool| {
+        let mut script = Script::new();
+        script.leases.keep_alive_sent(&script.history, 7);
+        script.tick(1, 1, 1100, 1100, &[7, 0], &[]).unwrap();
+        let answer = |script: &mut Script| {
+            let answered = Observation::KeepAliveAnswered { id: 7, ttl: 2 };
+            script.leases.observe(1_900_000_000, 1, 1_900_000_000, &answered);
+        };
+        if is_before {
+            answer(&mut script);
+        }
+        // It returns the lease, and delegates it again.
+        let request_id = script.report_tick(1, 1, 1900, 1900, &[7, 0, 7, 1100], &[]);
+        if !is_before {
+            answer(&mut script);
+        }
+        script.history.proposed(request_id, None).unwrap();
+        script.applied(1901, request_id).map_err(|violation| violation.checker)
+    };
+    assert_eq!((judge(true), judge(false)), (Err("lease:no-early-expiry"), Ok(())));
 }
