@@ -54,7 +54,7 @@ pub(crate) fn encode_entry(record: &KeyValue, index: &mut Vec<u8>) {
     let KeyValueFields { create_revision, mod_revision, sub, version, lease, previous, previous_sub } =
         record.fields();
     let value = match record.summary() {
-        None => ValueV1::Inline(Blob(record.value())),
+        None => ValueV1::Inline(Blob(record.inline_value())),
         Some(Summary { length, checksum, hash }) => ValueV1::Large { length, checksum, hash },
     };
     let key = Blob(record.key());

@@ -90,6 +90,10 @@ fn sort(kvs: &mut Vec<KeyValue>, request: &RangeRequest, reads: Reads) -> Result
     let is_reversed =
         is_descending && (request.sort_target == SortTarget::Key || mutant!(EqualValuesReversed));
     let direct = |order: Ordering| if is_descending && !is_reversed { order.reverse() } else { order };
+    if request.sort_target != SortTarget::Key {
+        // A corrupt record may be sorted beyond the limit, where no response would verify it.
+        kvs.iter().for_each(KeyValue::verify_head);
+    }
     let mut by = |field: fn(KeyValueFields) -> i64| {
         kvs.sort_by(|left, right| direct(field(left.fields()).cmp(&field(right.fields()))));
     };
@@ -105,4 +109,36 @@ fn sort(kvs: &mut Vec<KeyValue>, request: &RangeRequest, reads: Reads) -> Result
         kvs.reverse();
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::mvcc::Write;
+    use crate::types::KeyRange;
+
+    /// Reads the first record of the keys a and b, of which b is corrupt.
+    fn read_first(change: impl FnOnce(&mut RangeRequest)) {
+        let (mut store, mut write) = (Store::default(), Write::default());
+        store.put(&mut write, b"a", b"1", 0);
+        store.put(&mut write, b"b", b"2", 0);
+        store.commit(&write);
+        store.index.put(store.get(b"b").expect("live").with_flipped_bit(0));
+        let range = KeyRange::new(b"a".to_vec(), b"c".to_vec());
+        let mut request = RangeRequest { limit: 1, ..RangeRequest::newest(range) };
+        change(&mut request);
+        store.range(&request, store.revision()).expect("a response");
+    }
+
+    #[test]
+    #[should_panic(expected = "corrupted in memory")]
+    fn a_corrupt_record_is_not_sorted_beyond_the_limit() {
+        read_first(|request| request.sort_target = SortTarget::Value);
+    }
+
+    #[test]
+    #[should_panic(expected = "corrupted in memory")]
+    fn a_corrupt_record_is_not_filtered_out() {
+        read_first(|request| request.min_create_revision = 3);
+    }
 }

@@ -135,6 +135,11 @@ fn passes_filters(request: &RangeRequest, record: &KeyValue) -> bool {
     let within = |at: i64, min: i64, max: i64| (min == 0 || at >= min) && (max == 0 || at <= max);
     mutant!(MaxRevisionExclusive if fields.mod_revision == request.max_mod_revision => return false);
     mutant!(MinModExclusive if fields.mod_revision == request.min_mod_revision => return false);
-    within(fields.mod_revision, request.min_mod_revision, request.max_mod_revision)
-        && within(fields.create_revision, request.min_create_revision, request.max_create_revision)
+    let passes = within(fields.mod_revision, request.min_mod_revision, request.max_mod_revision)
+        && within(fields.create_revision, request.min_create_revision, request.max_create_revision);
+    if !passes {
+        // The response verifies only the records that it has.
+        record.verify_head();
+    }
+    passes
 }

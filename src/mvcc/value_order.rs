@@ -11,7 +11,7 @@ const HELD_BYTES: usize = if cfg!(any(test, mutants)) { 2048 } else { 8 << 20 };
 /// Turns the ascending order of two values into the wanted one.
 type Direction<'a> = &'a dyn Fn(Ordering) -> Ordering;
 
-/// Records with equal values keep their order.
+/// Sorts verified records. Those with equal values keep their order.
 pub(super) fn sorted(
     records: Vec<KeyValue>,
     direction: Direction<'_>,
@@ -26,7 +26,7 @@ pub(super) fn sorted(
         if is_sorted || run.len() < 2 {
             done.append(&mut run);
         } else if large_bytes == 0 {
-            run.sort_by(|left, right| direction(left.value().cmp(right.value())));
+            run.sort_by(|left, right| direction(left.inline_value().cmp(right.inline_value())));
             done.append(&mut run);
         } else if large_bytes <= HELD_BYTES {
             let valued = run.iter().map(|record| Ok((record.fetch(reads)?, record)));

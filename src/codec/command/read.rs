@@ -77,8 +77,12 @@ fn range_v1(response: &ResponseOp) -> RangeV1<'_> {
     let RangeResponse { more, count, keys_only, keys_only_with_lease, .. } = *range;
     let records = range.kvs.iter().map(|record| {
         let KeyValueFields { create_revision, mod_revision, version, lease, .. } = record.fields();
-        let value = if keys_only { &[] } else { record.value() };
-        RecordV1([create_revision, mod_revision, version, lease], Blob(record.key()), Blob(value))
+        let numbers = [create_revision, mod_revision, version, lease];
+        mutant!(ForwardedReadNotVerified if !keys_only && record.summary().is_none() =>
+            return RecordV1(numbers, Blob(record.key()), Blob(record.inline_value())));
+        // The other member gives the record a new checksum.
+        record.verify_head();
+        RecordV1(numbers, Blob(record.key()), Blob(if keys_only { &[] } else { record.value() }))
     });
     RangeV1 { revision: *revision, records: records.collect(), more, count, keys_only, keys_only_with_lease }
 }
@@ -124,5 +128,13 @@ mod tests {
         {
             assert_eq!(decode_result(&encode_result(&result)), Ok(result));
         }
+    }
+
+    #[test]
+    #[should_panic(expected = "corrupted in memory")]
+    fn a_corrupt_key_is_not_sent() {
+        let kvs = vec![KeyValue::new(KeyValueFields::default(), b"key", b"").with_flipped_bit(0)];
+        let range = ResponseOp::Range(9, RangeResponse { kvs, keys_only: true, ..Default::default() });
+        encode_result(&Ok((TxnResponse { succeeded: true, responses: vec![range] }, 9)));
     }
 }

@@ -66,4 +66,6 @@ mutants! {
     CompactedRecordsCount => "compacted-records-count", "calm", ["kv:store-size"];
     /// A record that has changed in memory is sent to clients.
     RecordsNotVerified => "records-not-verified", "read-of-a-flipped-bit", ["kv:correct-response", "watch:reliable", "cluster:damage-found"];
+    /// The leader does not verify the records that it reads for another member. Etched had this bug.
+    ForwardedReadNotVerified => "forwarded-read-not-verified", "forwarded-read-of-a-flipped-bit", ["kv:correct-response"];
 }

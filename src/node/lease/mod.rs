@@ -171,7 +171,8 @@ impl<R: Runtime> Node<R> {
             ttl: i64::try_from(remaining_ms(lease) / 1000).unwrap_or(i64::MAX),
             granted_ttl: lease.ttl(),
             keys: if keys {
-                lease.keys().map(|record| Bytes::copy_from_slice(record.key())).collect()
+                let records = lease.keys().inspect(|record| record.verify_head());
+                records.map(|record| Bytes::copy_from_slice(record.key())).collect()
             } else {
                 Vec::new()
             },

@@ -25,7 +25,6 @@ fn inner_header(revision: i64) -> pb::ResponseHeader {
 
 /// A record.
 pub fn key_value(kv: &KeyValue) -> mvccpb::KeyValue {
-    kv.verify();
     let fields = kv.fields();
     mvccpb::KeyValue {
         key: Bytes::copy_from_slice(kv.key()),
@@ -57,6 +56,7 @@ pub fn range_response(header: pb::ResponseHeader, response: &RangeResponse) -> p
         if !response.keys_only {
             return key_value(kv);
         }
+        kv.verify_head();
         let fields = kv.fields();
         mvccpb::KeyValue {
             key: Bytes::copy_from_slice(kv.key()),

@@ -7,7 +7,9 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::types::limits::{MAX_TXN_DEPTH, MAX_TXN_OPS};
-use crate::types::{CompareResult, CompareTarget, Error, SortOrder, SortTarget};
+use crate::types::{
+    CompareResult, CompareTarget, Error, KeyValue, KeyValueFields, RangeResponse, SortOrder, SortTarget,
+};
 
 fn op(request: Request) -> pb::RequestOp {
     pb::RequestOp { request: Some(request) }
@@ -108,4 +110,21 @@ proptest! {
         ops.push(put_op(&key));
         prop_assert_eq!(check(ops) == Err(Error::DuplicateKey), expected);
     }
+}
+
+fn corrupt_range(keys_only: bool) {
+    let kvs = vec![KeyValue::new(KeyValueFields::default(), b"key", b"").with_flipped_bit(0)];
+    range_response(Default::default(), &RangeResponse { kvs, keys_only, ..Default::default() });
+}
+
+#[test]
+#[should_panic(expected = "corrupted in memory")]
+fn a_corrupt_record_is_not_returned() {
+    corrupt_range(false);
+}
+
+#[test]
+#[should_panic(expected = "corrupted in memory")]
+fn a_corrupt_key_is_not_listed() {
+    corrupt_range(true);
 }

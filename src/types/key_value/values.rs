@@ -72,13 +72,21 @@ impl KeyValue {
     /// # Panics
     ///
     /// If that read fails. It may if the record is compacted, and the view, scan or event that it came from is dropped.
+    /// Also if the record has changed in memory, like [`KeyValue::verify`].
     pub fn value(&self) -> &[u8] {
+        self.verify();
         let Some(large) = self.large() else { return self.data().1 };
         large.kept.get_or_init(|| {
             let is_saved = || large.slot().place.is_some();
             assert!(!cfg!(mutants) || !is_saved(), "the server keeps no saved value in memory for good");
             self.read_or_panic().into_shared()
         })
+    }
+
+    /// The value of a record without a large one, for a caller that has [verified](KeyValue::verify_head) it already.
+    pub(crate) fn inline_value(&self) -> &[u8] {
+        assert!(self.large().is_none(), "the value is part of the record");
+        self.data().1
     }
 
     /// For released functions that cannot fail. Blocks.
