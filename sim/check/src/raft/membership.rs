@@ -15,6 +15,11 @@ impl Replica {
         (self.voters, self.learners) = (ids(false).collect(), ids(true).collect());
         self.settled.clear();
     }
+
+    /// Empty if it has never reported a membership.
+    pub(super) fn last_voters(&self) -> &[u64] {
+        if self.voters.is_empty() { &self.voters_before } else { &self.voters }
+    }
 }
 
 impl Raft {

@@ -41,6 +41,8 @@ struct Replica {
     /// Voters in the newest membership of its log, committed or not.
     voters: Vec<u64>,
     learners: Vec<u64>,
+    /// The voters before its restart. It replays committed entries before it reports a membership again.
+    voters_before: Vec<u64>,
     /// The last indexes at which it had applied its whole log, since it last reported a membership.
     settled: VecDeque<u64>,
     /// The term in which this process last voted for itself, and the end of its log then.
@@ -249,7 +251,7 @@ impl Raft {
     /// `raft:committed-durable-on-quorum`, by the membership of the member that has committed the entry. The leader need
     /// not be in the quorum.
     fn is_on_quorum(&self, node: u32, position: LogPosition) -> Checked {
-        let voters = &self.replicas[&node].voters;
+        let voters = self.replicas[&node].last_voters();
         let votes = |replica: &Replica| {
             voters.is_empty() || replica.member.is_some_and(|member| voters.contains(&member))
         };

@@ -50,6 +50,7 @@ impl Raft {
             applied: applied_index,
             checkpoint: applied_index,
             has_diverged: replica.has_diverged,
+            voters_before: replica.last_voters().to_vec(),
             ..Replica::default()
         };
         let Some(position) = applied else { return Ok(()) };

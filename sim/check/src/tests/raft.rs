@@ -191,6 +191,22 @@ fn a_leader_needs_the_votes_of_its_own_term() {
 }
 
 #[test]
+fn a_commit_that_is_first_reported_in_a_replay_needs_a_quorum_of_the_last_voters() {
+    let replay = |voters| {
+        let (applied, last_log) = (Some(at(1, 1)), Some(at(1, 2)));
+        let vote = Some(Vote { term: 1, voted_for: Some(1), committed: false });
+        let restart =
+            Observation::Recovered { member: 1, incarnation: 2, applied, digest: 101, last_log, vote };
+        checker_after_clean(&[
+            &[membership(1, voters), Step::Sync(1, vec![entry(1, 2, b"c")])],
+            &see(1, restart),
+            &see(1, Observation::Committed(at(1, 2))),
+        ])
+    };
+    assert_eq!((replay(1), replay(3)), (Ok(()), Err("raft:committed-durable-on-quorum")));
+}
+
+#[test]
 fn a_vote_needs_a_log_that_is_up_to_date() {
     let election = |entries| {
         let (log, grant) =
