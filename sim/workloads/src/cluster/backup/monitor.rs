@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use etched::mutants::marks;
 use sim_check::restored::{Base, Catalog};
 use sim_check::{Checked, SETTLE_NS, violation};
 use sim_world::{NodeId, lock};
@@ -218,9 +219,11 @@ impl Monitor {
             if !right.contains(&lag_ms) {
                 violation!("kv:backup", "{node} reports a backup lag of {lag_ms} ms, not one in {right:?}");
             }
-            let has_failed = value("etched_backup_failures_total ") > Some(0.0);
+            let failures = value("etched_backup_failures_total ").map_or(0, |count| count as u64);
+            // What a leader with wrong data has uploaded fails its successor's verification. `cluster:repair-cause` judges that.
+            let repairs = marks::hits().get("the backup has lost objects").copied().unwrap_or(0);
             let must_have_failed = *right.start() > interval_ms + UPLOAD_MS + CATCH_UP_MS;
-            if has_failed && self.outage_ms == 0 || must_have_failed && !has_failed {
+            if failures > repairs && self.outage_ms == 0 || must_have_failed && failures == 0 {
                 violation!(
                     "kv:backup",
                     "the backup failures that {node} counts do not match the store's outages"
