@@ -59,6 +59,11 @@ impl Divergence {
         self.wrong.get(&node).map(|(_, phase)| *phase)
     }
 
+    /// The id with which `node` has started last.
+    pub fn member_id(&self, node: u32) -> Option<u64> {
+        self.member_ids.get(&node).copied()
+    }
+
     /// Whether `node` may say that its data differs.
     pub fn is_suspect(&self, node: u32) -> bool {
         self.wrong.contains_key(&node)

@@ -265,6 +265,7 @@ impl Incident {
     /// The excluded member has ended its streams, stays up, says why, and serves no data.
     async fn visit(&self, have_streams_ended: bool) -> Checked {
         let (run, node) = (&self.nemesis.run, self.node);
+        let member_id = run.checks().divergence().member_id(node.0).expect("an excluded member has started");
         let Some(channel) = idle_streams::connect(&run.world, self.operator, node).await else {
             let death = run.world.deaths().into_iter().rfind(|death| death.node == node);
             if let Some(Cause::Crashed(reason)) = death.map(|death| death.cause) {
@@ -280,13 +281,17 @@ impl Incident {
         let Some((read, status)) = timeout::<SimRuntime, _>(self.patience(), calls).await else {
             return Ok(());
         };
-        if read.is_ok() {
-            violation!(NAME, "{node} is excluded, but serves a serializable read");
-        }
         if !have_streams_ended {
             violation!(NAME, "{node} is excluded, but keeps a watch of a key or of its health open");
         }
+        // A replacement may have started at the same address since the visit began.
+        let is_replacement =
+            |header: Option<pb::ResponseHeader>| header.is_some_and(|it| it.member_id != member_id);
+        if read.is_ok_and(|read| !is_replacement(read.get_ref().header)) {
+            violation!(NAME, "{node} is excluded, but serves a serializable read");
+        }
         match status {
+            Ok(status) if is_replacement(status.get_ref().header) => Ok(()),
             Ok(status) => run.checks().on_excluded_status(node.0, status.get_ref()),
             Err(error) if error.message().ends_with("server stopped") => {
                 violation!(NAME, "{node} is excluded, and refuses to tell its status")
