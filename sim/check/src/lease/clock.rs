@@ -55,6 +55,8 @@ pub(super) struct Clock {
     last: Option<TimedTick>,
     /// The leader of each term, and its own clock when it became leader.
     leaders: BTreeMap<u64, (u32, u64)>,
+    /// By node: the newest term in its log, and its own clock when it appended the first entry of that term.
+    first_appended: BTreeMap<u32, (u64, u64)>,
     /// Proposals of members' own requests: node, its own clock, and true time.
     proposed: BTreeMap<RequestId, (u32, u64, u64)>,
     /// Each node's own clock when it last applied a tick to a lease clock, by node and lease clock.
@@ -110,9 +112,18 @@ impl Clock {
         }
     }
 
-    /// A member became leader. A leader may restart within its term; the first time counts.
+    pub fn appended(&mut self, term: u64, node: u32, local_ns: u64) {
+        let first = self.first_appended.entry(node).or_default();
+        if first.0 < term {
+            *first = (term, local_ns);
+        }
+    }
+
+    /// A member became leader. A leader may restart within its term; the first time counts. The task that reports roles may
+    /// be stalled, so the leader may have appended its first entry long before.
     pub fn leads(&mut self, term: u64, node: u32, local_ns: u64) {
-        self.leaders.entry(term).or_insert((node, local_ns));
+        let first = self.first_appended.get(&node).filter(|(newest, _)| *newest == term);
+        self.leaders.entry(term).or_insert((node, first.map_or(local_ns, |(_, appended_ns)| *appended_ns)));
     }
 
     /// A tick, logged as `request_id`, was applied. Unless a lease `had_deadline`, quorum rounds have kept the clock

@@ -170,6 +170,12 @@ impl Leases {
             Observation::Proposed { request_id, trace: None } => {
                 self.clock.proposed(*request_id, node, local_ns, time_ns);
             }
+            Observation::Appended(entries) => {
+                entries
+                    .last()
+                    .into_iter()
+                    .for_each(|last| self.clock.appended(last.position.term, node, local_ns));
+            }
             Observation::RoleChanged { term, role: Role::Leader, .. } => {
                 self.elections += 1;
                 // Its clock may have started again since its last term.

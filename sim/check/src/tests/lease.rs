@@ -1,6 +1,6 @@
 //! Violations of each invariant of leases.
 
-use etched::runtime::{Observation, Role};
+use etched::runtime::{LogFingerprint, Observation, Role};
 use etched::types::{LogPosition, RequestId};
 use etched_proto::etcdserverpb as pb;
 use etched_testkit::Request;
@@ -212,6 +212,20 @@ fn clock_handover() {
     script.leads(2, 2, 9000);
     assert_eq!(script.tick(2, 2, 9500, 1400, &[], &[]), Ok(()));
     assert_eq!(violated(script.tick(1, 1, 1500, 1500, &[], &[])), "lease:clock-handover");
+}
+
+#[test]
+fn a_leader_whose_role_is_reported_late_leads_since_its_first_entry() {
+    let first_tick = |clock_ms| {
+        let mut script = Script::new();
+        let first =
+            LogFingerprint { position: LogPosition { term: 2, leader: 2, index: script.index }, hash: 0 };
+        script.leases.observe(9_000_000_000, 2, 9_000_000_000, &Observation::Appended(vec![first]));
+        script.leads(2, 2, 9300);
+        script.tick(2, 2, 9500, clock_ms, &[], &[])
+    };
+    assert_eq!(first_tick(1500), Ok(()));
+    assert_eq!(violated(first_tick(1600)), "lease:clock-handover");
 }
 
 #[test]
