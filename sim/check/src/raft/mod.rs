@@ -27,8 +27,11 @@ struct Replica {
     disk: DiskLog,
     /// Without synced files: what follows in the log.
     unsynced: Unsynced,
-    /// The disk before a fault replaced it. The leader may still count what the member had acknowledged.
-    lost_disk: DiskLog,
+    /// The disks that faults have replaced. The leader may still count what the member had acknowledged, even after
+    /// the member's restart, because a partition can hold up the message.
+    lost_disks: Vec<DiskLog>,
+    /// A fault has replaced its log since its last start.
+    has_lost_log: bool,
     /// Term of each entry in its log, durable or not.
     log: BTreeMap<u64, u64>,
     vote: Option<Vote>,
@@ -58,7 +61,9 @@ struct Replica {
 impl Replica {
     /// Whether a leader may count it among those that have the entry.
     fn has_held(&self, position: LogPosition) -> bool {
-        self.disk.holds(position) || self.lost_disk.holds(position) || self.checkpoint >= Some(position.index)
+        self.disk.holds(position)
+            || self.lost_disks.iter().any(|lost| lost.holds(position))
+            || self.checkpoint >= Some(position.index)
     }
 }
 
@@ -115,8 +120,10 @@ impl Raft {
     /// The disk of `node` was replaced by one with `files`: the member can remember no more than they hold.
     pub fn disk_replaced(&mut self, node: u32, files: &[(String, Vec<u8>)]) {
         let replica = self.replicas.entry(node).or_default();
-        let lost_disk = std::mem::take(&mut replica.disk);
-        *replica = Replica { member: replica.member, lost_disk, ..Replica::default() };
+        let has_lost_log = replica.disk.last().is_some();
+        let mut lost_disks = std::mem::take(&mut replica.lost_disks);
+        lost_disks.push(std::mem::take(&mut replica.disk));
+        *replica = Replica { member: replica.member, lost_disks, has_lost_log, ..Replica::default() };
         files.iter().for_each(|(path, image)| replica.disk.synced(path, image));
         replica.log = replica.disk.terms().collect();
     }

@@ -40,11 +40,13 @@ impl Raft {
         }
         let log = replica.log.clone().into_iter().filter(|(at, _)| Some(*at) <= index(last_log)).collect();
         let disk = std::mem::take(&mut replica.disk);
+        let lost_disks = std::mem::take(&mut replica.lost_disks);
         let applied_index = index(applied);
         *replica = Replica {
             member: Some(member),
             incarnation,
             disk,
+            lost_disks: if replica.member == Some(member) { lost_disks } else { Vec::new() },
             log,
             vote,
             applied: applied_index,

@@ -187,9 +187,8 @@ impl Raft {
             |replica: &Replica| replica.disk.holds(position) || replica.checkpoint >= Some(position.index);
         let end = |replica: &Replica| replica.disk.last().map(|last| (last.term, last.index));
         // The end of a log says nothing if a snapshot has replaced it, or a fault.
-        let is_plain = |replica: &Replica| {
-            replica.lost_disk.last().is_none() && replica.checkpoint <= index(replica.disk.last())
-        };
+        let is_plain =
+            |replica: &Replica| !replica.has_lost_log && replica.checkpoint <= index(replica.disk.last());
         if !voters.iter().all(|(_, replica)| is_plain(replica)) {
             return Ok(());
         }

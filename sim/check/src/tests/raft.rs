@@ -21,6 +21,7 @@ enum Step {
     See(u32, Observation),
     Sync(u32, Vec<(u8, Vec<u8>)>),
     SyncCheckpoint(u32),
+    Wipe(u32),
 }
 
 fn recovered(node: u32) -> Step {
@@ -77,6 +78,7 @@ fn run(steps: &[Step]) -> Checked {
         match step {
             Step::See(node, observation) => raft.observe(*node, observation)?,
             Step::SyncCheckpoint(node) => raft.synced(*node, "checkpoint/manifest.tmp", &[]),
+            Step::Wipe(node) => raft.disk_replaced(*node, &[]),
             Step::Sync(node, records) => {
                 let segment = &mut segments[*node as usize];
                 segment.batch(records);
@@ -204,6 +206,19 @@ fn a_commit_that_is_first_reported_in_a_replay_needs_a_quorum_of_the_last_voters
         ])
     };
     assert_eq!((replay(1), replay(3)), (Ok(()), Err("raft:committed-durable-on-quorum")));
+}
+
+#[test]
+fn an_acknowledgement_may_arrive_after_its_sender_has_returned_without_its_disk() {
+    let commit = |synced: &[u32]| {
+        let syncs: Vec<Step> = synced.iter().map(|node| Step::Sync(*node, vec![entry(1, 2, b"c")])).collect();
+        checker_after_clean(&[
+            &syncs,
+            &[Step::Wipe(2), Step::Wipe(2), recovered(2)],
+            &see(1, Observation::Committed(at(1, 2))),
+        ])
+    };
+    assert_eq!((commit(&[1, 2]), commit(&[1])), (Ok(()), Err("raft:committed-durable-on-quorum")));
 }
 
 #[test]
