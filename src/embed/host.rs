@@ -85,7 +85,7 @@ pub trait DataDirectory: Send + 'static {
     /// Keeps what the start has created. Otherwise dropping this may remove it.
     fn keep(&mut self) {}
 
-    /// Takes [`DataDirectory::keep`] back, for a member that its cluster has never admitted.
+    /// Takes [`DataDirectory::keep`] back, for a refused member that has neither voted for another nor received entries.
     fn give_up(&mut self) {}
 
     /// Removes a member that has no data. After each step the directory is one that a first start may leave.

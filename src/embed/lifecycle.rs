@@ -124,9 +124,12 @@ pub(super) async fn run<H: Host>(
         settings = config.options.settings,
         "started member"
     );
-    let end = serve(&node, &mut listeners, &mut directory, &control).await;
+    let end = serve(&node, &mut listeners, &control).await;
     control.enter(Phase::Stopping(end.clone()));
     node.stop().await;
+    if matches!(end, Err(Error::Refused(_))) && !node.has_taken_part() && !mutant!(RefusedMemberKept) {
+        directory.give_up();
+    }
     listeners.closed().await;
     tracing::info!("stopped");
     end
@@ -213,7 +216,6 @@ async fn open<H: Host>(
 async fn serve<H: Host>(
     node: &Node<H::Runtime>,
     listeners: &mut Listeners<H>,
-    directory: &mut H::Directory,
     control: &Control<H::Runtime>,
 ) -> Result<Exit, Error> {
     let mut interrupted = Box::pin(select(control.stop_requested(), node.must_end()));
@@ -229,11 +231,6 @@ async fn serve<H: Host>(
     match reason {
         EndReason::Replaced => Ok(Exit::Restart),
         EndReason::Removed if has_joined => Ok(Exit::Removed),
-        EndReason::Removed | EndReason::LostData => {
-            if !has_joined && !mutant!(RefusedMemberKept) {
-                directory.give_up();
-            }
-            Err(Error::Refused(text))
-        }
+        EndReason::Removed | EndReason::LostData => Err(Error::Refused(text)),
     }
 }

@@ -65,6 +65,13 @@ impl<R: Runtime> Consensus<R> {
         self.member.leadership.hears_leader()
     }
 
+    /// Whether this member has more than the first log entry and the first vote, which a founder gives itself.
+    pub(crate) fn has_taken_part(&self) -> bool {
+        let (wal, own) = (&self.member.wal, self.member.local.member_id);
+        wal.last().is_some_and(|last| last.index > 0)
+            || wal.vote().is_some_and(|vote| vote.term > 1 || vote.voted_for.is_some_and(|id| id != own))
+    }
+
     /// Whether this member has a connection to another one.
     pub fn is_connected(&self, member: u64) -> bool {
         self.member.peers.connected_since(member).is_some()

@@ -131,7 +131,7 @@ impl<H: FileSystem> DataDirectory for Claim<H> {
                 NAMES.into_iter().rev().chain([owner::LOG_ID, etcd::BAR]).map(|name| member.join(name));
             let others = NAMES.map(|name| top.join(name)).into_iter().chain([log.join(owner::FILE)]);
             self.created.paths.extend(absent(files, inner.chain(others)));
-            self.created.log = Some(log);
+            self.created.member = Some(NewMember { folder: member.clone(), log });
         }
         let failed = |error| unusable(top, &error);
         files.create_folder(member).and_then(|()| files.host.inherit_owner(member)).map_err(failed)?;
@@ -149,12 +149,9 @@ impl<H: FileSystem> DataDirectory for Claim<H> {
 
     async fn discard_member(&mut self) -> Result<(), String> {
         self.arrange()?;
-        let (files, inner) = (&self.layout.files, |name| self.layout.member.join(name));
-        let paths = [checkpoint::DIRECTORY, wal::NEWEST_SEGMENT].map(inner).into_iter();
-        let mut paths =
-            paths.chain(files.log_files(&inner(wal::DIRECTORY))).chain([CONTACTS, IDENTITY].map(inner));
-        let removed = paths.try_for_each(|path| files.remove(&path).and_then(|()| files.sync_name(&path)));
-        removed.map_err(|error| unusable(&self.layout.top, &error))
+        let Layout { files, top, member, .. } = &self.layout;
+        let segments = files.log_files(&member.join(wal::DIRECTORY));
+        remove_member(files, member, &segments, |_| true).map_err(|error| unusable(top, &error))
     }
 
     fn keep(&mut self) {
@@ -196,12 +193,33 @@ fn absent(
     paths.into_iter().filter(|path| !files.is_present(path))
 }
 
+/// Removes a member that has no data: its `segments`, and those of its other files that are `wanted`. The order is the
+/// reverse of their creation, so a crash leaves what an interrupted first start may leave.
+fn remove_member(
+    files: &Files<impl FileSystem>,
+    member: &Path,
+    segments: &[PathBuf],
+    wanted: impl Fn(&PathBuf) -> bool,
+) -> io::Result<()> {
+    let inner = |names: [&str; 2]| names.map(|name| member.join(name)).into_iter().filter(&wanted);
+    let mut paths = inner([checkpoint::DIRECTORY, wal::NEWEST_SEGMENT])
+        .chain(segments.iter().cloned())
+        .chain(inner([CONTACTS, IDENTITY]));
+    paths.try_for_each(|path| files.remove(&path).and_then(|()| files.sync_name(&path)))
+}
+
+/// A member that was not there before the start.
+struct NewMember {
+    folder: PathBuf,
+    /// A folder that had no segments.
+    log: PathBuf,
+}
+
 /// What was not there before the start.
 struct Created<H: FileSystem> {
     files: Files<H>,
     is_kept: bool,
-    /// A folder that had no segments.
-    log: Option<PathBuf>,
+    member: Option<NewMember>,
     /// Removed with their content.
     paths: Vec<PathBuf>,
     /// Removed if they are empty, the last one first.
@@ -210,7 +228,7 @@ struct Created<H: FileSystem> {
 
 impl<H: FileSystem> Created<H> {
     fn new(files: &Files<H>) -> Self {
-        Created { files: files.clone(), is_kept: false, log: None, paths: Vec::new(), folders: Vec::new() }
+        Created { files: files.clone(), is_kept: false, member: None, paths: Vec::new(), folders: Vec::new() }
     }
 
     fn folder(&mut self, path: &Path, sync: bool) -> io::Result<()> {
@@ -227,8 +245,16 @@ impl<H: FileSystem> Drop for Created<H> {
             return;
         }
         let files = &self.files;
-        let segments = self.log.as_deref().map(|log| files.log_files(log)).unwrap_or_default();
-        for path in segments.iter().chain(&self.paths) {
+        if let Some(NewMember { folder, log }) = &self.member {
+            let segments = files.log_files(log);
+            mutant!(RefusedMemberRemovedUnordered => segments.iter().for_each(|path| drop(files.remove(path))));
+            let is_created = |path: &PathBuf| self.paths.contains(path) && files.is_present(path);
+            if let Err(error) = remove_member(files, folder, &segments, is_created) {
+                tracing::warn!(path = %folder.display(), %error, "cannot remove the member of the refused start");
+                return;
+            }
+        }
+        for path in &self.paths {
             if let Err(error) = files.remove(path) {
                 tracing::warn!(path = %path.display(), %error, "cannot remove a file of the refused start");
             }

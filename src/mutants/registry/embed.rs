@@ -13,4 +13,6 @@ mutants! {
     ErrorLineDropped => "error-line-dropped", "startup", ["cluster:log"];
     /// A member that its cluster has never admitted leaves its files behind.
     RefusedMemberKept => "refused-member-kept", "startup", ["cluster:mistake-refused"];
+    /// A refused member removes its log first, so a crash meanwhile leaves a damaged directory. Etched had this bug.
+    RefusedMemberRemovedUnordered => "refused-member-removed-unordered", "power-cut-in-a-refusal", ["watch:progress", "cluster:liveness"];
 }

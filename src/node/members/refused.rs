@@ -65,6 +65,11 @@ impl<R: Runtime> Node<R> {
         }
     }
 
+    /// Whether another member may rely on a vote or a log entry of this one.
+    pub(crate) fn has_taken_part(&self) -> bool {
+        self.inner.consensus.has_taken_part()
+    }
+
     /// The newest member list at hand that has this member.
     async fn last_members(&self) -> Result<Vec<Member>, String> {
         let members = self.view().members();
