@@ -62,6 +62,22 @@ fn voters(node: &Node<TestRuntime>) -> usize {
 }
 
 #[test]
+fn a_founder_takes_part_only_once_it_has_met_another() {
+    block_on(async {
+        let cluster = Cluster::new("taken-part", 2);
+        let first = cluster.start(0).await;
+        wait_until("its first vote", || first.inner.consensus.status().term == 1).await;
+        assert!(!first.has_taken_part());
+        let second = cluster.start(1).await;
+        first.put(put("k", "1"), NONE).await.expect("a put");
+        for node in [first, second] {
+            node.stop().await;
+            assert!(node.has_taken_part());
+        }
+    });
+}
+
+#[test]
 fn a_cluster_grows_to_three_members_and_shrinks_to_the_last_one() {
     block_on(async {
         let cluster = Cluster::growing("grow", 3);
