@@ -11,7 +11,7 @@ use tonic::Status;
 
 use crate::load::Outcome;
 
-/// The load stops once this many requests wait. The rest count as failed.
+/// A request that finds this many others waiting is not sent, and counts as failed.
 const MAX_WAITING: usize = 4000;
 
 /// A mix of requests, with watches.
@@ -43,14 +43,20 @@ pub async fn offer(
             }
         }
         if waiting.len() >= MAX_WAITING {
-            (number..numbers.end).for_each(|_| note(None));
-            break;
+            note(None);
+            continue;
         }
         waiting.push(async move { servers.request(number).await.ok().map(|()| OsRuntime::now() - due) });
     }
+    let offered = (OsRuntime::now() - began).as_secs_f64() * rate as f64;
     while let Some(latency) = waiting.next().await {
         note(latency);
     }
+    let counted = outcome.latencies.len() as u64 + outcome.errors;
+    assert!(
+        counted <= offered.ceil() as u64 + 1,
+        "counted {counted} requests, but only {offered:.0} were due"
+    );
     servers.await_events().await;
     outcome.latencies.sort_unstable();
     outcome
