@@ -13,7 +13,7 @@
 //!   simulator, or use the crate `etched-embed`, which does so for turmoil and madsim.
 //! - [`os`] implements them with tokio, and is the default.
 //!
-//! The other modules are the server's internals and are hidden here. What a release has exported from them keeps working.
+//! The other modules are the server's internals and are hidden here. They change without notice.
 
 // The modules, lowest layer first (docs/internals/architecture.md):
 //

@@ -85,7 +85,6 @@ SUITES = [
     Suite("probes", 30, ["sim/probes {sim} {target}/probes"]),
     Suite("search", 60, ["{sim} fuzz {target}/search --cpu-seconds 1800"]),
     Suite("takeover", 120, ["tests/takeover/run -etched {etched}"], EVERY_ETCD),
-    Suite("api", 60, ["tests/api/run"], PROTOC),
     Suite("assertions", 120, ["cargo test --workspace --profile checked"]),
     Suite("fuzz", 90, ["fuzz/run smoke"], apt("c++", "g++")),
     Suite("benchmarks", 90, ["benches/all --smoke"], ETCD | pip("matplotlib", "~=3.9")),
