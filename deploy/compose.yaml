@@ -3,7 +3,7 @@
 name: etched
 
 x-member: &member
-  image: ${ETCHED_IMAGE:-localhost/etched:0.1.4}
+  image: ${ETCHED_IMAGE:-localhost/etched:0.2.0}
   restart: unless-stopped
   healthcheck:
     test: [CMD, etcdctl, endpoint, health]

@@ -88,7 +88,7 @@ spec:
               app.kubernetes.io/name: etched
       containers:
         - name: etched
-          image: REGISTRY/etched:0.1.4
+          image: REGISTRY/etched:0.2.0
           env:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}

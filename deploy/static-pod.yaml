@@ -16,7 +16,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: etcd
-      image: REGISTRY/etched:0.1.4
+      image: REGISTRY/etched:0.2.0
       command:
         - etcd
         - --name=NODE

@@ -96,9 +96,11 @@ pub const DOWNGRADE_LEVEL: u32 = 2;
 /// The version that brought the v2 API. A cluster stops at it only if a member serves that API.
 pub(crate) const V2_LEVEL: u32 = 3;
 /// The version that brought delegated leases.
-pub(crate) const DELEGATION_LEVEL: u32 = 4;
+pub const DELEGATION_LEVEL: u32 = 4;
+/// The version that brought the safeguards against an operator's mistakes.
+pub const SAFEGUARDS_LEVEL: u32 = 5;
 /// Newest version of the replicated state machine that this build can run.
-pub const MAX_LEVEL: u32 = DELEGATION_LEVEL;
+pub const MAX_LEVEL: u32 = SAFEGUARDS_LEVEL;
 /// Pause between two passes in which a member verifies its data in memory and on the disk. Short in the simulator.
 pub const SCRUB_INTERVAL_MS: u64 = if cfg!(mutants) { 3000 } else { 600_000 };
 /// Version reported to clients (etcd:CC1).

@@ -2,7 +2,7 @@
 
 use super::members::{NONE, wait_until};
 use super::*;
-use crate::types::limits::{COMMON_LEVEL, MAX_LEVEL};
+use crate::types::limits::MAX_LEVEL;
 use crate::types::{ClusterVersion, Error};
 
 const OLDER_LEVEL: u32 = MAX_LEVEL - 1;
@@ -38,7 +38,7 @@ fn members_go_back_to_the_previous_version() {
         assert_eq!(nodes[1].versions(), Versions { cluster: OLDER, storage: PRESENT });
         let is_ready = |node: &Node<TestRuntime>| node.versions().storage == OLDER;
         wait_until("the lower level", || nodes.iter().all(is_ready)).await;
-        assert_eq!(nodes[0].view().level(), COMMON_LEVEL);
+        assert_eq!(nodes[0].view().level(), OLDER_LEVEL);
         replace(&mut cluster, &mut nodes, 0, OLDER_LEVEL).await;
         assert!(nodes[1].view().downgrade().is_some(), "one member runs the newer version");
         replace(&mut cluster, &mut nodes, 1, OLDER_LEVEL).await;
@@ -68,7 +68,7 @@ fn a_member_that_has_missed_the_downgrade_votes_for_an_older_member() {
         replace(&mut cluster, &mut nodes, 0, OLDER_LEVEL).await;
         nodes.remove(1).stop().await;
         let behind = cluster.start(2).await;
-        wait_until("a leader", || behind.has_leader() && behind.view().level() == COMMON_LEVEL).await;
+        wait_until("a leader", || behind.has_leader() && behind.view().level() == OLDER_LEVEL).await;
         behind.put(put("k", "v"), NONE).await.expect("a put");
     });
 }

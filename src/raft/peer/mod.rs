@@ -66,10 +66,10 @@ pub(super) struct LocalMember {
 }
 
 impl LocalMember {
-    /// Newest peer protocol of this member. In tests the previous version has the oldest protocol.
+    /// Newest peer protocol of this member. In tests, a member without delegated leases has the oldest.
     pub fn protocol(&self) -> u32 {
-        let is_previous = cfg!(any(test, mutants)) && self.newest_level < limits::MAX_LEVEL;
-        if is_previous { peer::PROTOCOL.0 } else { peer::PROTOCOL.1 }
+        let is_old = cfg!(any(test, mutants)) && self.newest_level < limits::DELEGATION_LEVEL;
+        if is_old { peer::PROTOCOL.0 } else { peer::PROTOCOL.1 }
     }
 
     fn hello(&self, directory: DataDirectory, to: u64, to_directory: u64, purpose: Purpose) -> Hello {
