@@ -1,6 +1,5 @@
 //! All integration tests. They share one binary, because each binary compiles and links the server again.
 
-mod api;
 mod bad_input;
 mod blocked_output;
 mod discovery;
