@@ -61,6 +61,10 @@ pub enum Kind {
     ArchivedLog = 19,
     /// An encrypted object of a continuous backup.
     ArchivedSecret = 20,
+    /// First chunk of a snapshot stream with parts that came with level 5.
+    SnapshotMetaLevel5 = 21,
+    /// Meta row of a checkpoint with parts that came with level 5.
+    CheckpointMetaLevel5 = 22,
 }
 
 impl Kind {
@@ -86,6 +90,8 @@ impl Kind {
             18 => Kind::CheckpointMetaLevel2,
             19 => Kind::ArchivedLog,
             20 => Kind::ArchivedSecret,
+            21 => Kind::SnapshotMetaLevel5,
+            22 => Kind::CheckpointMetaLevel5,
             found => return Err(CodecError::Kind { subject: SUBJECT, found, version }),
         })
     }

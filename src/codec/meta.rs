@@ -8,6 +8,7 @@ use super::auth::AuthV1;
 use super::blob::Blob;
 use super::frame::{self, Kind};
 use super::retry::RetryV1;
+use super::safeguards::SafeguardsV1;
 use super::wire_types::{AlarmV1, DowngradeV1, MemberV1, PositionV1};
 use super::{CodecError, decode_exact, encode_into};
 use crate::state::StateMeta;
@@ -63,9 +64,15 @@ struct MetaLevel2V1<'a> {
     downgrade: Option<DowngradeV1>,
 }
 
-/// The kinds of a meta's frame: the first without auth state, the second with it, the third with parts that came with
-/// level 2. An older build refuses a kind that it does not know, instead of dropping a part of the state.
-pub(super) type MetaKinds = [Kind; 3];
+/// The parts that came with level 5. They follow a [`MetaLevel2V1`], unless all are empty.
+#[derive(Default, PartialEq, Serialize, Deserialize)]
+struct Level5V1 {
+    safeguards: SafeguardsV1,
+}
+
+/// The kinds of a meta's frame: without auth state, with it, and with parts that came with levels 2 and 5. An older
+/// build refuses a kind that it does not know, instead of dropping a part of the state.
+pub(super) type MetaKinds = [Kind; 4];
 
 /// Encodes a meta in a frame of the first of `kinds` that has all its parts.
 pub(super) fn encode_as(kinds: MetaKinds, meta: &Meta) -> Vec<u8> {
@@ -85,8 +92,10 @@ pub(super) fn encode_as(kinds: MetaKinds, meta: &Meta) -> Vec<u8> {
         chain: state.chain,
         rows: meta.rows,
     };
-    let [plain, with_auth, level_2] = kinds;
-    let has_level_2 = !state.alarms.is_empty() || state.downgrade.is_some();
+    let [plain, with_auth, level_2, level_5] = kinds;
+    let newest = Level5V1 { safeguards: SafeguardsV1::from(&state.safeguards) };
+    let has_level_5 = newest != Level5V1::default();
+    let has_level_2 = has_level_5 || !state.alarms.is_empty() || state.downgrade.is_some();
     if state.auth == AuthRecord::default() && !has_level_2 {
         let mut buffer = frame::begin(plain);
         encode_into(&mut buffer, &mirror);
@@ -98,10 +107,13 @@ pub(super) fn encode_as(kinds: MetaKinds, meta: &Meta) -> Vec<u8> {
         encode_into(&mut buffer, &mirror);
         return frame::finish(buffer);
     }
-    let mut buffer = frame::begin(level_2);
+    let mut buffer = frame::begin(if has_level_5 { level_5 } else { level_2 });
     let alarms = state.alarms.iter().copied().map(AlarmV1::from).collect();
     let downgrade = state.downgrade.map(DowngradeV1::from);
     encode_into(&mut buffer, &MetaLevel2V1 { meta: mirror, alarms, downgrade });
+    if has_level_5 {
+        encode_into(&mut buffer, &newest);
+    }
     frame::finish(buffer)
 }
 
@@ -112,14 +124,21 @@ pub(super) fn decode_payload(
     kind: Kind,
     payload: &[u8],
 ) -> Result<Meta, CodecError> {
-    let [plain, with_auth, _] = kinds;
+    let [plain, with_auth, level_2, _] = kinds;
+    let mut newest = Level5V1::default();
     let (mirror, auth, alarms, downgrade) = if kind == plain {
         (decode_exact::<MetaV1<'_>>(subject, payload)?, AuthRecord::default(), Vec::new(), None)
     } else if kind == with_auth {
         let MetaAuthV1 { meta, auth } = decode_exact(subject, payload)?;
         (meta, auth.restore(), Vec::new(), None)
     } else {
-        let MetaLevel2V1 { meta, alarms, downgrade } = decode_exact(subject, payload)?;
+        let older;
+        if kind == level_2 {
+            older = decode_exact(subject, payload)?;
+        } else {
+            (older, newest) = decode_exact(subject, payload)?;
+        }
+        let MetaLevel2V1 { meta, alarms, downgrade } = older;
         (meta.meta, meta.auth.restore(), alarms, downgrade)
     };
     let state = StateMeta {
@@ -134,6 +153,7 @@ pub(super) fn decode_payload(
         retries: mirror.retries.into_iter().map(Into::into).collect(),
         auth,
         alarms: alarms.into_iter().map(Alarm::from).collect(),
+        safeguards: newest.safeguards.into(),
         sum: mirror.sum,
         chain: mirror.chain,
     };
@@ -142,7 +162,7 @@ pub(super) fn decode_payload(
 }
 
 const CHECKPOINT_KINDS: MetaKinds =
-    [Kind::CheckpointMeta, Kind::CheckpointMetaAuth, Kind::CheckpointMetaLevel2];
+    [Kind::CheckpointMeta, Kind::CheckpointMetaAuth, Kind::CheckpointMetaLevel2, Kind::CheckpointMetaLevel5];
 
 /// Encodes a checkpoint's meta row.
 pub fn encode(meta: &Meta) -> Vec<u8> {
@@ -197,6 +217,7 @@ mod tests {
             retries: vec![retry],
             auth: AuthRecord::default(),
             alarms: vec![],
+            safeguards: Default::default(),
             sum: 1 << 100,
             chain: 2,
         };

@@ -27,6 +27,7 @@ pub(crate) mod repair;
 pub(crate) mod resume;
 mod retry;
 pub mod row;
+mod safeguards;
 pub mod snapshot;
 pub(crate) mod table;
 pub(crate) mod takeover;

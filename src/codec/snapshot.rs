@@ -15,7 +15,8 @@ use crate::state::View;
 use crate::types::{Digest, KeyValue, LeaseRecord};
 
 const SUBJECT: &str = "snapshot stream";
-const META_KINDS: MetaKinds = [Kind::SnapshotMeta, Kind::SnapshotMetaAuth, Kind::SnapshotMetaLevel2];
+const META_KINDS: MetaKinds =
+    [Kind::SnapshotMeta, Kind::SnapshotMetaAuth, Kind::SnapshotMetaLevel2, Kind::SnapshotMetaLevel5];
 /// Minimum length of a full chunk of rows.
 const CHUNK_BYTES: usize = 256 * 1024;
 /// Usual length of a row besides its key and value.
@@ -283,6 +284,7 @@ mod tests {
             compact_revision: -1,
             level: 1,
             downgrade: None,
+            safeguards: Default::default(),
             lease_clock: 0,
             lease_term: 0,
             members: vec![],

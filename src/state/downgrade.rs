@@ -1,8 +1,8 @@
 //! Downgrades: the cluster goes back to a level that members of the older version support (etcd:MA13).
 
 use super::{State, digest};
-use crate::types::limits::{COMMON_LEVEL, DELEGATION_LEVEL, V2_LEVEL};
-use crate::types::{Downgrade, DowngradeStep, Error, Response};
+use crate::types::limits::{COMMON_LEVEL, DELEGATION_LEVEL, SAFEGUARDS_LEVEL, V2_LEVEL};
+use crate::types::{Downgrade, DowngradeStep, Error, Response, Safeguards};
 
 impl State {
     /// The downgrade in progress.
@@ -32,6 +32,9 @@ impl State {
             }
             (DowngradeStep::Enable(target), None) => Some(Downgrade { target, newer_level: self.level }),
             (DowngradeStep::LowerLevel, downgrade) => {
+                if self.usable_level() < SAFEGUARDS_LEVEL {
+                    self.change_safeguards(|safeguards| *safeguards = Safeguards::default());
+                }
                 let newer = self.level;
                 self.level = self.usable_level();
                 if newer >= DELEGATION_LEVEL && self.level < DELEGATION_LEVEL {

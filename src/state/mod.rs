@@ -26,6 +26,7 @@ mod preview;
 mod range_walk;
 mod resolve;
 mod restore;
+mod safeguards;
 mod txn;
 mod v2_commands;
 mod view;
@@ -57,7 +58,7 @@ use crate::lease::Leases;
 use crate::mvcc::{DeferredRange, Store};
 use crate::types::{
     Alarm, AuthRecord, Digest, Downgrade, Error, Event, Hold, KeyValue, LeaseId, Member, Response,
-    RetryRecord, limits,
+    RetryRecord, Safeguards, limits,
 };
 use crate::v2;
 
@@ -78,6 +79,8 @@ pub struct State {
     level: u32,
     /// The downgrade in progress.
     downgrade: Option<Downgrade>,
+    /// Invariant: it is empty below `limits::SAFEGUARDS_LEVEL`.
+    safeguards: Arc<Safeguards>,
     /// Invariant: the sum covers all fields above. Each change of a field updates it.
     accumulators: Accumulators,
     /// See [`State::take_touched_leases`].
@@ -127,7 +130,9 @@ pub struct StateMeta {
     pub auth: AuthRecord,
     /// The active alarms, by kind and member.
     pub alarms: Vec<Alarm>,
-    /// The digest's sum over live records, leases, members, clients, users, roles, alarms and the downgrade.
+    /// The state that came with level 5.
+    pub safeguards: Safeguards,
+    /// The digest's sum over live records, leases and the parts above.
     pub sum: Digest,
     /// The digest's chain over all events and compactions.
     pub chain: Digest,
@@ -151,6 +156,7 @@ impl State {
             alarms: Alarms::default(),
             level: limits::MIN_LEVEL,
             downgrade: None,
+            safeguards: Arc::default(),
             accumulators: Accumulators::default(),
             touched_leases: Vec::new(),
             v2: Arc::default(),
@@ -238,6 +244,7 @@ impl State {
             retries: self.clients.iter().cloned().collect(),
             auth: self.auth.record(),
             alarms: self.alarms.iter().copied().collect(),
+            safeguards: self.safeguards().clone(),
             sum: self.accumulators.sum,
             chain: self.accumulators.chain,
         }

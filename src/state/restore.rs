@@ -112,6 +112,7 @@ impl State {
         if !(limits::MIN_LEVEL..=limits::MAX_LEVEL).contains(&meta.level) {
             return Err(RestoreError::Level(meta.level));
         }
+        state.safeguards = meta.safeguards.into();
         state.leases =
             Leases::restore(meta.lease_clock, meta.lease_term, leases).map_err(RestoreError::Entry)?;
         state.members = Members::restore(meta.members, meta.removed_members)

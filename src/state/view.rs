@@ -10,7 +10,7 @@ use crate::mvcc::{HashKv, Write};
 use crate::types::limits::RECORD_OVERHEAD_BYTES;
 use crate::types::{
     Digest, Downgrade, Error, Event, Hold, KeyValue, LeaseRecord, Member, RangeRequest, RangeResponse, Reads,
-    RequestOp, Revision, TxnRequest, TxnResponse, Unread,
+    RequestOp, Revision, Safeguards, TxnRequest, TxnResponse, Unread,
 };
 
 /// An immutable copy of the state. A clone copies one pointer. Dropping the last clone frees all data
@@ -51,6 +51,11 @@ impl View {
     /// The downgrade in progress.
     pub fn downgrade(&self) -> Option<Downgrade> {
         self.0.downgrade()
+    }
+
+    /// The state that came with level 5.
+    pub fn safeguards(&self) -> &Safeguards {
+        self.0.safeguards()
     }
 
     /// Whether the member is a learner.

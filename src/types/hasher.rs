@@ -30,6 +30,7 @@ pub(crate) enum Subject {
     V2User = 16,
     V2Role = 17,
     V2Store = 18,
+    Safeguards = 19,
 }
 
 /// Hashes a sequence of numbers and byte strings.

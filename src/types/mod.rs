@@ -25,6 +25,7 @@ mod member;
 mod records;
 mod request;
 mod response;
+mod safeguards;
 mod url;
 
 pub use auth::{
@@ -54,6 +55,7 @@ pub use response::{
     DeleteRangeResponse, LeaseGrantResponse, LeaseTickResponse, LeaseTimeToLiveResponse, PutResponse,
     RangeResponse, Response, ResponseOp, TxnResponse,
 };
+pub use safeguards::Safeguards;
 pub(crate) use url::Url;
 #[cfg(not(threads))]
 pub(crate) use url::{Security, stored_url};

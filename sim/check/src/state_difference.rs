@@ -38,6 +38,7 @@ fn rest(found: &StateMeta, expected: &StateMeta) -> Option<String> {
         retries,
         auth,
         alarms,
+        safeguards,
         sum: _,
         chain: _,
     } = found;
@@ -63,6 +64,7 @@ fn rest(found: &StateMeta, expected: &StateMeta) -> Option<String> {
         .or_else(|| value("the revision", revision, &expected.revision))
         .or_else(|| value("the state machine version", level, &expected.level))
         .or_else(|| value("the downgrade", downgrade, &expected.downgrade))
+        .or_else(|| value("the safeguards", safeguards, &expected.safeguards))
         .or_else(|| value("the lease clock", lease_clock, &expected.lease_clock))
         .or_else(|| value("the term of the lease clock", lease_term, &expected.lease_term))
 }

@@ -88,6 +88,7 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<Meta, CodecError> {
         compact_revision: old.compact_revision,
         level: old.level,
         downgrade: None,
+        safeguards: Default::default(),
         lease_clock: old.lease_clock,
         lease_term: old.lease_term,
         sum: convert_sum(old.sum, &members, &retries),

@@ -4,7 +4,7 @@
 
 use crate::types::{
     Alarm, AlarmCause, Digest, Downgrade, Hasher, KeyValue, LeaseRecord, Member, Outcome, RetryRecord, Role,
-    Subject, User,
+    Safeguards, Subject, User,
 };
 
 pub(in crate::state) fn record(record: &KeyValue) -> Digest {
@@ -116,6 +116,12 @@ pub(super) fn downgrade(downgrade: Downgrade) -> Digest {
     hasher.word(downgrade.target.major);
     hasher.word(downgrade.target.minor);
     hasher.word(u64::from(downgrade.newer_level));
+    hasher.finish()
+}
+
+pub(super) fn safeguards(safeguards: &Safeguards) -> Digest {
+    let Safeguards {} = safeguards;
+    let hasher = Hasher::new(Subject::Safeguards);
     hasher.finish()
 }
 

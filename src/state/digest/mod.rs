@@ -2,8 +2,8 @@
 //! whatever the progress of their physical compaction.
 //!
 //! It combines four parts:
-//! - a sum (mod 2^128) of hashes of live records, leases, members, clients, users, roles, alarms and the downgrade in
-//!   progress. Each change updates it in constant time;
+//! - a sum (mod 2^128) of hashes of live records, leases, members, clients, users, roles, alarms, safeguards and the
+//!   downgrade in progress. Each change updates it in constant time;
 //! - a chain: a running hash over all events and compactions since the cluster was created;
 //! - a hash of the scalars: revision, compact revision, level, lease clock and its term;
 //! - the digest of the v2 store.
@@ -16,7 +16,7 @@ pub(super) use hash::{alarm, lease, record, retry, role, user};
 use super::State;
 use crate::auth::Auth;
 use crate::members::Members;
-use crate::types::{Digest, Downgrade, Hasher, Subject};
+use crate::types::{Digest, Downgrade, Hasher, Safeguards, Subject};
 
 /// The parts of the digest that are updated with each change.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -113,7 +113,8 @@ impl State {
         let alarms = self.alarms.iter().map(alarm);
         let hashes = leases.chain(clients).chain(users).chain(roles).chain(alarms);
         let others = auth_scalars(&self.auth).wrapping_add(members(&self.members));
-        let others = others.wrapping_add(downgrade(self.downgrade));
+        let others =
+            others.wrapping_add(downgrade(self.downgrade)).wrapping_add(safeguards(&self.safeguards));
         hashes.fold(others, Digest::wrapping_add)
     }
 }
@@ -135,6 +136,11 @@ pub(super) fn auth_scalars(auth: &Auth) -> Digest {
 /// The hash of the downgrade in progress; 0 without one.
 pub(super) fn downgrade(downgrade: Option<Downgrade>) -> Digest {
     downgrade.map_or(0, hash::downgrade)
+}
+
+/// The hash of the state that came with level 5; 0 while it is empty.
+pub(super) fn safeguards(safeguards: &Safeguards) -> Digest {
+    if *safeguards == Safeguards::default() { 0 } else { hash::safeguards(safeguards) }
 }
 
 #[cfg(test)]
