@@ -17,7 +17,31 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }}: the continuous backup lacks the writes of the last {{ $value }} s."
-          description: The log of the leader says why the backup cannot be reached.
+          description: The log of the leader says why. Raise the threshold if --backup-interval is longer.
+      - alert: EtchedBackupStopped
+        expr: etched_backup_lag_seconds > 600
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }}: the continuous backup has not advanced for {{ $value }} s."
+          description: The destination is unreachable, or no member has its URL and key. The log of the leader says which.
+      - alert: EtchedBackupFailing
+        expr: increase(etched_backup_failures_total[10m]) > 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }}: requests to the continuous backup keep failing."
+          description: Its log says which. Uploads may still succeed while verification or retention does not.
+      - alert: EtchedSettingsDiffer
+        expr: etched_cluster_settings_differing > 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }}: {{ $value }} of its flags differ from the cluster's settings."
+          description: Its log names them. Either correct this member, or give the other members the same flags.
       - alert: EtchedBackupUnverified
         expr: etched_backup_verified_age_seconds > 3600
         for: 1m

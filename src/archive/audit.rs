@@ -2,6 +2,7 @@
 
 use super::base::{HEAD, read_base};
 use super::chain::find_log;
+use super::cluster_id::histories_of;
 use super::names::{History, Section};
 use super::objects::Archive;
 use super::pace::{Failure, Unpaced};
@@ -23,8 +24,10 @@ pub(crate) struct Audit {
 /// Restores each base, applies its log, and compares the result with the next base. Errors: the backup cannot be
 /// reached, or there is none.
 pub(crate) async fn audit(archive: &Archive, cluster_id: Option<u64>) -> Result<Vec<Audit>, String> {
-    let mut histories = archive.histories().await.map_err(Failure::from)?;
-    histories.retain(|history| cluster_id.is_none_or(|id| id == history.cluster_id));
+    let histories = match cluster_id {
+        Some(cluster_id) => histories_of(archive, cluster_id).await?,
+        None => archive.histories().await.map_err(Failure::from)?,
+    };
     let mut audits = Vec::new();
     for (at, history) in histories.iter().copied().enumerate() {
         let is_newest = histories.get(at + 1).is_none_or(|next| next.cluster_id != history.cluster_id);

@@ -14,10 +14,18 @@ pub struct Directory<D: Disk> {
     disk: D,
     /// The member's name in hexadecimal digits.
     member: String,
+    /// Locked while an object is written.
+    writing: tokio::sync::Mutex<Writer>,
+}
+
+#[derive(Default)]
+struct Writer {
     /// Tells apart the processes of members with the same name and cluster id.
     process: u64,
-    /// Locked while an object is written. Holds the last folder that was created.
-    writing: tokio::sync::Mutex<String>,
+    /// The last folder that was created.
+    created: String,
+    /// Whether the last write was dropped before its end, so that the disk may still be working on its file.
+    is_interrupted: bool,
 }
 
 impl<D: Disk> fmt::Debug for Directory<D> {
@@ -32,20 +40,20 @@ impl<D: Disk> Directory<D> {
         let name: String = name.bytes().map(|byte| format!("{byte:02x}")).collect();
         // Names of files have at most 255 bytes.
         let member = name[..name.len().min(200)].to_owned();
-        Directory { disk, member, process: 0, writing: tokio::sync::Mutex::default() }
+        Directory { disk, member, writing: tokio::sync::Mutex::default() }
     }
 
     /// `process` is random.
     pub(crate) fn for_process(self, process: u64) -> Self {
-        Directory { process, ..self }
+        Directory { writing: Writer { process, ..Writer::default() }.into(), ..self }
     }
 
     /// The file that becomes the object `name`. No other writer uses it, so nobody can rename a file of another one. With
     /// `tidies`, removes the files that crashes of this member have left; at worst an upload of a namesake is repeated.
-    async fn unfinished(&self, name: &str, tidies: bool) -> String {
+    async fn unfinished(&self, name: &str, process: u64, tidies: bool) -> String {
         let cluster = name.bytes().take(16).take_while(u8::is_ascii_hexdigit).map(char::from);
         let common = format!("unfinished-{}-{}-", self.member, String::from_iter(cluster));
-        let own = format!("{common}{:016x}", self.process);
+        let own = format!("{common}{process:016x}");
         let names = if tidies { self.disk.list("").await.unwrap_or_default() } else { Vec::new() };
         for name in names {
             if name.starts_with(&common) && name != own {
@@ -57,16 +65,25 @@ impl<D: Disk> Directory<D> {
     }
 
     async fn put_now(&self, name: &str, content: Vec<u8>) -> io::Result<()> {
-        let folder = name.rsplit_once('/').map_or("", |(folder, _)| folder);
-        let mut created = self.writing.lock().await;
-        let unfinished = self.unfinished(name, *created != folder).await;
+        let mut writer = self.writing.lock().await;
+        if std::mem::replace(&mut writer.is_interrupted, true) {
+            (writer.process, writer.created) = (writer.process.wrapping_add(1), String::new());
+        }
+        let written = self.write(&mut writer, name, content).await;
+        writer.is_interrupted = false;
+        written
+    }
+
+    async fn write(&self, writer: &mut Writer, name: &str, content: Vec<u8>) -> io::Result<()> {
+        let (folder, created) = (name.rsplit_once('/').map_or("", |(folder, _)| folder), &mut writer.created);
+        let unfinished = self.unfinished(name, writer.process, *created != folder).await;
         if !folder.is_empty() && *created != folder {
             self.disk.create_dir(folder).await?;
             let parents = folder.match_indices('/').map(|(end, _)| &folder[..end]);
             for parent in parents.chain([""]) {
                 self.disk.sync_dir(parent).await?;
             }
-            folder.clone_into(&mut created);
+            folder.clone_into(created);
         }
         let file = self.disk.open(&unfinished, OpenMode::Create).await?;
         file.set_len(0).await?;

@@ -11,8 +11,10 @@ use std::io;
 
 use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use aws_lc_rs::hkdf::{HKDF_SHA256, Prk, Salt};
+use aws_lc_rs::hmac;
 
 use crate::codec::frame::{self, Kind};
+use crate::types::KeyId;
 
 /// Random bytes in each object.
 pub const SALT_BYTES: usize = 32;
@@ -46,6 +48,12 @@ impl BackupKey {
             *byte = digit(0)? << 4 | digit(1)?;
         }
         Some(BackupKey(key))
+    }
+
+    /// What members and messages know the key by: the first bytes of an HMAC with it.
+    pub fn id(&self) -> KeyId {
+        let tag = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, &self.0), b"etched backup key id");
+        KeyId(u64::from_be_bytes(*tag.as_ref().first_chunk().expect("a tag has 32 bytes")))
     }
 
     fn object_key(&self, salt: &[u8]) -> io::Result<LessSafeKey> {
@@ -91,6 +99,11 @@ impl BackupKey {
 /// Whether an object is encrypted.
 pub fn is_encrypted(object: &[u8]) -> bool {
     frame::head(object).is_ok_and(|head| head.kind == Kind::ArchivedSecret)
+}
+
+/// Whether an object is encrypted and has a valid checksum, so that the right key would open it.
+pub fn is_sealed(object: &[u8]) -> bool {
+    frame::expect("encrypted object", Kind::ArchivedSecret, object).is_ok()
 }
 
 #[cfg(test)]

@@ -13,6 +13,7 @@
 mod audit;
 mod base;
 mod chain;
+mod cluster_id;
 mod directory;
 mod key;
 mod lineage;
@@ -22,6 +23,7 @@ mod objects;
 mod pace;
 mod replay;
 mod restore;
+mod status;
 #[cfg(test)]
 mod tests;
 mod timeline;
@@ -34,29 +36,37 @@ pub use key::BackupKey;
 pub(crate) use lineage::{Lineage, have_other_directories};
 pub use names::{History, Object, Section};
 pub use object_store::ObjectStore;
-pub(crate) use objects::MAX_OBJECT_BYTES;
 pub use objects::{Archive, End};
+pub(crate) use objects::{MAX_OBJECT_BYTES, Seal, is_id_of};
 pub(crate) use pace::{Failure, Pace, Step};
 pub use replay::Target;
 pub(crate) use restore::restore_with_doubts;
-pub use restore::{Restored, Span, restore, status};
+pub use restore::{Restored, restore};
+pub(crate) use status::unreadable_sections;
+pub use status::{Span, status};
 pub(crate) use timeline::{SKEW_MS, is_written_after};
 pub(crate) use values::{ArchivedValues, RESIDENT_BYTES};
-pub(crate) use verify::{Loss, Saved, check, verify};
+pub(crate) use verify::{Loss, Saved, check, has_intact_base, verify};
 
 use std::sync::Arc;
 
 /// The settings of a member's continuous backup.
 #[derive(Clone, Debug)]
 pub struct BackupSettings {
+    /// The destination, as members compare it.
+    pub url: String,
     /// Where it is stored.
     pub store: Arc<dyn ObjectStore>,
     /// Encrypts it.
     pub key: Option<BackupKey>,
+    /// See [`Archive::with_other_keys`].
+    pub other_keys: Vec<Option<BackupKey>>,
     /// Time between two uploads of the log.
     pub interval_ms: u64,
     /// Time for which the state can be restored.
     pub retention_ms: u64,
+    /// Whether that was chosen. The default never shortens a cluster's retention.
+    pub has_retention: bool,
     /// When the whole state is saved.
     pub bases: BaseLimits,
 }

@@ -24,6 +24,8 @@ pub(crate) const MAX_OBJECT_BYTES: usize = frame::MAX_PAYLOAD_BYTES + frame::HEA
 pub struct Archive {
     store: Arc<dyn ObjectStore>,
     key: Option<BackupKey>,
+    /// See [`Archive::with_other_keys`].
+    other_keys: Vec<Option<BackupKey>>,
     salts: Mutex<ChaCha8Rng>,
 }
 
@@ -41,6 +43,24 @@ pub struct End {
     pub has_base: bool,
     /// Pieces of the log in the section.
     pub pieces: usize,
+}
+
+/// How an object is encrypted, compared with the keys of an [`Archive`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Seal {
+    /// Like the objects that are written now.
+    Current,
+    /// With one of the other keys.
+    Other,
+    /// With a key that is missing.
+    Locked,
+    /// Not at all, although there is a key.
+    Cleartext,
+}
+
+/// Whether a cluster with the id `own` may be saved under `saved`; see [`Archive::end`].
+pub(crate) fn is_id_of(saved: u64, own: u64) -> bool {
+    saved.wrapping_sub(own) < MAX_BEGINNINGS
 }
 
 /// Whether the parts of a base are complete.
@@ -65,7 +85,16 @@ pub(super) fn is_unusable(error: &io::Error) -> bool {
 impl Archive {
     /// The backup in `store`.
     pub fn new<R: Runtime>(store: Arc<dyn ObjectStore>, key: Option<BackupKey>) -> Self {
-        Archive { store, key, salts: Mutex::new(R::rng("backup salts")) }
+        Archive { store, key, other_keys: Vec::new(), salts: Mutex::new(R::rng("backup salts")) }
+    }
+
+    /// Also reads objects with these keys. `None` stands for cleartext, which anyone could have written.
+    pub fn with_other_keys(self, other_keys: Vec<Option<BackupKey>>) -> Self {
+        Archive { other_keys, ..self }
+    }
+
+    pub(crate) fn is_encrypting(&self) -> bool {
+        self.key.is_some()
     }
 
     /// All histories, by cluster and number.
@@ -133,11 +162,52 @@ impl Archive {
             io::Error::new(io::ErrorKind::InvalidData, message)
         };
         let content = self.store.get(&name).await?;
-        match &self.key {
-            Some(key) => key.decrypt(&name, &content).map_err(|error| unusable(&error.to_string())),
-            None if key::is_encrypted(&content) => Err(unusable("it is encrypted; specify its key")),
-            None => Ok(content),
+        self.open(&name, content).map_err(|error| unusable(&error.to_string()))
+    }
+
+    /// Tries each key.
+    fn open(&self, name: &str, content: Vec<u8>) -> io::Result<Vec<u8>> {
+        let keys = || [&self.key].into_iter().chain(&self.other_keys);
+        if !key::is_encrypted(&content) && keys().any(Option::is_none) {
+            return Ok(content);
         }
+        let mut opened = Err(io::Error::other("it is encrypted; specify its key"));
+        for key in keys().flatten() {
+            opened = opened.or_else(|_| key.decrypt(name, &content));
+        }
+        opened
+    }
+
+    /// How a section was begun, by its first object. `None` if that is missing or damaged.
+    pub(crate) async fn seal_of(&self, history: History, section: Section) -> io::Result<Option<Seal>> {
+        let Some(first) = self.objects(history, section).await?.into_iter().next() else { return Ok(None) };
+        let name = path(history, section, first);
+        let content = match self.store.get(&name).await {
+            Err(error) if is_unusable(&error) => return Ok(None),
+            content => content?,
+        };
+        Ok(match (key::is_sealed(&content), &self.key) {
+            (false, _) if key::is_encrypted(&content) || frame::decode(&content).is_err() => None,
+            (false, None) => Some(Seal::Current),
+            (true, Some(key)) if key.decrypt(&name, &content).is_ok() => Some(Seal::Current),
+            (is_sealed, _) => Some(match self.open(&name, content) {
+                Ok(_) => Seal::Other,
+                Err(_) if is_sealed => Seal::Locked,
+                Err(_) => Seal::Cleartext,
+            }),
+        })
+    }
+
+    /// Whether the newest intact section of a cluster is encrypted with a key that is missing here.
+    pub(crate) async fn is_locked(&self, cluster_id: u64) -> io::Result<bool> {
+        for history in self.histories().await?.into_iter().rev().filter(|it| it.cluster_id == cluster_id) {
+            for section in self.sections(history).await?.into_iter().rev() {
+                if let Some(seal) = self.seal_of(history, section).await? {
+                    return Ok(seal == Seal::Locked);
+                }
+            }
+        }
+        Ok(false)
     }
 
     /// A piece of the log, or the head of a base.
@@ -192,7 +262,7 @@ impl Archive {
     /// The newest history under each of these ids, from the last id to the first.
     pub(crate) async fn beginnings(&self, cluster_id: u64) -> io::Result<Vec<History>> {
         let mut histories = self.histories().await?;
-        histories.retain(|history| history.cluster_id.wrapping_sub(cluster_id) < MAX_BEGINNINGS);
+        histories.retain(|history| is_id_of(history.cluster_id, cluster_id));
         histories.reverse();
         histories.dedup_by_key(|history| history.cluster_id);
         Ok(histories)

@@ -2,14 +2,14 @@
 
 use super::base::{read_base, read_meta};
 use super::chain::find_log;
+use super::cluster_id::histories_of;
 use super::lineage::have_other_directories;
-use super::names::{History, Object, Section};
-use super::objects::{Archive, has_base, is_unusable};
+use super::names::{History, Section};
+use super::objects::Archive;
 use super::pace::{Failure, Unpaced};
 use super::replay::{Goal, Replay, Target};
 use super::timeline::{locate, time};
 use super::values::ArchivedValues;
-use crate::codec::log::piece::Mark;
 use crate::runtime::WallTime;
 use crate::state::View;
 
@@ -29,18 +29,7 @@ pub struct Restored {
     pub lacks_newest: bool,
 }
 
-/// The part of a backup that can be restored without a gap.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Span {
-    /// Id of the cluster.
-    pub cluster_id: u64,
-    /// Time and revision of the first base.
-    pub begin: (WallTime, i64),
-    /// Time and revision of the last mark.
-    pub end: (WallTime, i64),
-}
-
-fn failed(error: std::io::Error) -> String {
+pub(super) fn failed(error: std::io::Error) -> String {
     Failure::from(error).into()
 }
 
@@ -224,7 +213,7 @@ async fn choose_cluster(archive: &Archive, cluster_id: Option<u64>) -> Result<Ve
     let mut clusters: Vec<u64> = histories.iter().map(|history| history.cluster_id).collect();
     clusters.dedup();
     if let Some(cluster_id) = cluster_id {
-        histories.retain(|history| history.cluster_id == cluster_id);
+        histories = histories_of(archive, cluster_id).await?;
     } else if clusters.len() > 1 {
         let names: Vec<String> = clusters.iter().map(|cluster| format!("{cluster:x}")).collect();
         return Err(format!(
@@ -272,47 +261,4 @@ fn no_base(all: &[(History, Section)], target: Target) -> String {
         }
         _ => "the backup has no complete base snapshot yet".to_owned(),
     }
-}
-
-/// What can be restored, oldest first. Parts with another key are left out.
-pub async fn status(archive: &Archive) -> Result<Vec<Span>, String> {
-    let (mut spans, mut unusable) = (Vec::new(), None);
-    for history in archive.histories().await.map_err(failed)? {
-        let sections = archive.sections(history).await.map_err(failed)?;
-        let (mut begin, mut end) = (None, None);
-        for section in sections {
-            let objects = archive.objects(history, section).await.map_err(failed)?;
-            if begin.is_none() && has_base(&objects) {
-                begin = Some((time(section.time_ms), section.revision));
-            }
-            match last_mark(archive, history, section, &objects).await {
-                Err(error) if is_unusable(&error) => unusable = Some(failed(error)),
-                read => {
-                    end = end.max(read.map_err(failed)?.map(|mark| (mark.index, mark.time_ms, mark.revision)))
-                }
-            }
-        }
-        let cluster_id = history.cluster_id;
-        let end = end.map(|(_, time_ms, revision)| (time(time_ms), revision));
-        spans.extend(begin.zip(end).map(|(begin, end)| Span { cluster_id, begin, end }));
-    }
-    unusable.filter(|_| spans.is_empty()).map_or(Ok(spans), Err)
-}
-
-/// The last mark among the `objects` of a section. An upload in several pieces may have one in its last piece only.
-async fn last_mark(
-    archive: &Archive,
-    history: History,
-    section: Section,
-    objects: &[Object],
-) -> std::io::Result<Option<Mark>> {
-    for object in objects.iter().rev() {
-        if !matches!(object, Object::Base { part: 1.., .. })
-            && let Some(mark) = archive.read_piece(history, section, *object).await?.marks.pop()
-        {
-            return Ok(Some(mark));
-        }
-        mutant!(StatusNeedsLastMark if matches!(object, Object::Log { .. }) => break);
-    }
-    Ok(None)
 }

@@ -113,6 +113,22 @@ pub(crate) async fn verify(
     .await
 }
 
+/// Whether all parts of a base are there and have valid checksums.
+pub(crate) async fn has_intact_base(
+    archive: &Archive,
+    history: History,
+    section: Section,
+) -> io::Result<bool> {
+    let objects = archive.objects(history, section).await?;
+    for part in objects.iter().filter(|object| matches!(object, Object::Base { .. })) {
+        match read(archive, history, section, *part).await {
+            Err(error) if is_unusable(&error) => return Ok(false),
+            read => read?,
+        }
+    }
+    Ok(has_base(&objects))
+}
+
 async fn read(archive: &Archive, history: History, section: Section, object: Object) -> io::Result<()> {
     if !matches!(object, Object::Base { part: 1.., .. }) {
         return archive.read_piece(history, section, object).await.map(drop);

@@ -28,6 +28,7 @@ pub(crate) mod resume;
 mod retry;
 pub mod row;
 mod safeguards;
+pub(crate) mod settings;
 pub mod snapshot;
 pub(crate) mod table;
 pub(crate) mod takeover;

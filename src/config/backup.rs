@@ -2,16 +2,17 @@
 //!
 //! `file:///PATH` is a directory. `s3://BUCKET/FOLDER`, `gs://` and `az://` are buckets (`s3/`).
 
+use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use rand_chacha::rand_core::Rng;
 
-use super::urls::BACKUP_URL;
+use super::urls::{BACKUP_URL, NO_BACKUP};
 use super::values::{FlagValues, Problems};
 use crate::archive::{BackupKey, BackupSettings, BaseLimits, Directory, ObjectStore};
-use crate::node::has_seen_backup;
-use crate::os::{OsHost, OsRuntime, path_of_url};
+use crate::node::{backup_note, has_seen_backup};
+use crate::os::path_of_url;
 use crate::runtime::{Disk, DiskOf, Machine, Runtime};
 pub(crate) use crate::s3::without_secrets;
 use crate::s3::{self, Service};
@@ -21,6 +22,27 @@ use crate::s3::{self, Service};
 pub enum BackupUrl {
     Directory(PathBuf),
     Bucket { service: Service, bucket: String, prefix: String },
+}
+
+/// One spelling for each place.
+impl fmt::Display for BackupUrl {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            BackupUrl::Directory(path) => {
+                write!(f, "file://{}", PathBuf::from_iter(path.components()).display())
+            }
+            BackupUrl::Bucket { service, bucket, prefix } => {
+                write!(f, "{}{bucket}/{prefix}", service.scheme())
+            }
+        }
+    }
+}
+
+fn unusable(path: &Path, error: &std::io::Error) -> String {
+    format!(
+        "cannot use the backup directory {}: {error}; check --backup-url and its permissions",
+        path.display()
+    )
 }
 
 impl BackupUrl {
@@ -50,10 +72,7 @@ impl BackupUrl {
     pub fn open<M: Machine>(&self, machine: &M, name: &str) -> Result<Arc<dyn ObjectStore>, String> {
         match self {
             BackupUrl::Directory(path) => {
-                let disk = machine.directory(path).map_err(|error| {
-                    format!("cannot use the backup directory {}: {error}", path.display())
-                })?;
-                Ok(directory::<M>(disk, name))
+                Ok(directory::<M>(machine.directory(path).map_err(|error| unusable(path, &error))?, name))
             }
             BackupUrl::Bucket { service, bucket, prefix } => {
                 Ok(Arc::new(s3::open(machine, *service, bucket, prefix)?))
@@ -66,8 +85,22 @@ fn directory<M: Machine>(disk: DiskOf<M>, name: &str) -> Arc<dyn ObjectStore> {
     Arc::new(Directory::new(disk, name).for_process(M::Runtime::rng("backup directory").next_u64()))
 }
 
-/// Reads a key file.
-pub fn read_key<R: Runtime>(path: &Path) -> Result<BackupKey, String> {
+/// Reads the files in a value of `--backup-key-file`: the key that encrypts, and those that only decrypt.
+pub fn read_keys<R: Runtime>(
+    list: Option<&str>,
+) -> Result<(Option<BackupKey>, Vec<Option<BackupKey>>), String> {
+    let Some(list) = list else { return Ok((None, Vec::new())) };
+    let mut paths = list.split(',');
+    if list.split(',').any(str::is_empty) || paths.clone().next() == Some(NO_BACKUP) {
+        return Err(format!(
+            "--backup-key-file must be FILE, or NEW_FILE,OLD_FILE to change the key, not {list:?}"
+        ));
+    }
+    let read = |path: &str| (path != NO_BACKUP).then(|| read_key::<R>(path.as_ref())).transpose();
+    Ok((paths.next().map_or(Ok(None), read)?, paths.map(read).collect::<Result<_, _>>()?))
+}
+
+fn read_key<R: Runtime>(path: &Path) -> Result<BackupKey, String> {
     let shown = path.display();
     let text = R::read_file(&path.to_string_lossy())
         .map_err(|error| format!("--backup-key-file {shown}: {error}"))?;
@@ -83,9 +116,10 @@ pub fn read_key<R: Runtime>(path: &Path) -> Result<BackupKey, String> {
 #[derive(Clone, Debug)]
 pub struct BackupOptions {
     url: BackupUrl,
-    key_file: Option<PathBuf>,
+    key_files: Option<String>,
     interval_ms: u64,
     retention_ms: u64,
+    has_retention: bool,
     /// When a new base is saved. No flag changes it.
     pub bases: BaseLimits,
 }
@@ -93,17 +127,40 @@ pub struct BackupOptions {
 impl BackupOptions {
     /// `None` without a backup.
     pub fn from_flags(values: &FlagValues, problems: &mut Problems) -> Option<BackupOptions> {
-        let path = |flag| values.given(flag).filter(|path: &&str| !path.is_empty()).map(PathBuf::from);
         let url = values.text("backup-url");
+        let is_given = |flag: &&str| values.given(flag).is_some_and(|value| !value.is_empty());
         if url.is_empty() {
+            for flag in
+                ["backup-key-file", "backup-interval", "backup-retention"].into_iter().filter(is_given)
+            {
+                problems.add_for(
+                    &["backup-url"],
+                    format!("--{flag} needs --backup-url; add that, or remove the flag"),
+                );
+            }
+        }
+        if ["", NO_BACKUP].contains(&url) {
             return None;
+        }
+        let times = ["backup-interval", "backup-retention"];
+        let [interval_ms, retention_ms] = times.map(|flag| values.milliseconds(flag));
+        if interval_ms == 0 {
+            problems.add_for(&times, "--backup-interval must be longer than 0".to_owned());
+        } else if retention_ms < interval_ms {
+            let [interval, retention] = times.map(|flag| values.text(flag));
+            let line = format!(
+                "--backup-retention ({retention}) must be at least --backup-interval ({interval}); it is how far \
+                 back a restore can go"
+            );
+            problems.add_for(&times, line);
         }
         match BackupUrl::parse(url) {
             Ok(url) => Some(BackupOptions {
                 url,
-                key_file: path("backup-key-file"),
-                interval_ms: values.milliseconds("backup-interval").max(1),
-                retention_ms: values.milliseconds("backup-retention"),
+                key_files: values.given("backup-key-file").map(str::to_owned),
+                interval_ms,
+                retention_ms,
+                has_retention: is_given(&"backup-retention"),
                 bases: BaseLimits::default(),
             }),
             Err(forms) => {
@@ -113,13 +170,19 @@ impl BackupOptions {
         }
     }
 
-    /// Opens the place for the member `name`. Errors: one line with the remedy.
-    #[cfg_attr(mutants, inline)]
-    pub fn open(&self, name: &str) -> Result<BackupSettings, String> {
-        self.settings::<OsRuntime>(self.url.open(&OsHost, name)?)
+    /// Errors: those of [`BackupOptions::open_for`], for the member with the folder `member`. Leaves nothing behind.
+    pub(crate) fn check<M: Machine>(&self, machine: &M, member: &Path) -> Result<(), String> {
+        read_keys::<M::Runtime>(self.key_files.as_deref())?;
+        let BackupUrl::Directory(path) = &self.url else { return self.url.open(machine, "").map(drop) };
+        let Err(error) = machine.check_directory(path) else { return Ok(()) };
+        let note = machine.directory_as_it_is(path).map(|disk| backup_note(&*directory::<M>(disk, "")));
+        let has_seen = note.and_then(|note| M::Runtime::read_file(&member.join(note).to_string_lossy()));
+        has_seen.map(drop).map_err(|_| unusable(path, &error))
     }
 
-    /// Does not create a directory in which the member with the data directory `disk` has seen a backup.
+    /// Opens the place for the member `name`. A directory in which the member with the data directory `disk` has seen a
+    /// backup is taken as it is, because an outage of its share must not stop the member. Errors: one line with the
+    /// remedy.
     pub(crate) async fn open_for<M: Machine>(
         &self,
         machine: &M,
@@ -134,13 +197,20 @@ impl BackupOptions {
         {
             return self.settings::<M::Runtime>(existing);
         }
+        if let BackupUrl::Directory(path) = &self.url {
+            machine.check_directory(path).map_err(|error| unusable(path, &error))?;
+        }
         self.settings::<M::Runtime>(self.url.open(machine, name)?)
     }
 
     fn settings<R: Runtime>(&self, store: Arc<dyn ObjectStore>) -> Result<BackupSettings, String> {
+        let (key, other_keys) = read_keys::<R>(self.key_files.as_deref())?;
         Ok(BackupSettings {
+            url: self.url.to_string(),
             store,
-            key: self.key_file.as_deref().map(read_key::<R>).transpose()?,
+            key,
+            other_keys,
+            has_retention: self.has_retention,
             interval_ms: self.interval_ms,
             retention_ms: self.retention_ms,
             bases: self.bases,
@@ -160,6 +230,9 @@ mod tests {
         };
         assert_eq!(BackupUrl::parse("s3://b"), bucket(""));
         assert_eq!(BackupUrl::parse("s3://b/x/y/"), bucket("x/y"));
+        for (url, spelling) in [("file:///a//b/./", "file:///a/b"), ("s3://b//x/", "s3://b/x")] {
+            assert_eq!(BackupUrl::parse(url).map(|url| url.to_string()).as_deref(), Ok(spelling));
+        }
         for other in ["", "/a", "file://a", "s3://", "s3:///x", "gs://a b", "https://x"] {
             assert_eq!(BackupUrl::parse(other), Err(BACKUP_URL));
         }

@@ -13,10 +13,14 @@ pub const LISTEN_URLS: &str = "comma-separated URLs of the form http://HOST:PORT
 pub const BACKUP_URL: &str =
     "file:///DIRECTORY, s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or az://CONTAINER/PREFIX";
 
+/// As `--backup-url` it ends the backup, and in `--backup-key-file` it stands for cleartext.
+pub const NO_BACKUP: &str = "none";
+
 /// Whether `text` is empty or has the scheme of a backup, however wrong the rest is.
 pub fn is_meant_as_backup(text: &str) -> bool {
     let schemes = Service::ALL.map(|service| service.scheme().trim_end_matches('/'));
-    text.is_empty() || schemes.into_iter().chain(["file:"]).any(|scheme| text.starts_with(scheme))
+    ["", NO_BACKUP].contains(&text)
+        || schemes.into_iter().chain(["file:"]).any(|scheme| text.starts_with(scheme))
 }
 
 /// Whether `value` is a list of URLs.

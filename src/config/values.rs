@@ -98,9 +98,6 @@ impl FlagValues {
                 false => self.warnings.push(format!("{line}; it is ignored, as in etcd")),
             }
         }
-        if !has_backup && !self.text("backup-key-file").is_empty() {
-            self.warnings.push("--backup-key-file has no effect without --backup-url".to_owned());
-        }
         for (name, value) in &self.given {
             match flags::effect(name) {
                 Effect::None(reason) => self.warnings.push(format!("--{name} has no effect: {reason}")),

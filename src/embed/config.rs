@@ -9,7 +9,6 @@ use crate::config::values::{FlagValues, Problems};
 use crate::config::{arguments, config_file, member_list, spans, urls};
 use crate::jwt::Jwt;
 use crate::node::InitialMember;
-use crate::node::PlacementOptions;
 use crate::os::OsHost;
 use crate::runtime::Runtime;
 use crate::server::SpanSettings;
@@ -28,7 +27,7 @@ pub struct Config<H = OsHost> {
     pub(crate) v2: V2Options,
     /// `None` leaves it to the memory limit.
     pub(super) value_cache_bytes: Option<u64>,
-    pub(super) placement: PlacementOptions,
+    pub(super) leader_priority: u32,
 }
 
 impl Config {
@@ -59,10 +58,7 @@ impl<H: Host> Config<H> {
             takeover: takeover::mode(values),
             v2: V2Options::of(values),
             value_cache_bytes: values.text("value-cache-bytes").parse().ok(),
-            placement: PlacementOptions {
-                priority: values.text("leader-priority").parse().unwrap_or(0),
-                is_automatic: values.is_on("auto-leader-transfer"),
-            },
+            leader_priority: values.text("leader-priority").parse().unwrap_or(0),
         })
     }
 
@@ -71,11 +67,13 @@ impl<H: Host> Config<H> {
         let options = &self.options;
         let is_encrypted = urls::has_tls(options.listen_client.iter().chain(&options.listen_metrics));
         let discovery = options.discovery.as_ref().and_then(Discovery::tls);
+        let member = options.data_dir.join(super::directories::MEMBER);
         let checks = [
             self.host.check_directories(options),
             if is_encrypted { self.check_certificates(&options.client_tls) } else { Ok(()) },
             self.check_certificates(&options.node.peer_tls),
             discovery.map_or(Ok(()), |settings| self.check_registry(settings)),
+            options.backup.as_ref().map_or(Ok(()), |backup| backup.check(&self.host, &member)),
             options.node.jwt.clone().map_or(Ok(()), |jwt| Jwt::<H::Runtime>::open(jwt).map(drop)),
         ];
         let problems: Vec<String> = checks.into_iter().filter_map(Result::err).collect();

@@ -165,7 +165,7 @@ async fn take_over<H: Host>(
 
 /// Opens the member once nothing speaks against it. `None` if it has to start again with an emptied directory.
 async fn open<H: Host>(
-    Config { options, host, intended, value_cache_bytes, v2, placement, .. }: &mut Config<H>,
+    Config { options, host, intended, value_cache_bytes, v2, leader_priority, .. }: &mut Config<H>,
     directory: &mut H::Directory,
     imported: Option<Imported<H::Runtime>>,
 ) -> Result<Option<Node<H::Runtime>>, String> {
@@ -206,7 +206,7 @@ async fn open<H: Host>(
         Node::open_with(config, host.net(), disk.clone(), imported, (*value_cache_bytes, v2.is_enabled))
             .await
             .map_err(|error| error.to_string())?;
-    node.place_leadership(*placement);
+    node.set_leader_priority(*leader_priority);
     directory.keep();
     takeover::announce(&node, &disk).await;
     Ok(Some(node))

@@ -1,8 +1,10 @@
-//! The calls of `etched util du` and `etched util top`. None has a timeout of its own.
+//! The calls of `etched util`. None has a timeout of its own.
 
 use etched_proto::etcdserverpb::auth_client::AuthClient;
 use etched_proto::etcdserverpb::maintenance_client::MaintenanceClient;
-use etched_proto::etcdserverpb::{AuthenticateRequest, SnapshotRequest, SnapshotResponse};
+use etched_proto::etcdserverpb::{
+    AuthenticateRequest, SnapshotRequest, SnapshotResponse, StatusRequest, StatusResponse,
+};
 use etched_proto::etchedpb::insight_client::InsightClient;
 use etched_proto::etchedpb::{ActivityRequest, ActivityResponse, UsageRequest, UsageResponse};
 use etched_proto::health::HealthCheckRequest;
@@ -61,6 +63,11 @@ impl OperatorClient {
             Err(CallError::Known(Error::AuthNotEnabled)) => Ok(None),
             Err(error) => Err(error),
         }
+    }
+
+    pub async fn status(self) -> Result<StatusResponse, CallError> {
+        let request = self.request(StatusRequest {});
+        Ok(MaintenanceClient::new(self.channel).status(request).await?.into_inner())
     }
 
     pub async fn usage(self, request: UsageRequest) -> Result<UsageResponse, CallError> {

@@ -9,20 +9,9 @@ use std::time::Duration;
 
 use super::Node;
 use super::api::RequestContext;
+use super::settings::Agreed;
 use crate::runtime::{Either, Instant, Runtime, SideJob, select};
-use crate::types::{Command, CompactionRequest, Error};
-
-/// The value of `--auto-compaction-mode` and `--auto-compaction-retention`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum AutoCompaction {
-    /// No automatic compaction.
-    #[default]
-    Off,
-    /// Keep the revisions of this many milliseconds.
-    Periodic(u64),
-    /// Keep this number of revisions.
-    Revision(i64),
-}
+use crate::types::{AutoCompaction, Command, CompactionRequest, Error};
 
 /// Maximum time between two compactions in periodic mode. With a shorter retention, the retention is the
 /// interval.
@@ -37,8 +26,23 @@ const REVISION_PAUSE: Duration = Duration::from_secs(1);
 
 /// Runs until the node stops.
 pub(super) async fn run<R: Runtime>(node: Node<R>) {
-    let mut schedule = match node.config().auto_compaction {
-        AutoCompaction::Off | AutoCompaction::Periodic(0) | AutoCompaction::Revision(..=0) => return,
+    let (settings, own) = (&node.inner.settings, node.config().auto_compaction);
+    let mode = |agreed: &Agreed| agreed.settings.as_ref().map_or(own, |settings| settings.auto_compaction);
+    loop {
+        let current = mode(&settings.agreed());
+        let work = select(settings.changed(&current, mode), compact(&node, current));
+        if let Either::First(()) = select(node.stopping(), work).await {
+            return;
+        }
+    }
+}
+
+/// Never returns.
+async fn compact<R: Runtime>(node: &Node<R>, mode: AutoCompaction) {
+    let mut schedule = match mode {
+        AutoCompaction::Off | AutoCompaction::Periodic(0) | AutoCompaction::Revision(..=0) => {
+            return std::future::pending().await;
+        }
         AutoCompaction::Periodic(retention_ms) => {
             Schedule::Periodic(Periodic::new(Duration::from_millis(retention_ms), R::now()))
         }
@@ -49,10 +53,10 @@ pub(super) async fn run<R: Runtime>(node: Node<R>) {
     };
     loop {
         schedule.sample(node.view().revision());
-        if let Either::First(()) = select(node.stopping(), R::sleep(schedule.pause())).await {
-            return;
-        }
-        if !node.leads() {
+        R::sleep(schedule.pause()).await;
+        if !node.leads()
+            || node.inner.settings.agreed().term != Some(node.inner.consensus.leadership().term())
+        {
             continue;
         }
         let (newest, is_low) = (node.view().revision(), node.inner.space.is_low());

@@ -104,6 +104,10 @@ pub struct NodeConfig {
     pub certificates: Vec<FileFlag>,
     /// The continuous backup.
     pub backup: Option<BackupSettings>,
+    /// Whether the member asks for the cluster's backup to end (`--backup-url=none`).
+    pub ends_backup: bool,
+    /// Whether a slow leader hands over by itself.
+    pub auto_leader_transfer: bool,
 }
 
 impl NodeConfig {
@@ -152,6 +156,8 @@ impl NodeConfig {
             extensive_metrics: false,
             certificates: Vec::new(),
             backup: None,
+            ends_backup: false,
+            auto_leader_transfer: true,
         }
     }
 }

@@ -35,6 +35,7 @@ mod published;
 mod read;
 mod rebuild;
 pub(crate) mod requests;
+mod settings;
 pub mod sharing;
 mod shutdown;
 mod space;
@@ -48,10 +49,9 @@ mod watch;
 pub(crate) use advice::shell_word;
 pub use auth::Password;
 pub(crate) use auth::hash_password;
-pub use auto_compaction::AutoCompaction;
 pub(crate) use backup::{BackgroundHash, Losses, Salvaged, salvage};
 pub use backup::{Restored, SnapshotStream, StreamStep, Survivor, restore};
-pub(crate) use backup::{has_seen_backup, restore_from, takeover};
+pub(crate) use backup::{backup_note, has_seen_backup, restore_from, takeover};
 pub use concurrency::{ElectionObserver, LeaderKey, QueueKey};
 pub use config::{InitialMember, NodeConfig};
 pub(crate) use format_2::downgrade;
@@ -84,11 +84,11 @@ use space::Space;
 
 pub(crate) use crate::raft::Caching;
 use crate::raft::Consensus;
-pub(crate) use crate::raft::PlacementOptions;
 use crate::runtime::channel::watch as follow;
 use crate::runtime::sync::atomic::{AtomicU64, Ordering};
 use crate::runtime::{Runtime, SlowLog};
 use crate::tls::SecureNet;
+pub use crate::types::AutoCompaction;
 use crate::types::UserId;
 
 /// A running member. Clones refer to the same member.
@@ -118,6 +118,7 @@ struct Inner<R: Runtime> {
     metrics: Arc<Metrics>,
     consensus: Consensus<R>,
     backlog: Arc<backup::Backlog>,
+    settings: settings::Settings,
     logins: Arc<Logins<R>>,
     lessor: Arc<lease::Lessor>,
     space: Arc<Space>,

@@ -18,7 +18,7 @@ use super::sharing::budgets::{Budgets, Sizes};
 use super::sharing::slots::WorkSlots;
 use super::space::{self, Space};
 use super::storage::{Imported, Storage};
-use super::{Inner, Node, NodeConfig, auto_compaction, backup, peer_requests, v2};
+use super::{Inner, Node, NodeConfig, auto_compaction, backup, peer_requests, settings, v2};
 use crate::codec::identity::Identity;
 use crate::codec::peer::DataDirectory;
 use crate::jwt::Jwt;
@@ -75,6 +75,7 @@ impl<R: Runtime> Node<R> {
                 metrics: sink.metrics.clone(),
                 consensus,
                 backlog: sink.backlog.clone().unwrap_or_default(),
+                settings: Default::default(),
                 logins: sink.logins.clone(),
                 lessor: sink.lessor.clone(),
                 space: sink.space.clone(),
@@ -161,6 +162,7 @@ fn start_tasks<R: Runtime>(node: &Node<R>) {
     node.inner.budgets.start::<R>(Duration::from_millis(node.config().transfer_timeout_ms));
     members::background::start(node);
     node.inner.logins.follow_keys();
+    node.start_side_job(SideJob::Maintenance, settings::run);
     node.start_side_job(SideJob::Compaction, auto_compaction::run);
     if node.inner.config.backup.is_some() {
         node.start_side_job(SideJob::Backup, backup::run);

@@ -11,7 +11,7 @@ use super::sharing::budget::Urgency;
 use super::{Inner, Node};
 use crate::backup::json_of;
 use crate::codec::peer::{Refusal, Reply, Request};
-use crate::codec::{lease_reading, memory};
+use crate::codec::{lease_reading, memory, settings};
 use crate::raft::{NodeRequestHandler, PeerLimits};
 use crate::runtime::{Runtime, timeout};
 use crate::types::limits::MAX_TICK_RENEWALS;
@@ -73,6 +73,9 @@ impl<R: Runtime> NodeRequestHandler for PeerRequests<R> {
                 return Some(lease_reading::encode_answer(
                     &node?.lease_leader().read_own_clock(&ids).await.ok()?,
                 ));
+            }
+            if let Some(question) = settings::decode_question(&question) {
+                return Some(node?.answer_settings(question).await);
             }
             match memory::decode_question(&question) {
                 Some(index) => node?.space_guard().report_memory(index).await,

@@ -1,11 +1,12 @@
 //! Graceful stop (docs/operate/configure.md). When it begins, the API layer tells its clients to go away. Then the node
 //! transfers leadership, drains proposals and the queues of locks and elections, ends watches, serves the requests that
-//! were on their way, and stops Raft, which syncs the log. The data directory is unlocked when the node is dropped.
+//! were on their way, completes the backup, and stops Raft, which syncs the log. The data directory is unlocked when the
+//! node is dropped.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::Node;
+use super::{Node, backup};
 use crate::runtime::{Instant, Runtime, timeout};
 
 /// Maximum time for draining proposals and queues.
@@ -67,11 +68,14 @@ impl<R: Runtime> Node<R> {
     /// Stops the member. Later requests fail with Stopped. A second call returns at once.
     pub async fn stop(&self) {
         if self.inner.stopping.send_if_modified(|stopping| !std::mem::replace(stopping, true)) {
+            let has_led = self.inner.consensus.leadership().is_leader();
+            backup::finish_first_base(self).await;
             let _ = timeout::<R, _>(TRANSFER_TIMEOUT, self.hand_over()).await;
             if !mutant!(StopSkipsDrain) {
                 self.drain().await;
             }
             self.inner.published.stop();
+            Box::pin(backup::finish(self, has_led)).await;
             self.inner.consensus.stop().await;
         }
     }

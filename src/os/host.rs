@@ -3,6 +3,8 @@
 use std::io::{self, Write};
 use std::path::Path;
 
+use rand_chacha::rand_core::Rng;
+
 use super::{DnsResolver, OsDisk, OsNet, OsRuntime, group, platform, raise_open_file_limit};
 use crate::runtime::{Machine, SideJob};
 
@@ -35,6 +37,14 @@ impl Machine for OsHost {
 
     fn directory_as_it_is(&self, path: &Path) -> io::Result<OsDisk> {
         OsDisk::at(path.to_owned(), true)
+    }
+
+    /// Only an attempt tells, because permissions say nothing about quotas, mount options or a file server's rules.
+    fn check_directory(&self, path: &Path) -> io::Result<()> {
+        let existing = path.ancestors().find(|path| path.symlink_metadata().is_ok()).unwrap_or(path);
+        let unique = <OsRuntime as crate::runtime::Runtime>::rng("directory check").next_u64();
+        let probe = existing.join(format!("probe-{unique:016x}"));
+        std::fs::create_dir(&probe).and_then(|()| std::fs::remove_dir(&probe))
     }
 
     fn write_file(&self, path: &str, content: &[u8], mode: u32) -> io::Result<()> {

@@ -61,7 +61,6 @@ pub(crate) use open::OpenStorage;
 pub use open::{ConsensusConfig, ConsensusError, ConsensusStorage};
 pub(crate) use peer::{LinkStatistics, PeerLimits};
 pub use peer_service::NodeRequestHandler;
-pub(crate) use placement::PlacementOptions;
 pub(crate) use rebuild::rebuild;
 pub use status::ConsensusStatus;
 pub(crate) use values::{Caching, LoadError, Values};
@@ -108,7 +107,7 @@ struct RaftMember<R: Runtime> {
     snapshot_given_up: Mutex<Option<Instant>>,
     /// Locked while a change of the membership is appended.
     member_change: tokio::sync::Mutex<()>,
-    change_rules: ChangeRules,
+    change_rules: std::sync::Mutex<ChangeRules>,
     /// Replacements of members that have lost their data, while this member leads.
     replacements: Mutex<membership::Replacements>,
     /// Serves requests that are no part of the consensus. Set by the node.

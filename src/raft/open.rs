@@ -209,7 +209,7 @@ impl<R: Runtime> Consensus<R> {
             installation: tokio::sync::Mutex::new(()),
             snapshot_given_up: Mutex::default(),
             member_change: tokio::sync::Mutex::new(()),
-            change_rules: config.change_rules,
+            change_rules: config.change_rules.into(),
             replacements: Mutex::default(),
             node_handler: OnceLock::new(),
             peer_limits: Default::default(),

@@ -44,6 +44,11 @@ pub trait Machine: Clone + Send + Sync + 'static {
         self.directory(path)
     }
 
+    /// Errors: [`Machine::directory`] would fail, or nothing could be written there. Leaves nothing behind.
+    fn check_directory(&self, path: &Path) -> io::Result<()> {
+        self.directory_as_it_is(path).map(drop)
+    }
+
     /// Writes a file for [`Runtime::read_file`], with the Unix permissions `mode`. Creates its folder. Blocks.
     fn write_file(&self, _path: &str, _content: &[u8], _mode: u32) -> io::Result<()> {
         Err(io::ErrorKind::Unsupported.into())

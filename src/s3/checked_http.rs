@@ -6,7 +6,6 @@ use std::io;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use http::{Method, StatusCode};
-use http_body_util::BodyExt;
 use object_store::ClientOptions;
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
@@ -42,21 +41,24 @@ fn refused(reason: String) -> HttpError {
     HttpError::new(HttpErrorKind::Decode, io::Error::other(reason))
 }
 
+fn is_listing(request: &HttpRequest) -> bool {
+    request.extensions().get::<WantsPage>().is_some()
+}
+
+fn is_object(request: &HttpRequest) -> bool {
+    request.method() == Method::GET && !is_listing(request)
+}
+
+/// The longest answer that a connection may read for `request`.
+pub(super) fn answer_limit(request: &HttpRequest) -> usize {
+    if is_object(request) { MAX_OBJECT_BYTES } else { MAX_PAGE_BYTES }
+}
+
 impl Checked<HttpClient> {
     async fn send(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
-        let is_listing = request.extensions().get::<WantsPage>().is_some();
-        let is_object = request.method() == Method::GET && !is_listing;
-        let (mut head, mut body) = self.0.execute(request).await?.into_parts();
-        let limit = if is_object { MAX_OBJECT_BYTES } else { MAX_PAGE_BYTES };
-        let mut content = Vec::new();
-        while let Some(frame) = body.frame().await {
-            let frame = frame.map_err(|error| HttpError::new(HttpErrorKind::Interrupted, error))?;
-            let data = frame.into_data().unwrap_or_default();
-            if content.len() + data.len() > limit {
-                return Err(refused(format!("the answer is longer than {limit} bytes")));
-            }
-            content.extend_from_slice(&data);
-        }
+        let (is_listing, is_object) = (is_listing(&request), is_object(&request));
+        let (mut head, body) = self.0.execute(request).await?.into_parts();
+        let content = body.bytes().await?;
         if is_object || !head.status.is_success() {
             return Ok(HttpResponse::from_parts(head, content.into()));
         }
@@ -64,7 +66,7 @@ impl Checked<HttpClient> {
             if head.status != StatusCode::OK {
                 return Err(refused(format!("a listing has the status {}", head.status)));
             }
-            head.extensions.insert(RawPage(content.into()));
+            head.extensions.insert(RawPage(content));
             return Ok(HttpResponse::from_parts(head, EMPTY_PAGE.to_owned().into()));
         }
         match Element::parse(&content).filter(|root| root.name == "Error") {

@@ -2,12 +2,14 @@
 //!
 //! - `services`: the client of each service. `variables` checks its settings.
 //! - `checked_http`, `listing`: which answers count as a success.
+//! - `progress`: when a request times out.
 //! - `system_http`: requests in production, with proxies and retries, on a thread of their own.
 //! - `runtime_http`: requests on the network of any runtime, such as the simulator's.
 
 mod checked_http;
 mod listing;
 mod literal_prefix;
+mod progress;
 mod runtime_http;
 mod services;
 mod system_http;

@@ -3,28 +3,27 @@
 use std::fmt;
 use std::io;
 use std::sync::Mutex;
-use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use http::Uri;
 use http::header::HOST;
-use http_body_util::{BodyExt, Limited};
 use hyper::client::conn::http1::{SendRequest, handshake};
 use object_store::ClientOptions;
 use object_store::client::{
-    HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpRequestBody, HttpResponse,
-    HttpService,
+    HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
 };
 
-use crate::archive::MAX_OBJECT_BYTES;
-use crate::runtime::{Net, Runtime, lock, timeout};
+use super::checked_http::answer_limit;
+use super::progress::{Sent, Upload, download};
+use crate::runtime::{Net, Runtime, lock};
 use crate::server::http::hyper_adapter::HyperIo;
 use crate::tls::SecureNet;
 
-type Connection = SendRequest<HttpRequestBody>;
+type Connection = SendRequest<Upload>;
 
-/// Time limit of a request.
-const TIMEOUT: Duration = Duration::from_secs(60);
+fn failed(error: impl std::error::Error + Send + Sync + 'static) -> HttpError {
+    HttpError::new(HttpErrorKind::Unknown, error)
+}
 
 /// Connections to one service.
 pub(super) struct RuntimeHttp<R: Runtime> {
@@ -44,19 +43,21 @@ impl<R: Runtime> RuntimeHttp<R> {
     }
 
     /// Sends a request, twice if the service has closed an idle connection meanwhile. All requests may be repeated.
-    async fn send(&self, mut request: HttpRequest) -> io::Result<HttpResponse> {
+    async fn send(&self, mut request: HttpRequest) -> Result<HttpResponse, HttpError> {
         let path = request.uri().path_and_query().cloned().map(Uri::from).unwrap_or_default();
         let uri = std::mem::replace(request.uri_mut(), path);
         // As it was signed: without the default port.
-        let url = reqwest::Url::parse(&uri.to_string()).map_err(io::Error::other)?;
-        request.headers_mut().insert(HOST, url.authority().parse().map_err(io::Error::other)?);
+        let url = reqwest::Url::parse(&uri.to_string()).map_err(failed)?;
+        request.headers_mut().insert(HOST, url.authority().parse().map_err(failed)?);
         let idle = lock(&self.idle).pop();
-        if let Some(connection) = idle
-            && let Ok(response) = self.send_on(connection, request.clone()).await
-        {
-            return Ok(response);
+        if let Some(connection) = idle {
+            match self.send_on(connection, request.clone()).await {
+                Err(error) if error.kind() != HttpErrorKind::Timeout => {}
+                result => return result,
+            }
         }
-        self.send_on(self.open(&uri).await?, request).await
+        let opening = async { self.open(&uri).await.map_err(failed) };
+        self.send_on(Sent::default().response::<R, _>(opening).await?, request).await
     }
 
     async fn open(&self, uri: &Uri) -> io::Result<Connection> {
@@ -72,10 +73,18 @@ impl<R: Runtime> RuntimeHttp<R> {
         Ok(sender)
     }
 
-    async fn send_on(&self, mut connection: Connection, request: HttpRequest) -> io::Result<HttpResponse> {
-        connection.ready().await.map_err(io::Error::other)?;
-        let (parts, body) = connection.send_request(request).await.map_err(io::Error::other)?.into_parts();
-        let body = Limited::new(body, MAX_OBJECT_BYTES).collect().await.map_err(io::Error::other)?.to_bytes();
+    async fn send_on(
+        &self,
+        mut connection: Connection,
+        request: HttpRequest,
+    ) -> Result<HttpResponse, HttpError> {
+        let (sent, limit) = (Sent::default(), answer_limit(&request));
+        let sending = async {
+            connection.ready().await.map_err(failed)?;
+            connection.send_request(request.map(|body| sent.count(body))).await.map_err(failed)
+        };
+        let (parts, body) = sent.response::<R, _>(sending).await?.into_parts();
+        let body = download::<R, _>(body, limit).await?;
         if !connection.is_closed() {
             lock(&self.idle).push(connection);
         }
@@ -91,10 +100,6 @@ impl<R: Runtime> HttpConnector for RuntimeHttp<R> {
 
 impl<R: Runtime> HttpService for RuntimeHttp<R> {
     fn call<'a: 'b, 'b>(&'a self, request: HttpRequest) -> BoxFuture<'b, Result<HttpResponse, HttpError>> {
-        Box::pin(async move {
-            let sent = timeout::<R, _>(TIMEOUT, self.send(request)).await;
-            let sent = sent.unwrap_or_else(|| Err(io::ErrorKind::TimedOut.into()));
-            sent.map_err(|error| HttpError::new(HttpErrorKind::Unknown, error))
-        })
+        Box::pin(self.send(request))
     }
 }

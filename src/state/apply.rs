@@ -120,6 +120,10 @@ impl State {
                 Ok(())
             }),
             Command::Alarm(change) => self.change_alarms(*change),
+            Command::Settings(record) => {
+                self.change_safeguards(|safeguards| safeguards.settings = Some((**record).clone()));
+                Ok(Response::Done)
+            }
         }
     }
 

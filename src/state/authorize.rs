@@ -45,6 +45,7 @@ impl State {
             | Command::LeaseTick(_)
             | Command::Members(_)
             | Command::Acknowledged(_)
+            | Command::Settings(_)
             | Command::RaiseLevel(_) => Ok(()),
         }
     }

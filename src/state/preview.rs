@@ -194,7 +194,10 @@ impl Preview {
             Command::LeaseTick(tick) => {
                 self.state.expiring(tick).into_iter().all(|id| self.knows_keys_of(id))
             }
-            Command::LeaseGrant { .. } | Command::Compaction(_) | Command::Acknowledged(_) => true,
+            Command::LeaseGrant { .. }
+            | Command::Compaction(_)
+            | Command::Acknowledged(_)
+            | Command::Settings(_) => true,
             // Tokens, health and the member list follow the published state.
             Command::Publish(_)
             | Command::Auth(_)

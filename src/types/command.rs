@@ -2,7 +2,7 @@
 
 use super::{
     AlarmChange, AuthCommand, Caller, CompactionRequest, DeleteRangeRequest, DowngradeStep, LeaseId, Member,
-    MemberChange, PutRequest, RequestOp, TxnRequest,
+    MemberChange, PutRequest, RequestOp, SettingsRecord, TxnRequest,
 };
 
 /// Space that a put needs besides its key and value (etcd:MA4).
@@ -74,6 +74,8 @@ pub enum Command {
     Alarm(AlarmChange),
     /// A step of a downgrade of the cluster (etcd:MA13). Needs `limits::DOWNGRADE_LEVEL`.
     Downgrade(DowngradeStep),
+    /// The leader records the cluster's settings and the health of its backup. Needs `limits::SAFEGUARDS_LEVEL`.
+    Settings(Box<SettingsRecord>),
 }
 
 impl Command {

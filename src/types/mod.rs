@@ -26,6 +26,7 @@ mod records;
 mod request;
 mod response;
 mod safeguards;
+mod settings;
 mod url;
 
 pub use auth::{
@@ -56,6 +57,9 @@ pub use response::{
     RangeResponse, Response, ResponseOp, TxnResponse,
 };
 pub use safeguards::Safeguards;
+pub use settings::{
+    AutoCompaction, BackupEnd, BackupHealth, BackupPolicy, ClusterSettings, KeyId, SettingsRecord,
+};
 pub(crate) use url::Url;
 #[cfg(not(threads))]
 pub(crate) use url::{Security, stored_url};

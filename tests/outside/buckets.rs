@@ -111,6 +111,52 @@ fn an_unmounted_share_is_not_recreated() {
     });
 }
 
+#[test]
+fn the_start_and_the_check_refuse_the_same_backup_flags() {
+    let folder = TempDir::new("senseless");
+    std::fs::write(folder.path("key"), "12".repeat(32)).expect("a file");
+    let (url, blocked) = (format!("--backup-url=file://{}", folder.path("b")), folder.path("key/b"));
+    let cases: [(&[&str], &str); 9] = [
+        (&["--backup-key-file=key"], "--backup-key-file needs --backup-url"),
+        (&["--backup-retention=1h"], "--backup-retention needs --backup-url"),
+        (&[&url, "--backup-retention=0s"], "--backup-retention (0s) must be at least"),
+        (&[&url, "--backup-interval=0s"], "--backup-interval must be"),
+        (&[&url, "--backup-key-file="], "--backup-key-file must be"),
+        (&[&url, "--backup-key-file=none,key"], "--backup-key-file must be"),
+        (&[&url, "--backup-key-file=key,lost"], "--backup-key-file lost"),
+        (&[&format!("--backup-url=file://{blocked}")], "cannot use the backup directory"),
+        (&[&format!("--backup-url=file://{}", folder.path("key"))], "cannot use the backup directory"),
+    ];
+    let ports = ["--listen-client-urls=http://127.0.0.1:0", "--listen-peer-urls=http://127.0.0.1:0"];
+    for (flags, words) in cases {
+        for mode in ["--check-config", "--check-config=false"] {
+            let exit = program::run(&[flags, &ports, &[mode, "--data-dir=data"]].concat(), &[], &folder.0);
+            assert!(exit.code != Some(0) && exit.stderr.contains(words), "{flags:?} {mode}: {exit:?}");
+        }
+    }
+}
+
+#[test]
+fn the_check_of_a_backup_fails_once_it_falls_behind() {
+    let folder = TempDir::new("check");
+    let (url, copy) = (format!("file://{}", folder.path("share")), format!("file://{}", folder.path("copy")));
+    let member =
+        Member::start(&folder.path("data"), &[&format!("--backup-url={url}"), "--backup-interval=20ms"]);
+    let endpoints = format!("--endpoints={}", member.client_address);
+    let check =
+        |flags: &[&str]| program::run(&[&["util", "backup", "check"], flags].concat(), &[], &folder.0);
+    put(&member);
+    eventually(|| check(&[&url, &endpoints, "--max-age=1ms"]).stdout.contains("revision 2"));
+    std::fs::rename(folder.path("share"), folder.path("copy")).expect("renamed");
+    put(&member);
+    assert_eq!([check(&[&copy]).code, check(&[&copy, &endpoints]).code], [Some(0); 2]);
+    let exit = check(&[&copy, &endpoints, "--max-age=1s"]);
+    assert!(exit.code == Some(1) && exit.stderr.contains("the cluster is at revision 3"), "{exit:?}");
+    assert_eq!([check(&[&copy, "--max-age=1s"]).code, check(&[&url]).code], [Some(1); 2]);
+    drop(member);
+    assert_eq!(check(&[&copy, &endpoints]).code, Some(1));
+}
+
 /// Variables of all services that lead to `cloud` and nowhere else.
 fn on_loopback(cloud: &Cloud) -> Vec<(&'static str, &str)> {
     let (url, host) = (&cloud.url[..], cloud.url.trim_start_matches("http://"));

@@ -78,7 +78,8 @@ impl<'a> Era<'a> {
         }
         let interval_ms = scenario.backup_interval_ms.map_or(drawn.interval_ms, i64::from);
         let has_backup = scenario.continuous_backup || plan.variations.contains(&Variation::Backup);
-        has_backup.then_some(BackupPlan { start_ms, interval_ms, ..drawn })
+        let retention_ms = drawn.retention_ms.max(interval_ms);
+        has_backup.then_some(BackupPlan { start_ms, interval_ms, retention_ms, ..drawn })
     }
 }
 

@@ -4,9 +4,11 @@
 use super::flags::Given;
 use super::host::UtilHost;
 use super::new_directory;
-use crate::archive::{Archive, Audit, RESIDENT_BYTES, Span, Target, audit, restore_with_doubts, status};
+use crate::archive::{
+    Archive, Audit, RESIDENT_BYTES, Span, Target, audit, restore_with_doubts, status, unreadable_sections,
+};
 use crate::backup::{Content, DEFAULT_BUMP, v2_of};
-use crate::config::backup::{BackupUrl, read_key, without_secrets};
+use crate::config::backup::{BackupUrl, read_keys, without_secrets};
 use crate::runtime::WallTime;
 
 const KEY_FILE: &str = "backup-key-file";
@@ -14,7 +16,7 @@ const CLUSTER_ID: &str = "cluster-id";
 const AT: &str = "at";
 
 /// Opens the backup that the arguments name.
-fn open<H: UtilHost>(host: &H, given: &Given, usage: &str) -> Result<Archive, String> {
+pub(super) fn open<H: UtilHost>(host: &H, given: &Given, usage: &str) -> Result<Archive, String> {
     let [url] = &given.paths[..] else { return Err(format!("specify one URL: {usage}")) };
     let url = BackupUrl::parse(url)
         .map_err(|forms| format!("the URL must be {forms}, not {:?}", without_secrets(url)))?;
@@ -23,21 +25,26 @@ fn open<H: UtilHost>(host: &H, given: &Given, usage: &str) -> Result<Archive, St
     {
         return Err(format!("directory {} does not exist", path.display()));
     }
-    let key = given.text(KEY_FILE).map(|path| read_key::<H::Runtime>(path.as_ref())).transpose()?;
-    Ok(Archive::new::<H::Runtime>(url.open(host, "restore")?, key))
+    let (key, other_keys) = read_keys::<H::Runtime>(given.text(KEY_FILE))?;
+    Ok(Archive::new::<H::Runtime>(url.open(host, "restore")?, key).with_other_keys(other_keys))
 }
 
 /// The text to print. Errors: one line.
 pub(super) async fn run_status(host: &impl UtilHost, given: Given) -> Result<String, String> {
-    let spans = status(&open(host, &given, "etched util backup status URL")?).await?;
+    let archive = open(host, &given, "etched util backup status URL")?;
+    let spans = status(&archive).await?;
     if spans.is_empty() {
         return Err("there is no complete backup here".to_owned());
     }
-    let line = |Span { cluster_id, begin, end }| {
-        let ((begin, first), (end, last)) = (begin, end);
-        format!("cluster {cluster_id:x}: {begin} (revision {first}) to {end} (revision {last})\n")
+    let line = |Span { cluster_id, etcd_id, begin: (begin, first), end: (end, last) }| {
+        let id = etcd_id.map_or(format!("{cluster_id:x}"), |id| format!("{id:x} (saved as {cluster_id:x})"));
+        format!("cluster {id}: {begin} (revision {first}) to {end} (revision {last})\n")
     };
-    Ok(spans.into_iter().map(line).collect())
+    let mut text: String = spans.into_iter().map(line).collect();
+    if let count @ 1.. = unreadable_sections(&archive).await? {
+        text += &format!("Base snapshots that need another --backup-key-file, and are not listed: {count}\n");
+    }
+    Ok(text)
 }
 
 /// The text to print. Errors: one line for each problem.
@@ -56,7 +63,7 @@ pub(super) async fn run_verify(host: &impl UtilHost, given: Given) -> Result<Str
     if is_good { Ok(lines.join("\n") + "\n") } else { Err(lines.join("\n")) }
 }
 
-fn cluster_id(given: &Given) -> Result<Option<u64>, String> {
+pub(super) fn cluster_id(given: &Given) -> Result<Option<u64>, String> {
     let cluster_id = given.text(CLUSTER_ID).map(|id| {
         u64::from_str_radix(id, 16).map_err(|_| format!("--{CLUSTER_ID} must be hexadecimal, not {id:?}"))
     });

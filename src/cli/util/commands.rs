@@ -8,6 +8,7 @@ pub(super) enum Action {
     SnapshotRestore,
     BackupStatus,
     BackupVerify,
+    BackupCheck,
     BackupRestore,
     Preflight,
     Migrate,
@@ -75,7 +76,7 @@ pub(super) const CLIENT: &[Flag] = &[
     value("discovery-srv-name", "NAME", "Suffix of the service name in those records"),
     switch("insecure-discovery", "Only true, the default, is supported"),
     value("dial-timeout", "DURATION", "Time limit for a connection (default 2s)"),
-    value("command-timeout", "DURATION", "Time limit for a response (default 1m for du, 5s for top)"),
+    value("command-timeout", "DURATION", "Time limit for a response (default 1m for du, otherwise 5s)"),
     switch("debug", "Ignored"),
     value("keepalive-time", "DURATION", "Ignored"),
     value("keepalive-timeout", "DURATION", "Ignored"),
@@ -101,7 +102,8 @@ const NEW_DIRECTORY: &[Flag] = &[
     switch("mark-compacted", "Compact up to the raised revision, which every raise does"),
 ];
 
-const BACKUP_KEY: &[Flag] = &[value("backup-key-file", "FILE", "Key of an encrypted backup")];
+const BACKUP_KEY: &[Flag] =
+    &[value("backup-key-file", "FILES", "Keys of an encrypted backup, separated by commas")];
 
 const BACKUP_CLUSTER: &[Flag] =
     &[value("cluster-id", "ID", "The cluster, in hexadecimal, if the backup has several")];
@@ -183,6 +185,21 @@ pub(super) const COMMANDS: &[Command] = &[
         details: "Writes nothing, and exits with code 1 if a part does not restore.",
         example: "file:///mnt/backups/etched",
         flag_groups: &[BACKUP_KEY, BACKUP_CLUSTER],
+    },
+    Command {
+        action: Action::BackupCheck,
+        name: "backup check",
+        operands: "URL",
+        summary: "Check that the last few minutes can be restored",
+        details: "Replays the newest restore point, and exits with code 1 unless it is younger than --max-age or \
+                  has all writes of the cluster at --endpoints. Without --endpoints, only its age counts.",
+        example: "s3://backups/etched --endpoints=http://127.0.0.1:2379 --max-age=5m",
+        flag_groups: &[
+            &[value("max-age", "DURATION", "The writes that may be missing (default 5m)")],
+            BACKUP_KEY,
+            BACKUP_CLUSTER,
+            CLIENT.split_at(CLIENT.len() - 1).0,
+        ],
     },
     Command {
         action: Action::BackupRestore,

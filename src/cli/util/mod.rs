@@ -1,6 +1,7 @@
 //! `etched util`: the operator's commands, which `commands` lists.
 
 mod backup;
+mod backup_check;
 mod checkpoint;
 mod client;
 mod commands;
@@ -133,6 +134,7 @@ async fn execute<W: Write>(
         Action::SnapshotRestore => restore::run(host, given).await,
         Action::BackupStatus => backup::run_status(host, given).await,
         Action::BackupVerify => backup::run_verify(host, given).await,
+        Action::BackupCheck => backup_check::run(host, given).await,
         Action::BackupRestore => backup::run_restore(host, given).await,
         Action::Migrate => migrate::run(host, given).await,
         Action::Downgrade => downgrade::run(host, given).await,

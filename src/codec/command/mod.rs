@@ -14,6 +14,7 @@ use crate::types::{
 
 use super::CodecError;
 use super::auth::AuthCommandV1;
+use super::settings::RecordV1;
 use super::wire_types::{AlarmV1, ClusterVersionV1, MemberV1};
 
 use request::{DeleteRangeV1, PutV1};
@@ -54,6 +55,7 @@ enum CommandV1<'a> {
     RaiseLevel(u32),
     Alarm(AlarmChangeV1),
     Downgrade(DowngradeStepV1),
+    Settings(Box<RecordV1>),
 }
 
 /// Wire form of [`AlarmChange`]. The last two have kind and member. New variants are only added at the end.
@@ -177,6 +179,7 @@ impl<'a> CommandV1<'a> {
             Command::RaiseLevel(level) => CommandV1::RaiseLevel(*level),
             Command::Alarm(change) => CommandV1::Alarm(change.into()),
             Command::Downgrade(step) => CommandV1::Downgrade((*step).into()),
+            Command::Settings(record) => CommandV1::Settings(Box::new(RecordV1::from(&**record))),
         }
     }
 
@@ -206,6 +209,7 @@ impl<'a> CommandV1<'a> {
             CommandV1::RaiseLevel(level) => Command::RaiseLevel(level),
             CommandV1::Alarm(change) => Command::Alarm(change.into()),
             CommandV1::Downgrade(step) => Command::Downgrade(step.into()),
+            CommandV1::Settings(record) => Command::Settings(Box::new((*record).into())),
         })
     }
 }

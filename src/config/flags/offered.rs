@@ -146,9 +146,9 @@ pub const SECTIONS: &[(&str, &[Flag])] = &[
     ]),
     ("Continuous backup", &[
         flag("backup-url", Text, "",
-            "backup destination: file:///DIRECTORY, or BUCKET/PREFIX after s3://, gs:// or az://"),
+            "backup destination: file:///DIRECTORY, or BUCKET/PREFIX after s3://, gs:// or az://; 'none' ends it"),
         flag("backup-key-file", File, "",
-            "file with the encryption key, as 64 hexadecimal digits"),
+            "file with the encryption key, as 64 hexadecimal digits; further files, after commas, only decrypt"),
         flag("backup-interval", Duration, "1s",
             "interval between uploads; a disaster can lose the writes since the last one"),
         flag("backup-retention", Duration, "168h",

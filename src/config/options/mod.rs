@@ -151,6 +151,8 @@ fn node_config(
         replace_lost_member: values.is_on("replace-lost-member"),
         strict_reconfig_check: values.is_on("strict-reconfig-check"),
         max_learners: values.number("max-learners"),
+        auto_leader_transfer: values.is_on("auto-leader-transfer"),
+        ends_backup: values.text("backup-url") == urls::NO_BACKUP,
         sync: !values.is_on("unsafe-no-fsync"),
         checks_data_first: feature_gates::checks_data_first(values.text("feature-gates")),
         downgrade_check_ms: values.milliseconds("downgrade-check-time"),

@@ -10,8 +10,8 @@ mod survivor;
 pub(crate) mod takeover;
 
 pub(crate) use background_hash::BackgroundHash;
-pub(crate) use continuous::has_seen_backup;
-pub(super) use continuous::{Backlog, run};
+pub(super) use continuous::{Backlog, finish, finish_first_base, run};
+pub(crate) use continuous::{backup_note, has_seen_backup};
 
 pub use crate::backup::{SnapshotStream, StreamStep};
 pub(crate) use restore::restore_from;

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use crate::node::Node;
 use crate::node::api::{Header, RequestContext};
+use crate::node::settings::Agreed;
 use crate::runtime::{Runtime, select};
 use crate::state::View;
 use crate::types::limits::{DOWNGRADE_LEVEL, ETCD_VERSION};
@@ -107,9 +108,16 @@ fn cluster_version(view: &View) -> ClusterVersion {
 /// Ends a downgrade once all members run the previous version, while this member leads. It then supports no newer level
 /// than they do.
 pub async fn end_when_complete<R: Runtime>(node: Node<R>) {
-    let interval = Duration::from_millis(node.inner.config.downgrade_check_ms);
-    while !node.is_stopping() && !interval.is_zero() {
-        select(node.stopping(), R::sleep(interval)).await;
+    let (settings, own_ms) = (&node.inner.settings, node.inner.config.downgrade_check_ms);
+    let interval_ms = |agreed: &Agreed| agreed.settings.as_ref().map_or(own_ms, |it| it.downgrade_check_ms);
+    while !node.is_stopping() {
+        let current_ms = interval_ms(&settings.agreed());
+        let interrupted = select(node.stopping(), settings.changed(&current_ms, interval_ms));
+        if current_ms == 0 {
+            interrupted.await;
+            continue;
+        }
+        select(interrupted, R::sleep(Duration::from_millis(current_ms))).await;
         let Some(downgrade) = node.view().downgrade() else { continue };
         let newest = node.inner.consensus.newest_levels();
         let is_complete = newest.is_some_and(|(_, highest)| highest < downgrade.newer_level);

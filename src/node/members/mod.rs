@@ -25,8 +25,8 @@ use crate::types::{Command, Error, Member, MemberChange, Response, Url, stored_u
 const READY_POLL: Duration = Duration::from_millis(20);
 
 impl<R: Runtime> Node<R> {
-    pub(crate) fn place_leadership(&self, options: super::PlacementOptions) {
-        self.inner.consensus.place_leadership(options);
+    pub(crate) fn set_leader_priority(&self, priority: u32) {
+        self.inner.consensus.set_leader_priority(priority);
     }
 
     /// Cluster.MemberList; `linearizable` waits for a read index first (etcd:CL6).

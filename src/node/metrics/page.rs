@@ -21,9 +21,7 @@ impl<R: Runtime> Node<R> {
         self.inner.metrics.add_to(&mut page);
         self.inner.consensus.metrics(&mut page);
         self.inner.lessor.metrics(&mut page);
-        if self.inner.config.backup.is_some() {
-            self.inner.backlog.metrics::<R>(&mut page, self.inner.consensus.leadership().is_leader());
-        }
+        self.add_settings(&mut page);
         self.inner.v2.iter().for_each(|hub| hub.metrics(&mut page));
         self.add_server(&mut page, &view, &gauges);
         add_store(&mut page, &view, &gauges);

@@ -19,7 +19,7 @@ const INTERVAL_MS: u64 = 50;
 
 impl Cluster {
     /// Saves a backup in a directory of its own, which all members share.
-    fn back_up(&mut self, key: Option<&BackupKey>) {
+    pub(super) fn back_up(&mut self, key: Option<&BackupKey>) {
         let store = |name: &str| {
             let disk = TestDisk::at(&self.root.join("backup"));
             Arc::new(Directory::new(disk, name))
@@ -27,7 +27,10 @@ impl Cluster {
         let stores: Vec<_> = self.configs.iter().map(|config| store(&config.name)).collect();
         for (config, store) in self.configs.iter_mut().zip(stores) {
             config.backup = Some(BackupSettings {
+                url: "file:///backup".to_owned(),
                 store,
+                other_keys: Vec::new(),
+                has_retention: true,
                 key: key.cloned(),
                 interval_ms: INTERVAL_MS,
                 retention_ms: 600_000,
@@ -36,13 +39,13 @@ impl Cluster {
         }
     }
 
-    fn archive(&self) -> Archive {
+    pub(super) fn archive(&self) -> Archive {
         let settings = self.configs[0].backup.clone().expect("a backup");
-        Archive::new::<TestRuntime>(settings.store, settings.key)
+        Archive::new::<TestRuntime>(settings.store, settings.key).with_other_keys(settings.other_keys)
     }
 
     /// The newest state in the backup, as soon as it has `revision`.
-    async fn restored(&self, revision: i64) -> Restored {
+    pub(super) async fn restored(&self, revision: i64) -> Restored {
         let mut last = None;
         for _ in 0..100 {
             match restore_backup(&self.archive(), None, Target::Newest).await {
@@ -55,7 +58,7 @@ impl Cluster {
     }
 }
 
-async fn write(node: &Node<TestRuntime>, numbers: std::ops::Range<u32>) -> Vec<(i64, Digest)> {
+pub(super) async fn write(node: &Node<TestRuntime>, numbers: std::ops::Range<u32>) -> Vec<(i64, Digest)> {
     let mut states = Vec::new();
     for number in numbers {
         let value = number.to_string();
@@ -91,12 +94,6 @@ fn a_backup_follows_the_leader() {
         for (revision, _) in states.iter().filter(|(revision, _)| *revision >= spans[0].begin.1) {
             let restored = restore_backup(&cluster.archive(), None, Target::Revision(*revision)).await;
             assert_eq!(restored.expect("restored").view.revision(), *revision);
-        }
-        let page = nodes[(at + 1) % 3].metrics_page().text();
-        assert!(page.contains("etched_backup_lag_seconds"), "{page}");
-        let page = nodes[at].metrics_page().text();
-        for gauge in ["etched_backup_lag_seconds", "etched_backup_verified_age_seconds"] {
-            assert!(page.contains(&format!("\n{gauge} 0\n")), "the former leader reports {gauge}: {page}");
         }
         for node in nodes {
             node.stop().await;
@@ -287,7 +284,7 @@ impl Cluster {
         saved
     }
 
-    async fn newest(&self, id: u64) -> Result<Digest, String> {
+    pub(super) async fn newest(&self, id: u64) -> Result<Digest, String> {
         restore_backup(&self.archive(), Some(id), Target::Newest).await.map(|it| it.view.digest())
     }
 }

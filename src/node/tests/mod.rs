@@ -15,6 +15,7 @@ mod memory;
 mod new_cluster;
 mod quota;
 mod restarts;
+mod settings;
 mod side_jobs;
 mod storage;
 mod v2;

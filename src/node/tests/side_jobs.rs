@@ -42,7 +42,10 @@ fn a_backup_that_panics_is_counted_and_catches_up() {
         let directory = Arc::new(Directory::new(TestDisk::at(&cluster.root.join("backup")), "n0"));
         let store = Arc::new(Fragile { store: directory, is_broken: false.into() });
         cluster.configs[0].backup = Some(BackupSettings {
+            url: "file:///backup".to_owned(),
             store: store.clone(),
+            other_keys: Vec::new(),
+            has_retention: true,
             key: None,
             interval_ms: 50,
             retention_ms: 600_000,

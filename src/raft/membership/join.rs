@@ -79,7 +79,7 @@ impl<R: Runtime> RaftMember<R> {
     }
 
     async fn replace_lost(&self, lost: u64, member: Member) -> Result<(), String> {
-        if !self.change_rules.replaces_lost {
+        if !self.change_rules().replaces_lost {
             return Err("the leader runs without --replace-lost-member".to_owned());
         }
         if !self.leadership.is_leader() {

@@ -51,6 +51,18 @@ pub struct ChangeRules {
     pub replaces_lost: bool,
 }
 
+impl<R: Runtime> Consensus<R> {
+    pub(crate) fn set_change_rules(&self, rules: ChangeRules) {
+        *crate::runtime::lock(&self.member.change_rules) = rules;
+    }
+}
+
+impl<R: Runtime> RaftMember<R> {
+    fn change_rules(&self) -> ChangeRules {
+        *crate::runtime::lock(&self.change_rules)
+    }
+}
+
 /// The log position of the change, or the client's error.
 type Outcome = Result<LogPosition, Error>;
 
@@ -222,7 +234,7 @@ impl<R: Runtime> RaftMember<R> {
             .filter(|member| !member.is_learner)
             .map(|member| (member.id, member.is_started() && current.voter_ids().any(|id| id == member.id)))
             .collect();
-        let rules = self.change_rules;
+        let rules = self.change_rules();
         match change {
             MemberChange::Add(member) if member.is_learner => {
                 let learners = members.iter().filter(|member| member.is_learner).count();
@@ -265,7 +277,7 @@ impl<R: Runtime> RaftMember<R> {
         let connected = voters.iter().filter(|(id, _)| self.is_connected(*id)).count();
         let is_healthy = connected >= needed_to_grow(voters.len());
         mutant!(AdditionNeedsAllVoters => let is_healthy = connected == voters.len());
-        if is_healthy || !self.change_rules.strict { Ok(()) } else { Err(Error::Unhealthy) }
+        if is_healthy || !self.change_rules().strict { Ok(()) } else { Err(Error::Unhealthy) }
     }
 
     fn is_connected(&self, id: u64) -> bool {

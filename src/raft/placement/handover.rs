@@ -91,7 +91,7 @@ impl<R: Runtime> RaftMember<R> {
                 sometimes!("a leader that cannot serve hands over");
                 return Decision { survey, successor, reason: Reason::Slow, is_urgent: true, usual_cost };
             }
-            let is_automatic = lock(&self.placement).options.is_automatic && !mutant!(SlowLeaderStays);
+            let is_automatic = !lock(&self.placement).is_manual && !mutant!(SlowLeaderStays);
             match survey.successor().filter(|_| is_automatic) {
                 Some((successor, reason)) if evidence >= PATIENCE => {
                     sometimes!("a leader hands over to a better one");

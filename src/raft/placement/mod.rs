@@ -7,7 +7,7 @@ mod handover;
 mod observed;
 mod survey;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -31,22 +31,14 @@ const TIMEOUT: Duration = Duration::from_secs(4);
 /// The longest round trip that is taken for distance.
 const MAX_DISTANCE_US: u64 = 500_000;
 
-/// The flags that decide where leadership goes.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct PlacementOptions {
-    pub priority: u32,
-    pub is_automatic: bool,
-}
-
-impl Default for PlacementOptions {
-    fn default() -> Self {
-        PlacementOptions { priority: 0, is_automatic: true }
-    }
-}
-
 #[derive(Default)]
 pub(super) struct Placement {
-    options: PlacementOptions,
+    /// `--leader-priority`.
+    priority: u32,
+    /// Whether only a leader that cannot commit hands over.
+    is_manual: bool,
+    /// Voters that would hand leadership back.
+    avoided: BTreeSet<u64>,
     others: BTreeMap<u64, Observed>,
     /// How late this member's timers fire.
     lateness: Delays,
@@ -66,8 +58,17 @@ impl Placement {
 }
 
 impl<R: Runtime> Consensus<R> {
-    pub(crate) fn place_leadership(&self, options: PlacementOptions) {
-        lock(&self.member.placement).options = options;
+    pub(crate) fn set_leader_priority(&self, priority: u32) {
+        lock(&self.member.placement).priority = priority;
+    }
+
+    pub(crate) fn set_automatic_transfer(&self, is_automatic: bool) {
+        lock(&self.member.placement).is_manual = !is_automatic;
+    }
+
+    /// These voters get leadership from this member only if it cannot commit, or stops.
+    pub(crate) fn avoid_successors(&self, voters: BTreeSet<u64>) {
+        lock(&self.member.placement).avoided = voters;
     }
 
     /// The vitals of this member, and those last reported by the members that it reaches.
@@ -165,7 +166,7 @@ impl<R: Runtime> RaftMember<R> {
         let round_trips =
             placement.others.iter().filter_map(|(id, other)| Some((*id, other.round_trip(now, patience)?)));
         Vitals {
-            priority: placement.options.priority,
+            priority: placement.priority,
             is_blocked,
             is_resting: placement.rests_until > Some(now),
             sync_us: micros(syncs.expected(now).max(waited)),
@@ -189,6 +190,7 @@ impl<R: Runtime> RaftMember<R> {
             survey.silent.extend(other.vitals.is_none().then_some(*id));
             survey.doubtful.extend((other.vitals.is_none() || !other.is_steady(R::now())).then_some(*id));
         }
+        survey.doubtful.extend(&placement.avoided);
         // An older release is taken to have a disk like this one.
         let (sync_us, fixed_us) = (micros(self.wal.sync_times().expected(R::now())), ours.fixed_us);
         survey.vitals.insert(own, ours);

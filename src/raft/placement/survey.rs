@@ -30,7 +30,8 @@ pub struct Survey {
     pub vitals: BTreeMap<u64, Vitals>,
     /// Those of `vitals` that report none, because they run an older release.
     pub silent: BTreeSet<u64>,
-    /// Members that are no successors while the leader can commit: older releases, and those in a crash loop.
+    /// Members that are no successors while the leader can commit: older releases, those in a crash loop, and those
+    /// that cannot continue the backup.
     pub doubtful: BTreeSet<u64>,
     /// Whether an operator has chosen this member as the leader.
     pub is_chosen: bool,

@@ -3,8 +3,9 @@
 //! Members of different builds compare digests, so the order of fields must never change.
 
 use crate::types::{
-    Alarm, AlarmCause, Digest, Downgrade, Hasher, KeyValue, LeaseRecord, Member, Outcome, RetryRecord, Role,
-    Safeguards, Subject, User,
+    Alarm, AlarmCause, AutoCompaction, BackupEnd, BackupHealth, BackupPolicy, ClusterSettings, Digest,
+    Downgrade, Hasher, KeyValue, LeaseRecord, Member, Outcome, RetryRecord, Role, Safeguards, SettingsRecord,
+    Subject, User,
 };
 
 pub(in crate::state) fn record(record: &KeyValue) -> Digest {
@@ -120,9 +121,51 @@ pub(super) fn downgrade(downgrade: Downgrade) -> Digest {
 }
 
 pub(super) fn safeguards(safeguards: &Safeguards) -> Digest {
-    let Safeguards {} = safeguards;
-    let hasher = Hasher::new(Subject::Safeguards);
+    let Safeguards { settings } = safeguards;
+    let mut hasher = Hasher::new(Subject::Safeguards);
+    optional(&mut hasher, settings.as_ref(), add_settings);
     hasher.finish()
+}
+
+fn optional<T>(hasher: &mut Hasher, value: Option<T>, add: impl FnOnce(&mut Hasher, T)) {
+    hasher.word(u64::from(value.is_some()));
+    if let Some(value) = value {
+        add(hasher, value);
+    }
+}
+
+fn add_settings(hasher: &mut Hasher, SettingsRecord { settings, health }: &SettingsRecord) {
+    let ClusterSettings {
+        auto_compaction,
+        auto_leader_transfer,
+        downgrade_check_ms,
+        max_learners,
+        replace_lost_member,
+        strict_reconfig_check,
+        backup,
+    } = settings;
+    let compaction = match *auto_compaction {
+        AutoCompaction::Off => [0, 0],
+        AutoCompaction::Periodic(ms) => [1, ms],
+        AutoCompaction::Revision(revisions) => [2, revisions.cast_unsigned()],
+    };
+    let switches = [*auto_leader_transfer, *replace_lost_member, *strict_reconfig_check].map(u64::from);
+    for word in compaction.into_iter().chain(switches).chain([*downgrade_check_ms, *max_learners]) {
+        hasher.word(word);
+    }
+    optional(hasher, backup.as_ref(), |hasher, BackupPolicy { url, key, interval_ms, retention_ms }| {
+        hasher.bytes(url.as_bytes());
+        optional(hasher, *key, |hasher, key| hasher.word(key.0));
+        hasher.word(*interval_ms);
+        hasher.word(*retention_ms);
+    });
+    optional(hasher, *health, |hasher, BackupHealth { end, complete_ms, verified_ms }| {
+        optional(hasher, end, |hasher, BackupEnd { cluster_id, history, index }| {
+            [cluster_id, history.into(), index].into_iter().for_each(|word| hasher.word(word));
+        });
+        hasher.number(complete_ms);
+        hasher.number(verified_ms);
+    });
 }
 
 #[cfg(test)]

@@ -67,5 +67,7 @@ def check_continuous_backup(lab: Lab, page: Page) -> None:
     assert str(mistake) in re.findall(r"\w+", lab.a.run(status).out)
     (verify,) = page.under("Verify a backup", 1)
     assert str(mistake) in re.findall(r"\w+", lab.a.run(verify).out)
+    (check,) = page.under("Check the backup", 1)
+    assert str(mistake) in re.findall(r"\w+", lab.a.run(check).out)
     at = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(moment))
     restore_cluster(lab, page, restore, {"2026-01-31T12:00:00Z": at})

@@ -89,9 +89,6 @@ fn of_leader(truth: &Truth) -> Vec<Bound> {
     let mut bounds =
         vec![exactly("etcd_server_has_leader", has_leader), exactly("etcd_server_is_leader", leads)];
     if truth.sent.stays_steady(&truth.received) {
-        if truth.condition.has_backup && !leads {
-            bounds.push(exactly("etched_backup_lag_seconds", 0));
-        }
         for member in &truth.condition.members {
             let labels = format!("Local=\"{:x}\",Remote=\"{member:x}\"", process.id);
             bounds.push(exactly(&format!("etcd_network_known_peers{{{labels}}}"), 1));

@@ -26,7 +26,6 @@ pub struct Condition {
     pub quota_bytes: i64,
     /// The Unix times at which its certificates expire, by flag.
     pub certificates: Vec<(&'static str, i64)>,
-    pub has_backup: bool,
 }
 
 /// A member whose condition was the same from a probe to its response.

@@ -221,7 +221,6 @@ impl Monitor {
                 .into_iter()
                 .filter_map(|flag| Some((flag, expiry(&self.cluster.flag(member, flag)?)?)))
                 .collect(),
-            has_backup: config.backup.is_some(),
         });
         Some((self.run.moment(member), condition))
     }

@@ -46,6 +46,10 @@ fn command(command: &Command) -> Value {
         }
         Command::Auth(change) => json!({ "auth": auth::command(change) }),
         Command::Members(change) => json!({ "members": member_change(change) }),
+        Command::Settings(record) => {
+            let flags = record.settings.flags().map(|(flag, value)| (flag.to_owned(), Value::from(value)));
+            json!({ "settings": serde_json::Map::from_iter(flags) })
+        }
         Command::RaiseLevel(level) => json!({ "raise_level": level }),
         Command::Alarm(change) => json!({ "alarm": alarm_change(change) }),
         Command::Downgrade(step) => json!({ "downgrade": downgrade_step(step) }),

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use super::verifier::Verification;
 use crate::codec::log::piece::Mark;
-use crate::metrics::{Counter, Page};
+use crate::metrics::Counter;
 use crate::raft::AppliedState;
-use crate::runtime::channel::Notify;
+use crate::runtime::channel::{Notify, watch};
 use crate::runtime::{Instant, Runtime, lock};
 use crate::state::View;
 use crate::types::Gauges;
@@ -20,7 +20,6 @@ const HELD: Duration = Duration::from_secs(15);
 const MAX_MARKS: usize = 4096;
 
 /// Marks of the entries that the backup may not have yet.
-#[derive(Default)]
 pub(in crate::node) struct Backlog {
     state: Mutex<State>,
     /// Notified after a sample.
@@ -28,6 +27,15 @@ pub(in crate::node) struct Backlog {
     /// Failed attempts to reach the backup.
     pub failures: Counter,
     pub(super) verification: Verification,
+    /// Whether the regular uploads have ended, for a stop.
+    is_closed: watch::Sender<bool>,
+}
+
+impl Default for Backlog {
+    fn default() -> Self {
+        let (state, sampled, failures, verification) = Default::default();
+        Backlog { state, sampled, failures, verification, is_closed: watch::channel(false).0 }
+    }
 }
 
 #[derive(Default)]
@@ -176,18 +184,14 @@ impl Backlog {
         gauges.add("backup.marks", self.lock().marks.len()).limit(MAX_MARKS + 1).idle_limit(MAX_MARKS);
     }
 
-    /// Adds the backup to the page of metrics.
-    pub fn metrics<R: Runtime>(&self, page: &mut Page, is_leading: bool) {
-        let lag = {
-            let state = self.lock();
-            let oldest = state.marks.front().filter(|_| is_leading);
-            oldest.map_or(Duration::ZERO, |oldest| R::now() - oldest.since)
-        };
-        let help = "Age of the oldest write that the backup lacks. 0 on members that do not lead.";
-        page.gauge("etched_backup_lag_seconds", help).value(lag.as_secs_f64());
-        page.counter("etched_backup_failures_total", "Failed attempts to read or write the backup.")
-            .value(self.failures.get());
-        self.verification.metrics::<R>(page, is_leading);
+    pub(super) fn close(&self) {
+        self.is_closed.send_if_modified(|is_closed| !std::mem::replace(is_closed, true));
+    }
+
+    /// Completes once a stop has drained the member's requests.
+    pub async fn closed(&self) {
+        // The sender lives as long as `self`.
+        let _ = self.is_closed.subscribe().wait_for(|is_closed| *is_closed).await;
     }
 }
 

@@ -42,6 +42,10 @@ impl Clock {
         Clock { retention, began: first.at, readings: VecDeque::from([first]) }
     }
 
+    pub fn set_retention(&mut self, retention: Duration) {
+        self.retention = retention;
+    }
+
     pub fn note(&mut self, now: Reading) {
         if self.readings.back().is_none_or(|last| now.at - last.at >= self.retention / READINGS) {
             self.readings.push_back(now);
@@ -57,6 +61,13 @@ impl Clock {
         times.sort_unstable();
         let median = times[(times.len() - 1) / 2];
         i64::try_from(median.min(now.wall_ns) / 1_000_000).unwrap_or(i64::MAX)
+    }
+
+    /// The time up to which states have expired by clocks that this one is `lead_ms` ahead of.
+    pub fn by_majority_ms(&self, now: Reading, lead_ms: i64) -> i64 {
+        let time_ms =
+            now.wall_ns / 1_000_000 - i128::from(lead_ms) - self.retention.as_millis().cast_signed();
+        i64::try_from(time_ms).unwrap_or(i64::MIN)
     }
 
     /// The time up to which states have expired. `None` while the member has only just started.

@@ -7,7 +7,7 @@ use crate::archive::{History, ObjectStore};
 use crate::runtime::{Disk, OpenMode};
 
 /// An empty file in the data directory.
-fn note(store: &dyn ObjectStore) -> String {
+pub(crate) fn note(store: &dyn ObjectStore) -> String {
     format!("backup-{:08x}", crc32c::crc32c(format!("{store:?}").as_bytes()))
 }
 
@@ -19,13 +19,14 @@ pub(crate) async fn has_seen_backup(disk: &impl Disk, store: &dyn ObjectStore) -
     }
 }
 
-/// Errors: the backup has vanished with its directory, or cannot be reached.
-pub(super) async fn check(disk: &impl Disk, store: &dyn ObjectStore) -> io::Result<()> {
+/// `is_expected` says whether the cluster has saved something there. Errors: the backup has vanished with its directory,
+/// or cannot be reached.
+pub(super) async fn check(disk: &impl Disk, store: &dyn ObjectStore, is_expected: bool) -> io::Result<()> {
     if !store.may_be_unmounted() {
         return Ok(());
     }
     let names = store.list("").await?;
-    if names.is_empty() && has_seen_backup(disk, store).await? {
+    if names.is_empty() && (is_expected || has_seen_backup(disk, store).await?) {
         return Err(io::Error::other(format!(
             "the backup directory {store:?} has become empty or missing; mount its share, or start a new \
              backup by creating any file in it"
@@ -54,10 +55,11 @@ mod tests {
         let path = std::env::temp_dir().join(format!("etched-mount-{}", std::process::id()));
         block_on(async {
             let (disk, store) = (TestDisk::at(&path), Directory::new(MemoryDisk::default(), "n0"));
-            check(&disk, &store).await.expect("a new backup is empty");
+            check(&disk, &store, false).await.expect("a new backup is empty");
+            check(&disk, &store, true).await.expect_err("another member has saved one there");
             disk.open(&note(&store), OpenMode::Create).await.expect("a note");
             GOOD_LOOKUPS.set(Some(0));
-            check(&disk, &store).await.expect_err("the share may be unmounted");
+            check(&disk, &store, false).await.expect_err("the share may be unmounted");
         });
         std::fs::remove_dir_all(path).expect("it was created");
     }

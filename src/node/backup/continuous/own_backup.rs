@@ -25,16 +25,27 @@ pub(super) enum Found {
     Own(End),
     /// The cluster has no backup yet, and this is its id there.
     Free(u64),
+    /// The backup under this id needs a key that the member lacks. Writing beside it would weaken or hide it.
+    Locked(u64),
 }
 
-/// Never completes unless this member leads. Errors: the backup cannot be reached.
+/// `known` is the id under which the cluster has been saved here. Never completes unless this member leads. Errors: the backup cannot be reached.
 pub(super) async fn find<R: Runtime>(
     consensus: &Consensus<R>,
     archive: &Archive,
     cluster_id: u64,
+    known: Option<u64>,
 ) -> io::Result<Found> {
     let histories = archive.beginnings(cluster_id).await?;
     for history in &histories {
+        if archive.is_locked(history.cluster_id).await? {
+            match known {
+                Some(known) if known != history.cluster_id => continue,
+                // The old key was given up before the first base with the new one.
+                Some(_) if archive.is_encrypting() => {}
+                _ => return Ok(Found::Locked(history.cluster_id)),
+            }
+        }
         let end = archive.end_of(*history).await?;
         let lineage = Lineage::read(archive, end).await?;
         // A leader that was deposed meanwhile would take its successor's backup for another cluster's.
@@ -47,6 +58,16 @@ pub(super) async fn find<R: Runtime>(
         }
         let kept = format!("{:x}", end.history.cluster_id);
         tracing::warn!(kept, "the backup has writes that this cluster lacks, so it is left as it is");
+    }
+    // This cluster may have been restored from that one, and then has the same secrets.
+    if !archive.is_encrypting() {
+        let mut others = archive.histories().await?;
+        others.dedup_by_key(|history| history.cluster_id);
+        for other in others {
+            if archive.is_locked(other.cluster_id).await? {
+                return Ok(Found::Locked(other.cluster_id));
+            }
+        }
     }
     committed(consensus).await;
     Ok(Found::Free(histories.first().map_or(cluster_id, |last| last.cluster_id.wrapping_add(1))))

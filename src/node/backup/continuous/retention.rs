@@ -4,7 +4,7 @@ use std::io;
 
 use super::clock::Reading;
 use super::uploader::Uploader;
-use crate::archive::{History, Object, SKEW_MS, Section, is_written_after};
+use crate::archive::{History, Object, SKEW_MS, Section, has_intact_base, is_written_after};
 use crate::runtime::{Runtime, lock};
 
 /// Whether the last of these sections began by `time_ms`. Earlier sections that began later contradict that, unless they
@@ -26,6 +26,9 @@ impl<R: Runtime> Uploader<'_, R> {
 
     async fn remove(&mut self) -> io::Result<()> {
         let Some(expired_ms) = lock(self.clock).expired_ms(Reading::take::<R>()) else { return Ok(()) };
+        // One member's word does not do, neither on the time nor on the retention.
+        let Some(lead_ms) = self.shared.clock_lead_ms() else { return Ok(()) };
+        let expired_ms = expired_ms.min(lock(self.clock).by_majority_ms(Reading::take::<R>(), lead_ms));
         mutant!(RetentionIgnored => let expired_ms = i64::MAX);
         mutant!(OldBasesStay => return Ok(()));
         let mut histories = self.archive.histories().await?;
@@ -59,7 +62,7 @@ impl<R: Runtime> Uploader<'_, R> {
         Ok(())
     }
 
-    /// The newest whole base that was saved at `time_ms` or before.
+    /// The newest whole base that was saved at `time_ms` or before. If no other would be left, it is read back first.
     async fn oldest_needed(
         &self,
         histories: &[History],
@@ -73,6 +76,7 @@ impl<R: Runtime> Uploader<'_, R> {
             if began_by(&all[..=at], time_ms)
                 && self.archive.has_base(history, section).await?
                 && !is_written_after(self.archive, before, last, time_ms).await?
+                && (at + 1 < all.len() || has_intact_base(self.archive, history, section).await?)
             {
                 return Ok(Some((history, section)));
             }

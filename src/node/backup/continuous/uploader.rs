@@ -8,19 +8,22 @@ use super::backlog::Backlog;
 use super::clock::{Clock, Reading};
 use super::mount;
 use super::own_backup::{self, Found};
-use crate::archive::{Archive, BackupSettings, End, History, Loss, Object, Saved, Section};
+use crate::archive::{Archive, BackupSettings, End, History, Loss, Object, Saved, Seal, Section};
 use crate::codec::log::piece::{self, LogPiece, Mark};
 use crate::codec::meta::Meta;
 use crate::codec::snapshot;
 use crate::node::Node;
+use crate::node::settings::Settings;
 use crate::raft::{AppliedState, Caching, Consensus, LoadError};
 use crate::runtime::{Instant, Runtime, lock, yield_to_io};
-use crate::types::{KeyValue, LogPosition, Revision};
+use crate::types::{BackupEnd, KeyValue, LogPosition, Revision};
 
 /// Size of a piece of the log, and of a part of a base.
 const OBJECT_BYTES: usize = 4 * 1024 * 1024;
 /// Time between two attempts to reach the backup.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
+/// Time between two looks at a backup whose key is missing.
+const LOCKED_PAUSE: Duration = Duration::from_secs(30);
 /// Time for which a base waits for another member's copy of a corrupt value.
 const REPAIR_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time between two attempts to confirm the leadership.
@@ -32,6 +35,7 @@ pub(super) struct Uploader<'a, R: Runtime> {
     /// The member's data directory.
     disk: &'a R::Disk,
     pub(super) backlog: &'a Backlog,
+    pub(super) shared: &'a Settings,
     pub(super) archive: &'a Archive,
     pub(super) settings: &'a BackupSettings,
     pub(super) clock: &'a Mutex<Clock>,
@@ -60,6 +64,8 @@ struct Place {
     /// When this member began or continued the section.
     since: Instant,
     has_base: bool,
+    /// Whether the log continues an earlier base, so that it can be restored without this section's.
+    has_earlier_base: bool,
     /// Uploads and bytes of the log since the section began.
     pieces: usize,
     bytes: u64,
@@ -67,7 +73,17 @@ struct Place {
 
 impl Place {
     fn new<R: Runtime>(history: History, section: Section, last: LogPosition) -> Place {
-        Place { history, section, last, own: None, since: R::now(), has_base: false, pieces: 0, bytes: 0 }
+        Place {
+            history,
+            section,
+            last,
+            own: None,
+            since: R::now(),
+            has_base: false,
+            has_earlier_base: false,
+            pieces: 0,
+            bytes: 0,
+        }
     }
 }
 
@@ -82,6 +98,7 @@ impl<'a, R: Runtime> Uploader<'a, R> {
             consensus: &node.inner.consensus,
             disk: &node.inner.disk,
             backlog: &node.inner.backlog,
+            shared: &node.inner.settings,
             archive,
             settings,
             clock,
@@ -98,6 +115,7 @@ impl<'a, R: Runtime> Uploader<'a, R> {
     pub async fn run(mut self) {
         self.resume().await;
         loop {
+            self.report_end();
             if self.is_base_due() && self.can_read_base().await && self.save_base().await {
                 self.remove_old().await;
             }
@@ -106,6 +124,38 @@ impl<'a, R: Runtime> Uploader<'a, R> {
             self.give_up_lost().await;
             mutant!(BackupLags => R::sleep(Duration::from_millis(4 * self.settings.interval_ms)).await);
             self.upload_log(None).await;
+        }
+    }
+
+    /// Uploads the log from the backup's `end`, which a successor may have moved on, up to the entry `upto`. Returns
+    /// whether the backup has that.
+    pub async fn finish(mut self, end: BackupEnd, upto: u64) -> bool {
+        let history = History { cluster_id: end.cluster_id, number: end.history };
+        let End { section, position, .. } = loop {
+            match self.archive.end_of(history).await {
+                Ok(end) => break end,
+                Err(error) => self.failed(&error).await,
+            }
+        };
+        let Some(last) = position else { return false };
+        if last.index < upto && self.consensus.has_position(last) {
+            sometimes!("a stopping member uploads the rest of its log");
+            self.place = Some(Place { has_earlier_base: true, ..Place::new::<R>(history, section, last) });
+            self.upload_log(Some(upto)).await;
+        }
+        self.place.map_or(last, |place| place.last).index >= upto
+    }
+
+    /// Tells the members how far the backup restores.
+    fn report_end(&self) {
+        match self.place.as_ref().filter(|place| place.has_base || place.has_earlier_base) {
+            Some(Place { history, last, own, .. }) => {
+                let end =
+                    BackupEnd { cluster_id: history.cluster_id, history: history.number, index: last.index };
+                // The writes that an earlier leader has left may be older than all of this member's marks.
+                self.shared.health.saved(end, own.map(|_| self.backlog.complete_until::<R>()));
+            }
+            None => self.shared.health.doubt_end(),
         }
     }
 
@@ -125,10 +175,11 @@ impl<'a, R: Runtime> Uploader<'a, R> {
         let Some((lost, loss)) = self.backlog.verification.take_lost() else { return };
         let Some(place) = self.place.as_mut().filter(|place| place.section == lost.section) else { return };
         match loss {
-            Loss::Base => place.has_base = false,
+            Loss::Base => (place.has_base, place.has_earlier_base) = (false, false),
             Loss::Log => self.place = None,
             Loss::Shared => {
                 self.backlog.failures.increment();
+                self.shared.health.doubt_end();
                 tracing::error!(
                     "another cluster with the same ID writes to the backup; give each its own --backup-url"
                 );
@@ -152,48 +203,91 @@ impl<'a, R: Runtime> Uploader<'a, R> {
         object: Object,
         content: Vec<u8>,
     ) -> io::Result<()> {
-        mount::check(self.disk, &*self.settings.store).await?;
-        self.archive.write::<R>(history, section, object, content).await
+        self.check_mount().await?;
+        self.archive.write::<R>(history, section, object, content).await?;
+        self.shared.health.clear_obstacle();
+        Ok(())
+    }
+
+    async fn check_mount(&self) -> io::Result<()> {
+        mount::check(self.disk, &*self.settings.store, self.shared.health.end().is_some()).await
     }
 
     /// Reports a failure, and waits.
     async fn failed(&self, error: &io::Error) {
         self.backlog.failures.increment();
+        self.shared.health.note_failure(R::now());
         tracing::warn!(%error, "the backup cannot be reached; will retry");
         R::sleep(RETRY_PAUSE).await;
+    }
+
+    /// Finds the cluster's backup. If its last base has another key, that does not count as a base.
+    async fn find(&self) -> io::Result<Found> {
+        self.check_mount().await?;
+        let known = self.shared.health.end().map(|end| end.cluster_id);
+        let mut found = own_backup::find(self.consensus, self.archive, self.own_id, known).await?;
+        if let Found::Own(end) = &mut found
+            && !self.settings.other_keys.is_empty()
+            && self.archive.seal_of(end.history, end.section).await? != Some(Seal::Current)
+        {
+            sometimes!("the key of the backup is rotated");
+            end.has_base = false;
+        }
+        Ok(found)
+    }
+
+    /// Reports that the backup of `cluster_id` needs another key, and waits.
+    async fn locked_out(&self, cluster_id: u64) {
+        self.backlog.failures.increment();
+        self.shared.health.note_locked();
+        tracing::error!(
+            backup = format!("{cluster_id:x}"),
+            "the backup is encrypted with a key that this member lacks, so it uploads nothing; add that key to \
+             --backup-key-file, or choose another --backup-url"
+        );
+        R::sleep(LOCKED_PAUSE).await;
     }
 
     /// Finds the place where the backup ends, if this member's log continues there.
     async fn resume(&mut self) {
         self.place = None;
         self.backlog.verification.set_saved(None, R::now());
-        let found = loop {
-            let found = async {
-                mount::check(self.disk, &*self.settings.store).await?;
-                own_backup::find(self.consensus, self.archive, self.own_id).await
-            };
-            match found.await {
-                Ok(found) => break found,
+        let (cluster_id, end) = loop {
+            match self.find().await {
+                Ok(Found::Own(end)) => break (end.history.cluster_id, Some(end)),
+                Ok(Found::Free(cluster_id)) => break (cluster_id, None),
+                Ok(Found::Locked(cluster_id)) => self.locked_out(cluster_id).await,
                 Err(error) => self.failed(&error).await,
             }
         };
-        (self.cluster_id, self.next_number) = match found {
-            Found::Own(End { history, .. }) => (history.cluster_id, history.number.saturating_add(1)),
-            Found::Free(cluster_id) => (cluster_id, 1),
-        };
+        self.shared.health.clear_obstacle();
+        self.cluster_id = cluster_id;
+        self.next_number = end.map_or(1, |end| end.history.number.saturating_add(1));
         if self.cluster_id != self.own_id {
             tracing::warn!(
                 own = format!("{:x}", self.cluster_id),
                 "this cluster is saved under a different ID"
             );
         }
-        let Found::Own(End { history, section, position, has_base, pieces }) = found else { return };
+        let Some(End { history, section, position, has_base, pieces }) = end else { return };
+        let is_known = |end: BackupEnd| (end.cluster_id, end.history) == (history.cluster_id, history.number);
+        let has_earlier_base = self.shared.health.end().is_some_and(is_known);
         match position.filter(|last| self.consensus.has_position(*last)) {
             Some(last) => {
                 mutant!(BackupSkipsEntries => let last = self.consensus.applied_state().map_or(last, |it| it.position));
                 sometimes!("a new leader continues the backup");
+                // A stopping leader may have saved this term's first entry too, and no other may follow.
+                let mark =
+                    self.consensus.applied_state().map(|applied| self.backlog.sample::<R>(&applied, true));
+                let own = mark.filter(|mark| mark.index == last.index);
                 self.backlog.saved(last.index);
-                self.place = Some(Place { has_base, pieces, ..Place::new::<R>(history, section, last) });
+                self.place = Some(Place {
+                    own,
+                    has_base,
+                    has_earlier_base,
+                    pieces,
+                    ..Place::new::<R>(history, section, last)
+                });
             }
             None => tracing::warn!("the log does not continue the backup, so there is a gap between them"),
         }
@@ -266,6 +360,7 @@ impl<'a, R: Runtime> Uploader<'a, R> {
                 (place.last, place.pieces, place.bytes) = (last, place.pieces + 1, place.bytes + bytes);
                 place.own = own.or(place.own);
             }
+            self.report_end();
         }
     }
 
@@ -315,7 +410,11 @@ impl<'a, R: Runtime> Uploader<'a, R> {
         let history = self.begin_section(section, piece::encode(&head)).await;
         assert_eq!(history.number.saturating_add(1), self.next_number, "a base goes into the newest history");
         self.backlog.saved(position.index);
-        self.place = Some(Place { own: Some(mark), ..Place::new::<R>(history, section, position) });
+        let is_restorable =
+            |place: &Place| place.history == history && (place.has_base || place.has_earlier_base);
+        let has_earlier_base = self.place.as_ref().is_some_and(is_restorable);
+        self.place =
+            Some(Place { own: Some(mark), has_earlier_base, ..Place::new::<R>(history, section, position) });
         sometimes!("a base of the backup has its head and nothing else");
         let meta = Meta { applied: position, membership, state: view.meta(), rows: 0 };
         let (mut head, mut records) = (snapshot::head_chunks(&meta, &view), view.records());
@@ -354,6 +453,7 @@ impl<'a, R: Runtime> Uploader<'a, R> {
                 place.last = applied.position;
             });
         }
+        self.report_end();
         tracing::info!(revision = section.revision, "saved the full state to the backup");
         true
     }

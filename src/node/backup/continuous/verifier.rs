@@ -6,7 +6,6 @@ use std::time::Duration;
 use super::throttle::Throttle;
 use crate::archive::{Archive, BackupSettings, Failure, History, Loss, Saved, check, verify};
 use crate::codec::log::piece::Mark;
-use crate::metrics::Page;
 use crate::node::Node;
 use crate::runtime::{Either, Instant, Runtime, lock, select};
 
@@ -23,8 +22,6 @@ pub(super) struct Verification(Mutex<State>);
 
 #[derive(Default)]
 struct State {
-    /// When the last verified restore point was noted, or else when this member began to lead. `None` unless it leads.
-    verified: Option<Instant>,
     /// What is saved, the member's last mark in it, and the time up to which it has all writes. `None` without a
     /// complete base.
     saved: Option<(Saved, Option<Mark>, Instant)>,
@@ -32,9 +29,9 @@ struct State {
 }
 
 impl Verification {
-    /// Begins anew, at the start or the end of this member's leadership.
-    pub fn reset(&self, leads_since: Option<Instant>) {
-        *lock(&self.0) = State { verified: leads_since, ..State::default() };
+    /// Begins anew, for another term or policy.
+    pub fn reset(&self) {
+        *lock(&self.0) = State::default();
     }
 
     pub fn set_saved(&self, saved: Option<(Saved, Option<Mark>)>, complete: Instant) {
@@ -43,14 +40,6 @@ impl Verification {
 
     pub fn take_lost(&self) -> Option<(Saved, Loss)> {
         lock(&self.0).lost.take()
-    }
-
-    pub fn metrics<R: Runtime>(&self, page: &mut Page, is_leading: bool) {
-        let help =
-            "Age of the last restore point that was replayed and matched. 0 on members that do not lead.";
-        let verified = lock(&self.0).verified.filter(|_| is_leading);
-        let age = verified.map_or(Duration::ZERO, |verified| R::now() - verified);
-        page.gauge("etched_backup_verified_age_seconds", help).value(age.as_secs_f64());
     }
 }
 
@@ -94,7 +83,7 @@ impl<R: Runtime> Verifier<'_, R> {
                 let Some(own) = own.filter(|_| R::now() >= self.next_replay) else { return Ok(()) };
                 match self.replay(saved.history, own).await {
                     Ok(None) => {
-                        lock(state).verified = Some(complete);
+                        self.node.inner.settings.health.verified(complete);
                         return Ok(());
                     }
                     Ok(Some((loss, reason))) => {

@@ -19,6 +19,9 @@ const UPLOAD_MS: i64 = 400;
 /// Time after an outage or a change of leader in which the uploads catch up. It includes the pause before a retry.
 const CATCH_UP_MS: i64 = 1200;
 
+/// Time in which a follower hears how far the backup has got.
+const REPORT_MS: i64 = 1100;
+
 /// A leader that has led since `since_ms`, without any fault in the cluster.
 struct Reign {
     node: NodeId,
@@ -196,7 +199,7 @@ impl Monitor {
         Ok(())
     }
 
-    /// `etched_backup_lag_seconds` shows an outage, and nothing else.
+    /// `etched_backup_lag_seconds` shows an outage on every member, and nothing else.
     fn check_metrics(&self, reign: &Reign, steady_ms: i64) -> Checked {
         if self.now_ms < reign.since_ms + CATCH_UP_MS || self.now_ms / 200 % 3 > 0 {
             return Ok(());
@@ -208,9 +211,10 @@ impl Monitor {
         let most_ms =
             if self.now_ms > steady_ms + interval_ms { 2 * interval_ms + UPLOAD_MS } else { i64::MAX };
         let follower = self.cluster.members.iter().copied().find(|node| *node != reign.node);
-        for (node, right) in
-            [(reign.node, least_ms..=most_ms)].into_iter().chain(follower.map(|node| (node, 0..=0)))
-        {
+        let told = (least_ms - UPLOAD_MS).max(0)..=most_ms.saturating_add(REPORT_MS);
+        let told =
+            if self.now_ms > steady_ms + interval_ms + REPORT_MS { told } else { *told.start()..=i64::MAX };
+        for (node, right) in [(reign.node, least_ms..=most_ms)].into_iter().chain(follower.zip(Some(told))) {
             let Some(open) = self.cluster.node(node) else { continue };
             let page = self.run.world.look(node, || open.metrics_page().text());
             let value = |name| page.lines().find_map(|line| line.strip_prefix(name)?.parse::<f64>().ok());
@@ -222,7 +226,8 @@ impl Monitor {
             let failures = value("etched_backup_failures_total ").map_or(0, |count| count as u64);
             // What a leader with wrong data has uploaded fails its successor's verification. `cluster:repair-cause` judges that.
             let repairs = marks::hits().get("the backup has lost objects").copied().unwrap_or(0);
-            let must_have_failed = *right.start() > interval_ms + UPLOAD_MS + CATCH_UP_MS;
+            let must_have_failed =
+                node == reign.node && *right.start() > interval_ms + UPLOAD_MS + CATCH_UP_MS;
             if failures > repairs && self.outage_ms == 0 || must_have_failed && failures == 0 {
                 violation!(
                     "kv:backup",

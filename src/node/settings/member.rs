@@ -1,0 +1,124 @@
+//! Each member's part: it reports its flags, and follows the cluster's settings.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use super::{Agreed, can_continue, wall_ms};
+use crate::archive::{BackupKey, BackupSettings, History};
+use crate::codec::settings::{Question, Report, encode_report};
+use crate::node::Node;
+use crate::raft::ChangeRules;
+use crate::runtime::{Runtime, SideJob, timeout};
+use crate::types::{BackupPolicy, ClusterSettings};
+
+/// Maximum time for a trial write to the backup.
+pub(super) const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The flags in which `own` differs from `cluster`, with the two values.
+pub(super) fn differences(
+    own: &ClusterSettings,
+    cluster: &ClusterSettings,
+) -> Vec<(&'static str, String, String)> {
+    let pairs = own.flags().into_iter().zip(cluster.flags());
+    pairs
+        .filter(|(own, cluster)| own != cluster)
+        .map(|((flag, own), (_, cluster))| (flag, own, cluster))
+        .collect()
+}
+
+impl<R: Runtime> Node<R> {
+    /// What this member's flags ask for.
+    pub(in crate::node) fn own_settings(&self) -> Report {
+        let (config, backup) = (self.config(), self.config().backup.as_ref());
+        let settings = ClusterSettings {
+            auto_compaction: config.auto_compaction,
+            auto_leader_transfer: config.auto_leader_transfer,
+            downgrade_check_ms: config.downgrade_check_ms,
+            max_learners: config.max_learners as u64,
+            replace_lost_member: config.replace_lost_member,
+            strict_reconfig_check: config.strict_reconfig_check,
+            backup: backup.map(|backup| BackupPolicy {
+                url: backup.url.clone(),
+                key: backup.key.as_ref().map(BackupKey::id),
+                interval_ms: backup.interval_ms,
+                retention_ms: backup.retention_ms,
+            }),
+        };
+        Report {
+            settings,
+            other_keys: backup.iter().flat_map(|it| &it.other_keys).flatten().map(BackupKey::id).collect(),
+            has_retention: backup.is_some_and(|backup| backup.has_retention),
+            ends_backup: config.ends_backup,
+            has_probed: false,
+            now_ms: wall_ms::<R>(),
+        }
+    }
+
+    /// Follows `settings` from now on. `term` is this member's if it leads.
+    pub(super) fn adopt_settings(&self, settings: &ClusterSettings, term: Option<u64>) {
+        let shared = &self.inner.settings;
+        let before = shared.agreed().settings;
+        if before.as_ref() != Some(settings) {
+            let url = |settings: &ClusterSettings| settings.backup.as_ref().map(|policy| policy.url.clone());
+            match (before.as_ref().and_then(url), url(settings)) {
+                (_, None) => shared.health.forget(),
+                (Some(old), Some(new)) if old != new => shared.health.forget_end(),
+                _ => {}
+            }
+            self.log_settings(before.as_ref(), settings);
+            let rules = ChangeRules {
+                strict: settings.strict_reconfig_check,
+                max_learners: usize::try_from(settings.max_learners).unwrap_or(usize::MAX),
+                replaces_lost: settings.replace_lost_member,
+            };
+            self.inner.consensus.set_change_rules(rules);
+            self.inner.consensus.set_automatic_transfer(settings.auto_leader_transfer);
+        }
+        let next = Agreed { settings: Some(settings.clone()), term };
+        shared.agreed.send_if_modified(|agreed| std::mem::replace(agreed, next.clone()) != next);
+    }
+
+    fn log_settings(&self, before: Option<&ClusterSettings>, settings: &ClusterSettings) {
+        for (flag, was, value) in differences(before.unwrap_or(settings), settings) {
+            tracing::info!(flag, was, value, "a cluster setting has changed");
+        }
+        for (flag, own, cluster) in differences(&self.own_settings().settings, settings) {
+            tracing::warn!(
+                flag,
+                own,
+                cluster,
+                "this member's flag differs from the cluster's setting, which applies instead \
+                 (docs/operate/configure.md, \"Cluster settings\")"
+            );
+        }
+    }
+
+    /// Learns from the leader's `question`, and returns the answer.
+    pub(in crate::node) async fn answer_settings(&self, question: Question) -> Bytes {
+        let (leadership, mut report) = (self.inner.consensus.leadership(), self.own_settings());
+        if let Some(record) = question.record.filter(|_| question.term >= leadership.term()) {
+            self.adopt_settings(&record.settings, None);
+            if let Some(health) = record.health {
+                self.inner.settings.health.learn::<R>(health, question.now_ms, question.is_end_checked);
+            }
+            let is_able = record.settings.backup.is_some_and(|policy| can_continue(&report, &policy));
+            if let Some(backup) = self.config().backup.as_ref().filter(|_| is_able && question.wants_probe) {
+                let probe = timeout::<R, _>(PROBE_TIMEOUT, SideJob::Backup.attempt(self.probe(backup)));
+                report.has_probed = matches!(probe.await, Some(Ok(true)));
+            }
+        }
+        encode_report(&report)
+    }
+
+    /// Whether this member sees the cluster's backup and can write to it.
+    async fn probe(&self, BackupSettings { store, .. }: &BackupSettings) -> bool {
+        let Ok(names) = store.list("").await else { return false };
+        let mut histories = names.iter().filter_map(|name| History::parse(name));
+        let end = self.inner.settings.health.end();
+        let name = format!("probe-{:016x}", self.member_id());
+        end.is_none_or(|end| histories.any(|history| history.cluster_id == end.cluster_id))
+            && store.put(&name, Vec::new()).await.is_ok()
+            && store.delete(&name).await.is_ok()
+    }
+}
