@@ -26,6 +26,18 @@ fn find(sim: &Installation) -> String {
 }
 
 #[test]
+fn every_command_that_runs_a_failing_seed_exits_with_its_code() {
+    let sim = install("codes");
+    for command in ["run", "coverage", "meta", "replay", "explain"] {
+        sim.expect(&format!("{command} bug.toml --seeds 1 {BUG}"), 10, &[]);
+    }
+    // The seeds differ with the commit, and so may the check that fails first.
+    let mut fresh = sim.command("fresh --fail-fast --jobs 1 --for 10m --mutant txn-read-misses-own-writes");
+    let output = fresh.output().expect("the simulator runs");
+    assert!(matches!(output.status.code(), Some(10 | 11)), "{output:?}");
+}
+
+#[test]
 fn a_saved_failure_counts_until_it_passes() {
     let sim = install("saved");
     let file = find(&sim) + "/plan.json";

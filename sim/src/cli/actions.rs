@@ -92,7 +92,7 @@ pub(super) fn promote(arguments: &Arguments) -> Result<i32, String> {
 pub(super) fn fresh(arguments: &Arguments) -> Result<i32, String> {
     let (commit, limit) =
         (arguments.operands.first().map(String::as_str), time_limit(arguments).unwrap_or(MINUTE));
-    runner::fresh::run(commit, limit, arguments.stop, arguments.strict, sweep_options(arguments))
+    runner::fresh::run(commit, limit, arguments.stop, sweep_options(arguments))
 }
 
 pub(super) fn fuzz(arguments: &Arguments) -> Result<i32, String> {

@@ -87,7 +87,6 @@ pub(super) struct Arguments {
     pub stop: sweep::Stop,
     pub json: bool,
     pub histogram: bool,
-    pub strict: bool,
     pub trace: bool,
     pub html: Option<PathBuf>,
     pub server: Option<PathBuf>,
@@ -204,7 +203,7 @@ impl Arguments {
             "--seeds" => self.seeds = Some(seeds(value)?),
             "--server" => self.server = Some(value.into()),
             "--since" => self.since = Some(value.into()),
-            "--strict" => self.strict = true,
+            "--strict" => {}
             "--trace" => self.trace = true,
             "--trace-file" => self.trace_file = Some(value.into()),
             "--until-ns" => self.until_ns = Some(number(value)?),

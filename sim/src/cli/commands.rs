@@ -149,7 +149,7 @@ pub(super) const ALL: &[Command] = &[
         summary: "Run seeds of `everything` that are derived from a commit",
         details: "The defaults are this build's commit and one minute.",
         options: &[
-            ("--strict", "exit with an error if a seed fails; otherwise it is only reported and saved"),
+            ("--strict", "exit with an error if a seed fails, which is the default"),
             FOR,
             SECONDS,
             CPU_SECONDS,
@@ -159,7 +159,7 @@ pub(super) const ALL: &[Command] = &[
             HISTOGRAM,
             JSON,
         ],
-        example: "fresh --strict --for 5m",
+        example: "fresh --for 5m",
         run: actions::fresh,
     },
     Command {

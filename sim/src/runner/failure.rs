@@ -115,15 +115,15 @@ pub fn report(verdict: &Verdict, mutant: Option<Mutant>, with_trace: bool) -> Re
     Ok(())
 }
 
-/// For commands that run seeds for another purpose: reports a failure that neither a mutant nor the scenario
-/// accounts for. Returns its exit code.
+/// For commands that run seeds for another purpose: reports a failure that the scenario does not expect. Returns its
+/// exit code.
 pub(crate) fn report_unexpected(verdict: &Verdict, mutant: Option<Mutant>) -> Result<i32, String> {
-    if verdict.is_good() || mutant.is_some() {
+    if verdict.is_good() {
         return Ok(GOOD);
     }
     match scenario_files::load(&verdict.scenario)?.expected_failure {
         Some(expected) if expected.invariants.contains(&verdict.checker) => Ok(GOOD),
-        _ => report(verdict, None, false).map(|()| verdict.code),
+        _ => report(verdict, mutant, false).map(|()| verdict.code),
     }
 }
 

@@ -3,7 +3,6 @@
 use std::path::Path;
 use std::time::Duration;
 
-use super::verdict::GOOD;
 use super::{SweepOptions, sweep};
 use crate::build_info::Build;
 use crate::git;
@@ -11,13 +10,11 @@ use crate::git;
 /// Seeds of one commit. No other commit with another beginning of its hash has one of them.
 const SEEDS_PER_COMMIT: u64 = 10_000;
 
-/// Runs seeds of `revision`, or of this build, until `limit` has passed. Returns 0, or the code of the worst failure if the
-/// command is strict.
+/// Runs seeds of `revision`, or of this build, until `limit` has passed. Returns the code of the worst failure.
 pub fn run(
     revision: Option<&str>,
     limit: Duration,
     stop: sweep::Stop,
-    is_strict: bool,
     options: SweepOptions,
 ) -> Result<i32, String> {
     let commit = match (revision, Build::current()) {
@@ -29,13 +26,7 @@ pub fn run(
     let first = first_seed(&commit)?;
     println!("commit {commit}: seeds from {first}, for {} seconds", limit.as_secs());
     let seeds = first..first + SEEDS_PER_COMMIT;
-    let code = sweep::run(&["everything".to_owned()], seeds, stop, Some(limit), options)?;
-    let had_no_time = limit.is_zero() || stop.cpu_seconds == Some(0);
-    if code == GOOD || is_strict || had_no_time {
-        return Ok(code);
-    }
-    eprintln!("warning: the sweep failed, but fresh exits with {code} only if you pass --strict");
-    Ok(GOOD)
+    sweep::run(&["everything".to_owned()], seeds, stop, Some(limit), options)
 }
 
 fn first_seed(commit: &str) -> Result<u64, String> {
