@@ -58,7 +58,7 @@ spec:
   serviceName: etched
   # Changing this number does not change the membership. See docs/operate/members.md.
   replicas: 3
-  # No member is ready until a majority is running. Updates still replace one pod at a time.
+  # No member of a new cluster is ready until all are running. Updates still replace one pod at a time.
   podManagementPolicy: Parallel
   selector:
     matchLabels:
@@ -105,7 +105,6 @@ spec:
             - --initial-advertise-peer-urls=http://$(POD).etched:2380
             - --initial-cluster=etched-0=http://etched-0.etched:2380,etched-1=http://etched-1.etched:2380,etched-2=http://etched-2.etched:2380
             - --initial-cluster-token=$(NAMESPACE)
-            # Change this to existing once the cluster has formed.
             - --initial-cluster-state=new
             - --replace-lost-member
             - --auto-compaction-retention=1h

@@ -83,6 +83,8 @@ pub const FILE: &str = "state.redb";
 pub(crate) const MANIFEST: &str = "manifest";
 /// File name of the list of a partly received snapshot's tables.
 pub(crate) const INCOMING: &str = incoming::FILE;
+/// The file that only holds space.
+pub(crate) const RESERVE: &str = reserve::FILE;
 /// Size of a table unless the member's configuration has another.
 pub(crate) const TABLE_BYTES: u64 = 64_000_000;
 

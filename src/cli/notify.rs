@@ -5,7 +5,7 @@ use std::io::{self, Write};
 
 use crate::runtime::{LineQueue, ProgramHost, Urgency};
 
-/// The member serves clients.
+/// The member serves clients, or waits for other members of a new cluster to be started.
 pub const READY: &str = "READY=1";
 /// The process is about to end. systemd then kills it after the unit's `TimeoutStopSec`.
 pub const STOPPING: &str = "STOPPING=1";

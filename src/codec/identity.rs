@@ -24,7 +24,7 @@ pub struct Identity {
     pub directory: u64,
     /// Whether the member was one of the first members of its cluster, and not added later.
     pub is_founder: bool,
-    /// Whether the other files belong to a member that this one has replaced. The next start removes them.
+    /// Whether the other files belong to a member that this one has replaced. The next start clears them away.
     pub has_old_files: bool,
     /// The members when the directory was created, by id, with their peer URLs.
     pub members: Vec<Member>,

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::listeners::Listeners;
 use super::{Config, DataDirectory, Error, Exit, Host, Imported, Takeover, advertised, takeover};
-use crate::node::{EndReason, Node, NodeConfig, Preflight, Verdict};
+use crate::node::{EndReason, Node, NodeConfig, Preflight, Verdict, forced};
 use crate::runtime::channel::watch;
 use crate::runtime::{Disk, Either, Listener, Runtime, select};
 use crate::tls::report_expiry_in_use;
@@ -25,6 +25,8 @@ pub(super) enum Phase {
     Forwarding(Vec<String>),
     /// It takes part in consensus, and waits for its cluster.
     Joining,
+    /// It waits for initial members of a new cluster that have not started yet.
+    Founding,
     /// It serves clients on these addresses.
     Serving(Vec<String>),
     /// It is going to end like this.
@@ -127,7 +129,7 @@ pub(super) async fn run<H: Host>(
     let end = serve(&node, &mut listeners, &control).await;
     control.enter(Phase::Stopping(end.clone()));
     node.stop().await;
-    if matches!(end, Err(Error::Refused(_))) && !node.has_taken_part() && !mutant!(RefusedMemberKept) {
+    if matches!(end, Err(Error::Refused(_))) && !node.needs_its_files().await && !mutant!(RefusedMemberKept) {
         directory.give_up();
     }
     listeners.closed().await;
@@ -174,15 +176,19 @@ async fn open<H: Host>(
         None => advertised::check::<H::Runtime>(&host.net(), &options.node, intended).await?,
     }
     let (disk, log) = directory.disks()?;
+    let has_force_flag = options.node.force_new_cluster;
+    if has_force_flag && forced::is_left_on(&disk).await.map_err(|error| error.to_string())? {
+        options.node.force_new_cluster = false;
+    }
     let (config, net) = (&options.node, host.net());
     let preflight = Preflight::<H::Runtime> { config, intended, net, disk: disk.clone(), log };
-    let verdict = match imported {
+    let mut verdict = match imported {
         Some(_) => Verdict::Open,
         None => preflight.run().await.map_err(|error| error.to_string())?,
     };
     if matches!(verdict, Verdict::Discard) {
         tracing::warn!(
-            "the data directory has no data, and the cluster rejects its member ID; rejoining as a new member"
+            "the data directory has no data, and its member ID is out of date; rejoining as a new member"
         );
         return directory.discard_member().await.map(|()| None);
     }
@@ -194,13 +200,18 @@ async fn open<H: Host>(
     if !options.node.sync {
         tracing::warn!("--unsafe-no-fsync is set: a machine failure loses acknowledged writes");
     }
-    let config = NodeConfig { backup: backup.or(options.node.backup.take()), ..options.node.clone() };
+    let mut config = NodeConfig { backup: backup.or(options.node.backup.take()), ..options.node.clone() };
     let disk = directory.arrange()?;
     if let Verdict::Rebuild(rebuild) = verdict {
         let (net, disk, log) = (host.net(), disk.clone(), disk.subdirectory(wal::DIRECTORY));
-        Box::pin(Preflight::<H::Runtime> { config: &config, intended, net, disk, log }.rebuild(rebuild))
-            .await
-            .map_err(|error| error.to_string())?;
+        verdict =
+            Box::pin(Preflight::<H::Runtime> { config: &config, intended, net, disk, log }.rebuild(rebuild))
+                .await
+                .map_err(|error| error.to_string())?;
+    }
+    if matches!(verdict, Verdict::OpenUnforced) {
+        tracing::warn!("--force-new-cluster is ignored, because the cluster has a quorum; remove the flag");
+        config.force_new_cluster = false;
     }
     let node =
         Node::open_with(config, host.net(), disk.clone(), imported, (*value_cache_bytes, v2.is_enabled))
@@ -208,6 +219,10 @@ async fn open<H: Host>(
             .map_err(|error| error.to_string())?;
     node.set_leader_priority(*leader_priority);
     directory.keep();
+    if let Err(error) = forced::record(&disk, has_force_flag).await {
+        node.stop().await;
+        return Err(error.to_string());
+    }
     takeover::announce(&node, &disk).await;
     Ok(Some(node))
 }
@@ -219,8 +234,13 @@ async fn serve<H: Host>(
     control: &Control<H::Runtime>,
 ) -> Result<Exit, Error> {
     let mut interrupted = Box::pin(select(control.stop_requested(), node.must_end()));
-    let (end, has_joined) = match select(node.ready(), interrupted.as_mut()).await {
-        Either::First(()) => {
+    let founding = async {
+        node.founders_overdue().await;
+        control.enter(Phase::Founding);
+        std::future::pending::<()>().await;
+    };
+    let (end, has_joined) = match select(select(node.ready(), founding), interrupted.as_mut()).await {
+        Either::First(_) => {
             control.enter(Phase::Serving(listeners.serve_clients(node).map_err(Error::Start)?));
             (interrupted.await, true)
         }

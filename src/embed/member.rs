@@ -37,6 +37,17 @@ impl<R: Runtime> Member<R> {
         self.reached(|phase| match phase {
             Phase::Forwarding(addresses) | Phase::Serving(addresses) => Some(Ok(addresses.clone())),
             Phase::Ended(end) => Some(end.clone().and_then(|exit| Err(Error::Ended(exit)))),
+            Phase::Opening | Phase::Joining | Phase::Founding | Phase::Stopping(_) => None,
+        })
+        .await
+    }
+
+    /// Waits until a service manager may go on to start the next member: this one is [ready](Member::ready), or cannot be
+    /// until other initial members run. False if it has ended before.
+    pub(crate) async fn has_started(&self) -> bool {
+        self.reached(|phase| match phase {
+            Phase::Forwarding(_) | Phase::Founding | Phase::Serving(_) => Some(true),
+            Phase::Ended(_) => Some(false),
             Phase::Opening | Phase::Joining | Phase::Stopping(_) => None,
         })
         .await
@@ -47,7 +58,9 @@ impl<R: Runtime> Member<R> {
     pub async fn node(&self) -> Option<Node<R>> {
         self.reached(|phase| match phase {
             Phase::Opening | Phase::Forwarding(_) => None,
-            Phase::Joining | Phase::Serving(_) | Phase::Stopping(_) => Some(self.0.node.borrow().clone()),
+            Phase::Joining | Phase::Founding | Phase::Serving(_) | Phase::Stopping(_) => {
+                Some(self.0.node.borrow().clone())
+            }
             Phase::Ended(_) => Some(None),
         })
         .await
@@ -76,7 +89,9 @@ impl<R: Runtime> Member<R> {
     pub async fn stopping(&self) -> Result<Exit, Error> {
         self.reached(|phase| match phase {
             Phase::Stopping(end) | Phase::Ended(end) => Some(end.clone()),
-            Phase::Opening | Phase::Forwarding(_) | Phase::Joining | Phase::Serving(_) => None,
+            Phase::Opening | Phase::Forwarding(_) | Phase::Joining | Phase::Founding | Phase::Serving(_) => {
+                None
+            }
         })
         .await
     }

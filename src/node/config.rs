@@ -24,6 +24,8 @@ pub struct NodeConfig {
     pub initial_cluster: Vec<InitialMember>,
     /// Whether a new member joins a cluster that runs already (`--initial-cluster-state=existing`).
     pub joins_existing_cluster: bool,
+    /// Time for which a new member of a new cluster listens for a running one that has a member at its address.
+    pub founding_wait_ms: u64,
     /// Whether the member goes on alone, without the members that it has lost (`--force-new-cluster`).
     pub force_new_cluster: bool,
     /// Whether members that have lost their data are replaced by new ones (`--replace-lost-member`).
@@ -117,6 +119,7 @@ impl NodeConfig {
             name: name.to_string(),
             initial_cluster,
             joins_existing_cluster: false,
+            founding_wait_ms: 0,
             force_new_cluster: false,
             replace_lost_member: false,
             strict_reconfig_check: true,

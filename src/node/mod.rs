@@ -57,6 +57,7 @@ pub use config::{InitialMember, NodeConfig};
 pub(crate) use format_2::downgrade;
 pub use integrity::DIVERGED;
 pub use lease::{KeepAliveResponse, KeepAliveSession};
+pub(crate) use members::forced;
 pub(crate) use members::identity::discard as discard_member;
 pub use members::{EndReason, Versions};
 pub use metrics::Metrics;

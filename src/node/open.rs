@@ -207,7 +207,7 @@ fn consensus_config<R: Runtime>(
     storage: &Storage<R>,
     disk: &R::Disk,
 ) -> Result<ConsensusConfig, OpenError> {
-    let has_data = storage.wal.last().is_some();
+    let has_data = storage.loaded().is_some() || storage.wal.last().is_some_and(|last| last.index > 0);
     if !has_data {
         identity::check_unforced(disk, config, identity.is_founder && identity.members.len() == 1)?;
     }
@@ -226,6 +226,7 @@ fn consensus_config<R: Runtime>(
             true => Start::Bootstrap(identity.members.clone()),
             false => Start::Join(identity.members.clone()),
         },
+        founding_wait: Duration::from_millis(config.founding_wait_ms),
         change_rules: ChangeRules {
             strict: config.strict_reconfig_check,
             max_learners: config.max_learners,

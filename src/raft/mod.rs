@@ -56,10 +56,12 @@ pub(crate) use leader_call::ProposalError;
 pub use leader_call::{CallError, LeaderRequest};
 pub use leadership::Leadership;
 pub use membership::ChangeRules;
+pub(crate) use membership::NOT_LISTED;
 pub use membership::first_entry::Start;
 pub(crate) use open::OpenStorage;
 pub use open::{ConsensusConfig, ConsensusError, ConsensusStorage};
-pub(crate) use peer::{LinkStatistics, PeerLimits};
+pub use peer::Objection;
+pub(crate) use peer::{LinkStatistics, PeerLimits, Standing, ask_to_join, exchange};
 pub use peer_service::NodeRequestHandler;
 pub(crate) use rebuild::rebuild;
 pub use status::ConsensusStatus;
@@ -96,6 +98,7 @@ struct RaftMember<R: Runtime> {
     revoke_scan: tokio::sync::Mutex<unapplied::RevokeScan>,
     tickets: tickets::Tickets,
     failover: failover::Failover,
+    founding: watch::Sender<membership::founding::Founding>,
     /// The beginning of the last operation of the log that was found hanging.
     stalled_since: Mutex<Option<Instant>>,
     /// Notified while the disk runs short of space.
@@ -146,9 +149,9 @@ impl<R: Runtime> Consensus<R> {
         self.member.replica.save_for_memory();
     }
 
-    /// Waits until another member has refused this one for good.
-    pub async fn must_end(&self) -> crate::codec::peer::EndReason {
-        self.member.peers.roster.must_end().await
+    /// Waits until the other members have refused this one for good.
+    pub async fn must_end(&self) -> Objection {
+        self.member.peers.must_end().await
     }
 
     /// Waits until [`Consensus::stop`] is called.

@@ -18,7 +18,8 @@ use super::failover::Failover;
 use super::forward::ProposalQueue;
 use super::leadership::Leadership;
 use super::membership::ChangeRules;
-use super::membership::first_entry::{self, Start};
+use super::membership::first_entry::{self, Campaign, Start};
+use super::membership::founding;
 use super::peer::{self, LocalMember, Peers, Roster};
 use super::read_index::ReadQueues;
 use super::replay::replay;
@@ -58,6 +59,8 @@ pub struct ConsensusConfig {
     pub slow_apply: Duration,
     /// How the member starts.
     pub start: Start,
+    /// Time for which a founder without data listens for a cluster that has a member at its address.
+    pub founding_wait: Duration,
     /// Rules for changes of the membership.
     pub change_rules: ChangeRules,
     /// Interval of the leader's heartbeats.
@@ -176,15 +179,12 @@ impl<R: Runtime> Consensus<R> {
             StateMachine::new(replica.clone(), roster, log.clone(), config.newest_level, config.slow_apply);
         let network = Network::new(&peers, election_timeout, &transfers, &election_pause, &replica.values);
         let tie_break = network.tie_break.clone();
-        let raft = Raft::build(
-            config.member_id,
-            Arc::new(type_config::raft_config(config.heartbeat_ms, election_ms)),
-            network,
-            log,
-            replay(machine, &replica, (&mut listeners, local, &peers.roster)).await,
-        );
+        let raft_config = Arc::new(type_config::raft_config(config.heartbeat_ms, election_ms));
+        let machine = replay(machine, &replica, (&mut listeners, local, &peers.roster)).await;
+        let raft = Raft::build(config.member_id, raft_config, network, log, machine);
         let raft = raft.await.map_err(cannot_start)?;
         replica.set_started();
+        let founding = founding::begin(&raft, campaign == Campaign::AfterFounding);
         raft.run();
         let leadership = Leadership::new(config.member_id, election_timeout, &raft);
         leadership.wait_for_term(wal.vote().map_or(0, |vote| vote.term)).await;
@@ -204,6 +204,7 @@ impl<R: Runtime> Consensus<R> {
             revoke_scan: Default::default(),
             tickets: Tickets::new(R::rng("tickets")),
             failover: Failover::new(Duration::from_millis(config.heartbeat_ms)),
+            founding,
             stalled_since: Mutex::default(),
             core_status: watch::channel(CoreStatus::Responsive).0,
             installation: tokio::sync::Mutex::new(()),
@@ -226,14 +227,17 @@ impl<R: Runtime> Consensus<R> {
         listeners: Vec<SecureListener<R>>,
         saver: Task<()>,
         config: &ConsensusConfig,
-        campaign: first_entry::Campaign,
+        campaign: Campaign,
     ) -> Self {
-        let tasks = Mutex::new(member.spawn_tasks(listeners, config).into_iter().chain([saver]).collect());
-        if campaign != first_entry::Campaign::AfterTimeout {
+        let mut tasks: Vec<_> = member.spawn_tasks(listeners, config).into_iter().chain([saver]).collect();
+        if campaign == Campaign::AfterFounding {
+            let pause = Duration::from_millis(config.heartbeat_ms);
+            tasks.push(R::spawn("founding", member.clone().found_cluster(config.founding_wait, pause)));
+        } else if campaign != Campaign::AfterTimeout {
             // An error means that openraft has already ended.
-            let _ = member.raft.trigger().elect(campaign == first_entry::Campaign::AfterPreVote).await;
+            let _ = member.raft.trigger().elect(campaign == Campaign::AfterPreVote).await;
         }
-        Consensus { member, tasks, idle_log_entries: config.idle_log_entries() }
+        Consensus { member, tasks: Mutex::new(tasks), idle_log_entries: config.idle_log_entries() }
     }
 
     /// Stops the member. The log is synced on return. Later calls do nothing.
@@ -316,12 +320,13 @@ async fn open_roster<R: Runtime>(
 ) -> io::Result<Arc<Roster<R>>> {
     let (log, DataDirectory { id, held }) = (wal.clone(), config.directory);
     let held = move || held.max(log.last().map_or(0, |last| last.index + 1));
-    let roster = Roster::open(disk, id, held).await?;
+    let log = wal.clone();
+    let roster = Roster::open(disk, id, held, move || founding::is_blank(&log)).await?;
     roster.applied(state.state.members(), state.applied.map(|at| at.index));
-    if let Start::Join(members) = &config.start
-        && wal.last().is_none()
-    {
-        roster.joined(members);
+    match &config.start {
+        Start::Join(members) if wal.last().is_none() => roster.joined(members),
+        Start::Bootstrap(members) if founding::is_blank(wal) => roster.joined(members),
+        _ => {}
     }
     Ok(Arc::new(roster))
 }

@@ -219,6 +219,9 @@ impl<R: Runtime> RaftMember<R> {
             return Reply::Failed("the term is too high".to_owned());
         }
         let Some(vote) = type_config::raft_vote(vote) else { return no_candidate() };
+        if self.is_founding() {
+            return Reply::Failed("the member has not met all initial members yet".to_owned());
+        }
         if pre && let Err(reason) = self.election_pause.check::<R>() {
             return Reply::Failed(reason);
         }

@@ -53,7 +53,7 @@ const ADVICE: &[(&str, usize, &[&str])] = &[
         ],
     ),
     ("node/format_2.rs", 1, &["a_member_that_has_served_v2_is_downgraded_as_advised"]),
-    ("node/members/join.rs", 1, &["a_member_that_was_not_added_is_told_how"]),
+    ("node/members/forced.rs", 1, &["force_acts_once_until_the_operator_says_otherwise"]),
     (
         "node/migration/directory.rs",
         2,

@@ -51,8 +51,7 @@ fn a_member_that_was_not_added_is_told_how() {
     let cluster = format!("--initial-cluster=m0={},m1={}", site.peer_url(0), site.peer_url(1));
     let message = site.refused(1, &[&cluster, EXISTING], "add this one first");
     let printed = site.etcdctl(0, &command_in(&message, "", "etcdctl").replace("NAME", "m1"));
-    site.refused(1, &[&format!("{cluster},m2=http://127.0.0.1:1"), EXISTING], "add' printed");
-    site.start(1, &[&printed, EXISTING]);
+    site.start(1, &[&format!("{printed},gone=http://127.0.0.1:1"), EXISTING]);
     site.assert_one_cluster("kept");
 }
 
@@ -132,4 +131,22 @@ fn a_copy_of_another_members_directory_never_harms_that_member() {
     site.kill(1);
     site.start(1, &["--name=renamed"]);
     site.assert_one_cluster("later");
+}
+
+#[test]
+fn a_replaced_copy_stays_a_data_directory() {
+    const REPLACE: &str = "--replace-lost-member";
+    let mut site = Site::serving("kept", 3, &[REPLACE, "--heartbeat-interval=50", "--election-timeout=500"]);
+    site.kill(2);
+    site.sh("cp -a d2 old");
+    site.start(2, &[]);
+    outdate_copies(&site, 2, "later");
+    site.kill(2);
+    site.sh("rm -rf d2; mv old d2");
+    site.start(2, &[REPLACE]);
+    site.assert_one_cluster("later");
+    (0..3).for_each(|member| site.kill(member));
+    site.sh("etched util recover d2/member/replaced-by-* --data-dir=NEW");
+    site.has_initial_cluster = false;
+    site.assert_serves(&["--data-dir=NEW"], "kept");
 }

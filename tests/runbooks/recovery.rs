@@ -54,7 +54,24 @@ fn force_without_data_serves_alone_or_is_refused() {
     // A first start that has crashed before its log, and one that has never met the others.
     site.sh("mkdir -p early/member; cp d0/identity early/member");
     site.refused(0, &[FORCE, "--data-dir=early"], "has no data to continue from");
-    site.assert_serves(&[FORCE], "");
+    site.refused(0, &[FORCE], "has no data to continue from");
+}
+
+#[test]
+fn force_acts_once_until_the_operator_says_otherwise() {
+    let mut site = Site::stopped("force again", &[]);
+    site.start(0, &[FORCE]);
+    site.rejoin(1, &format!("'etcdctl member add m1 --peer-urls={}'", site.peer_url(1)));
+    site.assert_one_cluster("kept");
+    site.kill(0);
+    site.start(0, &[FORCE]);
+    site.assert_one_cluster("kept");
+    (0..2).for_each(|member| site.kill(member));
+    let line =
+        site.log(0).lines().find(|line| line.contains("is ignored, because")).expect("a warning").to_owned();
+    let line: serde_json::Value = serde_json::from_str(&line).expect("JSON");
+    site.sh(command_in(line["msg"].as_str().expect("a message"), "", "rm"));
+    site.assert_serves(&[FORCE], "kept");
 }
 
 #[test]

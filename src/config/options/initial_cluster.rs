@@ -17,7 +17,13 @@ pub fn members(values: &FlagValues, problems: &mut Problems) -> Option<Vec<Initi
         return Some(vec![InitialMember { name: own_name.to_owned(), peer_urls: own_urls }]);
     };
     let members = member_list::parse(value).map_err(|fault| format!("--initial-cluster: {fault}"));
-    let members = problems.keep(&["initial-cluster"], members)?;
+    let mut members = problems.keep(&["initial-cluster"], members)?;
+    let is_joining = values.text("initial-cluster-state") == "existing";
+    // The list only tells a joining member whom to ask. Its own entry counts if the cluster does not know these URLs.
+    let advertised = InitialMember { name: own_name.to_owned(), peer_urls: own_urls.clone() };
+    if is_joining && values.given("initial-advertise-peer-urls").is_some() && !members.contains(&advertised) {
+        members.insert(0, advertised);
+    }
     let Some(own) = members.iter().find(|member| member.name == own_name) else {
         let own = own_urls.join(",");
         let line = format!("--initial-cluster does not include this member; add {own_name}={own}");
@@ -25,7 +31,7 @@ pub fn members(values: &FlagValues, problems: &mut Problems) -> Option<Vec<Initi
         return None;
     };
     // As in etcd, a member that joins takes its URLs from the cluster.
-    if listens_everywhere(values) || values.text("initial-cluster-state") == "existing" {
+    if listens_everywhere(values) || is_joining {
         return Some(members);
     }
     // The start resolves names.
@@ -37,6 +43,13 @@ pub fn members(values: &FlagValues, problems: &mut Problems) -> Option<Vec<Initi
         problems.add_for(&["initial-advertise-peer-urls"], line);
     }
     Some(members)
+}
+
+/// How long a new member listens before it begins a cluster: members dial a missing one every second. One without any
+/// peer flags is alone on localhost, and starts at once.
+pub fn founding_wait_ms(values: &FlagValues) -> u64 {
+    let flags = ["listen-peer-urls", "initial-advertise-peer-urls", "initial-cluster"];
+    if flags.iter().any(|flag| values.given(flag).is_some()) { 1200 } else { 0 }
 }
 
 /// The problem if `own`, this member in `--initial-cluster`, has other URLs than the `advertised` ones.

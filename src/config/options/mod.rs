@@ -147,6 +147,7 @@ fn node_config(
     let defaults = NodeConfig::new(values.text("name"), initial_cluster);
     NodeConfig {
         joins_existing_cluster: values.text("initial-cluster-state") == "existing",
+        founding_wait_ms: initial_cluster::founding_wait_ms(values),
         force_new_cluster: values.is_on("force-new-cluster"),
         replace_lost_member: values.is_on("replace-lost-member"),
         strict_reconfig_check: values.is_on("strict-reconfig-check"),

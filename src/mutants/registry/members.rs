@@ -28,8 +28,16 @@ mutants! {
     AddressesKnownLate => "addresses-known-late", "members", ["cluster:liveness"];
     /// A member ends when another one answers a hello that is older than its newest entries.
     OldHelloCounts => "old-hello-counts", "old-hello-after-a-pause", ["raft:crash-recovery"];
-    /// A replacement that loses its data again, and reaches nobody at its start, is not replaced.
+    /// A replacement that loses its data again is not replaced.
     SecondLossNotReplaced => "second-loss-not-replaced", "second-loss-not-replaced", ["cluster:liveness"];
+    /// A majority of the initial members begins a cluster, although all of them may have been wiped. Etched had this bug.
+    MajorityFoundsCluster => "majority-founds-cluster", "startup", ["cluster:mistake-refused"];
+    /// The refusal of one member ends another that a quorum accepts. Etched had this bug.
+    OneRefusalEnds => "one-refusal-ends", "startup", ["cluster:mistake-refused"];
+    /// Any refused member is replaced, and its data is erased. Etched had this bug.
+    ReplacedDataErased => "replaced-data-erased", "startup", ["cluster:mistake-refused"];
+    /// `--force-new-cluster` removes the other members at each start. Etched had this bug.
+    ForcedAtEveryStart => "forced-at-every-start", "startup", ["cluster:mistake-refused"];
     /// A new voter is never promoted inside Raft.
     NewVoterStaysLearner => "new-voter-stays-learner", "members", ["cluster:liveness"];
     /// A linearizable MemberList does not wait for a read index.

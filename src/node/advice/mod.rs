@@ -40,12 +40,22 @@ pub(super) fn replace(member: Option<&Member>) -> String {
 /// then its directory may be the best that is left.
 pub(super) fn lost_data(id: u64, member: Option<&Member>) -> String {
     format!(
-        "member {id:x} has already been bootstrapped, but its data directory is empty, an old copy, or was \
-         abandoned because its data differed from the other members'; check --data-dir, and delete no directory \
+        "member {id:x} has already been bootstrapped, but its data directory is empty, an old copy, left \
+         from another cluster, or was abandoned because its data differed from the other members'; check --data-dir, and delete no directory \
          until the cluster serves again; if the other members have a quorum, {}; otherwise, as when all members \
          were restored from backups, stop them all, run 'etched util recover DIR...' with a copy of each data \
          directory and follow its advice (docs/operate/recover.md, \"Quorum loss\")",
         replace(member)
+    )
+}
+
+/// For a member whose data directory `path` has entries that the quorum has forgotten.
+pub(super) fn newer_than_quorum(path: &str) -> String {
+    format!(
+        "a quorum of the members runs on old copies of their data directories, and lacks acknowledged writes that \
+         {path} has, so this member has left the cluster; to get those writes back, stop all members and {}; to \
+         give them up, replace this member (docs/operate/members.md, \"Replace a member\")",
+        recover(path)
     )
 }
 

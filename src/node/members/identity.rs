@@ -7,6 +7,7 @@ use std::time::Duration;
 use rand_chacha::rand_core::Rng;
 
 use super::join::join;
+use super::old_files;
 use crate::codec::CodecError;
 use crate::codec::identity::{self, Identity};
 use crate::members::id;
@@ -82,9 +83,9 @@ pub(in crate::node) async fn claim<R: Runtime>(
     };
     if let Some(mut identity) = found {
         if identity.has_old_files {
-            remove_old_files(disk)
-                .await
-                .map_err(|error| OpenError::Disk(format!("cannot remove old files in {path}: {error}")))?;
+            old_files::clear(disk, identity.member_id).await.map_err(|error| {
+                OpenError::Disk(format!("cannot move old files aside in {path}: {error}"))
+            })?;
             identity.has_old_files = false;
             write(disk, &identity).await?;
             return Ok(identity);
@@ -146,8 +147,21 @@ pub(in crate::node) async fn create<R: Runtime>(
     write(disk, identity).await
 }
 
-/// Gives the data directory to the member that replaces its old one. The next start removes the old files.
-pub(super) async fn hand_over<R: Runtime>(disk: &R::Disk, mut identity: Identity) -> Result<(), OpenError> {
+/// Gives the data directory to the member that replaces its old one. The next start moves the old files aside if
+/// the member `has_data`, and removes them otherwise.
+pub(super) async fn hand_over<R: Runtime>(
+    disk: &R::Disk,
+    mut identity: Identity,
+    has_data: bool,
+) -> Result<(), OpenError> {
+    if has_data {
+        old_files::mark_kept(disk, FILE, identity.member_id).await.map_err(|error| {
+            OpenError::Disk(format!(
+                "cannot create a folder for the old files in {}: {error}",
+                disk.display()
+            ))
+        })?;
+    }
     identity.directory = new_directory::<R>();
     identity.has_old_files = true;
     write(disk, &identity).await
@@ -199,7 +213,7 @@ pub async fn discard<D: Disk>(disk: &D) -> io::Result<()> {
         remove_all(disk, &[&format!("{}/{name}", checkpoint::DIRECTORY)]).await?;
     }
     remove_all(disk, &[checkpoint::DIRECTORY]).await?;
-    remove_old_files(disk).await?;
+    old_files::remove(disk).await?;
     remove_all(disk, &["contacts", FILE]).await
 }
 
@@ -211,27 +225,6 @@ async fn remove_all<D: Disk>(disk: &D, paths: &[&str]) -> io::Result<()> {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(error) => return Err(error),
         }
-    }
-    Ok(())
-}
-
-/// Removes log and checkpoint.
-async fn remove_old_files<D: Disk>(disk: &D) -> io::Result<()> {
-    let is_missing = |error: &io::Error| error.kind() == io::ErrorKind::NotFound;
-    match disk.remove(wal::NEWEST_SEGMENT).await {
-        Err(error) if !is_missing(&error) => return Err(error),
-        _ => disk.sync_dir("").await?,
-    }
-    for folder in [wal::DIRECTORY, checkpoint::DIRECTORY] {
-        let names = match disk.list(folder).await {
-            Err(error) if is_missing(&error) => continue,
-            listed => listed?,
-        };
-        // A log on a disk of its own shares its folder with other files.
-        for name in names.iter().filter(|name| folder != wal::DIRECTORY || wal::segment::is_log_file(name)) {
-            disk.remove(&format!("{folder}/{name}")).await?;
-        }
-        disk.sync_dir(folder).await?;
     }
     Ok(())
 }

@@ -1,17 +1,15 @@
 //! A new member joins an existing cluster (`--initial-cluster-state=existing`): it asks the other members for their
-//! cluster and takes its id from there, as etcd does.
+//! cluster and takes its id from there. `--initial-cluster` only tells whom to ask, so it may be out of date.
 
 use std::io;
 use std::time::Duration;
 
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-
-use crate::codec::frame::{self, HEAD_BYTES, Kind};
 use crate::codec::identity::Identity;
-use crate::codec::join::{self, Cluster, Question};
+use crate::codec::join::{Cluster, Question};
 use crate::members::id;
+use crate::node::NodeConfig;
 use crate::node::open_error::OpenError;
-use crate::node::{InitialMember, NodeConfig};
+use crate::raft::{NOT_LISTED, ask_to_join};
 use crate::runtime::{Net, Runtime, member_at, timeout};
 use crate::tls::SecureNet;
 
@@ -23,23 +21,21 @@ const ROUNDS: u32 = 5;
 const REPLACEMENT_ELECTIONS: u64 = 80;
 /// Pause between two rounds.
 const PAUSE: Duration = Duration::from_secs(1);
-/// Limit of an answer's payload.
-const MAX_ANSWER_BYTES: usize = 1 << 20;
 
 /// The identity of the member in the cluster that it joins.
 pub(super) async fn join<R: Runtime>(net: &SecureNet<R>, config: &NodeConfig) -> Result<Identity, OpenError> {
-    let (own, others): (Vec<&InitialMember>, Vec<&InitialMember>) =
-        config.initial_cluster.iter().partition(|member| member.name == config.name);
-    let Some(own) = own.first() else { return Err(OpenError::not_in_initial_cluster(&config.name)) };
-    let urls: Vec<&String> = others.iter().flat_map(|member| &member.peer_urls).collect();
-    let question = question::<R>(&own.peer_urls, config.replace_lost_member);
+    let own = config.initial_cluster.iter().filter(|member| member.name == config.name);
+    let questions: Vec<Question> =
+        own.map(|own| question::<R>(&own.peer_urls, config.replace_lost_member)).collect();
+    let Some(first) = questions.first() else { return Err(OpenError::not_in_initial_cluster(&config.name)) };
+    let seeds = config.initial_cluster.iter().flat_map(|member| &member.peer_urls);
+    let seeds: Vec<&String> = seeds.filter(|url| !first.peer_urls.contains(url)).collect();
     let rounds = if config.replace_lost_member { replacement_rounds(config) } else { ROUNDS };
-    let cluster = ask_members::<R>(net, &urls, &question, rounds).await.map_err(|reason| {
+    ask_members::<R>(net, &seeds, &questions, rounds).await.map_err(|reason| {
         OpenError::Config(format!(
             "cannot fetch the cluster membership from the members in --initial-cluster: {reason}"
         ))
-    })?;
-    identify(net, cluster, config).await
+    })
 }
 
 /// The question of a process with these peer URLs.
@@ -48,29 +44,37 @@ pub(super) fn question<R: Runtime>(peer_urls: &[String], is_replacement: bool) -
     Question { peer_urls: peer_urls.to_vec(), replacement: is_replacement.then_some(id) }
 }
 
-/// Asks the members with these peer URLs until one returns the cluster. Errors: the last reason.
+/// Asks the members at `seeds` until one admits this process. A later question is only for a member that does not know the
+/// URLs of the earlier ones. Errors: the last reason that a member gave, or else why none responds.
 pub(super) async fn ask_members<R: Runtime>(
     net: &SecureNet<R>,
-    urls: &[&String],
-    question: &Question,
+    seeds: &[&String],
+    questions: &[Question],
     rounds: u32,
-) -> Result<Cluster, String> {
-    let mut last_reason = "no other member is known".to_owned();
-    for round in 0..rounds {
+) -> Result<Identity, String> {
+    let (mut refusal, mut silence) = (None, "no other member is known".to_owned());
+    for round in (0..rounds).take_while(|_| !seeds.is_empty()) {
         if round > 0 {
             R::sleep(PAUSE).await;
         }
-        for url in urls {
-            let asked = timeout::<R, _>(ANSWER_TIMEOUT, ask::<R>(net, url, question)).await;
-            let reason = match asked.unwrap_or_else(|| Err(io::ErrorKind::TimedOut.into())) {
-                Ok(Ok(cluster)) => return Ok(cluster),
-                Ok(Err(reason)) => reason,
-                Err(error) => format!("it does not respond: {error}"),
-            };
-            last_reason = format!("{url}: {reason}");
+        for seed in seeds {
+            for question in questions {
+                let asked = timeout::<R, _>(ANSWER_TIMEOUT, ask_to_join::<R>(net, seed, question)).await;
+                match asked.unwrap_or_else(|| Err(io::ErrorKind::TimedOut.into())) {
+                    Ok(Ok(cluster)) => return identify(net, cluster, &question.peer_urls).await,
+                    Ok(Err(reason)) => {
+                        refusal = Some(format!("{seed}: {reason}"));
+                        if reason.starts_with(NOT_LISTED) {
+                            continue;
+                        }
+                    }
+                    Err(error) => silence = format!("{seed}: it does not respond: {error}"),
+                }
+                break;
+            }
         }
     }
-    Err(last_reason)
+    Err(refusal.unwrap_or(silence))
 }
 
 /// Rounds for a member that is to be replaced: a minute at least.
@@ -79,64 +83,10 @@ pub(super) fn replacement_rounds(config: &NodeConfig) -> u32 {
     patience.div_duration_f64(PAUSE) as u32
 }
 
-async fn ask<R: Runtime>(
-    net: &SecureNet<R>,
-    address: &str,
-    question: &Question,
-) -> io::Result<Result<Cluster, String>> {
-    let answer = exchange::<R>(net, address, &join::encode_question(question), Kind::JoinAnswer).await?;
-    join::decode_answer(&answer).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
-}
-
-/// Sends one frame to a member. Returns the payload of its answer, which must be of kind `expected`.
-pub(in crate::node) async fn exchange<R: Runtime>(
-    net: &SecureNet<R>,
-    address: &str,
-    frame: &[u8],
-    expected: Kind,
-) -> io::Result<Vec<u8>> {
-    let invalid = |error: String| io::Error::new(io::ErrorKind::InvalidData, error);
-    let mut stream = net.dial(address).await?;
-    stream.write_all(frame).await?;
-    stream.flush().await?;
-    let mut head = [0; HEAD_BYTES];
-    stream.read_exact(&mut head).await?;
-    let head = frame::head(&head).map_err(|error| invalid(error.to_string()))?;
-    if head.kind != expected || head.length > MAX_ANSWER_BYTES {
-        return Err(invalid("the response is not from a cluster member".to_owned()));
-    }
-    let mut payload = vec![0; head.length];
-    stream.read_exact(&mut payload).await?;
-    head.check(&payload).map_err(|error| invalid(error.to_string()))?;
-    Ok(payload)
-}
-
-/// Finds this member in the cluster by its peer URLs. The other members must be those of `--initial-cluster`.
-async fn identify(net: &impl Net, cluster: Cluster, config: &NodeConfig) -> Result<Identity, OpenError> {
-    let (found, given) = (cluster.members.len(), config.initial_cluster.len());
-    if found != given {
-        return Err(OpenError::Config(format!(
-            "member count is unequal: the cluster has {found} members and --initial-cluster {given}; set it \
-             to the value that 'etcdctl member add' printed"
-        )));
-    }
-    let mut member_id = 0;
-    for InitialMember { name, peer_urls } in &config.initial_cluster {
-        let listed = member_at(net, &cluster.members, peer_urls).await.ok_or_else(|| {
-            let urls = peer_urls.join(",");
-            OpenError::Config(format!(
-                "no member of the cluster has the peer URLs {urls} of {name:?} in --initial-cluster"
-            ))
-        })?;
-        if *name == config.name {
-            member_id = listed.id;
-        }
-    }
-    Ok(identity_of(member_id, cluster))
-}
-
-/// The identity of a member that was added to `cluster`.
-pub(super) fn identity_of(member_id: u64, cluster: Cluster) -> Identity {
+/// The identity of the member with `peer_urls` in `cluster`. Errors: the reason in words.
+async fn identify(net: &impl Net, cluster: Cluster, peer_urls: &[String]) -> Result<Identity, String> {
     let Cluster { cluster_id, members } = cluster;
-    Identity { member_id, cluster_id, directory: 0, is_founder: false, has_old_files: false, members }
+    let own = member_at(net, &members, peer_urls).await;
+    let member_id = own.ok_or_else(|| format!("{NOT_LISTED} {}", peer_urls.join(",")))?.id;
+    Ok(Identity { member_id, cluster_id, directory: 0, is_founder: false, has_old_files: false, members })
 }

@@ -2,21 +2,23 @@
 
 pub(super) mod background;
 mod downgrade;
+pub(crate) mod forced;
 pub(super) mod identity;
 mod join;
 mod level;
+mod old_files;
 mod refused;
 
 pub use downgrade::Versions;
-pub(super) use join::exchange;
 pub use refused::EndReason;
+pub(super) use refused::is_replaceable;
 
 use std::time::Duration;
 
-use crate::codec::peer;
 use crate::members::id;
 use crate::node::Node;
 use crate::node::api::{Header, RequestContext, unexpected};
+use crate::raft::Objection;
 use crate::runtime::{Either, Observation, Runtime, select, timeout};
 use crate::types::limits::request_timeout_ms;
 use crate::types::{Command, Error, Member, MemberChange, Response, Url, stored_url};
@@ -144,7 +146,7 @@ impl<R: Runtime> Node<R> {
     async fn removed_by_successor(&self, is_own_removal: bool) {
         let votes = || self.inner.consensus.is_voter(self.inner.member_id);
         let is_removed =
-            is_own_removal && votes() && self.inner.consensus.must_end().await == peer::EndReason::Removed;
+            is_own_removal && votes() && self.inner.consensus.must_end().await == Objection::Removed;
         if !is_removed || votes() {
             std::future::pending().await
         }
@@ -185,6 +187,16 @@ impl<R: Runtime> Node<R> {
         }
         self.warn_if_v2_is_open();
         R::observe(Observation::Serving);
+    }
+
+    /// Whether this member of a new cluster has waited for other initial members for a while, and still does.
+    pub fn misses_founders(&self) -> bool {
+        self.inner.consensus.misses_founders()
+    }
+
+    /// Waits until [`Node::misses_founders`].
+    pub(crate) async fn founders_overdue(&self) {
+        self.inner.consensus.founders_overdue().await;
     }
 
     fn is_published(&self) -> bool {

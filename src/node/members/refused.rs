@@ -1,16 +1,18 @@
 //! The end of a member that its cluster has refused for good: it was removed, or it has lost its data. With
 //! `--replace-lost-member` a member that has lost its data is replaced by a new one in the same directory.
+//! A directory that the cluster has never known is not: it may have the real data, and the cluster may be the mistake.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::identity;
-use super::join::{ask_members, identity_of, question, replacement_rounds};
-use crate::codec::peer;
+use super::join::{ask_members, question, replacement_rounds};
+use super::{identity, old_files};
 use crate::node::{Node, advice};
-use crate::runtime::{Either, Observation, Runtime, select};
+use crate::raft::Objection;
+use crate::runtime::{Disk, Either, Observation, Runtime, select};
 use crate::types::Member;
 
+/// Pause before a member whose data differs asks for its replacement again.
+const REPLACEMENT_PAUSE: Duration = Duration::from_secs(5);
 /// Time for which a removed member still answers its clients (etcd:CL8).
 const REMOVED_GRACE: Duration = Duration::from_secs(1);
 
@@ -25,6 +27,12 @@ pub enum EndReason {
     Replaced,
 }
 
+/// Whether a member with data gives way to a new one after `objection`. `listed` is its data directory in its own member
+/// list. That is another than `directory` only if the member has found its data to differ from the quorum's.
+pub(in crate::node) fn is_replaceable(objection: Objection, listed: u64, directory: u64) -> bool {
+    objection != Objection::OtherDirectory || ![0, directory].contains(&listed) || mutant!(ReplacedDataErased)
+}
+
 impl<R: Runtime> Node<R> {
     /// Waits until this member can never take part in its cluster again. Returns the reason, also in words.
     pub async fn must_end(&self) -> (EndReason, String) {
@@ -33,8 +41,11 @@ impl<R: Runtime> Node<R> {
         let end = match refused {
             Either::First(end) => end,
             // Data that differs is as good as lost.
-            Either::Second(()) => peer::EndReason::LostData,
+            Either::Second(()) => Objection::OldCopy,
         };
+        if end == Objection::NewerThanQuorum {
+            return self.withdraw().await;
+        }
         let is_replaced = self.inner.config.replace_lost_member;
         loop {
             if is_replaced {
@@ -47,7 +58,7 @@ impl<R: Runtime> Node<R> {
                 }
             }
             match self.has_diverged() {
-                true if is_replaced => {}
+                true if is_replaced => R::sleep(REPLACEMENT_PAUSE).await,
                 // It tells why it does not serve.
                 true => std::future::pending().await,
                 false => break,
@@ -57,17 +68,33 @@ impl<R: Runtime> Node<R> {
         let own = self.last_members().await.unwrap_or_default().into_iter().find(|member| member.id == id);
         let own = own.map(|own| Member { name, ..own });
         match end {
-            peer::EndReason::Removed => {
+            Objection::Removed => {
                 R::sleep(REMOVED_GRACE).await;
                 (EndReason::Removed, advice::removed(id, own.as_ref()))
             }
-            peer::EndReason::LostData => (EndReason::LostData, advice::lost_data(id, own.as_ref())),
+            // That cluster may know the member by another id.
+            Objection::AddressTaken => (EndReason::LostData, advice::lost_data(id, None)),
+            _ => (EndReason::LostData, advice::lost_data(id, own.as_ref())),
         }
+    }
+
+    /// Keeps a quorum of old copies from overwriting this member's data, also once their logs have grown beyond its own.
+    async fn withdraw(&self) -> (EndReason, String) {
+        sometimes!("a member withdraws from a quorum of old copies");
+        if let Err(error) = identity::disown::<R>(&self.inner.disk).await {
+            tracing::error!(%error, "the data directory could not be marked as withdrawn; do not restart this member");
+        }
+        (EndReason::LostData, advice::newer_than_quorum(&self.inner.disk.display()))
     }
 
     /// Whether another member may rely on a vote or a log entry of this one.
     pub(crate) fn has_taken_part(&self) -> bool {
         self.inner.consensus.has_taken_part()
+    }
+
+    /// Whether a later start on this data directory needs anything in it.
+    pub(crate) async fn needs_its_files(&self) -> bool {
+        self.has_taken_part() || self.inner.consensus.remembers_claim().await
     }
 
     /// The newest member list at hand that has this member.
@@ -82,33 +109,40 @@ impl<R: Runtime> Node<R> {
 
     /// Gives the data directory to a new member. A removed member with data replaces none. It only takes over an entry
     /// with its URLs that has not started yet, because the cluster may have replaced it before a crash.
-    async fn become_new_member(&self, end: peer::EndReason) -> Result<(), String> {
+    async fn become_new_member(&self, end: Objection) -> Result<(), String> {
         let members = self.last_members().await?;
         let (own, others): (Vec<&Member>, Vec<&Member>) =
             members.iter().partition(|member| member.id == self.inner.member_id);
         let own_urls = own.first().map_or(&[][..], |own| own.peer_urls.as_slice());
         let urls: Vec<&String> = others.iter().flat_map(|member| &member.peer_urls).collect();
-        // A replacement that loses its data again, and reaches nobody at its start, begins with the id of the initial
-        // cluster. That member was removed long ago.
-        let has_empty_log = self.inner.consensus.status().last_index.is_none_or(|index| index == 0);
-        let has_lost_data =
-            end == peer::EndReason::LostData || has_empty_log && !mutant!(SecondLossNotReplaced);
+        let is_blank = self.inner.consensus.is_blank();
+        if !is_blank {
+            let listed = own.first().map_or(0, |own| own.directory);
+            if !is_replaceable(end, listed, self.inner.directory) {
+                return Err(
+                    "the cluster has never had this data directory, which may hold the only copy of its data"
+                        .to_owned(),
+                );
+            }
+            old_files::check_room(&self.inner.disk, self.view().size_bytes()).await?;
+        }
+        // A replacement that loses its data again begins with the id of the initial cluster. That member was removed long
+        // ago.
+        let has_lost_data = end != Objection::Removed || is_blank && !mutant!(SecondLossNotReplaced);
         sometimes!(
             "a replacement loses its data and returns under its first id",
-            end == peer::EndReason::Removed && has_empty_log
+            end == Objection::Removed && is_blank
         );
         if has_lost_data && !self.has_diverged() {
-            // Otherwise two emptied members would elect one of them and serve an empty cluster while they wait.
+            // The leader replaces only a member that is silent.
             self.inner.published.stop();
             self.inner.consensus.stop().await;
         }
         let question = question::<R>(own_urls, has_lost_data);
         let rounds = if has_lost_data { replacement_rounds(&self.inner.config) } else { 1 };
-        let cluster = ask_members::<R>(&self.inner.net, &urls, &question, rounds).await?;
-        let own_urls: BTreeSet<&String> = own_urls.iter().collect();
-        let is_own = |member: &&Member| own_urls == member.peer_urls.iter().collect();
-        let id = cluster.members.iter().find(is_own).ok_or("the cluster has no member with these URLs")?.id;
-        let handed_over = identity::hand_over::<R>(&self.inner.disk, identity_of(id, cluster)).await;
+        let successor = ask_members::<R>(&self.inner.net, &urls, &[question], rounds).await?;
+        let handed_over =
+            identity::hand_over::<R>(&self.inner.disk, successor, !self.inner.consensus.is_blank()).await;
         handed_over.map_err(|error| error.to_string())?;
         R::observe(Observation::Replaced);
         Ok(())

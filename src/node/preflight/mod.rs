@@ -4,18 +4,19 @@
 mod peers;
 mod stored;
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::advice::{self, Damage, shell_word};
-use super::members::identity;
+use super::members::{identity, is_replaceable};
 use super::rebuild::{Donors, Rebuild};
 use super::storage::{has_any, mended_log};
 use super::{InitialMember, NodeConfig, OpenError, migration, open};
-use crate::checkpoint::plan_repair;
+use crate::checkpoint::{peek_manifest, plan_repair};
 use crate::codec::peer::ANY_MEMBER;
-use crate::codec::peer::EndReason;
 use crate::codec::takeover::RECORD;
 use crate::jwt::Jwt;
+use crate::raft::Objection;
 use crate::runtime::{Disk, Runtime};
 use crate::tls::SecureNet;
 use crate::types::Member;
@@ -44,7 +45,9 @@ pub(crate) struct Preflight<'a, R: Runtime> {
 pub(crate) enum Verdict {
     /// Opens it.
     Open,
-    /// Empties it and joins the cluster: it has no data, only the id of a start that the cluster has refused.
+    /// Opens it without `--force-new-cluster`, because the cluster has not lost its quorum.
+    OpenUnforced,
+    /// Empties it and starts again: it has no data, only the id of a start with other flags.
     Discard,
     /// Replaces its damaged files, then opens it.
     Rebuild(Rebuild),
@@ -74,19 +77,26 @@ impl<R: Runtime> Preflight<'_, R> {
             return Box::pin(self.plan_rebuild(&stored, &net, refusal)).await.map(Verdict::Rebuild);
         }
         if config.force_new_cluster {
-            return self.check_forced(&stored).map(|()| Verdict::Open);
+            self.check_forced(&stored)?;
+            if self.may_go_on_alone(&stored, &net).await {
+                return Ok(Verdict::Open);
+            }
         }
         self.check_member(&stored)?;
         self.check_first_start(&stored)?;
-        self.ask_cluster(&stored, &net).await
+        if self.has_other_founders(&stored) {
+            return Ok(Verdict::Discard);
+        }
+        let verdict = self.ask_cluster(&stored, &net).await?;
+        Ok(if config.force_new_cluster { Verdict::OpenUnforced } else { verdict })
     }
 
     /// Carries out a [`Verdict::Rebuild`], which is the only step here that writes. Errors: also those of the checks that the
     /// damage has prevented.
-    pub async fn rebuild(self, rebuild: Rebuild) -> Result<(), OpenError> {
+    pub async fn rebuild(self, rebuild: Rebuild) -> Result<Verdict, OpenError> {
         let is_checked = matches!(rebuild, Rebuild::FromPeers(_));
         rebuild.run::<R>(self.config, self.net.clone(), &self.disk).await?;
-        if is_checked { Ok(()) } else { self.run().await.map(drop) }
+        if is_checked { Ok(Verdict::Open) } else { self.run().await }
     }
 
     /// Chooses the source that loses nothing, and among those the cheapest.
@@ -105,9 +115,14 @@ impl<R: Runtime> Preflight<'_, R> {
         if peers::runs_elsewhere::<R>(net, config, stored, own, peers::distant_timeout(config)).await {
             return Err(refusal);
         }
+        let saved = peek_manifest::<R>(&self.disk).await;
+        let saved = saved.map_err(|error| Damage::of(self.disk.display()).checkpoint(&error, None))?;
+        // A log that was cut, or put back from a copy, ends before the checkpoint.
+        let is_in_log =
+            stored.log.purged.is_none() && saved.is_none_or(|it| it.applied.index < stored.held());
         let local = match plan_repair::<R>(&self.disk, stored.log.purged).await {
             Ok(Some(repair)) if !repair.may_lose_values() => return Ok(Rebuild::FromCopies(repair)),
-            _ if stored.log.purged.is_none() => Ok(Some(Rebuild::FromLog)),
+            _ if is_in_log => Ok(Some(Rebuild::FromLog)),
             repair => repair.map(|repair| repair.map(Rebuild::FromCopies)),
         };
         let others = if config.force_new_cluster { Vec::new() } else { self.possible_peers(stored) };
@@ -147,7 +162,7 @@ impl<R: Runtime> Preflight<'_, R> {
     /// A member can go on alone only if its own data lists it.
     fn check_forced(&self, stored: &Stored) -> Result<(), OpenError> {
         let (path, id) = (self.disk.display(), stored.identity.member_id);
-        if stored.held() == 0 {
+        if stored.is_blank() {
             return identity::check_unforced(&self.disk, self.config, stored.is_only_founder());
         }
         if stored.is_listed {
@@ -158,6 +173,25 @@ impl<R: Runtime> Preflight<'_, R> {
              received all data yet; use another member, or {}",
             advice::recover(&path)
         )))
+    }
+
+    /// False if the other members go on, with this one or without it.
+    async fn may_go_on_alone(&self, stored: &Stored, net: &SecureNet<R>) -> bool {
+        let (config, patience) = (self.config, peers::distant_timeout(self.config));
+        let Some(own) = stored.own().filter(|_| stored.others().next().is_some()) else { return true };
+        // A copy that becomes a cluster of its own takes nothing from the member that it was made of.
+        if !self.advertises(own) && peers::runs_elsewhere::<R>(net, config, stored, own, patience).await {
+            return true;
+        }
+        matches!(peers::ask::<R>(net, config, stored, patience).await, Answer::OtherCluster | Answer::Unknown)
+    }
+
+    /// Whether the flags have changed since a first start that has not led to a cluster.
+    fn has_other_founders(&self, stored: &Stored) -> bool {
+        let named = self.intended.iter().filter(|intended| intended.name != self.config.name);
+        let named: BTreeSet<&String> = named.flat_map(|intended| &intended.peer_urls).collect();
+        let known: BTreeSet<&String> = stored.others().flat_map(|other| &other.peer_urls).collect();
+        stored.is_blank() && stored.identity.is_founder && !named.is_empty() && named != known
     }
 
     /// Refuses flags that describe another member of the cluster than the one in the directory.
@@ -220,22 +254,25 @@ impl<R: Runtime> Preflight<'_, R> {
             return Err(wrong_directory(own));
         }
         let own = stored.own().map(|own| Member { name: config.name.clone(), ..own.clone() });
-        let is_leftover = config.joins_existing_cluster && stored.held() <= 1 && stored.applied.is_none();
+        let is_leftover = config.joins_existing_cluster && stored.is_blank();
         let not_meant = stored.own().filter(|own| own.is_started() && !self.describes(own));
         let is_taken_over = has_any(&self.disk, &[RECORD]).await?;
-        match (peers::ask::<R>(net, config, stored).await, not_meant) {
+        let listed = stored.own().map_or(0, |own| own.directory);
+        let is_replaced = |objection| {
+            config.replace_lost_member
+                && (stored.is_blank() || is_replaceable(objection, listed, stored.identity.directory))
+        };
+        match (peers::ask::<R>(net, config, stored, peers::ANSWER_TIMEOUT).await, not_meant) {
             // The proposer may not answer yet, and the other cluster may be left from an earlier takeover.
             (Answer::OtherCluster, _) if is_taken_over => Ok(Verdict::Open),
-            (Answer::End(EndReason::Removed) | Answer::OtherCluster, _) if is_leftover => {
+            (Answer::End(Objection::Removed) | Answer::OtherCluster, _) if is_leftover => {
                 Ok(Verdict::Discard)
             }
             (Answer::End(_), Some(other)) => Err(wrong_directory(other)),
-            (Answer::End(_), _) if config.replace_lost_member => Ok(Verdict::Open),
-            (Answer::End(EndReason::Removed), _) => Err(OpenError::Config(advice::removed(id, own.as_ref()))),
-            (Answer::End(EndReason::LostData), _) => {
-                Err(OpenError::Damaged(advice::lost_data(id, own.as_ref())))
-            }
-            (Answer::Welcome | Answer::OtherCluster | Answer::Unknown, _) => Ok(Verdict::Open),
+            (Answer::End(objection), _) if is_replaced(objection) => Ok(Verdict::Open),
+            (Answer::End(Objection::Removed), _) => Err(OpenError::Config(advice::removed(id, own.as_ref()))),
+            (Answer::End(_), _) => Err(OpenError::Damaged(advice::lost_data(id, own.as_ref()))),
+            (Answer::Quorum | Answer::OtherCluster | Answer::Unknown, _) => Ok(Verdict::Open),
         }
     }
 }

@@ -6,9 +6,9 @@ use futures_util::future::join_all;
 
 use super::stored::Stored;
 use crate::codec::frame::Kind;
-use crate::codec::peer::{self, DataDirectory, EndReason, Hello, Purpose, Welcome};
+use crate::codec::peer::{self, DataDirectory, Hello, Purpose, Welcome};
 use crate::node::NodeConfig;
-use crate::node::members::exchange;
+use crate::raft::{Objection, Standing, exchange};
 use crate::runtime::{Runtime, timeout};
 use crate::tls::SecureNet;
 use crate::types::{Member, limits};
@@ -30,34 +30,57 @@ const NO_MEMBER: &str = "the connecting process is no member";
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Answer {
     /// It can never take part again.
-    End(EndReason),
-    Welcome,
+    End(Objection),
+    /// With those that accept it, the cluster has a quorum.
+    Quorum,
     /// They belong to another cluster.
     OtherCluster,
-    /// Nobody has answered, or the refusal may pass.
+    /// Too few have answered, or the refusals may pass.
     Unknown,
 }
 
-/// The most definite answer of the other members. Some of them may lag behind.
-pub(super) async fn ask<R: Runtime>(net: &SecureNet<R>, config: &NodeConfig, stored: &Stored) -> Answer {
-    let greetings: Vec<_> = stored
-        .others()
-        .map(|other| greet::<R>(net, other, hello(config, stored, other), ANSWER_TIMEOUT))
-        .collect();
-    let answer = |welcome| match welcome {
-        Some(Welcome::Accepted { .. }) => Answer::Welcome,
-        Some(Welcome::Refused { end: Some(end), .. }) => Answer::End(end),
-        Some(Welcome::Refused { reason, .. }) if reason.starts_with(OTHER_CLUSTER) => Answer::OtherCluster,
-        _ => Answer::Unknown,
-    };
-    let answers: Vec<Answer> = join_all(greetings).await.into_iter().map(answer).collect();
-    let ranked = [
-        Answer::End(EndReason::Removed),
-        Answer::End(EndReason::LostData),
-        Answer::Welcome,
-        Answer::OtherCluster,
-    ];
-    ranked.into_iter().find(|answer| answers.contains(answer)).unwrap_or(Answer::Unknown)
+/// What the answers of the other members within `patience` amount to. Some of them may lag behind.
+pub(super) async fn ask<R: Runtime>(
+    net: &SecureNet<R>,
+    config: &NodeConfig,
+    stored: &Stored,
+    patience: Duration,
+) -> Answer {
+    let greetings: Vec<_> =
+        stored.others().map(|other| greet::<R>(net, other, hello(config, stored, other), patience)).collect();
+    let (mut standing, mut is_other_cluster) = (standing(stored), false);
+    for (welcome, other) in join_all(greetings).await.into_iter().zip(stored.others()) {
+        is_other_cluster |=
+            matches!(&welcome, Some(Welcome::Refused { reason, .. }) if reason.starts_with(OTHER_CLUSTER));
+        note(&mut standing, other, welcome.as_ref());
+    }
+    match standing.verdict() {
+        Some(objection) => Answer::End(objection),
+        None if standing.has_quorum() => Answer::Quorum,
+        None if is_other_cluster && standing.accepting.len() == 1 => Answer::OtherCluster,
+        None => Answer::Unknown,
+    }
+}
+
+/// The member's standing before anybody has answered.
+fn standing(stored: &Stored) -> Standing {
+    let voters = stored.own().into_iter().chain(stored.others()).filter(|member| !member.is_learner);
+    Standing {
+        voters: voters.map(|member| member.id).collect(),
+        accepting: [stored.identity.member_id].into(),
+        is_blank: stored.is_blank(),
+        ..Standing::default()
+    }
+}
+
+fn note(standing: &mut Standing, other: &Member, welcome: Option<&Welcome>) {
+    match welcome {
+        Some(Welcome::Accepted { .. }) => _ = standing.accepting.insert(other.id),
+        Some(Welcome::Refused { end, reason }) => {
+            standing.objections.extend(Objection::of(*end, reason).map(|objection| (other.id, objection)));
+        }
+        None => {}
+    }
 }
 
 /// The addresses of the members that accept this one, with the hello that pulls a snapshot. `None` if it must end.
@@ -70,8 +93,9 @@ pub(super) async fn donors<R: Runtime>(
     let patience = distant_timeout(config);
     let greetings: Vec<_> =
         others.iter().map(|other| greet::<R>(net, other, hello(config, stored, other), patience)).collect();
-    let mut donors = Vec::new();
+    let (mut donors, mut standing) = (Vec::new(), standing(stored));
     for (welcome, other) in join_all(greetings).await.into_iter().zip(others) {
+        note(&mut standing, other, welcome.as_ref());
         let hello = Hello { purpose: Purpose::Snapshot, ..hello(config, stored, other) };
         match welcome {
             Some(Welcome::Accepted { .. }) if donors.iter().any(|(url, _)| other.peer_urls.contains(url)) => {
@@ -79,11 +103,10 @@ pub(super) async fn donors<R: Runtime>(
             Some(Welcome::Accepted { .. }) => {
                 donors.extend(other.peer_urls.iter().map(|url| (url.clone(), hello.clone())))
             }
-            Some(Welcome::Refused { end: Some(_), .. }) => return None,
             Some(Welcome::Refused { .. }) | None => {}
         }
     }
-    Some(donors)
+    standing.verdict().is_none().then_some(donors)
 }
 
 /// Whether another process runs as the member `own`. The hello names no sender, so it disturbs no connection, and only
@@ -95,7 +118,8 @@ pub(super) async fn runs_elsewhere<R: Runtime>(
     own: &Member,
     patience: Duration,
 ) -> bool {
-    let hello = Hello { from: 0, directory: DataDirectory::default(), ..hello(config, stored, own) };
+    let hello =
+        Hello { from: 0, directory: DataDirectory::default(), to_directory: 0, ..hello(config, stored, own) };
     let welcome = greet::<R>(net, own, hello, patience).await;
     matches!(welcome, Some(Welcome::Refused { reason, .. }) if reason.starts_with(NO_MEMBER))
 }
@@ -112,7 +136,7 @@ fn hello(config: &NodeConfig, stored: &Stored, to: &Member) -> Hello {
         level: (limits::MIN_LEVEL, config.newest_level),
         purpose: Purpose::Control,
         directory: DataDirectory { id: stored.identity.directory, held },
-        to_directory: 0,
+        to_directory: to.directory,
     }
 }
 

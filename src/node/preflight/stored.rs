@@ -136,6 +136,11 @@ impl Stored {
         [self.log.last, self.applied].into_iter().flatten().map(|last| last.index + 1).max().unwrap_or(0)
     }
 
+    /// Whether the directory has nothing but the first log entry, which each founder writes by itself.
+    pub fn is_blank(&self) -> bool {
+        self.held() <= 1 && self.applied.is_none() && self.log.purged.is_none()
+    }
+
     /// Whether the cluster began with this member alone.
     pub fn is_only_founder(&self) -> bool {
         self.identity.is_founder && self.identity.members.len() == 1

@@ -51,6 +51,19 @@ impl Cluster {
         joined
     }
 
+    /// Runs the third of three founders only until the other `nodes` have met it. It raises no version.
+    pub(super) async fn found_without_third(&self, nodes: [&Node<TestRuntime>; 2]) {
+        let config = NodeConfig {
+            founding_wait_ms: 60_000,
+            newest_level: crate::types::limits::COMMON_LEVEL,
+            ..self.configs[2].clone()
+        };
+        let third = Node::<TestRuntime>::open(config, TestNet, TestDisk::at(&self.root.join("n2"))).await;
+        wait_until("the first election", || nodes.iter().any(|node| node.inner.consensus.status().term > 0))
+            .await;
+        third.expect("the node opens").stop().await;
+    }
+
     fn wipe(&self, n: usize) {
         std::fs::remove_dir_all(self.root.join(format!("n{n}"))).expect("the directory is there");
     }
@@ -66,7 +79,7 @@ fn a_founder_takes_part_only_once_it_has_met_another() {
     block_on(async {
         let cluster = Cluster::new("taken-part", 2);
         let first = cluster.start(0).await;
-        wait_until("its first vote", || first.inner.consensus.status().term == 1).await;
+        wait_until("its notice of the missing founder", || first.misses_founders()).await;
         assert!(!first.has_taken_part());
         let second = cluster.start(1).await;
         first.put(put("k", "1"), NONE).await.expect("a put");
@@ -74,6 +87,18 @@ fn a_founder_takes_part_only_once_it_has_met_another() {
             node.stop().await;
             assert!(node.has_taken_part());
         }
+    });
+}
+
+#[test]
+fn a_majority_of_the_founders_elects_no_leader() {
+    block_on(async {
+        let cluster = Cluster::new("all-founders", 3);
+        let nodes = [cluster.start(0).await, cluster.start(1).await];
+        TestRuntime::sleep(Duration::from_secs(10)).await;
+        assert!(nodes.iter().all(|node| node.misses_founders() && node.inner.consensus.status().term == 0));
+        let last = cluster.start(2).await;
+        last.put(put("k", "1"), NONE).await.expect("a put");
     });
 }
 

@@ -1,4 +1,4 @@
-//! The quota, alarms and downgrades work from the first request on, even if a member has never started.
+//! The quota, alarms and downgrades work from the first request on, even if a member has been down since.
 
 use super::members::{NONE, wait_until};
 use super::*;
@@ -11,6 +11,7 @@ async fn two_of_three(name: &str) -> (Cluster, [Node<TestRuntime>; 2]) {
     let mut cluster = Cluster::new(name, 3);
     cluster.configs.iter_mut().for_each(|config| config.quota_bytes = QUOTA_BYTES);
     let nodes = [cluster.start(0).await, cluster.start(1).await];
+    cluster.found_without_third(nodes.each_ref()).await;
     (cluster, nodes)
 }
 

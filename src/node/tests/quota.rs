@@ -14,7 +14,8 @@ const QUOTA_BYTES: u64 = 4_000_000;
 async fn assert_catching_up_raises_no_alarm(percent: u64) {
     let mut cluster = Cluster::new(&format!("quota-catch-up-{percent}"), 3);
     cluster.configs.iter_mut().for_each(|config| config.quota_bytes = QUOTA_BYTES as i64);
-    let (node, _other) = (cluster.start(0).await, cluster.start(1).await);
+    let (node, other) = (cluster.start(0).await, cluster.start(1).await);
+    cluster.found_without_third([&node, &other]).await;
     node.put(put("k", "v"), NONE).await.expect("a put");
     // Each write fits on its own. They need several appends, so the late member gets them before the alarm.
     let value = "x".repeat(500_000);

@@ -43,8 +43,10 @@ fn the_version_is_raised_only_for_a_member_that_serves_v2_and_only_if_all_suppor
         let mut cluster = cluster("v2-level", 3);
         cluster.configs[2].newest_level = COMMON_LEVEL;
         let (first, old) = (cluster.start(0).await, cluster.start(2).await);
+        let second = cluster.start(1).await;
         // A member counts once it has started.
         old.ready().await;
+        stop(second).await;
         let second = serving(&cluster, 1).await;
         assert_eq!(guest(&second).write(put("/k", "v")).await, Err(Refusal::Unsupported));
         stop(second).await;
@@ -132,7 +134,12 @@ fn a_member_catches_up_by_a_snapshot_and_restarts_from_its_checkpoint() {
     block_on(async {
         let mut cluster = cluster("v2-snapshot", 3);
         cluster.configs.iter_mut().for_each(|it| (it.snapshot_count, it.catchup_entries) = (10, 1));
-        let (first, _second) = (serving(&cluster, 0).await, cluster.start(1).await);
+        let (first, second) = (serving(&cluster, 0).await, cluster.start(1).await);
+        // A cluster forms only with all of its members.
+        let third = cluster.start(2).await;
+        guest(&first).write(put("/first", "v")).await.expect("a write");
+        second.ready().await;
+        stop(third).await;
         guest(&first).write(lasting(30_000, put("/lock", "v"))).await.expect("a write");
         for count in 0..100 {
             guest(&first).write(put(&format!("/d/{count}"), "v")).await.expect("a write");

@@ -6,6 +6,7 @@ use std::io;
 
 use bytes::Bytes;
 
+use super::founding::is_blank;
 use crate::codec::{envelope, membership};
 use crate::runtime::Runtime;
 use crate::runtime::channel::oneshot;
@@ -28,9 +29,11 @@ pub enum Start {
 /// When a member that starts first tries to become the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::raft) enum Campaign {
-    /// The cluster is new.
+    /// The cluster may be new. See [`super::founding`].
+    AfterFounding,
+    #[cfg(mutants)]
     AtOnce,
-    /// At once too, but only if a quorum grants a pre-vote, because the cluster may have a leader.
+    /// At once, but only if a quorum grants a pre-vote, because the cluster may have a leader.
     AfterPreVote,
     AfterTimeout,
 }
@@ -43,6 +46,7 @@ pub(in crate::raft) async fn prepare<R: Runtime>(
 ) -> io::Result<Campaign> {
     match start {
         Start::Join(_) => Ok(Campaign::AfterTimeout),
+        Start::Bootstrap(_) if wal.last().is_some() && is_blank(wal) => Ok(Campaign::AfterFounding),
         // A takeover from etcd leaves a first state of no leader, in a term without an election. A member that was
         // rebuilt from a peer can look the same, although its term has a leader.
         Start::Bootstrap(_) if wal.last().is_some() => {
@@ -57,7 +61,7 @@ pub(in crate::raft) async fn prepare<R: Runtime>(
             let voters = members.iter().map(|member| member.id).collect();
             let change = MemberChange::Bootstrap(members.clone());
             append(wal, LogPosition::default(), voters, change).await?;
-            Ok(Campaign::AtOnce)
+            Ok(Campaign::AfterFounding)
         }
         Start::Alone => {
             let last = wal.last().unwrap_or_default();

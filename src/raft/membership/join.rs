@@ -9,9 +9,14 @@ use openraft::async_runtime::watch::WatchReceiver;
 use crate::codec::envelope;
 use crate::codec::join::{Cluster, Question};
 use crate::raft::RaftMember;
-use crate::runtime::{Instant, Runtime, lock, member_at};
+use crate::raft::peer::ask_to_join;
+use crate::runtime::{Instant, Runtime, lock, member_at, timeout};
 use crate::types::{Command, Envelope, Member, MemberChange, RequestId};
 
+/// How the reason begins for a process whose URLs no member has, in all releases.
+pub(crate) const NOT_LISTED: &str = "no member has the peer URLs";
+/// Time for the leader's answer to a question that is passed on. The process that asks waits a little longer.
+const LEADER_TIMEOUT: Duration = Duration::from_secs(4);
 /// Time for which a lost member must have been silent before it is replaced, in election timeouts.
 const SILENT_ELECTIONS: u32 = 10;
 /// Minimum time between two replacements, in election timeouts.
@@ -58,8 +63,7 @@ impl<R: Runtime> RaftMember<R> {
         let listed = member_at(&self.peers.net, &members, &question.peer_urls).await;
         let urls = question.peer_urls.join(",");
         let add = format!("'etcdctl member add NAME --peer-urls={urls}'");
-        let listed = listed
-            .ok_or_else(|| format!("no member has the peer URLs {urls}; add this one first with {add}"))?;
+        let listed = listed.ok_or_else(|| format!("{NOT_LISTED} {urls}; add this one first with {add}"))?;
         // A member that has not published itself may still have voted.
         let has_data = listed.is_started()
             || question.replacement.is_some() && self.peers.roster.directory(listed.id).await != 0;
@@ -72,10 +76,24 @@ impl<R: Runtime> RaftMember<R> {
                  lost, run 'etcdctl member remove ID' and {add} first"
             )
         })?;
+        if let Some(leader) = self.leadership.active_leader().filter(|id| *id != self.local.member_id) {
+            return self.pass_to_leader(leader, &question).await;
+        }
         let peer_urls = listed.peer_urls.clone();
         let member = Member { id, peer_urls, is_learner: listed.is_learner, ..Member::default() };
         self.replace_lost(listed.id, member).await?;
         Err("the member is being replaced; ask again".to_owned())
+    }
+
+    /// Passes a question on. The process that asks may not know the leader.
+    async fn pass_to_leader(&self, leader: u64, question: &Question) -> Result<Cluster, String> {
+        for address in self.peers.roster.addresses(leader).unwrap_or_default() {
+            let asked = ask_to_join::<R>(&self.peers.net, &address, question);
+            if let Some(Ok(answer)) = timeout::<R, _>(LEADER_TIMEOUT, asked).await {
+                return answer;
+            }
+        }
+        Err("the leader does not respond".to_owned())
     }
 
     async fn replace_lost(&self, lost: u64, member: Member) -> Result<(), String> {
@@ -83,7 +101,7 @@ impl<R: Runtime> RaftMember<R> {
             return Err("the leader runs without --replace-lost-member".to_owned());
         }
         if !self.leadership.is_leader() {
-            return Err("this member does not lead".to_owned());
+            return Err("the cluster has no leader".to_owned());
         }
         let others: Vec<_> =
             self.replica.lock().state.members().iter().filter(|other| other.id != lost).cloned().collect();

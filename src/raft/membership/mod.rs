@@ -6,8 +6,10 @@
 //! member list shows a voter from the beginning, as etcd does.
 
 pub mod first_entry;
+pub mod founding;
 mod join;
 
+pub(crate) use join::NOT_LISTED;
 pub(super) use join::Replacements;
 
 use std::collections::BTreeSet;

@@ -195,6 +195,11 @@ async fn admit<R: Runtime>(
 ) -> Result<(), Refused> {
     // Removing the last member of an older release raises the level, and that member must still learn of its removal.
     let level = handler.required_level(hello.directory.held).filter(|_| !roster.is_removed(hello.from));
+    let is_for_this =
+        hello.cluster_id == local.cluster_id && [local.member_id, peer::ANY_MEMBER].contains(&hello.to);
+    if !is_for_this || !roster.ids().contains(&hello.from) {
+        roster.note_stranger(hello).await;
+    }
     local.check(hello, level)?;
     roster.admit(hello).await
 }

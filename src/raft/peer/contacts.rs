@@ -48,9 +48,22 @@ impl<R: Runtime> Contacts<R> {
 
     /// The first directory of `member`. Stores `directory` if this is the first contact. Errors: the disk refuses that for now.
     pub async fn first(&self, member: u64, directory: u64) -> io::Result<u64> {
+        self.store(member, directory, |_| true).await
+    }
+
+    /// The same, but `directory` takes the place of an earlier one.
+    pub async fn replace(&self, member: u64, directory: u64) -> io::Result<u64> {
+        self.store(member, directory, |stored| stored == directory).await
+    }
+
+    pub async fn is_empty(&self) -> bool {
+        self.directories.lock().await.is_empty()
+    }
+
+    async fn store(&self, member: u64, directory: u64, stays: impl Fn(u64) -> bool) -> io::Result<u64> {
         let mut directories = self.directories.lock().await;
-        if let Some(first) = directories.get(&member) {
-            return Ok(*first);
+        if let Some(stored) = directories.get(&member).copied().filter(|stored| stays(*stored)) {
+            return Ok(stored);
         }
         let mut next = directories.clone();
         next.insert(member, directory);

@@ -1,13 +1,13 @@
 //! Opens the connection of a link: a dial or a callback, then the handshake.
 
-use std::io;
 use std::sync::Arc;
+use std::{fmt, io};
 
 use tokio::io::{AsyncWriteExt, ReadHalf, WriteHalf};
 
 use super::frames::FrameReader;
 use super::roster::Roster;
-use super::{HANDSHAKE_TIMEOUT, LocalMember};
+use super::{HANDSHAKE_TIMEOUT, LocalMember, Objection};
 use crate::codec::frame::Kind;
 use crate::codec::peer::{self, EndReason, Purpose, Welcome};
 use crate::runtime::{Either, Net, Runtime, select, timeout, worse_failure};
@@ -36,9 +36,41 @@ pub(super) struct Welcomed<R: Runtime> {
     pub incarnation: u64,
 }
 
+/// A refusal that will not pass.
+#[derive(Debug)]
+struct Objected {
+    objection: Objection,
+    reason: String,
+}
+
+impl fmt::Display for Objected {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.reason)
+    }
+}
+
+impl std::error::Error for Objected {}
+
+fn denied(objection: Option<Objection>, reason: String) -> io::Error {
+    match objection {
+        Some(objection) => io::Error::new(io::ErrorKind::PermissionDenied, Objected { objection, reason }),
+        None => io::Error::new(io::ErrorKind::PermissionDenied, reason),
+    }
+}
+
+fn objection_in(error: &io::Error) -> Option<Objection> {
+    Some(error.get_ref()?.downcast_ref::<Objected>()?.objection)
+}
+
 impl<R: Runtime> Route<R> {
     /// Dials, or else takes a callback. Errors: that of the dial.
     pub async fn open(&mut self) -> io::Result<Welcomed<R>> {
+        let opened = self.dial_or_take_callback().await;
+        self.roster.note_objection(self.to, opened.as_ref().err().and_then(objection_in));
+        opened
+    }
+
+    async fn dial_or_take_callback(&mut self) -> io::Result<Welcomed<R>> {
         let error = match self.dial().await {
             Ok(welcomed) => {
                 self.roster.callbacks.dial_succeeded(self.to);
@@ -47,8 +79,10 @@ impl<R: Runtime> Route<R> {
             Err(error) => error,
         };
         let Some(callback) = self.roster.callbacks.dial_failed(self.to) else { return Err(error) };
-        let Some(Ok(welcomed)) = timeout::<R, _>(HANDSHAKE_TIMEOUT, self.greet(callback)).await else {
-            return Err(error);
+        let welcomed = match timeout::<R, _>(HANDSHAKE_TIMEOUT, self.greet(callback)).await {
+            Some(Ok(welcomed)) => welcomed,
+            Some(Err(refusal)) if objection_in(&refusal).is_some() => return Err(refusal),
+            _ => return Err(error),
         };
         sometimes!("a link uses a callback");
         let (to, address) = (format!("{:x}", self.to), self.addresses.join(","));
@@ -62,6 +96,7 @@ impl<R: Runtime> Route<R> {
         for _ in 0..self.addresses.len() {
             let error = match self.dial_address(&self.addresses[0]).await {
                 Ok(welcomed) => return Ok(welcomed),
+                Err(refusal) if objection_in(&refusal).is_some() => return Err(refusal),
                 Err(error) => error,
             };
             failure = Some(worse_failure(failure, error));
@@ -120,6 +155,8 @@ impl<R: Runtime> Route<R> {
     async fn greet(&self, stream: SecureStream<R>) -> io::Result<Welcomed<R>> {
         let (reader, mut writer) = tokio::io::split(stream);
         let (own, theirs) = (self.roster.own_directory(), self.roster.directory(self.to).await);
+        // Later records may have entries that the other member has received after its welcome.
+        let recorded = self.roster.recorded_index(self.to);
         let hello = self.local.hello(own, self.to, theirs, self.purpose);
         writer.write_all(&peer::encode_hello(&hello)).await?;
         writer.flush().await?;
@@ -135,7 +172,10 @@ impl<R: Runtime> Route<R> {
         let (newest_level, incarnation) = match welcome {
             Welcome::Accepted { directory, level, incarnation } => {
                 let checked = self.roster.check_directory(self.to, directory).await;
-                checked.map_err(|refused| io::Error::new(io::ErrorKind::PermissionDenied, refused.reason))?;
+                let is_old_copy = directory.id == theirs && directory.held < recorded;
+                checked.map_err(|refused| {
+                    denied(is_old_copy.then_some(Objection::NewerThanQuorum), refused.reason)
+                })?;
                 self.roster.incarnations.note(self.to, incarnation);
                 (level.1, incarnation)
             }
@@ -145,8 +185,7 @@ impl<R: Runtime> Route<R> {
                     || end == Some(EndReason::Removed)
                     || mutant!(OldHelloCounts);
                 sometimes!("a member is refused for an old hello", end.is_some() && !is_current);
-                end.into_iter().filter(|_| is_current).for_each(|reason| self.roster.end(reason));
-                return Err(io::Error::new(io::ErrorKind::PermissionDenied, reason));
+                return Err(denied(Objection::of(end, &reason).filter(|_| is_current), reason));
             }
         };
         Ok(Welcomed { reader, writer, newest_level, protocol, incarnation })

@@ -9,7 +9,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::Peers;
+use super::{Objection, Peers, Standing};
 use crate::codec::peer::Purpose;
 use crate::runtime::{Instant, Runtime, lock};
 
@@ -33,6 +33,26 @@ impl<R: Runtime> Peers<R> {
     pub fn acknowledged(&self, member: u64, index: u64) {
         self.roster.acknowledged(member, index);
         lock(&self.quorum).acknowledged.insert(member, R::now());
+    }
+
+    /// Waits until the other members have refused this one for good.
+    pub async fn must_end(&self) -> Objection {
+        let mut objections = self.roster.objections.subscribe();
+        loop {
+            let current = objections.borrow_and_update().clone();
+            let voters = lock(&self.quorum).voters.iter().flatten().copied().collect();
+            let is_accepting = |id: &u64| !current.contains_key(id) && self.connected_since(*id).is_some();
+            let accepting =
+                self.others().into_iter().filter(is_accepting).chain([self.local.member_id]).collect();
+            let standing =
+                Standing { voters, accepting, objections: current, is_blank: self.roster.is_blank() };
+            if let Some(objection) = standing.verdict() {
+                return objection;
+            }
+            sometimes!("a member goes on although another refuses it", !standing.objections.is_empty());
+            // Each probe repeats an objection. Waiting cannot fail: the roster holds the sender.
+            let _ = objections.changed().await;
+        }
     }
 
     /// Whether a quorum has acknowledged an append within `limit`, or answers all control messages in that time. A

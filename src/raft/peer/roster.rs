@@ -14,6 +14,7 @@ use super::accepted::AcceptedConnections;
 use super::callbacks::Callbacks;
 use super::contacts::Contacts;
 use super::incarnations::Incarnations;
+use super::objections::{OLD_COPY, Objection, STRANGERS};
 use super::traffic::TrafficByMember;
 use crate::codec::envelope;
 use crate::codec::peer::{DataDirectory, EndReason, Hello};
@@ -28,6 +29,8 @@ pub(in crate::raft) struct Roster<R: Runtime> {
     own_directory: u64,
     /// The index below which this member holds all log entries now.
     held: Box<dyn Fn() -> u64 + Send + Sync>,
+    /// Whether this member has no data now.
+    is_blank: Box<dyn Fn() -> bool + Send + Sync>,
     known: Mutex<Known>,
     contacts: Contacts<R>,
     /// The connections that other members have opened.
@@ -38,8 +41,8 @@ pub(in crate::raft) struct Roster<R: Runtime> {
     pub(super) incarnations: Incarnations,
     /// The traffic with each member.
     pub traffic: TrafficByMember,
-    /// The reason why this member must end, once another member has given it.
-    end: watch::Sender<Option<EndReason>>,
+    /// What other members have said against this one at the last handshake, by their ids.
+    pub(super) objections: watch::Sender<BTreeMap<u64, Objection>>,
 }
 
 #[derive(Default)]
@@ -52,6 +55,16 @@ struct Known {
     appended: BTreeMap<u64, (u64, Vec<String>)>,
     /// While this member leads: the index below which each other member has acknowledged the log.
     acknowledged: BTreeMap<u64, u64>,
+    claim: Option<Claim>,
+}
+
+/// What a running cluster that this member does not know has at its address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::raft) enum Claim {
+    /// A member that has not started yet.
+    Expected,
+    /// A member with another data directory.
+    Started,
 }
 
 /// A refusal of another member.
@@ -81,26 +94,32 @@ impl<R: Runtime> Roster<R> {
         disk: R::Disk,
         own_directory: u64,
         held: impl Fn() -> u64 + Send + Sync + 'static,
+        is_blank: impl Fn() -> bool + Send + Sync + 'static,
     ) -> io::Result<Self> {
-        let (contacts, (end, _)) = (Contacts::open(disk).await?, watch::channel(None));
+        let (contacts, (objections, _)) = (Contacts::open(disk).await?, watch::channel(BTreeMap::new()));
         let (known, accepted, callbacks, traffic) = Default::default();
         let incarnations = Incarnations::default();
         Ok(Roster {
             own_directory,
             held: Box::new(held),
+            is_blank: Box::new(is_blank),
             known,
             contacts,
             accepted,
             callbacks,
             incarnations,
             traffic,
-            end,
+            objections,
         })
     }
 
     /// What this member says of its data directory.
     pub fn own_directory(&self) -> DataDirectory {
         DataDirectory { id: self.own_directory, held: (self.held)() }
+    }
+
+    pub(super) fn is_blank(&self) -> bool {
+        (self.is_blank)()
     }
 
     fn known(&self) -> MutexGuard<'_, Known> {
@@ -176,7 +195,39 @@ impl<R: Runtime> Roster<R> {
         if !is_listed && !self.is_removed(hello.from) && hello.to_directory != self.own_directory {
             return Err(Refused::because("the connecting process is no member of this cluster"));
         }
-        self.check_directory(hello.from, hello.directory).await
+        match self.check_directory(hello.from, hello.directory).await {
+            // What this member knows of the sender may be about a member of the same id in an earlier cluster.
+            Err(Refused { end: Some(_), .. }) if ![0, self.own_directory].contains(&hello.to_directory) => {
+                sometimes!("two members know each other by other data directories");
+                Err(Refused::because(STRANGERS))
+            }
+            checked => checked,
+        }
+    }
+
+    /// Notes a hello that was meant for a member of a cluster which this one does not know.
+    pub async fn note_stranger(&self, hello: &Hello) {
+        let has_data = hello.from != 0 && hello.directory.held > 1;
+        if !has_data || hello.to_directory == self.own_directory || !self.is_blank() {
+            return;
+        }
+        let claim = if hello.to_directory == 0 { Claim::Expected } else { Claim::Started };
+        if claim == Claim::Started && self.ids().len() == 1 {
+            // The sender may be down at the next start. After an error only this process knows.
+            let _ = self.contacts.first(hello.from, hello.directory.id).await;
+        }
+        let mut known = self.known();
+        known.claim = known.claim.max(Some(claim));
+    }
+
+    /// The strongest claim on this member's address while it had no data.
+    pub async fn claim(&self) -> Option<Claim> {
+        if self.remembers_claim().await { Some(Claim::Started) } else { self.known().claim }
+    }
+
+    /// A sole founder without data has no other contacts.
+    pub async fn remembers_claim(&self) -> bool {
+        self.is_blank() && self.ids().len() == 1 && !self.contacts.is_empty().await
     }
 
     /// Checks that `member` still has what it acknowledged. The first data directory of a member is stored before its
@@ -191,7 +242,12 @@ impl<R: Runtime> Roster<R> {
             known.members.get(member).map_or((0, 0), |member| (member.directory, member.acknowledged))
         };
         mutant!(EmptiedDirectoryAccepted => return Ok(()));
-        let known = if listed != 0 { Ok(listed) } else { self.contacts.first(member, directory.id).await };
+        let known = match listed {
+            // Nothing here depends on what that member has forgotten, and a cluster can begin although one was wiped.
+            0 if self.is_blank() => self.contacts.replace(member, directory.id).await,
+            0 => self.contacts.first(member, directory.id).await,
+            listed => Ok(listed),
+        };
         let known = known.map_err(|error| Refused {
             end: None,
             reason: format!("a first contact cannot be recorded: {error}"),
@@ -203,7 +259,7 @@ impl<R: Runtime> Roster<R> {
         }
         if directory.held < acknowledged && !mutant!(OldDirectoryAccepted) {
             sometimes!("a member returns with an old copy of its data directory");
-            return lost("the data directory is an old copy: it lacks entries that the member acknowledged");
+            return lost(OLD_COPY);
         }
         if self.known().acknowledged.get(&member).is_some_and(|index| directory.held < *index) {
             // No reason to end: another member may lead by now, or the member has acknowledged them since it sent its
@@ -212,6 +268,11 @@ impl<R: Runtime> Roster<R> {
             return Err(Refused::because(reason));
         }
         Ok(())
+    }
+
+    /// The index below which the member list says that `member` has acknowledged the log.
+    pub fn recorded_index(&self, member: u64) -> u64 {
+        self.known().members.get(member).map_or(0, |member| member.acknowledged)
     }
 
     /// Notes that `member` has acknowledged all log entries below `index` to this member, its leader.
@@ -224,17 +285,12 @@ impl<R: Runtime> Roster<R> {
         self.known().acknowledged.clear();
     }
 
-    /// Notes that this member must end.
-    pub fn end(&self, reason: EndReason) {
-        self.end.send_if_modified(|end| end.is_none() && end.replace(reason).is_none());
-    }
-
-    /// Waits until this member must end.
-    pub async fn must_end(&self) -> EndReason {
-        let mut end = self.end.subscribe();
-        // Waiting cannot fail: `self` holds the sender.
-        let _ = end.wait_for(Option::is_some).await;
-        let reason = *end.borrow();
-        reason.unwrap_or(EndReason::Removed)
+    /// Notes what `member` says against this one now.
+    pub fn note_objection(&self, member: u64, objection: Option<Objection>) {
+        self.objections.send_if_modified(|objections| {
+            objections.remove(&member);
+            objections.extend(objection.map(|objection| (member, objection)));
+            objection.is_some()
+        });
     }
 }

@@ -104,6 +104,7 @@ impl Cluster {
             newest_level: crate::types::limits::MAX_LEVEL,
             slow_apply: Duration::from_secs(1),
             start: Start::Bootstrap(self.members.clone()),
+            founding_wait: Duration::ZERO,
             change_rules: ChangeRules { strict: true, max_learners: 1, replaces_lost: false },
             heartbeat_ms: self.heartbeat_ms,
             election_ms: self.election_ms,
@@ -281,7 +282,7 @@ fn members_of_another_cluster_never_exchange_a_vote() {
         TestRuntime::sleep(Duration::from_millis(1500)).await;
         for member in &running {
             let status = member.consensus.status();
-            assert_eq!((status.leader, status.term), (None, 1), "neither member has left the first term");
+            assert_eq!((status.leader, status.term), (None, 0), "neither member has campaigned");
         }
     });
 }

@@ -126,7 +126,7 @@ impl StoreBuilder<TypeConfig<TestRuntime>, LogStore<TestRuntime>, WithoutGaps> f
         &self,
     ) -> Result<((), LogStore<TestRuntime>, WithoutGaps), StorageError<TypeConfig<TestRuntime>>> {
         let disk = self.0.disk();
-        let roster = Arc::new(Roster::open(disk.clone(), 1, || 0).await.expect("no contacts"));
+        let roster = Arc::new(Roster::open(disk.clone(), 1, || 0, || false).await.expect("no contacts"));
         let options = WalOptions { segment_bytes: 64 * 1024, ..WalOptions::default() };
         let (wal, _) = Wal::open(disk.clone(), options).await.expect("a log");
         let Opened { tables, loaded, incoming } =
