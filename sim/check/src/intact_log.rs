@@ -30,6 +30,11 @@ impl IntactLog {
     pub fn removed(&mut self, path: &str) {
         self.0.remove(path);
     }
+
+    /// The same for a segment that has moved to `path` in another folder.
+    pub fn moved(&mut self, path: &str) {
+        self.0.retain(|old, _| generation(old) != generation(path));
+    }
 }
 
 #[test]

@@ -24,6 +24,8 @@ struct Service {
     signal: Option<oneshot::Sender<()>>,
     /// Whether READY is its last notification.
     is_ready: bool,
+    /// Whether it has sent that to let the other founders start, and does not serve yet.
+    awaits_founders: bool,
     open: Option<Node<SimRuntime>>,
 }
 
@@ -42,7 +44,9 @@ impl ServiceManager {
 
     /// Whether the process `incarnation` of `node` has said that it is ready.
     pub fn is_ready(&self, node: NodeId, incarnation: Option<u32>) -> bool {
-        lock(&self.0).get(&node).is_some_and(|service| service.incarnation == incarnation && service.is_ready)
+        lock(&self.0).get(&node).is_some_and(|service| {
+            service.incarnation == incarnation && service.is_ready && !service.awaits_founders
+        })
     }
 
     /// The member in that process, once it is open.
@@ -63,8 +67,16 @@ impl ServiceManager {
     async fn supervise(self, host: SimHost, config: Result<Config<SimHost>, Printed>) {
         let (node, (signal, received)) = (host.node, oneshot::channel());
         let incarnation = host.world.incarnation(node);
-        lock(&self.0)
-            .insert(node, Service { incarnation, signal: Some(signal), is_ready: false, open: None });
+        lock(&self.0).insert(
+            node,
+            Service {
+                incarnation,
+                signal: Some(signal),
+                is_ready: false,
+                awaits_founders: false,
+                open: None,
+            },
+        );
         let config = config.unwrap_or_else(|printed| exit(&printed.errors));
         if config.options.settings.contains("log-outputs") {
             host.world
@@ -74,9 +86,15 @@ impl ServiceManager {
         let lend = async {
             let open = member.node().await;
             lock(&self.0).entry(node).and_modify(|service| service.open = open);
+            if member.ready().await.is_ok() {
+                lock(&self.0).entry(node).and_modify(|service| service.awaits_founders = false);
+            }
         };
         let notify = |state: &str| {
-            lock(&self.0).entry(node).and_modify(|service| service.is_ready = state == "READY=1");
+            lock(&self.0).entry(node).and_modify(|service| {
+                service.is_ready = state == "READY=1";
+                service.awaits_founders = service.open.as_ref().is_some_and(Node::misses_founders);
+            });
         };
         let signals = stream::once(received).map(|_| "terminated").chain(stream::pending());
         let supervised = async {

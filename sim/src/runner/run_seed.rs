@@ -10,7 +10,7 @@ use sim_check::{CheckConfig, Checks, EndState, MisconfiguredMember, Violation};
 use sim_drills::disaster::{Remains, check_final_backup};
 use sim_workloads::causes::Causes;
 use sim_workloads::clients::{Clients, start_clients};
-use sim_workloads::cluster::{Cluster, ClusterOptions, backup, discovery, is_refusal, spelling};
+use sim_workloads::cluster::{Cluster, ClusterOptions, KEPT, backup, discovery, is_refusal, spelling};
 use sim_workloads::counters::{Counter, Counters};
 use sim_workloads::faults::{Impairments, Nemesis, UsualLinks, heal, limit_links, prepare_ambushes};
 use sim_workloads::history_file::ExportedHistory;
@@ -299,10 +299,10 @@ fn connect_checks(context: &RunContext, cluster: &Cluster, causes: Causes) {
         }
     }));
     let members = cluster.clone();
-    context.world.add_activity_hook(Box::new(move |node, activity| {
-        if let Activity::Removed(path) = activity {
-            members.forget_intact_log(node, Some(path));
-        }
+    context.world.add_activity_hook(Box::new(move |node, activity| match activity {
+        Activity::Removed(path) => members.forget_intact_log(node, Some(path)),
+        Activity::Renamed(path) if path.contains(KEPT) => members.forget_intact_log(node, Some(path)),
+        _ => {}
     }));
 }
 
@@ -319,6 +319,7 @@ fn observe(run: &RunContext, cluster: &Cluster, seen: &Seen) {
         Observation::Recovered { incarnation, .. } => {
             run.checks().on_version(seen.node.0, cluster.has_started_older(seen.node));
             run.judge(check_recovered_files(&run.world, cluster, seen.node));
+            cluster.delete_kept_files(seen.node);
             // A member that has lost its data and is refused removes what that start has created.
             let has_lost_data = run.world.atlas().damaged().contains(&seen.node);
             let last = run.checks().disk_log(seen.node.0).and_then(|log| log.last());

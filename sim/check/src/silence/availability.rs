@@ -171,7 +171,7 @@ mod tests {
         let (mut check, mut faults) = (Availability::new(demand), ActiveFaults::new(&[1, 2, 3], false));
         let members: Vec<Member> = (1..=voters).map(|id| Member { id, ..Member::default() }).collect();
         for node in 1..=3 {
-            let (member, applied, last_log, vote) = (node.into(), None, None, None);
+            let (member, applied, last_log, vote) = (node.into(), Some(Default::default()), None, None);
             check.observe(
                 0,
                 node,
@@ -210,6 +210,32 @@ mod tests {
             let (mut check, faults) = cluster(Demand::Always, voters);
             assert_eq!(check.check(&faults, 7 * SECOND).is_err(), must_serve, "{voters} voters");
         }
+    }
+
+    #[test]
+    fn a_founder_without_data_needs_all_others() {
+        let (mut check, faults) = cluster(Demand::Always, 5);
+        let recovered = Observation::Recovered {
+            member: 3,
+            incarnation: 1,
+            applied: None,
+            digest: 0,
+            last_log: None,
+            vote: None,
+        };
+        check.observe(0, 3, &recovered);
+        check.observe(
+            0,
+            3,
+            &Observation::Membership((1..=5).map(|id| Member { id, ..Member::default() }).collect()),
+        );
+        assert_eq!(check.check(&faults, 7 * SECOND), Ok(()));
+        check.observe(
+            0,
+            3,
+            &Observation::Committed(etched::types::LogPosition { term: 1, leader: 1, index: 1 }),
+        );
+        assert!(check.check(&faults, 15 * SECOND).is_err());
     }
 
     #[test]

@@ -26,6 +26,8 @@ struct Membership {
     own: u64,
     voters: BTreeSet<u64>,
     since_ns: u64,
+    /// Whether it has more than the first entry of the log. A founder that has not needs all others.
+    has_data: bool,
 }
 
 /// A clock with a wrong rate.
@@ -49,9 +51,17 @@ pub struct Topology {
 impl Topology {
     pub fn observe(&mut self, time_ns: u64, node: u32, observation: &Observation) {
         match observation {
-            Observation::Recovered { member, .. } => {
-                self.members
-                    .insert(node, Membership { own: *member, voters: BTreeSet::new(), since_ns: time_ns });
+            Observation::Recovered { member, applied, last_log, .. } => {
+                let has_data = applied.is_some() || last_log.is_some_and(|last| last.index > 0);
+                self.members.insert(
+                    node,
+                    Membership { own: *member, voters: BTreeSet::new(), since_ns: time_ns, has_data },
+                );
+            }
+            Observation::Committed(position) | Observation::SnapshotInstalled { position, .. }
+                if position.index > 0 =>
+            {
+                self.members.entry(node).and_modify(|known| known.has_data = true);
             }
             Observation::Membership(members) => {
                 let voters =
@@ -116,7 +126,8 @@ impl Topology {
             for node in &members {
                 let known = &self.members[node];
                 let all_vote = members.iter().all(|other| known.voters.contains(&self.members[other].own));
-                if !all_vote || 2 * members.len() <= known.voters.len() {
+                let needed = if known.has_data { known.voters.len() / 2 + 1 } else { known.voters.len() };
+                if !all_vote || members.len() < needed {
                     return None;
                 }
                 since_ns = since_ns.max(known.since_ns).max(faults.node_changed_ns(*node));

@@ -168,7 +168,7 @@ fn api_exercises() -> Vec<Exercise> {
 fn startup_exercises() -> Vec<Exercise> {
     use startup::{
         absences, discovery, embedded, insight, joins, learners, logs, memory, restarts, salvage, settings,
-        starts,
+        starts, volumes,
     };
     exercises! {
         "cluster:configuration": settings::command_lines, settings::recorded_files;
@@ -176,6 +176,9 @@ fn startup_exercises() -> Vec<Exercise> {
         "cluster:discovery": discovery::registry, discovery::wrong_registrations;
         "cluster:discovery": discovery::logins, discovery::records;
         "cluster:mistake-refused": starts::refusals, joins::mistakes, embedded::missing_features;
+        "cluster:mistake-refused": volumes::one_after_another, volumes::wiped_majority, volumes::earlier_cluster;
+        "cluster:mistake-refused": volumes::old_copies, volumes::old_majority, volumes::grown_cluster;
+        "cluster:mistake-refused": volumes::forgotten_force;
         "cluster:runbook": joins::late_flag, embedded::late_flag;
         "cluster:health": starts::notifications;
         "cluster:insight": insight::incident;

@@ -31,6 +31,9 @@ pub const ALL: &[(&str, &str)] = &[
     ("tables::resumed_snapshot", "a snapshot continues an interrupted one"),
     ("transactions", "a transaction is rolled back after some of its changes"),
     ("transcripts::large_responses", "a watch response is split into fragments"),
+    ("volumes::earlier_cluster", "two members know each other by other data directories"),
+    ("volumes::old_copies", "a replacement moves a file of the old member aside"),
+    ("volumes::old_majority", "a member withdraws from a quorum of old copies"),
 ];
 
 pub(super) fn of(exercise: &str) -> impl Iterator<Item = &'static str> {

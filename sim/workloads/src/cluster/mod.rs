@@ -38,6 +38,8 @@ pub const CLIENT_PORT: u16 = 2379;
 pub const PEER_PORT: u16 = 2380;
 /// The port for metrics and health checks.
 pub const METRICS_PORT: u16 = 2381;
+/// Part of the paths of a replaced member's files.
+pub const KEPT: &str = "/replaced-by-";
 /// Time until a dead member restarts if no fault keeps it down.
 const RESTART_DELAY_NS: u64 = 300_000_000;
 
@@ -147,7 +149,7 @@ impl Cluster {
     fn read_intact_log(&self, node: NodeId) {
         let _unowned = etched::types::allocations::unowned();
         let (disk, mut log) = (self.world.disk(node), IntactLog::default());
-        for path in disk.files().iter().filter(|path| path.ends_with(".log")) {
+        for path in disk.files().iter().filter(|path| path.ends_with(".log") && !path.contains(KEPT)) {
             let image = disk.synced_image(path).unwrap_or_default();
             log.synced(node.0, path, &image).expect("nothing is known of the file yet");
         }
@@ -163,6 +165,7 @@ impl Cluster {
     pub fn forget_intact_log(&self, node: NodeId, path: Option<&str>) {
         let mut logs = lock(&self.intact_logs);
         match (logs.get_mut(&node), path) {
+            (Some(log), Some(path)) if path.contains(KEPT) => log.moved(path),
             (Some(log), Some(path)) => log.removed(path),
             _ => drop(logs.remove(&node)),
         }
@@ -184,6 +187,10 @@ impl Cluster {
         flags.extend(self.logs.iter().flat_map(|logs| logs.flags(node)));
         let mut config = spelling::randomly(&self.host(node), &flags, &mut random)?;
         flags::scale_down(&mut config.options, shape);
+        if !has_restarted {
+            // Runs are short, and no other cluster exists yet.
+            config.options.node.founding_wait_ms = 0;
+        }
         if let Some((options, backup)) = config.options.backup.as_mut().zip(self.backup.as_ref()) {
             options.bases = backup.plan.bases;
         }
@@ -272,6 +279,25 @@ impl Cluster {
         self.set_misconfigured(node, false);
         self.set_flag(node, "initial-cluster", &initial_cluster(&self.world, &self.members));
         self.start_at(node, 0);
+    }
+
+    /// Deletes the files of a replaced member, as an operator does once its successor runs.
+    pub fn delete_kept_files(&self, node: NodeId) {
+        let disk = self.world.disk(node);
+        if !disk.files().iter().any(|path| path.contains(KEPT)) {
+            return;
+        }
+        let kept: Vec<String> = disk.synced_files().into_keys().filter(|path| path.contains(KEPT)).collect();
+        disk.edit(|tree| {
+            for path in kept.iter().rev() {
+                let folders = std::path::Path::new(path).ancestors().filter_map(|it| it.to_str());
+                // A folder stays until its last file is gone.
+                folders
+                    .filter(|it| it.contains(KEPT))
+                    .for_each(|it| drop(tree.remove(it.trim_end_matches('/'))));
+            }
+            tree.sync();
+        });
     }
 
     /// Empties the disk of a removed member, which stays down.

@@ -34,7 +34,7 @@ pub async fn expect_joined(it: &Examiner, founder: &Program, id: u64) -> Checked
     it.expect("the name of the new member", name, Some("b"))
 }
 
-/// Copied, lost and removed directories, and lists that are not the cluster's.
+/// Copied, lost and removed directories, and a member that was not added.
 pub async fn mistakes(it: &mut Examiner) -> Checked {
     let [a, b, mut c] = found(it, ["a", "b", "c"]).await?;
     let (mut new, world) = (Program::new(it, "d"), it.run.world.clone());
@@ -50,12 +50,8 @@ pub async fn mistakes(it: &mut Examiner) -> Checked {
     new.set("name", "b").expect_refusal(it, "belongs to another member").await?;
     world.disk(new.host.node).wipe();
     new.set("name", "d").set("initial-cluster-state", "existing");
-    let id = a.add(it, &new, true).await?;
     let members = [&a, &b, &new].map(Program::entry).join(",");
-    new.set("initial-cluster", &members).expect_refusal(it, "member count is unequal").await?;
-    new.set("initial-cluster", &format!("{members},c=http://{}", c.client_address()));
-    new.expect_refusal(it, "no member of the cluster has the peer URLs").await?;
-    a.remove(it, id).await?;
+    new.set("initial-cluster", &members).expect_refusal(it, "add this one first").await?;
 
     c.stop(it).await?;
     c.kill();

@@ -14,4 +14,5 @@ pub mod restarts;
 pub mod salvage;
 pub mod settings;
 pub mod starts;
+pub mod volumes;
 pub mod writer;

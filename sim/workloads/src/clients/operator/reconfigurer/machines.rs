@@ -11,6 +11,8 @@ use crate::cluster::certificates;
 
 /// The first of the ports that members move to.
 const OTHER_PORTS: u16 = 2400;
+/// A port that no member has.
+const UNLISTED_PORT: u16 = OTHER_PORTS - 1;
 
 impl Reconfigurer {
     /// One or two peer URLs on the machine, out of order.
@@ -99,21 +101,13 @@ impl Reconfigurer {
         self.model.list().keys().all(|other| *other == id || now.is_reachable_since(*other, since_ns))
     }
 
-    /// Starts a member that was not added, or with another `--initial-cluster` than the printed one.
+    /// Starts a member that was not added, or with other URLs than those that it was added with.
     pub(super) async fn join_wrongly(&mut self, node: NodeId) -> Checked {
+        let (own, urls) =
+            (format!("{node}="), vec![certificates::address(&self.run.world, node, UNLISTED_PORT)]);
         let mut members = self.initial_cluster();
-        let urls = if let Some(id) = self.member_on(node) {
-            let mistake = self.random.below(3);
-            if mistake != 0 {
-                members.remove(usize::from(members[0].starts_with(&format!("{node}="))));
-            }
-            members.extend((mistake != 1).then(|| "unknown=http://unknown:2380".to_owned()));
-            self.model.list()[&id].urls.clone()
-        } else {
-            let urls = self.draw_urls(node);
-            members.extend(urls.iter().map(|url| format!("{node}={url}")));
-            urls
-        };
+        members.retain(|member| !member.starts_with(&own));
+        members.push(format!("{own}{}", urls[0]));
         self.launch(node, &urls, &members);
         pause(250).await;
         if self.cluster.node(node).is_some() {
