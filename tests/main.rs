@@ -9,6 +9,7 @@ mod launch;
 mod model;
 mod outside;
 mod program;
+mod protections;
 mod released;
 mod runbooks;
 mod store;

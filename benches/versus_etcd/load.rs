@@ -180,6 +180,7 @@ pub fn any_server() -> TlsSettings {
         allowed_hosts: Vec::new(),
         checks_address: false,
         accepts_any_server: true,
+        dials_only_tls: false,
         cipher_suites: Vec::new(),
         versions: (TlsVersion::Tls12, TlsVersion::Tls13),
         handshakes_at_a_time: 1,

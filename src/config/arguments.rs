@@ -1,15 +1,18 @@
 //! The command line and the environment, spelled as for etcd: one or two dashes, `=` or a space before the value, the
-//! last one wins; `ETCD_DATA_DIR` for `--data-dir`. With a configuration file both are ignored.
+//! last one wins; `ETCD_DATA_DIR` for `--data-dir`. With a configuration file both are ignored, unless the
+//! member would lose one of its [`protections`].
 
 use std::io;
 
-use super::values::FlagValues;
-use super::{config_file, flags};
+use super::values::{FlagValues, Ignored};
+use super::{config_file, flags, protections};
 
 /// Flags that are never read from the environment.
 const COMMAND_LINE_ONLY: [&str; 4] = ["check-config", "config-file", "help", "version"];
 /// Flags that count beside a configuration file.
 const BESIDE_A_FILE: [&str; 3] = ["check-config", "help", "version"];
+/// Flags whose second value would silently drop the protections of the first.
+const ONLY_ONCE: [&str; 3] = ["client-crl-file", "config-file", "peer-crl-file"];
 const FILE_VARIABLE: &str = "ETCD_CONFIG_FILE";
 
 /// Reads arguments (without the program's name), environment variables, and the configuration file that they name,
@@ -20,17 +23,21 @@ pub fn read(
     read_file: impl FnOnce(&str) -> io::Result<String>,
 ) -> FlagValues {
     // An empty variable counts as unset.
-    let is_set = |(name, value): &(String, String)| {
-        name.starts_with("ETCD_") && (!value.is_empty() || mutant!(EmptyVariableCounts))
-    };
-    let variables: Vec<(String, String)> = variables.into_iter().filter(is_set).collect();
+    let is_set = |(_, value): &(String, String)| !value.is_empty() || mutant!(EmptyVariableCounts);
+    let all: Vec<(String, String)> = variables.into_iter().filter(is_set).collect();
+    let variables: Vec<_> = all.iter().filter(|(name, _)| name.starts_with("ETCD_")).cloned().collect();
     let mut values = read_arguments(arguments.into_iter());
     let variable = variables.iter().find(|(name, _)| name == FILE_VARIABLE).map(|(_, value)| value.as_str());
     let path = values.given("config-file").filter(|path| !path.is_empty()).or(variable).map(str::to_owned);
-    match path {
-        Some(path) => values = read_file_instead(values, &variables, &path, read_file),
+    match &path {
+        Some(path) => values = read_file_instead(values, &variables, path, read_file),
         None => read_variables(&mut values, variables),
     }
+    for (variable, value) in all {
+        let ignored = ignored_variable(&values, &variable, value, path.as_deref());
+        values.ignored.extend(ignored);
+    }
+    protections::check(&mut values);
     values.check_effects();
     values
 }
@@ -52,8 +59,9 @@ fn read_arguments(mut arguments: impl Iterator<Item = String>) -> FlagValues {
         let gate = flags::gate_instead_of(name);
         let flag = flags::find(if gate.is_some() { "feature-gates" } else { name });
         let needs_value = gate.is_none() && !flag.is_some_and(flags::Flag::is_switch);
-        // The word after an unknown flag is probably its value.
-        let is_value = |next: &mut String| flag.is_some() || !next.starts_with('-');
+        // The word after an unknown flag is probably its value. A flag follows one whose shell variable was empty.
+        let is_value =
+            |next: &mut String| if flag.is_some() { !is_flag(next) } else { !next.starts_with('-') };
         let value = match value {
             None if needs_value => next.take_if(is_value).inspect(|_| next = arguments.next()),
             None => Some("true".to_owned()),
@@ -62,6 +70,12 @@ fn read_arguments(mut arguments: impl Iterator<Item = String>) -> FlagValues {
         match (flag, value) {
             (None, _) => values.problems.add(unknown(name)),
             (Some(_), None) => values.problems.add(format!("--{name} needs a value: --{name}=VALUE")),
+            (Some(flag), Some(value))
+                if ONLY_ONCE.contains(&flag.name)
+                    && values.given(flag.name).is_some_and(|it| it != value) =>
+            {
+                values.problems.add(format!("--{name} is given twice; merge the files into one"));
+            }
             (Some(flag), Some(value)) => {
                 let value = gate.map_or(value.clone(), |gate| format!("{gate}={value}"));
                 values.set(flag, value, &given_as(flag, name));
@@ -69,6 +83,11 @@ fn read_arguments(mut arguments: impl Iterator<Item = String>) -> FlagValues {
         }
     }
     values
+}
+
+fn is_flag(argument: &str) -> bool {
+    let name = argument.trim_start_matches('-').split('=').next().unwrap_or_default();
+    argument.starts_with('-') && flags::find(name).is_some()
 }
 
 /// The name of `flag` on the command line if it is not its own.
@@ -84,7 +103,7 @@ fn unknown(name: &str) -> String {
 fn read_variables(values: &mut FlagValues, variables: Vec<(String, String)>) {
     let arguments: Vec<&str> = values.names().collect();
     for (variable, value) in variables {
-        let name = variable.trim_start_matches("ETCD_").to_ascii_lowercase().replace('_', "-");
+        let name = flag_name(&variable);
         let place = format!("set as {variable}");
         match (flags::gate_instead_of(&name), flags::find(&name)) {
             (Some(gate), _) => {
@@ -101,6 +120,45 @@ fn read_variables(values: &mut FlagValues, variables: Vec<(String, String)>) {
     }
 }
 
+fn flag_name(variable: &str) -> String {
+    variable.trim_start_matches("ETCD_").to_ascii_lowercase().replace('_', "-")
+}
+
+/// The protection that `variable` asks for in vain, because it is misspelled or there is a configuration `file`.
+fn ignored_variable(
+    values: &FlagValues,
+    variable: &str,
+    value: String,
+    file: Option<&str>,
+) -> Option<Ignored> {
+    let (prefix, name) = variable.split_once(['_', '-'])?;
+    let prefix = prefix.to_ascii_uppercase();
+    let is_near = flags::edit_distance(&prefix, "ETCD") <= 1 && prefix.chars().all(char::is_alphabetic);
+    if !is_near && prefix != "ETCHED" || is_service_link(name) {
+        return None;
+    }
+    let exact = flags::find(&flag_name(variable)).filter(|_| variable.starts_with("ETCD_")).map(|it| it.name);
+    let flag =
+        exact.or_else(|| protections::meant_by(name, values)).filter(|it| protections::is_protection(it))?;
+    let remedy = match file {
+        Some(_) if flag == "config-file" => return None,
+        Some(path) => instead_in_file(flag, path),
+        None if exact.is_some() => return None,
+        None => format!("rename it to ETCD_{} or unset it", flag.to_ascii_uppercase().replace('-', "_")),
+    };
+    let place = format!("the variable {}", variable.escape_debug());
+    Some(Ignored { place, flag, value, is_exact: exact.is_some(), remedy })
+}
+
+/// Whether Kubernetes or Docker sets this variable for a service whose name begins with `etcd`.
+fn is_service_link(name: &str) -> bool {
+    name.ends_with("SERVICE_HOST") || name.split('_').any(|word| word == "PORT")
+}
+
+fn instead_in_file(flag: &str, path: &str) -> String {
+    format!("only the configuration file {path:?} counts, so {}", config_file::advice(flag))
+}
+
 /// The values in the file at `path`. Of the command line only its problems and [`BESIDE_A_FILE`] count, as in etcd.
 fn read_file_instead(
     arguments: FlagValues,
@@ -115,8 +173,15 @@ fn read_file_instead(
         Ok(text) => config_file::read(&mut values, path, &text),
         Err(error) => values.problems.add(format!("--config-file: cannot read {path:?}: {error}")),
     }
-    let flags =
-        arguments.names().filter(|name| !COMMAND_LINE_ONLY.contains(name)).map(|name| format!("--{name}"));
+    let shadowed = || arguments.names().filter(|name| !COMMAND_LINE_ONLY.contains(name));
+    values.ignored.extend(shadowed().filter(|flag| protections::is_protection(flag)).map(|flag| Ignored {
+        place: format!("the flag --{flag}"),
+        flag,
+        value: arguments.text(flag).to_owned(),
+        is_exact: true,
+        remedy: instead_in_file(flag, path),
+    }));
+    let flags = shadowed().map(|name| format!("--{name}"));
     let variables = variables.iter().map(|(name, _)| name.clone()).filter(|name| name != FILE_VARIABLE);
     let ignored: Vec<String> = flags.chain(variables).collect();
     if !ignored.is_empty() {

@@ -10,8 +10,11 @@ pub mod flags;
 pub mod log;
 pub mod member_list;
 pub mod options;
+mod protections;
 pub mod spans;
 pub mod takeover;
+#[cfg(test)]
+mod tests;
 pub mod tls;
 pub mod urls;
 pub(crate) mod v2;

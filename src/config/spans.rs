@@ -10,10 +10,14 @@ pub fn settings(values: &FlagValues, problems: &mut Problems) -> Option<SpanSett
     if !values.is_on("enable-distributed-tracing") {
         return None;
     }
+    let address = values.text("distributed-tracing-address");
+    if address.is_empty() || address.contains(|it: char| !it.is_ascii_graphic()) {
+        problems.add(format!("--distributed-tracing-address must be HOST:PORT, not {address:?}"));
+    }
     let rate = values.text(RATE).parse().ok().filter(|rate| *rate <= 1_000_000);
     let fault = || format!("--{RATE} is per million, so {} is out of range", values.text(RATE));
     Some(SpanSettings {
-        collector: values.text("distributed-tracing-address").to_owned(),
+        collector: address.to_owned(),
         service_name: values.text("distributed-tracing-service-name").to_owned(),
         instance_id: values.text("distributed-tracing-instance-id").to_owned(),
         rate_per_million: problems.keep(&[], rate.ok_or_else(fault))?,

@@ -1,6 +1,5 @@
 //! Flags with lists of URLs.
 
-use crate::s3::Service;
 use crate::types::{Security, Url, stored_url};
 
 /// What [`are_urls`] accepts.
@@ -15,13 +14,6 @@ pub const BACKUP_URL: &str =
 
 /// As `--backup-url` it ends the backup, and in `--backup-key-file` it stands for cleartext.
 pub const NO_BACKUP: &str = "none";
-
-/// Whether `text` is empty or has the scheme of a backup, however wrong the rest is.
-pub fn is_meant_as_backup(text: &str) -> bool {
-    let schemes = Service::ALL.map(|service| service.scheme().trim_end_matches('/'));
-    ["", NO_BACKUP].contains(&text)
-        || schemes.into_iter().chain(["file:"]).any(|scheme| text.starts_with(scheme))
-}
 
 /// Whether `value` is a list of URLs.
 pub fn are_urls(value: &str) -> bool {

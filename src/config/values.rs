@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::str::FromStr;
 
 use super::flags::{self, Effect, Flag};
-use super::{duration, feature_gates, urls};
+use super::{duration, feature_gates};
 
 /// The values of flags that were given, and the defaults of all others.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -16,8 +16,23 @@ pub struct FlagValues {
     /// Messages for the log, one line each.
     pub(super) warnings: Vec<String>,
     pub(super) problems: Problems,
-    /// Problems with variables and keys that etcd ignores, by flag.
+    /// Protections that were asked for where they have no effect.
+    pub(super) ignored: Vec<Ignored>,
+    /// Problems with variables and keys that may belong to another program, by flag.
     foreign: Vec<(&'static str, String)>,
+}
+
+/// A setting that has no effect where it stands.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Ignored {
+    /// The subject of a sentence about it.
+    pub place: String,
+    /// The flag that it sets or seems to mean.
+    pub flag: &'static str,
+    pub value: String,
+    /// Whether it has the flag's own name. Otherwise any other value of the flag takes its place.
+    pub is_exact: bool,
+    pub remedy: String,
 }
 
 /// Problems of a configuration, one line each with the flag, the value and what is allowed.
@@ -65,18 +80,16 @@ impl FlagValues {
     pub(super) fn set(&mut self, flag: &'static Flag, value: String, place: &str) {
         let name = flag.name;
         let place = if place.is_empty() { String::new() } else { format!(" ({place})") };
-        let shown = || if name == "backup-url" { crate::s3::without_secrets(&value) } else { value.clone() };
-        let is_other_url = name == "backup-url" && !place.is_empty() && !urls::is_meant_as_backup(&value);
-        match if is_other_url { Err(urls::BACKUP_URL.to_owned()) } else { flag.accept(value.clone()) } {
+        match flag.accept(value.clone()) {
             Ok(value) => match self.given.get_mut(name) {
                 Some(previous) if flag.adds_up() => *previous = format!("{previous},{value}"),
                 _ => drop(self.given.insert(name, value)),
             },
-            Err(expected) if flags::is_own(name) && !place.is_empty() => {
-                self.foreign.push((name, format!("--{name} must be {expected}, not {:?}{place}", shown())));
+            Err(expected) if flags::may_be_foreign(name) && !place.is_empty() => {
+                self.foreign.push((name, format!("--{name} must be {expected}, not {value:?}{place}")));
             }
             Err(expected) => {
-                self.problems.add(format!("--{name} must be {expected}, not {:?}{place}", shown()));
+                self.problems.add(format!("--{name} must be {expected}, not {value:?}{place}"));
                 self.problems.replaced.insert(name);
             }
         }

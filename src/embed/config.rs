@@ -6,7 +6,7 @@ use crate::config::options::{self, Options};
 use crate::config::takeover::{self, TakeoverMode};
 use crate::config::v2::V2Options;
 use crate::config::values::{FlagValues, Problems};
-use crate::config::{arguments, config_file, member_list, spans, urls};
+use crate::config::{arguments, config_file, member_list, spans, tls};
 use crate::jwt::Jwt;
 use crate::node::InitialMember;
 use crate::os::OsHost;
@@ -65,14 +65,13 @@ impl<H: Host> Config<H> {
     /// Checks the directories and files that the configuration names, as `--check-config` does. Changes nothing.
     pub fn check(&self) -> Result<(), Error> {
         let options = &self.options;
-        let is_encrypted = urls::has_tls(options.listen_client.iter().chain(&options.listen_metrics));
         let discovery = options.discovery.as_ref().and_then(Discovery::tls);
         let member = options.data_dir.join(super::directories::MEMBER);
         let checks = [
             self.host.check_directories(options),
-            if is_encrypted { self.check_certificates(&options.client_tls) } else { Ok(()) },
+            self.check_certificates(&options.client_tls),
             self.check_certificates(&options.node.peer_tls),
-            discovery.map_or(Ok(()), |settings| self.check_registry(settings)),
+            discovery.map_or(Ok(()), |settings| self.check_authorities(settings)),
             options.backup.as_ref().map_or(Ok(()), |backup| backup.check(&self.host, &member)),
             options.node.jwt.clone().map_or(Ok(()), |jwt| Jwt::<H::Runtime>::open(jwt).map(drop)),
         ];
@@ -80,16 +79,20 @@ impl<H: Host> Config<H> {
         if problems.is_empty() { Ok(()) } else { Err(Error::Config(problems)) }
     }
 
-    /// Reads the files for the registry of a discovery, which may be only its CAs.
-    fn check_registry(&self, settings: &TlsSettings) -> Result<(), String> {
+    /// Reads the files of a side that may have only CAs and a revocation list.
+    fn check_authorities(&self, settings: &TlsSettings) -> Result<(), String> {
         let net = SecureNet::<H::Runtime>::new(self.host.net(), settings.clone());
         net.and_then(|net| net.check_authorities()).map_err(|error| error.to_string())
     }
 
     /// Reads the files. Automatic certificates are created at the start.
     fn check_certificates(&self, settings: &TlsSettings) -> Result<(), String> {
-        if settings.accepts_any_server {
-            return Ok(());
+        if tls::files_to_create::<H::Runtime>(settings).is_some() {
+            return self.check_authorities(&TlsSettings {
+                certificate: None,
+                accepts_any_server: false,
+                ..settings.clone()
+            });
         }
         let net = SecureNet::<H::Runtime>::new(self.host.net(), settings.clone());
         net.map(drop).map_err(|error| error.to_string())

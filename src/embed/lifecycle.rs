@@ -113,7 +113,7 @@ pub(super) async fn run<H: Host>(
         return Ok(Exit::Stopped);
     };
     let Some(node) = opened.map_err(Error::Start)? else { return Ok(Exit::Restart) };
-    node.listens_on(listeners.nets.clone());
+    node.listens_on(listeners.net.clone());
     let expiry = report_expiry_in_use(node.config().certificates.clone(), node.secure_nets());
     let _expiry = H::Runtime::spawn("certificate expiry", expiry);
     let _lent = Lent::new(&control, &node);

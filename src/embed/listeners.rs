@@ -2,13 +2,14 @@
 
 use super::host::{Host, Workers};
 use crate::config::options::Options;
-use crate::config::{tls, urls};
+use crate::config::tls;
 use crate::node::Node;
 use crate::pages::Pages;
 use crate::runtime::channel::watch;
 use crate::runtime::{Listener, Runtime, Task};
-use crate::server::{ServerOptions, SpanSettings, Spans, serve_monitoring_with, serve_traced};
-use crate::tls::{SecureListener, SecureNet, TlsSettings};
+use crate::server::{Offer, ServerOptions, SpanSettings, Spans, serve_monitoring_with, serve_traced};
+use crate::tls::{SecureListener, SecureNet};
+use crate::types::{Security, Url};
 
 /// Bounds of the number of open files that client connections leave to the member. A quarter of the limit is
 /// reserved between them.
@@ -21,8 +22,10 @@ const MAX_MONITORING_CONNECTIONS: usize = 32;
 pub(super) struct Listeners<H: Host> {
     /// Ports for clients that are not served yet. Their connections wait.
     pub waiting: Vec<SecureListener<H::Runtime>>,
-    /// The networks of all ports.
-    pub nets: Vec<SecureNet<H::Runtime>>,
+    /// What each of them serves.
+    offers: Vec<Offer>,
+    /// The network of all ports.
+    pub net: SecureNet<H::Runtime>,
     pub limits: ServerOptions,
     /// What the ports for metrics serve before the member is open.
     pub early_pages: watch::Sender<Option<Pages>>,
@@ -39,17 +42,18 @@ impl<H: Host> Listeners<H> {
         spans: Option<&SpanSettings>,
         node: watch::Receiver<Option<Node<H::Runtime>>>,
     ) -> Result<Self, String> {
-        for (settings, addresses, flag) in [
-            (&options.client_tls, &options.listen_client, "listen-client-urls"),
-            (&options.node.peer_tls, &options.node.listen_peer, "listen-peer-urls"),
-        ] {
-            tls::create_certificate(host, settings, addresses, options.self_signed_years)?;
-            tls::warnings(settings, addresses, flag).iter().for_each(|warning| tracing::warn!("{warning}"));
-        }
-        let (for_clients, waiting) =
-            listen(host, options, &options.listen_client, "clients", "listen-client-urls").await?;
-        let (for_metrics, metrics) =
-            listen(host, options, &options.listen_metrics, "metrics", "listen-metrics-urls").await?;
+        let (client, http, metrics) =
+            (&options.listen_client, &options.listen_client_http, &options.listen_metrics);
+        let (all, node_config, years) =
+            ([&client[..], http, metrics].concat(), &options.node, options.self_signed_years);
+        tls::create_certificate(host, &options.client_tls, &all, years)?;
+        tls::create_certificate(host, &node_config.peer_tls, &node_config.listen_peer, years)?;
+        let net = SecureNet::revocable(host.net(), options.client_tls.clone())
+            .map_err(|error| error.to_string())?;
+        let mut waiting = listen(&net, client, &all, "clients", "listen-client-urls").await?;
+        waiting.extend(listen(&net, http, &all, "clients", "listen-client-http-urls").await?);
+        let offers = [vec![Offer::Everything; client.len()], vec![http_offer(options); http.len()]].concat();
+        let metrics = listen(&net, metrics, &all, "metrics", "listen-metrics-urls").await?;
         // Before the member's tasks start, so that all of them receive wake-ups in batches.
         let workers = H::Workers::start(options.connection_threads)
             .map_err(|error| format!("cannot start --connection-threads: {error}"))?;
@@ -67,18 +71,22 @@ impl<H: Host> Listeners<H> {
         };
         let servers = metrics.into_iter().map(serve_metrics).collect();
         let spans = spans.map(|settings| Spans::start(host, settings)).transpose()?.flatten();
-        let nets = vec![for_clients, for_metrics];
-        Ok(Listeners { waiting, spans, nets, limits, early_pages, servers, workers })
+        Ok(Listeners { waiting, offers, spans, net, limits, early_pages, servers, workers })
     }
 
     /// Begins to serve clients. Returns the addresses of their ports.
     pub fn serve_clients(&mut self, node: &Node<H::Runtime>) -> Result<Vec<String>, String> {
         let mut addresses = Vec::new();
         tracing::info!("published local member to cluster through raft");
-        for listener in self.waiting.drain(..) {
+        for (listener, &offer) in self.waiting.drain(..).zip(&self.offers) {
             let (address, is_encrypted) = (listener.local_address(), listener.is_encrypted());
             let servers = self.workers.serve(listener, |share| {
-                serve_traced(node.clone(), share, self.limits.clone(), self.spans.clone())
+                serve_traced(
+                    node.clone(),
+                    share,
+                    ServerOptions { offer, ..self.limits.clone() },
+                    self.spans.clone(),
+                )
             });
             self.servers
                 .extend(servers.map_err(|error| format!("cannot serve clients on {address}: {error}"))?);
@@ -122,21 +130,27 @@ fn max_client_connections(host: &impl Host) -> Result<usize, String> {
     Ok(usize::try_from(limit - reserved).unwrap_or(usize::MAX))
 }
 
-/// Listens on `addresses`, the URLs of `flag`, for `purpose`.
-async fn listen<H: Host>(
-    host: &H,
-    options: &Options,
+/// What the ports of `--listen-client-http-urls` serve.
+fn http_offer(options: &Options) -> Offer {
+    let has_only_tls = options.listen_client.iter().all(|it| Url::of_address(it).security == Security::Tls);
+    if has_only_tls && options.client_tls.needs_client_certificate() {
+        Offer::HttpWithCertificate
+    } else {
+        Offer::Http
+    }
+}
+
+/// Listens for `purpose` on `addresses`, which are the URLs of `flag` and a part of `all`.
+async fn listen<R: Runtime>(
+    net: &SecureNet<R>,
     addresses: &[String],
+    all: &[String],
     purpose: &str,
     flag: &str,
-) -> Result<(SecureNet<H::Runtime>, Vec<SecureListener<H::Runtime>>), String> {
-    // As in etcd, the files do not matter if all URLs are plain.
-    let is_encrypted = urls::has_tls(addresses);
-    let settings = if is_encrypted { options.client_tls.clone() } else { TlsSettings::default() };
-    let net = SecureNet::new(host.net(), settings).map_err(|error| error.to_string())?;
+) -> Result<Vec<SecureListener<R>>, String> {
     let mut listeners = Vec::new();
     for address in addresses {
-        let listener = net.listen_among(address, addresses).await.map_err(|error| {
+        let listener = net.listen_among(address, all).await.map_err(|error| {
             format!(
                 "cannot listen for {purpose} on {address}: {error}; stop the process that uses the address or \
                  change --{flag}"
@@ -144,5 +158,5 @@ async fn listen<H: Host>(
         })?;
         listeners.push(listener);
     }
-    Ok((net, listeners))
+    Ok(listeners)
 }

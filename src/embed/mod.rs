@@ -10,6 +10,7 @@ mod lifecycle;
 mod listeners;
 mod member;
 mod os_host;
+mod outputs;
 pub(crate) mod takeover;
 
 pub use crate::config::options::Options;

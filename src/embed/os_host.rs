@@ -8,7 +8,7 @@ use futures_util::future::BoxFuture;
 
 use super::directories::{self, Claim};
 use super::host::{Host, Workers};
-use super::{Imported, Takeover};
+use super::{Imported, Takeover, outputs};
 use crate::config::options::Options;
 use crate::os::{self, ConnectionThreads, OsHost, OsRuntime};
 use crate::runtime::Task;
@@ -23,7 +23,7 @@ impl Host for OsHost {
     }
 
     fn check_directories(&self, options: &Options) -> Result<(), String> {
-        directories::check(self, options)
+        directories::check(self, options).and_then(|()| outputs::check(self, options))
     }
 
     async fn claim(&self, options: &Options) -> Result<Self::Directory, String> {

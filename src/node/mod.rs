@@ -140,8 +140,8 @@ struct Inner<R: Runtime> {
     /// The data directory. It is locked as long as this handle exists.
     disk: R::Disk,
     net: SecureNet<R>,
-    /// The networks of the listeners for clients, for their certificates.
-    client_nets: OnceLock<Vec<SecureNet<R>>>,
+    /// The network of the listeners for clients, for its certificates.
+    client_net: OnceLock<SecureNet<R>>,
     stopping: follow::Sender<bool>,
     /// Each client in the queue of a lock or election holds a clone, which the shutdown waits for.
     queued_clients: Arc<()>,
@@ -179,14 +179,14 @@ impl<R: Runtime> Node<R> {
         &self.inner.config
     }
 
-    /// Notes the networks of the listeners for clients. The first call counts.
-    pub(crate) fn listens_on(&self, nets: Vec<SecureNet<R>>) {
-        let _ = self.inner.client_nets.set(nets);
+    /// Notes the network of the listeners for clients. The first call counts.
+    pub(crate) fn listens_on(&self, net: SecureNet<R>) {
+        let _ = self.inner.client_net.set(net);
     }
 
     /// All networks that present certificates of this member.
     pub(crate) fn secure_nets(&self) -> Vec<SecureNet<R>> {
-        self.inner.client_nets.get().into_iter().flatten().chain([&self.inner.net]).cloned().collect()
+        self.inner.client_net.get().into_iter().chain([&self.inner.net]).cloned().collect()
     }
 
     /// The number of a new client connection, from 1.

@@ -92,7 +92,7 @@ impl<R: Runtime> Node<R> {
                 config,
                 disk,
                 net,
-                client_nets: Default::default(),
+                client_net: Default::default(),
                 stopping: follow::channel(false).0,
                 queued_clients: Arc::new(()),
                 servers: Arc::new(()),
@@ -245,7 +245,7 @@ fn consensus_config<R: Runtime>(
 
 /// The network between members.
 pub(crate) fn peer_net<R: Runtime>(config: &NodeConfig, net: R::Net) -> Result<SecureNet<R>, OpenError> {
-    SecureNet::for_members(net, config.peer_tls.clone()).map_err(|error| OpenError::Config(error.to_string()))
+    SecureNet::revocable(net, config.peer_tls.clone()).map_err(|error| OpenError::Config(error.to_string()))
 }
 
 pub(crate) async fn listen<R: Runtime>(

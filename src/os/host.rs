@@ -48,7 +48,7 @@ impl Machine for OsHost {
     }
 
     fn write_file(&self, path: &str, content: &[u8], mode: u32) -> io::Result<()> {
-        Path::new(path).parent().map_or(Ok(()), std::fs::create_dir_all)?;
+        Path::new(path).parent().map_or(Ok(()), |folder| platform::create_directory(folder, 0o700))?;
         // A crash must leave the whole file or none, because the next start keeps what it finds.
         let staged = format!("{path}.tmp");
         let mut file = platform::open_options(mode).write(true).create(true).truncate(true).open(&staged)?;

@@ -8,6 +8,7 @@ use super::ServerOptions;
 use super::http::connection;
 use super::http::handler::{Client, Handler};
 use super::http::write_batcher::WriteBatcher;
+use super::monitoring_port::MonitoringPort;
 use super::plain_http::PlainHttp;
 use super::router::Router;
 use super::services::monitoring::Monitoring;
@@ -67,6 +68,7 @@ pub(crate) async fn serve_monitoring_with<R: Runtime, L: Listener>(
             node.stopping().await;
         }
     };
+    let handler = MonitoringPort::new(handler, &options);
     serve_with::<R, _, _>(handler, &Budgets::smallest(), number, stopping, listener, options).await;
 }
 

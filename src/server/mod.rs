@@ -11,7 +11,9 @@
 //! - `gateway`: requests in JSON as gRPC requests.
 //! - `v2`: etcd's v2 API.
 //! - `router`: finds the service of a request.
+//! - `web_pages`: which requests of browsers are served.
 //! - `plain_http`: what only concerns HTTP requests other than gRPC.
+//! - `monitoring_port`: the same for a port with only metrics and health checks.
 //! - `listener`: accepts connections.
 
 #[path = "../deprecated/server.rs"]
@@ -23,6 +25,7 @@ mod gateway;
 mod grpc;
 pub(crate) mod http;
 mod listener;
+mod monitoring_port;
 mod plain_http;
 mod router;
 mod services;
@@ -30,6 +33,7 @@ mod spans;
 #[cfg(test)]
 mod tests;
 mod v2;
+mod web_pages;
 
 use std::time::Duration;
 
@@ -61,12 +65,28 @@ pub struct ServerOptions {
     pub max_connections: usize,
     /// Whether there is a JSON gateway (`--enable-grpc-gateway`).
     pub has_gateway: bool,
-    /// Web sites whose scripts may use the HTTP endpoints (`--cors`); none for all.
+    /// What the listener serves.
+    pub offer: Offer,
+    /// Web sites whose scripts may use the HTTP endpoints (`--cors`); `*` for all.
     pub cors_origins: Vec<String>,
     /// Whether anybody who reaches the server may take a CPU profile (`--enable-pprof`).
     pub has_profiles: bool,
-    /// Hosts that plain HTTP requests may name as this server (`--host-whitelist`); none for all.
+    /// Hosts that plain HTTP requests may name as this server (`--host-whitelist`); `*` for all. Without any, only
+    /// browsers are restricted.
     pub allowed_hosts: Vec<String>,
+    /// The hosts in `--advertise-client-urls`.
+    pub own_hosts: Vec<String>,
+}
+
+/// What a listener for clients serves.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Offer {
+    /// gRPC and HTTP.
+    Everything,
+    /// No gRPC (`--listen-client-http-urls`).
+    Http,
+    /// No gRPC either, and without TLS no keys, because all other ports require a client certificate.
+    HttpWithCertificate,
 }
 
 impl ServerOptions {
@@ -85,9 +105,11 @@ impl Default for ServerOptions {
             preface_timeout_ms: 300_000,
             max_connections: usize::MAX,
             has_gateway: true,
+            offer: Offer::Everything,
             cors_origins: Vec::new(),
             has_profiles: false,
             allowed_hosts: Vec::new(),
+            own_hosts: Vec::new(),
         }
     }
 }

@@ -1,32 +1,33 @@
-//! HTTP requests other than gRPC: the host that they name (`--host-whitelist`), access for scripts of other web sites
-//! (`--cors`), the JSON gateway, the v2 API and CPU profiles. The rest goes to the router, like gRPC requests.
+//! HTTP requests other than gRPC: who may send them, the JSON gateway, the v2 API and CPU profiles. The rest goes to the
+//! router, like gRPC requests.
 
 use std::future::Future;
 use std::sync::Arc;
 
 use futures_util::FutureExt;
 use futures_util::future::Either;
-use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode, Uri, header};
+use http::{HeaderValue, Method, Request, Response, StatusCode, Uri, header};
 use http_body_util::Either as EitherBody;
+use tonic::Status;
 use tonic::body::Body;
 
-use super::ServerOptions;
 use super::gateway;
 use super::http::handler::Handler;
 use super::http::long_query::LongQuery;
 use super::http::request_body::RequestBody;
 use super::router::is_grpc;
 use super::services::profile;
-use super::v2;
+use super::{Offer, ServerOptions, v2, web_pages};
 use crate::node::Node;
 use crate::runtime::Runtime;
-use crate::types::Url;
 
 const METHODS: HeaderValue = HeaderValue::from_static("POST, GET, OPTIONS, PUT, DELETE");
 const HEADERS: HeaderValue = HeaderValue::from_static("accept, content-type, authorization");
 /// etcd's response to a gateway request whose client certificate names a user (etcd:A16).
 const NAME_IS_IGNORED: &str =
     "CommonName of client sending a request against gateway will be ignored and not used as expected\n";
+const NO_GRPC: &str = "a port of --listen-client-http-urls serves no gRPC; use one of --listen-client-urls";
+const NEEDS_CERTIFICATE: &str = "This member requires a client certificate. Use an https URL.\n";
 
 /// Answers plain HTTP requests, and passes all others to `H`.
 #[derive(Clone)]
@@ -48,16 +49,17 @@ impl<R: Runtime, H: Handler> PlainHttp<R, H> {
     }
 
     async fn respond(self, request: Request<RequestBody>) -> Response<EitherBody<H::ResponseBody, Body>> {
-        let host = host(&request).to_owned();
-        if !self.is_encrypted && !self.shared.allows_host(&host) {
-            tracing::warn!(host, "rejected an HTTP request to a host that is not in --host-whitelist");
-            let text =
-                format!("The host {host:?} is not in --host-whitelist. Add it there, or use an https URL.\n");
-            return refuse(StatusCode::MISDIRECTED_REQUEST, text);
+        if is_grpc(&request) {
+            return Status::unimplemented(NO_GRPC).into_http().map(EitherBody::Right);
         }
-        let origin = self.shared.allowed_origin(request.headers());
-        let is_foreign = origin.is_none() && request.headers().contains_key(header::ORIGIN);
-        let route = gateway::route(request.uri().path()).filter(|_| self.shared.options.has_gateway);
+        let options = &self.shared.options;
+        let origin = match web_pages::admit(options, self.is_encrypted, &request) {
+            Ok(origin) => origin,
+            Err((status, text)) => return refuse(status, text),
+        };
+        let route = gateway::route(request.uri().path()).filter(|_| options.has_gateway);
+        let is_v2 = self.shared.node.serves_v2() && request.uri().path().starts_with("/v2/");
+        let lacks_certificate = options.offer == Offer::HttpWithCertificate && !self.is_encrypted;
         let mut response = match route.map(str::to_owned) {
             _ if request.method() == Method::OPTIONS => Response::new(EitherBody::Right(Body::empty())),
             _ if let Some(location) = clean_location(request.uri())
@@ -70,16 +72,13 @@ impl<R: Runtime, H: Handler> PlainHttp<R, H> {
             None if self.shared.options.has_profiles && request.uri().path() == profile::PATH => {
                 profile::serve::<R>(&request).await.map(Body::new).map(EitherBody::Right)
             }
-            None if self.shared.node.serves_v2() && request.uri().path().starts_with("/v2/") => {
-                v2::serve(&self.shared.node, request).await.map(EitherBody::Right)
+            _ if lacks_certificate && (is_v2 || route.is_some()) => {
+                refuse(StatusCode::FORBIDDEN, NEEDS_CERTIFICATE.to_owned())
             }
+            None if is_v2 => v2::serve(&self.shared.node, request).await.map(EitherBody::Right),
             None => self.calls.handle(request).await.map(EitherBody::Left),
             Some(_) if self.shared.node.has_certificate_user() => {
                 refuse(StatusCode::BAD_REQUEST, NAME_IS_IGNORED.to_owned())
-            }
-            // Browsers leave this check to the server.
-            Some(_) if is_foreign && gateway::asks_for_websocket(&request) => {
-                refuse(StatusCode::FORBIDDEN, "The origin is not in --cors.\n".to_owned())
             }
             Some(route) => {
                 let calls = self.calls;
@@ -120,7 +119,7 @@ impl<R: Runtime, H: Handler> Handler for PlainHttp<R, H> {
         self,
         request: Request<RequestBody>,
     ) -> impl Future<Output = Response<Self::ResponseBody>> + Send + 'static {
-        if is_grpc(&request) {
+        if is_grpc(&request) && self.shared.options.offer == Offer::Everything {
             return Either::Left(self.calls.handle(request).map(|response| response.map(EitherBody::Left)));
         }
         Either::Right(Box::pin(self.respond(request)))
@@ -148,29 +147,4 @@ fn clean_location(uri: &Uri) -> Option<HeaderValue> {
     let path =
         Some(format!("/{}", segments.join("/"))).filter(|path| path != uri.path() && !path.contains('\\'))?;
     uri.query().map_or(path.clone(), |query| format!("{path}?{query}")).parse().ok()
-}
-
-/// The host that the client took this server for, without a port.
-fn host(request: &Request<RequestBody>) -> &str {
-    let header = || request.headers().get(header::HOST)?.to_str().ok();
-    let authority = request.uri().authority().map(|authority| authority.as_str()).or_else(header);
-    Url::of_address(authority.unwrap_or("")).host()
-}
-
-impl<R: Runtime> Shared<R> {
-    /// A web site whose name leads to this server lets its visitors' browsers send requests here (DNS rebinding).
-    fn allows_host(&self, host: &str) -> bool {
-        let hosts = &self.options.allowed_hosts;
-        hosts.is_empty() || hosts.iter().any(|allowed| allowed == host)
-    }
-
-    /// The web site whose scripts may read the response, if any.
-    fn allowed_origin(&self, headers: &HeaderMap) -> Option<HeaderValue> {
-        let origins = &self.options.cors_origins;
-        if origins.is_empty() {
-            return Some(HeaderValue::from_static("*"));
-        }
-        let given = headers.get(header::ORIGIN)?;
-        origins.iter().any(|origin| origin.as_bytes() == given.as_bytes()).then(|| given.clone())
-    }
 }

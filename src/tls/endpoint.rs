@@ -15,15 +15,15 @@ use rustls::{ClientConfig, NamedGroup, ServerConfig};
 use tokio::sync::Semaphore;
 
 use super::files::{Identity, Reloaded};
-use super::provider::{FromRuntime, client_provider, for_client, is_insecure_suite, provider, versions};
+use super::provider::{FromRuntime, client_provider, for_client, is_insecure_suite, now, provider, versions};
 use super::revocations::{Revocations, Standing};
 use super::server_name;
 use super::settings::{FileFlag, TlsError, TlsSettings};
-use super::verify::{Conditions, Verifier};
-use super::x509::{Pool, Revoked};
+use super::verify::{Conditions, Trust, Verifier};
+use super::x509::{Pool, Purpose, Revoked};
 use crate::runtime::{Runtime, SideJob, Task};
 
-/// Time between two looks at a revocation list that also applies to open connections.
+/// Time between two looks at the CAs and the revocation list, if they also apply to open connections.
 const REVOCATION_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Certificates for connections with etcd clients, or with other members. `server` accepts, `client` dials.
@@ -33,8 +33,8 @@ pub struct Endpoint<R: Runtime> {
     client: Side,
     trusted: Reloaded<Pool>,
     revoked: Reloaded<Revoked>,
-    /// If revocations end open connections: the list for them, and the task that keeps it current.
-    followed: OnceLock<(Arc<Revocations>, Task<()>)>,
+    /// If revocations end open connections: those connections, and the task that reviews them.
+    followed: OnceLock<(Revocations, Task<()>)>,
     /// Bounds the cryptography of new connections, so that many at once leave cores for requests.
     slots: Arc<Semaphore>,
     runtime: PhantomData<R>,
@@ -73,38 +73,53 @@ impl<R: Runtime> Endpoint<R> {
         Ok(Arc::new(endpoint))
     }
 
-    /// From now on, a connection fails as soon as the revocation list has a certificate of its other side.
+    /// From now on, a connection fails soon after the CAs or the revocation list stop admitting its other side.
     pub(super) fn follow_revocations(self: &Arc<Self>) {
-        if self.settings.revocation_list.is_some() {
+        if self.settings.trusted_ca.is_some() {
             let endpoint = Arc::downgrade(self);
-            let follow = move || Self::read_revocations(endpoint.clone());
+            let follow = move || Self::keep_reviewing(endpoint.clone());
             let job = SideJob::Credentials.keep_running::<R, _>(follow, pending::<()>());
-            self.followed.get_or_init(|| (Arc::default(), R::spawn("revocations", job)));
+            self.followed.get_or_init(|| (Revocations::default(), R::spawn("revocations", job)));
         }
     }
 
-    async fn read_revocations(endpoint: Weak<Self>) {
+    async fn keep_reviewing(endpoint: Weak<Self>) {
         loop {
             R::sleep(REVOCATION_INTERVAL).await;
-            let endpoint = endpoint.clone();
-            // An unreadable file is logged, and stops only new connections.
-            let _ = R::spawn_blocking("revocations", move || endpoint.upgrade().map(|it| it.revoked())).await;
+            let (endpoint, now) = (endpoint.clone(), now::<R>());
+            // After a panic, the next review tries again.
+            let _ =
+                R::spawn_blocking("revocations", move || endpoint.upgrade().map(|it| it.review(now))).await;
         }
+    }
+
+    /// Blocks while it reads the files. One that is not usable is logged, and stops only new connections.
+    fn review(&self, now: i64) {
+        if let Some((revocations, _)) = self.followed.get() {
+            let algorithms = self.server.provider.signature_verification_algorithms;
+            revocations.review(self.trusted().ok(), self.revoked().ok(), now, algorithms);
+        }
+    }
+
+    /// The trust anchors. Blocks while it reads the file.
+    fn trusted(&self) -> Result<Arc<Pool>, TlsError> {
+        self.trusted.load::<R>(self.settings.trusted_ca.as_ref())
     }
 
     /// The revoked certificates. Blocks while it reads the file.
     fn revoked(&self) -> Result<Arc<Revoked>, TlsError> {
-        let revoked = self.revoked.load::<R>(self.settings.revocation_list.as_ref())?;
-        if let Some((revocations, _)) = self.followed.get() {
-            revocations.set(&revoked);
-        }
-        Ok(revoked)
+        self.revoked.load::<R>(self.settings.revocation_list.as_ref())
     }
 
-    /// What ends a connection whose other side has presented `chain`, if revocations do.
-    pub(super) fn standing(&self, chain: Option<&[CertificateDer<'_>]>) -> io::Result<Option<Standing>> {
-        let followed = self.followed.get().zip(chain);
-        followed.map(|((revocations, _), chain)| Standing::new(revocations.clone(), chain)).transpose()
+    /// What ends a connection whose `chain` has passed `verifier`, if revocations do.
+    pub(super) fn standing(
+        &self,
+        chain: Option<&[CertificateDer<'static>]>,
+        purpose: Purpose,
+        verifier: &Verifier,
+    ) -> Option<Arc<Standing>> {
+        let (revocations, _) = self.followed.get()?;
+        Some(revocations.follow(chain?, purpose, verifier.trust(), now::<R>()))
     }
 
     /// Runs a step of a handshake off the async threads.
@@ -213,8 +228,7 @@ impl<R: Runtime> Endpoint<R> {
     /// The conditions that hold in both directions.
     fn conditions(&self) -> Result<Conditions, TlsError> {
         Ok(Conditions {
-            trusted: self.trusted.load::<R>(self.settings.trusted_ca.as_ref())?,
-            revoked: self.revoked()?,
+            trust: Trust { trusted: self.trusted()?, revoked: self.revoked()? },
             allowed_names: self.settings.allowed_names.clone(),
             allowed_hosts: self.settings.allowed_hosts.clone(),
             ..Conditions::default()

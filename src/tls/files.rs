@@ -63,7 +63,7 @@ impl<T, C: PartialEq> Reloaded<T, C> {
         let value = match (decoded.map(Arc::new), previous, unusable) {
             (first, None, _) => first,
             (Ok(value), Some(_), _) => {
-                tracing::info!("using changed TLS certificates for new connections");
+                tracing::info!("using changed TLS certificates");
                 Ok(value)
             }
             (Err(error), Some(previous), Unusable::KeepPrevious) => {

@@ -35,7 +35,7 @@ pub use expiry::{expiry_of, report_expiry};
 pub(crate) use expiry::{report_expiry_in_use, validity_in_use};
 pub(crate) use net::server_name;
 pub use net::{SecureListener, SecureNet};
-pub use provider::{check_cipher_suite, is_insecure_suite};
+pub use provider::{check_cipher_suite, is_insecure_suite, version_of_suite};
 pub use self_signed::self_signed;
 pub use settings::{CertificateFiles, FileFlag, TlsError, TlsSettings, TlsVersion};
 pub use stream::SecureStream;

@@ -31,8 +31,9 @@ impl<R: Runtime> SecureNet<R> {
         Ok(SecureNet { net, endpoint: Endpoint::open(settings)? })
     }
 
-    /// Like [`SecureNet::new`], for links between members: a revocation also ends the connections that are open.
-    pub(crate) fn for_members(net: R::Net, settings: TlsSettings) -> Result<Self, TlsError> {
+    /// Like [`SecureNet::new`], but a change of the CAs or the revocation list also ends open connections that it
+    /// would have refused.
+    pub(crate) fn revocable(net: R::Net, settings: TlsSettings) -> Result<Self, TlsError> {
         Self::new(net, settings).inspect(|net| net.endpoint.follow_revocations())
     }
 
@@ -75,6 +76,12 @@ impl<R: Runtime> SecureNet<R> {
         stream: <R::Net as Net>::Stream,
         url: Url<'_>,
     ) -> io::Result<SecureStream<R>> {
+        if !url.has_tls() && self.endpoint.settings.dials_only_tls {
+            let reason = format!(
+                "{url} is not encrypted, and --listen-peer-urls allows only https; give that member an https peer URL"
+            );
+            return Err(io::Error::new(io::ErrorKind::InvalidData, reason));
+        }
         if !url.has_tls() {
             return Ok(SecureStream::plain(stream));
         }

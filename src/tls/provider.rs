@@ -109,9 +109,11 @@ impl ActiveKeyExchange for KeyExchange {
 /// The cryptography for these settings.
 pub fn provider<R: Runtime>(settings: &TlsSettings) -> CryptoProvider {
     let standard = aws_lc_rs::default_provider();
+    let chosen = &settings.cipher_suites;
+    let limits_tls13 = chosen.iter().any(|name| version_of_suite(name) == Some(TlsVersion::Tls13));
     let is_chosen = |suite: &SupportedCipherSuite| {
-        let chosen = &settings.cipher_suites;
-        suite.tls13().is_some() || chosen.is_empty() || chosen.iter().any(|name| is_named(suite, name))
+        let is_limited = if suite.tls13().is_some() { limits_tls13 } else { !chosen.is_empty() };
+        !is_limited || chosen.iter().any(|name| is_named(suite, name))
     };
     let mut groups: Vec<&'static dyn SupportedKxGroup> = vec![&FromRuntime::<R>(PhantomData)];
     groups.extend(standard.kx_groups.iter().filter(|group| group.name() != NamedGroup::X25519));
@@ -152,6 +154,12 @@ fn is_named(suite: &SupportedCipherSuite, name: &str) -> bool {
 /// Whether the cipher suite `name` lacks forward secrecy, or uses CBC or RC4.
 pub fn is_insecure_suite(name: &str) -> bool {
     ["TLS_RSA_WITH_", "_CBC_SHA", "_RC4_128_SHA"].iter().any(|part| name.contains(part))
+}
+
+/// The version that the cipher suite `name` belongs to, if it is offered.
+pub fn version_of_suite(name: &str) -> Option<TlsVersion> {
+    let suite = aws_lc_rs::ALL_CIPHER_SUITES.iter().find(|suite| is_named(suite, name))?;
+    Some(if suite.tls13().is_some() { TlsVersion::Tls13 } else { TlsVersion::Tls12 })
 }
 
 /// Errors: the cipher suite `name` is not offered. The text says why.

@@ -50,7 +50,9 @@ pub struct TlsSettings {
     pub checks_address: bool,
     /// Whether any certificate of a server is accepted (`--peer-auto-tls`).
     pub accepts_any_server: bool,
-    /// Go's names of the cipher suites for TLS 1.2; empty for all.
+    /// Whether addresses without TLS are refused when dialling.
+    pub dials_only_tls: bool,
+    /// Go's names of the cipher suites; empty for all. TLS 1.3 keeps all of its own unless one of them is named.
     pub cipher_suites: Vec<String>,
     /// The lowest and highest version.
     pub versions: (TlsVersion, TlsVersion),
@@ -72,6 +74,7 @@ impl Default for TlsSettings {
             allowed_hosts: Vec::new(),
             checks_address: false,
             accepts_any_server: false,
+            dials_only_tls: false,
             cipher_suites: Vec::new(),
             versions: (TlsVersion::Tls12, TlsVersion::Tls13),
             handshakes_at_a_time: 1,

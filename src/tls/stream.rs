@@ -13,8 +13,8 @@ use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
 use super::client_hello::{self, RECORD_HEAD_BYTES};
 use super::endpoint::Endpoint;
-use super::revocations::Standing;
-use super::x509::Certificate;
+use super::revocations::{Direction, Standing};
+use super::x509::{Certificate, Purpose};
 use super::{address, handshake, server_name};
 use crate::runtime::{Net, Runtime, Stream, timeout};
 
@@ -60,7 +60,7 @@ struct Encrypted<R: Runtime> {
     /// See [`Stream::user_name`].
     user_name: Option<Arc<str>>,
     /// `None` if a revocation leaves the connection open.
-    standing: Option<Standing>,
+    standing: Option<Arc<Standing>>,
 }
 
 impl<R: Runtime> SecureStream<R> {
@@ -86,9 +86,8 @@ impl<R: Runtime> SecureStream<R> {
         endpoint: Arc<Endpoint<R>>,
         host: &str,
     ) -> io::Result<Self> {
-        let stream = within_limit::<R, _>(connect(stream, endpoint.clone(), host)).await?;
-        let standing = endpoint.standing(stream.get_ref().1.peer_certificates())?;
-        Ok(SecureStream(State::Encrypted(Box::new(Encrypted { stream, user_name: None, standing }))))
+        let encrypted = within_limit::<R, _>(connect(stream, endpoint, host)).await?;
+        Ok(SecureStream(State::Encrypted(Box::new(encrypted))))
     }
 }
 
@@ -101,7 +100,7 @@ async fn connect<R: Runtime>(
     mut stream: RawStream<R>,
     endpoint: Arc<Endpoint<R>>,
     host: &str,
-) -> io::Result<TlsStream<RawStream<R>>> {
+) -> io::Result<Encrypted<R>> {
     let (files, dialled) = (endpoint.clone(), host.to_owned());
     let (config, verifier) =
         endpoint.run_step(move || files.client_config(dialled)).await?.map_err(io::Error::other)?;
@@ -109,8 +108,9 @@ async fn connect<R: Runtime>(
     let session = ClientConnection::new(config.clone(), host.clone()).map_err(io::Error::other)?;
     let session = handshake::run(&endpoint, &mut stream, session, Vec::new()).await;
     let session = session.map_err(|error| verifier.explain(error))?;
+    let standing = endpoint.standing(session.peer_certificates(), Purpose::Server, &verifier);
     let stream = TlsConnector::from(config).connect_with(host, stream, |new| *new = session).await?;
-    Ok(stream.into())
+    Ok(Encrypted { stream: stream.into(), user_name: None, standing })
 }
 
 /// Reads the first record, unless the connection ends before or is not encrypted.
@@ -157,7 +157,7 @@ impl<R: Runtime> Accepted<R> {
             mutant!(CertificateAlwaysNamesUser => let is_user = !parsed.subject.common_name.is_empty());
             user_name = is_user.then(|| parsed.subject.common_name.into());
         }
-        let standing = endpoint.standing(session.peer_certificates())?;
+        let standing = endpoint.standing(session.peer_certificates(), Purpose::Client, &verifier);
         let stream = TlsAcceptor::from(config).accept_with(stream, |new| *new = session).await?;
         Ok(State::Encrypted(Box::new(Encrypted { stream: stream.into(), user_name, standing })))
     }
@@ -197,14 +197,18 @@ impl<R: Runtime> Stream for SecureStream<R> {
 
 /// Calls a method of the stream below.
 macro_rules! forward {
-    ($stream:ident.$method:ident($($argument:expr),*), $before_handshake:expr) => {
+    ($direction:ident, $stream:ident.$method:ident($cx:ident $(, $argument:expr)*), $before_handshake:expr) => {
         match &mut $stream.get_mut().0 {
-            State::Plain(stream) => Pin::new(stream).$method($($argument),*),
+            State::Plain(stream) => Pin::new(stream).$method($cx $(, $argument)*),
             State::Encrypted(encrypted) => {
-                encrypted.standing.as_mut().map_or(Ok(()), Standing::check)?;
-                Pin::new(&mut encrypted.stream).$method($($argument),*)
+                let Encrypted { stream, standing, .. } = &mut **encrypted;
+                let mut poll = |cx: &mut Context<'_>| Pin::new(&mut *stream).$method(cx $(, $argument)*);
+                match standing {
+                    Some(standing) => standing.guard(Direction::$direction, $cx, poll),
+                    None => poll($cx),
+                }
             }
-            State::Detected(detected) => Pin::new(&mut detected.stream).$method($($argument),*),
+            State::Detected(detected) => Pin::new(&mut detected.stream).$method($cx $(, $argument)*),
             State::Accepted(..) => $before_handshake,
         }
     };
@@ -220,13 +224,13 @@ impl<R: Runtime> AsyncRead for SecureStream<R> {
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        forward!(self.poll_read(cx, buffer), not_established())
+        forward!(Read, self.poll_read(cx, buffer), not_established())
     }
 }
 
 impl<R: Runtime> AsyncWrite for SecureStream<R> {
     fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        forward!(self.poll_write(cx, bytes), not_established())
+        forward!(Write, self.poll_write(cx, bytes), not_established())
     }
 
     fn poll_write_vectored(
@@ -234,7 +238,7 @@ impl<R: Runtime> AsyncWrite for SecureStream<R> {
         cx: &mut Context<'_>,
         buffers: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        forward!(self.poll_write_vectored(cx, buffers), not_established())
+        forward!(Write, self.poll_write_vectored(cx, buffers), not_established())
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -246,10 +250,10 @@ impl<R: Runtime> AsyncWrite for SecureStream<R> {
     }
 
     fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        forward!(self.poll_flush(cx), not_established())
+        forward!(Write, self.poll_flush(cx), not_established())
     }
 
     fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        forward!(self.poll_shutdown(cx), Poll::Ready(Ok(())))
+        forward!(Write, self.poll_shutdown(cx), Poll::Ready(Ok(())))
     }
 }

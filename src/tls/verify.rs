@@ -13,13 +13,41 @@ use super::server_name;
 use super::settings::TlsVersion;
 use super::x509::{Certificate, Pool, Purpose, Refusal, Revoked, verify_chain};
 
-/// The conditions for a certificate.
-#[derive(Debug, Default)]
-pub struct Conditions {
+/// What the files say about certificates.
+#[derive(Clone, Debug, Default)]
+pub struct Trust {
     /// The trust anchors.
     pub trusted: Arc<Pool>,
     /// The revoked certificates.
     pub revoked: Arc<Revoked>,
+}
+
+/// Checks that `leaf` leads to a trust anchor at the Unix time `now`, and that neither it nor `others` are revoked.
+pub fn verify_certificates(
+    leaf: &CertificateDer<'_>,
+    others: &[CertificateDer<'_>],
+    Trust { trusted, revoked }: &Trust,
+    purpose: Purpose,
+    now: i64,
+    algorithms: WebPkiSupportedAlgorithms,
+) -> Result<Certificate, Refusal> {
+    let (leaf, mut intermediates) = (Certificate::parse(leaf)?, Pool::default());
+    for other in others {
+        intermediates.add(Certificate::parse(other)?);
+    }
+    verify_chain(&leaf, &intermediates, trusted, purpose, now, algorithms.all)?;
+    for one in std::iter::once(&leaf).chain(intermediates.certificates()) {
+        if revoked.contains(one) && !mutant!(RevokedCertificateAccepted) {
+            return Err(one.refusal(CertificateError::Revoked, "is revoked"));
+        }
+    }
+    Ok(leaf)
+}
+
+/// The conditions for a certificate.
+#[derive(Debug, Default)]
+pub struct Conditions {
+    pub trust: Trust,
     /// See [`super::TlsSettings::allowed_names`].
     pub allowed_names: Vec<String>,
     /// See [`super::TlsSettings::allowed_hosts`].
@@ -64,6 +92,11 @@ impl Verifier {
         Arc::new(Verifier { conditions, algorithms, hints: OnceLock::new(), refusal: OnceLock::new() })
     }
 
+    /// What it verifies certificates against.
+    pub fn trust(&self) -> Trust {
+        self.conditions.trust.clone()
+    }
+
     /// Replaces the error of the handshake by the reason for the refusal, if there was one.
     pub fn explain(&self, error: io::Error) -> io::Error {
         self.refusal
@@ -83,24 +116,8 @@ impl Verifier {
         purpose: Purpose,
         now: UnixTime,
     ) -> Result<Certificate, Refusal> {
-        let (leaf, mut intermediates) = (Certificate::parse(leaf)?, Pool::default());
-        for other in others {
-            intermediates.add(Certificate::parse(other)?);
-        }
-        let Conditions { trusted, revoked, .. } = &self.conditions;
-        verify_chain(
-            &leaf,
-            &intermediates,
-            trusted,
-            purpose,
-            now.as_secs().cast_signed(),
-            self.algorithms.all,
-        )?;
-        for one in std::iter::once(&leaf).chain(intermediates.certificates()) {
-            if revoked.contains(one) && !mutant!(RevokedCertificateAccepted) {
-                return Err(one.refusal(CertificateError::Revoked, "is revoked"));
-            }
-        }
+        let (trust, now) = (&self.conditions.trust, now.as_secs().cast_signed());
+        let leaf = verify_certificates(leaf, others, trust, purpose, now, self.algorithms)?;
         self.conditions.check_names(&leaf)?;
         Ok(leaf)
     }
@@ -136,7 +153,7 @@ impl Verifier {
 
 impl ClientCertVerifier for Verifier {
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        let anchors = self.conditions.trusted.certificates();
+        let anchors = self.conditions.trust.trusted.certificates();
         self.hints.get_or_init(|| anchors.iter().map(|anchor| anchor.subject.der.clone().into()).collect())
     }
 

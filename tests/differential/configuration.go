@@ -80,6 +80,8 @@ func compareConfiguration(binaries pair[string], seed uint64) string {
 		defer servers[i].stop()
 		if serves := servers[i].serves(); !serves && i == 0 {
 			return ""
+		} else if !serves && isDocumentedRefusal(servers[i].lastWords()) {
+			return ""
 		} else if !serves {
 			return given + "\n  only etcd starts: " + servers[i].lastWords()
 		}

@@ -170,3 +170,13 @@ func sorted(method, field string) func(*exchange) {
 		})
 	}
 }
+
+// Parts of the errors for settings that etcd accepts although they protect nothing or make no sense (F2, F3, F8, F20,
+// F22, F23).
+var refusals = []string{"would protect nothing", "would be ignored, so", "cannot be enforced with", "needs its certificate",
+	"--bcrypt-cost is", "has no option", "at least 1s", "must be a number of", "which no network can meet",
+	"would reject the requests of all clients", "leaves no space for a single key", "--data-dir is empty"}
+
+func isDocumentedRefusal(message string) bool {
+	return slices.ContainsFunc(refusals, func(part string) bool { return strings.Contains(message, part) })
+}

@@ -72,7 +72,7 @@ def check_rejections_name_the_client_and_the_key(site, etched):
     enable_auth(member)
     member.login("ann", SECRET)
     ctl(member, f"put /grpc {SECRET}", f"--user=ann:{SECRET}", code=1)
-    old = v2.Client(member.url)
+    old = v2.Client(member.url, f"root:{SECRET}")
     for name in ["root", "ann"]:
         old.auth("PUT", f"users/{name}", user=name, password=SECRET)
     old.auth("PUT", "enable")

@@ -116,7 +116,7 @@ fn a_directory_that_cannot_be_taken_over_stays_etcds() {
     lock.lock().expect("nobody holds it");
     site.refused(0, &[], "a running etcd holds");
     drop(lock);
-    site.refused(0, &["--quota-backend-bytes=1000"], "set --quota-backend-bytes to");
+    site.refused(0, &["--quota-backend-bytes=4096"], "set --quota-backend-bytes to");
     site.sh("cp -a d0 whole; printf x | dd of=$(echo d0/member/wal/*.wal) bs=1 seek=40 conv=notrunc");
     site.refused(0, &[], "is corrupt at byte");
     // Only the import reads the records.

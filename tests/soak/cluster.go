@@ -74,6 +74,10 @@ func startCluster() *cluster {
 	if err := retry(ctx, c.keepLeader); err != nil {
 		log.Fatalf("the cluster in %s did not start: %v (%v)", c.folder, context.Cause(ctx), err)
 	}
+	// Otherwise v3 authentication closes the v2 API. Its guests keep all permissions.
+	visitor := c.browse(ctx, c.members[0])
+	must(0, visitor.call("PUT", "/v2/auth/users/root", `{"user":"root","password":"`+password+`"}`, nil))
+	must(0, visitor.call("PUT", "/v2/auth/enable", "", nil))
 	enableAuth(ctx, c.members[0])
 	return c
 }

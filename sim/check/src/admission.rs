@@ -8,8 +8,8 @@ use crate::credentials::certificate::{Certificate, Signs, Usage};
 /// What the flags say about one port of a member.
 #[derive(Clone, Debug)]
 pub struct Policy {
-    /// Whether it has an automatic certificate, and so accepts everybody.
-    pub is_automatic: bool,
+    /// Whether it has an automatic certificate and no CA, and so accepts everybody.
+    pub is_open: bool,
     pub allowed_names: Vec<String>,
     pub allowed_hosts: Vec<String>,
     /// Whether the certificate of a client must be valid for its address.
@@ -51,7 +51,7 @@ impl Policy {
     pub fn admit(&self, files: &Files, applicant: &Applicant, now: i64) -> Result<(), &'static str> {
         require(self.suites.contains(&applicant.suite), "the version or cipher suite is not allowed")?;
         let is_client = applicant.usage == Usage::Client;
-        if self.is_automatic {
+        if self.is_open {
             return require(is_client || applicant.has_key, "it lacks the key");
         }
         let leaf = applicant.certificate.as_ref().ok_or("it has no certificate")?;

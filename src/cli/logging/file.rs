@@ -14,6 +14,8 @@ use crate::runtime::{BlockFile, FileSystem, Runtime, WallTime};
 /// The form of the time in names. A `0` stands for any digit.
 const TIME: &str = "0000-00-00T00-00-00.000";
 const COMPRESSED: &str = "gz";
+/// The log has the names of keys and users.
+const PRIVATE: u32 = 0o600;
 const DAY_NS: i128 = 86_400_000_000_000;
 
 /// See the head of this file.
@@ -29,9 +31,7 @@ impl<H: FileSystem> LogFile<H> {
     /// Opens the file to append to it. Creates it and its directory if they are missing.
     pub fn open(host: &H, path: &Path, rotation: Option<Rotation>) -> io::Result<Self> {
         path.parent().map_or(Ok(()), |folder| host.create_folder(folder, 0o777))?;
-        // As in etcd, where lumberjack keeps its files private.
-        let mode = if rotation.is_some() { 0o600 } else { 0o644 };
-        let (file, length) = host.append(path, mode)?;
+        let (file, length) = host.append(path, PRIVATE)?;
         Ok(LogFile { host: host.clone(), path: path.to_owned(), rotation, file, length })
     }
 
@@ -61,7 +61,7 @@ impl<H: FileSystem> LogFile<H> {
     fn compress(&self, path: &Path) -> io::Result<()> {
         let (full, compressed) = (self.host.open_file(path)?, path.with_added_extension(COMPRESSED));
         let _ = self.host.remove_file(&compressed);
-        let mut encoder = GzEncoder::new(self.host.append(&compressed, 0o600)?.0, Compression::fast());
+        let mut encoder = GzEncoder::new(self.host.append(&compressed, PRIVATE)?.0, Compression::fast());
         let (length, mut buffer) = (full.len()?, vec![0; 64 * 1024]);
         for offset in (0..length).step_by(buffer.len()) {
             buffer.truncate(usize::try_from(length - offset).unwrap_or(usize::MAX));

@@ -1,6 +1,9 @@
-//! Keys that set no flag. etcd ignores them all. Here they stop the start if ignoring them could weaken access control.
+//! Keys that set no flag. etcd ignores them all. Here they stop the start if ignoring them could weaken a protection.
 
-use super::super::values::FlagValues;
+use std::collections::BTreeSet;
+
+use super::super::protections::{self, letters};
+use super::super::values::{FlagValues, Ignored};
 use super::super::{flags, urls};
 use super::tree::{Node, Value};
 use super::{Entry, keys};
@@ -21,27 +24,17 @@ const UNSUPPORTED: &[&str] = &[
     "servername", "skipclientsanverify", "trustedcafile",
 ];
 
-/// Settings that keep somebody out: the last letters of their keys, and their flags for clients and for members.
-const RESTRICTIONS: &[(&str, [&str; 2])] = &[
-    ("allowedcn", ["client-cert-allowed-cn", "peer-cert-allowed-cn"]),
-    ("allowedhostname", ["client-cert-allowed-hostname", "peer-cert-allowed-hostname"]),
-    ("certauth", ["client-cert-auth", "peer-client-cert-auth"]),
-    ("crlfile", ["client-crl-file", "peer-crl-file"]),
-    ("trustedcafile", ["trusted-ca-file", "peer-trusted-ca-file"]),
-];
-
 /// Why `entry` cannot be ignored, as the end of a sentence about it. `values` has all settings of the file.
 pub fn objection(values: &FlagValues, entry: &Entry) -> Option<String> {
     let mut sections = TRANSPORT_SECTIONS.into_iter().chain(OTHER_SECURITY_SECTIONS);
     let inside =
         sections.find_map(|section| Some((section, entry.key.strip_prefix(section)?.strip_prefix('.')?)));
-    let Some((section, name)) = inside else {
-        return misspelt_section(values, entry).or_else(|| lost_restriction(values, &entry.key, entry.node));
-    };
+    let Some((section, name)) = inside else { return misspelt_section(values, entry) };
     if entry.key == WITHOUT_EFFECT || UNSUPPORTED.contains(&name) && entry.node.is_zero() {
         return None;
     }
-    let remedy = match restriction(name, section.starts_with("peer")) {
+    let remedy = match protections::by_part(name, section.starts_with("peer")).filter(|_| !name.contains(':'))
+    {
         Some(flag) => advice(flag),
         None => format!("remove it or use one of {}", keys::inside(section).join(", ")),
     };
@@ -58,49 +51,60 @@ fn misspelt_section(values: &FlagValues, entry: &Entry) -> Option<String> {
         .then(|| format!("is not a section; rename it to {section} or remove it"))
 }
 
-/// An objection if the ignored `node` at `key` has a restriction that a TLS listener would go without.
-pub fn lost_restriction(values: &FlagValues, key: &str, node: &Node) -> Option<String> {
-    let has_tls = |flag: &str| urls::has_tls(&urls::split(values.text(flag)));
-    let clients =
-        ["listen-client-urls", "listen-client-http-urls", "listen-metrics-urls"].into_iter().any(has_tls);
-    let members = has_tls("listen-peer-urls");
-    let mut open = vec![(key, node, !clients)];
-    while let Some((key, node, is_peer)) = open.pop() {
-        // A value with an anchor is a template for other places.
-        if node.has_anchor {
-            continue;
-        }
-        let is_peer = is_peer || keys::fold(key).contains("peer");
-        if let Some(flag) = restriction(key, is_peer)
-            && (members || !is_peer)
-            && !node.is_zero()
-            && values.given(flag).is_none_or(|value| value == "false")
-        {
-            return Some(format!("would be ignored, which leaves --{flag} unset; {}", advice(flag)));
-        }
+/// Notes the protections that the ignored `node` at `key` asks for. `values` has all settings of the file.
+pub fn note(values: &mut FlagValues, place: &str, key: &str, node: &Node) {
+    let (mut open, mut seen) = (vec![(keys::fold(key), node)], BTreeSet::new());
+    while let Some((key, node)) = open.pop() {
         match node.value() {
-            Value::Map(map) => open.extend(map.iter().map(|(key, node)| (key.as_str(), node, is_peer))),
-            Value::List(items) => open.extend(items.iter().map(|node| ("", node, is_peer))),
-            Value::Scalar(_) => {}
+            // A value with an anchor is a template for other places.
+            _ if node.has_anchor => {}
+            // Aliases repeat a value up to a million times.
+            value if !seen.insert((key.clone(), std::ptr::from_ref(value))) => {}
+            Value::Map(map) => {
+                open.extend(map.iter().map(|(name, node)| (format!("{key}.{}", keys::fold(name)), node)));
+            }
+            Value::List(items) => open.extend(items.iter().map(|node| (key.clone(), node))),
+            Value::Scalar(scalar) => {
+                let ignored = |flag| Ignored {
+                    place: place.to_owned(),
+                    flag,
+                    value: scalar.boolean().map_or_else(|| scalar.string(), |state| state.to_string()),
+                    is_exact: false,
+                    remedy: advice(flag),
+                };
+                let meant = meant_by(values, &key);
+                values.ignored.extend(meant.into_iter().map(ignored));
+            }
         }
     }
-    None
 }
 
-/// The flag among [`RESTRICTIONS`] that `key` seems to mean.
-fn restriction(key: &str, is_peer: bool) -> Option<&'static str> {
-    let key = letters(key);
-    let (_, flags) = RESTRICTIONS.iter().find(|(end, _)| key.trim_end_matches('s').ends_with(end))?;
-    Some(flags[usize::from(is_peer)])
+/// The protections that `key` seems to mean. One that names no side may have slipped out of either section.
+fn meant_by(values: &FlagValues, key: &str) -> Vec<&'static str> {
+    let mut names = key.rsplit('.');
+    let (name, parent) = (names.next().unwrap_or_default(), names.next().unwrap_or_default());
+    let meant = |name: &str| protections::meant_by(name, values);
+    let nested = meant(&format!("{parent}{name}")).filter(|flag| protections::for_peers(flag).is_none());
+    // Unlike the environment, the file is not shared with other programs.
+    let backup = key.starts_with("backup").then_some("backup-url");
+    let Some(flag) = nested.or(backup).or_else(|| meant(name)).filter(|flag| *flag != "config-file") else {
+        return Vec::new();
+    };
+    let Some(peer_flag) = protections::for_peers(flag) else { return vec![flag] };
+    let has_tls = |flag: &str| urls::has_tls(&urls::split(values.text(flag)));
+    let is_client = ["clienttransport", "clienttls"].iter().any(|side| letters(key).contains(side));
+    match (has_tls("listen-client-urls"), has_tls("listen-peer-urls")) {
+        _ if key.contains("peer") => vec![peer_flag],
+        (true, true) if !is_client => vec![flag, peer_flag],
+        (false, true) if !is_client => vec![peer_flag],
+        _ => vec![flag],
+    }
 }
 
-fn advice(flag: &str) -> String {
-    match keys::of_flag(flag).split_once('.') {
+/// Where the setting of `flag` belongs in a file.
+pub fn advice(flag: &str) -> String {
+    match keys::of_flag(flag).rsplit_once('.') {
         Some((section, key)) => format!("put {key} under {section} instead, or remove it"),
         None => format!("put {flag} at the top level instead, or remove it"),
     }
-}
-
-fn letters(key: &str) -> String {
-    keys::fold(key).chars().filter(char::is_ascii_alphabetic).collect()
 }

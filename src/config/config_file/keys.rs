@@ -44,6 +44,7 @@ const NESTED: &[(&str, &str)] = &[
 /// Further flags without a key. etcd's sample file still has some of them, and etcd ignores them there.
 const NO_KEYS: &[&str] = &[
     "check-config",
+    "config",
     "config-file",
     "discovery-fallback",
     "discovery-proxy",

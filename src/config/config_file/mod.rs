@@ -13,8 +13,10 @@ mod tests;
 mod tree;
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 pub use encoding::decode;
+pub(super) use ignored::advice;
 use keys::Meaning;
 use scalar::Scalar;
 use tree::{Documents, Map, Node, Value};
@@ -57,8 +59,13 @@ fn read_documents(values: &mut FlagValues, path: &str, documents: &Documents) {
     if documents.error.is_some() || !others.iter().all(Node::is_null) {
         values.warnings.push(format!("everything after the first YAML document in {path:?} is ignored"));
     }
-    if let Some(objection) = others.iter().find_map(|other| ignored::lost_restriction(values, "", other)) {
-        values.problems.add(format!("a setting after the first YAML document in {path:?} {objection}"));
+    for other in others {
+        ignored::note(values, &format!("a setting after the first YAML document in {path:?}"), "", other);
+    }
+    for (key, node) in &documents.replaced {
+        let place =
+            format!("{} in {path:?} is set again further down, and its first value", key.escape_debug());
+        ignored::note(values, &place, key, node);
     }
 }
 
@@ -93,10 +100,14 @@ fn read_keys(values: &mut FlagValues, path: &str, map: &Map) {
     }
     let mut names = Vec::new();
     for entry in unknown {
+        let place = format!("{} in {path:?}", entry.written);
         match ignored::objection(values, &entry) {
-            Some(objection) => values.problems.add(format!("{} in {path:?} {objection}", entry.written)),
+            Some(objection) => values.problems.add(format!("{place} {objection}")),
             None if entry.node.is_null() || entry.node.has_anchor => {}
-            None => names.push(entry.written),
+            None => {
+                ignored::note(values, &place, &entry.key, entry.node);
+                names.push(entry.written);
+            }
         }
     }
     if !names.is_empty() {
@@ -186,6 +197,7 @@ fn set(values: &mut FlagValues, meaning: Meaning, node: &Node, place: &str) -> R
 fn text(flag: &Flag, value: &Scalar) -> String {
     match (value.boolean(), value.integer()) {
         (Some(state), _) if flag.is_switch() => state.to_string(),
+        (_, Some(number)) if flag.is_duration() && lacks_unit(flag, number) => number.to_string(),
         (_, Some(nanoseconds)) if flag.is_duration() => format!("{nanoseconds}ns"),
         (_, Some(number)) if flag.is_number() => number.to_string(),
         // Only Etched reads a number in quotes, and as a decimal one.
@@ -194,6 +206,16 @@ fn text(flag: &Flag, value: &Scalar) -> String {
         }
         _ => value.string(),
     }
+}
+
+/// Whether `number` is too small to mean nanoseconds, as in etcd's durations. Then it gets no unit, and is refused.
+fn lacks_unit(flag: &Flag, number: i128) -> bool {
+    let least = match flag.name {
+        "backup-retention" => Duration::from_secs(60),
+        name if name.starts_with("backup-") => Duration::from_millis(1),
+        _ => return false,
+    };
+    number < least.as_nanos().cast_signed()
 }
 
 /// A list of `{Scheme: http, Host: "a:1"}` as on the command line. Go decodes the first one on top of the default.

@@ -5,8 +5,6 @@ use serde_json::json;
 
 use super::*;
 
-const TLS: &str = "listen-client-urls: https://127.0.0.1:1\nlisten-peer-urls: https://127.0.0.1:2\n";
-
 fn values(text: &str) -> FlagValues {
     let mut values = FlagValues::default();
     read(&mut values, "etcd.yml", text);
@@ -145,25 +143,6 @@ fn an_unknown_key_in_a_security_section_stops_the_start() {
         let problems = problems(text);
         assert!(problems.contains(remedy) && problems.contains("etcd.yml"), "{text}: {problems}");
     }
-}
-
-#[test]
-fn a_misplaced_restriction_stops_the_start_if_a_listener_would_lack_it() {
-    let in_place = "client-transport-security: &all {client-cert-auth: true, trusted-ca-file: a, allowed-cn: [a]}\n\
-                    peer-transport-security: *all\n";
-    for (text, flag) in [
-        ("client-cert-auth: true", "--client-cert-auth"),
-        ("ETCD_PEER_TRUSTED_CA_FILE: a", "--peer-trusted-ca-file"),
-        ("tls: {peer: [{allowedCNs: [a]}]}", "--peer-cert-allowed-cn"),
-        ("x: &x {trusted-ca-file: a}\nclient-security: *x", "--trusted-ca-file"),
-        ("socket-options: {client-transport-security: {trusted-ca-file: a}}", "--trusted-ca-file"),
-        ("name: a\n---\nclient-transport-security: {client-cert-auth: true}", "--client-cert-auth"),
-    ] {
-        assert!(problems(&format!("{TLS}{text}")).contains(flag), "{text}");
-        assert_eq!(problems(&format!("{TLS}{in_place}{text}")), "");
-        assert_eq!(problems(text), "");
-    }
-    assert_eq!(problems(&format!("{TLS}client-cert-auth: false")), "");
 }
 
 #[test]

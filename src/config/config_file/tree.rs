@@ -73,6 +73,8 @@ pub struct Documents {
     pub error: Option<String>,
     /// Keys that occur more than once in a map.
     pub repeated: BTreeSet<String>,
+    /// Sections that a later one has replaced, and values that a later entry has cleared, by their dotted keys.
+    pub replaced: Vec<(String, Node)>,
 }
 
 /// Errors: the first document is invalid. etcd does not look further.
@@ -193,14 +195,25 @@ impl Builder {
                 for source in value.items().iter().rev() {
                     let source = source.map().ok_or("<< needs a map or a list of maps")?;
                     replaced.extend(source.keys().filter(|key| written.contains(key)));
-                    map.extend(source.clone());
+                    source.iter().for_each(|(key, value)| self.insert(&mut map, key, value));
                 }
             } else {
                 replaced.extend(written.replace(&key.text));
-                map.insert(key.text.clone(), value.clone());
+                self.insert(&mut map, &key.text, value);
             }
             self.documents.repeated.extend(replaced.into_iter().cloned());
         }
         Ok(map)
+    }
+
+    /// Adds an entry to the map that is being closed.
+    fn insert(&mut self, map: &mut Map, key: &str, value: &Node) {
+        let Some(old) = map.insert(key.to_owned(), value.clone()) else { return };
+        let is_cleared = value.scalar().is_some_and(|scalar| scalar.string().is_empty());
+        if old.map().is_some() || is_cleared {
+            let maps = self.open.iter().filter(|open| open.is_map);
+            let outer = maps.filter_map(|open| Some(open.children.last()?.scalar()?.text.as_str()));
+            self.documents.replaced.push((Vec::from_iter(outer.chain([key])).join("."), old));
+        }
     }
 }

@@ -14,6 +14,7 @@ use crate::node::InitialMember;
 use crate::os::OsHost;
 use crate::runtime::{Machine, Runtime, timeout};
 use crate::tls::{SecureNet, TlsSettings};
+use crate::types::Url;
 
 /// Time limits of etcd, which a value of 0 stands for.
 const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
@@ -69,12 +70,22 @@ impl Registry {
             false if is_encrypted => format!("https://{endpoint}"),
             _ => endpoint,
         };
+        let endpoints: Vec<String> =
+            values.list("discovery-endpoints").into_iter().map(with_scheme).collect();
+        if let Some(plain) =
+            endpoints.iter().map(|it| Url::of_address(it)).find(|it| is_encrypted && !it.has_tls())
+        {
+            problems.add(format!(
+                "--discovery-endpoints has {plain}, to which the TLS flags of the discovery do not apply; change it \
+                 to https"
+            ));
+        }
         let limit = |flag, default| match values.milliseconds(flag) {
             0 => default,
             milliseconds => Duration::from_millis(milliseconds),
         };
         Some(Registry {
-            endpoints: values.list("discovery-endpoints").into_iter().map(with_scheme).collect(),
+            endpoints,
             token: values.text("discovery-token").trim_matches('/').to_owned(),
             user,
             tls: settings,

@@ -102,13 +102,20 @@ impl Flag {
         }
         let value = if self.name == "log-level" { log_level(&value) } else { value };
         let (is_accepted, expected) = match self.accepts {
+            // An empty list of allowed names would admit everybody.
+            List if !value.is_empty() && value.split(',').all(|item| item.trim().is_empty()) => {
+                (false, "a comma-separated list".to_owned())
+            }
             Text | Secret | File | List | Anything => return Ok(value),
             Switch => return switch(&value).map(str::to_owned).ok_or_else(|| "true or false".to_owned()),
             Urls => (urls::are_urls(&value), urls::URLS.to_owned()),
             ListenUrls => (urls::are_listen_urls(&value), urls::LISTEN_URLS.to_owned()),
             Gates => (feature_gates::are_gates(&value), feature_gates::expected()),
             // What has no meaning for a negative time is off or has its default in etcd, as with 0.
-            Duration if value.strip_prefix('-').and_then(duration::parse).is_some() => {
+            Duration
+                if value.strip_prefix('-').and_then(duration::parse).is_some()
+                    && !self.name.starts_with("backup-") =>
+            {
                 return Ok("0".to_owned());
             }
             Duration => {

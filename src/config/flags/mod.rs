@@ -70,10 +70,9 @@ pub fn find(name: &str) -> Option<&'static Flag> {
     all().find(|flag| flag.name == name)
 }
 
-/// Whether etcd lacks the flag, so that its variable or key may be meant for another program.
-pub fn is_own(name: &str) -> bool {
-    name.starts_with("backup-")
-        || ["abort-takeover", "connection-threads", "replace-lost-member", "take-over-etcd"].contains(&name)
+/// Whether etcd lacks the flag, and its variable or key may be meant for another program.
+pub fn may_be_foreign(name: &str) -> bool {
+    ["backup-interval", "backup-retention", "connection-threads"].contains(&name)
 }
 
 /// The feature gate that has replaced the switch `name`.
@@ -97,20 +96,20 @@ pub fn nearest(name: &str) -> Option<&'static str> {
     (distance * 2 <= name.chars().count()).then_some(nearest)
 }
 
-/// Levenshtein distance.
+/// The number of letters that are added, dropped, replaced or swapped with their neighbour between `a` and `b`.
 pub fn edit_distance(a: &str, b: &str) -> usize {
-    let b: Vec<char> = b.chars().collect();
-    let mut row: Vec<usize> = (0..=b.len()).collect();
-    for (i, x) in a.chars().enumerate() {
-        let mut diagonal = row[0];
-        row[0] = i + 1;
+    let (a, b): (Vec<char>, Vec<char>) = (a.chars().collect(), b.chars().collect());
+    let (mut older, mut last) = (Vec::<usize>::new(), Vec::from_iter(0..=b.len()));
+    for (i, x) in a.iter().enumerate() {
+        let mut row = vec![i + 1];
         for (j, y) in b.iter().enumerate() {
-            let substitution = diagonal + usize::from(x != *y);
-            diagonal = row[j + 1];
-            row[j + 1] = substitution.min(diagonal + 1).min(row[j] + 1);
+            let least = (last[j] + usize::from(x != y)).min(last[j + 1] + 1).min(row[j] + 1);
+            let is_swap = i > 0 && j > 0 && *x == b[j - 1] && a[i - 1] == *y;
+            row.push(if is_swap { least.min(older[j - 1] + 1) } else { least });
         }
+        older = std::mem::replace(&mut last, row);
     }
-    row[b.len()]
+    last[b.len()]
 }
 
 /// The text of `--help`. `commands` has a line for each other way to run the program.

@@ -65,7 +65,6 @@ pub const IGNORED: &[(&str, &[Flag])] = &[
         other("cluster-active-size", Anything),
         other("cluster-remove-delay", Anything),
         other("cluster-sync-interval", Anything),
-        other("config", Anything),
         other("discovery-proxy", Text),
         other("force", Anything),
         other("max-result-buffer", Anything),
@@ -89,5 +88,8 @@ const OF_ETCD_2: &str = "etcd 3 ignores it, too";
 pub const REFUSED: &[(&str, &[Flag])] = &[
     ("etcd v2 discovery is not supported; use --discovery-endpoints and --discovery-token", &[
         other("discovery", Text),
+    ]),
+    ("it reads no configuration; use --config-file", &[
+        other("config", Text),
     ]),
 ];

@@ -2,6 +2,8 @@
 
 mod auth_token;
 mod initial_cluster;
+mod listeners;
+mod senseless;
 #[cfg(test)]
 mod tests;
 
@@ -40,6 +42,8 @@ pub struct Options {
     pub wal_dir: Option<PathBuf>,
     /// Addresses (`host:port` or `https://host:port`) to listen on for clients.
     pub listen_client: Vec<String>,
+    /// Addresses to listen on for clients that use HTTP but not gRPC.
+    pub listen_client_http: Vec<String>,
     /// Addresses to listen on for metrics and health checks.
     pub listen_metrics: Vec<String>,
     /// Certificates for clients.
@@ -75,30 +79,27 @@ pub fn parse_for(
 ) -> Result<Options, Vec<String>> {
     let mut problems = values.problems.clone();
     let mut warnings = values.warnings.clone();
-    let data_dir = data_dir(values, &mut warnings);
+    let data_dir = data_dir(values);
     let (initial_cluster, discovery) = if is_initialized(&data_dir) {
         (Vec::new(), None)
     } else {
         let members = initial_cluster::members(values, &mut problems).unwrap_or_default();
         (members, discovery::from_flags(values, &mut problems))
     };
-    let listen_client = listen_addresses(values, &["listen-client-urls", "listen-client-http-urls"]);
-    let mut client_tls = tls::for_clients(values, &data_dir, &listen_client, &mut problems);
-    let mut node = node_config(values, initial_cluster, &mut problems);
-    auth_token::configure(&mut node, values, &mut problems, &mut warnings);
+    let listen = listeners::addresses(values, &mut problems);
+    let mut client_tls = tls::for_clients(values, &data_dir, &mut problems);
+    let mut node =
+        NodeConfig { listen_peer: listen.peer, ..node_config(values, initial_cluster, &mut problems) };
+    auth_token::configure(&mut node, values, &mut problems);
     node.peer_tls = tls::for_members(values, &data_dir, &node.listen_peer, &mut problems);
+    tls::check_initial_cluster(&node, &mut problems);
+    warnings.extend(tls::warnings(&listen.client, "listen-client-urls"));
+    warnings.extend(tls::warnings(&node.listen_peer, "listen-peer-urls"));
     let at_a_time = processors.div_ceil(2);
     (node.hashes_at_a_time, node.slow_reads_at_a_time) = (at_a_time, at_a_time);
     (client_tls.handshakes_at_a_time, node.peer_tls.handshakes_at_a_time) = (at_a_time, at_a_time);
     node.certificates = client_tls.certificates().chain(node.peer_tls.certificates()).cloned().collect();
-    let listen_metrics = listen_addresses(values, &["listen-metrics-urls"]);
-    if client_tls.certificate.is_none() && urls::has_tls(&listen_metrics) {
-        problems.add(
-            "--listen-metrics-urls has an https URL, which needs a certificate; set --cert-file and \
-             --key-file, or --auto-tls"
-                .to_owned(),
-        );
-    }
+    senseless::check(values, &mut problems);
     spans::settings(values, &mut problems);
     takeover::check(values, &mut problems);
     let options = Options {
@@ -108,8 +109,9 @@ pub fn parse_for(
         backup: BackupOptions::from_flags(values, &mut problems),
         connection_threads: connection_threads(values, processors),
         wal_dir: path(values, "wal-dir"),
-        listen_client,
-        listen_metrics,
+        listen_client: listen.client,
+        listen_client_http: listen.client_http,
+        listen_metrics: listen.metrics,
         client_tls,
         self_signed_years: or_default(values.number("self-signed-cert-validity"), 1),
         log: log::settings(values, &mut problems, &mut warnings),
@@ -158,7 +160,6 @@ fn node_config(
         checks_data_first: feature_gates::checks_data_first(values.text("feature-gates")),
         downgrade_check_ms: values.milliseconds("downgrade-check-time"),
         initial_cluster_token: values.text("initial-cluster-token").to_owned(),
-        listen_peer: listen_addresses(values, &["listen-peer-urls"]),
         advertise_client_urls: urls::sorted(values.text("advertise-client-urls")),
         heartbeat_interval_ms,
         election_timeout_ms,
@@ -196,20 +197,11 @@ fn or_default<T: Default + PartialEq>(value: T, default: T) -> T {
     if value == T::default() { default } else { value }
 }
 
-/// The addresses to listen on for the URLs of `flags` together.
-fn listen_addresses(values: &FlagValues, flags: &[&str]) -> Vec<String> {
-    let all: Vec<&str> = flags.iter().map(|flag| values.text(flag)).collect();
-    urls::listen_addresses(&urls::split(&all.join(",")))
-}
-
 fn path(values: &FlagValues, flag: &str) -> Option<PathBuf> {
     values.given(flag).filter(|path| !path.is_empty()).map(PathBuf::from)
 }
 
-fn data_dir(values: &FlagValues, warnings: &mut Vec<String>) -> PathBuf {
-    if values.given("data-dir") == Some("") {
-        warnings.push("--data-dir is empty, so the data is stored in the working directory".to_owned());
-    }
+fn data_dir(values: &FlagValues) -> PathBuf {
     let default = || PathBuf::from(format!("{}.etcd", values.text("name")));
     path(values, "data-dir").unwrap_or_else(default)
 }
@@ -233,27 +225,21 @@ fn auto_compaction(values: &FlagValues, problems: &mut Problems) -> AutoCompacti
     const FLAGS: [&str; 2] = ["auto-compaction-mode", "auto-compaction-retention"];
     // The longest time of Go.
     const MAX_HOURS: i64 = 2_562_047;
+    // A shorter time is a slip for minutes, and would leave watchers no history to resume from.
+    const MIN_MS: u64 = 500;
     let [mode, retention] = FLAGS.map(|flag| values.text(flag));
-    let time = match (retention.parse::<i64>(), retention.strip_prefix('-').and_then(duration::parse)) {
-        (Ok(0), _) | (_, Some(_)) => return AutoCompaction::Off,
+    let expected = match (retention.parse::<i64>(), duration::parse_milliseconds(retention)) {
+        (Ok(0), _) | (_, Some(0)) => return AutoCompaction::Off,
         (Ok(revisions @ 1..), _) if mode == "revision" => return AutoCompaction::Revision(revisions),
+        _ if mode == "revision" => "a number of revisions with --auto-compaction-mode=revision",
         (Ok(hours @ 1..), _) => {
             return AutoCompaction::Periodic(hours.min(MAX_HOURS).cast_unsigned() * 3_600_000);
         }
-        _ => duration::parse(retention),
+        (_, Some(milliseconds @ MIN_MS..)) => return AutoCompaction::Periodic(milliseconds),
+        _ => "a number of hours or a duration such as 30m, and at least 500ms",
     };
-    match time.map(|time| time.as_nanos()) {
-        Some(0) => AutoCompaction::Off,
-        // etcd counts the nanoseconds as revisions.
-        Some(nanos) if mode == "revision" => AutoCompaction::Revision(nanos.try_into().unwrap_or(i64::MAX)),
-        Some(_) => AutoCompaction::Periodic(duration::parse_milliseconds(retention).unwrap_or(u64::MAX)),
-        None => {
-            let line =
-                format!("--{} must be a number or a duration such as 30m, not {retention:?}", FLAGS[1]);
-            problems.add_for(&FLAGS, line);
-            AutoCompaction::Off
-        }
-    }
+    problems.add_for(&FLAGS, format!("--{} must be {expected}, not {retention:?}", FLAGS[1]));
+    AutoCompaction::Off
 }
 
 /// 0 means grpc-go's default, as in etcd.
@@ -275,18 +261,16 @@ fn server_options(values: &FlagValues, problems: &mut Problems) -> ServerOptions
         has_gateway: values.is_on("enable-grpc-gateway"),
         cors_origins: cors_origins(values, problems),
         has_profiles: values.is_on("enable-pprof"),
-        allowed_hosts: allowed_hosts(values),
+        allowed_hosts: values.list("host-whitelist"),
+        own_hosts: own_hosts(values),
         ..defaults
     }
 }
 
-/// The web sites in `--cors`, none for all.
+/// The web sites in `--cors`.
 fn cors_origins(values: &FlagValues, problems: &mut Problems) -> Vec<String> {
     let origins = urls::split(values.text("cors"));
-    if origins.iter().any(|origin| origin == "*") {
-        return Vec::new();
-    }
-    for origin in &origins {
+    for origin in origins.iter().filter(|origin| *origin != "*") {
         let host = origin.strip_prefix("http://").or_else(|| origin.strip_prefix("https://"));
         if host.is_none_or(|host| host.is_empty() || host.contains('/')) && Url::parse(origin).is_none() {
             problems.add(format!("--cors must be * or origins such as https://example.com, not {origin:?}"));
@@ -295,10 +279,10 @@ fn cors_origins(values: &FlagValues, problems: &mut Problems) -> Vec<String> {
     origins
 }
 
-/// The hosts in `--host-whitelist`, none for all.
-fn allowed_hosts(values: &FlagValues) -> Vec<String> {
-    let hosts = values.list("host-whitelist");
-    if hosts.iter().any(|host| host == "*") { Vec::new() } else { hosts }
+/// The names by which the member tells clients to reach it.
+fn own_hosts(values: &FlagValues) -> Vec<String> {
+    let urls = urls::split(values.given("advertise-client-urls").unwrap_or_default());
+    urls.iter().map(|url| Url::of_address(url).host().to_owned()).collect()
 }
 
 /// etcd:W18.

@@ -7,6 +7,8 @@ mutants! {
     ];
     /// The revocation list is ignored.
     RevokedCertificateAccepted => "revoked-certificate-accepted", "certificates", ["cluster:valid-certificate"];
+    /// A revocation does not end the connections that were accepted before it.
+    RevokedClientStaysConnected => "revoked-client-stays-connected", "certificates", ["cluster:valid-certificate"];
     /// Other members may have any name in their certificate.
     CertificateNameIgnored => "certificate-name-ignored", "certificates", ["cluster:valid-certificate"];
     /// The certificate of a server may be for any host.

@@ -185,7 +185,7 @@ impl<R: Runtime> Node<R> {
         if self.inner.config.checks_data_first {
             self.confirm_data().await;
         }
-        self.warn_if_v2_is_open();
+        self.warn_if_v2_is_closed();
         R::observe(Observation::Serving);
     }
 

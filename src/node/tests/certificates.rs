@@ -72,6 +72,35 @@ fn a_revoked_member_loses_its_connections_and_gets_no_new_ones() {
 }
 
 #[test]
+fn a_member_whose_ca_is_dropped_loses_its_connections() {
+    block_on(async {
+        let mut cluster = Cluster::new("distrusted", 3);
+        let (mut kept, mut dropped) = (Authority::new(33), Authority::new(34));
+        let (both, root) = (format!("{}{}", kept.certificate, dropped.certificate), cluster.root.clone());
+        let trust =
+            |n: usize, bundle: &str| std::fs::write(root.join(format!("n{n}.ca")), bundle).expect("a file");
+        for (n, config) in cluster.configs.iter_mut().enumerate() {
+            let issued = if n == 2 { &mut dropped } else { &mut kept }.issue("member", &["127.0.0.1"]);
+            config.peer_tls = settings(&root, &config.name, &issued, &kept);
+            trust(n, &both);
+            use_https(config);
+        }
+        let (first, second, third) = (cluster.start(0).await, cluster.start(1).await, cluster.start(2).await);
+        third.put(put("a", "before"), RequestContext::default()).await.expect("a put");
+        (0..2).for_each(|n| trust(n, &kept.certificate));
+        // It may have led.
+        TestRuntime::sleep(Duration::from_secs(6)).await;
+        let revision = third.view().revision();
+        first.put(put("a", "secret"), RequestContext::default()).await.expect("a quorum of two");
+        TestRuntime::sleep(Duration::from_secs(2)).await;
+        assert_eq!(third.view().revision(), revision);
+        for node in [first, second, third] {
+            node.stop().await;
+        }
+    });
+}
+
+#[test]
 fn members_exchange_messages_over_tls_and_exclude_others() {
     block_on(async {
         let mut cluster = Cluster::new("certificates", 3);

@@ -53,8 +53,12 @@ impl<R: Runtime> Node<R> {
         Some(V2Session { node: self.clone(), hub: self.inner.v2.clone()?, credentials, context })
     }
 
-    /// v3 users and roles do not protect v2 keys, which surprises operators.
-    pub(super) fn warn_if_v2_is_open(&self) {
+    /// Whether only the v3 API has authentication. Its users and roles do not apply to v2 keys, so nobody may use those.
+    fn locks_v2(&self, access: &Access) -> bool {
+        !access.is_enabled() && self.view().auth().is_enabled()
+    }
+
+    pub(super) fn warn_if_v2_is_closed(&self) {
         let view = self.view();
         match view.v2().summary() {
             Some(summary) if !self.serves_v2() => {
@@ -62,10 +66,10 @@ impl<R: Runtime> Node<R> {
                     "this member does not serve the v2 API's {summary}; add --enable-v2 if clients need them"
                 );
             }
-            _ if self.serves_v2() && view.auth().is_enabled() && !view.v2().access().is_enabled() => {
+            _ if self.serves_v2() && self.locks_v2(view.v2().access()) => {
                 tracing::warn!(
-                    "authentication is enabled for the v3 API but not for the v2 API, so anybody can read and write v2 keys \
-                 and fill the quota; enable it through /v2/auth, or remove --enable-v2"
+                    "authentication is enabled for the v3 API but not for the v2 API, so v2 keys are refused; enable it \
+                     through /v2/auth as the v3 API's root, or remove --enable-v2"
                 )
             }
             _ => {}
@@ -84,6 +88,42 @@ impl<R: Runtime> V2Session<R> {
             self.node.read_barrier(self.context).await?;
         }
         if self.node.has_diverged() { Err(Error::Stopped) } else { Ok(self.hub.snapshot()) }
+    }
+
+    /// A [`Self::snapshot`] in which the v2 API is not locked, or in which the v3 API's root sets up its authentication.
+    async fn unlocked(&self, need: &Need, is_quorum: bool) -> Result<Snapshot, Refusal> {
+        let is_locked = |snapshot: &Snapshot| self.node.locks_v2(snapshot.store.access());
+        let mut snapshot = self.snapshot(is_quorum).await?;
+        if is_locked(&snapshot) && !is_quorum {
+            snapshot = self.snapshot(true).await?;
+        }
+        let is_allowed = !is_locked(&snapshot) || matches!(need, Need::Root) && self.is_v3_root().await?;
+        if is_allowed { Ok(snapshot) } else { Err(Refusal::Denied) }
+    }
+
+    async fn is_v3_root(&self) -> Result<bool, Error> {
+        let (name, password) = match &self.credentials {
+            Credentials::Basic { name, password } => (Some(name.as_str()), Some(password)),
+            Credentials::None => (self.node.scope.certificate_user().map(|name| &**name), None),
+            Credentials::Malformed => (None, None),
+        };
+        let user = name.and_then(|name| self.node.view().auth().user(name).cloned());
+        let Some(user) = user.filter(|user| self.node.view().auth().permit_admin(Some(user.id)).is_ok())
+        else {
+            return Ok(false);
+        };
+        let (logins, state) = (&self.node.inner.logins, self.node.reader());
+        let is_root = match password {
+            None => true,
+            Some(_) if user.no_password => false,
+            Some(password) => {
+                logins.verify(state, &user.name, password.clone(), user.password_hash, self.context).await?
+            }
+        };
+        if is_root {
+            self.node.note_user(&user.name);
+        }
+        Ok(is_root)
     }
 
     async fn identify(&self, access: &Access) -> Result<Caller, Error> {
@@ -111,19 +151,19 @@ impl<R: Runtime> V2Session<R> {
 
     /// The state that permits `need`, and the client in it.
     async fn permitted(&self, need: &Need, is_quorum: bool) -> Result<(Snapshot, Caller), Refusal> {
-        let snapshot = self.snapshot(is_quorum).await?;
+        let snapshot = self.unlocked(need, is_quorum).await?;
         let caller = self.identify(snapshot.store.access()).await?;
         snapshot.store.access().permit(&caller, need).map(|()| (snapshot, caller))
     }
 
     /// The client, if the newest state may permit `need`.
     async fn admitted(&self, need: &Need) -> Result<Caller, Refusal> {
-        let own = self.snapshot(false).await?.store;
+        let own = self.unlocked(need, false).await?.store;
         let caller = self.identify(own.access()).await?;
         if own.access().permit(&caller, need).is_ok() {
             return Ok(caller);
         }
-        let newest = self.snapshot(true).await?.store;
+        let newest = self.unlocked(need, true).await?.store;
         if newest.access().digest() == own.access().digest() {
             return Err(Refusal::Denied);
         }
@@ -188,7 +228,7 @@ impl<R: Runtime> V2Session<R> {
         memory: &ClientMemory,
     ) -> Result<(Watcher<R>, u64), Refusal> {
         let (_, caller) = self.permitted(&read.need(), false).await?;
-        Watcher::begin(self.hub.clone(), read, watch, caller, memory, self.node.list_watchers(None))
+        Watcher::begin(self.node.clone(), self.hub.clone(), read, watch, caller, memory)
     }
 
     /// The users and roles, for root.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::hub::Hub;
 use super::queues::Queue;
+use crate::node::Node;
 use crate::node::requests::Listed;
 use crate::node::sharing::account::Charge;
 use crate::node::sharing::budgets::ClientMemory;
@@ -24,6 +25,7 @@ pub(crate) struct Watch {
 }
 
 pub(crate) struct Watcher<R: Runtime> {
+    node: Node<R>,
     hub: Arc<Hub<R>>,
     id: u64,
     wake: Arc<Notify>,
@@ -36,13 +38,14 @@ pub(crate) struct Watcher<R: Runtime> {
 impl<R: Runtime> Watcher<R> {
     /// Returns the watcher with the store's index. Errors: HistoryCleared, TooManyRequests.
     pub(super) fn begin(
+        node: Node<R>,
         hub: Arc<Hub<R>>,
         read: &Read,
         Watch { since, is_stream }: Watch,
         caller: Caller,
         memory: &ClientMemory,
-        _listed: Option<Listed>,
     ) -> Result<(Self, u64), Refusal> {
+        let _listed = node.list_watchers(None);
         hub.counts.watches.increment();
         let (path, is_recursive, wake) = (read.path.clone(), read.is_recursive, Arc::new(Notify::new()));
         let _charge = memory.reserve(WATCHER_BYTES + 2 * path.as_bytes().len())?;
@@ -69,12 +72,15 @@ impl<R: Runtime> Watcher<R> {
         }
         let id = published.queues.add(queue);
         drop(published);
-        Ok((Watcher { hub, id, wake, caller, need: read.need(), _charge, _listed }, index))
+        Ok((Watcher { node, hub, id, wake, caller, need: read.need(), _charge, _listed }, index))
     }
 
     /// `None` at the end of the watch, and once its client has lost the permission.
     pub async fn next(&mut self) -> Option<Arc<Event>> {
         loop {
+            if self.node.locks_v2(self.hub.snapshot().store.access()) {
+                return None;
+            }
             {
                 let mut published = self.hub.lock();
                 published.store.access().permit(&self.caller, &self.need).ok()?;

@@ -25,7 +25,8 @@ pub struct Segment {
 impl Segment {
     /// Opens a file with space for `length` bytes, or creates it. Records follow those that it has.
     pub fn open(path: &Path, length: usize) -> io::Result<Segment> {
-        let file = RawFile::options().read(true).write(true).create(true).truncate(false).open(path)?;
+        let file =
+            platform::open_options(0o600).read(true).write(true).create(true).truncate(false).open(path)?;
         platform::try_lock(&file).map_err(|_| io::Error::other("another process writes to it"))?;
         let content = std::fs::read(path)?;
         let used = used_bytes(&content);

@@ -24,7 +24,6 @@ use self::json_response::json_response;
 #[cfg(test)]
 pub(super) use self::routes::ROUTES;
 pub(super) use self::routes::route;
-pub(super) use self::websocket::is_asked_for as asks_for_websocket;
 use crate::metrics;
 use crate::node::Node;
 use crate::runtime::Runtime;

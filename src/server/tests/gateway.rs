@@ -158,8 +158,10 @@ fn the_gateway_and_other_web_sites_are_options() {
         let options = ServerOptions { has_gateway: false, cors_origins, ..ServerOptions::default() };
         let member = Member::with("gateway-off", 1, |_| {}, options).await;
         for (origin, is_allowed) in [("https://a.example", true), ("https://b.example", false)] {
-            let response = post(&member, "/v3/kv/range", &format!("origin: {origin}\r\n"), "{}").await;
-            assert!(response.starts_with("HTTP/1.1 404 "), "{response}");
+            let response =
+                post(&member, "/v3/kv/range", &format!("host: localhost\r\norigin: {origin}\r\n"), "{}")
+                    .await;
+            assert_eq!(&response[9..12], if is_allowed { "404" } else { "403" }, "{response}");
             let header = format!("access-control-allow-origin: {origin}\r\n");
             assert_eq!(response.contains(&header), is_allowed, "{response}");
         }

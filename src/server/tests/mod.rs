@@ -2,6 +2,7 @@
 
 mod alarms;
 mod auth;
+mod certificates;
 mod connections;
 mod coordination;
 mod every_route;
@@ -19,6 +20,7 @@ mod monitoring;
 mod ranges;
 mod v2;
 mod watch;
+mod web_pages;
 
 use std::path::PathBuf;
 use std::time::Duration;

@@ -135,3 +135,31 @@ fn hundreds_of_requests_with_a_password_succeed_at_once() {
         member.stop().await;
     });
 }
+
+#[test]
+fn v3_authentication_closes_the_v2_api_until_that_has_its_own() {
+    block_on(async {
+        let member = start("v2-locked", &["--enable-v2", "--bcrypt-cost=4"]).await;
+        let session = |name: &str, password: &str| {
+            let basic = crate::node::v2::Credentials::Basic { name: name.into(), password: password.into() };
+            member.node.v2(basic, Default::default()).expect("it serves v2")
+        };
+        assert!(call(&member, "PUT /v2/keys/a value=secret&ttl=5").await.starts_with("201"));
+        let add_root = r#"PUT /v2/auth/users/root {"user":"root","password":"old"}"#;
+        assert!(call(&member, add_root).await.starts_with("201"));
+        assert!(call(&member, "PUT /v2/keys/b value=1").await.starts_with("201"));
+        let (watched, _) =
+            futures_util::join!(call(&member, "GET /v2/keys/a?wait=true"), auth::set_up(&member));
+        assert!(!watched.contains("expire"), "{watched}");
+        for request in ["GET /v2/keys/b", "PUT /v2/keys/b value=2", add_root, "PUT /v2/auth/enable"] {
+            assert!(call(&member, request).await.starts_with("401"), "{request}");
+        }
+        let enable = async |name, password: &str| {
+            session(name, password).change_auth(crate::v2::AuthChange::Enable(true), None).await.is_ok()
+        };
+        assert!(!enable("root", "old").await && !enable("ann", &auth::secret("ann")).await);
+        assert!(enable("root", &auth::secret("root")).await);
+        assert!(call(&member, "GET /v2/keys/b").await.starts_with("200"), "the role guest decides now");
+        member.stop().await;
+    });
+}

@@ -8,7 +8,7 @@ use rustls::server::danger::ClientCertVerifier;
 use serde_json::Value;
 
 use super::*;
-use crate::tls::verify::{Conditions, Verifier};
+use crate::tls::verify::{Conditions, Trust, Verifier};
 use crate::tls::x509::Pool;
 
 const TABLE: &str = include_str!("../../../tests/certificates/chains.txt");
@@ -66,7 +66,14 @@ impl Case {
     fn verifier(&self) -> Arc<Verifier> {
         let trusted = Arc::new(Pool::read(bundle(&self.trusted).as_bytes()).0);
         let algorithms = rustls::crypto::aws_lc_rs::default_provider().signature_verification_algorithms;
-        Verifier::new(Conditions { trusted, host: self.host.clone(), ..Conditions::default() }, algorithms)
+        Verifier::new(
+            Conditions {
+                trust: Trust { trusted, ..Trust::default() },
+                host: self.host.clone(),
+                ..Conditions::default()
+            },
+            algorithms,
+        )
     }
 
     /// The common name, or the reason for the refusal.

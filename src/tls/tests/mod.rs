@@ -188,6 +188,31 @@ fn a_revoked_server_is_not_dialled() {
 }
 
 #[test]
+fn a_member_with_only_https_dials_no_plain_url() {
+    block_on(async {
+        let listener = OsNet.listen("127.0.0.1:0").await.expect("a port");
+        let strict = net(TlsSettings { dials_only_tls: true, ..TlsSettings::default() });
+        let error = strict.dial(&listener.local_address()).await.err().expect("refused").to_string();
+        assert!(error.contains("is not encrypted"), "{error}");
+    });
+}
+
+#[test]
+fn named_suites_of_tls_1_3_exclude_its_others() {
+    let (folder, mut authority) = (Folder::new("tls13-suites"), Authority::new(1));
+    let issued = authority.issue("member", &["127.0.0.1"]);
+    let with = |suite: &str| {
+        net(TlsSettings {
+            cipher_suites: vec![suite.to_owned()],
+            ..folder.settings("member", &issued, &authority)
+        })
+    };
+    let (weak, strong) = ("TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384");
+    assert!(block_on(connect(&with(strong), &with(strong))).1.is_ok());
+    assert!(block_on(connect(&with(strong), &with(weak))).1.is_err());
+}
+
+#[test]
 fn a_pinned_certificate_cannot_issue_others() {
     let (folder, mut authority, mut pinned) =
         (Folder::new("pinned"), Authority::new(1), Authority::not_a_ca(3));

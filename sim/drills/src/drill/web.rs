@@ -62,6 +62,11 @@ pub async fn hosts(it: &mut Examiner) -> Checked {
                 if is_allowed { 200 } else { 421 },
             )?;
         }
+        // A web page has pointed its own name at the member.
+        let is_own = if it.flag("host-whitelist").is_some() { is_allowed } else { host.starts_with('[') };
+        let request = request("GET", "/version", &[("host", host), ("accept-language", "en")], Body::empty());
+        let reply = it.fetch(http::Version::HTTP_11, request).await?;
+        it.expect(&format!("a browser's request to {host}"), reply.status, if is_own { 200 } else { 421 })?;
     }
     Ok(())
 }
@@ -72,18 +77,19 @@ pub async fn origins(it: &mut Examiner) -> Checked {
     for origin in [listed, ["http://a.example", "https://a.example.org"], ["http://b.example", ""]].concat() {
         let allow =
             |origin| [origin, "POST, GET, OPTIONS, PUT, DELETE", "accept, content-type, authorization"];
-        let expected = match it.flag("cors") {
-            None => allow("*"),
-            Some(_) if listed.contains(&origin) => allow(origin),
-            Some(_) => [""; 3],
-        };
+        let is_listed = it.flag("cors").is_some() && listed.contains(&origin);
+        let expected = (if is_listed { allow(origin) } else { [""; 3] }, !is_listed && !origin.is_empty());
         let (headers, version) =
             (Vec::from_iter((!origin.is_empty()).then_some(("origin", origin))), it.draw_version());
         for (method, path) in [("GET", "/version"), ("OPTIONS", "/v3/kv/put"), ("POST", "/v3/kv/range")] {
             let reply = it.fetch(version, request(method, path, &headers, Body::empty())).await?;
             let found = ["origin", "methods", "headers"]
                 .map(|name| reply.header(&format!("access-control-allow-{name}")));
-            it.expect(&format!("what {path} allows the origin {origin:?}"), found, expected)?;
+            it.expect(
+                &format!("what {path} allows the origin {origin:?}"),
+                (found, reply.status == 403),
+                expected,
+            )?;
         }
     }
     Ok(())

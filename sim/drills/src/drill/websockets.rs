@@ -136,14 +136,14 @@ pub async fn handshakes(it: &mut Examiner) -> Checked {
     let origin = |origin| format!("{KEY}origin: {origin}\r\n");
     let cases = [
         ("watch", KEY.to_owned(), "101"),
-        ("watch", origin("https://a.example"), "101"),
-        ("watch", origin("https://c.example"), if it.flag("cors").is_some() { "403" } else { "101" }),
+        ("watch", origin("https://a.example"), if it.flag("cors").is_some() { "101" } else { "403" }),
+        ("watch", origin("https://c.example"), "403"),
         ("watch", String::new(), "400"),
         ("watches", KEY.to_owned(), "404"),
     ];
     for (route, headers, status) in cases {
         let head = WebSocket::shake_hands(it, route, &headers, &[]).await?.head;
-        let expected = if it.has_gateway() { status } else { "404" };
+        let expected = if it.has_gateway() || status == "403" { status } else { "404" };
         it.expect(&format!("the status for {route} with {headers:?}"), head.get(9..12), Some(expected))?;
     }
     Ok(())

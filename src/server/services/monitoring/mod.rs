@@ -16,7 +16,6 @@ use crate::node::sharing::Origin;
 use crate::pages::{Page, Pages};
 use crate::runtime::channel::watch;
 use crate::runtime::{Runtime, SideJob};
-use crate::server::http::handler::Handler;
 use crate::server::http::paid::{Paid, paid_whole};
 use crate::server::http::request_body::RequestBody;
 use crate::server::http::revocation::Revocation;
@@ -44,14 +43,8 @@ impl<R: Runtime> Clone for Monitoring<R> {
     }
 }
 
-impl<R: Runtime> Handler for Monitoring<R> {
-    type ResponseBody = Full<Bytes>;
-
-    fn for_user(self, _: Arc<str>) -> Self {
-        self
-    }
-
-    async fn handle(self, request: Request<RequestBody>) -> Response<Full<Bytes>> {
+impl<R: Runtime> Monitoring<R> {
+    pub async fn handle(self, request: Request<RequestBody>) -> Response<Full<Bytes>> {
         let (path, query) = (request.uri().path(), request.uri().query().unwrap_or(""));
         if let Some(Page { is_ok, content_type, body }) =
             self.1.borrow().as_ref().and_then(|it| it(path, query))

@@ -46,7 +46,7 @@ async fn add_user(auth: &mut AuthClient<GrpcChannel>, name: &str) {
     auth.user_add(add).await.expect("added");
 }
 
-fn secret(name: &str) -> String {
+pub(super) fn secret(name: &str) -> String {
     format!("secret of {name}")
 }
 
@@ -62,7 +62,7 @@ fn permission(perm_type: authpb::permission::Type, key: &str, end: &str) -> auth
 
 /// Enables authentication with the users `root` and `ann`. The role `r` lets `ann` read and write the keys from
 /// `a` to `c`.
-async fn set_up(member: &Member) -> AuthClient<GrpcChannel> {
+pub(super) async fn set_up(member: &Member) -> AuthClient<GrpcChannel> {
     let mut auth = client(member).await;
     add_user(&mut auth, "root").await;
     add_user(&mut auth, "ann").await;

@@ -163,7 +163,7 @@ impl Operator {
         self.preflight(directory, &["refused: the import differs from etcd's data"]).await?;
         self.expect_unready(machines, node, "the import differs from etcd's data").await?;
         machines.set_page(third, HASH_PATH, None);
-        self.cluster.set_flag(node, "quota-backend-bytes", "100");
+        self.cluster.set_flag(node, "quota-backend-bytes", "4096");
         if store_after(&machines.first, &machines.etcd.replicas[&node].log).has_alarm {
             machines.start_etched(node).await;
             if !self.eventually(|| self.cluster.is_ready(node)).await {

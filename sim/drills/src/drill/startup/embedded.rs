@@ -48,6 +48,9 @@ pub async fn missing_features(it: &mut Examiner) -> Checked {
     ] {
         program.flags.clone_from(&usual);
         program.set(flag, value);
+        if flag == "peer-auto-tls" {
+            program.set("listen-peer-urls", &usual["listen-peer-urls"].replace("http:", "https:"));
+        }
         expect_words(
             it,
             &format!("the start with --{flag}"),

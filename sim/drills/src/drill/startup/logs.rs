@@ -33,7 +33,9 @@ fn flood_numbers(text: &str) -> Vec<usize> {
 /// The lines that scripts and operators rely on.
 pub async fn messages(it: &mut Examiner) -> Checked {
     let mut program = Program::new(it, "a");
+    let urls = format!("http://{},https://{}", program.client_address(), program.host.node.address(443));
     program
+        .set("listen-client-urls", &urls)
         .set("unsafe-no-fsync", "true")
         .set("max-snapshots", "3")
         .set("max-wals", "5")

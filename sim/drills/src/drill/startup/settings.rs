@@ -78,7 +78,9 @@ pub async fn recorded_files(it: &mut Examiner) -> Checked {
         it.run.world.write_file(FILE, bytes);
         // Problems of flags together do not name the file.
         let error = parse(it, &format!("--config-file={FILE}")).err().unwrap_or_default();
-        it.expect(&format!("whether {title:?} is refused ({error})"), error.contains(FILE), flags.is_none())?;
+        // Unlike etcd, a member also refuses a file in which a protection has no effect.
+        let is_refused = error.lines().any(|line| line.contains(FILE) && !line.contains("would be ignored"));
+        it.expect(&format!("whether {title:?} is refused ({error})"), is_refused, flags.is_none())?;
         let Some(flags) = flags else { continue };
         let values = read([format!("--config-file={FILE}")], [], |_| Ok(saved));
         for name in &names {

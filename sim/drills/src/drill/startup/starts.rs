@@ -59,7 +59,7 @@ pub async fn refusals(it: &mut Examiner) -> Checked {
         (&[("listen-client-urls", &foreign(CLIENT_PORT))], "change --listen-client-urls"),
         (&[("listen-peer-urls", &foreign(PEER_PORT))], "change --listen-peer-urls"),
         (&[("listen-metrics-urls", &foreign(METRICS_PORT))], "change --listen-metrics-urls"),
-        (&[("listen-peer-urls", &clients)], "already in use"),
+        (&[("listen-peer-urls", &clients)], "give each its own port"),
         (&[("log-outputs", "/unmounted/etcd.log")], "--log-outputs: cannot write /unmounted/etcd.log"),
         (&[("listen-client-urls", &secure), ("cert-file", "lost.pem"), ("key-file", "lost.pem")], "lost.pem"),
         (&[("auth-token", "jwt,sign-method=RS256,priv-key=lost.pem")], "lost.pem"),

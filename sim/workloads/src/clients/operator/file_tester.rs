@@ -66,6 +66,7 @@ fn write_files(SimHost { world, .. }: &SimHost) {
 /// Why a member does not start with the usual files of `side` and these flags.
 fn refusal(host: &SimHost, side: Side, changes: &[(&str, &str)]) -> Option<String> {
     let mut flags: Flags = USABLE.iter().map(|(name, files)| (side.flag(name), path(files[0]))).collect();
+    flags.insert(format!("listen-{}-urls", side.name()), "https://localhost:1".to_owned());
     flags.extend(changes.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())));
     let options = match plainly(host, &flags) {
         Ok(config) => config.options,

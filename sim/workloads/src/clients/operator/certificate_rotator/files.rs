@@ -67,13 +67,21 @@ impl Rotator {
         self.model(port).revoked = Some(revoked);
     }
 
-    /// Revokes a certificate that is in use. New connections are refused, and a client's open one goes on.
+    /// Revokes a certificate that is in use. New connections are refused, and a client's open one ends.
     pub(super) async fn try_revocation(&mut self, port: Port) -> Checked {
         let (applicant, began_ns) = (self.valid_applicant(port, Usage::Client), self.run.world.now_ns());
-        let open = self.connect(port, &applicant).await?;
+        let other = self.valid_applicant(port, Usage::Client);
+        let (open, innocent) = (self.connect(port, &applicant).await?, self.connect(port, &other).await?);
         self.revoke(port, applicant.certificate.as_ref().map_or(0, |certificate| certificate.serial));
         self.connect(port, &applicant).await?;
-        match open.filter(|_| port.1 == Side::Client) {
+        if port.1 == Side::Peer {
+            return Ok(());
+        }
+        // The wait would leave no time for the other steps if it came after each of them.
+        if let Some(open) = open.filter(|_| !self.policies[&port.1].is_open && self.random.below(3) == 0) {
+            self.expect_closed(port.0, open, began_ns).await?;
+        }
+        match innocent {
             Some(open) => self.expect_open(port.0, open, began_ns).await,
             None => Ok(()),
         }

@@ -46,8 +46,13 @@ pub fn draw(cluster: &Cluster, random: &mut RandomStream) {
             3..6 => set(&hosts, &format!("second.test,{}", side.host())),
             6 => {
                 set(&side.flag("auto-tls"), "true");
-                for name in ["cert-file", "key-file"] {
-                    cluster.members.iter().for_each(|member| cluster.unset_flag(*member, &side.flag(name)));
+                let mut unset = vec![side.flag("cert-file"), side.flag("key-file")];
+                // Only clients can be restricted beside an automatic certificate.
+                if side == Side::Peer || random.coin() {
+                    unset.extend([side.flag("trusted-ca-file"), format!("{}-crl-file", side.name())]);
+                }
+                for name in unset {
+                    cluster.members.iter().for_each(|member| cluster.unset_flag(*member, &name));
                 }
             }
             _ => {}
@@ -82,7 +87,7 @@ pub fn policy(cluster: &Cluster, side: Side) -> Policy {
         }
     };
     Policy {
-        is_automatic: flag(&side.flag("cert-file")).is_empty(),
+        is_open: flag(&side.flag("trusted-ca-file")).is_empty(),
         allowed_names: list(&format!("{}-cert-allowed-cn", side.name())),
         allowed_hosts: list(&format!("{}-cert-allowed-hostname", side.name())),
         checks_address: side == Side::Peer && flag("peer-skip-client-san-verification") != "true",

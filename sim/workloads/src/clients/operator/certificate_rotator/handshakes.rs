@@ -215,6 +215,16 @@ impl Rotator {
         Ok(())
     }
 
+    /// A member looks at its revocation list once per second.
+    pub(super) async fn expect_closed(&self, member: NodeId, mut open: Connection, since_ns: u64) -> Checked {
+        let ended = within(1500, open.read_to_end(&mut Vec::new())).await;
+        let is_open = ended.is_err_and(|error| error.kind() == io::ErrorKind::TimedOut);
+        if is_open && is_undisturbed(&self.run, member, since_ns) {
+            violation!(CHECK, "{member} kept a connection open after its certificate was revoked");
+        }
+        Ok(())
+    }
+
     pub(super) async fn expect_open(&self, member: NodeId, mut open: Connection, since_ns: u64) -> Checked {
         let ended = within(20, open.read_to_end(&mut Vec::new())).await;
         let is_open = ended.is_err_and(|error| error.kind() == io::ErrorKind::TimedOut);
