@@ -7,17 +7,13 @@ use crate::runtime::{Runtime, SideJob};
 use crate::types::Error;
 
 impl<R: Runtime> Node<R> {
-    /// Maintenance.Snapshot, for root. The file has the newest state that this member has applied, also without a
+    /// Maintenance.Snapshot, for root. The file has every write that was acknowledged before the call, so it needs a
     /// quorum. Later writes do not change it, and it does not delay them.
     ///
-    /// Errors: TooManyRequests, Stopped; Timeout during a large delete; as those of [`Node::permit_admin`].
+    /// Errors: TooManyRequests, Stopped; as those of [`Node::permit_admin`] and of a linearizable read.
     pub async fn snapshot(&self, context: RequestContext) -> Result<SnapshotStream, Error> {
         self.permit_admin(context)?;
-        // The file must have every write that this member has acknowledged.
-        if let Some(index) = self.inner.consensus.unapplied_preview() {
-            let applied = self.inner.consensus.wait_applied(index, self.deadline(context)).await;
-            applied.map_err(|error| self.call_error(error, context))?;
-        }
+        self.read_barrier(context).await?;
         let status = self.inner.consensus.status();
         let applied_index = status.applied_index.map_or(0, |index| index + 1);
         let origin = Origin { applied_index, term: status.term };

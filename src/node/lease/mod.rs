@@ -180,33 +180,20 @@ impl<R: Runtime> Node<R> {
         Ok((response, self.header(view.revision())))
     }
 
-    /// Lease.LeaseLeases (etcd:L7): this member's leases by expiry, possibly stale. Errors: UserEmpty,
+    /// This member's leases by expiry, possibly stale. Errors: UserEmpty,
     /// PermissionDenied without read permission for the keys of all leases (etcd:MA14).
     pub fn leases(&self, context: RequestContext) -> Result<(Vec<LeaseId>, Header), Error> {
         let preview = self.inner.consensus.preview(0, ReadSet::Nothing);
         self.leases_in(&preview.unwrap_or_else(|| self.view()), context)
     }
 
-    /// The same with every lease that this member has granted, also just after a large delete. Errors: also Timeout.
+    /// Lease.LeaseLeases (etcd:L7): the cluster's leases. Errors: also those of a linearizable read.
     pub(crate) async fn granted_leases(
         &self,
         context: RequestContext,
     ) -> Result<(Vec<LeaseId>, Header), Error> {
-        let consensus = &self.inner.consensus;
-        let mut previewed = None;
-        if let Some(index) = consensus.unapplied_preview() {
-            let applied = consensus.wait_applied(index, self.deadline(context));
-            match select(applied, consensus.previewed(index, ReadSet::Nothing)).await {
-                Either::First(applied) => applied.map_err(|error| self.call_error(error, context))?,
-                Either::Second(preview) => previewed = Some(preview),
-            }
-        }
-        let mut view = previewed.unwrap_or_else(|| self.view());
-        // The header never goes back, and the list must be as new as the header.
-        if view.revision() < self.inner.shown.get() {
-            view = Box::pin(self.view_for(ReadSet::Nothing, true, context)).await?;
-        }
-        self.leases_in(&view, context)
+        self.permit_any(context)?;
+        self.leases_in(&self.barrier_for(Some(ReadSet::Nothing), context).await?, context)
     }
 
     fn leases_in(&self, view: &View, context: RequestContext) -> Result<(Vec<LeaseId>, Header), Error> {

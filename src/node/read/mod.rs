@@ -175,7 +175,11 @@ impl<R: Runtime> Node<R> {
     }
 
     /// The same. With `read`, the view may be a preview that serves only that read.
-    async fn barrier_for(&self, read: Option<ReadSet<'_>>, context: RequestContext) -> Result<View, Error> {
+    pub(in crate::node) async fn barrier_for(
+        &self,
+        read: Option<ReadSet<'_>>,
+        context: RequestContext,
+    ) -> Result<View, Error> {
         let (consensus, metrics, deadline) =
             (&self.inner.consensus, &self.inner.metrics, self.deadline(context));
         let fail = |error, timeouts: &Counter| {

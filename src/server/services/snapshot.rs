@@ -21,8 +21,8 @@ use crate::server::grpc::metadata::context;
 use crate::server::grpc::status::status;
 use crate::server::grpc::unary_body::UnaryBody;
 use crate::server::http::request_body::RequestBody;
-use crate::types::KeyValue;
 use crate::types::limits::STORAGE_VERSION;
+use crate::types::{Error, KeyValue};
 
 /// The path of the method.
 pub const PATH: &str = "/etcdserverpb.Maintenance/Snapshot";
@@ -37,7 +37,7 @@ pub async fn call<R: Runtime>(
     let metadata = MetadataMap::from_headers(parts.headers);
     let context = RequestContext { connection: body.connection(), ..context(node, &metadata).await? };
     let pb::SnapshotRequest {} = UnaryBody::new(body, &context).read(node).await?;
-    let snapshot = node.snapshot(context).await.map_err(status)?;
+    let snapshot = node.snapshot(context).await.map_err(refusal)?;
     let bytes = snapshot.remaining_bytes();
     let unhashed_bytes = BackgroundHash::<R>::HELD_BYTES.min(usize::try_from(bytes).unwrap_or(usize::MAX));
     let held_bytes = snapshot.held_bytes() + unhashed_bytes;
@@ -47,6 +47,17 @@ pub async fn call<R: Runtime>(
     let count = move || seconds.observe_time(R::now() - began);
     let chunks = Chunks::<R> { snapshot, hash: BackgroundHash::new(), count: Box::new(count) };
     streaming_response(node, context, chunks, held_bytes)
+}
+
+/// `etcdctl snapshot save` has no deadline and retries on `Unavailable`, so a backup job would hang instead of failing.
+fn refusal(error: Error) -> Status {
+    match error {
+        Error::Timeout => Status::failed_precondition(
+            "no quorum has confirmed that this member's data is current; save the snapshot from another member, or \
+             stop this one and use etched util export",
+        ),
+        other => status(other),
+    }
 }
 
 /// The messages of one stream.

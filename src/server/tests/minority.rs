@@ -50,6 +50,9 @@ fn two_of_five_have_no_leader_until_a_third_member_arrives() {
         assert_eq!(refusal(end(keep_alive).await), no_leader);
         assert_eq!(refusal(end(observe).await), no_leader);
         assert_eq!(refusal(kv.range(requiring_leader(get("k"))).await), no_leader);
+        let mut maintenance = pb::maintenance_client::MaintenanceClient::new(follower.channel().await);
+        let snapshot = maintenance.snapshot(pb::SnapshotRequest {}).await;
+        assert_eq!(snapshot.err().map(|error| error.code()), Some(Code::FailedPrecondition));
         for member in [&follower, &leader] {
             assert_eq!(member.node.inspect_status().0.leader, 0);
             assert!(http1(&member.address, "GET /health").await.contains("RAFT NO LEADER"));
