@@ -18,7 +18,7 @@ use crate::node::handles::{Proposer, Reader};
 use crate::node::sharing::Requester;
 use crate::node::sharing::slots::WorkSlots;
 use crate::raft::{AppliedEntry, CallError};
-use crate::runtime::{Runtime, SideJob, lock, timeout};
+use crate::runtime::{Either, Runtime, SideJob, lock, select, timeout};
 use crate::types::{AuthCommand, Command, Error, Gauges, LogPosition, Login, Response};
 
 /// Logins that may wait.
@@ -99,11 +99,16 @@ impl<R: Runtime> Logins<R> {
         let mut issued = lock(&self.tokens).touch(letters, R::now());
         if issued.is_none() {
             sometimes!("a client uses a token before the member has applied its login");
-            match state.applied(index, context).await {
-                Ok(()) => issued = lock(&self.tokens).touch(letters, R::now()),
-                Err(CallError::Stopped) => return Err(Error::Stopped),
-                Err(_) => {}
+            // A token from before a recovery may name an index that the log will not reach for a long time.
+            let is_stopped =
+                match select(state.applied(index, context), Box::pin(state.barrier(context))).await {
+                    Either::First(applied) => applied == Err(CallError::Stopped),
+                    Either::Second(view) => view.err() == Some(Error::Stopped),
+                };
+            if is_stopped {
+                return Err(Error::Stopped);
             }
+            issued = lock(&self.tokens).touch(letters, R::now());
         }
         let issued = issued.filter(|issued| issued.index == index).ok_or(Error::InvalidAuthToken)?;
         let login = Login { user: issued.user, since: issued.auth_revision };
