@@ -193,6 +193,11 @@ impl Auth {
         self.enabled = false;
     }
 
+    /// Sets the auth revision, and voids the tokens of all earlier ones.
+    pub fn void_tokens(&mut self, revision: u64) {
+        (self.revision, self.enabled_revision) = (revision, revision);
+    }
+
     /// Increments the auth revision and returns it.
     pub fn advance_revision(&mut self) -> u64 {
         self.revision += 1;

@@ -14,8 +14,8 @@ use crate::codec::v2::Assembler;
 use crate::state::{RestoreError, State, StateMeta, View};
 use crate::types::limits::LEASE_GRACE_MS;
 use crate::types::{
-    AuthRecord, ByKey, KeyValue, KeyValueFields, LeaseId, LeaseRecord, Member, Place, Reads, Revision,
-    ValueFile,
+    AuthRecord, ByKey, KeyValue, KeyValueFields, LeaseId, LeaseRecord, Member, Place, Reads, RetryRecord,
+    Revision, ValueFile,
 };
 use crate::v2;
 
@@ -35,6 +35,8 @@ pub struct Content {
     pub leases: Vec<LeaseRecord>,
     /// Users and roles.
     pub auth: AuthRecord,
+    /// The last numbered write of each client. A snapshot file has none.
+    pub retries: Vec<RetryRecord>,
     /// In revision order. Compacted records may be among them.
     pub records: Vec<KeyValue>,
 }
@@ -89,7 +91,7 @@ impl Content {
 
     /// What a new cluster takes from a state.
     pub fn of(view: &View) -> Content {
-        let StateMeta { revision, compact_revision, lease_clock, auth, .. } = view.meta();
+        let StateMeta { revision, compact_revision, lease_clock, auth, retries, .. } = view.meta();
         // The lease clock of the new cluster begins at 0, where no deadline may be.
         let remaining = |deadline: u64| deadline.saturating_sub(lease_clock).max(1);
         let lease = |lease: LeaseRecord| LeaseRecord {
@@ -106,6 +108,7 @@ impl Content {
             applied_index: 0,
             leases: view.lease_records().map(lease).collect(),
             auth,
+            retries,
             records: view.records().collect(),
         }
     }
@@ -117,8 +120,12 @@ impl Content {
 
     /// The same, with all that the data lacks from `meta`.
     pub(crate) fn into_state_with(self, meta: StateMeta) -> Result<State, RestoreError> {
-        let Content { revision, compact_revision, leases, auth, records, .. } = self;
-        State::import(StateMeta { revision, compact_revision, auth, ..meta }, leases, records.into_iter())
+        let Content { revision, compact_revision, leases, auth, retries, records, .. } = self;
+        State::import(
+            StateMeta { revision, compact_revision, auth, retries, ..meta },
+            leases,
+            records.into_iter(),
+        )
     }
 
     /// With the ids and tokens that users have after [`Content::read`], so that it does not matter which entries a

@@ -21,7 +21,6 @@ mod hash;
 mod members;
 mod messages;
 mod record;
-mod revision;
 mod status;
 mod stream;
 #[cfg(test)]
@@ -40,7 +39,6 @@ pub use export::Origin;
 pub use hash::Data;
 pub(crate) use hash::FileHash;
 pub(crate) use members::{json_of, parse as parse_member, parse_list};
-pub use revision::DEFAULT_BUMP;
 pub use status::{Status, status};
 pub(crate) use stream::CHUNK_BYTES;
 pub use stream::{SnapshotStream, StreamStep};

@@ -9,7 +9,8 @@ use crate::bbolt::{Reader, Writer};
 use crate::state::State;
 use crate::types::{
     Alarm, AlarmCause, AlarmChange, AlarmKind, AuthCommand, Command, CompactionRequest, DeleteRangeRequest,
-    Envelope, Error, KeyRange, KeyValue, LeaseTick, Member, PutRequest, RangeRequest, RequestId, Revision,
+    Envelope, Error, KeyRange, KeyValue, LeaseTick, Member, PutRequest, Raise, RangeRequest, RequestId,
+    Revision,
 };
 
 fn apply(state: &mut State, command: Command) {
@@ -152,6 +153,8 @@ fn leases_users_and_members() {
     assert_eq!(restored.leases().get(-5).map(|lease| lease.keys().count()), Some(1));
 }
 
+const RAISE: Raise = Raise { clock_us: 1_800_000_000_000_000, by: 0 };
+
 /// Clients must neither see old revisions again nor use old tokens.
 #[test]
 fn a_raised_revision_compacts_all_history() {
@@ -161,18 +164,18 @@ fn a_raised_revision_compacts_all_history() {
     put(&mut state, "a", "2", 0);
     delete(&mut state, KeyRange::single("b"));
     apply(&mut state, Command::Auth(AuthCommand::RoleAdd { name: "r".to_owned() }));
-    let mut content = read(&file_of(&state));
-    content.raise_revision(100).expect("possible");
-    assert_eq!((content.records.len(), content.auth.revision, content.auth.enabled_revision), (2, 102, 102));
-    let mut restored = content.clone().into_state(members()).expect("valid");
-    assert_eq!((restored.revision(), restored.compact_revision()), (105, 105));
+    let mut restored = read(&file_of(&state)).into_state(members()).expect("valid");
+    apply(&mut restored, Command::RaiseRevision(RAISE));
+    let (view, raised) = (restored.view(), RAISE.clock_us.cast_signed());
+    assert_eq!((view.revision(), view.compact_revision(), view.records().count()), (raised, raised, 2));
+    assert_eq!([view.auth().revision(), view.auth().enabled_revision()], [RAISE.clock_us; 2]);
+    assert_eq!(restored.digest(), restored.recompute_digest());
     assert_eq!(shown(&restored, 0), shown(&state, 0));
-    assert_eq!(shown(&restored, 104), Err(Error::Compacted));
+    assert_eq!(shown(&restored, 5), Err(Error::Compacted));
     put(&mut restored, "b", "3", 0);
-    assert_eq!(restored.revision(), 106);
+    assert_eq!(restored.revision(), raised + 1);
     // The file of the new cluster has the mark at the raised revision, too.
     assert_same_history(&read(&file_of(&restored)).into_state(members()).expect("valid"), &restored);
-    assert!(content.raise_revision(u64::MAX).is_err());
 }
 
 /// A file with these records in the bucket `key`.
@@ -343,10 +346,14 @@ proptest! {
         }
         let content = read(&file_of(&state));
         assert_same_history(&content.clone().into_state(members()).expect("valid"), &state);
-        let mut raised = content;
-        raised.raise_revision(DEFAULT_BUMP).expect("possible");
-        let raised = raised.into_state(members()).expect("valid");
-        prop_assert_eq!(shown(&raised, 0), shown(&state, 0));
-        prop_assert_eq!(raised.revision(), state.revision() + DEFAULT_BUMP as i64);
+        let mut raised = state.clone();
+        for clock_us in [RAISE.clock_us, RAISE.clock_us + 7] {
+            apply(&mut raised, Command::RaiseRevision(Raise { clock_us, by: 0 }));
+            prop_assert_eq!(shown(&raised, 0), shown(&state, 0));
+            let loaded = State::restore(raised.meta(), [], raised.view().physical_records(0)).expect("valid");
+            prop_assert_eq!(loaded.view().size_bytes(), raised.view().size_bytes());
+            raised.remove_compacted(usize::MAX);
+            assert_same_history(&loaded, &raised);
+        }
     }
 }

@@ -124,6 +124,19 @@ impl Store {
         self.index.remove(key);
     }
 
+    /// Continues at the later `revision`, and compacts all before it. Returns the record that stands there. No client
+    /// can see it, because its key is empty.
+    pub(crate) fn skip_to(&mut self, revision: i64) -> KeyValue {
+        assert!(revision > self.revision, "revisions only grow");
+        let marker = KeyValue::tombstone(b"", Revision { main: revision, sub: 0 }, Revision::default());
+        let mut write = Write::default();
+        self.revision = revision - 1;
+        self.add(&mut write, marker.clone(), None);
+        self.commit(&write);
+        self.compact(revision).expect("the newest revision is not compacted");
+        marker
+    }
+
     /// Ends `write`. Advances the store's revision if anything changed (etcd:T11, etcd:D1).
     pub fn commit(&mut self, write: &Write) {
         self.revision = self.revision_in(write);

@@ -13,6 +13,7 @@ use super::open_error::OpenError;
 use super::pending::PendingProposals;
 use super::published::Published;
 use super::read::scratch::Scratch;
+use super::recovery::{self, Recovery};
 use super::requests::Scope;
 use super::sharing::budgets::{Budgets, Sizes};
 use super::sharing::slots::WorkSlots;
@@ -58,11 +59,12 @@ impl<R: Runtime> Node<R> {
         let consensus_config = consensus_config(&config, &identity, &storage, &disk)?;
         let budgets = budgets::<R>(&config);
         let sink = Arc::new(new_sink(&config, &identity, &storage, jwt, cache_bytes, &budgets));
-        let storage = storage.for_consensus(&disk);
+        let (storage, due) = storage.for_consensus(&disk, &consensus_config.start, &identity).await?;
         let v2 = serves_v2.then(|| Arc::new(v2::Hub::new(&sink.published.view())));
         let sinks = (sink.clone() as _, v2.clone().map(|hub| hub as _));
         let opened = Consensus::open_with(consensus_config, net.clone(), listeners, storage, sinks);
         let consensus = opened.await.map_err(OpenError::from)?;
+        recovery::end(due, &disk).await?;
         let node = Node {
             scope: Scope::Member,
             inner: Arc::new(Inner {
@@ -214,6 +216,7 @@ fn consensus_config<R: Runtime>(
     let in_log = storage.recovered.last.map_or(0, |last| last.index + 1);
     let in_checkpoint = storage.loaded().map_or(0, |loaded| loaded.applied.index + 1);
     let held = if config.sync { in_log.max(in_checkpoint) } else { u64::MAX };
+    let is_truncated = matches!(storage.due, Some(Recovery::Truncated { .. }));
     Ok(ConsensusConfig {
         member_id: identity.member_id,
         cluster_id: identity.cluster_id,
@@ -222,7 +225,9 @@ fn consensus_config<R: Runtime>(
         newest_level: config.newest_level.max(crate::types::limits::COMMON_LEVEL),
         slow_apply: Duration::from_millis(config.slow_apply_ms),
         start: match identity.is_founder {
-            _ if config.force_new_cluster && has_data => Start::Alone,
+            _ if has_data && (config.force_new_cluster || is_truncated) => {
+                Start::Alone(recovery::commands_alone::<R>(config, storage.due))
+            }
             true => Start::Bootstrap(identity.members.clone()),
             false => Start::Join(identity.members.clone()),
         },

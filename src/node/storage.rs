@@ -4,8 +4,10 @@ use super::NodeConfig;
 use super::advice::Damage;
 use super::members::identity;
 use super::open_error::OpenError;
+use super::recovery::{self, Recovery};
 use crate::checkpoint::{self, Loaded, Opened, Tables};
-use crate::raft::OpenStorage;
+use crate::codec::identity::Identity;
+use crate::raft::{OpenStorage, Start};
 use crate::runtime::{Disk, Runtime, names_in};
 use crate::types::{LogPosition, Payload};
 use crate::wal::remains::Mended;
@@ -21,6 +23,8 @@ pub(super) struct Storage<R: Runtime> {
     pub(super) wal: Wal<R>,
     pub(super) recovered: Recovered,
     pub(super) checkpoint: Opened<R>,
+    /// The recovery that this start completes.
+    pub(super) due: Option<Recovery>,
 }
 
 impl<R: Runtime> Storage<R> {
@@ -31,6 +35,7 @@ impl<R: Runtime> Storage<R> {
         imported: Option<Imported<R>>,
     ) -> Result<Self, OpenError> {
         let damage = Damage::of(disk.display());
+        let due = Recovery::due(disk, config).await?;
         let (wal, recovered) = open_log::<R>(disk, config).await?;
         let opened = match imported {
             Some(Imported(checkpoint)) => Ok(checkpoint),
@@ -42,7 +47,7 @@ impl<R: Runtime> Storage<R> {
                 return Err(damage.checkpoint(&error, checkpoint_file(disk).await?.zip(Some(&recovered))));
             }
         };
-        let storage = Storage { wal, recovered, checkpoint };
+        let storage = Storage { wal, recovered, checkpoint, due };
         storage.check_log(&damage, config).await?;
         Ok(storage)
     }
@@ -64,9 +69,15 @@ impl<R: Runtime> Storage<R> {
         if last.is_none() && vote.is_none() { Err(damage.no_log(true)) } else { Ok(()) }
     }
 
-    /// Hands the storage over to consensus.
-    pub(super) fn for_consensus(self, disk: &R::Disk) -> OpenStorage<R> {
-        OpenStorage { disk: disk.clone(), wal: self.wal, checkpoint: self.checkpoint }
+    /// Hands the storage over to consensus. Returns the recovery that is due until consensus has opened.
+    pub(super) async fn for_consensus(
+        self,
+        disk: &R::Disk,
+        start: &Start,
+        identity: &Identity,
+    ) -> Result<(OpenStorage<R>, Option<Recovery>), OpenError> {
+        let due = recovery::begin(self.due, start, (disk, &self.wal), identity).await?;
+        Ok((OpenStorage { disk: disk.clone(), wal: self.wal, checkpoint: self.checkpoint }, due))
     }
 }
 

@@ -58,6 +58,7 @@ pub use leadership::Leadership;
 pub use membership::ChangeRules;
 pub(crate) use membership::NOT_LISTED;
 pub use membership::first_entry::Start;
+pub(crate) use membership::first_entry::begin_restored;
 pub(crate) use open::OpenStorage;
 pub use open::{ConsensusConfig, ConsensusError, ConsensusStorage};
 pub use peer::Objection;

@@ -207,6 +207,16 @@ pub enum Observation {
         /// The id of the member that is to lead.
         successor: u64,
     },
+    /// An entry has raised the revision after a recovery. Comes before its [`Observation::Applied`].
+    #[cfg(mutants)]
+    RevisionRaised {
+        /// The entry's index in the log.
+        index: u64,
+        /// The new revision.
+        revision: i64,
+        /// The new auth revision.
+        auth_revision: u64,
+    },
     /// The leader answers a keep-alive.
     #[cfg(mutants)]
     KeepAliveAnswered {

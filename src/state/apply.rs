@@ -114,6 +114,10 @@ impl State {
                 self.raise_level(*level);
                 Ok(Response::Done)
             }
+            Command::RaiseRevision(raise) => {
+                self.raise_revision(*raise);
+                Ok(Response::Done)
+            }
             Command::Downgrade(step) => self.step_downgrade(*step),
             Command::Acknowledged(indexes) => self.change_members(|members| {
                 indexes.iter().for_each(|(member, index)| members.acknowledge(*member, *index));

@@ -46,6 +46,7 @@ impl State {
             | Command::Members(_)
             | Command::Acknowledged(_)
             | Command::Settings(_)
+            | Command::RaiseRevision(_)
             | Command::RaiseLevel(_) => Ok(()),
         }
     }

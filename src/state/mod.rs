@@ -23,6 +23,7 @@ mod lease_commands;
 #[path = "../mutants/state.rs"]
 mod mutants;
 mod preview;
+mod raise;
 mod range_walk;
 mod resolve;
 mod restore;

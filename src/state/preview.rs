@@ -203,6 +203,7 @@ impl Preview {
             | Command::Auth(_)
             | Command::Members(_)
             | Command::RaiseLevel(_)
+            | Command::RaiseRevision(_)
             | Command::Downgrade(_)
             | Command::Alarm(_) => false,
         }

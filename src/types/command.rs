@@ -2,7 +2,7 @@
 
 use super::{
     AlarmChange, AuthCommand, Caller, CompactionRequest, DeleteRangeRequest, DowngradeStep, LeaseId, Member,
-    MemberChange, PutRequest, RequestOp, SettingsRecord, TxnRequest,
+    MemberChange, PutRequest, Raise, RequestOp, SettingsRecord, TxnRequest,
 };
 
 /// Space that a put needs besides its key and value (etcd:MA4).
@@ -76,6 +76,9 @@ pub enum Command {
     Downgrade(DowngradeStep),
     /// The leader records the cluster's settings and the health of its backup. Needs `limits::SAFEGUARDS_LEVEL`.
     Settings(Box<SettingsRecord>),
+    /// A recovered cluster leaves behind the revisions and tokens that its clients may have. Needs
+    /// `limits::SAFEGUARDS_LEVEL`.
+    RaiseRevision(Raise),
 }
 
 impl Command {

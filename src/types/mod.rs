@@ -22,11 +22,14 @@ mod key_value;
 pub mod limits;
 mod log;
 mod member;
+mod raise;
 mod records;
 mod request;
 mod response;
 mod safeguards;
 mod settings;
+#[cfg(not(threads))]
+mod shell;
 mod url;
 
 pub use auth::{
@@ -47,6 +50,7 @@ pub(crate) use key_value::{
 };
 pub use log::{LogEntry, LogPosition, Payload, Vote};
 pub use member::{ClusterVersion, Downgrade, DowngradeStep, Member, MemberChange};
+pub use raise::Raise;
 pub use records::{Alarm, AlarmCause, AlarmChange, AlarmKind, LeaseRecord, Outcome, RetryRecord};
 pub use request::{
     CompactionRequest, Compare, CompareResult, CompareTarget, DeleteRangeRequest, PutRequest, RangeRequest,
@@ -60,6 +64,8 @@ pub use safeguards::Safeguards;
 pub use settings::{
     AutoCompaction, BackupEnd, BackupHealth, BackupPolicy, ClusterSettings, KeyId, SettingsRecord,
 };
+#[cfg(not(threads))]
+pub(crate) use shell::{member_add_command, shell_path, shell_word};
 pub(crate) use url::Url;
 #[cfg(not(threads))]
 pub(crate) use url::{Security, stored_url};

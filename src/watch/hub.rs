@@ -5,7 +5,7 @@ use super::output::WatchOutput;
 use super::session::Session;
 use super::watcher::{Watcher, WatcherSpec};
 use super::watcher_index::WatcherIndex;
-use crate::types::Gauges;
+use crate::types::{Gauges, Raise};
 
 /// Identifies a stream while it is open.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -113,7 +113,7 @@ impl<H: History> Hub<H> {
     /// Creates a watcher and queues the response (etcd:W1–W10).
     pub fn create(&mut self, id: SessionId, spec: WatcherSpec) {
         let revision = self.history.revision();
-        let compact_revision = self.history.compact_revision();
+        let compacted = self.compacted_for(&spec);
         let Some(session) = self.sessions[id.0].as_mut() else { return };
         if let Some(reason) = refusal(session, &spec) {
             session.push(WatchOutput::Refused { revision, reason });
@@ -121,7 +121,7 @@ impl<H: History> Hub<H> {
         }
         let watch_id = if spec.watch_id == 0 { session.free_id() } else { spec.watch_id };
         session.push(WatchOutput::Created { watch_id, revision });
-        if spec.start_revision > 0 && spec.start_revision < compact_revision {
+        if let Some(compact_revision) = compacted {
             session.push(WatchOutput::Canceled { watch_id, revision, compact_revision });
             return;
         }
@@ -139,9 +139,17 @@ impl<H: History> Hub<H> {
 
     /// Why [`Hub::create`] would refuse the watcher, or cancel it at once.
     pub(crate) fn objection(&self, id: SessionId, spec: &WatcherSpec) -> Option<&'static str> {
-        let is_compacted = (1..self.history.compact_revision()).contains(&spec.start_revision);
         refusal(self.sessions[id.0].as_ref()?, spec)
-            .or(is_compacted.then_some(crate::types::Error::Compacted.text()))
+            .or(self.compacted_for(spec).map(|_| crate::types::Error::Compacted.text()))
+    }
+
+    /// The compact revision to report, if the watcher begins at a revision that is gone or will never come.
+    fn compacted_for(&self, spec: &WatcherSpec) -> Option<i64> {
+        let (revision, compact_revision) = (self.history.revision(), self.history.compact_revision());
+        if Raise::is_foreign(spec.start_revision, revision) {
+            return Some(revision);
+        }
+        (1..compact_revision).contains(&spec.start_revision).then_some(compact_revision)
     }
 
     fn add_watcher(&mut self, watcher: Watcher) {

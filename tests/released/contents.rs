@@ -98,6 +98,12 @@ pub fn data(member: &Member) -> String {
     })
 }
 
+/// The keys without their history, which a recovery compacts.
+pub fn newest_keys(member: &Member) -> String {
+    let keys = eventually("the member's keys", || member.root().keys(0));
+    keys.kvs.iter().map(|kv| record(kv) + "\n").collect()
+}
+
 fn record(record: &mvccpb::KeyValue) -> String {
     let mvccpb::KeyValue { key, create_revision, mod_revision, version, value, lease } = record;
     let (key, value) = (key.escape_ascii(), value.escape_ascii());

@@ -92,15 +92,15 @@ fn a_damaged_log_of_format_1_is_refused_and_the_advice_works() {
     let before = listing(&directory);
     let refusal = member.refusal(CURRENT);
     assert!(refusal.contains(&format!("corrupt at offset {offset}")), "{refusal}");
-    assert!(refusal.contains(&format!("'etched util recover {directory}'")), "{refusal}");
+    assert!(refusal.contains(&format!("'etched util recover {directory} --truncate-log'")), "{refusal}");
     assert_eq!(util(&["log", "dump", &directory]).output().expect("it runs").status.code(), Some(1));
     assert_eq!(listing(&directory), before);
 
-    succeed(&mut util(&["recover", &directory]));
+    succeed(&mut util(&["recover", &directory, "--truncate-log"]));
     member.start(CURRENT);
-    let (data, recorded) = (contents::data(&member), folder.read("data.txt"));
-    assert!(data.contains("shared=round 2") && !data.contains("app/2/once"));
-    assert!(data.lines().all(|line| recorded.contains(line)));
+    let (keys, recorded) = (contents::newest_keys(&member), folder.read("data.txt"));
+    assert!(keys.contains("shared=round 2") && !keys.contains("app/2/once"));
+    assert!(keys.lines().all(|line| recorded.contains(line)));
 }
 
 #[test]

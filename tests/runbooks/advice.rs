@@ -7,7 +7,6 @@ use super::site::{Site, command_in};
 /// The file below `src/`, the number of commands in its messages, and the tests that follow them.
 const ADVICE: &[(&str, usize, &[&str])] = &[
     ("checkpoint/convert.rs", 1, &["the_sample_of_format_3_opens_and_goes_back_to_format_2"]),
-    ("cli/util/migrated_members.rs", 1, &["a_learner_of_etcd_is_added_again"]),
     ("cli/util/recover.rs", 1, &["a_stale_survivor_warns_of_lost_writes_and_begins_a_cluster"]),
     ("config/backup.rs", 1, &["a_backup_key_is_made_as_advised"]),
     ("config/discovery/registry.rs", 2, &["a_registry_is_set_up_and_its_full_cluster_is_joined"]),
@@ -32,41 +31,33 @@ const ADVICE: &[(&str, usize, &[&str])] = &[
     ),
     ("embed/listeners.rs", 1, &["the_limit_of_open_files_is_raised_as_advised"]),
     ("embed/takeover/advice.rs", 1, &["the_survivors_of_a_lost_proposer_are_migrated"]),
-    (
-        "node/advice/damage.rs",
-        3,
-        &[
-            "a_single_member_goes_on_without_the_damaged_part_of_its_log",
-            "a_checkpoint_without_its_log_goes_on_by_force",
-            "a_damaged_checkpoint_is_rebuilt_from_a_whole_log",
-        ],
-    ),
+    ("node/advice/damage.rs", 1, &["a_damaged_checkpoint_is_rebuilt_from_a_whole_log"]),
     (
         "node/advice/mod.rs",
-        5,
+        4,
         &[
             "a_wiped_member_is_refused_and_joins_anew",
             "old_copies_of_all_members_lead_to_a_recovery",
-            "a_removed_member_is_refused_and_joins_anew",
             "a_member_with_a_damaged_log_is_replaced",
             "the_data_outlives_its_identity",
+            "a_single_member_goes_on_without_the_damaged_part_of_its_log",
+            "a_checkpoint_without_its_log_goes_on_by_force",
+            "a_damaged_log_of_format_1_is_refused_and_the_advice_works",
         ],
     ),
     ("node/format_2.rs", 1, &["a_member_that_has_served_v2_is_downgraded_as_advised"]),
     ("node/members/forced.rs", 1, &["force_acts_once_until_the_operator_says_otherwise"]),
-    (
-        "node/migration/directory.rs",
-        2,
-        &[
-            "a_damaged_log_of_format_1_is_refused_and_the_advice_works",
-            "a_checkpoint_of_format_1_outlives_its_log",
-        ],
-    ),
+    ("node/migration/directory.rs", 1, &["a_checkpoint_of_format_1_outlives_its_log"]),
     ("node/preflight/mod.rs", 1, &["directories_restored_without_flags_do_not_become_separate_clusters"]),
+    ("raft/membership/join.rs", 1, &["a_wiped_member_is_refused_and_joins_anew"]),
     (
-        "raft/membership/join.rs",
-        2,
-        &["a_member_that_was_not_added_is_told_how", "a_wiped_member_is_refused_and_joins_anew"],
+        "types/shell.rs",
+        1,
+        &[
+            "a_member_that_was_not_added_is_told_how",
+            "a_removed_member_is_refused_and_joins_anew",
+            "a_learner_of_etcd_is_added_again",
+        ],
     ),
 ];
 

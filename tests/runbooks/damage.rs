@@ -34,10 +34,36 @@ fn a_single_member_goes_on_without_the_damaged_part_of_its_log() {
     let mut site = Site::stopped("damaged log", &[]);
     site.change(&[], "damaged");
     damage(&site, &format!("d0/{SEGMENT}"), "damaged");
-    let message = site.refused(0, &[], "corrupt at offset");
     site.refused(0, &["--force-new-cluster"], "corrupt at offset");
-    assert!(site.sh(command_in(&message, "otherwise", "etched")).contains("may have been acknowledged"));
-    site.assert_serves(&[], "kept");
+    let before = site.idle_files();
+    site.sh("etched util recover d0");
+    assert_eq!(site.idle_files(), before);
+    for name in ["plain", "old!data", "-data"] {
+        site.sh(&format!("cp -a d0 './{name}'"));
+        let flags = [&format!("--data-dir={name}")[..]];
+        let message = site.refused(0, &flags, "corrupt at offset");
+        assert!(site.sh(command_in(&message, "otherwise", "etched")).contains("may have been acknowledged"));
+        site.sh(&format!("cmp d0/{SEGMENT} './{name}'/member/uncut-log-1/*.log"));
+        site.start(0, &flags);
+        assert!(site.revision(0) > 1_000_000_000, "the removed writes had revisions");
+        site.assert_one_cluster("kept");
+        site.kill(0);
+    }
+}
+
+#[test]
+fn a_member_with_a_truncated_log_never_rejoins_its_peers() {
+    let mut site = Site::serving("truncated member", 2, &[]);
+    while site.try_sh(&format!("grep -q damaged d0/{SEGMENT}")).is_err() {
+        site.put(0, "damaged");
+    }
+    site.put(0, "later");
+    (0..2).for_each(|member| site.kill(member));
+    damage(&site, &format!("d0/{SEGMENT}"), "damaged");
+    assert!(site.sh("etched util recover d0 --truncate-log").contains("cannot rejoin"));
+    site.refused(0, &[], "was truncated");
+    site.start(0, &["--force-new-cluster"]);
+    assert!(site.revision(0) > 1_000_000_000);
 }
 
 #[test]
@@ -45,7 +71,10 @@ fn a_member_without_log_and_checkpoint_never_starts_empty() {
     let mut site = Site::stopped("nothing", &[]);
     for loss in ["rm d0/member/wal/*", "rm -r d0/member/wal d0/member/newest-segment"] {
         site.sh(loss);
-        assert!(site.try_sh("etched util recover d0").is_err_and(|error| error.contains("restore a backup")));
+        assert!(
+            site.try_sh("etched util recover d0 --truncate-log")
+                .is_err_and(|error| error.contains("restore a backup"))
+        );
         site.refused(0, &[], "restore a backup");
         site.refused(0, &["--force-new-cluster"], "restore a backup");
     }

@@ -7,6 +7,7 @@ mod from_etcd;
 mod layout;
 mod members;
 mod recovery;
+mod revisions;
 mod salvage;
 mod site;
 mod takeover;

@@ -127,7 +127,7 @@ fn the_entries_behind_a_lost_one_are_salvaged_or_named() {
         served(&mut site, "NEW"),
         expected(&[("key", ""), ("changes", ""), ("logged", ""), ("stays", "later")])
     );
-    assert!(site.sh("etched util recover d0").contains("outdated: \"stays\""));
+    assert!(site.sh("etched util recover d0 --truncate-log").contains("outdated: \"stays\""));
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! The machines of an operator: members as processes, a shell, and as much of `etcdctl` as the advice needs.
 
 use std::collections::BTreeMap;
-use std::io::{Read, Write};
+use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -210,6 +210,28 @@ impl Site {
         body.and_then(|(_, body)| serde_json::from_str(body).ok()).ok_or(response)
     }
 
+    /// The lines of JSON in the response to one request with more `headers`, whatever its status.
+    pub fn stream(
+        &self,
+        member: usize,
+        path: &str,
+        headers: &str,
+        body: &Value,
+    ) -> impl Iterator<Item = Value> {
+        let mut stream = TcpStream::connect(("127.0.0.1", self.client_ports[member])).expect("it listens");
+        stream.set_read_timeout(Some(Duration::from_secs(10))).expect("a socket");
+        let length = body.to_string().len();
+        write!(
+            stream,
+            "POST /v3/{path} HTTP/1.0\r\nhost: x\r\n{headers}content-length: {length}\r\n\r\n{body}"
+        )
+        .expect("sent");
+        BufReader::new(stream)
+            .lines()
+            .map_while(Result::ok)
+            .filter_map(|line| serde_json::from_str(&line).ok())
+    }
+
     /// Repeats a request to the JSON gateway until it succeeds.
     pub fn call(&self, member: usize, path: &str, request: &Value) -> Value {
         eventually(|| {
@@ -229,6 +251,11 @@ impl Site {
     }
 
     /// The value of `key`; empty if there is none.
+    pub fn revision(&self, member: usize) -> i64 {
+        let response = self.call(member, "kv/range", &json!({ "key": "AA==" }));
+        response["header"]["revision"].as_str().and_then(|text| text.parse().ok()).expect("a revision")
+    }
+
     pub fn get(&self, member: usize, key: &str) -> String {
         let response = self.call(member, "kv/range", &json!({ "key": BASE64_STANDARD.encode(key) }));
         let value = BASE64_STANDARD.decode(response["kvs"][0]["value"].as_str().unwrap_or_default());

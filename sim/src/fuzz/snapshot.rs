@@ -55,10 +55,6 @@ fn read(file: &[u8]) {
         Ok(content) => content,
         Err(error) => return one_line(error.to_string()),
     };
-    let mut raised = content.clone();
-    if raised.raise_revision(1000).is_ok() {
-        let _ = raised.into_state(Vec::new()).map_err(|error| one_line(error.to_string()));
-    }
     match content.into_state(Vec::new()) {
         Err(error) => one_line(error.to_string()),
         Ok(state) => {

@@ -7,7 +7,7 @@ use super::new_directory;
 use crate::archive::{
     Archive, Audit, RESIDENT_BYTES, Span, Target, audit, restore_with_doubts, status, unreadable_sections,
 };
-use crate::backup::{Content, DEFAULT_BUMP, v2_of};
+use crate::backup::{Content, v2_of};
 use crate::config::backup::{BackupUrl, read_keys, without_secrets};
 use crate::runtime::WallTime;
 
@@ -74,7 +74,7 @@ pub(super) fn cluster_id(given: &Given) -> Result<Option<u64>, String> {
 pub(super) async fn run_restore(host: &impl UtilHost, given: Given) -> Result<String, String> {
     let target = given.text(AT).map_or(Ok(Target::Newest), target)?;
     let cluster_id = cluster_id(&given)?;
-    let bump = new_directory::bump(&given, DEFAULT_BUMP)?;
+    let raise = new_directory::raise(&given, false)?;
     let options = new_directory::options(host, &given)?;
     let usage = "etched util backup restore URL --at=REVISION|TIME --data-dir=DIR";
     let archive = open(host, &given, usage)?;
@@ -94,7 +94,7 @@ pub(super) async fn run_restore(host: &impl UtilHost, given: Given) -> Result<St
     }
     let content = (Content::of(&restored.view), v2_of(&restored.view));
     drop((restored, progress));
-    Ok(text + &new_directory::write_from(host, content, Some((&archive, values)), bump, &options).await?)
+    Ok(text + &new_directory::write_from(host, content, Some((&archive, values)), raise, &options).await?)
 }
 
 /// A revision or a time.

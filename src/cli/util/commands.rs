@@ -98,7 +98,7 @@ const NEW_DIRECTORY: &[Flag] = &[
     value("initial-advertise-peer-urls", "URLS", "Its peer URLs"),
     value("initial-cluster", "NAME=URL,...", "All members of the new cluster"),
     value("initial-cluster-token", "TOKEN", "Token of the new cluster"),
-    value("bump-revision", "N", "Raise the revision by N so that clients resync; 0 keeps it"),
+    value("bump-revision", "N", "Raise the revision by at least N; 0 keeps it and the history"),
     switch("mark-compacted", "Compact up to the raised revision, which every raise does"),
 ];
 
@@ -158,7 +158,7 @@ pub(super) const COMMANDS: &[Command] = &[
         operands: "FILE",
         summary: "Create a data directory from a snapshot",
         details: "The snapshot may come from Etched or from etcd. Run it once for each member of the new \
-                  cluster. The revision is raised by 1,000,000,000 by default.",
+                  cluster. Its first start raises the revision, so that clients resync.",
         example: "backup.db --data-dir=/var/lib/etched",
         flag_groups: &[
             NEW_DIRECTORY,
@@ -206,8 +206,8 @@ pub(super) const COMMANDS: &[Command] = &[
         name: "backup restore",
         operands: "URL",
         summary: "Create a data directory from a continuous backup",
-        details: "Run it once for each member of the new cluster, with the same --at. The revision is \
-                  raised by 1,000,000,000 by default.",
+        details: "Run it once for each member of the new cluster, with the same --at. Its first start \
+                  raises the revision, so that clients resync.",
         example: "s3://backups/etched --at=2026-01-31T12:00:00Z --data-dir=/var/lib/etched",
         flag_groups: &[
             &[value("at", "REVISION|TIME", "The state to restore (default: the newest)")],
@@ -236,7 +236,7 @@ pub(super) const COMMANDS: &[Command] = &[
         operands: "ETCD_DATA_DIR...",
         summary: "Create a data directory from that of a stopped etcd",
         details: "Of several directories, it takes the one with the newest log. The member's name and URLs \
-                  default to etcd's. The revision stays as it is, except with --ignore-log.",
+                  default to etcd's. The revision is raised only if acknowledged writes may be missing.",
         example: "/var/lib/etcd --data-dir=/var/lib/etched",
         flag_groups: &[
             NEW_DIRECTORY,
@@ -264,13 +264,16 @@ pub(super) const COMMANDS: &[Command] = &[
         name: "recover",
         operands: "DIR...",
         summary: "Recover the data of stopped or damaged members",
-        details: "Without --data-dir, it compares the directories and prints the next step; given only \
-                  one, it first removes the damaged end of its log. With --data-dir, it creates a new \
-                  cluster from the newest data. The revision is raised by 1,000,000,000 by default.",
+        details: "Without flags, it compares the directories, changes nothing, and prints the next step. \
+                  With --data-dir, it creates a new cluster from the newest data. Its first start raises \
+                  the revision, so that clients resync.",
         example: "/var/lib/etched --data-dir=/var/lib/etched-new",
         flag_groups: &[
             NEW_DIRECTORY,
-            &[switch("keep-uncertain", "Keep the keys that a lost write may have changed")],
+            &[
+                switch("keep-uncertain", "Keep the keys that a lost write may have changed"),
+                switch("truncate-log", "Cut the damaged end off the log in DIR, and keep a copy"),
+            ],
         ],
     },
     Command {

@@ -18,6 +18,8 @@ pub(super) struct Choice {
     pub etcd: EtcdMember,
     /// The member in the first directory.
     pub owner: u64,
+    /// Whether the directories are those of a quorum of the voters.
+    pub is_quorum: bool,
     /// Lines to print.
     pub report: String,
 }
@@ -41,7 +43,9 @@ pub(super) async fn choose(host: &impl UtilHost, given: &Given) -> Result<Choice
     // As in an election. All machines must choose the same directory, in whatever order they name them.
     found.sort_by_key(|(_, etcd)| Reverse((etcd.end, etcd.member_id)));
     let report = if found.len() > 1 { compare(&found)? } else { String::new() };
-    Ok(Choice { etcd: found.swap_remove(0).1, owner, report })
+    let is_quorum =
+        found.len() > 1 || found[0].1.cluster.voters.iter().all(|voters| voters.iter().eq([&owner]));
+    Ok(Choice { etcd: found.swap_remove(0).1, owner, is_quorum, report })
 }
 
 /// `found` has the newest log first.

@@ -21,7 +21,7 @@ pub(super) async fn run(host: &impl UtilHost, given: Given) -> Result<String, St
             "specify the directories of stopped members: etched util export DIR... --{OUTPUT}=FILE"
         ));
     };
-    if host.link_status(Path::new(output)).is_ok() {
+    if exists(host, Path::new(output)) {
         return Err(format!("--{OUTPUT}: {output} already exists; specify a new file"));
     }
     let survivors = read_all(host, &given.paths, false).await?;
@@ -49,14 +49,28 @@ pub(super) async fn run(host: &impl UtilHost, given: Given) -> Result<String, St
     Ok(format!("{}{output} contains the data of {}. {verdict}\n", survivors.list(), survivors.found[0].0))
 }
 
-/// The file has its name only once it is complete.
-fn write(host: &impl UtilHost, path: &Path, mut stream: SnapshotStream) -> io::Result<()> {
+fn exists(host: &impl UtilHost, path: &Path) -> bool {
+    host.link_status(path).is_ok()
+}
+
+/// The file has its name only once it is complete. No other file is replaced or removed.
+fn write(host: &impl UtilHost, path: &Path, stream: SnapshotStream) -> io::Result<()> {
     let _progress = host.progress("writing the snapshot", None);
-    let partial = host.absolute(path)?.with_added_extension("part");
-    // What an interrupted export has left.
-    let _ = host.remove_file(&partial);
+    let absolute = host.absolute(path)?;
+    let mut names = (1..).map(|number: u32| absolute.with_added_extension(format!("{number}.part")));
+    let partial = names.find(|name| !exists(host, name)).unwrap_or_default();
     let (file, 0) = host.append(&partial, PRIVATE)? else { return Err(io::ErrorKind::AlreadyExists.into()) };
-    let mut file = BufWriter::new(file);
+    let written = fill(BufWriter::new(file), stream).and_then(|()| host.sync_file(&partial));
+    // Reading and writing may have taken minutes.
+    let named = written.and_then(|()| match exists(host, path) {
+        true => Err(io::ErrorKind::AlreadyExists.into()),
+        false => host.rename(&partial, path),
+    });
+    named.inspect_err(|_| drop(host.remove_file(&partial)))?;
+    partial.parent().map_or(Ok(()), |folder| host.sync_folder(folder))
+}
+
+fn fill(mut file: impl Write, mut stream: SnapshotStream) -> io::Result<()> {
     loop {
         let loaded: Result<_, _> =
             stream.needed().iter().map(|record| record.load(Reads::Blocking)).collect();
@@ -64,9 +78,7 @@ fn write(host: &impl UtilHost, path: &Path, mut stream: SnapshotStream) -> io::R
         match stream.step() {
             StreamStep::Working => {}
             StreamStep::Chunk { data, .. } => file.write_all(&data)?,
-            StreamStep::End => break,
+            StreamStep::End => return file.flush(),
         }
     }
-    file.flush().and_then(|()| host.sync_file(&partial)).and_then(|()| host.rename(&partial, path))?;
-    partial.parent().map_or(Ok(()), |folder| host.sync_folder(folder))
 }

@@ -2,8 +2,8 @@
 
 use super::flags::Given;
 use crate::config::member_list;
-use crate::node::{InitialMember, shell_word};
-use crate::types::Member;
+use crate::node::{InitialMember, NodeConfig};
+use crate::types::{Member, member_add_command};
 
 /// The flag that allows a cluster with fewer members than etcd's.
 pub(super) const FORCE: &str = "force-new-cluster";
@@ -51,6 +51,16 @@ pub(super) fn complete(given: &mut Given, members: &[Member], owner: Option<u64>
     Ok(members.iter().filter(|member| member.is_learner).map(note).collect())
 }
 
+/// Whether the new member is the voter `owner` of etcd's `members`, in a cluster that has room for all voters.
+pub(super) fn is_one_of_all(new: &NodeConfig, members: &[Member], owner: u64) -> bool {
+    let own = new.initial_cluster.iter().filter(|initial| initial.name == new.name);
+    let urls: Vec<&String> = own.flat_map(|own| &own.peer_urls).collect();
+    let voters = || members.iter().filter(|member| !member.is_learner);
+    let by_url = voters().find(|voter| voter.peer_urls.iter().any(|url| urls.contains(&url)));
+    let meant = by_url.or_else(|| voters().find(|voter| voter.name == new.name));
+    meant.is_some_and(|meant| meant.id == owner) && new.initial_cluster.len() >= voters().count()
+}
+
 /// The member that the flags name, because a directory may be a copy from another machine. Without flags, its owner.
 fn own_member<'m>(given: &Given, members: &'m [Member], owner: Option<u64>) -> Result<&'m Member, String> {
     let fits = |member: &&Member| match (given.text(URLS), given.text(NAME)) {
@@ -82,9 +92,5 @@ fn initial(member: &Member, all: &[Member]) -> InitialMember {
 
 fn add_learner(learner: &Member, all: &[Member]) -> String {
     let InitialMember { name, peer_urls } = initial(learner, all);
-    format!(
-        "'etcdctl member add {} --peer-urls={} --learner'",
-        shell_word(name),
-        shell_word(peer_urls.join(","))
-    )
+    member_add_command(&name, &peer_urls, true)
 }

@@ -9,6 +9,7 @@ use crate::config::v2::ENABLE_FLAG;
 use crate::config::{arguments, member_list};
 use crate::embed::{DataDirectory, directories};
 use crate::node::{Restored, restore_from};
+use crate::types::Raise;
 use crate::v2;
 
 /// The flag that names the directory.
@@ -36,45 +37,51 @@ fn not_empty(options: &Options) -> String {
     format!("--data-dir: {} is not empty; specify a new directory", options.data_dir.display())
 }
 
-/// By how much the revision is raised. As in etcd, a raise needs `--mark-compacted`; here it is the default, too.
-pub(super) fn bump(given: &Given, default: u64) -> Result<u64, String> {
-    let bump = given.parsed(BUMP_REVISION, "an integer")?;
+/// By how much the new cluster raises its revision at least. `None` if it keeps it, which only `--bump-revision=0` or data
+/// that `lacks_nothing` allows. As in etcd, a raise needs `--mark-compacted`; here it is the default, too.
+pub(super) fn raise(given: &Given, lacks_nothing: bool) -> Result<Option<u64>, String> {
+    let bump: Option<u64> = given.parsed(BUMP_REVISION, "an integer from 0 on")?;
     let compacted: Option<bool> = given.parsed(MARK_COMPACTED, "true or false")?;
     match (bump, compacted) {
         (Some(0), Some(true)) => Err("--mark-compacted needs a --bump-revision above 0".to_owned()),
-        (Some(0), _) => Ok(0),
+        (Some(0), _) => Ok(None),
         (Some(1..), Some(false)) => {
             Err("--bump-revision needs --mark-compacted: the revisions in between do not exist".to_owned())
         }
-        (Some(bump), _) => Ok(bump),
-        (None, Some(false)) => Ok(0),
-        (None, _) => Ok(default),
+        (Some(bump), _) if bump > Raise::LIMIT / 2 => Err(format!("the revision cannot be bumped by {bump}")),
+        (Some(bump), _) => Ok(Some(bump)),
+        (None, _) if lacks_nothing => Ok(None),
+        (None, Some(false)) => Err(format!(
+            "--{MARK_COMPACTED}=false would reuse revisions that clients may have seen; remove it, or add \
+             --{BUMP_REVISION}=0 if no client has used the cluster since this data was saved"
+        )),
+        (None, _) => Ok(Some(0)),
     }
 }
 
-/// Raises the revision by `bump`, writes the data directory, and returns the text to print.
+/// A flag in `given` that describes a new directory.
+pub(super) fn any_flag(given: &Given) -> Option<&'static str> {
+    MEMBER_FLAGS.into_iter().chain([BUMP_REVISION, MARK_COMPACTED]).find(|name| given.text(name).is_some())
+}
+
+/// Writes the data directory, and returns the text to print. See [`raise`].
 pub(super) async fn write(
     host: &impl UtilHost,
     content: (Content, v2::Store),
-    bump: u64,
+    raise: Option<u64>,
     options: &Options,
 ) -> Result<String, String> {
-    write_from(host, content, None, bump, options).await
+    write_from(host, content, None, raise, options).await
 }
 
 /// The same for content whose large values may be in a continuous backup.
 pub(super) async fn write_from<H: UtilHost>(
     host: &H,
-    (mut content, mut v2): (Content, v2::Store),
+    (content, v2): (Content, v2::Store),
     backup: Option<(&Archive, ArchivedValues)>,
-    bump: u64,
+    raise: Option<u64>,
     options: &Options,
 ) -> Result<String, String> {
-    let found = content.revision;
-    if bump > 0 {
-        content.raise_revision(bump)?;
-        v2.raise_index(bump);
-    }
     let v2_note = v2
         .summary()
         .map_or(String::new(), |it| format!("The v2 API has {it}; serve them with --{ENABLE_FLAG}.\n"));
@@ -85,7 +92,8 @@ pub(super) async fn write_from<H: UtilHost>(
     if directories::has_member(host, &options.data_dir) {
         return Err(not_empty(options));
     }
-    let restored = restore_from::<H::Runtime>(&claim.arrange()?, &options.node, (content, v2), backup).await;
+    let restored =
+        restore_from::<H::Runtime>(&claim.arrange()?, &options.node, (content, v2), backup, raise).await;
     let Restored { member_id, cluster_id } = restored.map_err(|error| error.to_string())?;
     claim.keep();
     let members: Vec<String> = options.node.initial_cluster.iter().map(member_list::write).collect();
@@ -99,10 +107,9 @@ pub(super) async fn write_from<H: UtilHost>(
         ),
     };
     let name = &options.node.name;
-    let raised = if bump > 0 {
-        format!("The revision was {found} and is now {revision}, so clients will resync.")
-    } else {
-        format!("The revision is {revision}, as before.")
+    let raised = match raise {
+        Some(_) => format!("The revision was {revision}. The first start raises it, so clients will resync."),
+        None => format!("The revision is {revision}, as before."),
     };
     Ok(format!(
         "{path} holds the data for member {name} ({member_id:x}) of the new cluster {cluster_id:x}.\n{raised}\n{v2_note}{next}\n"

@@ -12,6 +12,10 @@ const HELP: [&str; 3] = ["--help", "-help", "-h"];
 /// As in etcdctl and etcdutl.
 const SHORT_NAMES: [(&str, char); 2] = [("write-out", 'w'), ("discovery-srv", 'd')];
 const HELP_COLUMNS: usize = 80;
+/// The last value of a repeated flag counts, as in Go, except for those that decide which data or revisions survive.
+const UNREPEATABLE: [&str; 3] = ["at", "bump-revision", "cluster-id"];
+/// An empty value of these is more likely an unset shell variable than a wish for the default.
+const NEVER_EMPTY: [&str; 2] = ["data-dir", "output"];
 
 /// Why no command runs.
 #[derive(Debug)]
@@ -43,7 +47,10 @@ pub(super) fn parse(arguments: &[&str], is_dir: impl Fn(&str) -> bool) -> Result
         action if action == Action::Preflight || is_only_path && !asks_for_help => {
             given.paths = rest.iter().map(ToString::to_string).collect();
         }
-        _ => read(command, rest, &mut given).map_err(|error| explain(command, &error))?,
+        _ => {
+            read(command, rest, &mut given).map_err(|error| explain(command, &error))?;
+            check_meaning(command, rest, &given).map_err(|problem| invalid(command, &problem))?;
+        }
     }
     if matches!(command.action, Action::LogDump | Action::CheckpointDump) && given.paths.len() != 1 {
         return Err(Stop::Invalid(2, format!("specify one directory: {}", command.synopsis())));
@@ -57,6 +64,30 @@ fn read(command: &Command, arguments: &[&str], given: &mut Given) -> Result<(), 
     for flag in command.flags() {
         if let Some(values) = matches.remove_many::<String>(flag.name) {
             given.set(flag.name, Vec::from_iter(values).join(","));
+        }
+    }
+    Ok(())
+}
+
+/// Refuses what parses, but is unlikely to be what the operator means.
+fn check_meaning(command: &Command, arguments: &[&str], given: &Given) -> Result<(), String> {
+    if given.paths.iter().any(String::is_empty) {
+        return Err("an operand is empty;".to_owned());
+    }
+    let words = with_two_dashes(command, arguments);
+    let names = |word: &str, flag: &Flag| {
+        word.strip_prefix("--").and_then(|it| it.split('=').next()) == Some(flag.name)
+    };
+    for flag in command.flags() {
+        let (name, Some(value)) = (flag.name, given.text(flag.name)) else { continue };
+        let is_a_flag = name != "password" && command.flags().any(|other| names(value, other));
+        if is_a_flag && words.contains(&format!("--{name}"))
+            || value.is_empty() && NEVER_EMPTY.contains(&name)
+        {
+            return Err(format!("--{name} needs a value: --{name}=VALUE;"));
+        }
+        if UNREPEATABLE.contains(&name) && words.iter().filter(|word| names(word, flag)).count() > 1 {
+            return Err(format!("--{name} is given more than once;"));
         }
     }
     Ok(())
@@ -135,6 +166,10 @@ fn explain(command: &Command, error: &clap::Error) -> Stop {
         (ErrorKind::InvalidValue, _) => format!("{flag} needs a value: {flag}=VALUE;"),
         (other, _) => format!("{flag}: {other};"),
     };
+    invalid(command, &problem)
+}
+
+fn invalid(command: &Command, problem: &str) -> Stop {
     Stop::Invalid(1, format!("{problem} see etched util {} --help", command.name))
 }
 
@@ -206,6 +241,20 @@ mod tests {
         assert_eq!(given("restore", &["--at", "7"]).text("at"), Some("7"));
         assert_eq!(given("preflight", &["-name", "a"]).paths, ["-name", "a"]);
         assert_eq!(parse(&["downgrade", "-d"], |_| true).expect("a directory").1.paths, ["-d"]);
+    }
+
+    #[test]
+    fn ambiguous_arguments_are_refused() {
+        for (line, expected) in [
+            ("recover a --data-dir --name=b", "--data-dir needs a value"),
+            ("recover a --data-dir=", "--data-dir needs a value"),
+            ("recover  --data-dir=b", "an operand is empty"),
+            ("export a --output --discard-v2", "--output needs a value"),
+            ("snapshot restore a --bump-revision=9 -bump-revision 0", "more than once"),
+            ("restore file:///a --at=5 --at=7", "more than once"),
+        ] {
+            assert!(matches!(stop(line), Stop::Invalid(1, error) if error.contains(expected)), "{line}");
+        }
     }
 
     #[test]

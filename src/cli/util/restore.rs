@@ -5,7 +5,7 @@ use std::path::Path;
 use super::flags::Given;
 use super::host::UtilHost;
 use super::new_directory;
-use crate::backup::{Content, DEFAULT_BUMP, Data, read_v2};
+use crate::backup::{Content, Data, read_v2};
 use crate::bbolt::Source;
 use crate::import::InputFile;
 
@@ -16,7 +16,7 @@ pub(super) async fn run(host: &impl UtilHost, given: Given) -> Result<String, St
     let [path] = &given.paths[..] else {
         return Err("specify one file: etched util snapshot restore FILE --data-dir DIR".to_owned());
     };
-    let bump = new_directory::bump(&given, DEFAULT_BUMP)?;
+    let raise = new_directory::raise(&given, false)?;
     let options = new_directory::options(host, &given)?;
     let file = InputFile::open(host, Path::new(path))?;
     let data = Data::of(&file);
@@ -34,5 +34,5 @@ pub(super) async fn run(host: &impl UtilHost, given: Given) -> Result<String, St
         .and_then(|(content, _)| Ok((content, read_v2(&data)?)))
         .map_err(|error| format!("{path} cannot be restored: {error}"))?;
     drop(progress);
-    new_directory::write(host, content, bump, &options).await
+    new_directory::write(host, content, raise, &options).await
 }

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::types::{
-    AlarmChange, AlarmKind, Command, CompactionRequest, DowngradeStep, LeaseTick, MemberChange,
+    AlarmChange, AlarmKind, Command, CompactionRequest, DowngradeStep, LeaseTick, MemberChange, Raise,
 };
 
 use super::CodecError;
@@ -56,6 +56,10 @@ enum CommandV1<'a> {
     Alarm(AlarmChangeV1),
     Downgrade(DowngradeStepV1),
     Settings(Box<RecordV1>),
+    RaiseRevision {
+        clock_us: u64,
+        by: u64,
+    },
 }
 
 /// Wire form of [`AlarmChange`]. The last two have kind and member. New variants are only added at the end.
@@ -180,6 +184,9 @@ impl<'a> CommandV1<'a> {
             Command::Alarm(change) => CommandV1::Alarm(change.into()),
             Command::Downgrade(step) => CommandV1::Downgrade((*step).into()),
             Command::Settings(record) => CommandV1::Settings(Box::new(RecordV1::from(&**record))),
+            Command::RaiseRevision(Raise { clock_us, by }) => {
+                CommandV1::RaiseRevision { clock_us: *clock_us, by: *by }
+            }
         }
     }
 
@@ -210,6 +217,7 @@ impl<'a> CommandV1<'a> {
             CommandV1::Alarm(change) => Command::Alarm(change.into()),
             CommandV1::Downgrade(step) => Command::Downgrade(step.into()),
             CommandV1::Settings(record) => Command::Settings(Box::new((*record).into())),
+            CommandV1::RaiseRevision { clock_us, by } => Command::RaiseRevision(Raise { clock_us, by }),
         })
     }
 }

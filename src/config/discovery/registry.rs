@@ -14,7 +14,7 @@ use crate::node::InitialMember;
 use crate::os::OsHost;
 use crate::runtime::{Machine, Runtime, timeout};
 use crate::tls::{SecureNet, TlsSettings};
-use crate::types::Url;
+use crate::types::{Url, shell_word};
 
 /// Time limits of etcd, which a value of 0 stands for.
 const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
@@ -181,7 +181,7 @@ impl Registry {
     /// The number of members of the new cluster.
     async fn size<R: Runtime>(&self, client: &mut KeysClient, key: &str) -> Result<usize, KeysError> {
         let found = within::<R, _>(self.request_timeout, client.range(key, "")).await?;
-        let remedy = format!("set it to the number of members, as in 'etcdctl put {key} 3'");
+        let remedy = format!("set it to the number of members, as in 'etcdctl put {} 3'", shell_word(key));
         let Some(found) = found.first() else {
             return Err(KeysError::Refused(format!("the registry has no key {key}; {remedy}")));
         };

@@ -4,8 +4,8 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
-use crate::node::shell_word;
 use crate::runtime::{BlockFile, FileKind, FileStatus, FileSystem};
+use crate::types::shell_path;
 use crate::wal;
 
 /// Links that are followed before a path counts as a loop.
@@ -17,7 +17,7 @@ const STEP_BYTES: u64 = 1 << 20;
 
 /// `path` for a command in a message.
 pub fn word(path: &Path) -> String {
-    shell_word(path.display())
+    shell_path(path.display())
 }
 
 /// Whether an error tells something about a path, as opposed to a failure of its disk.

@@ -22,6 +22,7 @@ use crate::import::EtcdMember;
 use crate::node::{Imported, NodeConfig, listen_for_peers, peer_net, takeover};
 use crate::runtime::channel::watch;
 use crate::runtime::{Either, FileSystem, Instant, Runtime, select};
+use crate::types::Raise;
 
 /// Time for a majority to endorse a proposal, both before and after the import.
 const PROPOSAL_TIME: Duration = Duration::from_secs(3);
@@ -321,9 +322,14 @@ impl<H: FileSystem> Agreement<'_, H> {
         // A leader of etcd renews leases until it notices that it has lost its quorum.
         let extra_ms =
             if etcd.cluster.members.iter().count() > 1 { 2 * config.election_timeout_ms } else { 0 };
+        // Clients may have seen later revisions than those of a restored snapshot.
+        let raise = etcd.is_unused().then(|| Raise::at(H::Runtime::wall_time().0, 0));
         let import = move |sink: &mut dyn RecordSink| {
             let mut state = etcd.state(&host, &config, sink)?;
             state.restart_leases(extra_ms);
+            if let Some(raise) = raise.filter(|_| state.revision() > 1) {
+                state.raise_revision(raise);
+            }
             Ok(state)
         };
         let disk = self

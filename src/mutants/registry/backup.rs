@@ -40,6 +40,8 @@ mutants! {
     RestoredIdIgnoresData => "restored-id-ignores-data", "restores", ["cluster:mistake-refused", "cluster:no-panic"];
     /// `etched util recover` goes on with the member that lags most.
     RecoverTakesOldestLog => "recover-takes-oldest-log", "quorum-loss", ["cluster:runbook"];
+    /// `--force-new-cluster` gives the revisions of lost writes to new ones. Etched had this bug.
+    ForcedClusterKeepsRevision => "forced-cluster-keeps-revision", "quorum-loss", ["kv:new-revisions"];
     /// A migration from format 1 completes before the new names of its files are durable.
     MigrationSwitchNotSynced => "migration-switch-not-synced", "format-1", ["kv:restore", "cluster:runbook"];
 }

@@ -3,7 +3,7 @@
 
 use std::fmt::Display;
 
-use super::{recover, replace, shell_word};
+use super::{recover, replace, shell_path, truncate_log};
 use crate::checkpoint::{self, CheckpointError};
 use crate::codec::CodecError;
 use crate::node::OpenError;
@@ -71,12 +71,22 @@ impl Damage {
             WalError::Io { .. } => return self.io(PART, error),
             WalError::Missing { .. } => self.restore_or_salvage(),
             _ => format!(
-                "make a copy of the directory and run 'etched util recover {}' to continue without the corrupt part, \
-                 or salvage the entries behind it too (docs/operate/recover.md, \"Salvage\")",
-                shell_word(&self.path)
+                "run {} to continue without the corrupt part, or salvage the entries behind it too \
+                 (docs/operate/recover.md, \"Salvage\")",
+                truncate_log(&self.path)
             ),
         };
         self.unusable(PART, error, error.is_newer_format(), &alone)
+    }
+
+    /// The log was truncated, and the member has peers.
+    pub fn truncated(&self) -> OpenError {
+        let fault = format!(
+            "the log in data directory {} was truncated, so the member may have forgotten what it has promised to \
+             the others",
+            self.path
+        );
+        self.damaged(&fault, &format!("{}, or continue alone with --force-new-cluster", recover(&self.path)))
     }
 
     /// No segment of the log is left.
@@ -84,9 +94,9 @@ impl Damage {
         let fault =
             format!("the write-ahead log of data directory {} is missing (is its disk mounted?)", self.path);
         let by_force = format!(
-            "run 'etched util recover {}', then start it with --force-new-cluster to continue alone, \
+            "run {}, then start it with --force-new-cluster to continue alone, \
              without the writes after the checkpoint",
-            shell_word(&self.path)
+            truncate_log(&self.path)
         );
         self.damaged(&fault, if has_checkpoint { &by_force } else { RESTORE })
     }
@@ -98,7 +108,7 @@ impl Damage {
             return self.io(PART, error);
         }
         let from_log = log.filter(|(_, log)| log.last.is_some() && log.purged.is_none()).map(|(main, _)| {
-            let file = shell_word(format_args!("{}/{}/{main}", self.path, checkpoint::DIRECTORY));
+            let file = shell_path(format_args!("{}/{}/{main}", self.path, checkpoint::DIRECTORY));
             format!("run 'mv {file} {file}.damaged' and restart: the log still has all writes")
         });
         self.unusable(

@@ -5,29 +5,18 @@ mod damage;
 
 pub(super) use damage::Damage;
 
-use std::fmt::Display;
-
-use crate::types::Member;
-
-/// `text` as one word of a shell command.
-pub(crate) fn shell_word(text: impl Display) -> String {
-    let text = text.to_string();
-    if !text.is_empty() && text.chars().all(|c| c.is_alphanumeric() || "/._-:,=+@%".contains(c)) {
-        return text;
-    }
-    let escaped = ['\\', '"', '$', '`'].iter().fold(text, |text, c| text.replace(*c, &format!("\\{c}")));
-    format!("\"{escaped}\"")
-}
+use crate::types::{Member, member_add_command};
+pub(crate) use crate::types::{shell_path, shell_word};
 
 /// The steps after `etcdctl member add`.
 const JOIN: &str = "then start this one with an empty data directory, --initial-cluster-state=existing and the \
                     --initial-cluster that the command prints";
 
 fn member_add(member: Option<&Member>) -> String {
-    let Some(member) = member else { return "'etcdctl member add NAME --peer-urls=URL'".to_owned() };
-    let (name, urls) = (shell_word(&member.name), shell_word(member.peer_urls.join(",")));
-    let kind = if member.is_learner { " --learner" } else { "" };
-    format!("'etcdctl member add {name} --peer-urls={urls}{kind}'")
+    match member {
+        Some(member) => member_add_command(&member.name, &member.peer_urls, member.is_learner),
+        None => member_add_command("NAME", &["URL".to_owned()], false),
+    }
 }
 
 /// How to replace `member`, or a member that is not known.
@@ -70,19 +59,10 @@ pub(super) fn removed(id: u64, member: Option<&Member>) -> String {
 
 /// How to go on with the data in `path` without the cluster that it belongs to.
 pub(super) fn recover(path: &str) -> String {
-    format!("run 'etched util recover {}' and follow its advice", shell_word(path))
+    format!("run 'etched util recover {}' and follow its advice", shell_path(path))
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_shell_reads_a_word_as_its_text() {
-        for text in ["/var/lib/etcd", "a b", "$HOME `id` \"x\" \\ it's; *", "", "http://[::1]:2380"] {
-            let script = format!("printf '<%s>' {}", shell_word(text));
-            let output = std::process::Command::new("sh").args(["-c", &script]).output().expect("a shell");
-            assert_eq!(String::from_utf8_lossy(&output.stdout), format!("<{text}>"));
-        }
-    }
+/// The command that cuts the damaged end off the log in `path`.
+pub(super) fn truncate_log(path: &str) -> String {
+    format!("'etched util recover {} --truncate-log'", shell_path(path))
 }

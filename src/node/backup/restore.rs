@@ -2,7 +2,8 @@
 //!
 //! All members start from the same state, so it is not in the log: the log begins behind a checkpoint that has it.
 //! A member that is added later receives the state from the leader. The cluster's id depends on the state. So members
-//! that were restored from different files, or not at all, refuse each other.
+//! that were restored from different files, or not at all, refuse each other. The first start raises the revision
+//! (`node/recovery`).
 
 use std::fmt::Display;
 
@@ -13,10 +14,11 @@ use crate::codec::membership::{self, Membership};
 use crate::codec::snapshot;
 use crate::members::id;
 use crate::node::members::identity;
-use crate::node::{NodeConfig, OpenError};
+use crate::node::{NodeConfig, OpenError, Recovery};
 use crate::runtime::{Disk, Runtime};
-use crate::state::View;
+use crate::state::{State, StateMeta, View};
 use crate::types::LogPosition;
+use crate::types::limits::SAFEGUARDS_LEVEL;
 use crate::v2;
 use crate::wal::{Wal, WalOptions};
 
@@ -30,28 +32,34 @@ pub struct Restored {
 }
 
 /// Writes the data directory `disk`, which must be empty, for the member that `config` names in its initial cluster.
+/// That cluster begins above all revisions that earlier ones have used.
 pub async fn restore<R: Runtime>(
     disk: &R::Disk,
     config: &NodeConfig,
     content: Content,
 ) -> Result<Restored, OpenError> {
-    restore_from::<R>(disk, config, (content, v2::Store::default()), None).await
+    restore_from::<R>(disk, config, (content, v2::Store::default()), None, Some(0)).await
 }
 
-/// The same with a v2 store, and for content whose large values may be in a continuous backup.
+/// The same with a v2 store, and for content whose large values may be in a continuous backup. The cluster raises the
+/// revision by at least `raise`, or keeps it.
 pub(crate) async fn restore_from<R: Runtime>(
     disk: &R::Disk,
     config: &NodeConfig,
     (content, v2): (Content, v2::Store),
     backup: Option<(&Archive, ArchivedValues)>,
+    raise: Option<u64>,
 ) -> Result<Restored, OpenError> {
     let path = disk.display();
     let failed =
         |error: &dyn Display| OpenError::Disk(format!("cannot write data directory {path}: {error}"));
     identity::lock::<R>(disk).await?;
     let mut identity = identity::bootstrap(config)?;
+    // Earlier releases must not join, because they know neither the raise nor the terms that the founders reserve.
+    let meta =
+        StateMeta { members: identity.members.clone(), level: SAFEGUARDS_LEVEL, ..State::new().meta() };
     let state = content
-        .into_state(identity.members.clone())
+        .into_state_with(meta)
         .map_err(|error| OpenError::Damaged(format!("the snapshot cannot be restored: {error}")))?
         .with_v2(v2);
     let ids: Vec<u64> = identity.members.iter().map(|member| member.id).collect();
@@ -74,6 +82,7 @@ pub(crate) async fn restore_from<R: Runtime>(
     let options = WalOptions { segment_bytes: config.segment_bytes, ..WalOptions::default() };
     let (wal, _) = Wal::<R>::open(disk.clone(), options).await.map_err(|error| failed(&error))?;
     wal.purge(first).await.map_err(|error| failed(&error))?;
+    Recovery::Restored(raise).write(disk).await.map_err(|error| failed(&error))?;
     // The last file, because a directory without it is not complete.
     identity::create::<R>(disk, &mut identity).await?;
     Ok(Restored { member_id: identity.member_id, cluster_id: identity.cluster_id })

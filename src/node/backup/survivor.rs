@@ -28,11 +28,17 @@ pub struct Survivor {
 impl Survivor {
     /// Reads the data directory `disk`, and leaves its data as it is. Fails if the member runs.
     pub async fn read<R: Runtime>(disk: &R::Disk) -> Result<Survivor, OpenError> {
-        let (path, damage) = (disk.display(), Damage::of(disk.display()));
+        let path = disk.display();
         if !has_any(disk, &[identity::FILE, wal::NEWEST_SEGMENT]).await? {
             return Err(OpenError::Disk(format!("{path} is not a member's data directory")));
         }
         identity::lock::<R>(disk).await?;
+        Survivor::read_locked::<R>(disk).await
+    }
+
+    /// The same for a caller that has locked the directory.
+    pub(crate) async fn read_locked<R: Runtime>(disk: &R::Disk) -> Result<Survivor, OpenError> {
+        let (path, damage) = (disk.display(), Damage::of(disk.display()));
         if let Some(Whole { member_id, cluster_id, last, state }) = read_whole::<R>(disk).await? {
             return Ok(Survivor { member_id, cluster_id, last, state });
         }

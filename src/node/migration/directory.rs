@@ -12,7 +12,7 @@ use crate::codec::format_1::convert_entry;
 use crate::codec::format_1::identity::{self, Format, Owner};
 use crate::codec::log::{HEAD_BYTES, Record};
 use crate::codec::{CodecError, envelope, membership};
-use crate::node::advice::shell_word;
+use crate::node::advice::{shell_path, truncate_log};
 use crate::node::open_error::OpenError;
 use crate::runtime::{Disk, Runtime, names_in};
 use crate::types::{Command, Member, Payload};
@@ -98,7 +98,7 @@ impl OldDirectory {
         if !self.generations.is_empty() || !names.iter().any(|name| name == checkpoint::DIRECTORY) {
             return Ok(());
         }
-        let word = shell_word(&path);
+        let word = shell_path(&path);
         let last_resort = format!(
             "; otherwise 'etched util recover {word} --data-dir=NEW', with the member's --name and \
              --initial-* flags, creates a new cluster with its checkpoint"
@@ -143,13 +143,12 @@ async fn read_checkpoint<R: Runtime>(disk: &R::Disk) -> Result<Option<Loaded>, O
 }
 
 pub(super) fn unusable_log(path: &str, error: &WalError) -> OpenError {
-    let word = shell_word(path);
     match error {
         WalError::Io { .. } => unreadable(path, error),
         WalError::Corrupt { .. } => damaged(
             path,
             error,
-            &format!("; otherwise run 'etched util recover {word}' to continue without the corrupt part"),
+            &format!("; otherwise run {} to continue without the corrupt part", truncate_log(path)),
         ),
         _ => damaged(path, error, ""),
     }

@@ -12,7 +12,7 @@ mod recover;
 mod stage;
 
 pub(crate) use log::LogReader;
-pub(crate) use recover::{Whole, read_whole, repair};
+pub(crate) use recover::{Whole, log_damage, read_whole, repair};
 
 use std::io;
 

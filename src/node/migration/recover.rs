@@ -68,6 +68,30 @@ pub(crate) async fn read_whole<R: Runtime>(disk: &R::Disk) -> Result<Option<Whol
     Ok(Some(Whole { member_id, cluster_id, last: last.max(applied), state }))
 }
 
+/// The first damage of the log, if it has any. `None` if the directory has a later format. Errors: it cannot be cut there.
+pub(crate) async fn log_damage<D: Disk>(disk: &D) -> Result<Option<Option<WalError>>, OpenError> {
+    if owner(disk).await?.is_none() {
+        return Ok(None);
+    }
+    Ok(Some(examine(disk).await?.err().map(|(error, ..)| error)))
+}
+
+/// The last entry of an intact log, or the first damage with its generation and offset.
+async fn examine<D: Disk>(disk: &D) -> Result<Result<Option<LogPosition>, (WalError, u64, u64)>, OpenError> {
+    let path = disk.display();
+    let generations = files::current_generations(disk).await.map_err(|error| unreadable(&path, &error))?;
+    let error = match LogReader::read(disk, &generations, |_| Ok(())).await {
+        Ok(log) => return Ok(Ok(log.last)),
+        Err(error) => error,
+    };
+    let WalError::Corrupt { file, offset, .. } = &error else { return Err(unusable_log(&path, &error)) };
+    let (generation, offset) = (parse_segment_name(file).unwrap_or(u64::MAX), *offset);
+    if offset == 0 && generations.first() == Some(&generation) {
+        return Err(damaged(&path, &format!("{error}; a repair would leave nothing of the log"), ""));
+    }
+    Ok(Err((error, generation, offset)))
+}
+
 /// Removes the log from its first damage on, as [`wal::repair`] does. `None` if the directory has a later format.
 pub(crate) async fn repair<D: Disk>(disk: &D) -> Result<Option<Repair>, OpenError> {
     let (path, mut found) = (disk.display(), Vec::new());
@@ -75,18 +99,11 @@ pub(crate) async fn repair<D: Disk>(disk: &D) -> Result<Option<Repair>, OpenErro
         return Ok(None);
     }
     loop {
-        let generations =
-            files::current_generations(disk).await.map_err(|error| unreadable(&path, &error))?;
-        let error = match LogReader::read(disk, &generations, |_| Ok(())).await {
-            Ok(log) => return Ok(Some(Repair { found, last: log.last })),
-            Err(error) => error,
+        let (error, generation, offset) = match examine(disk).await? {
+            Ok(last) => return Ok(Some(Repair { found, last })),
+            Err(damage) => damage,
         };
-        let WalError::Corrupt { file, offset, .. } = &error else { return Err(unusable_log(&path, &error)) };
-        let generation = parse_segment_name(file).unwrap_or(u64::MAX);
-        if *offset == 0 && generations.first() == Some(&generation) {
-            return Err(damaged(&path, &format!("{error}; a repair would leave nothing of the log"), ""));
-        }
-        cut(disk, generation, *offset).await.map_err(|error| {
+        cut(disk, generation, offset).await.map_err(|error| {
             OpenError::Disk(format!("cannot repair the log in {path}: {error}; check the disk"))
         })?;
         found.push(error);

@@ -5,7 +5,7 @@ use crate::backup::{Content, Data};
 use crate::runtime::timeout;
 use crate::types::Error;
 
-/// The data of a cluster with the keys `a` and `b`, with a raised revision.
+/// The data of a cluster with the keys `a` and `b`.
 async fn saved(name: &str) -> Content {
     let cluster = Cluster::new(name, 1);
     let node = cluster.start(0).await;
@@ -25,9 +25,8 @@ async fn saved(name: &str) -> Content {
         }
     }
     node.stop().await;
-    let mut content = Content::read(&Data::of(&file[..])).expect("a valid file");
+    let content = Content::read(&Data::of(&file[..])).expect("a valid file");
     assert!(content.applied_index >= 4);
-    content.raise_revision(1000).expect("possible");
     content
 }
 
@@ -54,12 +53,50 @@ fn a_restored_cluster_goes_on_with_the_data() {
             assert_eq!(get(node, "a").await.as_deref(), Some(b"2".as_slice()));
         }
         let (_, header) = nodes[0].put(put("a", "3"), RequestContext::default()).await.expect("a put");
-        assert_eq!(header.revision, 1006);
+        assert!((1 << 30..1 << 53).contains(&header.revision), "{header:?}");
         let old = RangeRequest { revision: 5, ..RangeRequest::newest(KeyRange::single(b"a".to_vec())) };
         assert_eq!(nodes[1].range(old, RequestContext::default()).await.err(), Some(Error::Compacted));
         for node in nodes {
             node.stop().await;
         }
+    });
+}
+
+/// The members start at different times, so each has logged another raise.
+#[test]
+fn each_restore_begins_above_the_one_before() {
+    block_on(async {
+        let (content, mut seen) = (saved("backup-again-source").await, 0);
+        for order in [[0, 1, 2], [2, 1, 0], [1, 2, 0]] {
+            let (cluster, mut nodes) = (Cluster::new(&format!("backup-again-{seen}"), 3), Vec::new());
+            for n in order {
+                cluster.restore(n, &content).await;
+                nodes.push(cluster.start(n).await);
+                TestRuntime::sleep(Duration::from_secs(3)).await;
+            }
+            let (_, header) = nodes[2].put(put("a", "3"), RequestContext::default()).await.expect("a put");
+            assert!(header.revision > std::mem::replace(&mut seen, header.revision) + 1000, "{header:?}");
+            for node in &nodes {
+                let view = node.read_barrier(RequestContext::default()).await.expect("a read");
+                assert_eq!((view.revision(), view.compact_revision()), (seen, seen - 1));
+            }
+            for node in nodes {
+                node.stop().await;
+            }
+        }
+    });
+}
+
+#[test]
+fn a_member_without_a_quorum_passes_nothing_stale_for_current() {
+    block_on(async {
+        let (cluster, context) = (Cluster::new("backup-cut-off", 2), RequestContext::default());
+        let [node, other] = [cluster.start(0).await, cluster.start(1).await];
+        node.put(put("a", "1"), context).await.expect("a put");
+        other.stop().await;
+        assert_eq!(node.snapshot(context).await.err(), Some(Error::Timeout));
+        assert_eq!(node.granted_leases(context).await.err(), Some(Error::Timeout));
+        node.stop().await;
     });
 }
 
@@ -94,7 +131,7 @@ fn other_data_makes_another_cluster() {
         let cluster = Cluster::new("backup-other", 3);
         let first = cluster.restore(0, &content).await;
         let mut other = content.clone();
-        other.raise_revision(1).expect("possible");
+        other.compact_revision = other.revision;
         assert_eq!(cluster.restore(1, &content).await.cluster_id, first.cluster_id);
         assert_ne!(cluster.restore(2, &other).await.cluster_id, first.cluster_id);
         // Without the last file the restore was interrupted.

@@ -270,6 +270,8 @@ observations! {
         20 TransferBegan { successor }
         #[cfg(mutants)]
         21 KeepAliveAnswered { id, ttl }
+        #[cfg(mutants)]
+        22 RevisionRaised { index, revision, auth_revision }
     }
     tuples {
         32 Appended

@@ -287,6 +287,11 @@ fn apply_command<R: Runtime>(
         let revision = replica.state.compact_revision();
         R::observe(Observation::Compacted { index: position.index, revision });
     }
+    #[cfg(mutants)]
+    if matches!(envelope.command, Command::RaiseRevision(_)) {
+        let (revision, auth_revision) = (replica.state.revision(), replica.state.view().auth().revision());
+        R::observe(Observation::RevisionRaised { index: position.index, revision, auth_revision });
+    }
     if replica.state.level() < level {
         replica.lowered_at = Some(position.index);
     }

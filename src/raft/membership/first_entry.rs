@@ -1,4 +1,4 @@
-//! Log entries that a member writes before Raft runs: the first one of a new cluster, and the one with which a member
+//! Log entries that a member writes before Raft runs: the first one of a new cluster, and those with which a member
 //! goes on alone.
 
 use std::collections::BTreeSet;
@@ -22,8 +22,9 @@ pub enum Start {
     Bootstrap(Vec<Member>),
     /// As a member that was added to a cluster with these members. The leader sends the log.
     Join(Vec<Member>),
-    /// As the only member, after the loss of the others. All entries of its log count as committed.
-    Alone,
+    /// As the only member, after the loss of the others. All entries of its log count as committed, and
+    /// these commands follow them.
+    Alone(Vec<Command>),
 }
 
 /// When a member that starts first tries to become the leader.
@@ -60,33 +61,65 @@ pub(in crate::raft) async fn prepare<R: Runtime>(
             // Every member writes the same bytes, so it does not matter which of them leads first.
             let voters = members.iter().map(|member| member.id).collect();
             let change = MemberChange::Bootstrap(members.clone());
-            append(wal, LogPosition::default(), voters, change).await?;
+            append(wal, LogPosition::default(), [membership_change(voters, change)]).await?;
             Ok(Campaign::AfterFounding)
         }
-        Start::Alone => {
+        Start::Alone(commands) => {
             let last = wal.last().unwrap_or_default();
             let term = wal.vote().map_or(0, |vote| vote.term).max(last.term) + 1;
             wal.save_vote(Vote { term, voted_for: Some(member_id), committed: false }).await?;
             let position = LogPosition { term, leader: 0, index: last.index + 1 };
-            append(wal, position, BTreeSet::from([member_id]), MemberChange::KeepOnly(member_id)).await?;
+            let alone = membership_change(BTreeSet::from([member_id]), MemberChange::KeepOnly(member_id));
+            let commands = commands.iter().map(|command| Payload::Command(encode(command.clone())));
+            append(wal, position, [alone].into_iter().chain(commands)).await?;
             Ok(Campaign::AfterTimeout)
         }
     }
 }
 
+/// Prepares the empty log of one of the `founders` of a restored cluster, whose state is in its checkpoint. The cluster
+/// applies the `command` of one founder first, unless a quorum of them has none.
+///
+/// Their commands differ, so each writes as if it had led a term of its own, and all have voted in the last of those
+/// terms. To Raft these are uncommitted entries of earlier leaders: the first real one commits its own and replaces the
+/// others. Can be repeated until Raft has run.
+pub(crate) async fn begin_restored<R: Runtime>(
+    wal: &Wal<R>,
+    (member_id, founders): (u64, &[Member]),
+    command: Option<Command>,
+) -> io::Result<()> {
+    if wal.last() != Some(LogPosition::default()) {
+        return Ok(());
+    }
+    let own_term = founders.iter().filter(|founder| founder.id <= member_id).count() as u64;
+    wal.save_vote(Vote { term: founders.len() as u64, voted_for: Some(member_id), committed: false }).await?;
+    let Some(command) = command else { return Ok(()) };
+    append(wal, LogPosition { term: own_term, leader: 0, index: 1 }, [Payload::Command(encode(command))])
+        .await
+}
+
+fn encode(command: Command) -> Bytes {
+    envelope::encode(&Envelope { request_id: RequestId::default(), caller: None, client: None, command })
+}
+
+fn membership_change(voters: BTreeSet<u64>, change: MemberChange) -> Payload {
+    let (configs, command) = (vec![voters], encode(Command::Members(change)));
+    Payload::Membership(membership::encode(&membership::Membership {
+        configs,
+        command,
+        ..membership::Membership::default()
+    }))
+}
+
+/// Appends `payloads` from the position `first` on.
 async fn append<R: Runtime>(
     wal: &Wal<R>,
-    position: LogPosition,
-    voters: BTreeSet<u64>,
-    change: MemberChange,
+    first: LogPosition,
+    payloads: impl IntoIterator<Item = Payload>,
 ) -> io::Result<()> {
-    let (request_id, command) = (RequestId::default(), Command::Members(change));
-    let command = envelope::encode(&Envelope { request_id, caller: None, client: None, command });
-    let configs = vec![voters];
-    let payload: Bytes =
-        membership::encode(&membership::Membership { configs, command, ..membership::Membership::default() });
+    let entry = |(index, payload)| LogEntry { position: LogPosition { index, ..first }, payload };
     let (sender, written) = oneshot::channel();
-    wal.append(vec![LogEntry { position, payload: Payload::Membership(payload) }], move |result| {
+    wal.append((first.index..).zip(payloads).map(entry).collect(), move |result| {
         // The receiver is gone if the start was cancelled.
         let _ = sender.send(result);
     });

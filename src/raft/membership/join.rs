@@ -11,7 +11,7 @@ use crate::codec::join::{Cluster, Question};
 use crate::raft::RaftMember;
 use crate::raft::peer::ask_to_join;
 use crate::runtime::{Instant, Runtime, lock, member_at, timeout};
-use crate::types::{Command, Envelope, Member, MemberChange, RequestId};
+use crate::types::{Command, Envelope, Member, MemberChange, RequestId, member_add_command};
 
 /// How the reason begins for a process whose URLs no member has, in all releases.
 pub(crate) const NOT_LISTED: &str = "no member has the peer URLs";
@@ -62,7 +62,7 @@ impl<R: Runtime> RaftMember<R> {
         let members: Vec<Member> = self.replica.lock().state.members().iter().cloned().collect();
         let listed = member_at(&self.peers.net, &members, &question.peer_urls).await;
         let urls = question.peer_urls.join(",");
-        let add = format!("'etcdctl member add NAME --peer-urls={urls}'");
+        let add = member_add_command("NAME", &question.peer_urls, false);
         let listed = listed.ok_or_else(|| format!("{NOT_LISTED} {urls}; add this one first with {add}"))?;
         // A member that has not published itself may still have voted.
         let has_data = listed.is_started()

@@ -29,9 +29,8 @@ def restore_cluster(lab: Lab, page: Page, restore: Block, placeholders: dict[str
 
 
 def check_snapshot_and_restore(lab: Lab, page: Page) -> None:
-    health, save, status = page.under("Save a snapshot", 3)
+    save, status = page.under("Save a snapshot", 2)
     cluster.start(lab.three)
-    cluster.assert_healthy(health, [lab.a])
     lab.a.run(save)
     assert str(lab.a.client.header("revision")) in re.findall(r"\w+", lab.a.run(status).out)
     lab.a.client.put("key", "written after the snapshot")

@@ -46,6 +46,7 @@ def check_force_a_new_cluster(lab: Lab, page: Page) -> None:
         machine.service.stop()
     lab.a.run(force)
     cluster.assert_serves([lab.a])
+    assert lab.a.client.header("revision") > 1_000_000_000
     forced = lab.a.service.process
     lab.a.run(remove_flag)
     assert lab.a.service.process is not forced
@@ -60,7 +61,7 @@ def check_force_a_new_cluster(lab: Lab, page: Page) -> None:
 
 
 def check_corrupt_log(lab: Lab, page: Page) -> None:
-    copy, inspect, truncate, start = page.under("Corrupt log", 4)
+    stop, inspect, truncate, start = page.under("Corrupt log", 4)
     cluster.start([lab.a])
     # Twice, because the stamp of a sector may split the text.
     lab.a.client.put("lost", "damaged damaged")
@@ -72,14 +73,15 @@ def check_corrupt_log(lab: Lab, page: Page) -> None:
     lab.a.service.start(wait=False)
     assert lab.a.service.exit_code() == 1
 
-    lab.a.run(copy)
+    lab.a.run(stop)
     dump = lab.a.attempt(inspect)
     assert dump.code == 1 and "damage" in [json.loads(line)["kind"] for line in dump.out.splitlines()], dump
     lab.a.run(truncate)
     lab.a.run(start)
     cluster.assert_serves([lab.a])
     assert lab.a.client.get("lost") is None
-    assert '"damage"' in lab.a.attempt("etched util log dump /var/lib/etched.corrupt").out
+    assert lab.a.client.header("revision") > 1_000_000_000
+    assert '"damage"' in lab.a.attempt("etched util log dump /var/lib/etched/member/uncut-log-1").out
 
 
 def check_no_majority_agrees(lab: Lab, page: Page) -> None:

@@ -213,6 +213,10 @@ impl Checks {
                 self.history.compacted(*index, *revision);
                 Ok(())
             }
+            Observation::RevisionRaised { index, revision, auth_revision } => {
+                self.history.revision_raised(*index, (*revision, *auth_revision));
+                Ok(())
+            }
             Observation::AlarmsChanged { index, no_space, corrupt } => {
                 self.history.alarms_changed(*index, Alarms { no_space: *no_space, corrupt: *corrupt });
                 Ok(())

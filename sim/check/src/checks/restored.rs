@@ -17,6 +17,11 @@ impl Checks {
         self.ledger = Ledger::beginning_with(&first.moment);
     }
 
+    /// The cluster is recovered, and clients may have seen the revisions up to `used`.
+    pub fn expect_raise(&mut self, used: i64) {
+        self.history.expect_raise(used);
+    }
+
     /// The model's state after each committed entry.
     pub fn ledger(&self) -> &Ledger {
         &self.ledger
@@ -37,8 +42,7 @@ impl Checks {
                 Content::read(&Data::of(file)).map_err(|error| format!("cannot be read: {error}"))?;
             let state =
                 content.into_state(Vec::new()).map_err(|error| format!("cannot be restored: {error}"))?;
-            let expected =
-                Expectation { model, moments: vec![moment], precision: LeasePrecision::Seconds, bump: 0 };
+            let expected = Expectation { model, moments: vec![moment], precision: LeasePrecision::Seconds };
             expected
                 .find_restored(&state.view())
                 .map_err(|error| format!("restores a state that {error}"))?;

@@ -13,6 +13,7 @@ mod alarms;
 mod coordination;
 mod inherit;
 mod lease_change;
+mod raise;
 mod repeats;
 mod responses;
 
@@ -95,6 +96,7 @@ pub struct History {
     timing: Timing,
     /// The revision to which an entry compacts, by the entry's index.
     compacted: BTreeMap<u64, i64>,
+    raises: raise::Raises,
     client_table: ClientTable,
     permissions: Permissions,
     /// Changes since [`History::take_lease_changes`] was last called.
@@ -225,9 +227,14 @@ impl History {
         self.next_index = position.index + 1;
         self.replayed += 1;
         let expired = self.expired.remove(&position.index).unwrap_or_default();
+        self.replay_raise(position.index)?;
+        let before = self.model.revision();
         // The first entry of a cluster was not proposed. Its members wrote it.
         if let Some(request_id) = request_id.filter(|id| *id != RequestId::default()) {
             self.replay(position, request_id, &expired)?;
+        }
+        if self.model.revision() != before {
+            self.check_new_revision(position.index)?;
         }
         self.change_alarms(position.index);
         if self.model.revision() != revision {

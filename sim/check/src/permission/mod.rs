@@ -158,6 +158,15 @@ impl Permissions {
         self.versions = vec![users.clone()];
     }
 
+    /// The entry at `index` raises the auth revision after a recovery, which voids all tokens.
+    pub(super) fn raise_revision(&mut self, index: u64, by: u64) {
+        let mut next = self.newest().clone();
+        next.bump_revision(by);
+        self.revoked.push((self.versions.len(), None));
+        self.by_index.insert(index, self.versions.len());
+        self.versions.push(next);
+    }
+
     pub(super) fn newest(&self) -> &Users {
         self.versions.last().expect("the first version is always there")
     }

@@ -25,17 +25,14 @@ pub struct Expectation<'a> {
     /// The image is the state of one of these. In the order of the log.
     pub moments: Vec<&'a Moment>,
     pub precision: LeasePrecision,
-    /// By how much the revision was raised.
-    pub bump: u64,
 }
 
 impl<'a> Expectation<'a> {
     /// The moment that `image` shows. Errors complete a sentence whose subject is the image.
     pub fn find(&self, image: &Image) -> Result<&'a Moment, String> {
-        let bump = self.bump.cast_signed();
         let mut differences = Vec::new();
-        for moment in self.moments.iter().filter(|moment| moment.revision + bump == image.revision) {
-            let compacted = if bump > 0 { image.revision } else { moment.compact_revision };
+        for moment in self.moments.iter().filter(|moment| moment.revision == image.revision) {
+            let compacted = moment.compact_revision;
             let found = image.compact_revision;
             let compaction =
                 (found != compacted).then(|| format!("is compacted to {found}, not {compacted}"));
@@ -52,7 +49,7 @@ impl<'a> Expectation<'a> {
         let closest = differences.into_iter().min_by_key(Vec::len);
         Err(closest.map(|parts| parts.join(", and ")).unwrap_or_else(|| {
             let [from, to] =
-                [self.moments.first(), self.moments.last()].map(|it| it.map_or(0, |it| it.revision + bump));
+                [self.moments.first(), self.moments.last()].map(|it| it.map_or(0, |it| it.revision));
             format!("has revision {}, but must have one from {from} to {to}", image.revision)
         }))
     }
@@ -62,11 +59,6 @@ impl<'a> Expectation<'a> {
         let (moment, meta) = (self.find(&Image::of(view))?, view.meta());
         if let Some(alarm) = meta.alarms.first() {
             return Err(format!("has the alarm {alarm} of the old cluster"));
-        }
-        let keeps_tokens =
-            |since: u64| self.bump > 0 && since.max(meta.auth.enabled_revision) < meta.auth.revision;
-        if let Some(user) = meta.auth.users.iter().find(|user| keeps_tokens(user.password_revision)) {
-            return Err(format!("accepts tokens that the old cluster gave to user {:?}", user.name));
         }
         // Reads of old revisions follow links between the records, which a restore rebuilds.
         let first = meta.compact_revision.max(1);
@@ -129,10 +121,8 @@ impl<'a> Expectation<'a> {
                 _ => return Err(format!("has user {name:?} with another password than {password:?}")),
             }
         }
-        let mut raised = users.clone();
-        raised.bump_revision(self.bump);
-        if image.auth_revision != raised.revision() {
-            return Err(format!("has the auth revision {}, not {}", image.auth_revision, raised.revision()));
+        if image.auth_revision != users.revision() {
+            return Err(format!("has the auth revision {}, not {}", image.auth_revision, users.revision()));
         }
         Ok(())
     }

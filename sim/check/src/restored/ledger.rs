@@ -44,18 +44,14 @@ impl ModelState {
 
     /// The first state of a new cluster that is restored from this one. `verified` has the deadlines of the leases,
     /// which a restore may round.
-    pub fn restored(self, bump: u64, verified: &Image) -> ModelState {
-        let (mut store, mut users) = (self.store, Arc::unwrap_or_clone(self.moment.users));
+    pub fn restored(self, verified: &Image) -> ModelState {
+        let (mut store, users) = (self.store, self.moment.users);
         store.set_alarms(Alarms::default());
-        if bump > 0 {
-            store.bump_revision(bump.cast_signed());
-            users.bump_revision(bump);
-        }
         let moment = Moment {
             revision: store.revision(),
             compact_revision: store.compact_revision(),
             leases: Arc::new(verified.leases.clone()),
-            users: Arc::new(users),
+            users,
             ..Moment::default()
         };
         ModelState { store, moment }

@@ -67,7 +67,7 @@ impl<'f> SnapshotFile<'f> {
         let claimed = self.consistent_index();
         let moments = ledger.range(entries.max(claimed).saturating_sub(1)..).collect();
         let image = self.image()?;
-        let mut expectation = Expectation { model, moments, precision: LeasePrecision::Seconds, bump: 0 };
+        let mut expectation = Expectation { model, moments, precision: LeasePrecision::Seconds };
         expectation.find(&image)?;
         let alarms: Result<Vec<AlarmMember>, _> = self.bucket("alarm").map(|(key, _)| decode(key)).collect();
         let alarms = alarms?;

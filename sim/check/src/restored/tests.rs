@@ -32,7 +32,7 @@ fn a_difference_names_its_key_lease_or_user() {
     let moment =
         Moment { revision: 4, leases: Arc::new(leases), users: Arc::new(users), ..Moment::default() };
     let expectation =
-        Expectation { model: &model, moments: vec![&moment], precision: LeasePrecision::Seconds, bump: 0 };
+        Expectation { model: &model, moments: vec![&moment], precision: LeasePrecision::Seconds };
     expectation.find(&good).expect("equal");
     let names = |subject: &str, falsify: fn(&mut Image)| {
         let mut bad = good.clone();

@@ -38,6 +38,15 @@ fn changed_intact_file<'a>(
     files.find(is_changed).map(|(path, _)| path.as_str())
 }
 
+/// What a repair has cut must still be in a file.
+fn check_kept(damaged: &Files, repaired: &Files) -> Checked {
+    let is_kept = |path: &&String| repaired.values().any(|image| *image == damaged[*path]);
+    match segments(damaged).into_iter().find(|path| !is_kept(path)) {
+        Some(path) => violation!(RUNBOOK, "a repair has kept no copy of {path}"),
+        None => Ok(()),
+    }
+}
+
 impl Operator {
     /// Damages the log in a copy of `intact`, and repairs it. `None` if the log is too short for that, or beyond repair.
     pub async fn repair_log(&mut self, node: NodeId, intact: &Files) -> Result<Option<Files>, Violation> {
@@ -47,14 +56,12 @@ impl Operator {
         }
         self.refuse_start(&format!("a damaged log ({damage:?} at {segment})"), node, &damaged).await?;
         let (path, mut files) = (self.console.path(node), in_folder(node, &damaged));
-        if damage == Damage::FlippedBit {
-            self.expect_dump(&path, &files, &segment).await?;
-        }
+        self.inspect_damage(&path, &files, (damage == Damage::FlippedBit).then_some(&segment)).await?;
         let mut before_damage = damaged.clone();
         before_damage.retain(|path, _| *path <= segment);
         // A batch whose lost end consisted of zeros is whole again once its file has the old length.
         before_damage.iter_mut().for_each(|(path, image)| image.resize(intact[path].len(), 0));
-        let (left, command) = (read_log(&before_damage), format!("recover {path}"));
+        let (left, command) = (read_log(&before_damage), format!("recover {path} --truncate-log"));
         let repair = self.console.run(&command, &files, Mishap::None).await;
         // Without the record of a purge, the entries of the removed segments are missing.
         if left.last().is_none()
@@ -71,6 +78,7 @@ impl Operator {
             repair = self.succeed(&command, &files).await?;
         }
         let repaired = repair.folder(node);
+        check_kept(&damaged, &repaired)?;
         if !read_log(&repaired).terms().eq(left.terms()) {
             let end = read_log(&repaired).last();
             violation!(
@@ -86,7 +94,13 @@ impl Operator {
         Ok(Some(repaired))
     }
 
-    async fn expect_dump(&mut self, path: &str, files: &Files, segment: &str) -> Checked {
+    /// A comparison changes nothing, and `log dump` finds a bit that is flipped in `segment`.
+    async fn inspect_damage(&mut self, path: &str, files: &Files, segment: Option<&String>) -> Checked {
+        let comparison = self.console.run(&format!("recover {path}"), files, Mishap::None).await;
+        if comparison.files != *files {
+            violation!(RUNBOOK, "a comparison changed a damaged directory: {comparison}");
+        }
+        let Some(segment) = segment else { return Ok(()) };
         let dump = self.console.run(&format!("log dump {path}"), files, Mishap::None).await;
         let first = dump.lines().find(|line| line["kind"] == "damage").unwrap_or_default();
         if dump.code != Some(1) || first["file"].as_str() != segment.strip_prefix("member/wal/") {
@@ -106,7 +120,7 @@ impl Operator {
         intact: &Files,
         damaged: &Files,
     ) -> Result<Option<Files>, Violation> {
-        let command = format!("recover {}", self.console.path(node));
+        let command = format!("recover {} --truncate-log", self.console.path(node));
         let repair = self.console.run(&command, &in_folder(node, damaged), Mishap::None).await;
         if !repair.text.contains("nothing is lost") {
             return Ok(None);

@@ -134,7 +134,9 @@ impl Operator {
         let files = in_folder("old", &damaged);
         self.console.run(&dump, &files, Mishap::None).await.expect("\"kind\":\"damage\"")?;
         let last = entries.iter().rfind(|entry| entry.0 < batch).map_or(0, |entry| entry.1);
-        self.succeed(&format!("recover {path}"), &files).await?.expect(&format!("Last entry now: {last} of"))
+        self.succeed(&format!("recover {path} --truncate-log"), &files)
+            .await?
+            .expect(&format!("Last entry now: {last} of"))
     }
 
     fn compare_with_record(&self, view: &View) -> Checked {

@@ -8,7 +8,7 @@ use sim_world::{Files, NodeId};
 
 use super::console::SPACE;
 use super::etcd_log::{CHECKSUM, ENTRY, Log, METADATA, SNAPSHOT, STATE, message, numbers};
-use super::new_directory::{DEFAULT_BUMP, NEW, Restore, Saved};
+use super::new_directory::{NEW, Restore, Saved};
 use super::operator::Operator;
 
 const LOG: &str = "etcd/member/wal/0000000000000000-0000000000000000.wal";
@@ -48,13 +48,14 @@ impl Operator {
             command: command.clone(),
             inputs: with(&log.file),
             saved: Saved::Snapshot(index),
-            bump: 0,
+            raise: None,
             founders,
         };
         let other = self.any_member();
         for (member, flags) in [(node, String::new()), (other, format!("--name={other}"))] {
+            // A copy of another member's directory proves nothing.
             self.verify(
-                &restore,
+                &Restore { raise: (member != node).then_some(0), ..restore.clone() },
                 member,
                 self.succeed(&format!("{command} {flags}"), &restore.inputs).await?,
             )
@@ -79,7 +80,7 @@ impl Operator {
         let lossy = Restore {
             command: command + " --ignore-log",
             inputs: with(&log.file),
-            bump: DEFAULT_BUMP,
+            raise: Some(0),
             ..restore
         };
         self.write(&lossy, node).await.map(drop)

@@ -28,6 +28,8 @@ enum Beginning {
 
 pub struct Handover {
     beginning: Beginning,
+    /// The revision beyond which the cluster must begin, unless it keeps its revision.
+    used_revision: Option<i64>,
     /// The directories of the first members. The other machines are added later.
     pub(super) disks: BTreeMap<NodeId, Files>,
     cluster_id: Option<u64>,
@@ -38,12 +40,18 @@ pub struct Handover {
 impl Handover {
     pub(super) fn restored(
         remains: &Remains,
-        state: ModelState,
+        (state, used_revision): (ModelState, Option<i64>),
         cluster_id: u64,
         disks: BTreeMap<NodeId, Files>,
     ) -> Self {
         let backup = remains.backup.as_ref().map(|copy| (copy.objects.clone(), cluster_id));
-        Handover { beginning: Beginning::Restored(state), disks, cluster_id: Some(cluster_id), backup }
+        Handover {
+            beginning: Beginning::Restored(state),
+            used_revision,
+            disks,
+            cluster_id: Some(cluster_id),
+            backup,
+        }
     }
 
     pub(super) fn forced(remains: &Remains, state: ModelState, node: NodeId, directory: Files) -> Self {
@@ -58,7 +66,13 @@ impl Handover {
             (copy.objects.clone(), copy.cluster_id.wrapping_add(has_lost_writes.into()))
         });
         let disks = BTreeMap::from([(node, directory)]);
-        Handover { beginning: Beginning::Forced(state), disks, cluster_id: checks.known_cluster_id(), backup }
+        Handover {
+            beginning: Beginning::Forced(state),
+            used_revision: Some(checks.revision()),
+            disks,
+            cluster_id: checks.known_cluster_id(),
+            backup,
+        }
     }
 
     /// `None` if the backup is so short that the new cluster's log may look the same.
@@ -66,6 +80,7 @@ impl Handover {
         let copy = remains.backup.as_ref()?;
         (Catalog::read(copy.objects.keys(), copy.cluster_id).last_index > 100).then(|| Handover {
             beginning: Beginning::Empty,
+            used_revision: None,
             disks: remains.disks.keys().map(|node| (*node, Files::new())).collect(),
             cluster_id: Some(copy.cluster_id),
             backup: Some((copy.objects.clone(), copy.cluster_id.wrapping_add(1))),
@@ -97,6 +112,7 @@ impl Handover {
         if let Beginning::Restored(state) | Beginning::Forced(state) = &self.beginning {
             run.checks().inherit(state);
         }
+        self.used_revision.into_iter().for_each(|used| run.checks().expect_raise(used));
         let operator = run.world.add_node("operator");
         run.world.start(operator, grow(Session::new(run, operator, OPERATOR), cluster.clone(), first));
         operator
@@ -111,8 +127,7 @@ impl Handover {
             }
             let checks = run.checks();
             let (model, moments) = (checks.history().model(), checks.ledger().range(..).collect());
-            let expectation =
-                Expectation { model, moments, precision: LeasePrecision::Milliseconds, bump: 0 };
+            let expectation = Expectation { model, moments, precision: LeasePrecision::Milliseconds };
             if let Err(difference) = expectation.find(&Image::of(&open.inspect())) {
                 violation!("kv:restore", "at the end of the run, {node} {difference}");
             }

@@ -18,7 +18,6 @@ use super::{Handover, Remains};
 
 /// The folder that the commands write.
 pub const NEW: &str = "new";
-pub const DEFAULT_BUMP: u64 = 1_000_000_000;
 
 /// The state that a command must restore.
 #[derive(Clone)]
@@ -36,7 +35,8 @@ pub struct Restore {
     pub command: String,
     pub inputs: Files,
     pub saved: Saved,
-    pub bump: u64,
+    /// By how much the first start must raise the revision at least. `None` if it keeps it.
+    pub raise: Option<i64>,
     /// The members of the new cluster.
     pub founders: Vec<NodeId>,
 }
@@ -53,20 +53,20 @@ pub struct Verified {
 impl Operator {
     /// `command` for all members, with one of the ways to raise or keep the revision.
     pub fn plan_restore(&mut self, command: &str, inputs: Files, saved: Saved) -> Restore {
-        let (flags, bump) = self.pick(&[
-            ("", DEFAULT_BUMP),
-            ("--mark-compacted", DEFAULT_BUMP),
-            ("--bump-revision=1", 1),
-            ("--bump-revision 5000 --mark-compacted", 5000),
-            ("--bump-revision=0", 0),
-            ("--bump-revision=0 --mark-compacted=false", 0),
-            ("--mark-compacted=false", 0),
+        let (flags, raise) = self.pick(&[
+            ("", Some(0)),
+            ("--mark-compacted", Some(0)),
+            ("--bump-revision=1", Some(1)),
+            ("--bump-revision 5000 --mark-compacted", Some(5000)),
+            ("--bump-revision=2000000000000000", Some(2_000_000_000_000_000)),
+            ("--bump-revision=0", None),
+            ("--bump-revision=0 --mark-compacted=false", None),
         ]);
         Restore {
             command: format!("{command} {flags}"),
             inputs,
             saved,
-            bump,
+            raise,
             founders: self.cluster.members.clone(),
         }
     }
@@ -139,12 +139,10 @@ impl Operator {
             return Err(wrong("has the id of the old cluster".to_owned()));
         }
         if output.code == Some(0) {
-            let (now, before) = (view.revision(), view.revision() - restore.bump.cast_signed());
             output.expect(&format!("member {node} ({:x})", self.member_id(node)))?;
-            output.expect(&if now > before {
-                format!("was {before} and is now {now},")
-            } else {
-                format!("is {now}, as")
+            output.expect(&match restore.raise {
+                Some(_) => format!("was {}. The first start raises it", view.revision()),
+                None => format!("is {}, as", view.revision()),
             })?;
         }
         if restore.inputs.iter().any(|(path, bytes)| output.files.get(path) != Some(bytes)) {
@@ -163,7 +161,7 @@ impl Operator {
             Saved::Backup(indexes) => (committed, ledger.range(indexes.clone()).collect(), Milliseconds),
             Saved::Log(state) => (&state.store, vec![&state.moment], Milliseconds),
         };
-        Ok(Expectation { model, moments, precision, bump: restore.bump }.find_restored(view)?.position.index)
+        Ok(Expectation { model, moments, precision }.find_restored(view)?.position.index)
     }
 
     /// Writes the directories of all founders, after some mistakes. `other` restores another state.
@@ -207,18 +205,20 @@ impl Operator {
                 checks.ledger().at(first.index).expect("it was found"),
             ),
         };
-        Ok(Handover::restored(
-            remains,
-            state.restored(restore.bump, &Image::of(&first.view)),
-            first.cluster_id,
-            disks,
-        ))
+        let used = restore.raise.map(|by| checks.revision().max(first.view.revision() + by - 1));
+        drop(checks);
+        let state = state.restored(&Image::of(&first.view));
+        Ok(Handover::restored(remains, (state, used), first.cluster_id, disks))
     }
 
     /// Wrong flags, forgotten flags, and the member's `old` directory as the new one.
     async fn make_mistakes(&mut self, restore: &Restore, old: &Files) -> Checked {
         let node = restore.founders[0];
         let command = self.command_for(restore, node);
+        if restore.raise.is_some() {
+            let flag = "--mark-compacted=false";
+            self.refuse(flag, &format!("{command} {flag}"), &restore.inputs).await?;
+        }
         for flags in [
             "--bump-revision=0 --mark-compacted",
             "--bump-revision=1 --mark-compacted=false",
@@ -227,6 +227,8 @@ impl Operator {
             "--name=stranger",
             "--datadir=new",
             "--name",
+            "--data-dir=",
+            "--wal-dir --name=a",
         ] {
             self.refuse(flags, &format!("{command} {flags}"), &restore.inputs).await?;
         }

@@ -15,10 +15,8 @@ impl Users {
         self.roles.iter().map(|(name, permissions)| (name.as_str(), permissions.as_slice()))
     }
 
-    /// `--bump-revision` raises the auth revision too, unless there never were users or roles.
+    /// A recovery raises the auth revision too.
     pub fn bump_revision(&mut self, by: u64) {
-        if self.changes > 0 {
-            self.changes += by;
-        }
+        self.changes += by;
     }
 }

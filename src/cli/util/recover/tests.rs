@@ -86,12 +86,13 @@ fn a_new_cluster_begins_with_the_newest_log() {
         format!("--initial-cluster=n0={url}"),
     ];
     let text = run(&[&third, &first, &member[0], &member[1], &member[2], &member[3]]).expect("written");
-    assert!(text.contains("is now 1000000003"), "{text}");
+    assert!(text.contains("was 3. The first start raises it"), "{text}");
     block_on(async {
         let node = new.start(0).await;
         let request = RangeRequest::newest(KeyRange::single(b"k"[..].to_vec()));
         let (response, header) = node.range(request, RequestContext::default()).await.expect("a read");
-        assert_eq!((response.kvs[0].value(), header.revision), (&b"2"[..], 1_000_000_003));
+        assert_eq!(response.kvs[0].value(), b"2");
+        assert!(header.revision > 1_000_000_000, "{header:?}");
         node.stop().await;
     });
     let text = run(&[&third, &second, "--data-dir", &directory]).expect_err("in use");
@@ -108,10 +109,14 @@ fn a_single_member_may_lack_writes_and_raises_the_revision() {
             node.stop().await;
         }
     });
-    let text = run(&[&lost.directory(1)]).expect("intact");
+    for flags in [&["--name=a"][..], &["--truncate-log", "--data-dir=a"], &["--truncate-log", "other"]] {
+        let text = run(&[&[lost.directory(1).as_str()], flags].concat()).expect_err("senseless");
+        assert!(text.starts_with(flags[0].trim_end_matches("=a")), "{text}");
+    }
+    let text = run(&[&lost.directory(1), "--truncate-log"]).expect("intact");
     assert!(text.contains("Nothing was changed"), "{text}");
     let new = lost.directory(2);
     let text = run(&[&lost.directory(1), "--data-dir", &new]).expect("written");
     assert!(text.contains("Only 1 of 2 voters are present"), "{text}");
-    assert!(text.contains("is now 1000000002"), "{text}");
+    assert!(text.contains("was 2. The first start raises it"), "{text}");
 }

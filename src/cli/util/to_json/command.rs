@@ -51,6 +51,9 @@ fn command(command: &Command) -> Value {
             json!({ "settings": serde_json::Map::from_iter(flags) })
         }
         Command::RaiseLevel(level) => json!({ "raise_level": level }),
+        Command::RaiseRevision(raise) => {
+            json!({ "raise_revision": { "clock_us": raise.clock_us, "by": raise.by } })
+        }
         Command::Alarm(change) => json!({ "alarm": alarm_change(change) }),
         Command::Downgrade(step) => json!({ "downgrade": downgrade_step(step) }),
         Command::Acknowledged(indexes) => {

@@ -75,6 +75,7 @@ fn all_commands() -> Vec<Command> {
     .chain([Command::Acknowledged(vec![(1, 300)]), Command::RaiseLevel(2)])
     .chain(alarm_changes().into_iter().map(Command::Alarm))
     .chain(downgrade_steps().map(Command::Downgrade))
+    .chain([Command::RaiseRevision(crate::types::Raise { clock_us: 1 << 50, by: 7 })])
     .collect()
 }
 

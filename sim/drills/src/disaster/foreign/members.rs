@@ -56,7 +56,10 @@ impl Operator {
             self.refuse_because(reason, &self.migrate_command(flags), &files).await?;
         }
         let forced = self.migrate_command(&format!("{alone} --force-new-cluster"));
-        self.succeed(&forced, &files).await?.expect("It is the only member")?;
+        let output = self.succeed(&forced, &files).await?;
+        ["It is the only member", "may lack acknowledged writes", "The first start raises it"]
+            .into_iter()
+            .try_for_each(|part| output.expect(part))?;
         let unknown = Directory::new(&stored[..1], raft_members(&[1, 2], &[]));
         self.refuse_because("the URLs of member 2 are unknown", &self.migrate_command(""), &unknown.files())
             .await

@@ -73,9 +73,12 @@ impl Operator {
     async fn export_for_etcd(&self, restored: &Output, mut facts: Facts) -> Checked {
         let (directory, mut files) = (self.console.path(NEW), restored.files.clone());
         files.remove(FILE);
-        files.insert("export.db.part".to_owned(), b"left by an interrupted export".to_vec());
+        files.insert("export.db.1.part".to_owned(), b"left by an interrupted export".to_vec());
         let command = format!("export {directory} --output={}", self.console.path("export.db"));
         let output = self.succeed(&command, &files).await?;
+        if files.iter().any(|(path, bytes)| output.files.get(path) != Some(bytes)) {
+            violation!(RUNBOOK, "an export has changed a file that it did not write: {output}");
+        }
         let wrong = |fault| Violation::new("kv:takeover", format!("the export {fault}"));
         let file = SnapshotFile::open(output.files.get("export.db").map_or(&[][..], Vec::as_slice))
             .map_err(wrong)?;

@@ -49,7 +49,7 @@ impl Operator {
             0 => self.start_restored(&mut machines).await?,
             _ => self.roll_out(&mut machines).await?,
         };
-        let (expected, members) = (store_after(&machines.first, &log), members_after(&log));
+        let (expected, members) = (self.expected_store(&machines, &log)?, members_after(&log));
         let ids: Vec<(u64, bool)> =
             members.iter().map(|(node, is_learner)| (member_id(*node), *is_learner)).collect();
         let running: Vec<NodeId> =
@@ -80,6 +80,20 @@ impl Operator {
         }
         self.run.count(Counter::RestoredStates, 1);
         self.export(&running, &expected).await
+    }
+
+    /// etcd's store after `log`. If that has only a restored snapshot, clients may have seen later revisions.
+    fn expected_store(&self, machines: &Machines, log: &[Entry]) -> Result<Store, Violation> {
+        let store = store_after(&machines.first, log);
+        if store.history.is_empty() || log.iter().any(|entry| entry.term > 1) {
+            return Ok(store);
+        }
+        let open = machines.written.iter().filter_map(|node| self.cluster.node(*node));
+        let revision = open.map(|node| node.inspect().revision()).max().unwrap_or(0);
+        if revision < 1_000_000_000 {
+            violation!("kv:new-revisions", "a restored snapshot was taken over at revision {revision}");
+        }
+        Ok(store.raised_to(revision))
     }
 
     /// Restarts members until all of `nodes` serve.

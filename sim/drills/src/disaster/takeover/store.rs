@@ -136,6 +136,14 @@ impl Store {
             .extend((0..).zip(written).map(|(sub, record)| Record { revision: (revision, sub), ..record }));
     }
 
+    /// The store after a recovery has raised its revisions to `revision` and compacted it.
+    pub fn raised_to(&self, revision: i64) -> Store {
+        let mut history: Vec<Record> = self.live().into_values().cloned().collect();
+        history.sort_by_key(|record| record.revision);
+        history.push(Record { revision: (revision, 0), ..Record::default() });
+        Store { history, auth_revision: revision.cast_unsigned(), ..self.clone() }
+    }
+
     /// What Etched has made of it.
     pub fn of(view: &View) -> Store {
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
