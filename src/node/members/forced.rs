@@ -3,7 +3,7 @@
 
 use std::io::ErrorKind;
 
-use crate::node::{OpenError, shell_word};
+use crate::node::{OpenError, shell_path};
 use crate::runtime::{Disk, names_in, replace_file};
 
 /// An empty file.
@@ -16,7 +16,7 @@ pub(crate) async fn is_left_on(disk: &impl Disk) -> Result<bool, OpenError> {
         tracing::warn!(
             "--force-new-cluster is ignored, because the last start had it too; remove the flag, or if the quorum \
              is lost again, run 'rm {}' and restart",
-            shell_word(format_args!("{}/{FILE}", disk.display()))
+            shell_path(format_args!("{}/{FILE}", disk.display()))
         );
     }
     Ok(is_left_on)
