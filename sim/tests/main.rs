@@ -1,5 +1,6 @@
 //! Tests that run simulations, and those of the layers that have no unit tests.
 
+mod careless;
 mod command_line;
 mod deprecated;
 mod failures;

@@ -31,6 +31,9 @@ pub fn fit(entry: &Entry, has_program: bool) -> Result<Scenario, String> {
     if !skipped.is_empty() && possible.is_empty() && steps.is_empty() && !has_program {
         return refuse("none of its [faults] can happen to real processes".to_owned());
     }
+    if !scenario.mistakes.is_empty() {
+        return refuse("chaos makes no [mistakes]".to_owned());
+    }
     if scenario.clients == 0 && steps.is_empty() && !has_program {
         return refuse("with `clients = 0` and no command, chaos sends no request".to_owned());
     }

@@ -4,6 +4,7 @@
 mod availability;
 pub(crate) mod budget;
 pub(crate) mod campaign;
+mod careless;
 pub(crate) mod child;
 pub(crate) mod corpus;
 pub(crate) mod coverage;

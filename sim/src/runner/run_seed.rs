@@ -32,6 +32,7 @@ use sim_world::{
 };
 
 use super::availability::{self, AvailabilityReport};
+use super::careless;
 use super::eras::{self, Era};
 use super::executed::Executed;
 use super::failure::replay_command;
@@ -86,6 +87,11 @@ fn run_eras(name: &str, scenario: &Scenario, seed: u64, options: &RunOptions) ->
     }
     let plan = &options.plan.clone().unwrap_or_else(|| draw_plan(scenario, seed));
     mutants::lower_knobs(draw_knobs(scenario, plan, seed));
+    if !scenario.mistakes.is_empty() {
+        let world = new_world(scenario, seed, options, plan, Era::Whole);
+        let verdict = careless::run(&world, plan, &options.timeline, options.with_features);
+        return with_hits(Verdict { scenario: name.to_owned(), seed, ..verdict }, options);
+    }
     let Some(runbook) = RandomStream::new(seed, "plan.runbook", 0, 0, 0).pick(&scenario.runbooks) else {
         return run_era(name, scenario, seed, options, plan, Era::Whole).0;
     };
@@ -120,14 +126,7 @@ fn draw_knobs(scenario: &Scenario, plan: &Plan, seed: u64) -> u64 {
     if is_allowed && random.below(4) > 0 { random.word() } else { 0 }
 }
 
-/// A world with the machines of the members.
-fn build(
-    scenario: &Scenario,
-    seed: u64,
-    options: &RunOptions,
-    plan: &Plan,
-    era: Era<'_>,
-) -> (World, Cluster) {
+fn new_world(scenario: &Scenario, seed: u64, options: &RunOptions, plan: &Plan, era: Era<'_>) -> World {
     let config = WorldConfig {
         latency: plan.network.latency(),
         short_reads_ppm: plan.short_reads_ppm,
@@ -139,7 +138,18 @@ fn build(
         continues_trace: era.number() > 0,
         facts: if matches!(era, Era::Runbook) { Default::default() } else { options.timeline.facts() },
     };
-    let world = World::new(era.seed(seed), config);
+    World::new(era.seed(seed), config)
+}
+
+/// A world with the machines of the members.
+fn build(
+    scenario: &Scenario,
+    seed: u64,
+    options: &RunOptions,
+    plan: &Plan,
+    era: Era<'_>,
+) -> (World, Cluster) {
+    let world = new_world(scenario, seed, options, plan, era);
     etched::types::allocations::set_measured(plan.cluster.memory_bytes.is_some());
     world.force_buggify(&[&scenario.buggify_sites[..], &plan.buggify_sites].concat());
     let sizes = ClusterOptions {
@@ -232,8 +242,12 @@ fn nemesis(run: &RunContext, cluster: &Cluster, scenario: &Scenario, plan: &Plan
 }
 
 fn with_counts(verdict: Verdict, context: &RunContext, options: &RunOptions) -> Verdict {
+    with_hits(Verdict { counters: all_counters(context), ..verdict }, options)
+}
+
+/// Adds how often the run has reached its mutant and each coverage probe.
+fn with_hits(verdict: Verdict, options: &RunOptions) -> Verdict {
     Verdict {
-        counters: all_counters(context),
         reached: options.mutant.map_or(0, Mutant::reached),
         marks: mutants::marks::hits().into_iter().map(|(mark, count)| (mark.to_string(), count)).collect(),
         ..verdict

@@ -169,6 +169,7 @@ fn required(scenario: &Scenario) -> Vec<(Counter, f64)> {
             &[Counter::DisastersSurvived, Counter::RestoredTimes, Counter::BackupLagsJudged],
         ),
         (follows(Runbook::Recover), 0.5, &[Counter::DisastersSurvived, Counter::LogsRepaired]),
+        (scenario.mistakes.len() as u32, 1.0, &[Counter::MistakesMade, Counter::QuorumsJudged]),
         (scenario.space_fillers, 2.0, &[Counter::RefusalsForSpace]),
         (scenario.election_observers, 0.1, &[Counter::ElectionsWon, Counter::LeadersObserved]),
         (scenario.retrying_writers, 0.1, &[Counter::RetriedWrites]),

@@ -93,6 +93,12 @@ pub enum Counter {
     LogsRepaired,
     /// Wrong commands and starts.
     MistakesRefused,
+    /// Mistakes of the careless operator.
+    MistakesMade,
+    /// Clients that the settings exclude, and that got nothing.
+    StrangersTurnedAway,
+    /// Times that a quorum of healthy members had to serve.
+    QuorumsJudged,
 }
 
 /// Counts by counter. Absent counters are 0.

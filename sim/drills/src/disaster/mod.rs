@@ -8,7 +8,7 @@
 
 mod backup;
 mod bucket;
-mod console;
+pub(crate) mod console;
 mod damaged_log;
 mod dumps;
 mod etcd_log;

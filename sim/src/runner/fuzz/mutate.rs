@@ -7,6 +7,7 @@ use sim_drills::drill::exercise_names;
 use sim_workloads::faults::{Ambush, Draw, Event, Fault, FaultKind, Strike, TimedFault};
 use sim_workloads::scenario::Scenario;
 use sim_workloads::scenario::environment::draw_plan;
+use sim_workloads::scenario::mistake::Mistake;
 use sim_workloads::scenario::plan::{self, Plan, Reseed};
 use sim_workloads::scenario::variation::Variation;
 use sim_world::rng::RandomStream;
@@ -17,6 +18,7 @@ use crate::build_info;
 const FIRST_FAULT_MS: u64 = 500;
 const SHORTEST_RUN_MS: u64 = 4000;
 const MAX_FAULTS: usize = 200;
+const MAX_MISTAKES: usize = 8;
 
 /// The events at which any fault may strike. Those of elections are rare and come twice as often here.
 const PROTOCOL_EVENTS: [Event; 14] = [
@@ -104,7 +106,7 @@ impl Mutator<'_> {
             return (seed, Plan { exercises, ..draw_plan(self.scenario, seed) });
         }
         // Only full seeds have lasting conditions, which need their time.
-        if run.is_multiple_of(16) {
+        if run.is_multiple_of(16) || !self.scenario.mistakes.is_empty() {
             return (seed, draw_plan(self.scenario, seed));
         }
         // The first runs are the shortest, so that a short search sees many scenarios.
@@ -170,6 +172,7 @@ impl Mutator<'_> {
             return Plan { exercises: plan.exercises, ..drawn };
         }
         plan.faults.retain(|timed| self.expects(&timed.fault));
+        plan.mistakes.retain(|mistake| self.scenario.mistakes.contains_key(&mistake.kind));
         plan.variations.retain(|variation| variation.suits(self.scenario));
         plan.variations.extend(&self.scenario.variations);
         plan.cluster.flags.extend(self.scenario.flags.clone());
@@ -245,6 +248,10 @@ impl Mutator<'_> {
     /// A relative of a run that reached a rare feature at `rare_ms`, or at an unknown time if that is 0. `other` is
     /// another plan of the scenario.
     pub fn mutate(&mut self, mut seed: u64, mut plan: Plan, rare_ms: u64, other: &Plan) -> (u64, Plan) {
+        if !self.scenario.mistakes.is_empty() {
+            self.change_mistakes(&mut plan.mistakes, &other.mistakes);
+            return (seed, plan);
+        }
         let end_ms = plan.end_ms.unwrap_or(self.scenario.duration_ms);
         let at_ms = if (1..end_ms).contains(&rare_ms) { rare_ms } else { self.random.below(end_ms) };
         // Lasting conditions need the full length of their seed.
@@ -273,6 +280,17 @@ impl Mutator<'_> {
         plan.faults.truncate(MAX_FAULTS);
         self.add_last_crash(&mut plan);
         (seed, plan)
+    }
+
+    /// Inserts a mistake, gives one other details, or continues with those of another plan.
+    fn change_mistakes(&mut self, mistakes: &mut Vec<Mistake>, other: &[Mistake]) {
+        let at = self.random.below(mistakes.len().min(MAX_MISTAKES - 1) as u64 + 1) as usize;
+        match (self.random.below(3), mistakes.get_mut(at)) {
+            (0, Some(mistake)) => mistake.salt = self.random.word() as u32,
+            (1, _) => drop(mistakes.splice(at.., other.iter().copied())),
+            _ => drop(mistakes.splice(at..at, Mistake::draw(&self.scenario.mistakes, self.random))),
+        }
+        mistakes.truncate(MAX_MISTAKES);
     }
 
     fn draw_fault(&mut self, plan: &Plan, kind: FaultKind, at_ms: u64) -> TimedFault {

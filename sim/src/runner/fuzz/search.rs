@@ -205,8 +205,8 @@ impl Search {
                 let (run, at_ms) = self.corpus.choose(name, random)?;
                 target.has(run).then(|| (run.seed, run.plan.clone(), at_ms))
             };
-            let mutates =
-                target.runs > FIRST_DRAWN && is_steerable(&target.scenario) && mutator.random.coin();
+            let is_mutable = is_steerable(&target.scenario) || !target.scenario.mistakes.is_empty();
+            let mutates = target.runs > FIRST_DRAWN && is_mutable && mutator.random.coin();
             match mutates.then(|| parent(mutator.random).zip(parent(mutator.random))).flatten() {
                 Some(((seed, plan, at_ms), (_, other, _))) => mutator.mutate(seed, plan, at_ms, &other),
                 None => mutator.draw(target.runs),

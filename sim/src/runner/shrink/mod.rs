@@ -79,6 +79,12 @@ fn reduce(plan: Plan, scenario: &Scenario, trials: &mut Trials) -> Result<Plan, 
     let passes = &passes[usize::from(trials.failure.checker == UNMET_EXPECTATION)..];
     let mut shown = plan.clone();
     let mut reduction = Reduction { plan, oracle: trials };
+    if !scenario.mistakes.is_empty() {
+        reduction.drop_mistakes()?;
+        let (before, after) = (shown.mistakes.len(), reduction.plan.mistakes.len());
+        println!("  {before} mistakes -> {after}, {} trials", reduction.oracle.count);
+        return Ok(reduction.plan);
+    }
     end_early(&mut reduction, scenario, MARGIN_MS)?;
     loop {
         let before = reduction.plan.clone();

@@ -32,6 +32,10 @@ impl<O: Oracle> Reduction<'_, O> {
         self.drop_items(|plan| &mut plan.steps)
     }
 
+    pub fn drop_mistakes(&mut self) -> Result<(), String> {
+        self.drop_items(|plan| &mut plan.mistakes)
+    }
+
     /// For runs in real time, which are slow: drops the faults of the members, then whole kinds of the program's
     /// faults, and only then single ones.
     pub(crate) fn drop_real_faults(&mut self) -> Result<(), String> {

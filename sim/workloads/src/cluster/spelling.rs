@@ -280,7 +280,7 @@ fn from_file(host: &SimHost, flags: &Flags, random: &mut RandomStream) -> Read {
 }
 
 /// The key of a flag in etcd's file, with dots between sections.
-fn key(flag: &str) -> String {
+pub fn key(flag: &str) -> String {
     let (side, rest) = flag.strip_prefix("peer-").map_or(("client", flag), |rest| ("peer", rest));
     let inner = match rest {
         "auto-tls" | "cert-file" | "key-file" | "trusted-ca-file" | "skip-client-san-verification" => rest,
@@ -295,7 +295,7 @@ fn key(flag: &str) -> String {
 }
 
 /// A value with the type that etcd's file has for it. Durations are nanoseconds.
-fn typed(flag: &str, value: &str) -> Value {
+pub fn typed(flag: &str, value: &str) -> Value {
     if flag.contains("-allowed-") || ["cipher-suites", "discovery-endpoints", "log-outputs"].contains(&flag) {
         return value.split(',').collect();
     }

@@ -4,6 +4,7 @@ pub mod client_fault;
 pub mod drill;
 pub mod environment;
 pub mod exemptions;
+pub mod mistake;
 pub mod plan;
 pub mod routes;
 pub mod runbook;
@@ -84,6 +85,9 @@ pub struct Scenario {
     /// them, and goes on with the new cluster.
     #[serde(default)]
     pub runbooks: Vec<runbook::Runbook>,
+    /// Weights of the mistakes of a careless operator, who replaces the usual cluster, clients and faults.
+    #[serde(default)]
+    pub mistakes: BTreeMap<mistake::MistakeKind, u32>,
     /// Clients that authenticate. If there are any, one more client administers users and roles.
     #[serde(default)]
     pub auth_users: u32,
@@ -329,6 +333,7 @@ pub fn parse(text: &str) -> Result<Scenario, String> {
         return Err(format!("`{kind}` cannot be in [faults]; use it in a [[step]]"));
     }
     check_runbooks(&scenario)?;
+    check_mistakes(&scenario)?;
     if !scenario.steps.is_empty() {
         let members = *scenario.members.get_or_insert(3);
         scenario.script =
@@ -358,6 +363,26 @@ fn check_runbooks(scenario: &Scenario) -> Result<(), String> {
         _ => changes_members.then_some("remove the keys that replace or misconfigure members"),
     });
     problem.map_or(Ok(()), |problem| Err(format!("runbooks: {problem}")))
+}
+
+/// Refuses what the careless operator would ignore.
+fn check_mistakes(scenario: &Scenario) -> Result<(), String> {
+    let Scenario { about, members, sizes, fuzz_weight, mistakes, .. } = scenario.clone();
+    if mistakes.is_empty() {
+        return Ok(());
+    }
+    let fixed = Scenario { clients: 1, varied: false, buggify: false, ..Scenario::default() };
+    if *scenario != (Scenario { about, members, sizes, fuzz_weight, mistakes, ..fixed }) {
+        return Err(
+            "[mistakes] needs clients = 1, varied = false and buggify = false, and allows no other keys \
+                    than about, members, sizes and fuzz_weight"
+                .to_owned(),
+        );
+    }
+    match scenario.mistakes.values().any(|weight| *weight > 0) {
+        true => Ok(()),
+        false => Err("[mistakes] needs a weight of at least 1".to_owned()),
+    }
 }
 
 /// Refuses numbers with which no run could work.

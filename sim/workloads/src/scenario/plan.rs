@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use sim_world::rng::{Latency, RandomStream};
 
 use super::client_fault::TimedClientFault;
+use super::mistake::{self, Mistake};
 use super::routes::{self, Route};
 use super::script::PlannedStep;
 use super::variation::{self, Variation};
@@ -59,6 +60,9 @@ pub struct Plan {
     /// The script, which runs beside these faults.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub steps: Vec<PlannedStep>,
+    /// The mistakes of a careless operator, in order.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub mistakes: Vec<Mistake>,
     /// The faults of a program under `chaos`, in order of time.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub client_faults: Vec<TimedClientFault>,
@@ -175,6 +179,7 @@ pub fn draw(scenario: &Scenario, seed: u64) -> Plan {
         short_reads_ppm,
         faults,
         steps: scenario.script.clone(),
+        mistakes: mistake::draw(&scenario.mistakes, stream("plan.mistakes")),
         ..Plan::default()
     }
 }
