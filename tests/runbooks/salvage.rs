@@ -153,6 +153,28 @@ fn keys_are_named_if_a_lost_entry_may_have_changed_their_lease() {
 }
 
 #[test]
+fn a_write_after_a_lost_one_does_not_take_its_revision() {
+    let mut site = two_blocks("lost revision");
+    site.start(0, &[]);
+    save(&site, 0);
+    let modified = |site: &Site| -> i64 {
+        site.get(0, "key");
+        let found = site.call(0, "kv/range", &json!({ "key": BASE64_STANDARD.encode("key") }));
+        found["kvs"][0]["mod_revision"].as_str().and_then(|it| it.parse().ok()).expect("a revision")
+    };
+    put(&site, "key", &large("gone"));
+    put(&site, "key", "later");
+    let seen = modified(&site);
+    put(&site, "logged", "after it");
+    site.kill(0);
+    flip(&site, &format!("d0/{SEGMENT}"), "<gone>");
+    site.sh("etched util recover d0 --data-dir=NEW");
+    assert_eq!(served(&mut site, "NEW")["key"], "later");
+    site.start(0, &["--data-dir=NEW"]);
+    assert!(modified(&site) > seen + 1);
+}
+
+#[test]
 fn a_write_that_depends_on_lost_history_is_named() {
     let mut site = two_blocks("lost history");
     site.start(0, &[]);

@@ -14,10 +14,14 @@ use crate::codec::logged_in;
 use crate::node::OpenError;
 use crate::state::{Applied, Logged, State};
 use crate::types::{
-    Command, CompareTarget, Envelope, Error, KeyRange, KeyValue, LogEntry, PutRequest, Reads, RequestOp,
-    Revision, TxnRequest,
+    Command, CompareTarget, Envelope, Error, KeyRange, KeyValue, KeyValueFields, LogEntry, PutRequest, Reads,
+    RequestOp, Revision, TxnRequest,
 };
 use crate::v2;
+
+/// Added to the revisions that the replay has guessed, because the cluster has given those numbers to other writes.
+/// It is a constant, so that every member of a new cluster gets the same data.
+const GUESS_OFFSET: i64 = 1_000_000_000;
 
 pub(super) struct Replay<'a> {
     base: Base,
@@ -26,11 +30,19 @@ pub(super) struct Replay<'a> {
     doubtful_deletes: BTreeMap<KeyRange, i64>,
     /// Leases that a lost entry may have revoked, renewed or taken keys from.
     doubtful_leases: BTreeSet<i64>,
+    /// The first revision whose number may differ from the one that clients have seen.
+    guessed_from: Option<i64>,
 }
 
 impl<'a> Replay<'a> {
     pub fn new(base: Base, sources: &'a Sources) -> Self {
-        Replay { base, sources, doubtful_deletes: BTreeMap::new(), doubtful_leases: BTreeSet::new() }
+        Replay {
+            base,
+            sources,
+            doubtful_deletes: BTreeMap::new(),
+            doubtful_leases: BTreeSet::new(),
+            guessed_from: None,
+        }
     }
 
     pub fn next_index(&self) -> u64 {
@@ -76,6 +88,7 @@ impl<'a> Replay<'a> {
         let lost = &self.base.losses.lost;
         let mut by_value = compares().filter(|compare| matches!(compare.target, CompareTarget::Value(_)));
         self.base.is_inexact |= by_value.any(|compare| lost.iter().any(|key| compare.range.contains(key)));
+        let next_revision = self.base.state.revision() + 1;
         let applied = self.execute(envelope.clone());
         self.base.is_inexact |= applied.is_none();
         // A transaction that reads an old revision fails without the history, although it may have succeeded with it.
@@ -85,6 +98,7 @@ impl<'a> Replay<'a> {
             .any(|op| matches!(op, RequestOp::Range(range) if range.revision > 0));
         let is_compacted = applied.as_ref().is_some_and(|it| matches!(it.response, Err(Error::Compacted)));
         self.base.is_inexact |= self.base.lacks_history && reads_past && is_compacted;
+        self.guessed_from = self.guessed_from.or(self.base.is_inexact.then_some(next_revision));
         let depends_on_lease = match envelope.command {
             Command::Put(_) | Command::DeleteRange(_) | Command::Txn(_) => {
                 puts.iter().any(|put| self.doubtful_leases.contains(&put.lease))
@@ -164,10 +178,31 @@ impl<'a> Replay<'a> {
         });
         losses.parts.retain(|part| part != HISTORY_LOST);
         losses.parts.push(HISTORY_LOST.to_owned());
-        let state = without_history(view.meta(), view.lease_records(), records)
+        let mut meta = view.meta();
+        if let Some(first) = self.guessed_from.filter(|first| *first <= meta.revision) {
+            meta.revision += GUESS_OFFSET;
+            for record in records.iter_mut().filter(|record| record.revision().main >= first) {
+                *record = renumbered(record, first)?;
+            }
+        }
+        let state = without_history(meta, view.lease_records(), records)
             .map_err(|error| OpenError::Damaged(error.to_string()))?;
         Ok((state.with_v2(v2::Store::clone(view.v2())), losses))
     }
+}
+
+/// `record`, with its revisions from `first` on moved out of the range that was used.
+fn renumbered(record: &KeyValue, first: i64) -> Result<KeyValue, OpenError> {
+    let (old, moved) = (record.fields(), |main: i64| if main >= first { main + GUESS_OFFSET } else { main });
+    let fields = KeyValueFields {
+        create_revision: moved(old.create_revision),
+        mod_revision: moved(old.mod_revision),
+        previous: moved(old.previous),
+        ..old
+    };
+    let unreadable =
+        |_| OpenError::Damaged(format!("the value of revision {} cannot be read", old.mod_revision));
+    Ok(KeyValue::new(fields, record.key(), &record.fetch(Reads::Blocking).map_err(unreadable)?))
 }
 
 /// The transaction of `command`, and all nested ones.
