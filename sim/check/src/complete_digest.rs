@@ -4,10 +4,12 @@
 use std::collections::BTreeMap;
 
 use etched::state::State;
+use etched::types::limits::SAFEGUARDS_LEVEL;
 use etched::types::{
-    Access, Alarm, AlarmCause, AlarmChange, AlarmKind, AuthCommand, ClusterVersion, Command,
-    CompactionRequest, DeleteRangeRequest, DowngradeStep, Envelope, KeyRange, LeaseTick, Member,
-    MemberChange, Permission, PutRequest, RequestId, RequestOp, TxnRequest,
+    Access, Alarm, AlarmCause, AlarmChange, AlarmKind, AuthCommand, AutoCompaction, BackupEnd, BackupHealth,
+    BackupPolicy, ClusterSettings, ClusterVersion, Command, CompactionRequest, DeleteRangeRequest,
+    DowngradeStep, Envelope, KeyId, KeyRange, LeaseTick, Member, MemberChange, Permission, PutRequest,
+    RequestId, RequestOp, SettingsRecord, TxnRequest,
 };
 
 use super::state_difference::difference;
@@ -151,7 +153,45 @@ fn cluster(base: &State) -> Vec<Vec<Command>> {
     let removed =
         [2, 3].map(|id| vec![add_member(id, "v", true), Command::Members(MemberChange::Remove(id))]);
     let singles = singles.into_iter().chain(causes.map(|cause| alarm(AlarmKind::NO_SPACE, 1, cause)));
-    singles.map(|command| vec![command]).chain(removed).collect()
+    let settings = settings()
+        .map(|record| vec![Command::RaiseLevel(SAFEGUARDS_LEVEL), Command::Settings(record.into())]);
+    singles.map(|command| vec![command]).chain(removed).chain(settings).collect()
+}
+
+/// Records that differ in one field each.
+fn settings() -> impl Iterator<Item = SettingsRecord> {
+    type Parts = (ClusterSettings, BackupPolicy, BackupHealth, BackupEnd);
+    let changes: [fn(&mut Parts); 17] = [
+        |_| (),
+        |it| it.0.auto_compaction = AutoCompaction::Periodic(1),
+        |it| it.0.auto_compaction = AutoCompaction::Revision(1),
+        |it| it.0.auto_leader_transfer = false,
+        |it| it.0.downgrade_check_ms = 1,
+        |it| it.0.max_learners = 2,
+        |it| it.0.replace_lost_member = true,
+        |it| it.0.strict_reconfig_check = false,
+        |it| it.1.url.push('u'),
+        |it| it.1.key = Some(KeyId(0)),
+        |it| it.1.interval_ms = 1,
+        |it| it.1.retention_ms = 1,
+        |it| it.2.complete_ms = 1,
+        |it| it.2.verified_ms = 1,
+        |it| it.3.cluster_id = 1,
+        |it| it.3.history = 1,
+        |it| it.3.index = 1,
+    ];
+    changes.into_iter().map(|change| {
+        let mut parts = (
+            ClusterSettings::default(),
+            BackupPolicy { url: String::new(), key: None, interval_ms: 0, retention_ms: 0 },
+            BackupHealth { end: None, complete_ms: 0, verified_ms: 0 },
+            BackupEnd { cluster_id: 0, history: 0, index: 0 },
+        );
+        change(&mut parts);
+        let (settings, policy, health, end) = parts;
+        let settings = ClusterSettings { backup: Some(policy), ..settings };
+        SettingsRecord { settings, health: Some(BackupHealth { end: Some(end), ..health }) }
+    })
 }
 
 /// States that differ in what they remember of a numbered write, which itself changes nothing.

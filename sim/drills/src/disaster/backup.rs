@@ -10,7 +10,7 @@ use etched::runtime::WallTime;
 use sim_check::restored::{Base, Catalog};
 use sim_check::{Checked, Violation, violation};
 use sim_workloads::cluster::Cluster;
-use sim_workloads::cluster::backup::{Backup, BackupCopy, KEY_DIGITS, KEY_FILE, OTHER_KEY_FILE};
+use sim_workloads::cluster::backup::{Backup, BackupCopy, KEY_DIGITS, OTHER_KEY_FILE};
 use sim_workloads::counters::Counter;
 use sim_workloads::run_context::RunContext;
 use sim_world::Files;
@@ -35,7 +35,7 @@ impl Source<'_> {
     /// Where the backup is, with its key.
     fn place(&self) -> String {
         let key = if self.backup.plan.is_encrypted {
-            format!(" --backup-key-file={KEY_FILE}")
+            format!(" --backup-key-file={}", self.backup.key_files())
         } else {
             String::new()
         };

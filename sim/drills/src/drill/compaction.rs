@@ -4,7 +4,6 @@ use etched_proto::etcdserverpb as pb;
 use etched_testkit::Request;
 use pb::request_op::Request as Op;
 use sim_check::Checked;
-use sim_world::NodeId;
 
 use super::examiner::*;
 use super::membership::{move_leader, restart};
@@ -14,23 +13,33 @@ const WRITE_MS: u64 = 80;
 /// The most by which the client sees a compaction late, or a follower a write.
 const LATE_MS: u64 = 150;
 
+/// Time in which the leader learns the members' flags, and tells them the result.
+const ROUND_MS: u64 = 2200;
+
 fn compact_revision(it: &Examiner) -> i64 {
     it.run.checks().history().model().compact_revision()
 }
 
-/// Restarts the examined member with these flags.
-async fn configure(it: &mut Examiner, mode: &str, retention: &str) -> Checked {
-    it.cluster.set_flag(it.member(), "auto-compaction-mode", mode);
-    it.cluster.set_flag(it.member(), "auto-compaction-retention", retention);
-    restart(it).await
+/// Restarts the members with these flags, except for the examined one, whose `own` retention must not count.
+async fn configure(it: &mut Examiner, mode: &str, retention: &str, own: &str) -> Checked {
+    let examined = it.member();
+    for node in it.run.members.clone() {
+        it.cluster.set_flag(node, "auto-compaction-mode", mode);
+        it.cluster.set_flag(
+            node,
+            "auto-compaction-retention",
+            if node == examined { own } else { retention },
+        );
+        it.use_member(node);
+        restart(it).await?;
+    }
+    pause(ROUND_MS).await;
+    it.use_member(examined);
+    Ok(())
 }
 
-/// Returns the leadership to `leader`, and turns automatic compaction off.
-async fn turn_off(it: &mut Examiner, leader: NodeId) -> Checked {
-    let node = it.member();
-    move_leader(it, leader).await?;
-    it.use_member(node);
-    configure(it, "periodic", "0").await
+async fn turn_off(it: &mut Examiner) -> Checked {
+    configure(it, "periodic", "0", "0").await
 }
 
 /// A client that writes steadily to a cluster with a retention period.
@@ -46,17 +55,25 @@ impl Writer {
         earlier.map_or(0, |(_, revision)| *revision)
     }
 
+    async fn write_for(&mut self, it: &mut Examiner, ms: u64) -> Checked {
+        let end_ms = now_ms() + ms;
+        while now_ms() < end_ms {
+            let sent_ms = now_ms();
+            it.call("a put", Request::Put(put("x", 1)), "").await?;
+            self.writes.push((sent_ms, it.run.checks().revision()));
+            pause(WRITE_MS).await;
+        }
+        Ok(())
+    }
+
     /// Writes until the next compaction, and checks what that keeps. Returns the time until then, or `u64::MAX`.
     async fn next_compaction(&mut self, it: &mut Examiner) -> Examined<u64> {
         let (began_ms, before, retention_ms) = (now_ms(), compact_revision(it), self.retention_ms);
         while compact_revision(it) == before {
-            let sent_ms = now_ms();
-            if sent_ms - began_ms > retention_ms * 3 / 2 {
+            if now_ms() - began_ms > retention_ms * 3 / 2 {
                 return Ok(u64::MAX);
             }
-            it.call("a put", Request::Put(put("x", 1)), "").await?;
-            self.writes.push((sent_ms, it.run.checks().revision()));
-            pause(WRITE_MS).await;
+            self.write_for(it, 1).await?;
         }
         let oldest = self.revision_before(retention_ms * 11 / 10 + 2 * LATE_MS);
         let what = format!("the compact revision with a retention of {retention_ms} ms");
@@ -67,14 +84,17 @@ impl Writer {
 
 /// etcd:F8. Only the leader compacts, but all members sample the revision ten times in a period.
 pub async fn periodic(it: &mut Examiner) -> Checked {
-    let (leader, node, period_ms) = (it.use_follower()?, it.member(), it.random.between(1500, 1800));
+    let (node, period_ms) = (it.member(), it.random.between(1500, 1800));
     let (mut writer, sample_ms) = (Writer { retention_ms: period_ms, writes: Vec::new() }, period_ms / 10);
-    configure(it, "periodic", &format!("{period_ms}ms")).await?;
-    let took_ms = writer.next_compaction(it).await?;
-    it.expect("the ms until a follower compacts", took_ms, u64::MAX)?;
+    let own = if it.random.coin() { "0" } else { "100ms" };
+    configure(it, "periodic", &format!("{period_ms}ms"), own).await?;
+    let other = it.run.members.iter().copied().find(|other| *other != node).unwrap_or(node);
+    move_leader(it, other).await?;
+    writer.write_for(it, 2 * period_ms).await?;
+    writer.next_compaction(it).await?;
     move_leader(it, node).await?;
     let took_ms = writer.next_compaction(it).await?;
-    it.expect_in("the ms until a new leader compacts", took_ms, ..sample_ms + LATE_MS)?;
+    it.expect_in("the ms until a new leader compacts", took_ms, ..period_ms + sample_ms + LATE_MS)?;
     let took_ms = writer.next_compaction(it).await?;
     it.expect_in(
         "the ms between compactions",
@@ -89,13 +109,14 @@ pub async fn periodic(it: &mut Examiner) -> Checked {
     it.run.world.disk(node).report_free(None);
     // The member ends its alarm.
     pause(1000 + LATE_MS).await;
-    turn_off(it, leader).await
+    turn_off(it).await
 }
 
 /// etcd:F9.
 pub async fn by_revision(it: &mut Examiner) -> Checked {
-    let (leader, node, kept) = (it.use_follower()?, it.member(), it.random.between(1, 5) as i64);
-    configure(it, "revision", &kept.to_string()).await?;
+    let (node, kept) = (it.member(), it.random.between(2, 5) as i64);
+    let own = if it.random.coin() { "0" } else { "1" };
+    configure(it, "revision", &kept.to_string(), own).await?;
     move_leader(it, node).await?;
     for _ in 0..=kept {
         it.call("a put", Request::Put(put("x", 1)), "").await?;
@@ -104,7 +125,7 @@ pub async fn by_revision(it: &mut Examiner) -> Checked {
     pause(2000 + LATE_MS).await;
     let revision = it.run.checks().revision();
     it.expect("the number of kept revisions", revision - compact_revision(it), kept)?;
-    turn_off(it, leader).await
+    turn_off(it).await
 }
 
 /// etcd:C3, etcd:C5. Nothing remains of deleted keys.

@@ -4,6 +4,7 @@
 mod age;
 mod alarms;
 mod authority;
+mod backup_policy;
 mod bad_disks;
 mod budgets;
 mod compaction;
@@ -107,7 +108,7 @@ fn exercises(drill: Drill) -> Vec<Exercise> {
             "cluster:limits": outages::pending_proposals;
         },
         Drill::Repairs => exercises! {
-            "kv:backup": repairs::backup;
+            "kv:backup": repairs::backup, backup_policy::odd_leader, backup_policy::rotation, backup_policy::clean_stop;
             "cluster:availability": repairs::full_disk;
         },
         Drill::Replicas => exercises! {

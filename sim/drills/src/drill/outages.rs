@@ -265,7 +265,7 @@ pub async fn backup(it: &mut Examiner) -> Checked {
     it.expect_in(LAG, after.sum(LAG), seconds - 0.1..seconds + 1.6)?;
     it.expect_in(FAILURES, after.sum(FAILURES) - before.sum(FAILURES), 1.0..)?;
     it.use_member(follower);
-    it.expect_growth(&Page::default(), &[(LAG, 0)]).await?;
+    it.expect_metric(LAG, seconds - 0.1..seconds + 3.0).await?;
     it.use_member(leader);
     backup.set_error_ppm(0);
     caught_up(it, LAG).await.map(drop)

@@ -6,6 +6,7 @@ pub const ALL: &[(&str, &str)] = &[
     ("absences::waiters", "a compaction overtakes a client that waits for a lock or observes an election"),
     ("absences::waiters", "a v2 watcher follows a snapshot"),
     ("alarms::lost_member", "the leader ends the alarm of a member that is down"),
+    ("backup_policy::odd_leader", "a leader that cannot continue the backup hands over"),
     ("bad_disks::restart_when_full", "the log waits for space on its disk"),
     ("freed_disk::by_deletes", "a full disk takes the reserve"),
     ("lagging_reads::permissions", "a token is voided between a change of users and its place in the log"),

@@ -58,6 +58,8 @@ struct Known {
     inherited: Files,
     /// Whether objects were removed behind the members' back.
     has_lost_objects: bool,
+    /// Whether some objects have the other key.
+    has_rotated: bool,
 }
 
 /// Cheap to clone.
@@ -106,6 +108,20 @@ impl Backup {
         ];
         let key = self.plan.is_encrypted.then(|| ("backup-key-file", KEY_FILE.to_owned()));
         flags.into_iter().chain(key).map(|(name, value)| (name.to_owned(), value))
+    }
+
+    /// The value of `--backup-key-file` that reads all objects of an encrypted backup.
+    pub fn key_files(&self) -> String {
+        if lock(&self.known).has_rotated {
+            format!("{KEY_FILE},{OTHER_KEY_FILE}")
+        } else {
+            KEY_FILE.to_owned()
+        }
+    }
+
+    /// The members use the other key for a while.
+    pub fn note_rotation(&self) {
+        lock(&self.known).has_rotated = true;
     }
 
     /// Lets this share of the store's operations fail.
