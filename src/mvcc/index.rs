@@ -4,6 +4,7 @@ use std::ops::Bound;
 
 use im::OrdSet;
 
+use super::search::find;
 use crate::types::{ByKey, KeyRange, KeyValue};
 
 /// The newest record of each key, tombstones included.
@@ -15,9 +16,9 @@ pub struct Index {
 }
 
 impl Index {
-    /// The newest record of `key`.
+    /// The newest record of `key`. Whoever uses a live one verifies it, but a tombstone passes for a missing key.
     pub fn get(&self, key: &[u8]) -> Option<&KeyValue> {
-        self.records.get(key).map(|record| &record.0)
+        find(&self.records, key).inspect(|record| verify_if_deleted(record))
     }
 
     /// Sets the newest record of its key.
@@ -52,10 +53,17 @@ impl Index {
             _ if range.is_from_key() => Bound::Unbounded,
             end => Bound::Excluded(end),
         };
-        let mut several =
-            (!range.is_single()).then(|| self.records.range::<_, [u8]>((Bound::Included(key), end)));
+        let mut several = (!range.is_single()).then(|| {
+            // The iterator finds its two ends by the same searches, and compares no key between them.
+            for bound in [Bound::Included(key), end] {
+                if let Bound::Included(bound) | Bound::Excluded(bound) = bound {
+                    find(&self.records, bound).inspect(|record| record.verify_head());
+                }
+            }
+            self.records.range::<_, [u8]>((Bound::Included(key), end))
+        });
         std::iter::from_fn(move || match &mut several {
-            Some(records) => records.next().map(|record| &record.0),
+            Some(records) => records.next().map(|record| &record.0).inspect(|record| verify_if_deleted(record)),
             None => single.take(),
         })
     }
@@ -68,5 +76,11 @@ impl Index {
     /// All newest records, in key order.
     pub fn iter(&self) -> impl Iterator<Item = &KeyValue> {
         self.records.iter().map(|record| &record.0)
+    }
+}
+
+fn verify_if_deleted(record: &KeyValue) {
+    if record.is_tombstone() {
+        record.verify_head();
     }
 }

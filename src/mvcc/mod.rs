@@ -30,6 +30,7 @@ mod mutants;
 mod range;
 mod range_cursor;
 mod restore;
+mod search;
 mod size;
 mod sort;
 mod store;

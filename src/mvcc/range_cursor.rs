@@ -77,6 +77,10 @@ impl RangeCursor {
                 self.examined += 1;
                 let Some(record) = store.live_at(newest, self.revision) else { continue };
                 self.count += 1;
+                if self.max_records == 0 && rest.is_single() {
+                    // No response verifies that the record has the key that was asked for.
+                    record.verify_head();
+                }
                 if self.returned < self.max_records && passes_filters(&self.request, record) {
                     self.returned += 1;
                     if !take(record) {

@@ -238,6 +238,7 @@ impl Store {
     pub(super) fn live_at<'a>(&'a self, newest: &'a KeyValue, revision: i64) -> Option<&'a KeyValue> {
         let mut record = newest;
         while record.revision().main > revision {
+            record.verify_head();
             let previous = record.previous().filter(|previous| *previous < record.revision())?;
             record = self.history.get(previous)?;
         }

@@ -23,6 +23,7 @@ impl State {
         self.accumulators.remove(digest::lease(&lease.record(id)));
         self.touched_leases.push(id);
         for record in lease.keys() {
+            record.verify_head();
             self.store.delete(write, record.key());
         }
         Ok(Response::Done)

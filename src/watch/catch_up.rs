@@ -74,6 +74,8 @@ impl<H: History> CatchUp<H> {
         let mut next = self.history.revision() + 1;
         let mut last = self.from - 1;
         for (examined, kv) in self.history.changes(self.from).enumerate() {
+            // A corrupt key would match no watcher, and its event would be lost.
+            kv.verify_head();
             let main = kv.fields().mod_revision;
             if main != last {
                 assert!(main > last, "history is read in revision order");
