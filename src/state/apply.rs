@@ -48,7 +48,7 @@ impl State {
         assert!(events.is_empty() || committed.is_empty(), "a command commits by itself or not at all");
         let events = if events.is_empty() { committed } else { events };
         if let (Some((client, sequence)), Ok(response)) = (numbered, &response) {
-            self.store_outcome(client, sequence, response);
+            self.store_outcome(client, sequence, &envelope.command, response);
         }
         Applied { response, revision: self.revision(), events, ranges }
     }

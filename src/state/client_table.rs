@@ -8,8 +8,9 @@
 use im::OrdMap;
 
 use super::digest;
+use super::fingerprint::fingerprint;
 use super::{Applied, State};
-use crate::types::limits::MAX_RETRY_CLIENTS;
+use crate::types::limits::{MAX_RETRY_CLIENTS, SAFEGUARDS_LEVEL};
 use crate::types::{
     Command, DeleteRangeResponse, Error, Outcome, PutResponse, RequestOp, Response, ResponseOp, RetryRecord,
     TxnRequest, TxnResponse, UserId,
@@ -111,19 +112,34 @@ impl State {
         let (response, revision) = match sequence {
             _ if sequence > record.sequence || mutant!(RetryAppliedAgain) => return None,
             _ if sequence < record.sequence => (Err(Error::RetryTooOld), self.revision()),
+            _ if record.fingerprint.is_some_and(|stored| stored != fingerprint(command)) => {
+                sometimes!("a client reuses the number of a write for another one");
+                (Err(Error::RetryMismatch), self.revision())
+            }
             _ => (response(command, record).ok_or(Error::RetryMismatch), record.revision),
         };
         Some(Applied { response, revision, events: Vec::new(), ranges: Vec::new() })
     }
 
     /// Stores the outcome of a client's write.
-    pub(super) fn store_outcome(&mut self, (user, client): ClientKey, sequence: u64, response: &Response) {
+    pub(super) fn store_outcome(&mut self, (user, client): ClientKey, sequence: u64, command: &Command, response: &Response) {
         let Some(outcome) = outcome(response) else { return };
         let (used, revision) = (self.clients.last_use.saturating_add(1), self.revision());
-        let record = RetryRecord { user, client, sequence, used, revision, outcome };
+        let fingerprint = (self.level >= SAFEGUARDS_LEVEL).then(|| fingerprint(command));
+        let record = RetryRecord { user, client, sequence, used, revision, outcome, fingerprint };
         self.accumulators.add(digest::retry(&record));
         if let Some(removed) = self.clients.insert(record) {
             self.accumulators.remove(digest::retry(&removed));
+        }
+    }
+
+    /// Leaves no record that an earlier state machine version could not read.
+    pub(super) fn forget_fingerprints(&mut self) {
+        for (client, record) in self.clients.clients.clone() {
+            self.accumulators.remove(digest::retry(&record));
+            let record = RetryRecord { fingerprint: None, ..record };
+            self.accumulators.add(digest::retry(&record));
+            self.clients.clients.insert(client, record);
         }
     }
 }

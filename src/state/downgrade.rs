@@ -44,6 +44,9 @@ impl State {
                         self.level = COMMON_LEVEL;
                     }
                 }
+                if self.level < SAFEGUARDS_LEVEL {
+                    self.forget_fingerprints();
+                }
                 if self.level < V2_LEVEL {
                     assert_eq!(
                         self.v2.summary(),

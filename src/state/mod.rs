@@ -16,6 +16,7 @@ mod client_table;
 mod deferred;
 mod digest;
 mod downgrade;
+mod fingerprint;
 pub(crate) mod format_1;
 mod growth;
 mod lease_commands;

@@ -31,6 +31,7 @@ pub(crate) enum Subject {
     V2Role = 17,
     V2Store = 18,
     Safeguards = 19,
+    Write = 20,
 }
 
 /// Hashes a sequence of numbers and byte strings.

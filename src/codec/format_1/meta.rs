@@ -67,7 +67,7 @@ fn retry(OldRetry { client, sequence, used, revision, outcome }: OldRetry) -> Re
         OldOutcome::DeleteRange(deleted) => Outcome::DeleteRange(deleted),
         OldOutcome::Txn(succeeded, deleted) => Outcome::Txn { succeeded, deleted },
     };
-    RetryRecord { user: ANY_USER, client, sequence, used, revision, outcome }
+    RetryRecord { user: ANY_USER, client, sequence, used, revision, outcome, fingerprint: None }
 }
 
 /// Decodes the row. It lists only the members that have published themselves. A row of a later format is an error,

@@ -39,6 +39,7 @@ pub(in crate::state) fn retry(record: &RetryRecord) -> Digest {
             deleted.iter().for_each(|deleted| hasher.number(*deleted));
         }
     }
+    record.fingerprint.into_iter().for_each(|fingerprint| hasher.digest(fingerprint));
     hasher.finish()
 }
 

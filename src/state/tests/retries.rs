@@ -1,9 +1,9 @@
 //! Exactly-once retries.
 
 use super::*;
-use crate::types::limits::MAX_RETRY_CLIENTS;
+use crate::types::limits::{MAX_RETRY_CLIENTS, SAFEGUARDS_LEVEL};
 use crate::types::{
-    Caller, DeleteRangeRequest, Error, KeyRange, RequestOp, Response, ResponseOp, TxnRequest, UserId,
+    Caller, ClusterVersion, Compare, CompareResult, CompareTarget, DeleteRangeRequest, DowngradeStep, Error, KeyRange, RequestOp, Response, ResponseOp, TxnRequest, UserId,
 };
 
 fn numbered(state: &mut State, client: u64, sequence: u64, command: Command) -> super::super::Applied {
@@ -60,6 +60,51 @@ fn a_repeated_write_gets_the_first_response() {
     let other = numbered(&mut state, 7, 2, Command::DeleteRange(delete("a")));
     assert_eq!(other.response, Err(Error::RetryMismatch));
     assert_eq!((version(&state, "a"), state.revision()), (2, 4));
+    assert_eq!(state.recompute_digest(), state.digest());
+}
+
+#[test]
+fn another_write_with_a_used_number_is_rejected() {
+    let txn = |version, success, failure| {
+        let (range, target) = (KeyRange::single(b"a".to_vec()), CompareTarget::Version(version));
+        let compare = vec![Compare { range, result: CompareResult::Less, target }];
+        Command::Txn(TxnRequest { compare, success, failure })
+    };
+    let op = |key| vec![RequestOp::Put(put_of(key, "1"))];
+    let writes = [
+        put("a", "1"),
+        put("a", "2"),
+        put("b", "1"),
+        put("a1", ""),
+        Command::DeleteRange(delete("a")),
+        Command::DeleteRange(delete("b")),
+        txn(5, op("a"), vec![]),
+        txn(6, op("a"), vec![]),
+        txn(5, op("b"), vec![]),
+        txn(5, op("a"), op("b")),
+    ];
+    for first in &writes {
+        let mut state = State::new();
+        apply(&mut state, Command::RaiseLevel(SAFEGUARDS_LEVEL));
+        let (response, digest) = (numbered(&mut state, 7, 1, first.clone()).response, state.digest());
+        for second in &writes {
+            let expected = if first == second { response.clone() } else { Err(Error::RetryMismatch) };
+            assert_eq!(numbered(&mut state, 7, 1, second.clone()).response, expected, "{first:?} {second:?}");
+        }
+        assert_eq!((state.digest(), state.recompute_digest()), (digest, digest));
+    }
+}
+
+#[test]
+fn a_downgrade_keeps_outcomes_without_their_fingerprints() {
+    let mut state = State::new();
+    apply(&mut state, Command::RaiseLevel(SAFEGUARDS_LEVEL));
+    numbered(&mut state, 7, 1, put("a", "1"));
+    assert!(state.meta().retries[0].fingerprint.is_some());
+    apply(&mut state, Command::Downgrade(DowngradeStep::Enable(ClusterVersion { major: 3, minor: 6 })));
+    apply(&mut state, Command::Downgrade(DowngradeStep::LowerLevel));
+    assert_eq!(state.meta().retries[0].fingerprint, None);
+    assert_eq!(numbered(&mut state, 7, 1, put("a", "1")).revision, 2);
     assert_eq!(state.recompute_digest(), state.digest());
 }
 

@@ -1,6 +1,6 @@
 //! Exactly-once retries: the stored outcome of a client's last numbered write.
 
-use crate::types::UserId;
+use crate::types::{Digest, UserId};
 
 /// The last numbered write of one client.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,6 +17,8 @@ pub struct RetryRecord {
     pub revision: i64,
     /// The part of the response that a retry needs.
     pub outcome: Outcome,
+    /// The hash of the write. `None` if it was applied before state machine version 5.
+    pub fingerprint: Option<Digest>,
 }
 
 /// The outcome of a numbered write. It has no records, because numbered writes cannot request any.
