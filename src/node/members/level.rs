@@ -35,6 +35,19 @@ pub async fn follow_members<R: Runtime>(node: Node<R>) {
     }
 }
 
+/// Waits briefly if the leader is about to raise the level, so that the first clients of a new cluster get the
+/// guarantees of the newest one.
+pub(super) async fn await_raise<R: Runtime>(node: &Node<R>) {
+    let is_due = || {
+        let supported = node.inner.consensus.newest_levels();
+        node.view().downgrade().is_none() && supported.is_some_and(|(lowest, _)| lowest >= next_level(node))
+    };
+    let deadline = R::now() + INTERVAL;
+    while is_due() && R::now() < deadline {
+        R::sleep(super::READY_POLL).await;
+    }
+}
+
 /// The level of the v2 API is no reason to lock earlier releases out (`node/v2/level`).
 fn next_level<R: Runtime>(node: &Node<R>) -> u32 {
     let next = node.view().level() + 1;

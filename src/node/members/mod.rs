@@ -175,12 +175,13 @@ impl<R: Runtime> Node<R> {
         self.inner.published.hub().history().is_learner(own)
     }
 
-    /// Waits until this member has published itself and knows a leader. It serves clients only then (etcd:CL11),
-    /// except for health checks.
+    /// Waits until this member has published itself and has caught up with a leader. It serves clients only then
+    /// (etcd:CL11), except for health checks.
     pub async fn ready(&self) {
-        while !(self.is_published() && self.has_leader()) {
+        while !(self.is_published() && self.has_leader() && self.reach_cluster_revision().await) {
             R::sleep(READY_POLL).await;
         }
+        level::await_raise(self).await;
         self.note_etcd_cluster_id();
         if self.inner.config.checks_data_first {
             self.confirm_data().await;

@@ -120,6 +120,22 @@ impl<R: Runtime> Node<R> {
         true
     }
 
+    /// Makes sure that no later read shows less than this member can have shown before it started. Its own log does not
+    /// tell, because the commit index is not synced. Returns false if it has to be tried again.
+    pub(in crate::node) async fn reach_cluster_revision(&self) -> bool {
+        let context = RequestContext::default();
+        let told_by_leader = async {
+            if !self.inner.consensus.waits_for_space() {
+                R::sleep((self.deadline(context) - R::now()) / 2).await;
+            }
+            // A learner forwards no reads, so it has to catch up.
+            if self.is_learner() || !matches!(self.txn_at_leader(&TxnRequest::default(), context).await, Some(Ok(_))) {
+                std::future::pending::<()>().await;
+            }
+        };
+        !matches!(select(self.read_barrier(context), Box::pin(told_by_leader)).await, Either::First(Err(_)))
+    }
+
     /// The header of a response whose content does not depend on `revision`, this member's own.
     pub(in crate::node) fn newest_header(&self, revision: i64) -> Header {
         self.header(revision.max(self.inner.shown.get()))

@@ -2,7 +2,7 @@
 //! a term that are not older than those of the member when the request was sent (etcd:M4, etcd:M5).
 //!
 //! `kv:monotonic-session`: a member never shows a client an older revision than in an earlier response,
-//! unless it has restarted in between.
+//! even if it has restarted in between.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -70,7 +70,7 @@ pub struct Headers {
     leaders: BTreeMap<u64, u64>,
     /// Number of committed entries.
     committed: u64,
-    /// By client and node: the number of the member's start, and the newest revision in a response since then.
+    /// By client and node: the member's id, and the newest revision in one of its responses.
     shown: BTreeMap<(u64, u32), (u64, i64)>,
 }
 
@@ -121,7 +121,7 @@ impl Headers {
     pub fn recipient(&self, client: u64, node: u32) -> Recipient {
         let member = self.members.get(&node).copied().filter(|member| member.id != 0);
         let shown =
-            self.shown.get(&(client, node)).filter(|(start, _)| Some(*start) == member.map(|m| m.starts));
+            self.shown.get(&(client, node)).filter(|(id, _)| Some(*id) == member.map(|member| member.id));
         Recipient { client, node, member, shown: shown.map_or(0, |(_, revision)| *revision) }
     }
 
@@ -193,15 +193,14 @@ impl Headers {
         Ok(())
     }
 
-    /// Remembers the revision that a member showed, unless the member has restarted since.
+    /// Remembers the revision that a member showed, unless the member has been replaced since.
     fn remember(&mut self, sent_to: &Recipient, revision: i64) {
-        let starts = sent_to.member.map(|member| member.starts);
-        if self.members.get(&sent_to.node).map(|now| now.starts) != starts {
+        let id = sent_to.member.map(|member| member.id);
+        if self.members.get(&sent_to.node).map(|now| now.id) != id {
             return;
         }
         let shown = self.shown.entry((sent_to.client, sent_to.node)).or_default();
-        *shown =
-            (starts.unwrap_or(0), if Some(shown.0) == starts { shown.1.max(revision) } else { revision });
+        *shown = (id.unwrap_or(0), if Some(shown.0) == id { shown.1.max(revision) } else { revision });
     }
 }
 
@@ -297,7 +296,7 @@ mod tests {
     }
 
     #[test]
-    fn a_session_goes_back_only_after_a_restart() {
+    fn a_session_never_goes_back() {
         let mut headers = headers();
         let before = headers.recipient(4, 1);
         headers.received(&before, Some(&header(9)), Current, 9).expect("right");
@@ -308,6 +307,7 @@ mod tests {
         assert_eq!(headers.received(&other_client, Some(&header(8)), Current, 9), Ok(()));
         start(&mut headers);
         let restarted = headers.recipient(4, 1);
-        assert_eq!(headers.received(&restarted, Some(&header(8)), Current, 9), Ok(()));
+        let violation = headers.received(&restarted, Some(&header(8)), Current, 9).expect_err("older");
+        assert_eq!(violation.checker, "kv:monotonic-session");
     }
 }
