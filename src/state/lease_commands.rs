@@ -1,7 +1,7 @@
 //! Lease commands: grant, revoke, and the ticks of the lease clock.
 
-use super::State;
 use super::digest;
+use super::{State, View};
 use crate::lease::Leases;
 use crate::mvcc::Write;
 use crate::types::limits::{MAX_TICK_EXPIRED_KEYS, MAX_TICK_EXPIRIES};
@@ -177,5 +177,12 @@ impl State {
         }
         sometimes!("several leases expire in one tick", expired.len() > 1);
         expired
+    }
+}
+
+impl View {
+    /// See [`State::may_expire`].
+    pub(crate) fn may_expire(&self, tick: &LeaseTick) -> bool {
+        self.0.may_expire(tick)
     }
 }

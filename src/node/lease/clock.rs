@@ -9,7 +9,7 @@ use crate::runtime::Instant;
 
 /// An outage goes unnoticed for up to this long. After a longer one, the clock stands still for this time as well, which
 /// gives it back to the leases.
-const UNNOTICED: Duration = Duration::from_secs(1);
+pub(super) const UNNOTICED: Duration = Duration::from_secs(1);
 
 /// The running lease clock of a leader: the replicated clock, continued by the leader's monotonic clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -6,16 +6,17 @@
 //!
 //! A new leader first applies all entries committed before its term, then continues the clock from the last
 //! tick. The clock stands still while there is no leader, so no lease is shortened. It also stops when a tick takes much
-//! longer than the last ones, or the keeper wakes late.
+//! longer than the last ones, or the keeper wakes late. No lease expires before a quorum round after its deadline.
 //!
 //! No revoke is proposed for an expired lease (etcd bug #10686), and a deposed leader's ticks are rejected (etcd bug
 //! #15247). The mutants `renewal-loses-timer` and `deposed-leader-ticks` reproduce those symptoms by other means.
 
 use std::convert::Infallible;
+use std::time::Duration;
 
 use super::super::api::RequestContext;
 use super::super::handles::{Proposer, Reader};
-use super::clock::LeaseClock;
+use super::clock::{LeaseClock, UNNOTICED};
 use super::delegated::Delegated;
 use super::leader::{KeepAlives, Lessor, has_unsettled};
 use super::schedule::{LATE, Next, RETRY, Schedule, Step};
@@ -92,11 +93,10 @@ impl<R: Runtime> Keeper<'_, R> {
         self.lessor.set_clock(Some(term.schedule.clock));
         loop {
             self.start_imported().await;
-            let (now, keep_alives) =
-                (R::now(), self.lessor.for_tick.take_queued(knob!(MAX_TICK_RENEWALS, 2)));
+            let now = R::now();
             let (next, schedule) = (self.look(&mut term, now), &mut term.schedule);
             let step = match next {
-                _ if !keep_alives.is_empty() => Step::Tick,
+                _ if !self.lessor.for_tick.is_empty() => Step::Tick,
                 Some(next) if next.due <= now => next.step,
                 _ => {
                     self.run_clock(schedule, next.map(|next| next.check + LATE));
@@ -110,17 +110,48 @@ impl<R: Runtime> Keeper<'_, R> {
                     continue;
                 }
             };
-            self.run_clock(schedule, Some(now + schedule.limit(step)));
-            (schedule.last, schedule.is_unanswered) = (Some(now), true);
-            let is_answered = match step {
-                Step::Tick => self.tick(&mut term, keep_alives).await,
-                Step::Round => self.consensus.read_index_here().await.is_ok(),
-            };
-            match is_answered {
-                true => term.schedule.answered(step, R::now() - now),
-                false => R::sleep(RETRY).await,
+            if step == Step::Tick && self.may_expire(schedule) {
+                let due = *schedule.expiry_due.get_or_insert(next.map_or(now, |next| next.due.min(now)));
+                if !self.take_step(&mut term, Step::Round).await {
+                    continue;
+                }
+                // Whatever has held up the keeper may have held up a timely keep-alive too.
+                let delay = term.schedule.unusual_part(R::now() - due).min(UNNOTICED);
+                if delay >= Duration::from_millis(1) {
+                    sometimes!("a due lease waits for keep-alives after an outage", delay > LATE);
+                    R::sleep(delay).await;
+                }
+            }
+            if self.take_step(&mut term, step).await && step == Step::Tick {
+                term.schedule.expiry_due = None;
             }
         }
+    }
+
+    /// Returns whether the step has succeeded.
+    async fn take_step(&self, term: &mut Term, step: Step) -> bool {
+        let (now, schedule) = (R::now(), &mut term.schedule);
+        self.run_clock(schedule, Some(now + schedule.limit(step)));
+        (schedule.last, schedule.is_unanswered) = (Some(now), true);
+        let is_answered = match step {
+            Step::Tick => self.tick(term, self.lessor.for_tick.take_queued(knob!(MAX_TICK_RENEWALS, 2))).await,
+            Step::Round => self.consensus.read_index_here().await.is_ok(),
+        };
+        match is_answered {
+            true => term.schedule.answered(step, R::now() - now),
+            false => R::sleep(RETRY).await,
+        }
+        is_answered
+    }
+
+    /// False if a tick that is proposed now certainly ends neither a lease nor a v2 key.
+    fn may_expire(&self, schedule: &Schedule) -> bool {
+        // The clock may reach its next millisecond before the tick reads it.
+        let (term, clock_ms) = (schedule.clock.term, schedule.clock.at(R::now()) + 1);
+        let mut tick = LeaseTick { term, clock_ms, renewed: Vec::new() };
+        let (delegated, view) = (lock(&self.lessor.delegated), self.state.view());
+        delegated.iter().for_each(|delegated| tick.delegate(delegated.returning()));
+        view.may_expire(&tick) || view.v2().next_deadline().is_some_and(|deadline| deadline <= clock_ms)
     }
 
     /// Brings the delegated leases up to date with the state and the clock. Returns the next step.

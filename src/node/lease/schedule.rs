@@ -43,6 +43,8 @@ pub(super) struct Schedule {
     pub ticked_ms: u64,
     /// A committed index from which on the published state has that tick.
     pub committed: Option<u64>,
+    /// The time at which a tick that may end a lease was due, until that tick has a response.
+    pub expiry_due: Option<Instant>,
     /// The times that the last two steps of each kind have taken.
     times: [[Duration; 2]; 2],
 }
@@ -67,6 +69,7 @@ impl Schedule {
             has_more: false,
             ticked_ms: clock.clock_ms,
             committed: None,
+            expiry_due: None,
             times: Default::default(),
         }
     }
@@ -80,8 +83,17 @@ impl Schedule {
     /// The time after which a step without a response means an outage. A cluster whose disks or links are always slow
     /// does renew leases, so they must expire in time there.
     pub fn limit(&self, step: Step) -> Duration {
+        LATE + 2 * self.usual(step)
+    }
+
+    /// What the usual times of a tick and a round do not explain of `lateness`.
+    pub fn unusual_part(&self, lateness: Duration) -> Duration {
+        lateness.saturating_sub(self.usual(Step::Tick) + self.usual(Step::Round))
+    }
+
+    fn usual(&self, step: Step) -> Duration {
         let [older, old] = self.times[step as usize];
-        LATE + 2 * older.min(old)
+        older.min(old)
     }
 
     /// `None` without leases.
