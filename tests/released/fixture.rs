@@ -11,7 +11,7 @@ pub const FORMAT_2: [&str; 2] = ["fc9b338", "83d205d"];
 /// The folder of the sample of format 3.
 pub const FORMAT_3: &str = "format-3";
 /// All releases, oldest first.
-pub const RELEASES: [&str; 4] = [FORMAT_1, FORMAT_2[0], FORMAT_2[1], "7a111ee"];
+pub const RELEASES: [&str; 5] = [FORMAT_1, FORMAT_2[0], FORMAT_2[1], "7a111ee", "909e251"];
 
 /// The commit and the binary that `run` was given.
 pub fn given_release() -> (String, String) {

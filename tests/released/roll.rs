@@ -1,7 +1,7 @@
-//! Takes a cluster under load from a release to the current build and back, as docs/operate/upgrade.md describes it.
+//! Takes a cluster under load from a release to the current build, as docs/operate/upgrade.md describes it. Only the
+//! last release is a way back.
 
 use std::collections::BTreeMap;
-use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
@@ -11,7 +11,7 @@ use etched_proto::etcdserverpb::downgrade_request::DowngradeAction;
 
 use super::client::{Client, eventually, put};
 use super::contents::write_round;
-use super::fixture::{FORMAT_1, FORMAT_2, Folder, given_release, succeed};
+use super::fixture::{FORMAT_1, Folder, RELEASES, given_release};
 use super::member::{CURRENT, Member, assert_equal_digests};
 use crate::launch::free_address;
 
@@ -48,10 +48,13 @@ fn roll() {
         members[0].start(current);
         load.step(&members, &format!("{commit} refuses a migrated directory"));
     } else {
-        one_at_a_time(&mut members, current, &load, None);
-        downgrade(&members, DowngradeAction::Enable, "3.6.0");
-        one_at_a_time(&mut members, &released, &load, FORMAT_2.contains(&commit.as_str()).then_some(current));
-        downgrade(&members, DowngradeAction::Cancel, "3.7.0");
+        one_at_a_time(&mut members, current, &load);
+        if RELEASES.last() == Some(&commit.as_str()) {
+            downgrade(&members, DowngradeAction::Enable, "3.6.0");
+            one_at_a_time(&mut members, &released, &load);
+            downgrade(&members, DowngradeAction::Cancel, "3.7.0");
+            one_at_a_time(&mut members, current, &load);
+        }
     }
     load.is_over.store(true, Ordering::Relaxed);
     writers.into_iter().for_each(|writer| writer.join().expect("no writer gives up"));
@@ -59,15 +62,10 @@ fn roll() {
     load.verify(&members, "the digests are equal");
 }
 
-/// `newer` converts the directories first.
-fn one_at_a_time(members: &mut [Member], binary: &str, load: &Load, newer: Option<&str>) {
+fn one_at_a_time(members: &mut [Member], binary: &str, load: &Load) {
     for number in 0..members.len() {
         members[number].stop();
         load.await_progress();
-        if let Some(newer) = newer {
-            assert!(members[number].refusal(binary).contains("newer build"));
-            succeed(Command::new(newer).args(["util", "downgrade", &members[number].data_dir]));
-        }
         members[number].start(binary);
         load.step(members, &format!("m{number} runs {binary}"));
     }
