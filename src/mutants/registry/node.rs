@@ -3,6 +3,10 @@
 mutants! {
     /// The lease clock runs on while its leader has no quorum or is paused. Etched had this bug.
     OutageCounts => "outage-counts", "lease-without-a-quorum", ["lease:outage"];
+    /// The leader appends the tick that ends a lease before it knows that it has a quorum. Etched had this bug.
+    ExpiryWithoutRound => "expiry-without-round", "lease-due-in-an-outage", ["cluster:script-expectation"];
+    /// A restarted member serves clients as soon as it knows a leader. Etched had this bug.
+    ReadyBeforeReadIndex => "ready-before-read-index", "serializable-read-after-restart", ["kv:monotonic-session"];
     /// Puts take no memory in the account, so they outrun its readings. Etched had this bug.
     PutsOutrunReadings => "puts-outrun-readings", "memory", ["cluster:memory-limit"];
     /// Deletes take no memory in the account, although their tombstones do. Etched had this bug.

@@ -91,6 +91,8 @@ impl<R: Runtime> Keeper<'_, R> {
             wall_start: R::wall_time(),
         };
         self.lessor.set_clock(Some(term.schedule.clock));
+        // A step can be due since long before this, when what makes it urgent has only just happened.
+        let mut meant_to_wake = R::now();
         loop {
             self.start_imported().await;
             let now = R::now();
@@ -107,11 +109,13 @@ impl<R: Runtime> Keeper<'_, R> {
                         "the keeper wakes in time for its next step"
                     );
                     self.wait(next.map(|next| next.check), has_unsettled).await;
+                    meant_to_wake = next.map_or(R::now(), |next| next.check.min(R::now()));
                     continue;
                 }
             };
-            if step == Step::Tick && self.may_expire(schedule) {
-                let due = *schedule.expiry_due.get_or_insert(next.map_or(now, |next| next.due.min(now)));
+            if step == Step::Tick && self.may_expire(schedule) && !mutant!(ExpiryWithoutRound) {
+                let due = next.map_or(now, |next| next.due.max(meant_to_wake).min(now));
+                let due = *schedule.expiry_due.get_or_insert(due);
                 if !self.take_step(&mut term, Step::Round).await {
                     continue;
                 }
@@ -134,7 +138,9 @@ impl<R: Runtime> Keeper<'_, R> {
         self.run_clock(schedule, Some(now + schedule.limit(step)));
         (schedule.last, schedule.is_unanswered) = (Some(now), true);
         let is_answered = match step {
-            Step::Tick => self.tick(term, self.lessor.for_tick.take_queued(knob!(MAX_TICK_RENEWALS, 2))).await,
+            Step::Tick => {
+                self.tick(term, self.lessor.for_tick.take_queued(knob!(MAX_TICK_RENEWALS, 2))).await
+            }
             Step::Round => self.consensus.read_index_here().await.is_ok(),
         };
         match is_answered {

@@ -123,13 +123,16 @@ impl<R: Runtime> Node<R> {
     /// Makes sure that no later read shows less than this member can have shown before it started. Its own log does not
     /// tell, because the commit index is not synced. Returns false if it has to be tried again.
     pub(in crate::node) async fn reach_cluster_revision(&self) -> bool {
+        mutant!(ReadyBeforeReadIndex => return true);
         let context = RequestContext::default();
         let told_by_leader = async {
             if !self.inner.consensus.waits_for_space() {
                 R::sleep((self.deadline(context) - R::now()) / 2).await;
             }
             // A learner forwards no reads, so it has to catch up.
-            if self.is_learner() || !matches!(self.txn_at_leader(&TxnRequest::default(), context).await, Some(Ok(_))) {
+            if self.is_learner()
+                || !matches!(self.txn_at_leader(&TxnRequest::default(), context).await, Some(Ok(_)))
+            {
                 std::future::pending::<()>().await;
             }
         };
