@@ -153,6 +153,11 @@ impl Auth {
         self.revision
     }
 
+    /// Differs between two states if any permission may differ. Enabling authentication leaves the revision as it is.
+    pub(crate) fn version(&self) -> (u64, bool) {
+        (self.revision, self.enabled)
+    }
+
     /// The auth revision at which authentication was last enabled, 0 before.
     pub fn enabled_revision(&self) -> u64 {
         self.enabled_revision

@@ -204,7 +204,8 @@ mod tests {
     fn golden() {
         let member = Member { id: 1, name: "one".into(), ..Member::default() };
         let outcome = Outcome::Txn { succeeded: true, deleted: vec![6] };
-        let retry = RetryRecord { user: 5, client: 1, sequence: 2, used: 3, revision: 4, outcome, fingerprint: None };
+        let retry =
+            RetryRecord { user: 5, client: 1, sequence: 2, used: 3, revision: 4, outcome, fingerprint: None };
         let state = StateMeta {
             revision: 5,
             compact_revision: -1,

@@ -34,7 +34,9 @@ impl From<&RetryRecord> for RetryV1 {
             (None, Outcome::Txn { succeeded, deleted }) => OutcomeV1::Txn(succeeded, deleted),
             (Some(hash), Outcome::Put) => OutcomeV1::HashedPut(hash),
             (Some(hash), Outcome::DeleteRange(deleted)) => OutcomeV1::HashedDeleteRange(hash, deleted),
-            (Some(hash), Outcome::Txn { succeeded, deleted }) => OutcomeV1::HashedTxn(hash, succeeded, deleted),
+            (Some(hash), Outcome::Txn { succeeded, deleted }) => {
+                OutcomeV1::HashedTxn(hash, succeeded, deleted)
+            }
         };
         let RetryRecord { user, client, sequence, used, revision, .. } = *record;
         RetryV1 { user, client, sequence, used, revision, outcome }
@@ -49,7 +51,9 @@ impl From<RetryV1> for RetryRecord {
             OutcomeV1::Txn(succeeded, deleted) => (None, Outcome::Txn { succeeded, deleted }),
             OutcomeV1::HashedPut(hash) => (Some(hash), Outcome::Put),
             OutcomeV1::HashedDeleteRange(hash, deleted) => (Some(hash), Outcome::DeleteRange(deleted)),
-            OutcomeV1::HashedTxn(hash, succeeded, deleted) => (Some(hash), Outcome::Txn { succeeded, deleted }),
+            OutcomeV1::HashedTxn(hash, succeeded, deleted) => {
+                (Some(hash), Outcome::Txn { succeeded, deleted })
+            }
         };
         let RetryV1 { user, client, sequence, used, revision, .. } = mirror;
         RetryRecord { user, client, sequence, used, revision, outcome, fingerprint }

@@ -63,7 +63,9 @@ impl Index {
             self.records.range::<_, [u8]>((Bound::Included(key), end))
         });
         std::iter::from_fn(move || match &mut several {
-            Some(records) => records.next().map(|record| &record.0).inspect(|record| verify_if_deleted(record)),
+            Some(records) => {
+                records.next().map(|record| &record.0).inspect(|record| verify_if_deleted(record))
+            }
             None => single.take(),
         })
     }

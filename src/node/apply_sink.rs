@@ -11,11 +11,12 @@ use super::integrity::Integrity;
 use super::lease::Lessor;
 use super::metrics::Metrics;
 use super::published::Published;
+use super::requests::log_change;
 use super::space::Space;
 use crate::raft::{AppliedEntry, ApplySink};
 use crate::runtime::{Observation, Runtime};
 use crate::state::{Applied, MANY_KEYS, State, View};
-use crate::types::{Command, Digest, Envelope};
+use crate::types::{Digest, Envelope};
 
 /// The node's implementation of [`ApplySink`].
 pub(super) struct NodeApplySink<R: Runtime> {
@@ -47,8 +48,11 @@ impl<R: Runtime> ApplySink for NodeApplySink<R> {
         Box::pin(self.space.read_memory::<R>())
     }
 
-    fn executed(&self, command: &Command, applied: &Applied) {
-        self.metrics.applied.count(command, applied);
+    fn executed(&self, state: &State, index: u64, envelope: &Envelope, applied: &Applied) {
+        self.metrics.applied.count(&envelope.command, applied);
+        if applied.response.is_ok() {
+            log_change(state, index, envelope);
+        }
     }
 
     fn noted(&self, index: u64, digest: Digest) {
@@ -75,9 +79,8 @@ impl<R: Runtime> ApplySink for NodeApplySink<R> {
         batch.iter().for_each(|entry| self.logins.applied(entry));
         self.space.published(&view);
         let (revision, take_memory) = (view.revision(), |bytes| self.space.memory.take_for_events(bytes));
-        let touched = self.published.hub().publish_within(view, &events, &take_memory);
+        self.published.advance(|hub| hub.publish_within(view, &events, &take_memory));
         R::observe(Observation::Published { revision });
-        self.published.notify(&touched);
         if events.len() >= MANY_KEYS {
             R::spawn_blocking("free", move || drop(events)).detach();
         }
@@ -96,8 +99,7 @@ impl<R: Runtime> ApplySink for NodeApplySink<R> {
     fn installed(&self, view: View) {
         self.space.published(&view);
         let revision = view.revision();
-        let touched = self.published.hub().reset_history(view);
+        self.published.advance(|hub| hub.reset_history(view));
         R::observe(Observation::Published { revision });
-        self.published.notify(&touched);
     }
 }

@@ -126,14 +126,15 @@ impl<R: Runtime> Node<R> {
     /// Errors: those of the command; NoSpace; TooManyRequests, RequestTooLarge; Timeout or DeadlineExceeded, after
     /// which the outcome is unknown. A write is sent again only once it is certainly lost (`raft/tickets`).
     ///
-    /// Apply checks the caller's permission to change keys, users and roles (`state/authorize`). For all
-    /// other commands the caller of this method checks permission first.
+    /// The caller's permission to change keys, leases, users and roles is checked here, and again by apply
+    /// (`state/authorize`). For all other commands the caller of this method checks permission first.
     #[doc(hidden)]
     pub async fn propose(
         &self,
         command: Command,
         context: RequestContext,
     ) -> Result<(Response, Header), Error> {
+        self.permit_proposal(&command, context).await?;
         let needed_bytes = command.space_bytes();
         // A repeated write must get the outcome of the first attempt, which only the log tells.
         if needed_bytes > 0 && !self.inner.space.has_space(needed_bytes) && context.client.is_none() {

@@ -99,6 +99,21 @@ impl Published {
     pub fn end_watches(&self) {
         self.have_watches_ended.store(true, Ordering::Release);
         mutant!(StopWakesNoWatch if !lock(&self.notifiers).is_empty() => return);
+        self.notify_all();
+    }
+
+    /// Changes the hub's history by `publish`, which returns the streams to wake. Wakes all streams if users or roles
+    /// have changed, because any watcher may have lost its permission.
+    pub fn advance(&self, publish: impl FnOnce(&mut Hub<View>) -> Vec<SessionId>) {
+        let mut hub = self.hub();
+        let version = hub.history().auth().version();
+        let touched = publish(&mut hub);
+        let has_other_users = hub.history().auth().version() != version;
+        drop(hub);
+        if has_other_users { self.notify_all() } else { self.notify(&touched) }
+    }
+
+    fn notify_all(&self) {
         for notifier in lock(&self.notifiers).values() {
             notifier.notify_one();
         }

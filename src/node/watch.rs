@@ -12,9 +12,10 @@ use super::api::{RequestContext, WatchCreate, WatchFilter, WatchOutput};
 use super::requests::Listed;
 use crate::runtime::channel::Notify;
 use crate::runtime::{Instant, Runtime, select, yield_to_io};
+use crate::state::View;
 use crate::types::limits::MIN_PROGRESS_INTERVAL_MS;
-use crate::types::{Error, KeyRange};
-use crate::watch::{Filters, SessionId, WatcherSpec};
+use crate::types::{Error, KeyRange, Login};
+use crate::watch::{Filters, Hub, SessionId, WatcherSpec};
 
 /// A watch stream of this member. Dropping it ends all its watchers.
 pub struct WatchSession<R: Runtime> {
@@ -22,6 +23,12 @@ pub struct WatchSession<R: Runtime> {
     context: RequestContext,
     /// Resolved for each new watcher.
     token: Option<String>,
+    /// The user of the token when it was last resolved. Its watchers outlive the token's TTL.
+    login: Option<Login>,
+    /// The name in the client's certificate, if that is what identifies the user.
+    certificate_user: Option<Arc<str>>,
+    /// The version of users and roles by which all watchers are permitted.
+    permitted_at: Option<(u64, bool)>,
     id: SessionId,
     listed: Option<Listed>,
     /// Wakes the stream when it has output.
@@ -37,10 +44,14 @@ impl<R: Runtime> Node<R> {
     pub fn watch_session(&self, context: RequestContext, token: Option<String>) -> WatchSession<R> {
         let (id, notifier) = self.inner.published.open_session();
         let listed = self.list_watchers(Some(id));
+        let is_by_certificate = token.is_none() && context.login == self.certificate_login();
         WatchSession {
             node: self.clone(),
             context,
             token,
+            login: context.login,
+            certificate_user: self.scope.certificate_user().filter(|_| is_by_certificate).cloned(),
+            permitted_at: None,
             id,
             listed,
             notifier,
@@ -51,13 +62,13 @@ impl<R: Runtime> Node<R> {
 }
 
 impl<R: Runtime> WatchSession<R> {
-    /// Registers a watcher. The response, also a refusal, comes from [`WatchSession::next`]. Permission is
-    /// checked once, now (etcd:A17).
+    /// Registers a watcher. The response, also a refusal, comes from [`WatchSession::next`]. The watcher
+    /// is canceled as soon as it loses its permission (etcd:A17).
     pub async fn create(&mut self, request: WatchCreate) {
         self.node.catch_up_with_shown().await;
-        let login = match &self.token {
-            None => Ok(self.context.login),
-            Some(token) => Box::pin(self.node.identify(token, self.context)).await,
+        let identified = match &self.token {
+            None => Ok(()),
+            Some(token) => Box::pin(self.node.identify(token, self.context)).await.map(|it| self.login = it),
         };
         // Copies, because the request's keys would keep the buffer of the connection alive.
         let key = if request.range.key.is_empty() { &[0] } else { request.range.key.as_ref() };
@@ -83,7 +94,7 @@ impl<R: Runtime> WatchSession<R> {
         // A negative start revision is reported first, as in etcd (etcd:W9, etcd:W12).
         let range = create.range.clone();
         mutant!(WatchFromKeyNotPermitted => let range = super::mutants::first_key(range));
-        let permitted = login.and_then(|login| hub.history().permit_range(login, &range));
+        let permitted = identified.and_then(|()| self.permit(hub.history(), &range));
         let objection = permitted.err().map(Error::text).or_else(|| hub.objection(self.id, &create));
         match permitted {
             Err(error) if create.start_revision >= 0 => hub.refuse(self.id, refusal_reason(error)),
@@ -94,6 +105,23 @@ impl<R: Runtime> WatchSession<R> {
             self.node.note_refused_watcher(&range, reason);
         }
         self.notifier.notify_one();
+    }
+
+    fn permit(&self, view: &View, range: &KeyRange) -> Result<(), Error> {
+        let by_certificate = self.certificate_user.as_ref().map(|name| view.certificate_login(name));
+        view.permit_range(by_certificate.or(self.login), range)
+    }
+
+    /// Calls `act` with a hub in which this stream has only permitted watchers. Events and users are published under the
+    /// hub's lock, so no event that follows a revocation gets past this.
+    fn with_permitted_watchers(&mut self, act: impl FnOnce(&mut Hub<View>, SessionId)) {
+        let mut hub = self.node.inner.published.hub();
+        let version = Some(hub.history().auth().version());
+        if std::mem::replace(&mut self.permitted_at, version) != version && !mutant!(WatchOutlivesPermission)
+        {
+            hub.revoke(self.id, |view, range| self.permit(view, range).err().map(refusal_reason));
+        }
+        act(&mut hub, self.id);
     }
 
     /// Refuses a watcher for which there is no memory.
@@ -110,8 +138,9 @@ impl<R: Runtime> WatchSession<R> {
     }
 
     /// Requests a progress notification for the whole stream (etcd:W19).
-    pub fn progress(&self) {
-        self.node.inner.published.hub().request_progress(self.id);
+    pub fn progress(&mut self) {
+        // The events before a notification stay in the queue when their watcher is canceled.
+        self.with_permitted_watchers(Hub::request_progress);
         self.notifier.notify_one();
     }
 
@@ -143,9 +172,9 @@ impl<R: Runtime> WatchSession<R> {
         }
     }
 
-    fn take(&self, max_bytes: usize) -> Vec<WatchOutput> {
+    fn take(&mut self, max_bytes: usize) -> Vec<WatchOutput> {
         let mut outputs = Vec::new();
-        self.node.inner.published.hub().take(self.id, max_bytes, &mut outputs);
+        self.with_permitted_watchers(|hub, id| hub.take(id, max_bytes, &mut outputs));
         outputs
     }
 
@@ -193,7 +222,7 @@ impl<R: Runtime> WatchSession<R> {
     }
 }
 
-/// The reason in the response to a refused watcher (etcd:W12).
+/// The reason in the response to a watcher that is refused or has lost its permission (etcd:W12).
 fn refusal_reason(error: Error) -> &'static str {
     match error {
         Error::InvalidAuthToken => "rpc error: code = Unauthenticated desc = etcdserver: invalid auth token",

@@ -124,6 +124,30 @@ impl View {
         Ok(self.user_of(login)?.map(|user| Caller { user, auth_revision }))
     }
 
+    /// The login of a client whose certificate has the common name `name` (etcd:A16). Without such a user it has no
+    /// permissions.
+    pub(crate) fn certificate_login(&self, name: &str) -> Login {
+        let user = self.0.auth.user(name).map_or(UNKNOWN_USER, |user| user.id);
+        // A new password does not matter to the certificate.
+        Login { user, since: u64::MAX }
+    }
+
+    /// Whether `login` is that of an existing user, whatever its roles. Errors as [`View::permit_range`].
+    pub(crate) fn permit_user(&self, login: Option<Login>) -> Result<(), Error> {
+        match self.user_of(login)? {
+            Some(UNKNOWN_USER) => Err(Error::PermissionDenied),
+            user => self.0.auth.permit_any(user),
+        }
+    }
+
+    /// Whether `login` may propose `command`. Errors as [`View::permit_range`]; UserNotFound.
+    pub(crate) fn permit_command(&self, login: Option<Login>, command: &Command) -> Result<(), Error> {
+        if matches!(command, Command::LeaseGrant { .. } | Command::LeaseRevoke { .. }) {
+            self.permit_user(login)?;
+        }
+        self.0.permit_command(self.caller(login)?, command)
+    }
+
     /// Whether `login` may read `range`. Errors: UserEmpty, PermissionDenied, InvalidAuthToken.
     pub fn permit_range(&self, login: Option<Login>, range: &KeyRange) -> Result<(), Error> {
         self.0.auth.permit(self.caller(login)?, range, Access::Read)
@@ -143,7 +167,7 @@ impl View {
         if !self.0.auth.is_enabled() || self.0.auth.permit_admin(user).is_ok() {
             return Ok(());
         }
-        self.0.auth.permit_any(user)?;
+        self.permit_user(login)?;
         leases.iter().try_for_each(|id| self.permit_lease(login, *id, Access::Read))
     }
 
@@ -153,8 +177,7 @@ impl View {
         if !self.0.auth.is_enabled() {
             return Ok(());
         }
-        let caller = self.caller(login)?;
-        self.0.auth.permit_any(caller.map(|caller| caller.user))?;
-        self.0.permit_lease(caller, id, access)
+        self.permit_user(login)?;
+        self.0.permit_lease(self.caller(login)?, id, access)
     }
 }

@@ -122,7 +122,13 @@ impl State {
     }
 
     /// Stores the outcome of a client's write.
-    pub(super) fn store_outcome(&mut self, (user, client): ClientKey, sequence: u64, command: &Command, response: &Response) {
+    pub(super) fn store_outcome(
+        &mut self,
+        (user, client): ClientKey,
+        sequence: u64,
+        command: &Command,
+        response: &Response,
+    ) {
         let Some(outcome) = outcome(response) else { return };
         let (used, revision) = (self.clients.last_use.saturating_add(1), self.revision());
         let fingerprint = (self.level >= SAFEGUARDS_LEVEL).then(|| fingerprint(command));

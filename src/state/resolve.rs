@@ -136,8 +136,7 @@ impl View {
         command: &'a Command,
         login: Option<Login>,
     ) -> impl Iterator<Item = &'a KeyValue> + Send {
-        let is_permitted =
-            self.caller(login).and_then(|caller| self.0.permit_command(caller, command)).is_ok();
+        let is_permitted = self.permit_command(login, command).is_ok();
         let (uses, store) = (if is_permitted { value_uses(command) } else { Vec::new() }, &self.0.store);
         uses.into_iter().flat_map(move |used| {
             let (kept, compare) = match used {

@@ -154,7 +154,7 @@ impl<H: History> Hub<H> {
             sometimes!("a compaction overtakes a lagging watcher");
             session.lagging.pop_front();
             session.watchers.remove(&watch_id);
-            session.push(WatchOutput::Canceled { watch_id, revision, compact_revision });
+            session.push(WatchOutput::Canceled { watch_id, revision, compact_revision, reason: "" });
             self.remove_watcher(number);
             return None;
         }
@@ -219,7 +219,7 @@ impl<H: History> Hub<H> {
                 // Clients know this response: they read the keys again, and watch from there.
                 let (watch_id, compact_revision) = (lagging.watch_id, main + 1);
                 session.watchers.remove(&watch_id);
-                session.push(WatchOutput::Canceled { watch_id, revision, compact_revision });
+                session.push(WatchOutput::Canceled { watch_id, revision, compact_revision, reason: "" });
                 cancelled.push(lagging.number);
                 continue;
             }

@@ -5,7 +5,7 @@ use super::output::WatchOutput;
 use super::session::Session;
 use super::watcher::{Watcher, WatcherSpec};
 use super::watcher_index::WatcherIndex;
-use crate::types::{Gauges, Raise};
+use crate::types::{Gauges, KeyRange, Raise};
 
 /// Identifies a stream while it is open.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -122,7 +122,7 @@ impl<H: History> Hub<H> {
         let watch_id = if spec.watch_id == 0 { session.free_id() } else { spec.watch_id };
         session.push(WatchOutput::Created { watch_id, revision });
         if let Some(compact_revision) = compacted {
-            session.push(WatchOutput::Canceled { watch_id, revision, compact_revision });
+            session.push(WatchOutput::Canceled { watch_id, revision, compact_revision, reason: "" });
             return;
         }
         let next = if spec.start_revision == 0 { revision + 1 } else { spec.start_revision };
@@ -185,6 +185,27 @@ impl<H: History> Hub<H> {
 
     /// Cancels a watcher at the client's request (etcd:W13). Ignores an unknown id.
     pub fn cancel(&mut self, id: SessionId, watch_id: i64) {
+        self.end_watcher(id, watch_id, "");
+    }
+
+    /// Cancels the watchers of a stream whose range `objection` has a reason against, and drops their queued events.
+    pub(crate) fn revoke(
+        &mut self,
+        id: SessionId,
+        objection: impl Fn(&H, &KeyRange) -> Option<&'static str>,
+    ) {
+        let numbers = self.sessions[id.0].iter().flat_map(|session| session.watchers.values());
+        let revoked: Vec<(i64, &'static str)> = numbers
+            .flat_map(|number| &self.watchers[*number])
+            .filter_map(|watcher| Some((watcher.watch_id, objection(&self.history, &watcher.spec.range)?)))
+            .collect();
+        for (watch_id, reason) in revoked {
+            sometimes!("a watcher loses its permission");
+            self.end_watcher(id, watch_id, reason);
+        }
+    }
+
+    fn end_watcher(&mut self, id: SessionId, watch_id: i64, reason: &'static str) {
         let revision = self.history.revision();
         let Some(session) = self.sessions[id.0].as_mut() else { return };
         let Some(number) = session.watchers.remove(&watch_id) else { return };
@@ -193,7 +214,7 @@ impl<H: History> Hub<H> {
         let before = session.queued_bytes();
         session.forget(watch_id);
         self.queued_bytes -= before - session.queued_bytes();
-        session.push(WatchOutput::Canceled { watch_id, revision, compact_revision: 0 });
+        session.push(WatchOutput::Canceled { watch_id, revision, compact_revision: 0, reason });
         mutant!(CancelledWatchStays => return super::mutants::silence(self, number));
         self.remove_watcher(number);
     }

@@ -43,6 +43,8 @@ pub enum WatchOutput {
         revision: i64,
         /// The compact revision if compaction passed the watcher, else 0.
         compact_revision: i64,
+        /// Empty unless the client has lost its permission.
+        reason: &'static str,
     },
     /// All events up to `revision` were sent (etcd:W18–W20).
     Progress {

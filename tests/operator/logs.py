@@ -7,6 +7,7 @@ from contextlib import suppress
 
 from common import ROOT, SECRET, cluster, ctl, enable_auth, lines, logged
 from lib import v2
+from lib.commands import eventually
 from lib.gateway import Refused, encode, fetch
 from lib.members import free_port
 
@@ -65,6 +66,19 @@ def check_each_action_is_logged_once_with_its_caller(site, etched):
         [line] = logged(member, message, content)
         assert line["user"] == "root" and line["remote"].startswith("127.0.0.1:"), line
     assert [it["user"] for it in logged(member, "deleted a user")] == ["ann"]
+
+
+def check_every_member_logs_the_changes_that_it_applies(site, etched):
+    members = cluster(site, etched, "ab")
+    enable_auth(members[0])
+    ctl(members[0], "user delete nobody", ROOT, code=1)
+    ctl(members[0], "user delete ann", ROOT)
+    v2.Client(members[0].url).auth("PUT", "users/root", user="root", password=SECRET)
+    for member in members:
+        eventually("the last change", lambda: [it for it in lines(member) if it.get("change") == "v2 user set"])
+        applied = [(it["change"], it["subject"], it.get("user")) for it in logged(member, "applied an administrative")]
+        assert applied[3:6] == [("user add", 'name:"ann"', None), ("auth enable", "", None),
+                                ("user delete", 'name:"ann"', "root")], applied
 
 
 def check_rejections_name_the_client_and_the_key(site, etched):

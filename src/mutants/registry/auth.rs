@@ -32,6 +32,8 @@ mutants! {
     CertificateAlwaysNamesUser => "certificate-always-names-user", "users", ["auth:permissions-enforced"];
     /// A password of more than 72 bytes is accepted, and its end is ignored.
     LongPasswordTruncated => "long-password-truncated", "protocol", ["cluster:limits"];
+    /// A watcher keeps receiving events after its user has lost the permission. Etched had this bug.
+    WatchOutlivesPermission => "watch-outlives-permission", "users", ["auth:permissions-enforced"];
     /// MemberPromote needs no permission.
     AnyUserPromotes => "any-user-promotes", "users", ["auth:permissions-enforced"];
 }

@@ -17,7 +17,7 @@ use std::sync::Arc;
 use super::Node;
 use super::api::{Header, RequestContext};
 use crate::runtime::Runtime;
-use crate::types::{Error, Login, UNKNOWN_USER};
+use crate::types::{Command, Error, Login};
 
 /// A new password as the client sent it (etcd:A18).
 pub enum Password {
@@ -36,10 +36,7 @@ impl<R: Runtime> Node<R> {
     /// The login of the user in the client's certificate, for requests without a token (etcd:A16). Without such a user
     /// the login has no permissions.
     pub fn certificate_login(&self) -> Option<Login> {
-        let name = self.scope.certificate_user()?;
-        let user = self.view().auth().user(name).map_or(UNKNOWN_USER, |user| user.id);
-        // A new password does not matter to the certificate.
-        Some(Login { user, since: u64::MAX })
+        self.scope.certificate_user().map(|name| self.view().certificate_login(name))
     }
 
     /// Whether requests without a token have the user in the client's certificate.
@@ -69,6 +66,24 @@ impl<R: Runtime> Node<R> {
     pub fn permit_any(&self, context: RequestContext) -> Result<(), Error> {
         let view = self.view();
         view.auth().permit_any(view.user_of(context.login)?)
+    }
+
+    /// Rejects a command that apply would deny, so that it takes no space in the log and the backup. This member may not
+    /// know a new permission yet, so only the newest state denies.
+    ///
+    /// Errors: PermissionDenied, UserNotFound; then also those of a linearizable read.
+    pub(super) async fn permit_proposal(
+        &self,
+        command: &Command,
+        context: RequestContext,
+    ) -> Result<(), Error> {
+        let is_denied =
+            |result: &Result<(), Error>| matches!(result, Err(Error::PermissionDenied | Error::UserNotFound));
+        if context.login.is_none() || !is_denied(&self.view().permit_command(context.login, command)) {
+            return Ok(());
+        }
+        sometimes!("a write is denied before it reaches the log");
+        Box::pin(self.read_barrier(context)).await?.permit_command(context.login, command)
     }
 
     /// Auth.Authenticate: a new token for the user `name`, if `password` is right (etcd:A13).

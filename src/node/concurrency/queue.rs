@@ -11,7 +11,8 @@ use crate::node::api::{Header, RequestContext};
 use crate::runtime::channel::oneshot;
 use crate::runtime::{Either, Runtime, select, timeout};
 use crate::types::{
-    DeleteRangeRequest, Error, KeyRange, LeaseId, PutRequest, RangeRequest, RequestOp, ResponseOp, TxnRequest,
+    Command, DeleteRangeRequest, Error, KeyRange, LeaseId, PutRequest, RangeRequest, RequestOp, ResponseOp,
+    TxnRequest,
 };
 
 /// A client's key in the queue. The owner of the oldest key holds the lock or leads.
@@ -35,6 +36,25 @@ struct AcquireRequest {
     value: Bytes,
     /// Whether a key that is already in the queue gets the value.
     replaces_value: bool,
+}
+
+impl AcquireRequest {
+    /// Puts the key into the queue, or reads it if it is there already.
+    fn joining(&self) -> TxnRequest {
+        let key = queue_key(&self.name, self.lease);
+        let put = PutRequest {
+            key: key.clone(),
+            value: self.value.clone(),
+            lease: self.lease,
+            ..PutRequest::default()
+        };
+        let present = RequestOp::Range(RangeRequest::newest(KeyRange::single(key.clone())));
+        TxnRequest {
+            compare: vec![created_at(&key, 0)],
+            success: vec![RequestOp::Put(put)],
+            failure: vec![present],
+        }
+    }
 }
 
 impl<R: Runtime> Node<R> {
@@ -75,16 +95,7 @@ impl<R: Runtime> Node<R> {
     /// Joins the queue. If the lease already has a key in the queue, that key keeps its position.
     async fn join(&self, request: &AcquireRequest, context: RequestContext) -> Result<QueueKey, Error> {
         let key = queue_key(&request.name, request.lease);
-        let put = PutRequest {
-            key: key.clone(),
-            value: request.value.clone(),
-            lease: request.lease,
-            ..PutRequest::default()
-        };
-        let present = RequestOp::Range(RangeRequest::newest(KeyRange::single(key.clone())));
-        let compare = vec![created_at(&key, 0)];
-        let txn = TxnRequest { compare, success: vec![RequestOp::Put(put)], failure: vec![present] };
-        let (response, header) = self.txn_unloaded(txn, context).await?;
+        let (response, header) = self.txn_unloaded(request.joining(), context).await?;
         let joined = QueueKey { key, revision: header.revision, lease: request.lease, header };
         let Some(ResponseOp::Range(_, range)) = response.responses.first() else { return Ok(joined) };
         let Some(present) = range.kvs.first() else { return Ok(joined) };
@@ -171,7 +182,10 @@ async fn acquire<R: Runtime>(
     let has_own_lease = request.lease == 0;
     let joined = async {
         if has_own_lease {
-            request.lease = node.lease_grant(0, SESSION_TTL_S, context).await?.0.id;
+            // A client that may not join must not cause a grant either.
+            let joining = AcquireRequest { lease: node.inner.lessor.pick_id(), ..request.clone() };
+            node.permit_proposal(&Command::Txn(joining.joining()), context).await?;
+            request.lease = node.lease_grant(joining.lease, SESSION_TTL_S, context).await?.0.id;
         }
         node.join(&request, context).await
     };

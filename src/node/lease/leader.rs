@@ -69,7 +69,7 @@ impl Lessor {
         }
     }
 
-    pub(super) fn pick_id(&self) -> LeaseId {
+    pub(in crate::node) fn pick_id(&self) -> LeaseId {
         let mut rng = lock(&self.ids);
         loop {
             let id = (rng.next_u64() >> 1).cast_signed();

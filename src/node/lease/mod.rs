@@ -134,7 +134,7 @@ impl<R: Runtime> Node<R> {
         keys: bool,
         context: RequestContext,
     ) -> Result<(Option<LeaseTimeToLiveResponse>, Header), Error> {
-        self.permit_any(context)?;
+        self.view().permit_user(context.login)?;
         let deadline = self.deadline(context);
         let fail = |error| self.call_error(error, context);
         let consensus = &self.inner.consensus;
@@ -197,7 +197,7 @@ impl<R: Runtime> Node<R> {
     }
 
     fn leases_in(&self, view: &View, context: RequestContext) -> Result<(Vec<LeaseId>, Header), Error> {
-        view.auth().permit_any(view.user_of(context.login)?)?;
+        view.permit_user(context.login)?;
         let _permit = self.charge_list(ITEM_BYTES * view.leases().len(), context)?;
         let lessor = &self.inner.lessor;
         let now_ms = lessor.clock().map_or(view.leases().clock(), |clock| clock.at(R::now()));

@@ -2,9 +2,10 @@
 //!
 //! The API layer serves each request with a `Node` handle of its own, which `Node::track` makes. Every layer notes
 //! what it learns on that handle. When the [`Tracked`] request is dropped, it is counted, and logged if it was slow,
-//! rejected or administrative. Replaying the Raft log involves no request, so a restart logs nothing again.
+//! rejected or administrative. An administrative change is also logged by each member that applies it.
 
 mod activity;
+mod applied;
 mod log;
 mod notes;
 mod record;
@@ -12,6 +13,7 @@ mod throttle;
 mod tracked;
 mod windows;
 
+pub(super) use applied::{log_change, log_v2_change};
 pub(super) use record::Scope;
 pub(crate) use record::{Kind, Outcome, Subject};
 pub(super) use throttle::Throttle;

@@ -8,6 +8,7 @@ use std::time::Duration;
 use super::counts::Counts;
 use super::queues::Queues;
 use crate::metrics::Page;
+use crate::node::requests::log_v2_change;
 use crate::raft::{V2Batch, V2Sink};
 use crate::runtime::{Instant, Runtime, WallTime, lock};
 use crate::state::View;
@@ -124,6 +125,9 @@ impl<R: Runtime> V2Sink for Hub<R> {
         for (request_id, command, outcome) in outcomes {
             if let (Command::Write(_, write), Ok(_) | Err(Refusal::Key(_))) = (&command, &outcome) {
                 self.counts.write(write.action(), outcome.is_ok());
+            }
+            if outcome.is_ok() {
+                log_v2_change(request_id, &command);
             }
             published.outcomes.entry(request_id).and_modify(|awaited| *awaited = Some(outcome));
         }

@@ -302,7 +302,7 @@ fn apply_command<R: Runtime>(
     if R::observing() {
         super::observe::command::<R>(position, &envelope, &applied);
     }
-    sink.executed(&envelope.command, &applied);
+    sink.executed(&replica.state, position.index, &envelope, &applied);
     if matches!(envelope.command, Command::Acknowledged(_)) {
         sink.noted(position.index, replica.state.digest());
     }

@@ -20,7 +20,7 @@ use crate::raft::values::Values;
 use crate::runtime::channel::{Notify, oneshot, watch};
 use crate::runtime::{Instant, Runtime, WallTime, lock};
 use crate::state::{Applied, Preview, State, View};
-use crate::types::{Command, Digest, Envelope, Gauges, LogPosition, RequestId};
+use crate::types::{Digest, Envelope, Gauges, LogPosition, RequestId};
 
 /// One applied command.
 #[derive(Debug)]
@@ -59,8 +59,8 @@ pub trait ApplySink: Send + Sync + 'static {
     fn read_memory(&self) -> BoxFuture<'_, ()> {
         Box::pin(async {})
     }
-    /// A command was executed. Its batch follows. For metrics.
-    fn executed(&self, _command: &Command, _applied: &Applied) {}
+    /// The entry at `index` was executed, and has led to `state`. Its batch follows. For metrics and the log.
+    fn executed(&self, _state: &State, _index: u64, _envelope: &Envelope, _applied: &Applied) {}
     /// The state's digest after the log entry at `index`, where all members note theirs.
     fn noted(&self, _index: u64, _digest: Digest) {}
     /// A committed command will have this response. Its batch follows after a large delete.

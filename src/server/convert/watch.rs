@@ -56,9 +56,12 @@ pub fn watch_response(output: &WatchOutput, of: &Header) -> pb::WatchResponse {
                 ..empty(watch_id, revision)
             }
         }
-        WatchOutput::Canceled { watch_id, revision, compact_revision } => {
-            pb::WatchResponse { canceled: true, compact_revision, ..empty(watch_id, revision) }
-        }
+        WatchOutput::Canceled { watch_id, revision, compact_revision, reason } => pb::WatchResponse {
+            canceled: true,
+            compact_revision,
+            cancel_reason: reason.to_string(),
+            ..empty(watch_id, revision)
+        },
         WatchOutput::Progress { watch_id, revision } => empty(watch_id, revision),
     }
 }

@@ -45,7 +45,13 @@ pub async fn call<R: Runtime>(
     node.log_action();
     let (seconds, began) = (node.metrics().snapshot_seconds.clone(), R::now());
     let count = move || seconds.observe_time(R::now() - began);
-    let chunks = Chunks::<R> { snapshot, hash: BackgroundHash::new(), count: Box::new(count) };
+    let chunks = Chunks::<R> {
+        node: node.clone(),
+        context,
+        snapshot,
+        hash: BackgroundHash::new(),
+        count: Box::new(count),
+    };
     streaming_response(node, context, chunks, held_bytes)
 }
 
@@ -61,7 +67,9 @@ fn refusal(error: Error) -> Status {
 }
 
 /// The messages of one stream.
-struct Chunks<R> {
+struct Chunks<R: Runtime> {
+    node: Node<R>,
+    context: RequestContext,
     snapshot: SnapshotStream,
     hash: BackgroundHash<R>,
     /// Counts the stream at its end.
@@ -70,6 +78,8 @@ struct Chunks<R> {
 
 impl<R: Runtime> MessageSource for Chunks<R> {
     fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), Status>> {
+        // The client may have lost its permission since the stream began.
+        self.node.permit_admin(self.context).map_err(status)?;
         self.hash
             .poll_ready(cx)
             .map_err(|error| Status::internal(format!("hashing the snapshot failed: {error}")))

@@ -3,7 +3,8 @@
 use super::*;
 use crate::types::limits::{MAX_RETRY_CLIENTS, SAFEGUARDS_LEVEL};
 use crate::types::{
-    Caller, ClusterVersion, Compare, CompareResult, CompareTarget, DeleteRangeRequest, DowngradeStep, Error, KeyRange, RequestOp, Response, ResponseOp, TxnRequest, UserId,
+    Caller, ClusterVersion, Compare, CompareResult, CompareTarget, DeleteRangeRequest, DowngradeStep, Error,
+    KeyRange, RequestOp, Response, ResponseOp, TxnRequest, UserId,
 };
 
 fn numbered(state: &mut State, client: u64, sequence: u64, command: Command) -> super::super::Applied {

@@ -226,7 +226,12 @@ fn compaction_cancels_with_the_compact_revision() {
     world.hub.create(id, spec("a", "", 3));
     world.hub.create(id, spec("a", "", 4));
     let outputs = world.drain(id);
-    assert!(outputs.contains(&WatchOutput::Canceled { watch_id: 0, revision: 5, compact_revision: 4 }));
+    assert!(outputs.contains(&WatchOutput::Canceled {
+        watch_id: 0,
+        revision: 5,
+        compact_revision: 4,
+        reason: ""
+    }));
     assert_eq!(events(&outputs).iter().map(|(id, rev, _)| (*id, *rev)).collect::<Vec<_>>(), [(1, 4), (1, 5)]);
 }
 
@@ -276,7 +281,7 @@ fn cancel_drops_queued_events() {
     assert!(events(&outputs).is_empty());
     assert_eq!(
         outputs.last(),
-        Some(&WatchOutput::Canceled { watch_id: 0, revision: 2, compact_revision: 0 })
+        Some(&WatchOutput::Canceled { watch_id: 0, revision: 2, compact_revision: 0, reason: "" })
     );
 }
 
@@ -324,7 +329,7 @@ fn cancel_keeps_events_before_progress() {
     assert!(events(&outputs[2]), "{outputs:?}");
     let ends = [
         WatchOutput::Progress { watch_id: -1, revision: 2 },
-        WatchOutput::Canceled { watch_id: 0, revision: 3, compact_revision: 0 },
+        WatchOutput::Canceled { watch_id: 0, revision: 3, compact_revision: 0, reason: "" },
     ];
     assert_eq!(outputs[3..], ends, "no events of revision 3");
 }
@@ -399,7 +404,7 @@ fn a_revision_that_does_not_fit_into_memory_cancels_only_its_watchers() {
         }
         world.check_invariants();
         let outputs = world.drain(id);
-        let cancelled = WatchOutput::Canceled { watch_id: 0, revision: 2, compact_revision: 3 };
+        let cancelled = WatchOutput::Canceled { watch_id: 0, revision: 2, compact_revision: 3, reason: "" };
         assert_eq!(outputs.contains(&cancelled), is_cancelled);
         assert_eq!(events(&outputs).len(), if is_cancelled { 1 } else { 5001 });
     }

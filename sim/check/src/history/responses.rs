@@ -185,7 +185,10 @@ impl History {
         let applied = call.applied.as_ref().map(|applied| &applied.result);
         let is_right = match applied {
             Some(applied) => applied.as_ref() == Err(failure),
-            None => self.permissions.may_refuse(&call.caller, &call.request, failure),
+            None => {
+                let since = (&self.model, call.completed.point.revision().max(1));
+                self.permissions.may_refuse(&call.caller, since, &call.request, failure)
+            }
         };
         if !is_right {
             violation!(

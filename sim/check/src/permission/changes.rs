@@ -1,7 +1,7 @@
 //! Changes of users and roles.
 
 use etched_testkit::Failure;
-use etched_testkit::users::{Change, DENIED, INVALID_TOKEN, NO_USER, Need, OLD_REVISION, USER_EMPTY};
+use etched_testkit::users::{Change, DENIED, NO_USER, Need, OLD_REVISION, USER_EMPTY};
 use tonic::Code;
 
 use super::{Caller, Permissions, code_of, is_refusal};
@@ -81,7 +81,7 @@ impl Permissions {
             Outcome::Failure(failure) if failure.code == Code::Unavailable && is_ambiguous(failure) => true,
             Outcome::Failure(failure) => match &requested.applied {
                 Some(applied) => *applied == Err(&failure.text),
-                None => self.may_refuse_change(&requested.caller, &requested.change, failure),
+                None => self.may_refuse_change(&requested.caller, failure),
             },
             Outcome::Response(_) => requested.applied == Some(Ok(())),
         };
@@ -93,15 +93,10 @@ impl Permissions {
         Ok(())
     }
 
-    /// Whether a member may refuse a change with `failure` without logging it. Only root may cause the work
-    /// of hashing a password, so the member checks the caller of such changes first.
-    fn may_refuse_change(&self, caller: &Caller, change: &Change, failure: &Failure) -> bool {
-        let has_password = matches!(change, Change::UserAdd(_, Some(_)) | Change::UserChangePassword(..));
-        let is_of_member = matches!(failure.text.as_str(), INVALID_TOKEN | USER_EMPTY);
-        let is_expected = is_refusal(failure) && (is_of_member || has_password);
+    /// Whether a member may refuse a change with `failure` without logging it.
+    fn may_refuse_change(&self, caller: &Caller, failure: &Failure) -> bool {
         !is_refusal(failure)
-            || is_expected
-                && failure.code == code_of(&failure.text)
+            || failure.code == code_of(&failure.text)
                 && self.may_end(caller, false, &[vec![Need::Root]], Err(&failure.text))
     }
 }

@@ -5,9 +5,19 @@ use etched_testkit::users::{DENIED, LeaseKeys, NO_USER, Need, OLD_REVISION, USER
 use etched_testkit::{Failure, Request};
 
 use super::rpcs::lease_keys;
+use super::tokens::Proof;
 use super::{Caller, Permissions, code_of};
 use crate::operation::OpId;
 use crate::violation::{Violation, violation};
+
+/// Whether the keys of leases may matter for the permission of `request`.
+pub(super) fn names_lease(request: &Request) -> bool {
+    match request {
+        Request::Put(put) => put.lease != 0,
+        Request::Txn(_) | Request::LeaseRevoke(_) => true,
+        _ => false,
+    }
+}
 
 impl Permissions {
     /// `node` is about to propose the request of operation `op`, with the auth revision that it knows.
@@ -18,12 +28,11 @@ impl Permissions {
 
     /// The keys of all leases, if they matter for the permission of `request`.
     pub(crate) fn keys_of_leases(&self, model: &Model, request: &Request) -> LeaseKeys {
-        let names_lease = match request {
-            Request::Put(put) => put.lease != 0,
-            Request::Txn(_) | Request::LeaseRevoke(_) => true,
-            _ => false,
-        };
-        if self.is_enabled() && names_lease { lease_keys(model, model.revision()) } else { LeaseKeys::new() }
+        if self.is_enabled() && names_lease(request) {
+            lease_keys(model, model.revision())
+        } else {
+            LeaseKeys::new()
+        }
     }
 
     /// A member reports the error with which it refuses the entry at `index`.
@@ -72,7 +81,10 @@ impl Permissions {
         let accesses_keys = needs.iter().any(|need| matches!(need, Need::Read(_) | Need::Write(_)));
         match request {
             // The member that receives the request decides.
-            Request::LeaseGrant(_) => true,
+            Request::LeaseGrant(_) => {
+                caller.proof() != Some(Proof::Certificate)
+                    || self.may_end(caller, false, &[needs.to_vec()], Ok(()))
+            }
             // Members compact without a user, and have checked the user of a client.
             Request::Compact(_) => has_no_user || is_permitted,
             Request::LeaseRevoke(_) if !accesses_keys => caller.has_token(),
@@ -107,7 +119,12 @@ impl Permissions {
             DENIED | NO_USER => {
                 let is_current = matches!(request, Request::Compact(_)) || self.may_be_current(op);
                 let checked = self.newest().check(caller.user(), &request.needs(leases));
-                caller.has_token() && is_current && (checked == Err(error) || error == NO_USER && is_older)
+                // The member denies all others before they take space in the log.
+                let was_permitted = is_older || names_lease(request) || self.may_have_been_disabled(caller);
+                caller.has_token()
+                    && is_current
+                    && was_permitted
+                    && (checked == Err(error) || error == NO_USER && is_older)
             }
             _ => false,
         }

@@ -19,13 +19,16 @@ use std::collections::BTreeMap;
 
 use etched::runtime::Observation;
 use etched::types::LogPosition;
+use etched_testkit::model::Model;
 use etched_testkit::users::{DENIED, INVALID_TOKEN, NO_USER, Need, OLD_REVISION, USER_EMPTY, Users};
 use etched_testkit::{Failure, Request};
 use tonic::Code;
 
 use super::operation::{OpId, Outcome, is_ambiguous};
 use changes::RequestedChange;
+use log::names_lease;
 pub use logins::LoginCall;
+use rpcs::needs_since;
 pub use rpcs::{RpcCall, RpcOutcome};
 pub use signed::SigningKeys;
 pub use tokens::{AUTH_TOKEN_TTL_MS, Token};
@@ -88,6 +91,8 @@ pub struct Permissions {
     revoked: Vec<(usize, Option<String>)>,
     /// Number of changes after an entry, by the entry's index.
     by_index: BTreeMap<u64, usize>,
+    /// The index of the entry that has led to each revision.
+    revisions: BTreeMap<i64, u64>,
     /// The newest revision that each member has published.
     published: BTreeMap<u32, i64>,
     /// Requested changes, by operation.
@@ -109,6 +114,7 @@ impl Default for Permissions {
             versions: vec![Users::default()],
             revoked: Vec::new(),
             by_index: BTreeMap::new(),
+            revisions: BTreeMap::new(),
             published: BTreeMap::new(),
             requested: BTreeMap::new(),
             proposed: BTreeMap::new(),
@@ -139,7 +145,10 @@ impl Permissions {
     /// `node` reports what it has applied and shows to clients.
     pub fn observe(&mut self, node: u32, observation: &Observation) {
         match observation {
-            Observation::Applied { position, .. } => self.tokens.applied(node, position.index),
+            Observation::Applied { position, revision, .. } => {
+                self.tokens.applied(node, position.index);
+                self.revisions.entry(*revision).or_insert(position.index);
+            }
             Observation::SnapshotInstalled { position, .. } => self.tokens.installed(node, position.index),
             Observation::Recovered { applied, last_log, .. } => {
                 let index = |position: &Option<LogPosition>| position.map_or(0, |position| position.index);
@@ -281,15 +290,23 @@ impl Permissions {
         self.may_end(caller, !request.is_serializable(), &needs, Ok(()))
     }
 
-    /// Whether a member may refuse a request to the store with `failure` without logging it.
-    pub(super) fn may_refuse(&mut self, caller: &Caller, request: &Request, failure: &Failure) -> bool {
+    /// Whether a member may refuse a request to the store with `failure` without logging it. It had `revision` or a
+    /// later one when it received the request.
+    pub(super) fn may_refuse(
+        &mut self,
+        caller: &Caller,
+        (model, revision): (&Model, i64),
+        request: &Request,
+        failure: &Failure,
+    ) -> bool {
         self.counts.denied_requests += 1;
-        let is_of_member = matches!(failure.text.as_str(), USER_EMPTY | INVALID_TOKEN);
-        let is_decided_by_member = request.is_read() || matches!(request, Request::Compact(_));
-        let is_linearizable = request.is_read() && !request.is_serializable();
-        let needs = [request.needs(&Default::default())];
+        // A member checks the caller of a compaction by its own state.
+        let is_linearizable = !request.is_serializable() && !matches!(request, Request::Compact(_));
+        let needs = match names_lease(request) {
+            true => needs_since(model, revision, |leases| request.needs(leases)),
+            false => vec![request.needs(&Default::default())],
+        };
         failure.code == code_of(&failure.text)
-            && (is_of_member || is_decided_by_member)
             && self.may_end(caller, is_linearizable, &needs, Err(&failure.text))
     }
 

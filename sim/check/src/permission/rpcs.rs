@@ -32,6 +32,8 @@ pub enum RpcOutcome {
     Content(AuthContent),
     /// A response with the keys of a lease.
     Keys(Vec<Vec<u8>>),
+    /// A watch that has received events, the last of them at this revision.
+    Events(i64),
     /// A stream that ended without a message or an error.
     Silence,
     /// An error.
@@ -63,12 +65,20 @@ impl Permissions {
             Rpc::Watch(_) => self.counts.refused_watches += u64::from(refusal.is_some()),
             _ => self.counts.denied_requests += u64::from(refusal.is_some()),
         }
-        let needs = needs_since(model, call.revision, &call.rpc);
+        let needs = match call.rpc {
+            Rpc::LeaseKeepAlive(_) | Rpc::LeaseTimeToLive(_, true) | Rpc::LeaseLeases => {
+                needs_since(model, call.revision, |leases| call.rpc.needs(leases))
+            }
+            _ => vec![call.rpc.needs(&LeaseKeys::new())],
+        };
         let end = |end| self.may_end(&call.caller, call.rpc.is_linearizable(), &needs, end);
         let is_open = needs.iter().all(Vec::is_empty);
         let is_right = match outcome {
             RpcOutcome::Unknown => true,
             RpcOutcome::Done => end(Ok(())),
+            RpcOutcome::Events(revision) => {
+                end(Ok(())) && self.may_receive(&call.caller, &needs[0], *revision)
+            }
             // Keys appear only in responses to requests for them.
             RpcOutcome::Keys(keys) => {
                 let is_requested = matches!(call.rpc, Rpc::LeaseTimeToLive(_, true));
@@ -108,6 +118,12 @@ impl Permissions {
         Ok(())
     }
 
+    /// Whether `caller` has had what it `needs` for an event at some moment since the event's `revision`.
+    fn may_receive(&self, caller: &Caller, needs: &[Need], revision: i64) -> bool {
+        let first = self.revisions.get(&revision).map_or(0, |index| self.changes_at(*index));
+        (first..self.versions.len()).any(|changes| self.verdict(changes, caller, needs).is_ok())
+    }
+
     /// Notes the use of the caller's token.
     pub(crate) fn rpc_ended(&mut self, caller: &Caller, outcome: &RpcOutcome) {
         let ended = match outcome {
@@ -141,14 +157,14 @@ fn code_for(rpc: &Rpc, text: &str) -> Code {
     if matches!(rpc, Rpc::Leader(_)) { Code::Unknown } else { code_of(text) }
 }
 
-/// What `rpc` has needed at any revision since `revision`.
-fn needs_since(model: &Model, revision: i64, rpc: &Rpc) -> Vec<Vec<Need>> {
-    let has_leases = matches!(rpc, Rpc::LeaseKeepAlive(_) | Rpc::LeaseTimeToLive(_, true) | Rpc::LeaseLeases);
-    if !has_leases {
-        return vec![rpc.needs(&LeaseKeys::new())];
-    }
+/// What a request has needed at any revision since `revision`, if `needs_with` tells that from the keys of leases.
+pub(super) fn needs_since(
+    model: &Model,
+    revision: i64,
+    needs_with: impl Fn(&LeaseKeys) -> Vec<Need>,
+) -> Vec<Vec<Need>> {
     let mut leases = lease_keys(model, revision);
-    let mut all = vec![rpc.needs(&leases)];
+    let mut all = vec![needs_with(&leases)];
     for (_, changes) in model.changes(revision + 1, model.revision()) {
         for change in changes {
             leases.values_mut().for_each(|keys| {
@@ -158,7 +174,7 @@ fn needs_since(model: &Model, revision: i64, rpc: &Rpc) -> Vec<Vec<Need>> {
                 leases.entry(change.kv.lease).or_default().insert(change.kv.key.to_vec());
             }
         }
-        let needs = rpc.needs(&leases);
+        let needs = needs_with(&leases);
         if all.last() != Some(&needs) {
             all.push(needs);
         }

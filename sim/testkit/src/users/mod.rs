@@ -125,6 +125,7 @@ impl Users {
         for need in needs {
             let (is_met, error) = match need {
                 Need::Token => (true, DENIED),
+                Need::User => (self.users.contains_key(name), DENIED),
                 Need::Root => (false, if self.users.contains_key(name) { DENIED } else { NO_USER }),
                 Need::SameUser(other) => (name == other, DENIED),
                 Need::OwnRole(role) => (self.has_role(name, role), DENIED),

@@ -17,6 +17,8 @@ pub type LeaseKeys = BTreeMap<i64, BTreeSet<Vec<u8>>>;
 pub enum Need {
     /// A valid token.
     Token,
+    /// The same, of a user that exists. A certificate can name one that does not.
+    User,
     /// The role root.
     Root,
     /// To be this user, or the role root.
@@ -28,7 +30,7 @@ pub enum Need {
     /// Write access to all keys of a range.
     Write(Range),
 }
-use Need::{OwnRole, Read, Root, SameUser, Token, Write};
+use Need::{OwnRole, Read, Root, SameUser, Token, User, Write};
 
 /// An RPC that is no [`Request`], with the part of its message that decides about permission.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -90,10 +92,11 @@ impl Rpc {
     pub fn needs(&self, leases: &LeaseKeys) -> Vec<Need> {
         match self {
             Rpc::AuthStatus => Vec::new(),
-            Rpc::Status | Rpc::AlarmGet | Rpc::MemberList(_) | Rpc::LeaseTimeToLive(_, false) => vec![Token],
-            Rpc::LeaseKeepAlive(id) => with_token(keys_of(leases, *id).map(Write)),
-            Rpc::LeaseTimeToLive(id, true) => with_token(keys_of(leases, *id).map(Read)),
-            Rpc::LeaseLeases => with_token(leases.keys().flat_map(|id| keys_of(leases, *id)).map(Read)),
+            Rpc::Status | Rpc::AlarmGet | Rpc::MemberList(_) => vec![Token],
+            Rpc::LeaseTimeToLive(_, false) => vec![User],
+            Rpc::LeaseKeepAlive(id) => with_user(keys_of(leases, *id).map(Write)),
+            Rpc::LeaseTimeToLive(id, true) => with_user(keys_of(leases, *id).map(Read)),
+            Rpc::LeaseLeases => with_user(leases.keys().flat_map(|id| keys_of(leases, *id)).map(Read)),
             Rpc::Watch((key, end)) => {
                 vec![Read((if key.is_empty() { vec![0] } else { key.clone() }, end.clone()))]
             }
@@ -131,8 +134,8 @@ impl Request {
             Request::DeleteRange(delete) => needs_of_delete(delete),
             Request::Txn(txn) => needs_of_txn(txn, leases),
             Request::Compact(_) => vec![Root],
-            Request::LeaseGrant(_) => vec![Token],
-            Request::LeaseRevoke(revoke) => with_token(keys_of(leases, revoke.id).map(Write)),
+            Request::LeaseGrant(_) => vec![User],
+            Request::LeaseRevoke(revoke) => with_user(keys_of(leases, revoke.id).map(Write)),
         }
     }
 }
@@ -142,8 +145,8 @@ pub fn queue(name: &[u8]) -> Range {
     ([name, b"/"].concat(), [name, b"0"].concat())
 }
 
-fn with_token(needs: impl Iterator<Item = Need>) -> Vec<Need> {
-    std::iter::once(Token).chain(needs).collect()
+fn with_user(needs: impl Iterator<Item = Need>) -> Vec<Need> {
+    std::iter::once(User).chain(needs).collect()
 }
 
 fn range_of(key: &[u8], end: &[u8]) -> Range {

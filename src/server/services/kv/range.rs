@@ -16,7 +16,7 @@ use crate::server::grpc::framing::message_prefix;
 use crate::server::grpc::response::encoded_response;
 use crate::server::grpc::status::status;
 use crate::server::http::door::SMALL_BYTES;
-use crate::types::{Error, Hold, KeyValue, RangeRequest, ResponseOp, SortOrder, SortTarget};
+use crate::types::{Error, Hold, KeyRange, KeyValue, RangeRequest, ResponseOp, SortOrder, SortTarget};
 
 /// Keys in the first chunk of a stream, few so that it arrives early (etcd:RS2).
 const FIRST_CHUNK_KEYS: usize = 10;
@@ -68,6 +68,8 @@ pub async fn range_stream<R: Runtime>(
     let held_bytes = scan.held_bytes();
     let chunks = Chunks {
         node: node.clone(),
+        context,
+        range: request.range.clone(),
         _hold: scan.hold(),
         scan: Some(scan),
         header,
@@ -122,6 +124,8 @@ impl Chunk {
 /// The messages of one stream.
 struct Chunks<R: Runtime> {
     node: Node<R>,
+    context: RequestContext,
+    range: KeyRange,
     /// The last chunk outlives the scan.
     _hold: Hold,
     /// None after the last chunk.
@@ -135,6 +139,10 @@ struct Chunks<R: Runtime> {
 impl<R: Runtime> MessageSource for Chunks<R> {
     fn step(&mut self) -> SourceStep {
         let Some(scan) = &mut self.scan else { return SourceStep::End };
+        // The client may have lost its permission since the stream began.
+        if let Err(error) = self.node.view().permit_range(self.context.login, &self.range) {
+            return SourceStep::Failed(status(error));
+        }
         let (chunk, fields, target_bytes) = (&mut self.chunk, self.fields, self.target_bytes);
         scan.step(|record| {
             mutant!(StreamSkipsTenthRecord if chunk.max_records == chunk.records.len() + 1 => {

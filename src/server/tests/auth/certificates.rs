@@ -39,11 +39,13 @@ fn the_common_name_is_the_user_of_requests_without_a_token() {
         let address = format!("https://{}", listener.local_address());
         let serving = serve(member.node.clone(), listener, ServerOptions::default());
         let serving = TestRuntime::spawn("server", serving);
-        let mut clients = Vec::new();
+        let (mut clients, mut channels) = (Vec::new(), Vec::new());
         for name in ["ann", "nobody", ""] {
             let client = settings(&folder, name, &authority.issue(name, &[]), &authority);
             let channel = GrpcChannel::connect::<TestRuntime>(&secure(client), &address).await;
-            clients.push(KvClient::new(channel.expect("a connection")));
+            let channel = channel.expect("a connection");
+            clients.push(KvClient::new(channel.clone()));
+            channels.push(channel);
         }
         let put = |key: &str| pb::PutRequest { key: key.to_string().into(), ..Default::default() };
         let [ann, nobody, unnamed] = &mut clients[..] else { panic!("three clients") };
@@ -59,7 +61,21 @@ fn the_common_name_is_the_user_of_requests_without_a_token() {
             ann.put(forwarded).await.expect_err("the certificate is the gateway's").message(),
             NO_USER
         );
-        drop((clients, auth));
+        let (mut leases, grant) =
+            (LeaseClient::new(channels.remove(0)), pb::LeaseGrantRequest { id: 0, ttl: 60 });
+        let id = leases.lease_grant(grant).await.expect("any user may").into_inner().id;
+        let delete = pb::AuthUserDeleteRequest { name: "ann".into() };
+        auth.user_delete(with(&token, delete)).await.expect("deleted");
+        let keep_alive = futures_util::stream::iter([pb::LeaseKeepAliveRequest { id }]);
+        let errors = [
+            leases.lease_grant(grant).await.err(),
+            leases.lease_revoke(pb::LeaseRevokeRequest { id }).await.err(),
+            leases.lease_time_to_live(pb::LeaseTimeToLiveRequest { id, keys: false }).await.err(),
+            leases.lease_leases(pb::LeaseLeasesRequest {}).await.err(),
+            async { leases.lease_keep_alive(keep_alive).await?.into_inner().message().await }.await.err(),
+        ];
+        errors.iter().for_each(|error| assert_eq!(error.as_ref().map(tonic::Status::message), Some(DENIED)));
+        drop((clients, channels, leases, auth));
         member.node.stop().await;
         serving.await.expect("the server ends with its node");
         member.stop().await;

@@ -67,23 +67,117 @@ fn watches() {
     });
 }
 
+/// Opens a stream with a watcher for each of `keys`.
+async fn watch_keys(member: &Member, token: &str, keys: &[&str]) -> tonic::Streaming<pb::WatchResponse> {
+    use futures_util::StreamExt;
+    let creates: Vec<_> = keys.iter().map(|key| create_request(key, "", 0)).collect();
+    let requests = futures_util::stream::iter(creates).chain(futures_util::stream::pending());
+    let mut watch = WatchClient::new(member.channel().await);
+    let mut responses = watch.watch(with(token, requests)).await.expect("a stream").into_inner();
+    for _ in keys {
+        assert!(!responses.message().await.expect("no error").expect("a response").canceled);
+    }
+    responses
+}
+
+/// The next response cancels `watch_id` with `error`.
+async fn assert_revoked(responses: &mut tonic::Streaming<pb::WatchResponse>, watch_id: i64, error: &str) {
+    let response =
+        crate::runtime::timeout::<TestRuntime, _>(Duration::from_secs(1), responses.message()).await;
+    let response = response.expect("a cancellation").expect("no error").expect("a response");
+    assert!(response.canceled && response.cancel_reason.ends_with(error), "{response:?}");
+    assert_eq!((response.watch_id, response.events.len()), (watch_id, 0));
+}
+
 /// etcd:A17.
 #[test]
-fn a_watch_survives_the_loss_of_its_permission() {
+fn a_watch_ends_with_its_permission() {
     block_on(async {
         let member = start("auth-watch-revoke", |_| {}).await;
         let mut auth = set_up(&member).await;
         let (root, ann) = (login(&mut auth, "root").await, login(&mut auth, "ann").await);
-        let mut watch = WatchClient::new(member.channel().await);
-        let request = with(&ann, open_stream(create_request("a", "", 0)));
-        let mut responses = watch.watch(request).await.expect("a stream").into_inner();
-        assert!(responses.message().await.expect("no error").expect("a response").created);
-        let revoke = pb::AuthUserRevokeRoleRequest { name: "ann".into(), role: "r".into() };
-        auth.user_revoke_role(with(&root, revoke)).await.expect("revoked");
-        assert!(cancel_reason(&member, Some(&ann), "a", "", 0).await.ends_with(DENIED));
-        member.kv().await.put(with(&root, put("a", "1"))).await.expect("put");
+        let perm = Some(permission(authpb::permission::Type::Read, "x", ""));
+        let grant = pb::AuthRoleGrantPermissionRequest { name: "r".into(), perm };
+        auth.role_grant_permission(with(&root, grant)).await.expect("granted");
+        let mut responses = watch_keys(&member, &ann, &["x", "a"]).await;
+        let revoke =
+            pb::AuthRoleRevokePermissionRequest { role: "r".into(), key: "x".into(), ..Default::default() };
+        auth.role_revoke_permission(with(&root, revoke)).await.expect("revoked");
+        assert_revoked(&mut responses, 0, DENIED).await;
+        for key in ["x", "a"] {
+            member.kv().await.put(with(&root, put(key, "1"))).await.expect("put");
+        }
         let response = responses.message().await.expect("no error").expect("an event");
-        assert_eq!(response.events.len(), 1);
+        assert_eq!((response.watch_id, response.events.len()), (1, 1));
+        let change = pb::AuthUserChangePasswordRequest {
+            name: "ann".into(),
+            password: "new".into(),
+            ..Default::default()
+        };
+        auth.user_change_password(with(&root, change)).await.expect("changed");
+        assert_revoked(&mut responses, 1, BAD_TOKEN).await;
+        member.stop().await;
+    });
+}
+
+#[test]
+fn enabling_authentication_ends_anonymous_watches() {
+    block_on(async {
+        let member = start("auth-watch-enable", |_| {}).await;
+        let mut responses = watch_keys(&member, "ignored", &["a"]).await;
+        set_up(&member).await;
+        assert_revoked(&mut responses, 0, NO_USER).await;
+        member.stop().await;
+    });
+}
+
+#[test]
+fn streams_of_stored_data_end_with_their_permission() {
+    block_on(async {
+        crate::tests::BUFFER_BYTES.set(64 * 1024);
+        let member = start("auth-streams", |config| config.max_request_bytes = 200_000).await;
+        let mut auth = set_up(&member).await;
+        let (root, ann) = (login(&mut auth, "root").await, login(&mut auth, "ann").await);
+        let grant = pb::AuthUserGrantRoleRequest { user: "ann".into(), role: "root".into() };
+        auth.user_grant_role(with(&root, grant)).await.expect("granted");
+        let (mut kv, value) = (member.kv().await, "v".repeat(100_000));
+        for number in 0..100 {
+            kv.put(with(&root, put(&format!("x{number}"), &value))).await.expect("put");
+        }
+        let all = pb::RangeRequest { key: "x".into(), range_end: "y".into(), ..Default::default() };
+        let range = member.kv().await.range_stream(with(&ann, all)).await.expect("a stream").into_inner();
+        let mut maintenance = MaintenanceClient::new(member.channel().await);
+        let snapshot =
+            maintenance.snapshot(with(&ann, pb::SnapshotRequest {})).await.expect("a stream").into_inner();
+        let revoke = pb::AuthUserRevokeRoleRequest { name: "ann".into(), role: "root".into() };
+        auth.user_revoke_role(with(&root, revoke)).await.expect("revoked");
+        use futures_util::TryStreamExt;
+        assert_eq!(range.try_collect::<Vec<_>>().await.map(drop).expect_err("revoked").message(), DENIED);
+        assert_eq!(snapshot.try_collect::<Vec<_>>().await.map(drop).expect_err("revoked").message(), DENIED);
+        member.stop().await;
+    });
+}
+
+#[test]
+fn denied_requests_stay_out_of_the_log() {
+    block_on(async {
+        let member = start("auth-denied-log", |_| {}).await;
+        let mut auth = set_up(&member).await;
+        let (ann, mut kv) = (login(&mut auth, "ann").await, member.kv().await);
+        let applied = || member.node.inspect_status().0.raft_applied_index;
+        let before = applied();
+        let delete = pb::DeleteRangeRequest { key: "x".into(), ..Default::default() };
+        let lock = lpb::LockRequest { name: "x".into(), lease: 0 };
+        let errors = [
+            kv.put(with(&ann, put("x", "1"))).await.err(),
+            kv.delete_range(with(&ann, delete)).await.err(),
+            auth.role_add(with(&ann, pb::AuthRoleAddRequest { name: "mine".into() })).await.err(),
+            LockClient::new(member.channel().await).lock(with(&ann, lock)).await.err(),
+        ];
+        errors.iter().for_each(|error| assert_eq!(error.as_ref().map(tonic::Status::message), Some(DENIED)));
+        assert_eq!(applied(), before);
+        kv.put(with(&ann, put("a", "1"))).await.expect("permitted");
+        assert_eq!(applied(), before + 1);
         member.stop().await;
     });
 }

@@ -1,6 +1,8 @@
 //! RPCs that do not go through the log.
 
-use etched::runtime::timeout;
+use std::time::Duration;
+
+use etched::runtime::{Runtime, timeout};
 use etched_proto::authpb::permission::Type;
 use etched_proto::etcdserverpb as pb;
 use etched_proto::etcdserverpb::auth_client::AuthClient;
@@ -23,6 +25,9 @@ use super::tokens::HeldToken;
 use super::{AuthUser, ROLES, WITHOUT_PASSWORD};
 use crate::clients::session::{CALL_TIMEOUT, Metadata, outcome_of};
 use crate::clients::transport::Channel;
+
+/// The time for which a watch stays open, so that users and roles may change meanwhile.
+const WATCH_TIME: Duration = Duration::from_millis(300);
 
 impl AuthUser {
     /// Sends one RPC that does not go through the log.
@@ -156,7 +161,7 @@ async fn send(channel: Channel, rpc: &Rpc, metadata: &Metadata) -> Result<RpcOut
     Ok(RpcOutcome::Done)
 }
 
-/// Creates a watch and closes it. A refusal is part of the response (etcd:W12).
+/// Creates a watch, and follows it for a moment. A refusal or a revocation is part of a response (etcd:W12, etcd:A17).
 async fn watch(
     channel: Channel,
     (key, range_end): &(Vec<u8>, Vec<u8>),
@@ -170,11 +175,20 @@ async fn watch(
     let request = pb::WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
     let mut responses =
         WatchClient::new(channel).watch(metadata.request(open_stream(request))).await?.into_inner();
-    let Some(created) = responses.message().await? else { return Ok(RpcOutcome::Silence) };
-    if !created.canceled {
-        return Ok(RpcOutcome::Done);
+    let Some(mut last) = responses.message().await? else { return Ok(RpcOutcome::Silence) };
+    let (until, mut newest) = (SimRuntime::now() + WATCH_TIME, None);
+    while !last.canceled
+        && let Some(Ok(Some(next))) =
+            timeout::<SimRuntime, _>(until - SimRuntime::now(), responses.message()).await
+    {
+        newest = next.events.last().and_then(|event| event.kv.as_ref()).map(|kv| kv.mod_revision).or(newest);
+        last = next;
     }
-    let reason = created.cancel_reason;
+    let reason = match newest {
+        Some(revision) => return Ok(RpcOutcome::Events(revision)),
+        None if last.cancel_reason.is_empty() => return Ok(RpcOutcome::Done),
+        None => last.cancel_reason,
+    };
     let parts = reason.strip_prefix("rpc error: code = ").and_then(|rest| rest.split_once(" desc = "));
     let (code, text) = parts.unwrap_or(("", &reason));
     let code = [Code::PermissionDenied, Code::InvalidArgument, Code::Unauthenticated]
