@@ -146,21 +146,9 @@ fn slow_requests(config: &NodeConfig) -> SlowLog {
     SlowLog::new("the request took too long", Duration::from_millis(config.slow_request_ms))
 }
 
-/// Earlier releases imported such permissions. They stay in force, because all releases must apply the log alike.
-fn warn_of_empty_keys(view: &View) {
-    for role in view.auth().roles().filter(|role| role.permissions.iter().any(|it| it.range.key.is_empty())) {
-        tracing::warn!(
-            role = role.name,
-            "this role was imported with a permission for an empty key, which granted nothing in etcd but grants \
-             access here; delete the role and create it again"
-        );
-    }
-}
-
 /// Starts the tasks that end when the node stops.
 fn start_tasks<R: Runtime>(node: &Node<R>) {
     node.note_etcd_cluster_id();
-    warn_of_empty_keys(&node.view());
     node.inner.budgets.start::<R>(Duration::from_millis(node.config().transfer_timeout_ms));
     members::background::start(node);
     node.inner.logins.follow_keys();

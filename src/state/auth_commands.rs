@@ -206,6 +206,17 @@ impl State {
         Ok(())
     }
 
+    /// Releases up to 0.1.2 imported permissions for the empty key, which grant nothing in etcd but cover keys here.
+    pub(super) fn revoke_empty_keys(&mut self) {
+        let is_void = |permission: &Permission| permission.range.key.is_empty();
+        let affected = self.auth.roles().filter(|role| role.permissions.iter().any(is_void));
+        for mut role in affected.cloned().collect::<Vec<Role>>() {
+            role.permissions.retain(|permission| !is_void(permission));
+            self.put_role(role);
+            self.auth.advance_revision();
+        }
+    }
+
     fn put_user(&mut self, user: User) {
         self.accumulators.add(digest::user(&user));
         if let Some(before) = self.auth.put_user(user) {

@@ -17,8 +17,11 @@ impl State {
     }
 
     /// All members support `level`. Without an effect during a downgrade.
-    pub(super) fn raise_level(&mut self, level: u32) {
+    pub(crate) fn raise_level(&mut self, level: u32) {
         if self.downgrade.is_none() || mutant!(LevelRaisedInDowngrade) {
+            if self.level < SAFEGUARDS_LEVEL && level >= SAFEGUARDS_LEVEL {
+                self.revoke_empty_keys();
+            }
             self.level = self.level.max(level);
         }
     }

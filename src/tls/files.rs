@@ -136,12 +136,6 @@ fn anchors(file: &FileFlag, pem: &[u8], is_reload: bool) -> Result<Pool, TlsErro
         }
         None => {}
     }
-    for certificate in pool.implicit_cas() {
-        let fault = format!(
-            "{certificate} predates X.509 version 3, so it acts as a CA; reissue it with CA:FALSE unless it is one"
-        );
-        tracing::warn!("{}", file.error(fault));
-    }
     Ok(pool)
 }
 

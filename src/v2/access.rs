@@ -153,6 +153,17 @@ fn merged(
 
 /// Changes.
 impl Access {
+    /// The change that must precede `change`. Enabling authentication would otherwise create the role `guest` with all
+    /// permissions, as in etcd and in the logs of earlier releases.
+    pub fn precaution(&self, change: &AuthChange) -> Option<AuthChange> {
+        let adds_guest = matches!(change, AuthChange::Enable(true))
+            && !self.is_enabled()
+            && self.users.contains_key(ROOT)
+            && !self.roles.contains_key(GUEST);
+        let permissions = Permissions { read: Some(Vec::new()), write: Some(Vec::new()) };
+        adds_guest.then(|| AuthChange::AddRole(Role { name: GUEST.to_owned(), permissions }))
+    }
+
     /// Executes a change, and returns the indexes that it takes in etcd, which keeps users and roles among the keys.
     pub(super) fn change(&mut self, change: &AuthChange) -> (Outcome, u64) {
         let (is_first, roles) = (self.is_enabled.is_none(), self.roles.len());

@@ -74,8 +74,9 @@ func startCluster() *cluster {
 	if err := retry(ctx, c.keepLeader); err != nil {
 		log.Fatalf("the cluster in %s did not start: %v (%v)", c.folder, context.Cause(ctx), err)
 	}
-	// Otherwise v3 authentication closes the v2 API. Its guests keep all permissions.
+	// Otherwise v3 authentication closes the v2 API. Its guests get all permissions.
 	visitor := c.browse(ctx, c.members[0])
+	must(0, visitor.call("PUT", "/v2/auth/roles/guest", `{"role":"guest","permissions":{"kv":{"read":["/*"],"write":["/*"]}}}`, nil))
 	must(0, visitor.call("PUT", "/v2/auth/users/root", `{"user":"root","password":"`+password+`"}`, nil))
 	must(0, visitor.call("PUT", "/v2/auth/enable", "", nil))
 	enableAuth(ctx, c.members[0])

@@ -7,9 +7,9 @@ use std::path::Path;
 use etched::codec::envelope;
 use etched::state::State;
 use etched::types::{
-    Access, Alarm, AlarmCause, AlarmChange, AlarmKind, AuthCommand, Caller, ClusterVersion, Command,
-    CompactionRequest, DeleteRangeRequest, DowngradeStep, Envelope, Error, KeyRange, LeaseTick, Member,
-    MemberChange, Permission, PutRequest, RequestId, RequestOp, TxnRequest,
+    Access, Alarm, AlarmCause, AlarmChange, AlarmKind, AuthCommand, Caller, ClusterSettings, ClusterVersion,
+    Command, CompactionRequest, DeleteRangeRequest, DowngradeStep, Envelope, Error, KeyRange, LeaseTick,
+    Member, MemberChange, Permission, PutRequest, Raise, RequestId, RequestOp, SettingsRecord, TxnRequest,
 };
 
 #[test]
@@ -25,6 +25,11 @@ fn the_log_of_level_2_leads_to_the_same_state() {
 #[test]
 fn the_log_of_level_4_leads_to_the_same_state() {
     check("level-4.log", level_4);
+}
+
+#[test]
+fn the_log_of_level_5_leads_to_the_same_state() {
+    check("level-5.log", level_5);
 }
 
 /// Applies the log in `tests/data`. Its last line is the digest of the state. A missing log is written; a log that
@@ -169,4 +174,19 @@ fn level_4() -> Vec<Command> {
         tick(2, 23_000, &[0, 5, 22_000]),
     ]);
     commands
+}
+
+/// The cluster's settings, raises with a right and a wrong clock, and a numbered write with its fingerprint.
+fn level_5() -> Vec<Command> {
+    let put = |key: &str| Command::Put(PutRequest { key: key.to_owned().into(), ..PutRequest::default() });
+    let settings = ClusterSettings { replace_lost_member: true, ..ClusterSettings::default() };
+    vec![
+        Command::RaiseLevel(5),
+        Command::Settings(Box::new(SettingsRecord { settings, health: None })),
+        put("before the raises"),
+        Command::RaiseRevision(Raise { clock_us: 1_800_000_000_000_000, by: 1 }),
+        put("between the raises"),
+        Command::RaiseRevision(Raise { clock_us: 12_345, by: 1 }),
+        put("numbered"),
+    ]
 }

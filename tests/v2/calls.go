@@ -95,6 +95,8 @@ func users(config client.Config) {
 	config.Username, config.Password = "root", "secret"
 	root := must(client.New(config))
 	must(0, client.NewAuthUserAPI(guest).AddUser(background, "root", "secret"))
+	must(0, client.NewAuthRoleAPI(guest).AddRole(background, "guest"))
+	must(client.NewAuthRoleAPI(guest).GrantRoleKV(background, "guest", []string{"/*"}, client.ReadWritePermission))
 	must(0, client.NewAuthAPI(guest).Enable(background))
 	must(client.NewAuthRoleAPI(root).RevokeRoleKV(background, "guest", []string{"/*"}, client.WritePermission))
 	failsWith(client.ErrorCodeUnauthorized)(client.NewKeysAPI(guest).Set(background, "/noise", "2", nil))

@@ -55,13 +55,13 @@ pub(crate) async fn restore_from<R: Runtime>(
         |error: &dyn Display| OpenError::Disk(format!("cannot write data directory {path}: {error}"));
     identity::lock::<R>(disk).await?;
     let mut identity = identity::bootstrap(config)?;
-    // Earlier releases must not join, because they know neither the raise nor the terms that the founders reserve.
-    let meta =
-        StateMeta { members: identity.members.clone(), level: SAFEGUARDS_LEVEL, ..State::new().meta() };
-    let state = content
+    let meta = StateMeta { members: identity.members.clone(), ..State::new().meta() };
+    let mut state = content
         .into_state_with(meta)
         .map_err(|error| OpenError::Damaged(format!("the snapshot cannot be restored: {error}")))?
         .with_v2(v2);
+    // Earlier releases must not join, because they know neither the raise nor the terms that the founders reserve.
+    state.raise_level(SAFEGUARDS_LEVEL);
     let ids: Vec<u64> = identity.members.iter().map(|member| member.id).collect();
     identity.cluster_id = id::restored_cluster_id(&ids, state.digest());
     mutant!(RestoredIdIgnoresData => identity.cluster_id = id::restored_cluster_id(&ids, 0));

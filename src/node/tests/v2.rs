@@ -7,7 +7,7 @@ use crate::node::v2::{Credentials, V2Session, Watch};
 use crate::types::limits::{COMMON_LEVEL, V2_LEVEL};
 use crate::types::{Error, Member};
 use crate::v2::tests::{add_user, delete, lasting, put};
-use crate::v2::{Action, AuthChange, Path, Read, Refusal, Write};
+use crate::v2::{Action, AuthChange, Path, Permissions, Read, Refusal, Role, Write};
 
 /// With the versions of the product.
 fn cluster(name: &str, size: usize) -> Cluster {
@@ -176,6 +176,9 @@ fn a_watch_ends_rather_than_skip_an_event_or_outlast_its_permission() {
         let (mut open, index) = watch().await;
         assert!(last < index);
         session.change_auth(add_user("root", &[]), Some("secret".to_owned())).await.expect("a user");
+        let permissions = Permissions { read: Some(vec!["/*".to_owned()]), write: None };
+        let guest = AuthChange::AddRole(Role { name: "guest".to_owned(), permissions });
+        session.change_auth(guest, None).await.expect("a role");
         session.change_auth(AuthChange::Enable(true), None).await.expect("enabled");
         let root = |password: &str| {
             node.v2(Credentials::Basic { name: "root".to_owned(), password: password.to_owned() }, NONE)

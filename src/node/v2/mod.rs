@@ -210,7 +210,13 @@ impl<R: Runtime> V2Session<R> {
             user.password_hash =
                 logins.hash(state, &user.name, Password::Plain(password), self.context).await?;
         }
-        self.commit(&Need::Root, caller, |caller| Command::Auth(caller, change.clone())).await
+        let commit = async |change: &AuthChange| {
+            self.commit(&Need::Root, caller.clone(), |caller| Command::Auth(caller, change.clone())).await
+        };
+        if let Some(precaution) = self.snapshot(true).await?.store.access().precaution(&change) {
+            commit(&precaution).await?;
+        }
+        commit(&change).await
     }
 
     pub async fn get(&self, read: &Read, is_quorum: bool) -> Result<(Listing, Snapshot), Refusal> {

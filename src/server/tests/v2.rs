@@ -159,7 +159,26 @@ fn v3_authentication_closes_the_v2_api_until_that_has_its_own() {
         };
         assert!(!enable("root", "old").await && !enable("ann", &auth::secret("ann")).await);
         assert!(enable("root", &auth::secret("root")).await);
-        assert!(call(&member, "GET /v2/keys/b").await.starts_with("200"), "the role guest decides now");
+        assert!(session("root", "old").access(false).await.is_ok(), "the users of the v2 API decide now");
         member.stop().await;
+    });
+}
+
+#[test]
+fn guests_get_only_what_they_are_granted() {
+    block_on(async {
+        for (guest, status) in [(None, "401"), (Some(r#"{"kv":{"read":["/*"]}}"#), "200")] {
+            let member = start(&format!("v2-guest-{status}"), &["--enable-v2", "--bcrypt-cost=4"]).await;
+            call(&member, "PUT /v2/keys/a value=secret").await;
+            call(&member, r#"PUT /v2/auth/users/root {"user":"root","password":"secret"}"#).await;
+            if let Some(permissions) = guest {
+                let role = format!(r#"{{"role":"guest","permissions":{permissions}}}"#);
+                call(&member, &format!("PUT /v2/auth/roles/guest {role}")).await;
+            }
+            assert!(call(&member, "PUT /v2/auth/enable").await.starts_with("200"));
+            assert!(call(&member, "GET /v2/keys/a").await.starts_with(status));
+            assert!(call(&member, "PUT /v2/keys/a value=mine").await.starts_with("401"));
+            member.stop().await;
+        }
     });
 }

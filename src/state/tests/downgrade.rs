@@ -2,8 +2,10 @@
 
 use super::apply;
 use crate::state::State;
-use crate::types::limits::DOWNGRADE_LEVEL;
-use crate::types::{ClusterVersion, Command, DowngradeStep, Error, Response};
+use crate::types::limits::{DOWNGRADE_LEVEL, SAFEGUARDS_LEVEL};
+use crate::types::{
+    Access, ClusterVersion, Command, DowngradeStep, Error, KeyRange, Permission, Response, Role,
+};
 
 const TARGET: ClusterVersion = ClusterVersion { major: 3, minor: 6 };
 
@@ -45,4 +47,15 @@ fn no_downgrade_leads_behind_the_first_level_that_knows_them() {
     step(&mut state, DowngradeStep::Enable(TARGET)).expect("enabled");
     step(&mut state, DowngradeStep::LowerLevel).expect("without an effect");
     assert_eq!((state.level(), state.usable_level()), (DOWNGRADE_LEVEL, DOWNGRADE_LEVEL));
+}
+
+#[test]
+fn version_5_revokes_imported_permissions_for_the_empty_key() {
+    let reading = |key: &'static str| Permission { access: Access::Read, range: KeyRange::new(key, "z") };
+    let mut meta = at_level(SAFEGUARDS_LEVEL - 1).meta();
+    meta.auth.roles.push(Role { name: "app".to_owned(), permissions: vec![reading(""), reading("y")] });
+    let mut state = State::restore(meta, [], std::iter::empty()).expect("valid");
+    apply(&mut state, Command::RaiseLevel(SAFEGUARDS_LEVEL));
+    assert_eq!(state.meta().auth.roles[0].permissions, [reading("y")]);
+    assert_eq!(state.recompute_digest(), state.digest());
 }

@@ -15,7 +15,13 @@ const TABLE: &str = include_str!("../../../tests/certificates/chains.txt");
 /// The start of 2030, the time of Go's verdicts.
 const NOW: u64 = 1_893_456_000;
 /// Go accepts these chains. Etched refuses them as insecure (docs/reference/differences.md).
-const STRICTER: [&str; 3] = ["version 1 anchor with CA:FALSE", "signature: RSA-1024", "signature: P-224"];
+const STRICTER: [&str; 5] = [
+    "version 1 anchor with CA:FALSE",
+    "signed by pinned: version 1",
+    "signed by pinned: version 2",
+    "signature: RSA-1024",
+    "signature: P-224",
+];
 
 #[derive(Clone)]
 struct Case {

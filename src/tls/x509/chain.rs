@@ -118,7 +118,8 @@ impl<'a> Search<'a> {
 /// Checks that `issuer` may sign certificates, with that many intermediate CAs below it.
 fn check_authority(issuer: &Certificate, is_anchor: bool, intermediates: usize) -> Result<(), Refusal> {
     let extensions = &issuer.extensions;
-    let is_ca = extensions.is_ca || is_anchor && issuer.predates_extensions;
+    // Go takes every old anchor for a CA, so that a pinned client could certify any user.
+    let is_ca = extensions.is_ca || is_anchor && issuer.predates_extensions && issuer.is_self_issued();
     let fault = if !is_ca {
         "is not a CA (it lacks CA:TRUE)"
     } else if extensions.lacks_cert_sign {

@@ -39,11 +39,6 @@ impl Pool {
         &self.0
     }
 
-    /// Certificates that look like a client's own, and yet act as a CA when they are trusted, as in Go.
-    pub fn implicit_cas(&self) -> impl Iterator<Item = &Certificate> {
-        self.0.iter().filter(|one| one.predates_extensions && !one.is_self_issued())
-    }
-
     pub(super) fn contains(&self, certificate: &Certificate) -> bool {
         self.0.iter().any(|one| one.der == certificate.der)
     }
