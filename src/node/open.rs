@@ -27,7 +27,7 @@ use crate::raft::{ChangeRules, Consensus, ConsensusConfig, RemovalPace, Start};
 use crate::runtime::channel::watch as follow;
 use crate::runtime::sync::atomic::AtomicU64;
 use crate::runtime::{Listener, Observation, Runtime, SideJob, SlowLog};
-use crate::state::{State, View};
+use crate::state::State;
 use crate::tls::{SecureListener, SecureNet};
 use crate::types::limits::GRPC_OVERHEAD_BYTES;
 

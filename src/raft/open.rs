@@ -235,7 +235,7 @@ impl<R: Runtime> Consensus<R> {
             tasks.push(R::spawn("founding", member.clone().found_cluster(config.founding_wait, pause)));
         } else if campaign != Campaign::AfterTimeout {
             // An error means that openraft has already ended.
-            let _ = member.raft.trigger().elect(campaign == Campaign::AfterPreVote).await;
+            let _ = member.raft.trigger().elect(campaign == Campaign::WithPreVote).await;
         }
         Consensus { member, tasks: Mutex::new(tasks), idle_log_entries: config.idle_log_entries() }
     }

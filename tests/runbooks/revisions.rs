@@ -48,6 +48,7 @@ fn every_route_begins_above_the_one_before() {
 }
 
 #[test]
+#[expect(clippy::disallowed_methods, reason = "real processes take real time")]
 fn what_a_client_has_kept_is_answered_at_once() {
     let mut site = Site::serving("kept", 1, &["--bcrypt-cost=4"]);
     site.call(0, "auth/user/add", &json!({ "name": "root", "password": "pw" }));
@@ -64,7 +65,8 @@ fn what_a_client_has_kept_is_answered_at_once() {
         post(site, "kv/put", &headers, &json!({ "key": "aw==" }))["header"]["revision"].take()
     };
     let written = numbered_put(&site, &log_in(&site));
-    let old_token = (0..30).map(|_| log_in(&site)).last().expect("a token");
+    // The last token names a log index that the recovered cluster has not reached.
+    let old_token = (0..30).map(|_| log_in(&site)).collect::<Vec<_>>().pop().expect("a token");
     site.kill(0);
     site.sh(&format!("mv d0 saved; {}", recover(&site)));
     site.start(0, &[]);

@@ -61,7 +61,8 @@ pub(super) async fn clear(disk: &impl Disk, successor: u64) -> io::Result<()> {
 }
 
 async fn move_to(disk: &impl Disk, folder: &str) -> io::Result<()> {
-    let is_data: [(_, fn(&str) -> bool); 3] = [
+    type IsData = fn(&str) -> bool;
+    let is_data: [(_, IsData); 3] = [
         (wal::DIRECTORY, |name| wal::parse_segment_name(name).is_some()),
         (checkpoint::DIRECTORY, |name| name != checkpoint::RESERVE && !name.ends_with(".tmp")),
         ("", |name| name == wal::NEWEST_SEGMENT),

@@ -35,7 +35,7 @@ pub(in crate::raft) enum Campaign {
     #[cfg(mutants)]
     AtOnce,
     /// At once, but only if a quorum grants a pre-vote, because the cluster may have a leader.
-    AfterPreVote,
+    WithPreVote,
     AfterTimeout,
 }
 
@@ -55,7 +55,7 @@ pub(in crate::raft) async fn prepare<R: Runtime>(
                 last.leader == 0 && last.index > 0 && last.term == vote.term && !vote.committed
             });
             mutant!(RebuiltMemberCampaigns => if knows_no_leader { return Ok(Campaign::AtOnce) });
-            Ok(if knows_no_leader { Campaign::AfterPreVote } else { Campaign::AfterTimeout })
+            Ok(if knows_no_leader { Campaign::WithPreVote } else { Campaign::AfterTimeout })
         }
         Start::Bootstrap(members) => {
             // Every member writes the same bytes, so it does not matter which of them leads first.
