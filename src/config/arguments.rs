@@ -133,7 +133,8 @@ fn ignored_variable(
 ) -> Option<Ignored> {
     let (prefix, name) = variable.split_once(['_', '-'])?;
     let prefix = prefix.to_ascii_uppercase();
-    let is_near = flags::edit_distance(&prefix, "ETCD") <= 1 && prefix.chars().all(char::is_alphabetic);
+    let is_near =
+        flags::edit_distance(&prefix, "ETCD", 1).is_some() && prefix.chars().all(char::is_alphabetic);
     if !is_near && prefix != "ETCHED" || is_service_link(name) {
         return None;
     }

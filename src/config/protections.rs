@@ -58,10 +58,10 @@ pub(super) fn letters(name: &str) -> String {
 pub(super) fn meant_by(name: &str, values: &FlagValues) -> Option<&'static str> {
     let name = letters(name);
     let name = name.trim_start_matches("experimental").trim_start_matches("server");
-    let distances = flags::all().map(|flag| (flags::edit_distance(name, &letters(flag.name)), flag.name));
     // A sixth of the letters may be wrong. On a tie, the protection counts.
-    let nearest = distances.min_by_key(|(distance, flag)| (*distance, !is_protection(flag)));
-    match nearest.filter(|(distance, _)| *distance <= (name.len() / 6).min(3)) {
+    let limit = (name.len() / 6).min(3);
+    let near = |flag: &Flag| Some((flags::edit_distance(name, &letters(flag.name), limit)?, flag.name));
+    match flags::all().filter_map(near).min_by_key(|(distance, flag)| (*distance, !is_protection(flag))) {
         Some((_, flag)) => Some(flag).filter(|flag| is_protection(flag)),
         None if name.starts_with("backup") => {
             let found = BACKUP_PARTS.into_iter().find(|(part, _)| name.contains(part));

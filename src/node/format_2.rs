@@ -20,8 +20,8 @@ pub(crate) async fn downgrade<R: Runtime>(disk: &R::Disk) -> Result<(), OpenErro
     identity::read(disk).await?;
     if checkpoint::has_v2::<R>(disk).await {
         return Err(OpenError::Config(format!(
-            "{path} has used the v2 API, which earlier releases lack; delete its keys, users and roles, and run \
-             'etcdctl downgrade enable 3.6' before you stop the members"
+            "{path} has used the v2 API, which format 2 cannot hold; downgrade the cluster to 0.1.4 first, and \
+             follow the manual of that release"
         )));
     }
     checkpoint::downgrade::<R>(disk, identity::unfence(disk)).await.map_err(|error| match error.is_disk_full() {

@@ -217,6 +217,12 @@ pub enum Observation {
         /// The new auth revision.
         auth_revision: u64,
     },
+    /// The quorum round before a tick that may end a lease is over, with or without a quorum.
+    #[cfg(mutants)]
+    ExpiryRoundEnded {
+        /// How long it has taken by the leader's clock, in milliseconds.
+        took_ms: u64,
+    },
     /// The leader answers a keep-alive.
     #[cfg(mutants)]
     KeepAliveAnswered {

@@ -27,7 +27,7 @@ const BUFFERED_BYTES: u64 = 8 * 1024 * 1024;
 fn stalled() -> HttpError {
     HttpError::new(
         HttpErrorKind::Timeout,
-        io::Error::new(io::ErrorKind::TimedOut, "the transfer makes no progress"),
+        io::Error::new(io::ErrorKind::TimedOut, "the transfer timed out without progress"),
     )
 }
 

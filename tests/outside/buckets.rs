@@ -150,9 +150,9 @@ fn the_check_of_a_backup_fails_once_it_falls_behind() {
     std::fs::rename(folder.path("share"), folder.path("copy")).expect("renamed");
     put(&member);
     assert_eq!([check(&[&copy]).code, check(&[&copy, &endpoints]).code], [Some(0); 2]);
-    let exit = check(&[&copy, &endpoints, "--max-age=1s"]);
+    let exit = check(&[&copy, &endpoints, "--max-age=1ms"]);
     assert!(exit.code == Some(1) && exit.stderr.contains("the cluster is at revision 3"), "{exit:?}");
-    assert_eq!([check(&[&copy, "--max-age=1s"]).code, check(&[&url]).code], [Some(1); 2]);
+    assert_eq!([check(&[&copy, "--max-age=1ms"]).code, check(&[&url]).code], [Some(1); 2]);
     drop(member);
     assert_eq!(check(&[&copy, &endpoints]).code, Some(1));
 }

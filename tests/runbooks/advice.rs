@@ -45,7 +45,6 @@ const ADVICE: &[(&str, usize, &[&str])] = &[
             "a_damaged_log_of_format_1_is_refused_and_the_advice_works",
         ],
     ),
-    ("node/format_2.rs", 1, &["a_member_that_has_served_v2_is_downgraded_as_advised"]),
     ("node/members/forced.rs", 1, &["force_acts_once_until_the_operator_says_otherwise"]),
     ("node/migration/directory.rs", 1, &["a_checkpoint_of_format_1_outlives_its_log"]),
     ("node/preflight/mod.rs", 1, &["directories_restored_without_flags_do_not_become_separate_clusters"]),

@@ -165,7 +165,7 @@ fn a_write_after_a_lost_one_does_not_take_its_revision() {
     put(&site, "key", &large("gone"));
     put(&site, "key", "later");
     let seen = modified(&site);
-    put(&site, "logged", "after it");
+    put(&site, "logged", "afterwards");
     site.kill(0);
     flip(&site, &format!("d0/{SEGMENT}"), "<gone>");
     site.sh("etched util recover d0 --data-dir=NEW");

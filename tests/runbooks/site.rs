@@ -292,13 +292,6 @@ impl Site {
                 let [key, value] = [key, value].map(|text| BASE64_STANDARD.encode(text));
                 self.call(member, "kv/put", &json!({ "key": key, "value": value }));
             }
-            ["etcdctl", "downgrade", "enable", version] => {
-                self.call(
-                    member,
-                    "maintenance/downgrade",
-                    &json!({ "action": "ENABLE", "version": version }),
-                );
-            }
             ["etcdctl", "member", "remove", id] => {
                 let id = u64::from_str_radix(id, 16).expect("an id").to_string();
                 change("cluster/member/remove", json!({ "ID": id }), &|now| {

@@ -2,10 +2,10 @@
 
 use serde_json::json;
 
-use super::site::{Site, command_in, eventually};
+use super::site::{Site, eventually};
 
 #[test]
-fn a_member_that_has_served_v2_is_downgraded_as_advised() {
+fn a_member_that_has_served_v2_keeps_its_format() {
     let mut site = Site::serving("v2 downgrade", 1, &["--enable-v2"]);
     eventually(|| site.request(0, "PUT /v2/keys/k?value=v", ""));
     site.call(0, "maintenance/defragment", &json!({}));
@@ -13,13 +13,6 @@ fn a_member_that_has_served_v2_is_downgraded_as_advised() {
     let message = site.try_sh("etched util downgrade d0").expect_err("it would lose the key");
     site.start(0, &["--enable-v2"]);
     assert_eq!(eventually(|| site.request(0, "GET /v2/keys/k", ""))["node"]["value"], "v");
-    site.request(0, "DELETE /v2/keys/k", "").expect("a delete");
-    site.etcdctl(0, command_in(&message, "", "etcdctl"));
-    eventually(|| {
-        let version = site.request(0, "GET /version", "")?;
-        if version["storage"] == "3.6.0" { Ok(()) } else { Err(version.to_string()) }
-    });
-    site.kill(0);
-    site.sh("etched util downgrade d0");
+    assert!(message.contains("downgrade the cluster to 0.1.4 first"), "{message}");
     site.assert_serves(&[], "kept");
 }

@@ -281,8 +281,8 @@ pub(super) const COMMANDS: &[Command] = &[
         name: "downgrade",
         operands: "DIR",
         summary: "Convert a data directory to format 2",
-        details: "Releases 0.1.1 and 0.1.2 need this format. Enable the downgrade with etcdctl and stop \
-                  the member first.",
+        details: "Releases 0.1.1 and 0.1.2 need this format. It is for rolling back an unfinished \
+                  upgrade from them. Stop the member first.",
         example: "/var/lib/etched",
         flag_groups: &[],
     },

@@ -194,10 +194,12 @@ fn without_command(words: &[&str]) -> Stop {
 
 /// clap compares single words, and its measure misses swapped letters in a name as short as `top`.
 fn similar_name(typed: &[&str]) -> Option<&'static str> {
-    let distance =
-        |name: &str| edit_distance(&typed[..name.split(' ').count().min(typed.len())].join(" "), name);
-    let is_near = |name: &&str| distance(name) < name.len() && distance(name) <= 2.max(name.len() / 3);
-    COMMANDS.iter().map(|command| command.name).filter(is_near).min_by_key(|name| distance(name))
+    let distance = |name: &str| {
+        let typed = typed[..name.split(' ').count().min(typed.len())].join(" ");
+        edit_distance(&typed, name, 2.max(name.len() / 3).min(name.len() - 1))
+    };
+    let near = COMMANDS.iter().filter_map(|command| Some((distance(command.name)?, command.name)));
+    near.min_by_key(|(distance, _)| *distance).map(|(_, name)| name)
 }
 
 /// The arguments of a valid command.

@@ -43,8 +43,9 @@ pub fn objection(values: &FlagValues, entry: &Entry) -> Option<String> {
 
 fn misspelt_section(values: &FlagValues, entry: &Entry) -> Option<String> {
     let key = letters(&entry.key);
-    let section =
-        TRANSPORT_SECTIONS.into_iter().find(|section| flags::edit_distance(&key, &letters(section)) <= 2)?;
+    let section = TRANSPORT_SECTIONS
+        .into_iter()
+        .find(|section| flags::edit_distance(&key, &letters(section), 2).is_some())?;
     let is_template =
         entry.node.has_anchor && values.names().any(|flag| keys::of_flag(flag).starts_with(section));
     (!is_template && !entry.node.is_zero())

@@ -126,7 +126,7 @@ fn an_unknown_key_in_a_security_section_stops_the_start() {
         ("client-transport-security: {client-cert-auht: true}", "one of allowed-cn,"),
         ("client-transport-security: {client-cert-auth:true}", "one of"),
         ("client-transport-security: {'<<': {client-cert-auth: true}}", "one of"),
-        ("client-transport-security: {<<: {ca-file: a}}", "one of"),
+        ("client-transport-security: {<<: {ca-file: a}}", "put trusted-ca-file under"),
         ("client-transport-security: {cert-file: a, peer-transport-security: {}}", "one of"),
         ("Peer-Transport-Security: {crl-file: a}", "put peer-crl-file at the top level"),
         (

@@ -92,12 +92,17 @@ pub fn effect(name: &str) -> Effect {
 /// The flag whose name is most similar to `name`, if at most half of `name` differs.
 pub fn nearest(name: &str) -> Option<&'static str> {
     let flags = all().filter(|flag| flag.name.len() > 2);
-    let (distance, nearest) = flags.map(|flag| (edit_distance(name, flag.name), flag.name)).min()?;
-    (distance * 2 <= name.chars().count()).then_some(nearest)
+    let limit = name.chars().count() / 2;
+    let near = flags.filter_map(|flag| Some((edit_distance(name, flag.name, limit)?, flag.name)));
+    near.min().map(|(_, nearest)| nearest)
 }
 
-/// The number of letters that are added, dropped, replaced or swapped with their neighbour between `a` and `b`.
-pub fn edit_distance(a: &str, b: &str) -> usize {
+/// The number of letters that are added, dropped, replaced or swapped with their neighbour between `a` and `b`, if it is
+/// at most `limit`.
+pub fn edit_distance(a: &str, b: &str, limit: usize) -> Option<usize> {
+    if a.chars().count().abs_diff(b.chars().count()) > limit {
+        return None;
+    }
     let (a, b): (Vec<char>, Vec<char>) = (a.chars().collect(), b.chars().collect());
     let (mut older, mut last) = (Vec::<usize>::new(), Vec::from_iter(0..=b.len()));
     for (i, x) in a.iter().enumerate() {
@@ -109,7 +114,7 @@ pub fn edit_distance(a: &str, b: &str) -> usize {
         }
         older = std::mem::replace(&mut last, row);
     }
-    last[b.len()]
+    Some(last[b.len()]).filter(|distance| *distance <= limit)
 }
 
 /// The text of `--help`. `commands` has a line for each other way to run the program.

@@ -116,7 +116,12 @@ impl<R: Runtime> Keeper<'_, R> {
             if step == Step::Tick && self.may_expire(schedule) && !mutant!(ExpiryWithoutRound) {
                 let due = next.map_or(now, |next| next.due.max(meant_to_wake).min(now));
                 let due = *schedule.expiry_due.get_or_insert(due);
-                if !self.take_step(&mut term, Step::Round).await {
+                let has_quorum = self.take_step(&mut term, Step::Round).await;
+                #[cfg(mutants)]
+                R::observe(crate::runtime::Observation::ExpiryRoundEnded {
+                    took_ms: (R::now() - now).as_millis() as u64,
+                });
+                if !has_quorum {
                     continue;
                 }
                 // Whatever has held up the keeper may have held up a timely keep-alive too.

@@ -21,7 +21,7 @@ const INTERVAL: Duration = Duration::from_secs(1);
 const SHORT_INTERVAL: Duration = Duration::from_millis(100);
 /// Rounds of a term that may follow each other so closely.
 const SHORT_ROUNDS: u64 = 20;
-/// Progress of the backup after which its health is recorded again. Each record is a write, and thus an upload.
+/// Progress of the backup after which its health is recorded again, along with the cluster's next write.
 const RECORD_PERIOD_MS: u64 = 120_000;
 /// Time for which uploads must fail before the others try. They keep their log for longer (`backup/continuous`).
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -35,7 +35,14 @@ pub(in crate::node) async fn run<R: Runtime>(node: Node<R>) {
     let terms = async {
         loop {
             let term = leadership.elected().await;
-            let leader = Leader { node: &node, term, rounds: 0, next_probe: R::now(), next_error: R::now() };
+            let leader = Leader {
+                node: &node,
+                term,
+                rounds: 0,
+                applied: None,
+                next_probe: R::now(),
+                next_error: R::now(),
+            };
             select(leadership.deposed(term), leader.run()).await;
             *lock(&node.inner.settings.clock_lead_ms) = None;
         }
@@ -47,15 +54,17 @@ struct Leader<'a, R: Runtime> {
     node: &'a Node<R>,
     term: u64,
     rounds: u64,
+    /// The applied index at the last round.
+    applied: Option<u64>,
     next_probe: Instant,
     next_error: Instant,
 }
 
-/// Whether `health` says enough that `recorded` does not.
-fn is_news(recorded: Option<BackupHealth>, health: Option<BackupHealth>) -> bool {
+/// Whether `health` says enough that `recorded` does not. Mere progress does not wake an idle cluster.
+fn is_news(recorded: Option<BackupHealth>, health: Option<BackupHealth>, is_idle: bool) -> bool {
     let (Some(old), Some(new)) = (recorded, health) else { return recorded != health };
     let history = |health: BackupHealth| health.end.map(|end| (end.cluster_id, end.history));
-    history(old) != history(new) || old.complete_ms.abs_diff(new.complete_ms) >= RECORD_PERIOD_MS
+    history(old) != history(new) || !is_idle && old.complete_ms.abs_diff(new.complete_ms) >= RECORD_PERIOD_MS
 }
 
 impl<R: Runtime> Leader<'_, R> {
@@ -144,7 +153,7 @@ impl<R: Runtime> Leader<'_, R> {
 
     /// Puts `settings` into effect, through the log if the state machine version allows it. Returns whether the state
     /// has them.
-    async fn establish(&self, settings: &ClusterSettings) -> bool {
+    async fn establish(&mut self, settings: &ClusterSettings) -> bool {
         let (node, shared, now_ms) = (self.node, &self.node.inner.settings, wall_ms::<R>());
         let new = BackupHealth { end: None, complete_ms: now_ms, verified_ms: now_ms };
         let known = shared.agreed().settings.and_then(|settings| settings.backup);
@@ -153,11 +162,13 @@ impl<R: Runtime> Leader<'_, R> {
             let stays = known.is_some_and(|known| known.url == policy.url);
             BackupHealth { end: health.end.filter(|_| stays), ..health }
         });
+        let applied = node.inner.consensus.status().applied_index;
+        let is_idle = std::mem::replace(&mut self.applied, applied) == applied;
         let recorded = self.recorded();
         let had_record = recorded.is_some();
         let recorded = recorded.unwrap_or_default();
         let mut is_recorded = recorded.settings == *settings;
-        if (!is_recorded || is_news(recorded.health, health))
+        if (!is_recorded || is_news(recorded.health, health, is_idle))
             && node.view().usable_level() >= SAFEGUARDS_LEVEL
         {
             let record = Box::new(SettingsRecord { settings: settings.clone(), health });

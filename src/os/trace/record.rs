@@ -272,6 +272,8 @@ observations! {
         21 KeepAliveAnswered { id, ttl }
         #[cfg(mutants)]
         22 RevisionRaised { index, revision, auth_revision }
+        #[cfg(mutants)]
+        23 ExpiryRoundEnded { took_ms }
     }
     tuples {
         32 Appended

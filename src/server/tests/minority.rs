@@ -26,13 +26,12 @@ async fn end<T>(stream: Result<tonic::Response<tonic::Streaming<T>>, Status>) ->
 fn two_of_five_have_no_leader_until_a_third_member_arrives() {
     block_on(async {
         let initial = initial_members(5);
-        let start = async |names: &[&str]| {
-            let configs = names.iter().map(|name| config(name, initial.clone())).collect();
-            Member::open_all("minority", configs, &ServerOptions::default()).await
-        };
-        let mut members = start(&["n0", "n1", "n2"]).await;
+        let configs = initial.iter().map(|member| config(&member.name, initial.clone())).collect();
+        let mut members = Member::open_all("minority", configs, &ServerOptions::default()).await;
         members.sort_by_cached_key(|member| member.node.leads());
-        let [lost, follower, leader] = [(); 3].map(|()| members.remove(0));
+        let [first, second, lost, follower, leader] = [(); 5].map(|()| members.remove(0));
+        first.stop().await;
+        second.stop().await;
         let (channel, mut kv) = (follower.channel().await, follower.kv().await);
         let create = pb::WatchCreateRequest { key: "k".into(), ..Default::default() };
         let request_union = Some(pb::watch_request::RequestUnion::CreateRequest(create));
@@ -44,7 +43,9 @@ fn two_of_five_have_no_leader_until_a_third_member_arrives() {
         let observe = ElectionClient::new(channel).observe(election).await;
         kv.put(put("k", "1")).await.expect("a put");
 
-        lost.stop().await;
+        let (data_dir, lost_config) = (lost.data_dir, lost.node.config().clone());
+        assert_eq!(lost.running.stop().await, Ok(Exit::Stopped));
+        drop(lost.node);
         let no_leader = refused_with(Code::Unavailable, "etcdserver: no leader");
         assert_eq!(refusal(end(watch).await), no_leader);
         assert_eq!(refusal(end(keep_alive).await), no_leader);
@@ -59,7 +60,7 @@ fn two_of_five_have_no_leader_until_a_third_member_arrives() {
             assert!(http1(&member.address, "GET /metrics").await.contains("\netcd_server_has_leader 0\n"));
         }
 
-        let third = start(&["n3"]).await.remove(0);
+        let third = Member::open(data_dir, lost_config, ServerOptions::default()).await;
         follower.node.ready().await;
         kv.put(requiring_leader(put("k", "2"))).await.expect("a put with a quorum");
         for member in [leader, follower, third] {

@@ -54,7 +54,7 @@ fn version_5_revokes_imported_permissions_for_the_empty_key() {
     let reading = |key: &'static str| Permission { access: Access::Read, range: KeyRange::new(key, "z") };
     let mut meta = at_level(SAFEGUARDS_LEVEL - 1).meta();
     meta.auth.roles.push(Role { name: "app".to_owned(), permissions: vec![reading(""), reading("y")] });
-    let mut state = State::restore(meta, [], std::iter::empty()).expect("valid");
+    let mut state = State::import(meta, [], std::iter::empty()).expect("valid");
     apply(&mut state, Command::RaiseLevel(SAFEGUARDS_LEVEL));
     assert_eq!(state.meta().auth.roles[0].permissions, [reading("y")]);
     assert_eq!(state.recompute_digest(), state.digest());

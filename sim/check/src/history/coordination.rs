@@ -35,9 +35,12 @@ impl History {
                 let writes_again = matches!(call.expected, ExpectedEntries::Campaign { .. });
                 may_wait(Err(&refusal.text)) || writes_again && !needs.is_empty()
             }
+            (_, Some(refusal), None) if matches!(refusal.text.as_str(), USER_EMPTY | INVALID_TOKEN) => {
+                self.permissions.may_end(&call.caller, false, &[], Err(&refusal.text))
+            }
             (_, Some(refusal), None) => {
-                matches!(refusal.text.as_str(), USER_EMPTY | INVALID_TOKEN)
-                    && self.permissions.may_end(&call.caller, false, &[], Err(&refusal.text))
+                let since = (&self.model, call.completed.point.revision().max(1));
+                self.permissions.may_refuse(&call.caller, since, &call.request, refusal)
             }
         };
         if !is_right {

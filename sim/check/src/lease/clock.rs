@@ -63,7 +63,7 @@ pub(super) struct Clock {
     applied: BTreeMap<(u32, u64), u64>,
     /// The times that the last ticks took to apply on their leader.
     commits_ns: [u64; 3],
-    /// True time at which a fault of each node last began or ended.
+    /// True time at which a fault of each node last began or ended, or a slow round ended.
     disturbed_ns: BTreeMap<u32, u64>,
     /// The term of the last leader that was held up, and its own clock at the end of [`GRACE_NS`].
     held_up_until: (u64, u64),
@@ -103,6 +103,13 @@ impl Clock {
 
     pub fn disturbed(&mut self, time_ns: u64, node: u32) {
         self.disturbed_ns.insert(node, time_ns);
+    }
+
+    /// A quorum round before a tick holds the leader up like a tick.
+    pub fn round_ended(&mut self, time_ns: u64, node: u32, took_ms: u64) {
+        if took_ms * 1_000_000 > PROMPT_NS {
+            self.disturbed(time_ns, node);
+        }
     }
 
     /// The request was applied and needs no record any more.

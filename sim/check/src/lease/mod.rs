@@ -186,6 +186,7 @@ impl Leases {
                 self.clock.leads(*term, node, local_ns);
                 self.by_id.values_mut().flatten().for_each(|lease| lease.least_remaining = None);
             }
+            Observation::ExpiryRoundEnded { took_ms } => self.clock.round_ended(time_ns, node, *took_ms),
             Observation::KeepAliveAnswered { id, ttl: 1.. } => {
                 self.note_answer(Answer { time_ns, node, local_ns, id: *id });
             }

@@ -86,7 +86,7 @@ impl Writer {
 pub async fn periodic(it: &mut Examiner) -> Checked {
     let (node, period_ms) = (it.member(), it.random.between(1500, 1800));
     let (mut writer, sample_ms) = (Writer { retention_ms: period_ms, writes: Vec::new() }, period_ms / 10);
-    let own = if it.random.coin() { "0" } else { "100ms" };
+    let own = if it.random.coin() { "0" } else { "500ms" };
     configure(it, "periodic", &format!("{period_ms}ms"), own).await?;
     let other = it.run.members.iter().copied().find(|other| *other != node).unwrap_or(node);
     move_leader(it, other).await?;

@@ -393,12 +393,9 @@ impl<'a, R: Runtime> Uploader<'a, R> {
         is_readable
     }
 
-    /// Saves the whole state, and begins a section of the log with it. Returns whether the base is complete: it is not
-    /// if there was a gap in the log meanwhile.
-    async fn save_base(&mut self) -> bool {
-        let Some(applied) = self.consensus.applied_state() else { return false };
-        let mark = self.backlog.sample::<R>(&applied, true);
-        let AppliedState { position, membership, view } = applied;
+    /// Begins the section whose base is `applied`.
+    async fn begin_base(&mut self, applied: &AppliedState) -> (History, Section) {
+        let (mark, position) = (self.backlog.sample::<R>(applied, true), applied.position);
         // The section before has the log up to here.
         self.upload_log(Some(position.index)).await;
         assert!(
@@ -416,6 +413,15 @@ impl<'a, R: Runtime> Uploader<'a, R> {
         self.place =
             Some(Place { own: Some(mark), has_earlier_base, ..Place::new::<R>(history, section, position) });
         sometimes!("a base of the backup has its head and nothing else");
+        (history, section)
+    }
+
+    /// Saves the whole state, and begins a section of the log with it. Returns whether the base is complete: it is not
+    /// if there was a gap in the log meanwhile.
+    async fn save_base(&mut self) -> bool {
+        let Some(applied) = self.consensus.applied_state() else { return false };
+        let (history, section) = self.begin_base(&applied).await;
+        let AppliedState { position, membership, view } = applied;
         let meta = Meta { applied: position, membership, state: view.meta(), rows: 0 };
         let (mut head, mut records) = (snapshot::head_chunks(&meta, &view), view.records());
         let (mut content, mut part, mut rows, mut is_last) = (Vec::new(), 0, 0, false);

@@ -153,7 +153,7 @@ fn right_responses_pass() {
     let mut script = Script::new();
     script.written(&put("a"), Some("ann")).unwrap();
     script.written(&put("z"), Some("root")).unwrap();
-    script.refused(&put("b"), Some("ann"), DENIED, true).unwrap();
+    script.refused(&put("b"), Some("ann"), DENIED, false).unwrap();
     script.refused(&put("a"), None, USER_EMPTY, false).unwrap();
     script.read(&get("a", false), Some("ann")).unwrap();
     script.refused(&get("b", false), Some("ann"), DENIED, false).unwrap();
@@ -161,6 +161,8 @@ fn right_responses_pass() {
 
 #[test]
 fn requests_without_permission() {
+    let logged = Script::new().refused(&put("b"), Some("ann"), DENIED, true);
+    assert_eq!(violated(logged), ENFORCED, "a denied write takes space in the log");
     assert_eq!(violated(Script::new().written(&put("b"), Some("ann"))), ENFORCED);
     assert_eq!(violated(Script::new().read(&get("b", false), Some("ann"))), ENFORCED);
     assert_eq!(violated(Script::new().read(&get("b", true), Some("ann"))), ENFORCED);

@@ -150,23 +150,23 @@ fn keys_of_leases() {
 #[test]
 fn locks() {
     let mut script = Script::new();
-    let lock = |script: &mut Script, user: &str, refusal: Option<&'static str>, outcome: RpcOutcome| {
+    let lock = |script: &mut Script, user: &str, is_logged: bool, outcome: RpcOutcome| {
         script.op += 1;
         let (op, key) = (script.op, b"q/1".to_vec());
         let join = pb::PutRequest { key: key.into(), ..Default::default() };
         let caller = script.caller(Some(user));
         script.history.call(op, 1, Request::Put(join.clone()));
         script.history.authenticate(op, caller);
-        match refusal {
-            Some(text) => script.history.permissions().entry_refused(script.index + 1, text),
-            None => drop(script.store.apply(&Request::Put(join))),
+        if is_logged {
+            script.store.apply(&Request::Put(join)).unwrap();
+            script.entry(op)?;
         }
-        script.entry(op)?;
         script.history.coordination_returned(op, Some(b"q"), &outcome)
     };
     let denied = || RpcOutcome::Failure(Failure::new(Code::Unknown, DENIED));
-    lock(&mut script, "root", None, RpcOutcome::Done).unwrap();
-    lock(&mut script, "ann", Some(DENIED), denied()).unwrap();
-    assert_eq!(violated(lock(&mut script, "root", None, denied())), ENFORCED);
-    assert_eq!(violated(lock(&mut script, "ann", Some(DENIED), RpcOutcome::Done)), ENFORCED);
+    lock(&mut script, "root", true, RpcOutcome::Done).unwrap();
+    lock(&mut script, "ann", false, denied()).unwrap();
+    assert_eq!(violated(lock(&mut script, "root", true, denied())), ENFORCED);
+    assert_eq!(violated(lock(&mut script, "root", false, denied())), ENFORCED);
+    assert_eq!(violated(lock(&mut script, "ann", false, RpcOutcome::Done)), ENFORCED);
 }

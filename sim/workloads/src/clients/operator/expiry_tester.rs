@@ -20,6 +20,7 @@ use crate::cluster::spelling::plainly;
 use crate::run_context::RunContext;
 
 const FOLDER: &str = "expiring";
+const LASTING: &str = "expiring-lasting";
 const LOG: &str = "expiry.log";
 const HOUR: i64 = 3600;
 /// The days for which a certificate is valid, and the hours before its end at which the warnings begin.
@@ -37,7 +38,17 @@ async fn try_warnings(host: &SimHost) -> Checked {
     let certificate = Certificate { validity: end - days * 24 * HOUR..=end, ..Certificate::root(1) };
     write_identity(world, FOLDER, &certificate.identity());
     let flag = ["cert", "client-cert", "peer-cert", "peer-client-cert"][world.seed() as usize % 4];
+    let (prefix, listen, advertise) = match flag.starts_with("peer") {
+        true => ("peer-", "listen-peer-urls", "initial-advertise-peer-urls"),
+        false => ("", "listen-client-urls", "advertise-client-urls"),
+    };
+    // The listener needs a certificate too, unless it has the one that expires.
+    write_identity(world, LASTING, &Certificate::root(2).identity());
     let flags = [
+        (listen.to_owned(), "https://127.0.0.1:2400".to_owned()),
+        (advertise.to_owned(), "https://127.0.0.1:2400".to_owned()),
+        (format!("{prefix}cert-file"), format!("{LASTING}/cert.pem")),
+        (format!("{prefix}key-file"), format!("{LASTING}/key.pem")),
         (format!("{flag}-file"), format!("{FOLDER}/cert.pem")),
         (flag.replace("cert", "key-file"), format!("{FOLDER}/key.pem")),
         ("log-outputs".to_owned(), format!("{}/{LOG}", node.mount_point())),
