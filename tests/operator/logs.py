@@ -73,7 +73,7 @@ def check_every_member_logs_the_changes_that_it_applies(site, etched):
     enable_auth(members[0])
     ctl(members[0], "user delete nobody", ROOT, code=1)
     ctl(members[0], "user delete ann", ROOT)
-    v2.Client(members[0].url).auth("PUT", "users/root", user="root", password=SECRET)
+    v2.Client(members[0].url, f"root:{SECRET}").auth("PUT", "users/root", user="root", password=SECRET)
     for member in members:
         eventually("the last change", lambda: [it for it in lines(member) if it.get("change") == "v2 user set"])
         applied = [(it["change"], it["subject"], it.get("user")) for it in logged(member, "applied an administrative")]

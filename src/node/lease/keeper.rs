@@ -128,6 +128,7 @@ impl<R: Runtime> Keeper<'_, R> {
                 let delay = term.schedule.unusual_part(R::now() - due).min(UNNOTICED);
                 if delay >= Duration::from_millis(1) {
                     sometimes!("a due lease waits for keep-alives after an outage", delay > LATE);
+                    self.run_clock(&mut term.schedule, Some(R::now() + delay + LATE));
                     R::sleep(delay).await;
                 }
             }

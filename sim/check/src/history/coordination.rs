@@ -1,11 +1,12 @@
 //! Permissions of requests to the Lock and Election services. Their writes are in the log; the wait in a
 //! queue reads the keys of the queue.
 
+use etched_testkit::Failure;
 use etched_testkit::users::{INVALID_TOKEN, Need, USER_EMPTY, queue};
 use tonic::Code;
 
 use super::{ExpectedEntries, History, OpId};
-use crate::permission::{RpcCall, RpcOutcome, is_refusal};
+use crate::permission::{RpcCall, RpcOutcome, code_of, is_refusal};
 use crate::violation::{Checked, violation};
 
 impl History {
@@ -40,7 +41,8 @@ impl History {
             }
             (_, Some(refusal), None) => {
                 let since = (&self.model, call.completed.point.revision().max(1));
-                self.permissions.may_refuse(&call.caller, since, &call.request, refusal)
+                let of_store = Failure::new(code_of(&refusal.text), &refusal.text);
+                self.permissions.may_refuse(&call.caller, since, &call.request, &of_store)
             }
         };
         if !is_right {

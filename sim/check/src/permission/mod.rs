@@ -329,7 +329,7 @@ pub(super) fn is_refusal(failure: &Failure) -> bool {
 }
 
 /// The code of an error about a caller.
-fn code_of(text: &str) -> Code {
+pub(super) fn code_of(text: &str) -> Code {
     match text {
         DENIED => Code::PermissionDenied,
         INVALID_TOKEN => Code::Unauthenticated,

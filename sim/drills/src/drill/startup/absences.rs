@@ -86,6 +86,8 @@ pub async fn v2_permissions(it: &mut Examiner) -> Checked {
         )
     };
     change("users/root", r#"{"user":"root","password":"x"}"#.to_owned()).await?;
+    let guest = r#"{"role":"guest","permissions":{"kv":{"read":["/*"],"write":["/*"]}}}"#;
+    change("roles/guest", guest.to_owned()).await?;
     change("enable", String::new()).await?;
     let [a, b, c] = programs.each_ref().map(|program| program.host.node);
     for (verb, statuses) in [("revoke", [401, 401]), ("grant", [201, 200])] {

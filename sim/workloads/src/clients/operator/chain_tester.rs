@@ -25,7 +25,13 @@ use crate::run_context::RunContext;
 
 const TABLE: &str = include_str!("../../../chains.txt");
 /// Chains that Go accepts, and Etched refuses as insecure (docs/reference/differences.md).
-const INSECURE: [&str; 3] = ["version 1 anchor with CA:FALSE", "signature: RSA-1024", "signature: P-224"];
+const INSECURE: [&str; 5] = [
+    "version 1 anchor with CA:FALSE",
+    "signed by pinned: version 1",
+    "signed by pinned: version 2",
+    "signature: RSA-1024",
+    "signature: P-224",
+];
 /// This many consecutive seeds try all chains.
 const SEEDS: usize = 5;
 const FOLDER: &str = "chains";
