@@ -46,6 +46,11 @@ impl Checks {
         self.faults.bad_disk(node);
     }
 
+    /// The former CA of the clients was removed from the trusted ones of `node`, which ends their connections.
+    pub fn on_client_ca_removed(&mut self, time_ns: u64, node: u32) {
+        self.faults.distrust_clients(time_ns, node);
+    }
+
     /// Whether the member of `node` has run with one and the same fault since `time_ns`.
     pub fn has_one_fault_since(&self, node: u32, time_ns: u64) -> bool {
         self.faults.faults_of(node) == Some(1) && self.faults.node_changed_ns(node) <= time_ns

@@ -26,6 +26,8 @@ pub struct ActiveFaults {
     short_memory_ends: BTreeMap<u32, u64>,
     /// Nodes on whose disk a fault may have corrupted a value.
     bad_disks: BTreeSet<u32>,
+    /// The last time at which each member stopped trusting the former CA of its clients.
+    distrusted_ns: BTreeMap<u32, u64>,
     /// Term and node of the newest leader.
     leader: (u64, u32),
     /// The last time at which a fault of a link began or ended, connections were reset or a clock jumped.
@@ -115,6 +117,15 @@ impl ActiveFaults {
             && self.links_changed_ns <= time_ns
             && peers.all(|peer| self.is_healthy(peer) && self.node_changed_ns(peer) <= time_ns);
         self.bad_disks.contains(&node) && !had_peers
+    }
+
+    pub fn distrust_clients(&mut self, time_ns: u64, node: u32) {
+        self.distrusted_ns.insert(node, time_ns);
+    }
+
+    /// Whether a connection to `node` from `time_ns` may have a certificate that is no longer trusted.
+    pub(crate) fn may_be_distrusted(&self, node: u32, time_ns: u64) -> bool {
+        self.distrusted_ns.get(&node).is_some_and(|since_ns| time_ns <= *since_ns)
     }
 
     /// A fault of a link began, or ended.

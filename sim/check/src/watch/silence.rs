@@ -65,14 +65,17 @@ impl Watches {
         stream.waits.progress = (is_current && !stream.watches.is_empty()).then_some(revision);
     }
 
-    /// A member ended `stream`. It may do so only when it stops, has no leader, or cannot get a value.
+    /// A member ended `stream`. It may do so only when it stops, has no leader, cannot get a value, or no longer
+    /// trusts the client.
     pub fn broken(&self, faults: &ActiveFaults, stream: u64, error: Option<&str>) -> Checked {
         let Some(state) = self.streams.get(&stream) else { return Ok(()) };
         let Some((node, opened_ns)) = state.waits.opened else { return Ok(()) };
         let lacks_value = error == Some(TIMED_OUT)
             && faults.may_have_lacked_value(node, opened_ns)
             && !etched::mutants::in_simulator("stream-never-times-out");
-        let is_lawful = lacks_value || error.is_some_and(|error| LAWFUL_ENDS.contains(&error));
+        let is_lawful = lacks_value
+            || faults.may_be_distrusted(node, opened_ns)
+            || error.is_some_and(|error| LAWFUL_ENDS.contains(&error));
         if !is_lawful && faults.has_run_since(node, opened_ns) {
             violation!(
                 "watch:no-silence",

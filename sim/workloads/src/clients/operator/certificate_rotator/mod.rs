@@ -131,6 +131,9 @@ impl Rotator {
         }
         for port in &ports {
             self.trust(*port, vec![side.pinned(), ca.clone()]);
+            if side == Side::Client {
+                self.run.checks().on_client_ca_removed(world.now_ns(), port.0.0);
+            }
             self.examine(*port).await?;
         }
         self.run.count(Counter::CaRotations, 1);
