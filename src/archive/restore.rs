@@ -21,6 +21,8 @@ const SPARE_BASES: usize = 2;
 pub struct Restored {
     /// The state.
     pub view: View,
+    /// Index of the last log entry in it.
+    pub index: u64,
     /// Id of the cluster that it is from.
     pub cluster_id: u64,
     /// The time since when the cluster had this state.
@@ -91,7 +93,13 @@ pub(crate) async fn restore_with_doubts(
     }
     let lacks_newest = target == Target::Newest && next.is_some();
     Ok((
-        Restored { view: state.view(), cluster_id: history.cluster_id, time: time(since_ms), lacks_newest },
+        Restored {
+            view: state.view(),
+            index: mark.index,
+            cluster_id: history.cluster_id,
+            time: time(since_ms),
+            lacks_newest,
+        },
         doubts,
         replay.values,
     ))

@@ -22,8 +22,10 @@ pub fn read(
     variables: impl IntoIterator<Item = (String, String)>,
     read_file: impl FnOnce(&str) -> io::Result<String>,
 ) -> FlagValues {
-    // An empty variable counts as unset.
-    let is_set = |(_, value): &(String, String)| !value.is_empty() || mutant!(EmptyVariableCounts);
+    // An empty variable counts as unset, unless that would leave a backup in cleartext.
+    let is_set = |(name, value): &(String, String)| {
+        !value.is_empty() || name == "ETCD_BACKUP_KEY_FILE" || mutant!(EmptyVariableCounts)
+    };
     let all: Vec<(String, String)> = variables.into_iter().filter(is_set).collect();
     let variables: Vec<_> = all.iter().filter(|(name, _)| name.starts_with("ETCD_")).cloned().collect();
     let mut values = read_arguments(arguments.into_iter());

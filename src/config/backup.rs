@@ -154,6 +154,10 @@ impl BackupOptions {
             );
             problems.add_for(&times, line);
         }
+        if values.given("backup-key-file") == Some("") {
+            let line = "--backup-key-file is empty; name the file with the key, or remove it for a backup in cleartext";
+            problems.add(line.to_owned());
+        }
         match BackupUrl::parse(url) {
             Ok(url) => Some(BackupOptions {
                 url,

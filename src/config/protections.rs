@@ -30,6 +30,7 @@ const PARTS: &[(&str, [&str; 2])] = &[
     ("certauth", ["client-cert-auth", "peer-client-cert-auth"]),
     ("clientauth", ["client-cert-auth", "peer-client-cert-auth"]),
     ("crl", ["client-crl-file", "peer-crl-file"]),
+    ("clientca", ["trusted-ca-file", "peer-trusted-ca-file"]),
     ("trustedca", ["trusted-ca-file", "peer-trusted-ca-file"]),
     // The name up to etcd 3.3.
     ("cafile", ["trusted-ca-file", "peer-trusted-ca-file"]),
@@ -41,9 +42,10 @@ const PARTS: &[(&str, [&str; 2])] = &[
     ("hostallowlist", ["host-whitelist"; 2]),
 ];
 
-/// The same for names that begin with `backup`. Without `--backup-url` they belong to other programs.
+/// The same for names with one of [`BACKUP_WORDS`]. Without `--backup-url` they belong to other programs.
 const BACKUP_PARTS: [(&str, &str); 3] =
     [("key", "backup-key-file"), ("crypt", "backup-key-file"), ("retention", "backup-retention")];
+const BACKUP_WORDS: [&str; 5] = ["backup", "bakup", "bacup", "bakcup", "encrypt"];
 
 pub(super) fn is_protection(flag: &str) -> bool {
     flag.starts_with("backup-") || PROTECTIONS.contains(&flag) || LISTENERS.contains(&flag)
@@ -57,13 +59,14 @@ pub(super) fn letters(name: &str) -> String {
 /// The protection that the unknown `name` seems to mean.
 pub(super) fn meant_by(name: &str, values: &FlagValues) -> Option<&'static str> {
     let name = letters(name);
-    let name = name.trim_start_matches("experimental").trim_start_matches("server");
+    let name =
+        name.trim_start_matches("etcd").trim_start_matches("experimental").trim_start_matches("server");
     // A sixth of the letters may be wrong. On a tie, the protection counts.
     let limit = (name.len() / 6).min(3);
     let near = |flag: &Flag| Some((flags::edit_distance(name, &letters(flag.name), limit)?, flag.name));
     match flags::all().filter_map(near).min_by_key(|(distance, flag)| (*distance, !is_protection(flag))) {
         Some((_, flag)) => Some(flag).filter(|flag| is_protection(flag)),
-        None if name.starts_with("backup") => {
+        None if BACKUP_WORDS.iter().any(|word| name.contains(word)) => {
             let found = BACKUP_PARTS.into_iter().find(|(part, _)| name.contains(part));
             found.map(|(_, flag)| flag).filter(|_| !values.text("backup-url").is_empty())
         }

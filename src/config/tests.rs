@@ -96,6 +96,20 @@ fn no_protection_is_lost_to_a_slip_or_a_file() {
 }
 
 #[test]
+fn no_slip_leaves_a_backup_in_cleartext() {
+    let lost = "so --backup-key-file would not apply";
+    let variables = ["ETCD_BAKUP_KEY", "ETCD_ENCRYPTION_KEY_FILE", "ETCD_KEY_FILE_BACKUP"];
+    assert_outcomes(variables.map(|name| (format!("--backup-url=s3://a {name}=k"), "", lost)));
+    assert_outcomes(variables.map(|name| (format!("{name}=k"), "", "")));
+    assert_outcomes([
+        ("--backup-url=s3://a ETCD_BACKUP_KEY_FILE=", "", "--backup-key-file is empty"),
+        ("ETCD_BACKUP_KEY_FILE=", "", ""),
+        ("", "backup-url: s3://a\nbackup-key-file:", "--backup-key-file is empty"),
+        ("", "backup-url: s3://a\nETCD_BACKUP_KEY_FILE: k", lost),
+    ]);
+}
+
+#[test]
 fn restrictions_need_a_listener_that_enforces_them() {
     let mut cases = Vec::new();
     for (side, prefix, https) in [("client", "", HTTPS), ("peer", "peer-", PEER_HTTPS)] {

@@ -148,6 +148,10 @@ fn the_check_of_a_backup_fails_once_it_falls_behind() {
     put(&member);
     eventually(|| check(&[&url, &endpoints, "--max-age=1ms"]).stdout.contains("revision 2"));
     std::fs::rename(folder.path("share"), folder.path("copy")).expect("renamed");
+    let added = http(member.client_address, "POST /v3/auth/role/add", r#"{"name":"app"}"#);
+    assert!(added.starts_with("HTTP/1.1 200"), "{added}");
+    let exit = check(&[&copy, &endpoints, "--max-age=1ms"]);
+    assert!(exit.code == Some(1) && exit.stderr.contains("the cluster has later changes"), "{exit:?}");
     put(&member);
     assert_eq!([check(&[&copy]).code, check(&[&copy, &endpoints]).code], [Some(0); 2]);
     let exit = check(&[&copy, &endpoints, "--max-age=1ms"]);

@@ -102,3 +102,51 @@ fn force_on_a_removed_member_leads_to_a_recovery() {
     site.sh(&command_in(&advice, "", "etched").replace("NAME", "m0").replace("URL", &site.peer_url(0)));
     site.assert_serves(&["--data-dir=NEW"], "kept");
 }
+
+#[test]
+fn directories_of_different_histories_are_not_compared() {
+    let mut site = Site::serving("histories", 2, &[]);
+    let restart_anew = |site: &mut Site, script: &str, flags: &[&str], members: usize| {
+        site.sh(script);
+        (0..members).for_each(|member| site.start(member, flags));
+        site.put(0, "new");
+        (0..members).for_each(|member| site.kill(member));
+    };
+    (0..2).for_each(|member| site.kill(member));
+    restart_anew(&mut site, "mv d1 earlier; rm -r d0", &[], 2);
+    let refusal = site.try_sh("etched util recover d0 earlier").expect_err("the logs are unrelated");
+    assert!(refusal.contains("different installations"), "{refusal}");
+
+    // The cluster goes through more terms than the forced copy.
+    site.sh("cp -a d0 copy");
+    (0..3).for_each(|_| restart_anew(&mut site, "true", &[], 2));
+    restart_anew(&mut site, "rm -r d0; mv copy d0", &[FORCE], 1);
+    let refusal = site.try_sh("etched util recover d0 d1").expect_err("the logs have diverged");
+    assert!(refusal.contains("after a recovery"), "{refusal}");
+}
+
+#[test]
+fn a_single_member_does_not_serve_in_the_place_of_one_of_three() {
+    let mut site = Site::new("alone", 3);
+    let alone = format!("--initial-cluster=m0={}", site.peer_url(0));
+    for (token, name) in [("--initial-cluster-token=other", "foreign"), ("--name=m0", "early")] {
+        site.sh("rm -rf d0");
+        site.start(0, &[&alone, token]);
+        site.put(0, "old");
+        site.kill(0);
+        site.sh(&format!("cp -a d0 {name}"));
+    }
+    site.start(0, &[&alone]);
+    for member in [1, 2] {
+        site.rejoin(member, &format!("'etcdctl member add m{member} --peer-urls={}'", site.peer_url(member)));
+        site.assert_one_cluster("old");
+    }
+    site.kill(0);
+    site.put(1, "new");
+    for flags in [["--data-dir=foreign", "--name=m0"], ["--data-dir=early", &alone]] {
+        site.start(0, &flags);
+        let (code, log) = site.exit(0);
+        assert!(code == Some(1) && log.contains("has already been bootstrapped"), "{flags:?}: {log}");
+    }
+    site.assert_one_cluster("new");
+}

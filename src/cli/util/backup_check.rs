@@ -21,6 +21,8 @@ const GRACE: Duration = Duration::from_secs(3);
 struct Live {
     id: u64,
     revision: i64,
+    /// The number of applied log entries. Changes of users, leases and v2 keys leave the revision as it is.
+    entries: u64,
 }
 
 /// The text to print. Errors: why the check has failed.
@@ -64,10 +66,13 @@ async fn attempt<R: Runtime>(
         )));
     }
     let ends = format!("the backup of cluster {id:x} restores revision {revision}, its state at {time}");
-    if live.is_some_and(|live| live.revision <= revision) {
+    if live.is_some_and(|live| live.revision <= revision && live.entries <= restored.index + 1) {
         return Ok(Ok(format!("{ends}, which has all writes")));
     }
-    let behind = live.map_or(String::new(), |live| format!("; the cluster is at revision {}", live.revision));
+    let behind = live.map_or(String::new(), |live| match live.revision > revision {
+        true => format!("; the cluster is at revision {}", live.revision),
+        false => "; the cluster has later changes, such as of users or leases".to_owned(),
+    });
     let milliseconds = |WallTime(nanos)| nanos / 1_000_000;
     if milliseconds(time) - milliseconds(R::wall_time()) > i128::from(SKEW_MS) {
         return Err(format!("{ends}, which is in the future; check the clocks{behind}"));
@@ -101,7 +106,7 @@ async fn ask<R: Runtime>(client: &Client<R>) -> Result<Live, String> {
                 client.call(&client.dial(url).await?, Duration::ZERO, OperatorClient::status).await?;
             let header =
                 status.header.filter(|_| status.leader != 0).ok_or(CallError::Known(Error::NoLeader))?;
-            Ok(Live { id: header.cluster_id, revision: header.revision })
+            Ok(Live { id: header.cluster_id, revision: header.revision, entries: status.raft_applied_index })
         };
         match answer.await {
             Ok(live) => answers.push(live),
@@ -111,6 +116,6 @@ async fn ask<R: Runtime>(client: &Client<R>) -> Result<Live, String> {
     if answers.iter().any(|live| live.id != answers[0].id) {
         return Err("--endpoints lists members of different clusters".to_owned());
     }
-    let newest = answers.into_iter().max_by_key(|live| live.revision);
+    let newest = answers.into_iter().max_by_key(|live| live.entries);
     newest.ok_or_else(|| explain_all(client.endpoints.iter().zip(&errors)))
 }

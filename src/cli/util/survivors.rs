@@ -6,6 +6,7 @@ use super::host::UtilHost;
 use crate::embed::directories;
 use crate::node::{InitialMember, Losses, OpenError, Salvaged, Survivor, salvage};
 use crate::runtime::DiskOf;
+use crate::types::{Member, Raise};
 
 /// The data directory of a member.
 pub(super) fn open<H: UtilHost>(host: &H, path: &str) -> Result<DiskOf<H>, String> {
@@ -100,6 +101,7 @@ pub(super) async fn read_all<H: UtilHost>(
             Err(error) => return Err(error.to_string()),
         }
     }
+    check_one_history(&found)?;
     let damage = match damage {
         Some(damage) => {
             drop(found);
@@ -118,6 +120,35 @@ pub(super) async fn read_all<H: UtilHost>(
         why => format!("nothing can be salvaged ({why}): {damage}"),
     })?;
     Ok(Survivors { found: vec![(paths[newest].clone(), survivor)], witnesses, losses: Some(losses) })
+}
+
+/// Logs can be compared only within one history. An earlier installation has the same IDs, and so does a member that
+/// was forced to go on alone.
+fn check_one_history(found: &[(String, Survivor)]) -> Result<(), String> {
+    let pairs = found.iter().flat_map(|one| found.iter().map(move |other| (one, other)));
+    for ((path, one), (other_path, other)) in
+        pairs.filter(|(one, other)| one.1.cluster_id == other.1.cluster_id)
+    {
+        let (members, others) = (one.members(), other.members());
+        let is_unknown = |own: &Member| {
+            others.iter().any(|it| it.id == own.id && it.directory != 0 && it.directory != own.directory)
+        };
+        let position = |survivor: &Survivor| survivor.last.map(|last| (last.term, last.index));
+        let reason = if members.iter().filter(|own| own.directory != 0).any(is_unknown) {
+            "they are from different installations"
+        } else if Raise::is_foreign(one.revision(), other.revision()) && position(one) <= position(other) {
+            "the first has gone on after a recovery that the second was no part of"
+        } else {
+            continue;
+        };
+        return Err(format!(
+            "{path} (revision {}) and {other_path} (revision {}) have different histories, because {reason}; \
+             specify only the directories of the one that you want",
+            one.revision(),
+            other.revision()
+        ));
+    }
+    Ok(())
 }
 
 fn ranked(mut found: Vec<(String, Survivor)>) -> Result<Survivors, String> {

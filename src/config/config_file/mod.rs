@@ -77,6 +77,10 @@ fn read_keys(values: &mut FlagValues, path: &str, map: &Map) {
             Some(Meaning::Flag(flag)) if entry.node.is_null() && is_sequence(flag) => {
                 drop(known.remove(&entry.key))
             }
+            // The backup refuses that, instead of going on in cleartext.
+            Some(Meaning::Flag(flag)) if entry.node.is_null() && flag.name == "backup-key-file" => {
+                values.set(flag, String::new(), "")
+            }
             Some(_) if entry.node.is_null() => {}
             Some(meaning) => drop(known.insert(entry.key.clone(), (meaning, entry))),
             None if keys::inside(&entry.key).is_empty() => unknown.push(entry),

@@ -327,7 +327,7 @@ impl<H: FileSystem> Agreement<'_, H> {
         let import = move |sink: &mut dyn RecordSink| {
             let mut state = etcd.state(&host, &config, sink)?;
             state.restart_leases(extra_ms);
-            if let Some(raise) = raise.filter(|_| state.revision() > 1) {
+            if let Some(raise) = raise {
                 state.raise_revision(raise);
             }
             Ok(state)

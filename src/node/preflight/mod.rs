@@ -16,6 +16,7 @@ use crate::checkpoint::{peek_manifest, plan_repair};
 use crate::codec::peer::ANY_MEMBER;
 use crate::codec::takeover::RECORD;
 use crate::jwt::Jwt;
+use crate::members::id;
 use crate::raft::Objection;
 use crate::runtime::{Disk, Runtime};
 use crate::tls::SecureNet;
@@ -236,11 +237,24 @@ impl<R: Runtime> Preflight<'_, R> {
         )))
     }
 
+    /// Refuses the directory of a cluster that was founded with one member, if the flags describe a member of a running
+    /// one. The flags of a recovered member may name its former cluster.
+    async fn check_alone(&self, stored: &Stored, net: &SecureNet<R>) -> Result<(), OpenError> {
+        let own_id = stored.identity.member_id;
+        let is_founded_alone = stored.identity.cluster_id == id::cluster_id(&[own_id]);
+        if is_founded_alone
+            && peers::count_foreign::<R>(net, self.config, stored, &self.possible_peers(stored)).await > 1
+        {
+            return Err(OpenError::Damaged(advice::lost_data(own_id, None)));
+        }
+        Ok(())
+    }
+
     /// Members that do not answer in time refuse this one later, if they have a reason.
     async fn ask_cluster(&self, stored: &Stored, net: &SecureNet<R>) -> Result<Verdict, OpenError> {
         let (config, id) = (self.config, stored.identity.member_id);
         if stored.others().next().is_none() {
-            return Ok(Verdict::Open);
+            return self.check_alone(stored, net).await.map(|()| Verdict::Open);
         }
         let wrong_directory = |own: &Member| {
             OpenError::Config(format!("{}, or with an empty one if it is a new member", self.belongs_to(own)))

@@ -50,8 +50,7 @@ pub(super) async fn ask<R: Runtime>(
         stored.others().map(|other| greet::<R>(net, other, hello(config, stored, other), patience)).collect();
     let (mut standing, mut is_other_cluster) = (standing(stored), false);
     for (welcome, other) in join_all(greetings).await.into_iter().zip(stored.others()) {
-        is_other_cluster |=
-            matches!(&welcome, Some(Welcome::Refused { reason, .. }) if reason.starts_with(OTHER_CLUSTER));
+        is_other_cluster |= is_of_other_cluster(welcome.as_ref());
         note(&mut standing, other, welcome.as_ref());
     }
     match standing.verdict() {
@@ -60,6 +59,22 @@ pub(super) async fn ask<R: Runtime>(
         None if is_other_cluster && standing.accepting.len() == 1 => Answer::OtherCluster,
         None => Answer::Unknown,
     }
+}
+
+/// The number of `members` that answer as those of another cluster.
+pub(super) async fn count_foreign<R: Runtime>(
+    net: &SecureNet<R>,
+    config: &NodeConfig,
+    stored: &Stored,
+    members: &[Member],
+) -> usize {
+    let greetings: Vec<_> =
+        members.iter().map(|it| greet::<R>(net, it, hello(config, stored, it), ANSWER_TIMEOUT)).collect();
+    join_all(greetings).await.iter().filter(|welcome| is_of_other_cluster(welcome.as_ref())).count()
+}
+
+fn is_of_other_cluster(welcome: Option<&Welcome>) -> bool {
+    matches!(welcome, Some(Welcome::Refused { reason, .. }) if reason.starts_with(OTHER_CLUSTER))
 }
 
 /// The member's standing before anybody has answered.

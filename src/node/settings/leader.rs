@@ -118,7 +118,10 @@ impl<R: Runtime> Leader<'_, R> {
         if 2 * (reports.len() + older.len()) <= voters.len() || !voters.contains(&node.member_id()) {
             return false;
         }
-        let current = self.recorded().map(|record| record.settings).or(shared.agreed().settings);
+        // What a leader chose beside voters of an earlier release was only its own flags, so it binds nobody.
+        let is_anybody_down = reports.len() + older.len() < voters.len();
+        let unrecorded = shared.agreed().settings.filter(|_| is_anybody_down);
+        let current = self.recorded().map(|record| record.settings).or(unrecorded);
         let poll = Poll { reports: &reports, voters: voters.len() };
         let settings = poll.choose(current.as_ref(), shared.health.end().is_some());
         let is_recorded = self.establish(&settings).await;

@@ -201,6 +201,7 @@ async fn admit<R: Runtime>(
         roster.note_stranger(hello).await;
     }
     local.check(hello, level)?;
+    roster.note_sender(hello);
     roster.admit(hello).await
 }
 

@@ -22,7 +22,7 @@ pub enum Objection {
     OldCopy,
     /// It is known by another data directory. That does not tell which side has the right one.
     OtherDirectory,
-    /// It is about to begin a cluster, but a running one has a member at its address.
+    /// It is about to begin a cluster, or is alone in one, but a running cluster has a member at its address.
     AddressTaken,
     /// The others are old copies. They are a quorum, and would overwrite the entries that only this member still has.
     NewerThanQuorum,
@@ -69,6 +69,11 @@ impl Standing {
         let strongest = against.values().copied().min()?;
         if self.is_blank || mutant!(OneRefusalEnds) {
             return Some(strongest);
+        }
+        // A member that is alone is its own quorum, even if it was wiped or put back from before the cluster grew.
+        let claims = against.values().filter(|objection| **objection == Objection::AddressTaken).count();
+        if self.voters.len() == 1 && claims > 1 {
+            return Some(Objection::AddressTaken);
         }
         let objecting = voters_in(&against);
         let is_outvoted = objecting > 0 && 2 * objecting >= self.voters.len();
@@ -119,6 +124,12 @@ mod tests {
     fn only_a_quorum_of_old_copies_ends_a_newer_member() {
         assert_eq!(verdict(3, &[], &[(3, NewerThanQuorum)]), None);
         assert_eq!(verdict(3, &[], &[(2, NewerThanQuorum), (3, NewerThanQuorum)]), Some(NewerThanQuorum));
+    }
+
+    #[test]
+    fn two_unknown_members_end_one_that_is_alone() {
+        assert_eq!(verdict(1, &[], &[(2, AddressTaken)]), None);
+        assert_eq!(verdict(1, &[], &[(2, AddressTaken), (3, AddressTaken)]), Some(AddressTaken));
     }
 
     #[test]

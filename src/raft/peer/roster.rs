@@ -220,6 +220,17 @@ impl<R: Runtime> Roster<R> {
         known.claim = known.claim.max(Some(claim));
     }
 
+    /// Notes a hello that was meant for this member. One that is alone has added all later members itself, so an unknown
+    /// sender shows that it has lost data.
+    pub fn note_sender(&self, hello: &Hello) {
+        let (ids, has_data) = (self.ids(), hello.from != 0 && hello.directory.held > 1);
+        let is_unknown = !ids.contains(&hello.from) && !self.is_removed(hello.from);
+        if ids.iter().eq([&hello.to]) && is_unknown && has_data && hello.to_directory != 0 && !self.is_blank()
+        {
+            self.note_objection(hello.from, Some(Objection::AddressTaken));
+        }
+    }
+
     /// The strongest claim on this member's address while it had no data.
     pub async fn claim(&self) -> Option<Claim> {
         if self.remembers_claim().await { Some(Claim::Started) } else { self.known().claim }

@@ -12,6 +12,8 @@ use crate::lock::AcquireRequest;
 use crate::violation::{Checked, violation};
 use crate::{election, lock};
 
+/// Time after which a member has closed the connections of a CA that was removed.
+const DISTRUST_NS: u64 = 2_500_000_000;
 /// The name of a read of keys in [`Awaited`].
 pub const RANGE: &str = "a range";
 /// The name of a compaction whose response waits until the records are removed, while later writes go on (etcd:C3).
@@ -217,7 +219,12 @@ impl Requests {
             return Ok(());
         };
         let was_calm = faults.calm_since().is_some_and(|calm_ns| calm_ns <= *sent_ns);
-        if was_calm && faults.has_run_since(*member, *sent_ns) {
+        // The connection may be older than the request.
+        let connected_ns = sent_ns.saturating_sub(DISTRUST_NS);
+        if was_calm
+            && faults.has_run_since(*member, *sent_ns)
+            && !faults.may_be_distrusted(*member, connected_ns)
+        {
             violation!(
                 awaited.invariant(),
                 "member {member} ended the stream of client {client} without {}, requested at {:.3} s",

@@ -85,7 +85,7 @@ impl Operator {
     /// etcd's store after `log`. If that has only a restored snapshot, clients may have seen later revisions.
     fn expected_store(&self, machines: &Machines, log: &[Entry]) -> Result<Store, Violation> {
         let store = store_after(&machines.first, log);
-        if store.history.is_empty() || log.iter().any(|entry| entry.term > 1) {
+        if log.iter().any(|entry| entry.term > 1) {
             return Ok(store);
         }
         let open = machines.written.iter().filter_map(|node| self.cluster.node(*node));
