@@ -209,12 +209,14 @@ impl State {
     /// Releases up to 0.1.2 imported permissions for the empty key, which grant nothing in etcd but cover keys here.
     pub(super) fn revoke_empty_keys(&mut self) {
         let is_void = |permission: &Permission| permission.range.key.is_empty();
+        self.accumulators.remove(auth_scalars(&self.auth));
         let affected = self.auth.roles().filter(|role| role.permissions.iter().any(is_void));
         for mut role in affected.cloned().collect::<Vec<Role>>() {
             role.permissions.retain(|permission| !is_void(permission));
             self.put_role(role);
             self.auth.advance_revision();
         }
+        self.accumulators.add(auth_scalars(&self.auth));
     }
 
     fn put_user(&mut self, user: User) {

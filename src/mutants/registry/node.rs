@@ -6,7 +6,7 @@ mutants! {
     /// The leader appends the tick that ends a lease before it knows that it has a quorum. Etched had this bug.
     ExpiryWithoutRound => "expiry-without-round", "lease-due-in-an-outage", ["cluster:script-expectation"];
     /// A restarted member serves clients as soon as it knows a leader. Etched had this bug.
-    ReadyBeforeReadIndex => "ready-before-read-index", "serializable-read-after-restart", ["kv:monotonic-session"];
+    ReadyBeforeReadIndex => "ready-before-read-index", "serializable-read-after-restart", ["kv:monotonic-session", "auth:permissions-enforced"];
     /// Puts take no memory in the account, so they outrun its readings. Etched had this bug.
     PutsOutrunReadings => "puts-outrun-readings", "memory", ["cluster:memory-limit"];
     /// Deletes take no memory in the account, although their tombstones do. Etched had this bug.

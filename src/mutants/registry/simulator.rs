@@ -11,8 +11,6 @@ mutants! {
     HandoverNeedsPreVote => "handover-needs-pre-vote", "handover-without-pre-vote", ["raft:pre-vote"];
     /// The check of pre-votes assumes contact with a leader whose port is closed when its connections are reset.
     ResetKeepsContact => "reset-keeps-contact", "reset-at-a-closed-port", ["raft:pre-vote"];
-    /// The check of permissions judges a request that waits for a restart by what the previous process had applied.
-    RestartKeepsUsers => "restart-keeps-users", "request-waits-for-a-restart", ["auth:permissions-enforced"];
     /// The check of watch streams allows no timeout, even if a corrupt value cannot be fetched from a peer.
     StreamNeverTimesOut => "stream-never-times-out", "watch-of-a-corrupt-value", ["watch:no-silence"];
     /// The check of sessions expects renewals in memory from a cluster with members of the previous version.

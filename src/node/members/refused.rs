@@ -4,6 +4,8 @@
 
 use std::time::Duration;
 
+use futures_util::FutureExt;
+
 use super::join::{ask_members, question, replacement_rounds};
 use super::{identity, old_files};
 use crate::node::{Node, advice};
@@ -36,6 +38,16 @@ pub(in crate::node) fn is_replaceable(objection: Objection, listed: u64, directo
 impl<R: Runtime> Node<R> {
     /// Waits until this member can never take part in its cluster again. Returns the reason, also in words.
     pub async fn must_end(&self) -> (EndReason, String) {
+        loop {
+            let end = self.refusal().await;
+            // A quorum may have accepted it during the grace period, and has then acknowledged writes with it.
+            if end.0 != EndReason::Removed || self.inner.consensus.must_end().now_or_never().is_some() {
+                return end;
+            }
+        }
+    }
+
+    async fn refusal(&self) -> (EndReason, String) {
         let refused = select(self.inner.consensus.must_end(), self.inner.integrity.diverged()).await;
         let id = format!("{:x}", self.inner.member_id);
         let end = match refused {

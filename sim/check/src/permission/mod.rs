@@ -5,7 +5,7 @@
 //! A logged request is judged by the users at its place in the log ([`Permissions::refuse`]). Any other
 //! request must be right by the users of some moment between its call and its response ([`Permissions::may_end`]).
 //! For a linearizable one this range begins with the changes that were committed at the call, for others with
-//! the changes that the member had applied, or that it has restarted with since.
+//! the changes that the member had applied.
 
 mod certificates;
 mod changes;
@@ -187,7 +187,7 @@ impl Permissions {
 
     /// The fewest changes that the member may have applied when it received the request of `caller`.
     fn changes_on_member(&self, caller: &Caller) -> usize {
-        self.changes_at(self.tokens.least_applied(caller))
+        self.changes_at(caller.applied_on_member)
     }
 
     /// The caller of a request that is about to be sent to `node` with `token`.

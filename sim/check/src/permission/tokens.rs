@@ -84,8 +84,6 @@ struct LastUse {
 #[derive(Debug, Default)]
 pub(super) struct Tokens {
     members: BTreeMap<u32, MemberLog>,
-    /// The applied index with which each process began, by its member and the number of its start.
-    recovered: BTreeMap<(u32, u64), u64>,
     /// The last reading of each member's own clock.
     clocks: BTreeMap<u32, u64>,
     /// By the log index of the login and the member.
@@ -119,15 +117,6 @@ impl Tokens {
     pub fn started(&mut self, node: u32, applied: u64, last_log: u64) {
         let member = self.members.entry(node).or_default();
         *member = MemberLog { starts: member.starts + 1, first: applied.max(last_log) + 1, applied };
-        self.recovered.insert((node, member.starts), applied);
-    }
-
-    /// The lowest applied index with which the member may have served the request of `caller`. A process binds its port
-    /// before it recovers, so a request may wait for one that knows less than its predecessor.
-    pub fn least_applied(&self, caller: &Caller) -> u64 {
-        let later = self.recovered.range((caller.node, caller.starts + 1)..=(caller.node, u64::MAX));
-        let later = later.filter(|_| !etched::mutants::in_simulator("restart-keeps-users"));
-        later.map(|(_, applied)| *applied).fold(caller.applied_on_member, u64::min)
     }
 
     /// A snapshot replaced the state of `node`. It contains no tokens.
