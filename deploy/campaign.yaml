@@ -2,7 +2,7 @@
 #
 # The image has a fully optimised simulator:
 #
-#   FROM docker.io/library/rust:1.95
+#   FROM docker.io/library/rust:1.100
 #   COPY . /etched
 #   WORKDIR /etched
 #   RUN cargo install --locked --path sim --profile sim-dist --features quiet

@@ -47,7 +47,7 @@ impl Histogram {
         self.counts[bucket].increment();
         let add = |sum| Some((f64::from_bits(sum) + value).to_bits());
         // Cannot fail, because `add` always returns a value.
-        let _ = self.sum.fetch_update(Ordering::Relaxed, Ordering::Relaxed, add);
+        let _ = self.sum.try_update(Ordering::Relaxed, Ordering::Relaxed, add);
     }
 
     /// Whether no value was counted.

@@ -26,14 +26,8 @@ pub fn follow_releases() {
 
 /// Returns freed memory to the operating system. Has no effect in a program with another allocator.
 #[cfg(not(mutants))]
-#[expect(unsafe_code, reason = "the function takes no pointer, and any thread may call it at any time")]
 fn collect() {
-    // Links the library.
-    use mimalloc as _;
-    unsafe extern "C" {
-        safe fn mi_collect(force: bool);
-    }
-    mi_collect(true);
+    mimalloc::collect(true);
 }
 
 /// On a small machine, returns freed memory at once. That costs page faults, but the buffers that a flood of large
@@ -41,16 +35,12 @@ fn collect() {
 #[cfg(not(mutants))]
 #[expect(unsafe_code, reason = "the function takes no pointer, and only stores a number")]
 pub fn fit_allocator() {
-    use std::ffi::{c_int, c_long};
+    use mimalloc::sys::{mi_option_purge_delay, mi_option_set_default};
 
     const SMALL_BYTES: u64 = 320 << 20;
-    /// `mi_option_purge_delay`. mimalloc keeps the numbers of its options.
-    const PURGE_DELAY: c_int = 15;
-    unsafe extern "C" {
-        safe fn mi_option_set_default(option: c_int, value: c_long);
-    }
     if super::platform::memory().is_some_and(|memory| memory.total_bytes < SMALL_BYTES) {
-        mi_option_set_default(PURGE_DELAY, 0);
+        // SAFETY: the option is one of mimalloc's own, and any value is valid for it.
+        unsafe { mi_option_set_default(mi_option_purge_delay, 0) };
     }
 }
 

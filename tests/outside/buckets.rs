@@ -121,7 +121,7 @@ fn the_start_and_the_check_refuse_the_same_backup_flags() {
         (&["--backup-retention=1h"], "--backup-retention needs --backup-url"),
         (&[&url, "--backup-retention=0s"], "--backup-retention (0s) must be at least"),
         (&[&url, "--backup-interval=0s"], "--backup-interval must be"),
-        (&[&url, "--backup-key-file="], "--backup-key-file must be"),
+        (&[&url, "--backup-key-file="], "--backup-key-file is empty"),
         (&[&url, "--backup-key-file=none,key"], "--backup-key-file must be"),
         (&[&url, "--backup-key-file=key,lost"], "--backup-key-file lost"),
         (&[&format!("--backup-url=file://{blocked}")], "cannot use the backup directory"),

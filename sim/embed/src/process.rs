@@ -63,8 +63,8 @@ impl Process {
         let place = hash(hash(FNV_OFFSET, self.machine.name().as_bytes()), &self.incarnation.to_le_bytes());
         let mut key = [0; 32];
         let words = [self.machine.seed(), place, hash(FNV_OFFSET, label.as_bytes()), *number];
-        for (part, word) in key.chunks_exact_mut(8).zip(words) {
-            part.copy_from_slice(&word.to_le_bytes());
+        for (part, word) in key.as_chunks_mut().0.iter_mut().zip(words) {
+            *part = word.to_le_bytes();
         }
         ChaCha8Rng::from_seed(key)
     }

@@ -1,10 +1,10 @@
 module cache
 
-go 1.26
+go 1.27
 
 require (
 	go.etcd.io/etcd/client/v3 v3.7.1
-	go.uber.org/zap v1.27.1
+	go.uber.org/zap v1.28.0
 )
 
 require (

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use redb::Database;
+use redb::{BackendError, Database};
 
 use crate::checkpoint::CheckpointError;
 use crate::runtime::BlockFile;
@@ -17,21 +17,21 @@ struct Backend<F> {
 }
 
 impl<F: BlockFile> redb::StorageBackend for Backend<F> {
-    fn len(&self) -> io::Result<u64> {
-        self.file.len()
+    fn len(&self) -> Result<u64, BackendError> {
+        Ok(self.file.len()?)
     }
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        self.file.read_exact_at(offset, out)
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
+        Ok(self.file.read_exact_at(offset, out)?)
     }
-    fn set_len(&self, length: u64) -> io::Result<()> {
-        self.file.set_len(length)
+    fn set_len(&self, length: u64) -> Result<(), BackendError> {
+        Ok(self.file.set_len(length)?)
     }
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         // A sync must not be repeated, also if the disk was full. The new error hides the kind of the old one.
-        self.file.sync().map_err(io::Error::other)
+        Ok(self.file.sync().map_err(io::Error::other)?)
     }
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        self.file.write_all_at(offset, data)
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
+        Ok(self.file.write_all_at(offset, data)?)
     }
 }
 

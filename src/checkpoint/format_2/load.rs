@@ -1,6 +1,6 @@
 //! Loading a checkpoint into memory. Blocking.
 
-use redb::{Database, ReadableDatabase};
+use redb::{Database, ReadableDatabase, ReadableTable};
 
 use super::tables::{DecodeMeta, LEASES, NO_META, ROWS, decode_lease, decode_row, read_meta_with, row_key};
 use crate::checkpoint::{CheckpointError, Loaded};
@@ -18,7 +18,7 @@ pub(super) fn load(
     let rows = transaction.open_table(ROWS).map_err(CheckpointError::database)?;
     let end = row_key(Revision { main: meta.state.revision, sub: u32::MAX });
     let (mut failed, mut found) = (None, 0);
-    let records = rows.range::<&[u8; 12]>(..=&end).map_err(CheckpointError::database)?.map_while(|entry| {
+    let records = rows.range(..=&end).map_err(CheckpointError::database)?.map_while(|entry| {
         found += 1;
         let record = entry
             .map_err(CheckpointError::database)
@@ -40,7 +40,7 @@ pub(super) fn load(
 fn read_leases(transaction: &redb::ReadTransaction) -> Result<Vec<LeaseRecord>, CheckpointError> {
     let mut leases = Vec::new();
     let table = transaction.open_table(LEASES).map_err(CheckpointError::database)?;
-    for entry in table.range::<i64>(..).map_err(CheckpointError::database)? {
+    for entry in table.range(..).map_err(CheckpointError::database)? {
         let (id, bytes) = entry.map_err(CheckpointError::database)?;
         leases.push(decode_lease(id.value(), bytes.value())?);
     }

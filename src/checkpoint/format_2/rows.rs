@@ -1,6 +1,6 @@
 //! Reading a checkpoint row by row, even if it is damaged. Used by `etched util checkpoint dump`.
 
-use redb::{ReadableDatabase, TableError};
+use redb::{ReadableDatabase, ReadableTable, TableError};
 
 use super::backend::open;
 use super::panic_guard::guarded;
@@ -36,7 +36,7 @@ fn read<F: BlockFile>(file: F, mut visit: impl FnMut(Row)) -> Result<(), Checkpo
         Err(error) => return Err(CheckpointError::database(error)),
     };
     let mut found = 0;
-    for entry in rows.range::<&[u8; 12]>(..).map_err(CheckpointError::database)? {
+    for entry in rows.range(..).map_err(CheckpointError::database)? {
         let (key, bytes) = entry.map_err(CheckpointError::database)?;
         let is_valid = end.is_some_and(|end| *key.value() <= end);
         found += u64::from(is_valid);
@@ -60,7 +60,7 @@ fn read_leases(
         Err(TableError::TableDoesNotExist(_)) => return Ok(()),
         Err(error) => return Err(CheckpointError::database(error)),
     };
-    for entry in leases.range::<i64>(..).map_err(CheckpointError::database)? {
+    for entry in leases.range(..).map_err(CheckpointError::database)? {
         let (id, bytes) = entry.map_err(CheckpointError::database)?;
         visit(decode_lease(id.value(), bytes.value()).map_or_else(Row::Damaged, Row::Lease));
     }

@@ -3,7 +3,7 @@
 //! Table `rows` holds records by revision, table `leases` holds leases by id, and table `meta` holds the one
 //! meta row. Rows after the meta row's revision are not part of the checkpoint: an interrupted save has left them.
 
-use redb::TableDefinition;
+use redb::{ReadableTable, TableDefinition};
 
 use crate::checkpoint::CheckpointError;
 use crate::codec::meta::{self, Meta};

@@ -320,7 +320,7 @@ mod tests {
         const REQUEST: &[u8] = b"\0\0\x03\x01\x05\0\0\0\x01\x82\x86\x84";
         block_on(async {
             let ((from_client, mut to_server), (mut from_server, to_client)) =
-                (tokio::io::simplex(4096), tokio::io::simplex(socket_bytes));
+                (tokio::io::duplex(4096), tokio::io::duplex(socket_bytes));
             let (near, policy) = (tokio::io::join(from_client, to_client), PingPolicy::new(Duration::ZERO));
             let stream = PingEnforcer::<TestRuntime, _>::new(near, policy, LastReceived::new(), streams());
             let _server = TestRuntime::spawn("server", async move {

@@ -83,8 +83,8 @@ impl ExtraFields {
     fn to_bytes(self) -> [u8; ExtraFields::BYTES] {
         let mut bytes = [0; ExtraFields::BYTES];
         let words = [self.create_revision, self.version, self.lease, self.previous];
-        for (word, bytes) in words.iter().zip(bytes.chunks_exact_mut(8)) {
-            bytes.copy_from_slice(&word.to_ne_bytes());
+        for (word, bytes) in words.iter().zip(bytes.as_chunks_mut().0) {
+            *bytes = word.to_ne_bytes();
         }
         bytes[32..36].copy_from_slice(&self.sub.to_ne_bytes());
         bytes[36..].copy_from_slice(&self.previous_sub.to_ne_bytes());

@@ -340,7 +340,7 @@ impl Operator {
         // After the head of its frame, each object must look random. Plain data repeats itself at once.
         let mut seen = BTreeSet::new();
         for (name, object) in source.copy.objects.iter().filter(|(name, _)| name.contains('/')) {
-            if !object.chunks_exact(8).skip(2).take(16).all(|word| seen.insert(word)) {
+            if !object.as_chunks::<8>().0.iter().skip(2).take(16).all(|word| seen.insert(word)) {
                 violation!("kv:backup", "the object {name} is not encrypted, or has the salt of another one");
             }
             if name.starts_with(&source.section(source.newest)) && !can_decrypt(name, object) {

@@ -6,10 +6,7 @@ use std::io;
 use std::ops::Range;
 use std::time::Duration;
 
-use framehop::{
-    CacheNative, ExplicitModuleSectionInfo, MayAllocateDuringUnwind, UnwindRegsNative, Unwinder,
-    UnwinderNative,
-};
+use framehop::{CacheNative, ExplicitModuleSectionInfo, UnwindRegsNative, UnwinderNative};
 use object::{Object, ObjectSection, ObjectSegment};
 
 use super::sampler::{Registers, Sample};
@@ -23,8 +20,8 @@ const PROGRAM: &str = "/proc/self/exe";
 /// The call stacks of a profile.
 pub struct CallStacks {
     files: Vec<LoadedFile>,
-    unwinder: UnwinderNative<Vec<u8>, MayAllocateDuringUnwind>,
-    cache: CacheNative<MayAllocateDuringUnwind>,
+    unwinder: UnwinderNative<Vec<u8>>,
+    cache: CacheNative,
     /// How often each stack of addresses was seen.
     counts: BTreeMap<Vec<u64>, u64>,
 }
