@@ -14,5 +14,5 @@ fn a_member_that_has_served_v2_keeps_its_format() {
     site.start(0, &["--enable-v2"]);
     assert_eq!(eventually(|| site.request(0, "GET /v2/keys/k", ""))["node"]["value"], "v");
     assert!(message.contains("downgrade the cluster to 0.1.4 first"), "{message}");
-    site.assert_serves(&[], "kept");
+    site.assert_one_cluster("kept");
 }

@@ -178,7 +178,10 @@ impl<R: Runtime> Node<R> {
     /// Waits until this member has published itself and has caught up with a leader. It serves clients only then
     /// (etcd:CL11), except for health checks.
     pub async fn ready(&self) {
-        while !(self.is_published() && self.has_leader() && self.reach_cluster_revision().await) {
+        // Operators stop the next member once a new one is healthy, so by then it must count toward the quorum.
+        let has_role = || self.is_learner() || self.inner.consensus.is_voter(self.inner.member_id);
+        while !(self.is_published() && has_role() && self.has_leader() && self.reach_cluster_revision().await)
+        {
             R::sleep(READY_POLL).await;
         }
         level::await_raise(self).await;

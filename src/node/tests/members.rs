@@ -22,8 +22,7 @@ impl Cluster {
     /// One running member, and the configurations of `size` members that may join it.
     pub(super) fn growing(name: &str, size: usize) -> Cluster {
         let mut cluster = Cluster::new(name, size);
-        for n in 0..size {
-            let config = &mut cluster.configs[n];
+        for (n, config) in cluster.configs.iter_mut().enumerate() {
             config.strict_reconfig_check = false;
             config.initial_cluster.truncate(n + 1);
             config.joins_existing_cluster = n > 0;

@@ -183,7 +183,7 @@ impl V2History {
             Request::Write(write) if found.is_err() => at(index).0.clone().write(write, index + 1, 0),
             Request::Write(write) => {
                 let expected = at(index - 1).0.clone().write(write, index, 0);
-                if at(index).1.as_ref() != Some(body).filter(|_| !write.is_refresh) {
+                if at(index).1.as_ref() != (!write.is_refresh).then_some(body) {
                     violation!("v2:watch-without-gaps", "watches see {:?} in place of {body}", at(index).1);
                 }
                 expected

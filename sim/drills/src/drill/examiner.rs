@@ -86,7 +86,8 @@ impl Examiner {
     pub async fn begin(&mut self, invariant: &'static str) -> Checked {
         self.invariant = invariant;
         self.session.use_member(self.random.below(self.run.members.len() as u64) as usize);
-        let version = Some(self.draw_version()).filter(|_| self.has_gateway() && self.random.coin());
+        let version = self.draw_version();
+        let version = (self.has_gateway() && self.random.coin()).then_some(version);
         *self.run.gateway_clients() = version.map(|version| (self.node, version)).into_iter().collect();
         self.settle().await
     }

@@ -69,7 +69,7 @@ fn own_frames(backtrace: &str) -> Vec<String> {
         let is_own = function.trim_start_matches('<').starts_with("etched");
         let is_hook = function.contains("world::node::panic::");
         (is_own && !is_hook).then(|| {
-            let function = function.replace("::{{closure}}", "").replace("etched_mutants::", "etched::");
+            let function = function.replace("etched_mutants::", "etched::");
             let place = lines.get(at + 1).and_then(|next| next.strip_prefix("at "));
             place.map_or(function.clone(), |place| format!("{function} ({})", short(place)))
         })
@@ -95,18 +95,18 @@ mod tests {
     fn only_own_frames_are_shown() {
         let backtrace = "   0: std::backtrace::Backtrace::create
              at /rustc/abc/library/std/src/backtrace.rs:331:13
-   1: etched_sim_world::node::panic::install_panic_hook::{{closure}}
+   1: etched_sim_world::node::panic::install_panic_hook::{closure#0}
              at /work/sim/world/src/node/panic.rs:40:9
    2: core::panicking::panic_fmt
-   3: etched_mutants::lease::leases::Leases::grant
+   3: <etched_mutants::lease::leases::Leases>::grant
              at /src/target/debug/build/etched-mutants-1/out/src/lease/leases.rs:12:5
-   4: etched_sim_workloads::clients::kv::run::{{closure}}
+   4: etched_sim_workloads::clients::kv::run::{closure#0}
    5: etched_sim_world::isolated
              at /work/sim/world/src/lib.rs:7:1
 ";
         let expected = [
-            "etched::lease::leases::Leases::grant (src/lease/leases.rs:12:5)",
-            "etched_sim_workloads::clients::kv::run",
+            "<etched::lease::leases::Leases>::grant (src/lease/leases.rs:12:5)",
+            "etched_sim_workloads::clients::kv::run::{closure#0}",
             "etched_sim_world::isolated (sim/world/src/lib.rs:7:1)",
         ];
         assert_eq!(own_frames(backtrace), expected);

@@ -52,7 +52,7 @@ pub(super) fn period(settings: &BackupSettings) -> Duration {
 pub(super) async fn run<R: Runtime>(node: &Node<R>, archive: &Archive, settings: &BackupSettings) {
     let mut verifier =
         Verifier { node, archive, period: period(settings), next_replay: R::now(), next_warning: R::now() };
-    for round in 0.. {
+    for round in 0..=usize::MAX {
         R::sleep(verifier.period).await;
         if let Err(error) = verifier.round(round).await {
             node.inner.backlog.failures.increment();

@@ -60,9 +60,9 @@ fn every_rpc_in_both_directions() {
     }
 }
 
-/// The next process may receive a request that was sent before it had recovered.
+/// The next process may receive a request that was sent before it had recovered, and must catch up first.
 #[test]
-fn a_restart_takes_back_the_end_of_authentication() {
+fn a_restart_does_not_take_back_the_end_of_authentication() {
     let refused = |restarts| {
         let mut script = Script::new();
         let enabled = Some(LogPosition { term: 1, leader: 1, index: script.index });
@@ -82,7 +82,7 @@ fn a_restart_takes_back_the_end_of_authentication() {
         }
         script.history.rpc_returned(&call, &RpcOutcome::Failure(failure(INVALID_TOKEN)))
     };
-    refused(true).unwrap();
+    assert_eq!(violated(refused(true)), ENFORCED);
     assert_eq!(violated(refused(false)), ENFORCED);
 }
 

@@ -119,7 +119,7 @@ impl<'a> WatchStream<'a> {
     }
 
     /// The next response. `Ok(None)` if there is none for a while, an error at the end of the stream.
-    pub async fn next(&mut self) -> Result<Option<pb::WatchResponse>, ()> {
+    pub async fn next(&mut self) -> Result<Option<pb::WatchResponse>, StreamEnded> {
         match select(self.responses.message(), SimRuntime::sleep(POLL_INTERVAL)).await {
             Either::First(Ok(Some(response))) => {
                 self.run.world.note(self.node, &ReceivedResponse::new(self.number, &response));
@@ -135,12 +135,15 @@ impl<'a> WatchStream<'a> {
             Either::First(end) => {
                 let error = end.err().map(|status| status.message().to_string());
                 self.run.check(|checks| checks.on_watch_stream_broken(self.number, error.as_deref()));
-                Err(())
+                Err(StreamEnded)
             }
             Either::Second(()) => Ok(None),
         }
     }
 }
+
+/// The member has closed the stream, or its connection is lost.
+pub struct StreamEnded;
 
 /// A response in the trace.
 #[derive(Debug, Hash)]
