@@ -14,6 +14,7 @@ const BESIDE_A_FILE: [&str; 3] = ["check-config", "help", "version"];
 /// Flags whose second value would silently drop the protections of the first.
 const ONLY_ONCE: [&str; 3] = ["client-crl-file", "config-file", "peer-crl-file"];
 const FILE_VARIABLE: &str = "ETCD_CONFIG_FILE";
+const KEY_VARIABLE: &str = "ETCD_BACKUP_KEY_FILE";
 
 /// Reads arguments (without the program's name), environment variables, and the configuration file that they name,
 /// with `read_file`.
@@ -22,11 +23,9 @@ pub fn read(
     variables: impl IntoIterator<Item = (String, String)>,
     read_file: impl FnOnce(&str) -> io::Result<String>,
 ) -> FlagValues {
-    // An empty variable counts as unset, unless that would leave a backup in cleartext.
-    let is_set = |(name, value): &(String, String)| {
-        !value.is_empty() || name == "ETCD_BACKUP_KEY_FILE" || mutant!(EmptyVariableCounts)
-    };
-    let all: Vec<(String, String)> = variables.into_iter().filter(is_set).collect();
+    // An empty variable counts as unset.
+    let is_set = |(_, value): &(String, String)| !value.is_empty() || mutant!(EmptyVariableCounts);
+    let (all, empty): (Vec<_>, Vec<_>) = variables.into_iter().partition(is_set);
     let variables: Vec<_> = all.iter().filter(|(name, _)| name.starts_with("ETCD_")).cloned().collect();
     let mut values = read_arguments(arguments.into_iter());
     let variable = variables.iter().find(|(name, _)| name == FILE_VARIABLE).map(|(_, value)| value.as_str());
@@ -34,6 +33,13 @@ pub fn read(
     match &path {
         Some(path) => values = read_file_instead(values, &variables, path, read_file),
         None => read_variables(&mut values, variables),
+    }
+    // The backup refuses an empty key, instead of going on in cleartext.
+    if empty.iter().any(|(name, _)| name == KEY_VARIABLE)
+        && let Some(flag) = flags::find(&flag_name(KEY_VARIABLE))
+        && values.given(flag.name).is_none()
+    {
+        values.set(flag, String::new(), &format!("set as {KEY_VARIABLE}"));
     }
     for (variable, value) in all {
         let ignored = ignored_variable(&values, &variable, value, path.as_deref());

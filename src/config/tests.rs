@@ -104,6 +104,9 @@ fn no_slip_leaves_a_backup_in_cleartext() {
     assert_outcomes([
         ("--backup-url=s3://a ETCD_BACKUP_KEY_FILE=", "", "--backup-key-file is empty"),
         ("ETCD_BACKUP_KEY_FILE=", "", ""),
+        ("--backup-url=s3://a --backup-key-file=k ETCD_BACKUP_KEY_FILE=", "", ""),
+        ("ETCD_BACKUP_KEY_FILE=", "backup-url: s3://a\nbackup-key-file: k", ""),
+        ("ETCD_BACKUP_KEY_FILE=", "backup-url: s3://a", "--backup-key-file is empty"),
         ("", "backup-url: s3://a\nbackup-key-file:", "--backup-key-file is empty"),
         ("", "backup-url: s3://a\nETCD_BACKUP_KEY_FILE: k", lost),
     ]);

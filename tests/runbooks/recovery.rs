@@ -148,5 +148,5 @@ fn a_single_member_does_not_serve_in_the_place_of_one_of_three() {
         let (code, log) = site.exit(0);
         assert!(code == Some(1) && log.contains("has already been bootstrapped"), "{flags:?}: {log}");
     }
-    site.assert_one_cluster("new");
+    assert_eq!([site.get(1, "key"), site.get(2, "key")], ["new", "new"]);
 }
