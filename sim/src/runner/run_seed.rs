@@ -381,7 +381,9 @@ async fn simulate(
         None => start_clients(run, cluster, scenario, plan),
     };
     clients.writers.extend(operator);
-    let monitor = backup::monitor(run.clone(), cluster.clone(), scenario.drill.is_none());
+    // A stop rightly waits for a failing backup, and `stops_members` times stops without faults.
+    let causes_outages = scenario.drill.is_none() && !scenario.stops_members;
+    let monitor = backup::monitor(run.clone(), cluster.clone(), causes_outages);
     let _backup = SimRuntime::spawn("backup monitor", monitor);
     if scenario.sync_from_ms > 0 {
         world.sleep(Duration::from_millis(scenario.sync_from_ms)).await;

@@ -31,6 +31,7 @@ impl WorldState {
         self.trace(EventKind::Observation, process.node, &observation, |line| {
             line.push_str(&format!("{observation:?}"));
         });
+        lock(&self.atlas).observe(NodeId(process.node), &observation);
         self.report(NodeId(process.node), Activity::Observed(&observation));
         let taken = lock(&self.hooks).observer.take();
         if let Some(mut observer) = taken {
