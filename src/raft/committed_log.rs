@@ -60,6 +60,11 @@ impl<R: Runtime> Consensus<R> {
         wal.position(position.index).or(wal.purged()) == Some(position)
     }
 
+    /// Whether a snapshot or a checkpoint has taken the place of the entry at `index`.
+    pub(crate) fn has_purged(&self, index: u64) -> bool {
+        self.member.wal.purged().is_some_and(|purged| purged.index >= index)
+    }
+
     /// Whether the log holds an entry of another term at the index of `position`.
     pub fn has_other_entry(&self, position: LogPosition) -> bool {
         self.member.wal.position(position.index).is_some_and(|own| own != position)

@@ -106,8 +106,8 @@ impl<R: Runtime> Leader<'_, R> {
         let voters: Vec<u64> = members.iter().map(|it| it.id).filter(|id| consensus.is_voter(*id)).collect();
         let (own, mut answers) = (node.own_settings(), self.ask(members.iter().map(|it| it.id)).await);
         answers.retain(|id, _| voters.contains(id));
-        let is_older =
-            |id: &u64| consensus.newest_level_of(*id).is_some_and(|level| level < SAFEGUARDS_LEVEL);
+        let common_level = |id: u64| Some(consensus.newest_level_of(id)?.min(node.config().newest_level));
+        let is_older = |id: &u64| common_level(*id).is_some_and(|level| level < SAFEGUARDS_LEVEL);
         let is_silent = |id: &u64| *id != node.member_id() && !answers.contains_key(id);
         let older: Vec<u64> = voters.iter().copied().filter(is_silent).filter(is_older).collect();
         let reports: Vec<Report> = answers.values().cloned().chain([own.clone()]).collect();

@@ -69,7 +69,10 @@ pub(in crate::node) async fn finish<R: Runtime>(node: &Node<R>, has_led: bool) {
         let _ = consensus.wait_applied(committed, R::now() + APPLY_TIMEOUT).await;
     }
     let uploaded = bounded(node, SideJob::Backup.attempt(upload_rest(node))).await;
-    if !matches!(uploaded, Some(Ok(Some(())))) {
+    // A successor that has replaced this member's log with a snapshot is at work, and continues the backup.
+    let lacks_log = shared.health.checked_end().is_some_and(|end| consensus.has_purged(end.index + 1));
+    let is_relieved = lacks_log && !consensus.leadership().is_leader() && node.hears_leader();
+    if !matches!(uploaded, Some(Ok(Some(())))) && !is_relieved {
         tracing::error!(
             revision = node.view().revision(),
             "this member stops with writes that the backup may lack; keep its data directory until the backup \
