@@ -20,7 +20,7 @@ use super::leadership::Leadership;
 use super::membership::ChangeRules;
 use super::membership::first_entry::{self, Campaign, Start};
 use super::membership::founding;
-use super::peer::{self, LocalMember, Peers, Roster};
+use super::peer::{self, LocalMember, Origin, Peers, Roster};
 use super::read_index::ReadQueues;
 use super::replay::replay;
 use super::tickets::Tickets;
@@ -320,8 +320,14 @@ async fn open_roster<R: Runtime>(
 ) -> io::Result<Arc<Roster<R>>> {
     let (log, DataDirectory { id, held }) = (wal.clone(), config.directory);
     let held = move || held.max(log.last().map_or(0, |last| last.index + 1));
+    let members = match &config.start {
+        Start::Bootstrap(members) | Start::Join(members) => members.iter().map(|member| member.id).collect(),
+        Start::Alone(_) => Default::default(),
+    };
     let log = wal.clone();
-    let roster = Roster::open(disk, id, held, move || founding::is_blank(&log)).await?;
+    let origin = Origin { members, has_left_restore: Box::new(move || first_entry::has_left_restore(&log)) };
+    let log = wal.clone();
+    let roster = Roster::open(disk, id, held, move || founding::is_blank(&log), origin).await?;
     roster.applied(state.state.members(), state.applied.map(|at| at.index));
     match &config.start {
         Start::Join(members) if wal.last().is_none() => roster.joined(members),

@@ -38,6 +38,31 @@ fn directories_restored_without_flags_do_not_become_separate_clusters() {
 }
 
 #[test]
+fn a_member_of_a_first_restore_does_not_follow_the_leader_of_a_second() {
+    let source = Site::stopped("restored source", &[]);
+    let mut site = Site::new("two restores", 3);
+    let restore_and_start = |site: &mut Site, member: usize| {
+        let is_own =
+            |flag: &String| ["--name", "--data-dir", "--initial-"].iter().any(|it| flag.starts_with(it));
+        let flags = site.flags(member).into_iter().filter(is_own).collect::<Vec<_>>().join(" ");
+        site.sh(&format!("rm -rf d{member}; etched util recover {:?} {flags}", source.folder.path("d0")));
+        site.start(member, &[]);
+    };
+    [0, 1].into_iter().for_each(|member| restore_and_start(&mut site, member));
+    site.put(1, "first");
+    [0, 1].into_iter().for_each(|member| site.kill(member));
+    [0, 2].into_iter().for_each(|member| restore_and_start(&mut site, member));
+    site.put(2, "second");
+    site.kill(0);
+    // The two have never met, and would be a quorum.
+    site.start(1, &[]);
+    eventually(|| Some(site.log(1)).filter(|log| log.contains("two restores of")).ok_or_else(|| site.log(1)));
+    site.start(0, &[]);
+    assert_eq!([site.get(0, "key"), site.get(2, "key")], ["second"; 2]);
+    assert!(!site.log(1).contains("leader found"), "{}", site.log(1));
+}
+
+#[test]
 fn force_without_data_serves_alone_or_is_refused() {
     let mut single = Site::stopped("force single", &[FORCE]);
     single.assert_serves(&[FORCE], "kept");

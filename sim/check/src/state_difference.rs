@@ -75,7 +75,9 @@ fn records(found: &View, expected: &View) -> Option<String> {
     loop {
         match (found.next(), expected.next()) {
             (None, None) => return None,
-            (Some(a), Some(b)) if (a.revision(), a.key()) == (b.revision(), b.key()) => {
+            (Some(a), Some(b))
+                if a.revision() == b.revision() && (a.key() == b.key() || has_flipped(&a, &b)) =>
+            {
                 if let Some(what) = record(&a, &b) {
                     return Some(format!("{}: {what}", name(&a)));
                 }
@@ -89,10 +91,14 @@ fn records(found: &View, expected: &View) -> Option<String> {
     }
 }
 
+/// A bit that has flipped in memory is the subject of `cluster:damage-found`.
+fn has_flipped(one: &KeyValue, other: &KeyValue) -> bool {
+    !one.inspect().is_intact() || !other.inspect().is_intact()
+}
+
 fn record(found: &KeyValue, expected: &KeyValue) -> Option<String> {
-    // A bit that has flipped in memory is the subject of `cluster:damage-found`.
     let (found, expected) = (&found.inspect(), &expected.inspect());
-    if found.is_intact() && expected.is_intact() && found.value() != expected.value() {
+    if !has_flipped(found, expected) && found.value() != expected.value() {
         return Some(format!("the value is {} instead of {}", shown(found.value()), shown(expected.value())));
     }
     let (found, expected) = (found.fields(), expected.fields());

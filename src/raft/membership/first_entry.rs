@@ -98,6 +98,11 @@ pub(crate) async fn begin_restored<R: Runtime>(
         .await
 }
 
+/// Whether the log begins with a restored state, and has more than [`begin_restored`] writes.
+pub(in crate::raft) fn has_left_restore<R: Runtime>(wal: &Wal<R>) -> bool {
+    wal.purged() == Some(LogPosition::default()) && wal.last().is_some_and(|last| last.index > 1)
+}
+
 fn encode(command: Command) -> Bytes {
     envelope::encode(&Envelope { request_id: RequestId::default(), caller: None, client: None, command })
 }

@@ -35,7 +35,7 @@ pub use objections::Objection;
 pub(crate) use objections::Standing;
 pub(super) use pull::{PULL_TIMEOUT, Pull};
 pub(super) use replies::{LinkError, reply_of, reply_within};
-pub(super) use roster::{Claim, Refused, Roster};
+pub(super) use roster::{Claim, Origin, Refused, Roster};
 pub(crate) use traffic::LinkStatistics;
 pub(super) use traffic::Traffic;
 

@@ -31,6 +31,7 @@ pub(in crate::raft) struct Roster<R: Runtime> {
     held: Box<dyn Fn() -> u64 + Send + Sync>,
     /// Whether this member has no data now.
     is_blank: Box<dyn Fn() -> bool + Send + Sync>,
+    origin: Origin,
     known: Mutex<Known>,
     contacts: Contacts<R>,
     /// The connections that other members have opened.
@@ -43,6 +44,14 @@ pub(in crate::raft) struct Roster<R: Runtime> {
     pub traffic: TrafficByMember,
     /// What other members have said against this one at the last handshake, by their ids.
     pub(super) objections: watch::Sender<BTreeMap<u64, Objection>>,
+}
+
+/// How this member's data directory began.
+pub(in crate::raft) struct Origin {
+    /// The members of the cluster at that time.
+    pub members: BTreeSet<u64>,
+    /// Whether a leader has continued a restored log, of which no checkpoint has been saved yet.
+    pub has_left_restore: Box<dyn Fn() -> bool + Send + Sync>,
 }
 
 #[derive(Default)]
@@ -95,6 +104,7 @@ impl<R: Runtime> Roster<R> {
         own_directory: u64,
         held: impl Fn() -> u64 + Send + Sync + 'static,
         is_blank: impl Fn() -> bool + Send + Sync + 'static,
+        origin: Origin,
     ) -> io::Result<Self> {
         let (contacts, (objections, _)) = (Contacts::open(disk).await?, watch::channel(BTreeMap::new()));
         let (known, accepted, callbacks, traffic) = Default::default();
@@ -103,6 +113,7 @@ impl<R: Runtime> Roster<R> {
             own_directory,
             held: Box::new(held),
             is_blank: Box::new(is_blank),
+            origin,
             known,
             contacts,
             accepted,
@@ -253,6 +264,13 @@ impl<R: Runtime> Roster<R> {
             known.members.get(member).map_or((0, 0), |member| (member.directory, member.acknowledged))
         };
         mutant!(EmptiedDirectoryAccepted => return Ok(()));
+        if listed == 0 && self.doubts_founder(member) && self.contacts.directory(member).await == 0 {
+            sometimes!("a member without a quorum meets a founder for the first time");
+            return Err(Refused::because(
+                "one of the two members has been in a cluster without the other, so they may come from two restores \
+                 of one snapshot; start the members that it has served with, or restore it again",
+            ));
+        }
         let known = match listed {
             // Nothing here depends on what that member has forgotten, and a cluster can begin although one was wiped.
             0 if self.is_blank() => self.contacts.replace(member, directory.id).await,
@@ -279,6 +297,19 @@ impl<R: Runtime> Roster<R> {
             return Err(Refused::because(reason));
         }
         Ok(())
+    }
+
+    /// Whether a first contact with `member` has to wait. Two restores of one snapshot give the same ids, so a founder
+    /// that this member has served without may belong to the other one. It cannot while this member's quorum is alive,
+    /// because any two quorums share a member.
+    fn doubts_founder(&self, member: u64) -> bool {
+        let has_left_restore = (self.origin.has_left_restore)();
+        let known = self.known();
+        let is_own = |other: &Member| other.directory == self.own_directory;
+        let has_served = has_left_restore || known.members.iter().any(is_own);
+        let voters = || known.members.iter().filter(|other| !other.is_learner);
+        let others = voters().filter(|other| !is_own(other) && self.accepted.has_control(other.id)).count();
+        has_served && self.origin.members.contains(&member) && 2 * (others + 1) <= voters().count()
     }
 
     /// The index below which the member list says that `member` has acknowledged the log.

@@ -22,7 +22,7 @@ use crate::raft::adapter::type_config::{
     Entry, EntryPayload, LogId, SnapshotMeta, StoredMembership, TypeConfig, log_id,
 };
 use crate::raft::open::recover;
-use crate::raft::peer::Roster;
+use crate::raft::peer::{Origin, Roster};
 use crate::state::State;
 use crate::tests::TestRuntime;
 use crate::types::LogPosition;
@@ -126,7 +126,9 @@ impl StoreBuilder<TypeConfig<TestRuntime>, LogStore<TestRuntime>, WithoutGaps> f
         &self,
     ) -> Result<((), LogStore<TestRuntime>, WithoutGaps), StorageError<TypeConfig<TestRuntime>>> {
         let disk = self.0.disk();
-        let roster = Arc::new(Roster::open(disk.clone(), 1, || 0, || false).await.expect("no contacts"));
+        let origin = Origin { members: Default::default(), has_left_restore: Box::new(|| false) };
+        let roster =
+            Arc::new(Roster::open(disk.clone(), 1, || 0, || false, origin).await.expect("no contacts"));
         let options = WalOptions { segment_bytes: 64 * 1024, ..WalOptions::default() };
         let (wal, _) = Wal::open(disk.clone(), options).await.expect("a log");
         let Opened { tables, loaded, incoming } =
