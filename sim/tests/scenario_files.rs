@@ -145,8 +145,10 @@ fn the_fuzzer_finds_shrinks_and_explains_a_bug_and_resumes() {
     sim.write("crashes.toml", &format!("{SMALL}[faults]\nkill = 1500\n"));
     let search = "fuzz results crashes.toml --seeds 1 --jobs 1";
     let first = sim.expect(&format!("{search} --cpu-seconds 1"), 0, &["corpus of 0 ", "0 failed"]);
+    // The result comes first. Lines of progress follow it if the machine is busy.
+    let result = first.lines().find(|line| line.contains(" CPU seconds; ")).expect("a result");
     let corpus =
-        first.rsplit("; ").nth(1).filter(|corpus| !corpus.starts_with("corpus of 0 ")).expect("runs");
+        result.split("; ").nth(1).filter(|corpus| !corpus.starts_with("corpus of 0 ")).expect("runs");
     sim.expect(&format!("{search} --cpu-seconds 0"), 14, &[&format!("in results: {corpus}")]);
 
     let told = ["failed: raft:monotonic-state", "explained in", "1 failed, 1 causes"];
