@@ -389,6 +389,11 @@ impl Checks {
 
     /// A client received a response on its watch stream.
     pub fn on_watch_response(&mut self, stream: u64, response: &pb::WatchResponse) -> Checked {
+        // Enabling authentication ends the watches of clients without a user, such as the one that probes after the faults.
+        let lacks_user = response.cancel_reason.ends_with("etcdserver: user name is empty");
+        if lacks_user && !response.created && self.permissions().is_enabled() {
+            self.watches.end(stream);
+        }
         let checked = self.watches.response(self.history.model(), stream, response);
         self.record(checked)
     }
