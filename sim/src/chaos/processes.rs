@@ -272,7 +272,8 @@ fn member(options: &MemberOptions, number: u32, peer: &str, proxy: &str, initial
         ("trace-file", file(".trace").display().to_string()),
     ];
     let further = options.flags.iter().map(|(flag, value)| (flag.as_str(), value.clone()));
-    let own = flags.into_iter().chain(options.security.flags()).map(|(flag, value)| (flag as &str, value));
+    let security = options.security.flags(client_proxy.is_some());
+    let own = flags.into_iter().chain(security).map(|(flag, value)| (flag as &str, value));
     let flags: BTreeMap<&str, String> = own.chain(further).collect();
     Member {
         arguments: flags.iter().map(|(flag, value)| format!("--{flag}={value}")).collect(),

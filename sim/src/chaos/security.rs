@@ -47,11 +47,11 @@ impl Security {
         Some(FileFlag { flag, path: self.certificates.as_ref()?.join(name).display().to_string() })
     }
 
-    /// The members' flags.
-    pub fn flags(&self) -> impl Iterator<Item = (&'static str, String)> {
+    /// A member's flags. One that `is_behind_proxy` leaves the encryption of its clients' connections to the proxy.
+    pub fn flags(&self, is_behind_proxy: bool) -> impl Iterator<Item = (&'static str, String)> {
         let files = [
-            self.file("cert-file", "cert.pem"),
-            self.file("key-file", "key.pem"),
+            self.file("cert-file", "cert.pem").filter(|_| !is_behind_proxy),
+            self.file("key-file", "key.pem").filter(|_| !is_behind_proxy),
             self.file("peer-cert-file", "cert.pem"),
             self.file("peer-key-file", "key.pem"),
             self.file("peer-trusted-ca-file", "ca.pem"),
