@@ -257,6 +257,10 @@ impl Monitor {
                 plan.bases
             );
         }
+        // Nothing expires until a majority has confirmed the time, which earlier releases cannot.
+        if self.run.checks().has_older_members() {
+            return Ok(());
+        }
         let settled = catalog.base_at(self.now_ms - UPLOAD_MS).filter(|base| base.time_ms >= steady_ms);
         if settled.and_then(|base| catalog.base_at(base.time_ms - plan.retention_ms)) > Some(*oldest) {
             violation!(
