@@ -1,10 +1,31 @@
 //! How often this process has executed each block of the product. `sim/mutants/build/` inserts the counters.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 include!(concat!(env!("OUT_DIR"), "/blocks.rs"));
+
+thread_local! {
+    static STEPS: Cell<u64> = const { Cell::new(0) };
+}
+
+/// How many blocks this thread has executed.
+pub fn steps() -> u64 {
+    STEPS.get()
+}
+
+/// Takes [`steps`] back to an earlier value.
+pub fn set_steps(steps: u64) {
+    STEPS.set(steps);
+}
+
+/// Not generic, so that it is optimised once and not in each block.
+#[inline]
+fn step() {
+    STEPS.with(|steps| steps.set(steps.get().wrapping_add(1)));
+}
 
 #[derive(Debug)]
 pub struct Counter(AtomicU64);
@@ -18,6 +39,7 @@ impl Counter {
     #[inline(always)]
     pub(crate) fn hit(&self) {
         self.0.store(self.get().wrapping_add(1), Ordering::Relaxed);
+        step();
     }
 
     #[inline(always)]
@@ -33,7 +55,7 @@ struct File {
     table: &'static str,
 }
 
-/// The body of a function, a branch or a loop, or the rest of one after an await.
+/// The body of a function, a closure, a branch or a loop, or the rest of one after an await.
 #[derive(Clone, Debug)]
 pub struct Block {
     pub file: &'static str,

@@ -1,4 +1,5 @@
-//! Adds a counter to each block, each match arm and each statement after an await. Every line keeps its number.
+//! Adds a counter to each block, closure and match arm, and to each statement after an await. Every line keeps its
+//! number.
 
 use proc_macro2::Span;
 use syn::spanned::Spanned;
@@ -40,6 +41,20 @@ impl Blocks<'_> {
         let Some(function) = &self.function else { return };
         self.insertions.push((offset, format!(" {}[{}].hit(); ", self.counters, self.table.len())));
         self.table.push(format!("{function} {} {}", first.start().line, last.end().line));
+    }
+
+    /// Visits the body of an arm or a closure, which becomes a block unless it is one. Its counter belongs to `function`.
+    fn visit_body(&mut self, body: &syn::Expr, function: Option<String>) {
+        let span = body.span();
+        let needs_braces = function.is_some() && !matches!(body, syn::Expr::Block(_));
+        if needs_braces {
+            self.insertions.push((span.byte_range().start, "{".to_owned()));
+            let outer = std::mem::replace(&mut self.function, function);
+            self.count(span.byte_range().start, span, span);
+            self.function = outer;
+            self.insertions.push((span.byte_range().end, "}".to_owned()));
+        }
+        self.visit_expr(body);
     }
 
     fn visit_function(
@@ -110,12 +125,10 @@ impl Visit<'_> for Blocks<'_> {
     }
 
     fn visit_arm(&mut self, arm: &syn::Arm) {
-        if self.function.is_some() && !matches!(*arm.body, syn::Expr::Block(_)) {
-            let span = arm.body.span();
-            self.insertions.push((span.byte_range().start, "{".to_owned()));
-            self.count(span.byte_range().start, span, span);
-            self.insertions.push((span.byte_range().end, "}".to_owned()));
-        }
-        self.visit_expr(&arm.body);
+        self.visit_body(&arm.body, self.function.clone());
+    }
+
+    fn visit_expr_closure(&mut self, closure: &syn::ExprClosure) {
+        self.visit_body(&closure.body, self.function.as_ref().map(|function| format!("{function}::closure")));
     }
 }

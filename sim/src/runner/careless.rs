@@ -6,6 +6,7 @@ use sim_workloads::timeline::Timeline;
 use sim_world::World;
 
 use super::features::Features;
+use super::turns;
 use super::verdict::{ScriptedRequest, Verdict};
 
 /// The parts of the verdict that come from the world and from the operator.
@@ -20,9 +21,9 @@ pub fn run(world: &World, plan: &Plan, timeline: &Timeline, with_features: bool)
         simulated_ms: world.now_ns() / 1_000_000,
         counters: report.counters,
         requests: report.entries.into_iter().map(|(at_ms, text)| ScriptedRequest { at_ms, text }).collect(),
-        features: features.map(|features| features.reached()).unwrap_or_default(),
+        features: features.map(|features| features.reached(world)).unwrap_or_default(),
         ..Verdict::default()
     };
-    verdict.set_violation(report.violation);
+    verdict.set_violation(report.violation.or_else(|| turns::violation(world)));
     verdict
 }

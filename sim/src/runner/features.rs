@@ -1,5 +1,5 @@
 //! What a run reaches, for `cargo sim fuzz`. A feature is an abstract state of the protocol at a rare event, a coverage
-//! probe in a role, or two probes in a row on one member.
+//! probe in a role, two probes in a row on one member, or the length of a task's longest turn.
 //!
 //! As in Mallory (CCS 2023) and ModelFuzz (OOPSLA 2025), the feedback is an abstraction of the protocol. It leaves out
 //! member names, exact terms and log indexes, so that only another situation counts as new.
@@ -41,8 +41,9 @@ impl Features {
         Features(tracker)
     }
 
-    pub fn reached(&self) -> Vec<Feature> {
-        lock(&self.0).reached.iter().map(|(id, at_ms)| Feature(*id, *at_ms)).collect()
+    pub fn reached(&self, world: &World) -> Vec<Feature> {
+        let turns = super::turns::features(&world.longest_turns());
+        lock(&self.0).reached.iter().map(|(id, at_ms)| Feature(*id, *at_ms)).chain(turns).collect()
     }
 }
 

@@ -33,6 +33,7 @@ mod script_client;
 pub(crate) mod shrink;
 mod summary;
 pub(crate) mod sweep;
+mod turns;
 mod unjudged;
 pub(crate) mod verdict;
 

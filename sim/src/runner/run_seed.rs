@@ -41,8 +41,8 @@ use super::inspections::{Inspections, check_all_ready};
 use super::probe::probe_stop;
 use super::recovery::recover;
 use super::script::Script;
-use super::unjudged;
 use super::verdict::{REFUSED_FLAG, Verdict};
+use super::{turns, unjudged};
 
 /// Time of good contact after which members must refuse a vote against their leader.
 const PRE_VOTE_SETTLE_NS: u64 = 3_000_000_000;
@@ -207,7 +207,7 @@ fn run_era(
         scripted: script.injected(),
         requests: script.requests(),
         struck: lock(&nemesis.struck).clone(),
-        features: features.map(|features| features.reached()).unwrap_or_default(),
+        features: features.map(|features| features.reached(&world)).unwrap_or_default(),
         histogram: context.histogram(),
         ..Verdict::default()
     };
@@ -548,7 +548,7 @@ fn check_death(world: &World, death: &Death, is_held: bool) -> Result<(), Violat
 
 /// The first violation: of an event, of the recovery, or of the final checks.
 fn first_violation(run: &RunContext, ended: Result<Option<Vec<EndState>>, Violation>) -> Option<Violation> {
-    if let Some(violation) = run.violation() {
+    if let Some(violation) = turns::violation(&run.world).or_else(|| run.violation()) {
         return Some(violation);
     }
     watchdog::suspend();

@@ -39,7 +39,7 @@ impl WorldState {
     }
 
     pub(super) fn report(&self, node: NodeId, activity: Activity<'_>) {
-        let _unowned = etched::types::allocations::unowned();
+        let _outside = (etched::types::allocations::unowned(), super::cost::unmetered());
         let mut hooks = std::mem::take(&mut lock(&self.hooks).activity);
         if !hooks.is_empty() && !self.ended() {
             hooks.iter_mut().for_each(|hook| hook(node, activity));

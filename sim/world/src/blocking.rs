@@ -13,7 +13,7 @@ thread_local! {
 /// Runs blocking work. Returns its result and its simulated duration in nanoseconds.
 pub(super) fn measure<T>(work: impl FnOnce() -> T) -> (T, u64) {
     DELAY_NS.set(Some(0));
-    let result = work();
+    let result = super::cost::aside(work);
     (result, DELAY_NS.take().unwrap_or(0))
 }
 

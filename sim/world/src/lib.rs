@@ -19,6 +19,7 @@ mod atlas;
 mod blocking;
 mod buggify;
 mod clock;
+pub mod cost;
 mod disk;
 mod disturbance;
 mod driver;
@@ -157,6 +158,8 @@ struct WorldState {
     /// See [`World::stall_task`].
     stall_ns: AtomicU64,
     moved_bytes: AtomicU64,
+    turns: Mutex<cost::Turns>,
+    turns_take_time: AtomicBool,
     ended: AtomicBool,
 }
 
@@ -219,7 +222,7 @@ impl WorldState {
     }
 
     fn trace<V: Hash + ?Sized>(&self, kind: EventKind, node: u32, value: &V, text: impl FnOnce(&mut String)) {
-        let _unowned = etched::types::allocations::unowned();
+        let _outside = (etched::types::allocations::unowned(), cost::unmetered());
         lock(&self.trace).event(self.true_now(), kind, node, value, text);
     }
 }
@@ -279,6 +282,8 @@ impl World {
             reports_steps: AtomicBool::new(false),
             stall_ns: AtomicU64::new(0),
             moved_bytes: AtomicU64::new(0),
+            turns: Mutex::default(),
+            turns_take_time: AtomicBool::new(false),
             ended: AtomicBool::new(false),
             config,
         });

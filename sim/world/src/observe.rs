@@ -5,6 +5,7 @@ use std::sync::Arc;
 use etched::runtime::Observation;
 use etched::types::allocations::unowned;
 
+use super::cost::unmetered;
 use super::process_id::ProcessId;
 use super::trace::EventKind;
 use super::{Activity, Death, NodeId, SyncEvent, World, WorldState, lock};
@@ -24,13 +25,16 @@ pub struct Seen {
 
 impl WorldState {
     pub(super) fn observe(self: &Arc<Self>, process: ProcessId, observation: Observation) {
-        let _unowned = unowned();
+        let _outside = (unowned(), unmetered());
         if self.ended() || (process.node != 0 && !self.is_alive(process)) {
             return; // Destructors of an ended process may still report.
         }
         self.trace(EventKind::Observation, process.node, &observation, |line| {
             line.push_str(&format!("{observation:?}"));
         });
+        if matches!(observation, Observation::Recovered { .. }) {
+            self.mark_as_member(process.node);
+        }
         lock(&self.atlas).observe(NodeId(process.node), &observation);
         self.report(NodeId(process.node), Activity::Observed(&observation));
         let taken = lock(&self.hooks).observer.take();
@@ -42,7 +46,7 @@ impl WorldState {
     }
 
     pub(super) fn record_death(&self, death: Death) {
-        let _unowned = unowned();
+        let _outside = (unowned(), unmetered());
         self.report(death.node, Activity::Exited);
         let taken = lock(&self.hooks).death.take();
         if let Some(mut hook) = taken {
@@ -53,7 +57,7 @@ impl WorldState {
     }
 
     pub(super) fn synced(&self, event: &SyncEvent<'_>) {
-        let _unowned = unowned();
+        let _outside = (unowned(), unmetered());
         self.report(event.node, Activity::Synced(event.path));
         let taken = lock(&self.hooks).sync.take();
         if let Some(mut hook) = taken {

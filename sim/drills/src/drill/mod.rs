@@ -15,6 +15,7 @@ mod examiner;
 mod frames;
 mod freed_disk;
 mod gateway_tokens;
+mod growth;
 mod grpc;
 mod gzip;
 mod lagging_reads;
@@ -125,6 +126,7 @@ fn exercises(drill: Drill) -> Vec<Exercise> {
         },
         Drill::Conditions => condition_exercises(),
         Drill::Age => exercises! { "cluster:no-leak": age::days; },
+        Drill::Growth => exercises! { "cluster:bounded-growth": growth::compare; },
         Drill::Startup => startup_exercises(),
         Drill::Storage => storage_exercises(),
         Drill::Memory => exercises! {

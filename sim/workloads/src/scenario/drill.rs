@@ -40,11 +40,16 @@ pub enum Drill {
     Conditions,
     /// Memory, disk space and metrics over many mostly idle days.
     Age,
+    /// The cost of operations at ten times the data or the clients.
+    Growth,
 }
 
 impl Drill {
     fn members(self) -> u32 {
-        if matches!(self, Drill::Api | Drill::Protocol | Drill::Limits | Drill::Startup) { 1 } else { 3 }
+        match self {
+            Drill::Api | Drill::Protocol | Drill::Limits | Drill::Startup | Drill::Growth => 1,
+            _ => 3,
+        }
     }
 
     /// Whether the drill can run on this cluster. Shrinking tries smaller ones, and the default settings.
@@ -53,7 +58,7 @@ impl Drill {
             Drill::Limits => shape.bounds.is_some(),
             Drill::Alarms => QUOTAS.contains(&shape.quota_bytes),
             Drill::Memory | Drill::Age => shape.memory_bytes.is_some(),
-            Drill::Api | Drill::Storage | Drill::Conditions => true,
+            Drill::Api | Drill::Storage | Drill::Conditions | Drill::Growth => true,
             Drill::Protocol | Drill::Outages | Drill::Repairs | Drill::Replicas | Drill::Startup => true,
         };
         has_settings && shape.members == self.members()
@@ -119,7 +124,8 @@ impl Drill {
                 optional.push(("max-concurrent-streams", random.between(16, 40).to_string()));
             }
             Drill::Outages => optional.push(("enable-distributed-tracing", "true".to_owned())),
-            Drill::Api | Drill::Alarms | Drill::Repairs | Drill::Startup | Drill::Storage => {}
+            Drill::Api | Drill::Alarms | Drill::Repairs | Drill::Startup | Drill::Storage | Drill::Growth => {
+            }
             Drill::Conditions => shape.segment_bytes = 1 << 20,
             Drill::Age => {
                 (shape.memory_bytes, shape.segment_bytes) = (Some(256 << 20), 64 << 10);

@@ -77,6 +77,10 @@ struct Process {
     /// Steps of its tasks, and the true time at which the last [`task::BUSY_STEPS`] of them began.
     steps: AtomicU64,
     steps_began_ns: AtomicU64,
+    /// Whether it has recovered a member's data, so that its turns hold up Raft.
+    is_member: AtomicBool,
+    /// That of its node.
+    cost: Arc<AtomicU64>,
     /// Receives what its tasks log.
     log: OnceLock<Dispatch>,
     /// `None` on a machine without a limit.
@@ -95,6 +99,8 @@ pub(super) struct Node {
     /// What the machine reports of its memory, whatever is used.
     memory: Option<MachineMemory>,
     memory_limit: Option<MemoryLimit>,
+    /// The [steps](crate::cost) of all its processes.
+    cost: Arc<AtomicU64>,
 }
 
 impl Node {
@@ -108,6 +114,7 @@ impl Node {
             boot: None,
             memory: None,
             memory_limit: None,
+            cost: Arc::default(),
         }
     }
 
@@ -131,6 +138,12 @@ impl WorldState {
         let nodes = self.nodes();
         let node = &nodes[process.node as usize];
         node.alive() && node.incarnation == process.incarnation
+    }
+
+    pub(super) fn mark_as_member(&self, node: u32) {
+        if let Some((process, _)) = &self.nodes()[node as usize].process {
+            process.is_member.store(true, Ordering::Relaxed);
+        }
     }
 
     /// The process for which a handle of `node` acts: the current one if it is of `node`, else the latest.
@@ -231,6 +244,7 @@ impl World {
             (ProcessId { node: node.0, incarnation }, format!("{}#{incarnation}", node_state.name))
         };
         let handle = state.handle.create_node().name(name).build();
+        let cost = state.nodes()[node.0 as usize].cost.clone();
         let process = Arc::new(Process {
             id,
             alive: AtomicBool::new(true),
@@ -238,6 +252,8 @@ impl World {
             tasks: Mutex::default(),
             steps: AtomicU64::new(0),
             steps_began_ns: AtomicU64::new(state.true_now()),
+            is_member: AtomicBool::new(false),
+            cost,
             log: OnceLock::new(),
             account: state.nodes()[node.0 as usize].memory_limit.map(Account::open),
         });
@@ -389,6 +405,11 @@ impl World {
     /// The most memory that the running process has had.
     pub fn peak_memory(&self, node: NodeId) -> Option<u64> {
         Some(self.state.nodes()[node.0 as usize].account()?.used().1)
+    }
+
+    /// The [steps](crate::cost) that all processes of the node have taken, with those of blocking work.
+    pub fn cost(&self, node: NodeId) -> u64 {
+        self.state.nodes()[node.0 as usize].cost.load(Ordering::Relaxed)
     }
 
     /// Runs `look` as code of `node`: its clock is the node's.

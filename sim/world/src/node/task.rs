@@ -15,6 +15,7 @@ use futures_util::future::BoxFuture;
 
 use super::panic::panic_text;
 use super::{Cause, Process};
+use crate::cost::Meter;
 use crate::memory::Account;
 use crate::process_id::{ProcessId, current_process, enter};
 
@@ -51,8 +52,10 @@ impl Future for NodeTask {
         task.count_step();
         let Some(future) = task.future.as_mut() else { return Poll::Ready(()) };
         let owned = owned_by(task.process.account.map_or(0, |account| account.number));
+        let meter = Meter::start();
         let polled = catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(cx)));
         drop(owned);
+        task.end_turn(&meter);
         let poll = polled.unwrap_or_else(|payload| {
             task.world.task_panicked(task.process.id, payload);
             Poll::Ready(())
@@ -98,11 +101,22 @@ impl NodeTask {
         }
     }
 
+    fn end_turn(&self, meter: &Meter) {
+        // A process that has ended drops everything at once, which costs a real one nothing.
+        if self.process.alive.load(Ordering::Relaxed) && !self.world.ended() {
+            self.process.cost.fetch_add(meter.all_steps(), Ordering::Relaxed);
+            if self.process.is_member.load(Ordering::Relaxed) {
+                self.world.end_turn(self.process.id.node, self.name, meter.turn_steps());
+            }
+        }
+    }
+
     fn drop_future(&mut self) {
-        let future = self.future.take();
+        let (future, meter) = (self.future.take(), Meter::start());
         if let Err(payload) = catch_unwind(AssertUnwindSafe(|| drop(future))) {
             self.world.task_panicked(self.process.id, payload);
         }
+        self.end_turn(&meter);
     }
 }
 
