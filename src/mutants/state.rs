@@ -21,7 +21,7 @@ thread_local! {
 pub(super) fn digested(state: &State) {
     DIGESTED.set((!crate::types::allocations::is_measured()).then(|| {
         let mut state = state.clone();
-        state.store.hold = Default::default();
+        state.store.detach();
         View::new(state)
     }));
 }

@@ -63,6 +63,7 @@ impl Store {
         drop(unexamined);
         let mut removed = Vec::new();
         for record in &examined {
+            self.landmarks.remove(record);
             for dead in self.superseded_by(record).filter_map(|dead| self.history.remove(dead)) {
                 removed.push(dead.revision());
                 take(dead);
@@ -74,8 +75,8 @@ impl Store {
             let Revision { main, sub } = record.revision();
             self.removal_cursor = Revision { main, sub: sub.saturating_add(1) };
         }
-        self.size.forget_compacted();
-        self.counts.forget(self.removal_cursor.main);
+        self.size.forget_before(self.removal_cursor.main);
+        self.counts.forget(self.removal_cursor);
         if !more && !examined.is_empty() {
             self.counts.join_small_buckets(&self.index);
         }
@@ -92,7 +93,8 @@ impl Store {
         self.unexamined().next().is_none_or(|record| record.revision().main > revision)
     }
 
-    /// All records except dead ones, in revision order, whatever the progress of physical compaction.
+    /// All records except dead ones, in revision order, whatever the progress of physical compaction. Takes
+    /// long to begin if much of that is left.
     pub fn records(&self) -> impl Iterator<Item = &KeyValue> {
         let dead = self.dead();
         let mut next = 0;

@@ -1,23 +1,21 @@
 //! Ranges of transactions that are read later, so that they do not delay the commands behind them.
 
 use super::store::{DeferredRange, Store, Write};
-use crate::types::{Error, RangeRequest, RangeResponse, Reads, Unread};
+use crate::types::{Error, RangeRequest, RangeResponse, Reads, Steps, Unread};
 
 impl DeferredRange {
-    /// Reads the range. May examine all its keys.
-    pub fn read(&self) -> RangeResponse {
-        self.try_read(Reads::Blocking).unwrap_or_else(|unread| panic!("{unread}"))
-    }
-
-    /// The same, but fails if a sort needs a value that `reads` does not get.
-    pub(crate) fn try_read(&self, reads: Reads) -> Result<RangeResponse, Unread> {
-        let response = self.store.try_range(&self.request, self.newest, reads)?;
+    /// Reads the range, like [`Store::try_range`].
+    pub(crate) fn try_read(&self, reads: Reads, steps: &mut Steps) -> Result<RangeResponse, Unread> {
+        let response = self.store.try_range(&self.request, self.newest, reads, steps)?;
         Ok(response.expect("the revision was readable when the transaction ran"))
     }
+}
 
-    /// Number of keys in the range, at most `max_keys`.
-    pub fn count_keys(&self, max_keys: usize) -> usize {
-        self.store.count_keys(&self.request.range, max_keys)
+impl Drop for DeferredRange {
+    fn drop(&mut self) {
+        if self.store.disposal.is_old() {
+            self.store.detach().free(std::mem::take(&mut self.store));
+        }
     }
 }
 

@@ -1,7 +1,7 @@
 //! Hashes of the store's records (etcd:MA8, etcd:MA9).
 
 use super::store::Store;
-use crate::types::{Error, KeyValue};
+use crate::types::{Error, KeyValue, Steps};
 
 /// A hash of the keys at a revision.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,7 +25,8 @@ impl Store {
         mutant!(HashHasCompactedRecords => return Ok(self.hash_with_compacted(hash_revision)));
         let upto = hash_revision;
         mutant!(HashIgnoresRevision => let upto = self.revision);
-        let live = self.index.iter().filter_map(|newest| self.live_at(newest, upto));
+        let mut past = self.at(upto);
+        let live = self.index.iter().filter_map(|newest| past.live(newest, &mut Steps::unlimited()));
         let hash = live.fold(crc32c::crc32c(SEED), append);
         Ok(HashKv { hash, compact_revision: self.compact_revision, hash_revision })
     }

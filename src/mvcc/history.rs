@@ -1,9 +1,8 @@
 //! All records by revision.
 //!
-//! Main revisions are consecutive, and most have a single record. So the first record of a revision
-//! (`sub` 0) is in an array slot of 8 bytes. Arrays of [`CHUNK`] slots are in an ordered map. All
-//! other records are in a sparse ordered map. Compaction leaves empty slots; a chunk with few records
-//! left moves them to the sparse map.
+//! Main revisions are consecutive, and so are the sub-revisions of each. So most records are in an array slot of 8 bytes:
+//! a *chunk* has the first records of [`CHUNK`] revisions, or as many further records of one revision. Short revisions and
+//! compaction leave empty slots; a chunk with few records moves them to a sparse ordered map.
 
 use std::sync::Arc;
 
@@ -22,13 +21,65 @@ type Chunk = [Option<KeyValue>; CHUNK];
 /// Records by revision. See the [module documentation](self).
 #[derive(Clone, Debug, Default)]
 pub struct History {
-    /// Chunks by `main / CHUNK`.
-    chunks: OrdMap<i64, Arc<Chunk>>,
+    /// By [`Slot::series`].
+    series: [Series; 2],
     /// Invariant: no record is both here and in a chunk.
     sparse: OrdMap<Revision, KeyValue>,
     len: usize,
     /// Invariant: the sum of [`resident_bytes`] over the records.
     resident_bytes: u64,
+}
+
+/// Chunks by the revision of their first slot.
+#[derive(Clone, Debug, Default)]
+struct Series {
+    closed: OrdMap<Revision, Arc<Chunk>>,
+    /// The last chunk. It is outside the map, so that a write copies none of its nodes.
+    open: Option<(Revision, Arc<Chunk>)>,
+}
+
+/// The place of a record.
+#[derive(Clone, Copy)]
+struct Slot {
+    /// 0 for the first record of a revision, 1 for the others.
+    series: usize,
+    chunk: Revision,
+    at: usize,
+}
+
+impl Slot {
+    fn of(Revision { main, sub }: Revision) -> Slot {
+        if sub == 0 {
+            let at = main.rem_euclid(CHUNK as i64);
+            return Slot { series: 0, chunk: Revision { main: main - at, sub }, at: at as usize };
+        }
+        let at = sub % CHUNK as u32;
+        Slot { series: 1, chunk: Revision { main, sub: sub - at }, at: at as usize }
+    }
+}
+
+impl Series {
+    fn get(&self, start: Revision) -> Option<&Chunk> {
+        match &self.open {
+            Some((open, chunk)) if *open == start => Some(chunk),
+            _ => self.closed.get(&start).map(|chunk| &**chunk),
+        }
+    }
+
+    fn get_mut(&mut self, start: Revision) -> Option<&mut Chunk> {
+        match &mut self.open {
+            Some((open, chunk)) if *open == start => Some(Arc::make_mut(chunk)),
+            _ => self.closed.get_mut(&start).map(Arc::make_mut),
+        }
+    }
+
+    /// The records from revision `from` on, of which none is in a chunk before `start`.
+    fn from(&self, start: Revision, from: Revision) -> impl Iterator<Item = (Revision, &KeyValue)> {
+        let chunks = self.closed.range(start..).map(|(_, chunk)| chunk);
+        let chunks = chunks.chain(self.open.iter().filter(move |it| it.0 >= start).map(|(_, chunk)| chunk));
+        let records = chunks.flat_map(|chunk| chunk.iter().flatten());
+        records.map(|record| (record.revision(), record)).skip_while(move |(revision, _)| *revision < from)
+    }
 }
 
 impl History {
@@ -42,120 +93,114 @@ impl History {
         self.resident_bytes
     }
 
-    /// Adds `record`. Records must be added in revision order.
+    /// Adds `record`. Only records that come in revision order get a slot.
     pub fn push(&mut self, record: KeyValue) {
         self.len += 1;
         self.resident_bytes += resident_bytes(&record);
-        let revision = record.revision();
-        if revision.sub != 0 {
-            self.sparse.insert(revision, record);
-            return;
+        let slot = Slot::of(record.revision());
+        if let Some((start, chunk)) = self.series[slot.series].open.take_if(|(open, _)| *open < slot.chunk) {
+            match is_sparse(&chunk) {
+                true => self.dissolve(&chunk),
+                false => drop(self.series[slot.series].closed.insert(start, chunk)),
+            }
         }
-        let (number, slot) = slot_of(revision.main);
-        if let Some(chunk) = self.chunks.get_mut(&number) {
-            Arc::make_mut(chunk)[slot] = Some(record);
-            return;
+        match self.series[slot.series].open.get_or_insert_with(|| (slot.chunk, Arc::default())) {
+            (open, chunk) if *open == slot.chunk => Arc::make_mut(chunk)[slot.at] = Some(record),
+            _ => drop(self.sparse.insert(record.revision(), record)),
         }
-        if let Some(newest) = self.chunks.get_max().map(|(number, _)| *number) {
-            self.dissolve_if_sparse(newest);
-        }
-        let mut chunk = Chunk::default();
-        chunk[slot] = Some(record);
-        self.chunks.insert(number, Arc::new(chunk));
     }
 
     /// The record at `revision`, unless it was removed.
     pub fn get(&self, revision: Revision) -> Option<&KeyValue> {
-        if revision.sub == 0 {
-            let (number, slot) = slot_of(revision.main);
-            if let Some(record) = self.chunks.get(&number).and_then(|chunk| chunk[slot].as_ref()) {
-                return Some(record);
-            }
-        }
-        self.sparse.get(&revision)
+        self.finder().get(revision)
+    }
+
+    pub fn finder(&self) -> Finder<'_> {
+        Finder { history: self, last: [None; 2] }
     }
 
     /// Removes and returns the record at `revision`.
     pub fn remove(&mut self, revision: Revision) -> Option<KeyValue> {
-        let record = self.take(revision)?;
+        let record = self.take(Slot::of(revision)).or_else(|| self.sparse.remove(&revision))?;
         self.len -= 1;
         self.resident_bytes -= resident_bytes(&record);
         Some(record)
     }
 
-    fn take(&mut self, revision: Revision) -> Option<KeyValue> {
-        let (number, slot) = slot_of(revision.main);
-        let in_chunk =
-            revision.sub == 0 && self.chunks.get(&number).is_some_and(|chunk| chunk[slot].is_some());
-        if !in_chunk {
-            return self.sparse.remove(&revision);
-        }
-        let record = self.chunks.get_mut(&number).and_then(|chunk| Arc::make_mut(chunk)[slot].take());
-        let is_newest = self.chunks.get_max().is_some_and(|(newest, _)| *newest == number);
-        if !is_newest {
-            self.dissolve_if_sparse(number);
+    fn take(&mut self, slot: Slot) -> Option<KeyValue> {
+        let series = &mut self.series[slot.series];
+        // A miss copies nothing.
+        series.get(slot.chunk)?[slot.at].as_ref()?;
+        let chunk = series.get_mut(slot.chunk)?;
+        let record = chunk[slot.at].take();
+        if is_sparse(chunk)
+            && let Some(chunk) = series.closed.remove(&slot.chunk)
+        {
+            self.dissolve(&chunk);
         }
         record
     }
 
-    /// Moves the records of chunk `number` to the sparse map if there are few.
-    fn dissolve_if_sparse(&mut self, number: i64) {
-        let records = self.chunks.get(&number).map_or(0, |chunk| chunk.iter().flatten().count());
-        if records > SPARSE {
-            return;
-        }
-        if let Some(chunk) = self.chunks.remove(&number) {
-            let kept = records;
-            mutant!(HistoryChunkLosesRecord if records > 1 => let kept = records - 1);
-            for record in chunk.iter().flatten().take(kept) {
-                self.sparse.insert(record.revision(), record.clone());
-            }
+    /// Moves the records of `chunk` to the sparse map.
+    fn dissolve(&mut self, chunk: &Chunk) {
+        let kept = chunk.iter().flatten().count();
+        mutant!(HistoryChunkLosesRecord if kept > 1 => let kept = kept - 1);
+        for record in chunk.iter().flatten().take(kept) {
+            self.sparse.insert(record.revision(), record.clone());
         }
     }
 
     /// The records from revision `from` on, in revision order.
     pub fn from(&self, from: Revision) -> impl Iterator<Item = &KeyValue> {
-        let (number, _) = slot_of(from.main);
-        let mut dense = self
-            .chunks
-            .range(number..)
-            .flat_map(|(_, chunk)| chunk.iter().flatten())
-            .skip_while(move |record| record.revision() < from)
-            .peekable();
-        let mut sparse = self.sparse.range(from..).map(|(_, record)| record).peekable();
-        std::iter::from_fn(move || match (dense.peek(), sparse.peek()) {
-            (Some(left), Some(right)) if right.revision() < left.revision() => sparse.next(),
-            (Some(_), _) => dense.next(),
-            (None, _) => sparse.next(),
-        })
+        let [firsts, others] = [0, from.sub.max(1)].map(|sub| {
+            let slot = Slot::of(Revision { sub, ..from });
+            self.series[slot.series].from(slot.chunk, from)
+        });
+        let sparse = self.sparse.range(from..).map(|(revision, record)| (*revision, record));
+        merged(firsts, merged(others, sparse)).map(|(_, record)| record)
     }
 }
 
-/// The same as [`History::push`] for each record, but every chunk enters the map only once.
 impl FromIterator<KeyValue> for History {
     fn from_iter<I: IntoIterator<Item = KeyValue>>(records: I) -> History {
-        let (mut history, mut newest) = (History::default(), None::<(i64, Chunk)>);
-        for record in records {
-            let revision = record.revision();
-            if revision.sub != 0 {
-                history.push(record);
-                continue;
-            }
-            history.len += 1;
-            history.resident_bytes += resident_bytes(&record);
-            let (number, slot) = slot_of(revision.main);
-            match newest.take_if(|(newest, _)| *newest != number) {
-                Some((_, chunk)) if chunk.iter().flatten().count() <= SPARSE => {
-                    history.sparse.extend(chunk.into_iter().flatten().map(|it| (it.revision(), it)));
-                }
-                Some((full, chunk)) => drop(history.chunks.insert(full, Arc::new(chunk))),
-                None => {}
-            }
-            newest.get_or_insert_with(|| (number, Chunk::default())).1[slot] = Some(record);
-        }
-        history.chunks.extend(newest.map(|(number, chunk)| (number, Arc::new(chunk))));
+        let mut history = History::default();
+        records.into_iter().for_each(|record| history.push(record));
         history
     }
+}
+
+/// Looks up many records. Neighbouring keys are often written together, and then need no search.
+pub struct Finder<'a> {
+    history: &'a History,
+    /// The chunk that was last looked for in each series.
+    last: [Option<(Revision, Option<&'a Chunk>)>; 2],
+}
+
+impl<'a> Finder<'a> {
+    /// The record at `revision`, unless it was removed.
+    pub fn get(&mut self, revision: Revision) -> Option<&'a KeyValue> {
+        let (history, slot) = (self.history, Slot::of(revision));
+        let last = &mut self.last[slot.series];
+        last.take_if(|(start, _)| *start != slot.chunk);
+        let (_, chunk) =
+            *last.get_or_insert_with(|| (slot.chunk, history.series[slot.series].get(slot.chunk)));
+        chunk.and_then(|chunk| chunk[slot.at].as_ref()).or_else(|| history.sparse.get(&revision))
+    }
+}
+
+fn is_sparse(chunk: &Chunk) -> bool {
+    chunk.iter().flatten().count() <= SPARSE
+}
+
+fn merged<'a>(
+    left: impl Iterator<Item = (Revision, &'a KeyValue)>,
+    right: impl Iterator<Item = (Revision, &'a KeyValue)>,
+) -> impl Iterator<Item = (Revision, &'a KeyValue)> {
+    let (mut left, mut right) = (left.peekable(), right.peekable());
+    std::iter::from_fn(move || {
+        let bound = right.peek().map(|(revision, _)| *revision);
+        left.next_if(|(revision, _)| bound.is_none_or(|bound| *revision < bound)).or_else(|| right.next())
+    })
 }
 
 /// The memory that a record takes whatever the cache holds.
@@ -164,8 +209,33 @@ pub(crate) fn resident_bytes(record: &KeyValue) -> u64 {
     RECORD_OVERHEAD_BYTES + record.key().len() as u64 + value
 }
 
-/// The chunk number and slot of a main revision.
-fn slot_of(main: i64) -> (i64, usize) {
-    let chunk = CHUNK as i64;
-    (main.div_euclid(chunk), main.rem_euclid(chunk) as usize)
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use proptest::collection::vec;
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn agrees_with_a_set(lengths in vec(prop_oneof![1..3_u32, 1..30_u32], 1..24), removed in vec(0..400_usize, 0..300)) {
+            let subs = |(main, length)| (0..length).map(move |sub| Revision { main, sub });
+            let all: Vec<Revision> = (2..).zip(lengths).flat_map(subs).collect();
+            let mut history: History =
+                all.iter().map(|at| KeyValue::tombstone(b"key", *at, Revision::default())).collect();
+            let mut model: BTreeSet<Revision> = all.iter().copied().collect();
+            for at in removed.into_iter().map(|at| all[at % all.len()]) {
+                prop_assert_eq!(history.remove(at).map(|it| it.revision()), model.take(&at));
+            }
+            let mut finder = history.finder();
+            for at in all {
+                prop_assert_eq!(finder.get(at).map(KeyValue::revision), model.get(&at).copied());
+                let found = history.from(at).map(KeyValue::revision);
+                prop_assert!(found.take(2 * CHUNK).eq(model.range(at..).copied().take(2 * CHUNK)));
+            }
+            prop_assert_eq!(history.len(), model.len());
+        }
+    }
 }

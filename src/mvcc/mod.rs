@@ -5,8 +5,8 @@
 //! - [`index`]: the newest record of each key, by key;
 //! - [`history`]: all records, by revision.
 //!
-//! Each record holds the revision of the key's previous record. A read at an old revision starts at
-//! the key's newest record and follows these links back.
+//! Each record holds the revision of the key's previous record. A read at an old revision follows
+//! these links back, from the key's newest record or from the nearest of its [`landmarks`].
 //!
 //! Compaction is logical at once: [`Store::compact`] only sets the compact revision. It is physical
 //! later, in bounded steps by [`Store::remove_compacted`]. Reads, hashes and checkpoints do not
@@ -24,9 +24,11 @@ mod deferred_range;
 mod hash;
 mod history;
 mod index;
+mod landmarks;
 #[cfg(mutants)]
 #[path = "../mutants/mvcc.rs"]
 mod mutants;
+mod past;
 mod range;
 mod range_cursor;
 mod restore;

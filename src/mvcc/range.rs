@@ -6,7 +6,7 @@ use super::range_cursor::RangeCursor;
 use super::store::Store;
 use super::value_order;
 use crate::types::{
-    Error, KeyValue, KeyValueFields, RangeRequest, RangeResponse, Reads, SortOrder, SortTarget, Unread,
+    Error, KeyValue, KeyValueFields, RangeRequest, RangeResponse, Reads, SortOrder, SortTarget, Steps, Unread,
 };
 
 /// Fewer records are not worth a sort before the end.
@@ -16,15 +16,17 @@ impl Store {
     /// Reads a range. `newest` is the newest visible revision: inside a transaction that has written,
     /// it is the store's revision plus one. A sort by value may read values, like [`KeyValue::value`].
     pub fn range(&self, request: &RangeRequest, newest: i64) -> Result<RangeResponse, Error> {
-        self.try_range(request, newest, Reads::Blocking).unwrap_or_else(|unread| panic!("{unread}"))
+        let response = self.try_range(request, newest, Reads::Blocking, &mut Steps::unlimited());
+        response.unwrap_or_else(|unread| panic!("{unread}"))
     }
 
-    /// The same, but fails if a sort needs a value that `reads` does not get.
+    /// The same, but fails if a sort needs a value that `reads` does not get. The result is void if `steps` end.
     pub(crate) fn try_range(
         &self,
         request: &RangeRequest,
         newest: i64,
         reads: Reads,
+        steps: &mut Steps,
     ) -> Result<Result<RangeResponse, Error>, Unread> {
         let mut cursor = match RangeCursor::new(self, request, newest) {
             Ok(cursor) => cursor,
@@ -39,7 +41,8 @@ impl Store {
         } else {
             usize::MAX
         };
-        cursor.step(self, usize::MAX, |record| {
+        steps.spend(Steps::SEARCH);
+        cursor.step(self, steps, |record| {
             found += 1;
             kvs.push(record.clone());
             if kvs.len() >= max_records && sort(&mut kvs, request, reads).is_ok() {
@@ -47,6 +50,14 @@ impl Store {
             }
             true
         });
+        match request.sort_target {
+            SortTarget::Key => {}
+            SortTarget::Value => steps.spend_each(kvs.iter().map(|it| 1 + Steps::for_bytes(it.value_len()))),
+            SortTarget::Version | SortTarget::Create | SortTarget::Mod => steps.spend(found),
+        }
+        if steps.is_spent() {
+            return Ok(Ok(RangeResponse::default()));
+        }
         sort(&mut kvs, request, reads)?;
         let more = is_cut(request.limit, found);
         if limit > 0 {

@@ -2,8 +2,9 @@
 
 use bytes::Bytes;
 
+use super::count::Middle;
 use super::store::Store;
-use crate::types::{Error, KeyRange, KeyValue, RangeRequest, SortOrder, SortTarget};
+use crate::types::{Error, KeyRange, KeyValue, RangeRequest, SortOrder, SortTarget, Steps};
 
 /// A range read in progress. All steps must get the same version of the store.
 #[derive(Clone, Debug)]
@@ -15,6 +16,8 @@ pub struct RangeCursor {
     rest: Option<KeyRange>,
     /// The keys that follow `rest`, after a part that was counted as a whole.
     tail: Option<KeyRange>,
+    /// That part, until its count is known.
+    middle: Option<Box<Middle>>,
     /// Whether the cursor has looked for such a part.
     has_skipped: bool,
     /// Maximum number of records to return.
@@ -49,6 +52,7 @@ impl RangeCursor {
             revision,
             rest: Some(request.range.clone()),
             tail: None,
+            middle: None,
             has_skipped: false,
             max_records,
             count: 0,
@@ -57,25 +61,26 @@ impl RangeCursor {
         })
     }
 
-    /// Examines up to `max_keys` keys and passes the matching records to `take`, in key order, until
-    /// `take` returns false. The next step continues after the last examined key.
-    pub fn step(&mut self, store: &Store, max_keys: usize, mut take: impl FnMut(&KeyValue) -> bool) {
-        let mut left = max_keys;
-        'parts: while let Some(rest) = self.rest.take().or_else(|| self.tail.take()) {
+    /// Passes the matching records to `take`, in key order, until it returns false or `steps` are spent. The next call
+    /// continues after the last examined key.
+    pub(crate) fn step(&mut self, store: &Store, steps: &mut Steps, mut take: impl FnMut(&KeyValue) -> bool) {
+        let mut past = store.at(self.revision);
+        'parts: while self.count_middle(store, steps)
+            && let Some(rest) = self.rest.take().or_else(|| self.tail.take())
+        {
             for newest in store.index.range(&rest) {
                 let can_skip = self.returned == self.max_records && !self.has_skipped;
-                if left == 0 || can_skip {
+                if steps.is_spent() || can_skip {
                     let rest = KeyRange { key: Bytes::copy_from_slice(newest.key()), ..rest };
-                    if left == 0 {
+                    if steps.is_spent() {
                         self.rest = Some(rest);
                         return;
                     }
-                    self.skip_middle(store, rest);
+                    self.skip_middle(store, rest, steps);
                     continue 'parts;
                 }
-                left -= 1;
                 self.examined += 1;
-                let Some(record) = store.live_at(newest, self.revision) else { continue };
+                let Some(record) = past.live(newest, steps) else { continue };
                 self.count += 1;
                 if self.max_records == 0 && rest.is_single() {
                     // No response verifies that the record has the key that was asked for.
@@ -93,17 +98,26 @@ impl RangeCursor {
     }
 
     /// Counts most of `rest`, of which no record is needed. Only its two ends remain to be examined.
-    fn skip_middle(&mut self, store: &Store, rest: KeyRange) {
+    fn skip_middle(&mut self, store: &Store, rest: KeyRange, steps: &mut Steps) {
         sometimes!("a read counts keys beyond its limit", self.returned > 0);
         mutant!(CountStopsAtLimit if self.returned > 0 => return);
         self.has_skipped = true;
-        let Some((middle, live)) = store.counts.within(&rest, self.revision, &store.history) else {
+        let Some(middle) = store.counts.begin(&rest, self.revision, &store.history, steps) else {
             self.rest = Some(rest);
             return;
         };
-        self.count += live;
-        self.rest = (rest.key < middle.start).then(|| KeyRange::new(rest.key, middle.start));
-        self.tail = Some(KeyRange::new(middle.end, rest.range_end));
+        let keys = middle.keys.clone();
+        self.middle = Some(Box::new(middle));
+        self.rest = (rest.key < keys.start).then(|| KeyRange::new(rest.key, keys.start));
+        self.tail = Some(KeyRange::new(keys.end, rest.range_end));
+    }
+
+    /// False if that takes more steps.
+    fn count_middle(&mut self, store: &Store, steps: &mut Steps) -> bool {
+        let Some(middle) = &mut self.middle else { return true };
+        let Some(live) = store.counts.finish(middle, steps) else { return false };
+        (self.count, self.middle) = (self.count + live, None);
+        true
     }
 
     /// Whether all keys were examined.

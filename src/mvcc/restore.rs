@@ -69,6 +69,9 @@ impl Store {
             store.check_next(last, record)?;
             last = record.revision();
             links.extend(record.previous().map(|previous| (previous, at)));
+            if last.main > compact_revision {
+                store.landmarks.add(record);
+            }
         }
         let candidates = store.build_history(records, links);
         store.size.compact(compact_revision);

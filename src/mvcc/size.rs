@@ -108,9 +108,9 @@ impl Size {
         };
     }
 
-    /// Frees the memory for revisions before the compact revision.
-    pub fn forget_compacted(&mut self) {
-        let (number, _) = slot_of(self.compact_revision);
+    /// Frees the memory for revisions before `revision` that are compacted.
+    pub fn forget_before(&mut self, revision: i64) {
+        let (number, _) = slot_of(revision.min(self.compact_revision));
         while let Some(oldest) = self.blocks.get_min().map(|(oldest, _)| *oldest).filter(|it| *it < number) {
             self.blocks.remove(&oldest);
         }

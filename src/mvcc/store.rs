@@ -3,10 +3,13 @@
 use super::count::Counts;
 use super::history::History;
 use super::index::Index;
+use super::landmarks::Landmarks;
 use super::mutant_breaks_history;
 use super::size::Size;
 use crate::types::limits::EMPTY_STORE_BYTES;
-use crate::types::{Event, Hold, KeyRange, KeyValue, KeyValueFields, RangeRequest, Revision};
+use crate::types::{
+    Disposal, Event, Hold, KeyRange, KeyValue, KeyValueFields, RangeRequest, Revision, Steps,
+};
 
 /// A change made by a write.
 #[derive(Clone, Debug)]
@@ -51,6 +54,7 @@ pub struct Store {
     pub(super) index: Index,
     /// Invariant: has all records from `compact_revision` on.
     pub(super) history: History,
+    pub(super) landmarks: Landmarks,
     /// The main revision of the last write, 1 in an empty store.
     pub(super) revision: i64,
     /// The oldest readable revision, -1 before the first compaction. Invariant:
@@ -62,6 +66,8 @@ pub struct Store {
     pub(super) counts: Counts,
     /// Keeps the values of these records for all copies of the store. No part of the replicated state.
     pub(crate) hold: Hold,
+    /// Frees old copies. No part of the replicated state either.
+    pub(crate) disposal: Disposal,
 }
 
 impl Default for Store {
@@ -69,12 +75,14 @@ impl Default for Store {
         Store {
             index: Index::default(),
             history: History::default(),
+            landmarks: Landmarks::default(),
             revision: 1,
             compact_revision: -1,
             removal_cursor: Revision::default(),
             size: Size::new(-1),
             counts: Counts::default(),
             hold: Hold::default(),
+            disposal: Disposal::default(),
         }
     }
 }
@@ -137,6 +145,12 @@ impl Store {
         marker
     }
 
+    /// Makes this copy one outside a member, which keeps nothing of the member's. Returns the disposal that it had.
+    pub(crate) fn detach(&mut self) -> Disposal {
+        self.hold = Hold::default();
+        std::mem::take(&mut self.disposal)
+    }
+
     /// Ends `write`. Advances the store's revision if anything changed (etcd:T11, etcd:D1).
     pub fn commit(&mut self, write: &Write) {
         self.revision = self.revision_in(write);
@@ -167,6 +181,7 @@ impl Store {
     fn add(&mut self, write: &mut Write, record: KeyValue, replaced: Option<KeyValue>) {
         self.index.put(record.clone());
         self.history.push(record.clone());
+        self.landmarks.add(&record);
         self.counts.add(&self.index, &self.history);
         write.changes.push(Change { record, replaced });
     }
@@ -224,25 +239,14 @@ impl Store {
         self.index.range(range).filter(|record| !record.is_tombstone())
     }
 
-    /// Number of keys in `range`, deleted ones included, at most `max_keys`.
-    pub fn count_keys(&self, range: &KeyRange, max_keys: usize) -> usize {
-        self.index.range(range).take(max_keys).count()
+    /// The newest records of the keys in `range`, in key order. Tombstones are records too.
+    pub(crate) fn newest<'a>(&'a self, range: &KeyRange) -> impl Iterator<Item = &'a KeyValue> + use<'a> {
+        self.index.range(range)
     }
 
     /// All live records, in key order.
     pub fn all_live(&self) -> impl Iterator<Item = &KeyValue> {
         self.index.iter().filter(|record| !record.is_tombstone())
-    }
-
-    /// The record of a key that was live at `revision`. `newest` is the key's newest record.
-    pub(super) fn live_at<'a>(&'a self, newest: &'a KeyValue, revision: i64) -> Option<&'a KeyValue> {
-        let mut record = newest;
-        while record.revision().main > revision {
-            record.verify_head();
-            let previous = record.previous().filter(|previous| *previous < record.revision())?;
-            record = self.history.get(previous)?;
-        }
-        Some(record).filter(|record| !record.is_tombstone())
     }
 
     /// The event of `record`. Its previous record is the live one at the revision before, unless that
@@ -255,7 +259,7 @@ impl Store {
         let previous = record.previous().filter(|_| has_previous);
         let prev_kv = previous
             .and_then(|previous| self.history.get(previous))
-            .and_then(|previous| self.live_at(previous, revision_before));
+            .and_then(|previous| self.at(revision_before).live(previous, &mut Steps::unlimited()));
         Event { kv: record.clone(), prev_kv: prev_kv.cloned() }
     }
 

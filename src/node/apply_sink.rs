@@ -81,13 +81,16 @@ impl<R: Runtime> ApplySink for NodeApplySink<R> {
         let (revision, take_memory) = (view.revision(), |bytes| self.space.memory.take_for_events(bytes));
         self.published.advance(|hub| hub.publish_within(view, &events, &take_memory));
         R::observe(Observation::Published { revision });
-        if events.len() >= MANY_KEYS {
+        let is_large = events.len() >= MANY_KEYS;
+        if is_large {
             R::spawn_blocking("free", move || drop(events)).detach();
         }
         let mut pending = self.published.pending();
         for entry in batch {
             assert!(entry.applied.events.is_empty(), "a write completes only after its events are published");
-            pending.complete(entry.request_id, entry.applied);
+            if let Some(unclaimed) = pending.complete(entry.request_id, entry.applied).filter(|_| is_large) {
+                R::spawn_blocking("free", move || drop(unclaimed)).detach();
+            }
         }
     }
 

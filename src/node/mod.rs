@@ -67,6 +67,7 @@ pub use open_error::OpenError;
 pub(crate) use preflight::{Preflight, Verdict};
 pub(crate) use read::at_leader::Served;
 pub use read::range_scan::{MeasuredRange, RangeScan};
+pub(crate) use read::turns::ReadTurn;
 pub(crate) use read::values::ValueError;
 pub(crate) use recovery::Recovery;
 pub(crate) use status::{LOST_VALUES, STALLED};
@@ -134,6 +135,7 @@ struct Inner<R: Runtime> {
     windows: requests::Windows,
     budgets: Budgets,
     scratch: read::scratch::Scratch,
+    turns: read::turns::Turns,
     /// Number of client connections so far.
     connections: AtomicU64,
     shown: read::at_leader::ShownRevision,

@@ -87,6 +87,7 @@ impl<R: Runtime> Node<R> {
                 request_lines: Default::default(),
                 windows: Default::default(),
                 scratch: Scratch::new(budgets.reads().bytes()),
+                turns: Default::default(),
                 budgets,
                 connections: AtomicU64::new(0),
                 shown: Default::default(),

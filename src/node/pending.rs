@@ -80,13 +80,13 @@ impl PendingProposals {
     }
 
     /// Reports the outcome of an applied entry, if it is a pending proposal of this member.
-    pub fn complete(&mut self, request_id: RequestId, applied: Applied) {
-        if (request_id.member, request_id.incarnation) != (self.member, self.incarnation) {
-            return;
-        }
-        if let Some(proposal) = self.remove(request_id) {
+    /// Returns `applied` if nobody waits for it.
+    pub fn complete(&mut self, request_id: RequestId, applied: Applied) -> Option<Applied> {
+        let is_own = (request_id.member, request_id.incarnation) == (self.member, self.incarnation);
+        match is_own.then(|| self.remove(request_id)).flatten() {
             // Fails if the request has reached its deadline.
-            let _ = proposal.outcome.send(applied);
+            Some(proposal) => proposal.outcome.send(applied).err(),
+            None => Some(applied),
         }
     }
 

@@ -33,6 +33,7 @@ impl<R: Runtime> Node<R> {
         gauges.add("node.queued_lock_clients", Arc::strong_count(&self.inner.queued_clients) - 1);
         self.inner.logins.gauges(&mut gauges);
         self.inner.slow_reads.gauges(["node.slow_reads", "node.slow_reads_waiting"], &mut gauges);
+        self.inner.turns.gauges(&mut gauges);
         self.inner.v2.iter().for_each(|hub| hub.gauges(&mut gauges));
         self.inner.backlog.gauges(&mut gauges);
         self.inner.windows.gauges(&mut gauges);

@@ -49,6 +49,7 @@ mod write_window;
 use std::sync::{Arc, Mutex, OnceLock};
 
 pub use adapter::replica::{AppliedEntry, ApplySink};
+pub(crate) use adapter::snapshot_chunks::without_compacted;
 pub(crate) use adapter::v2_sink::{V2Batch, V2Sink};
 pub use background::RemovalPace;
 pub use committed_log::AppliedState;

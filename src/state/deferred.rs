@@ -3,32 +3,29 @@
 use super::Applied;
 use crate::mvcc::DeferredRange;
 use crate::types::{
-    Error, KeyValue, RangeResponse, Reads, Response, ResponseOp, TxnResponse, Unread, limits,
+    Error, KeyValue, RangeResponse, Reads, Response, ResponseOp, Steps, TxnResponse, Unread, limits,
 };
 
 /// Least length of an encoded record besides its key and value.
 const RECORD_BYTES: usize = 8;
 
 impl Applied {
-    /// Number of keys in the ranges that are not read yet, at most `max_keys`.
-    pub fn count_unread_keys(&self, max_keys: usize) -> usize {
-        self.ranges.iter().fold(0, |count, range| count + range.count_keys(max_keys - count))
-    }
-
     /// Reads the ranges into the response.
     pub fn read_ranges(&mut self) {
-        let read = self.read_ranges_within(usize::MAX, Reads::Blocking);
+        let read = self.read_ranges_within(usize::MAX, Reads::Blocking, &mut Steps::unlimited());
         read.unwrap_or_else(|unread| panic!("{unread}")).expect("no response has that many records");
     }
 
-    /// The same, but fails if a sort needs a value that `reads` does not get, and can then be repeated. Errors:
-    /// ReadBudgetExhausted if the response has more than `max_records`.
-    pub(crate) fn read_ranges_within(&mut self, max_records: usize, reads: Reads) -> Read {
+    /// The same, but fails if a sort needs a value that `reads` does not get. It can be repeated then, and
+    /// if `steps` end. Errors: ReadBudgetExhausted if the response has more than `max_records`.
+    pub(crate) fn read_ranges_within(&mut self, max_records: usize, reads: Reads, steps: &mut Steps) -> Read {
         let read = match &mut self.response {
-            Ok(Response::Txn(response)) => read_into(response, &self.ranges, max_records, reads)?,
+            Ok(Response::Txn(response)) => read_into(response, &self.ranges, max_records, reads, steps)?,
             _ => Ok(()),
         };
-        self.ranges = Vec::new();
+        if !steps.is_spent() {
+            self.ranges = Vec::new();
+        }
         Ok(read)
     }
 }
@@ -42,19 +39,23 @@ struct Room {
     records: usize,
 }
 
-/// Reads the ranges of a transaction into its response. Stops when no message can hold the response any more.
-/// Errors: ReadBudgetExhausted as soon as it has more than `max_records`.
+/// Reads the ranges of a transaction into its response. Stops when no message can hold the response any more, or
+/// `steps` end. Errors: ReadBudgetExhausted as soon as it has more than `max_records`.
 pub(super) fn read_into(
     response: &mut TxnResponse,
     ranges: &[DeferredRange],
     max_records: usize,
     reads: Reads,
+    steps: &mut Steps,
 ) -> Read {
     let mut left = Room { bytes: limits::MAX_RESPONSE_BYTES, records: max_records };
     let mut responses = Vec::with_capacity(ranges.len());
     collect_ranges(response, &mut responses);
     for (response, range) in responses.into_iter().zip(ranges) {
-        *response = range.try_read(reads)?;
+        *response = range.try_read(reads, steps)?;
+        if steps.is_spent() {
+            break;
+        }
         let Some(records) = left.records.checked_sub(response.kvs.len()) else {
             return Ok(Err(Error::ReadBudgetExhausted));
         };

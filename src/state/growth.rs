@@ -174,7 +174,7 @@ impl State {
     pub(crate) fn growth_bound(&self, command: &Command) -> Option<Growth> {
         let only_deletes = !matches!(command, Command::LeaseTick(_)) && command.space_bytes() == 0;
         let deletes = records_bytes(self.store.live_key_count() as u64, self.store.resident_bytes());
-        (only_deletes && self.may_delete_many(command)).then_some(Growth { deletes, ..Growth::default() })
+        (only_deletes && self.may_change_many(command)).then_some(Growth { deletes, ..Growth::default() })
     }
 
     fn estimate(

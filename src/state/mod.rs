@@ -13,6 +13,7 @@ mod apply;
 mod auth_commands;
 mod authorize;
 mod client_table;
+mod cost;
 mod deferred;
 mod digest;
 mod downgrade;
@@ -40,12 +41,13 @@ pub use crate::members::Members;
 pub(crate) use crate::mvcc::resident_bytes;
 pub use crate::mvcc::{CompactionStep, HashKv, is_cut};
 pub use alarms::Alarms;
+pub(crate) use cost::{Cost, MANY_KEYS};
 pub(crate) use growth::Growth;
 #[cfg(mutants)]
 pub use mutants::{Tamper, state_behind};
 pub(crate) use preview::{Preview, ReadSet};
 pub use range_walk::RangeWalk;
-pub(crate) use resolve::{MANY_KEYS, Resolved, reads_values};
+pub(crate) use resolve::{Resolved, reads_values};
 pub use restore::RestoreError;
 pub(crate) use v2_commands::Logged;
 pub use view::View;
@@ -59,7 +61,7 @@ use crate::auth::Auth;
 use crate::lease::Leases;
 use crate::mvcc::{DeferredRange, Store};
 use crate::types::{
-    Alarm, AuthRecord, Digest, Downgrade, Error, Event, Hold, KeyValue, LeaseId, Member, Response,
+    Alarm, AuthRecord, Digest, Disposal, Downgrade, Error, Event, Hold, KeyValue, LeaseId, Member, Response,
     RetryRecord, Safeguards, limits,
 };
 use crate::v2;
@@ -224,6 +226,11 @@ impl State {
     /// Gives `hold` to the views from now on. Earlier views keep nothing that is written later.
     pub(crate) fn set_hold(&mut self, hold: Hold) {
         std::mem::replace(&mut self.store.hold, hold).limit_to(self.revision());
+    }
+
+    /// Frees the copies of this state that have grown old.
+    pub(crate) fn disposal(&mut self) -> &mut Disposal {
+        &mut self.store.disposal
     }
 
     /// The leases that changed since the last call, for the next checkpoint. In order of change, with

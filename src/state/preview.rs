@@ -6,16 +6,20 @@
 
 use bytes::Bytes;
 
-use super::resolve::{MANY_KEYS, Resolved};
+use super::cost::MANY_KEYS;
+use super::resolve::Resolved;
 use super::{Applied, State, View};
 use crate::mvcc::Store;
 use crate::types::limits::MAX_TICK_EXPIRED_KEYS;
 use crate::types::{
-    Command, Envelope, KeyRange, KeyValue, LeaseId, PutRequest, RangeRequest, Reads, RequestOp, TxnRequest,
+    Command, Envelope, KeyRange, KeyValue, LeaseId, PutRequest, RangeRequest, Reads, RequestOp, Steps,
+    TxnRequest,
 };
 
 /// Every request is compared with each skipped range.
 const MAX_SKIPPED_RANGES: usize = 128;
+/// A preview runs on the Raft thread, so it ends at a command that takes more to abridge or to compare with those ranges.
+const MAX_STEPS: usize = 32_768;
 
 /// The keys that a read depends on.
 #[derive(Clone, Copy)]
@@ -55,6 +59,14 @@ impl Skipped {
 pub(crate) struct Preview {
     state: State,
     skipped: Vec<Skipped>,
+    /// An estimate of the work so far.
+    steps: usize,
+}
+
+/// The compares and operations of both branches, nested ones included.
+fn parts_of(txn: &TxnRequest) -> usize {
+    let parts = |op: &RequestOp| if let RequestOp::Txn(nested) = op { 1 + parts_of(nested) } else { 1 };
+    txn.compare.len() + txn.ops().map(parts).sum::<usize>()
 }
 
 /// A preview would take as long for this as the state.
@@ -70,17 +82,25 @@ impl Preview {
         if expires_many_v2(&state, &envelope.command) {
             return None;
         }
-        Preview { state, skipped: Vec::new() }.abridge(envelope.clone(), resolved)
+        Preview { state, skipped: Vec::new(), steps: 0 }.abridge(envelope, resolved)
     }
 
     /// Applies the next command. `None` if only the real state can.
     pub fn then(mut self, envelope: &Envelope) -> Option<(Preview, Applied)> {
-        if !self.is_independent(&envelope.command) || expires_many_v2(&self.state, &envelope.command) {
+        let cost = self.state.cost(&envelope.command);
+        let parts = if let Command::Txn(txn) = &envelope.command { parts_of(txn) } else { 1 };
+        let checks = parts * self.skipped.len() * Steps::SEARCH;
+        self.steps += cost.steps() + checks;
+        if cost.compares_many()
+            || checks > MAX_STEPS
+            || !self.is_independent(&envelope.command)
+            || expires_many_v2(&self.state, &envelope.command)
+        {
             return None;
         }
         let resolved = self.state.resolve(envelope, Reads::Cached).ok()?;
-        if self.state.may_delete_many(&envelope.command) {
-            return self.abridge(envelope.clone(), &resolved);
+        if cost.changes_many() {
+            return self.abridge(envelope, &resolved);
         }
         let applied = self.state.apply_resolved(envelope, &resolved);
         assert!(
@@ -89,6 +109,10 @@ impl Preview {
         );
         self.state.take_touched_leases();
         Some((self, applied))
+    }
+
+    pub fn steps(&self) -> usize {
+        self.steps
     }
 
     /// Whether a client may get the response to `envelope`, the last command of this preview.
@@ -117,15 +141,22 @@ impl Preview {
         })
     }
 
-    fn abridge(mut self, mut envelope: Envelope, resolved: &Resolved) -> Option<(Preview, Applied)> {
+    fn abridge(mut self, envelope: &Envelope, resolved: &Resolved) -> Option<(Preview, Applied)> {
+        let mut steps = Steps::new(MAX_STEPS);
+        steps.spend(Steps::for_bytes(resolved.kept_bytes() as usize));
+        if let Command::Txn(txn) = &envelope.command {
+            steps.spend(parts_of(txn) * Steps::CHANGE);
+        }
         // A part of a delete may be permitted although the whole is not.
-        self.state.permit(&envelope).ok()?;
-        let (known, revision) = (self.skipped.len(), self.state.revision());
+        if steps.is_spent() || self.state.permit(envelope).is_err() {
+            return None;
+        }
+        let (mut envelope, known, revision) = (envelope.clone(), self.skipped.len(), self.state.revision());
         match &mut envelope.command {
-            Command::DeleteRange(delete) => self.narrow(&mut delete.range),
+            Command::DeleteRange(delete) => self.narrow(&mut delete.range, &mut steps)?,
             Command::Txn(txn) => {
                 let mut put_keys = Vec::new();
-                self.narrow_txn(txn, &mut resolved.branches.iter(), &mut put_keys)?;
+                self.narrow_txn(txn, &mut resolved.branches.iter(), &mut put_keys, &mut steps)?;
                 if self.skipped[known..].iter().any(|it| put_keys.iter().any(|key| it.range.contains(key))) {
                     return None;
                 }
@@ -152,12 +183,20 @@ impl Preview {
         is_valid.then_some((self, applied))
     }
 
-    /// Reduces a range that is deleted to its first live key.
-    fn narrow(&mut self, range: &mut KeyRange) {
-        let Some(first) = self.state.store.live(range).next().filter(|_| !range.is_single()) else { return };
+    /// Reduces a range that is deleted to its first live key. `None` if that takes too long to find, or is one too many.
+    fn narrow(&mut self, range: &mut KeyRange, steps: &mut Steps) -> Option<()> {
+        let first = self.state.store.newest(range).find(|record| {
+            steps.spend(1 + Steps::for_bytes(record.key().len()));
+            steps.is_spent() || !record.is_tombstone()
+        });
+        if steps.is_spent() || self.skipped.len() > MAX_SKIPPED_RANGES {
+            return None;
+        }
+        let Some(first) = first.filter(|_| !range.is_single()) else { return Some(()) };
         assert!(range.contains(first.key()), "an abridged delete is a part of the whole one");
         let range = std::mem::replace(range, KeyRange::single(Bytes::copy_from_slice(first.key())));
         self.skipped.push(Skipped { range, lease: None, before: self.state.store.clone() });
+        Some(())
     }
 
     /// The same for the chosen branches of a transaction. `None` if it is invalid.
@@ -166,12 +205,13 @@ impl Preview {
         txn: &mut TxnRequest,
         branches: &mut std::slice::Iter<'_, bool>,
         put_keys: &mut Vec<Bytes>,
+        steps: &mut Steps,
     ) -> Option<()> {
         for op in if *branches.next()? { &mut txn.success } else { &mut txn.failure } {
             match op {
-                RequestOp::DeleteRange(delete) => self.narrow(&mut delete.range),
+                RequestOp::DeleteRange(delete) => self.narrow(&mut delete.range, steps)?,
                 RequestOp::Put(put) => put_keys.push(put.key.clone()),
-                RequestOp::Txn(nested) => self.narrow_txn(nested, branches, put_keys)?,
+                RequestOp::Txn(nested) => self.narrow_txn(nested, branches, put_keys, steps)?,
                 RequestOp::Range(_) => {}
             }
         }

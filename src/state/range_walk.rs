@@ -2,7 +2,7 @@
 
 use super::view::View;
 use crate::mvcc::RangeCursor;
-use crate::types::{Error, KeyValue, RangeRequest};
+use crate::types::{Error, KeyValue, RangeRequest, Steps};
 
 /// A range read in progress, in key order.
 #[derive(Clone, Debug)]
@@ -20,9 +20,9 @@ impl View {
 }
 
 impl RangeWalk {
-    /// Examines up to `max_keys` keys and passes the matching records to `take`, until it returns false.
-    pub fn step(&mut self, max_keys: usize, take: impl FnMut(&KeyValue) -> bool) {
-        self.cursor.step(&self.view.0.store, max_keys, take);
+    /// Passes the matching records to `take`, until it returns false or about `max_steps` are spent.
+    pub fn step(&mut self, max_steps: usize, take: impl FnMut(&KeyValue) -> bool) {
+        self.cursor.step(&self.view.0.store, &mut Steps::new(max_steps), take);
     }
 
     /// Whether all keys were examined.

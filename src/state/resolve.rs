@@ -6,13 +6,9 @@ use std::collections::BTreeMap;
 
 use super::{State, View};
 use crate::types::{
-    Command, Compare, CompareResult, CompareTarget, Envelope, KeyRange, KeyValue, KeyValueFields, Login,
-    PutRequest, Reads, RequestOp, Revision, TxnRequest, Unread, Value, limits,
+    Command, Compare, CompareResult, CompareTarget, Envelope, KeyValue, KeyValueFields, Login, PutRequest,
+    Reads, RequestOp, Revision, Steps, TxnRequest, Unread, Value, limits,
 };
-
-/// A command that deletes this many keys takes too long for the Raft thread. Few in tests and simulations, whose stores
-/// are small.
-pub(crate) const MANY_KEYS: usize = if cfg!(any(test, mutants)) { 64 } else { 8192 };
 
 /// Valid for one command and the state that it was resolved in.
 #[derive(Clone, Debug, Default)]
@@ -93,61 +89,41 @@ impl State {
             return all(records.next(), |record| satisfies(compare, record, reads)));
         all(records, |record| satisfies(compare, record, reads))
     }
-
-    /// Whether `command` may delete so many keys that it should be applied on another thread.
-    pub(crate) fn may_delete_many(&self, command: &Command) -> bool {
-        match command {
-            Command::DeleteRange(delete) => self.keys_to_delete(&delete.range, MANY_KEYS) == MANY_KEYS,
-            Command::Txn(txn) => self.keys_to_delete_in(txn, MANY_KEYS) == MANY_KEYS,
-            Command::LeaseRevoke { id } => {
-                self.leases.get(*id).is_some_and(|lease| lease.keys().nth(MANY_KEYS).is_some())
-            }
-            Command::LeaseTick(tick) => {
-                self.leases.attached().keys >= MANY_KEYS as u64 && self.may_expire(tick)
-                    || self.v2.expires_many(tick.clock_ms.max(self.leases.clock()), MANY_KEYS)
-            }
-            _ => false,
-        }
-    }
-
-    fn keys_to_delete(&self, range: &KeyRange, max_keys: usize) -> usize {
-        if range.is_single() { max_keys.min(1) } else { self.store.count_keys(range, max_keys) }
-    }
-
-    /// Examines at most `max_keys` in all, however many ranges there are.
-    fn keys_to_delete_in(&self, txn: &TxnRequest, max_keys: usize) -> usize {
-        txn.ops().fold(0, |keys, op| match op {
-            RequestOp::DeleteRange(delete) => keys + self.keys_to_delete(&delete.range, max_keys - keys),
-            RequestOp::Txn(nested) => keys + self.keys_to_delete_in(nested, max_keys - keys),
-            RequestOp::Put(_) | RequestOp::Range(_) => keys,
-        })
-    }
 }
 
 impl View {
-    pub(crate) fn may_delete_many(&self, command: &Command) -> bool {
-        self.0.may_delete_many(command)
-    }
-
     /// The records whose values are only on the disk, and that `command` may need. All compares and branches count,
-    /// because earlier entries can change its path. None if `login` may not send it.
-    pub(crate) fn cold_values_for<'a>(
-        &'a self,
-        command: &'a Command,
+    /// because earlier entries can change its path. None if `login` may not send it. The result is void if `steps` end.
+    pub(crate) fn cold_values_for(
+        &self,
+        command: &Command,
         login: Option<Login>,
-    ) -> impl Iterator<Item = &'a KeyValue> + Send {
-        let is_permitted = self.permit_command(login, command).is_ok();
-        let (uses, store) = (if is_permitted { value_uses(command) } else { Vec::new() }, &self.0.store);
-        uses.into_iter().flat_map(move |used| {
-            let (kept, compare) = match used {
-                ValueUse::Kept(put) => (store.get(&put.key), None),
-                ValueUse::Compared(compare) => (None, Some(compare)),
-            };
-            let compared = compare.into_iter().flat_map(move |compare| {
-                store.live(&compare.range).filter(move |it| it.is_cold() && !differs_by_checksum(compare, it))
-            });
-            kept.filter(|record| record.is_cold()).into_iter().chain(compared)
-        })
+        steps: &mut Steps,
+    ) -> Vec<KeyValue> {
+        if let Command::Txn(txn) = command {
+            self.0.weigh_compares(txn, steps);
+        }
+        let uses = value_uses(command);
+        steps.spend(uses.len() * Steps::SEARCH);
+        if steps.is_spent() || self.permit_command(login, command).is_err() {
+            return Vec::new();
+        }
+        let mut cold = BTreeMap::new();
+        let mut note = |record: &KeyValue| _ = cold.insert(record.revision(), record.clone());
+        for used in uses {
+            match used {
+                ValueUse::Kept(put) => {
+                    self.0.store.get(&put.key).into_iter().filter(|it| it.is_cold()).for_each(&mut note)
+                }
+                ValueUse::Compared(compare) => {
+                    let compared = self.0.store.live(&compare.range);
+                    compared
+                        .filter(|it| it.is_cold() && !differs_by_checksum(compare, it))
+                        .for_each(&mut note);
+                }
+            }
+        }
+        cold.into_values().collect()
     }
 }
 

@@ -9,6 +9,7 @@ use crate::types::{
 mod alarms;
 mod auth;
 mod compaction;
+mod cost;
 mod downgrade;
 mod growth;
 mod kv;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::resolve::MANY_KEYS;
+use super::cost::MANY_KEYS;
 use super::{State, View};
 use crate::types::limits::V2_LEVEL;
 use crate::types::{AlarmKind, Envelope, Error, RequestId};

@@ -9,14 +9,27 @@ use crate::lease::Leases;
 use crate::mvcc::{HashKv, Write};
 use crate::types::limits::RECORD_OVERHEAD_BYTES;
 use crate::types::{
-    Digest, Downgrade, Error, Event, Hold, KeyValue, LeaseRecord, Member, RangeRequest, RangeResponse, Reads,
-    RequestOp, Revision, Safeguards, TxnRequest, TxnResponse, Unread,
+    Digest, Disposal, Downgrade, Error, Event, Hold, KeyValue, LeaseRecord, Member, RangeRequest,
+    RangeResponse, Reads, Revision, Safeguards, Steps, TxnRequest, TxnResponse, Unread,
 };
 
+/// Compacted records that are examined at a time, which bounds the memory for that.
+const REMOVAL_RECORDS: usize = 4096;
+
 /// An immutable copy of the state. A clone copies one pointer. Dropping the last clone frees all data
-/// that is not in the current state any more, which can take long.
+/// that is not in the current state any more, on another thread if that may take long.
 #[derive(Clone, Debug)]
 pub struct View(pub(super) Arc<State>);
+
+impl Drop for View {
+    fn drop(&mut self) {
+        if self.disposal().is_old()
+            && let Some(state) = Arc::get_mut(&mut self.0)
+        {
+            state.store.detach().free(std::mem::take(state));
+        }
+    }
+}
 
 impl View {
     pub(super) fn new(state: State) -> View {
@@ -26,6 +39,18 @@ impl View {
     /// Keeps the values of this view's records. Whoever uses records longer than their view needs a clone.
     pub(crate) fn hold(&self) -> &Hold {
         &self.0.store.hold
+    }
+
+    pub(crate) fn disposal(&self) -> &Disposal {
+        &self.0.store.disposal
+    }
+
+    /// The same state after physical compaction, whose [records](View::records) follow each other without delay. Takes
+    /// long.
+    pub(crate) fn without_compacted(&self) -> View {
+        let mut state = State::clone(&self.0);
+        while state.remove_compacted(REMOVAL_RECORDS).more {}
+        View::new(state)
     }
 
     /// The newest revision.
@@ -88,45 +113,43 @@ impl View {
         self.0.store.range(request, self.revision())
     }
 
-    /// The same, but fails if a sort needs a value that `reads` does not get.
+    /// The same, but fails if a sort needs a value that `reads` does not get. The result is void if `steps` end.
     pub(crate) fn try_range(
         &self,
         request: &RangeRequest,
         reads: Reads,
+        steps: &mut Steps,
     ) -> Result<Result<RangeResponse, Error>, Unread> {
-        self.0.store.try_range(request, self.revision(), reads)
+        self.0.store.try_range(request, self.revision(), reads, steps)
     }
 
     /// Runs a read-only transaction (etcd:T8). Any other must go through the log.
     pub fn txn(&self, request: &TxnRequest) -> Result<TxnResponse, Error> {
-        self.try_txn(request, usize::MAX, Reads::Blocking).unwrap_or_else(|unread| panic!("{unread}"))
+        let response = self.try_txn(request, usize::MAX, Reads::Blocking, &mut Steps::unlimited());
+        response.unwrap_or_else(|unread| panic!("{unread}"))
     }
 
-    /// The same, but fails if a compare or a sort needs a value that `reads` does not get. Errors: also
-    /// ReadBudgetExhausted if the response has more than `max_records`.
+    /// The same, but fails if a compare or a sort needs a value that `reads` does not get. The result is void if
+    /// `steps` end. Errors: also ReadBudgetExhausted if the response has more than `max_records`.
     pub(crate) fn try_txn(
         &self,
         request: &TxnRequest,
         max_records: usize,
         reads: Reads,
+        steps: &mut Steps,
     ) -> Result<Result<TxnResponse, Error>, Unread> {
         debug_assert!(request.is_read_only());
+        self.0.weigh_compares(request, steps);
+        steps.spend(request.success.len().max(request.failure.len()) * Steps::SEARCH);
+        if steps.is_spent() {
+            return Ok(Ok(TxnResponse::default()));
+        }
         let (resolved, mut write) = (self.0.resolve_txn(request, reads)?, Write::deferring());
         let mut response = match State::clone(&self.0).txn(request, &resolved, &mut write) {
             Ok(response) => response,
             Err(error) => return Ok(Err(error)),
         };
-        Ok(read_into(&mut response, &write.take_deferred(), max_records, reads)?.map(|()| response))
-    }
-
-    /// Number of keys that a read-only transaction examines, at most `max_keys`.
-    pub fn count_keys(&self, request: &TxnRequest, max_keys: usize) -> usize {
-        let compared = request.compare.iter().map(|compare| &compare.range);
-        let read = request.ops().filter_map(|op| match op {
-            RequestOp::Range(range) => Some(&range.range),
-            _ => None,
-        });
-        compared.chain(read).fold(0, |count, range| count + self.0.store.count_keys(range, max_keys - count))
+        Ok(read_into(&mut response, &write.take_deferred(), max_records, reads, steps)?.map(|()| response))
     }
 
     /// Hash of the keys at `revision`, 0 for the newest (etcd:MA9). Visits all of them.

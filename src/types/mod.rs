@@ -12,6 +12,7 @@ pub use deprecated::*;
 pub mod allocations;
 mod auth;
 mod command;
+mod disposal;
 mod error;
 mod gauge;
 mod hasher;
@@ -30,12 +31,14 @@ mod safeguards;
 mod settings;
 #[cfg(not(threads))]
 mod shell;
+mod steps;
 mod url;
 
 pub use auth::{
     Access, AuthCommand, AuthRecord, Caller, Login, Permission, Role, UNKNOWN_USER, User, UserId,
 };
 pub use command::{Command, Envelope, LeaseTick, RequestId};
+pub(crate) use disposal::{Disposal, Unwanted};
 pub use error::{Code, Error};
 pub use gauge::{Gauge, Gauges};
 pub(crate) use hasher::{Hasher, Subject};
@@ -66,6 +69,7 @@ pub use settings::{
 };
 #[cfg(not(threads))]
 pub(crate) use shell::{member_add_command, shell_path, shell_word};
+pub(crate) use steps::Steps;
 pub(crate) use url::Url;
 #[cfg(not(threads))]
 pub(crate) use url::{Security, stored_url};

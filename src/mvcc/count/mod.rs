@@ -18,12 +18,23 @@ use im::OrdMap;
 
 use super::history::History;
 use super::index::Index;
-use crate::types::{KeyRange, KeyValue, Revision};
+use crate::types::{KeyRange, KeyValue, Revision, Steps};
 use buckets::{Buckets, Counted};
 use turnover::Turnover;
 
 /// Records in a block. Few in tests and simulations, whose stores are small.
 const BLOCK_RECORDS: usize = if cfg!(any(test, mutants)) { 7 } else { 2048 };
+/// The searches of one block.
+const BLOCK_STEPS: usize = 8 * Steps::SEARCH;
+
+/// The count of the whole buckets inside a range.
+#[derive(Clone, Debug)]
+pub struct Middle {
+    pub keys: Range<Bytes>,
+    live: i64,
+    /// `live` still includes the blocks from here on.
+    later: Revision,
+}
 
 /// See the [module documentation](self). A clone copies a few pointers.
 #[derive(Clone, Debug, Default)]
@@ -66,11 +77,9 @@ impl Counts {
         (self.open_start, self.open_records) = (Revision { main, sub: sub.saturating_add(1) }, 0);
     }
 
-    /// Drops the blocks that start at or before `compacted`, so that they keep no dead records in memory.
-    pub fn forget(&mut self, compacted: i64) {
-        while let Some(start) =
-            self.blocks.get_min().map(|(start, _)| *start).filter(|it| it.main <= compacted)
-        {
+    /// Drops the blocks that start at or before `examined`, so that they keep no dead records in memory.
+    pub fn forget(&mut self, examined: Revision) {
+        while let Some(start) = self.blocks.get_min().map(|(start, _)| *start).filter(|it| *it <= examined) {
             self.blocks.remove(&start);
         }
     }
@@ -80,24 +89,42 @@ impl Counts {
         self.buckets.join_small(index);
     }
 
-    /// The keys of the whole buckets inside `range`, and how many of them are live at the readable `revision`.
-    pub fn within(&self, range: &KeyRange, revision: i64, history: &History) -> Option<(Range<Bytes>, i64)> {
+    /// Begins to count the whole buckets inside `range` at the readable `revision`. Scans at most one block.
+    pub fn begin(
+        &self,
+        range: &KeyRange,
+        revision: i64,
+        history: &History,
+        steps: &mut Steps,
+    ) -> Option<Middle> {
         let Counted { keys, live } = self.buckets.within(range)?;
         let later = first_after(revision);
-        let growth = |records: Range<Revision>| {
+        let mut growth = |records: Range<Revision>| {
             let records = history.from(records.start).take_while(|record| record.revision() < records.end);
-            turnover::growth_of(records, &keys)
+            turnover::growth_of(records.inspect(|_| steps.spend(1)), &keys)
         };
-        if self.open_start <= later {
-            let live = live + growth(self.open_start..later);
-            return Some((keys, live));
+        let live = if self.open_start <= later {
+            live + growth(self.open_start..later)
+        } else {
+            live - growth(later..self.blocks.get_next(&later).map_or(self.open_start, |(start, _)| *start))
+        };
+        Some(Middle { keys, live, later })
+    }
+
+    /// The number of live keys in `middle`. `None` if that takes another call with more steps.
+    pub fn finish(&self, middle: &mut Middle, steps: &mut Steps) -> Option<i64> {
+        for (start, turnover) in self.blocks.range(middle.later..) {
+            if steps.is_spent() {
+                middle.later = *start;
+                return None;
+            }
+            steps.spend(BLOCK_STEPS);
+            let growth = turnover.growth(&middle.keys);
+            sometimes!("a count at an older revision undoes whole blocks of records", growth != 0);
+            mutant!(CountHasLaterKeys if growth != 0 => let growth = 0);
+            middle.live -= growth;
         }
-        let first_whole = self.blocks.range(later..).next().map_or(self.open_start, |(start, _)| *start);
-        let in_whole: i64 = self.blocks.range(later..).map(|(_, turnover)| turnover.growth(&keys)).sum();
-        sometimes!("a count at an older revision undoes whole blocks of records", in_whole != 0);
-        mutant!(CountHasLaterKeys if in_whole != 0 => let in_whole = 0);
-        let live = live - in_whole - growth(later..first_whole);
-        Some((keys, live))
+        Some(middle.live)
     }
 }
 

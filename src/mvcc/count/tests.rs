@@ -6,7 +6,7 @@ use proptest::prelude::*;
 use super::BLOCK_RECORDS;
 use super::buckets::MAX_KEYS;
 use crate::mvcc::{RangeCursor, Store, Write};
-use crate::types::{KeyRange, RangeRequest, SortOrder};
+use crate::types::{KeyRange, RangeRequest, SortOrder, Steps};
 
 fn key(number: u16) -> Vec<u8> {
     number.to_be_bytes().to_vec()
@@ -88,10 +88,42 @@ fn a_page_examines_few_keys_at_any_revision() {
             let range = KeyRange::new(vec![0], vec![0]);
             let request = RangeRequest { revision, sort_order, limit: 2, ..RangeRequest::newest(range) };
             let mut cursor = RangeCursor::new(&store, &request, store.revision()).expect("readable");
-            cursor.step(&store, 6 + 2 * MAX_KEYS + BLOCK_RECORDS, |_| true);
-            assert_eq!((cursor.is_done(), cursor.count()), (true, count));
+            let mut turns = 0;
+            while !cursor.is_done() {
+                let mut steps = Steps::new(100);
+                cursor.step(&store, &mut steps, |_| true);
+                assert!(steps.used() < 200);
+                turns += 1;
+            }
+            assert_eq!((cursor.count(), turns > 10), (count, revision == held), "later blocks take steps");
+            assert!(cursor.examined as usize <= 6 + 2 * MAX_KEYS + BLOCK_RECORDS);
         }
     }
+}
+
+#[test]
+fn the_blocks_of_a_large_revision_are_freed_with_its_records() {
+    let mut store = Store::default();
+    write(&mut store, (0..1000).map(|number| (number, true)));
+    store.compact(store.revision()).expect("a compaction");
+    let blocks = store.counts.blocks.len();
+    store.remove_compacted(BLOCK_RECORDS);
+    assert!(store.counts.blocks.len() >= blocks - 2);
+}
+
+#[test]
+fn joins_go_on_where_their_steps_have_ended() {
+    let mut store = Store::default();
+    write(&mut store, (0..20_000).map(|number| (number, true)));
+    write(&mut store, (0..20_000).map(|number| (number, false)));
+    let mut lengths = Vec::new();
+    for _ in 0..3 {
+        write(&mut store, [(0, true)]);
+        store.compact(store.revision()).expect("a compaction");
+        store.remove_compacted(usize::MAX);
+        lengths.push(store.counts.buckets.len());
+    }
+    assert!(lengths[0] > 1000 && lengths[2] == 1, "{lengths:?}");
 }
 
 #[test]

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use super::MAX_DIRECT_KEYS;
+use super::DIRECT_STEPS;
 use crate::codec::peer::Purpose;
 use crate::codec::read;
 use crate::node::Node;
@@ -17,7 +17,7 @@ use crate::raft::Caching;
 use crate::runtime::sync::atomic::{AtomicI64, Ordering};
 use crate::runtime::{Either, Runtime, select};
 use crate::state::{ReadSet, View};
-use crate::types::{Error, RangeRequest, Reads, RequestOp, ResponseOp, TxnRequest, TxnResponse};
+use crate::types::{Error, RangeRequest, Reads, RequestOp, ResponseOp, Steps, TxnRequest, TxnResponse};
 
 /// Maximum bytes of keys and values in a response that the leader sends. It is encoded in one piece.
 const MAX_RESPONSE_BYTES: usize = 32 * 1024 * 1024;
@@ -79,12 +79,20 @@ impl<R: Runtime> Node<R> {
     async fn rescue(&self, read: ReadSet<'_>, context: RequestContext) -> Option<Served<View>> {
         mutant!(LaggingMemberServesNothing => return None);
         let request = as_txn(read);
-        if !self.inner.consensus.was_led_recently() || !is_small(&self.view(), &request) {
+        if !self.inner.consensus.was_led_recently() || !self.is_small(&request).await {
             return None;
         }
         let served = self.txn_at_leader(&request, context).await?.ok()?;
         sometimes!("the leader serves a read for a member that has fallen behind");
         Some(served)
+    }
+
+    async fn is_small(&self, request: &TxnRequest) -> bool {
+        let _ = self.turn().await;
+        let view = self.view();
+        let read =
+            Steps::within(DIRECT_STEPS, |steps| view.try_txn(request, usize::MAX, Reads::Cached, steps));
+        matches!(read, Some(Ok(Ok(txn))) if txn.responses.iter().map(data_bytes).sum::<usize>() <= MAX_LAGGING_BYTES)
     }
 
     /// Whether a read would wait for this member's disk.
@@ -212,12 +220,6 @@ fn as_txn(read: ReadSet<'_>) -> TxnRequest {
             TxnRequest { success: vec![RequestOp::Range(range)], ..Default::default() }
         }
     }
-}
-
-fn is_small(view: &View, request: &TxnRequest) -> bool {
-    view.count_keys(request, MAX_DIRECT_KEYS) < MAX_DIRECT_KEYS
-        && matches!(view.try_txn(request, usize::MAX, Reads::Cached),
-            Ok(Ok(txn)) if txn.responses.iter().map(data_bytes).sum::<usize>() <= MAX_LAGGING_BYTES)
 }
 
 fn records(response: &ResponseOp) -> usize {

@@ -3,6 +3,7 @@
 pub(super) mod at_leader;
 pub mod range_scan;
 pub(super) mod scratch;
+pub(super) mod turns;
 pub(super) mod values;
 
 use std::time::Duration;
@@ -10,14 +11,17 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 
 use self::at_leader::Served;
+use self::turns::ReadTurn;
 use super::Node;
 use super::api::{Header, RequestContext};
 use crate::metrics::Counter;
 use crate::raft::{Caching, CallError};
 use crate::runtime::{Either, Instant, Runtime, select};
 use crate::state::{Applied, ReadSet, View};
-use crate::types::limits::request_timeout_ms;
-use crate::types::{Error, KeyValue, RangeRequest, RangeResponse, Reads, RequestOp, TxnRequest, TxnResponse};
+use crate::types::limits::{MAX_TXN_OPS, request_timeout_ms};
+use crate::types::{
+    Command, Error, KeyValue, RangeRequest, RangeResponse, Reads, RequestOp, Steps, TxnRequest, TxnResponse,
+};
 
 /// Whether a read-only transaction needs no read index: all its ranges are serializable (etcd:T9).
 fn is_serializable(request: &TxnRequest) -> bool {
@@ -27,8 +31,12 @@ fn is_serializable(request: &TxnRequest) -> bool {
     ops.all(|op| matches!(op, RequestOp::Range(range) if range.serializable))
 }
 
-/// Maximum number of keys that a transaction reads on the member's main thread.
-const MAX_DIRECT_KEYS: usize = 2048;
+/// The steps that a request takes without waiting for a [turn](turns), which are about as long as its decoding.
+const FREE_STEPS: usize = 512;
+/// What each compare or operation of a transaction adds to them.
+const OP_STEPS: usize = 24;
+/// A sort or a transaction that takes more steps runs on another thread.
+const DIRECT_STEPS: usize = 4096;
 
 impl<R: Runtime> Node<R> {
     /// KV.Range (etcd:R18–R20).
@@ -40,10 +48,7 @@ impl<R: Runtime> Node<R> {
         let view = self.view_for(ReadSet::Range(&request), request.serializable, context).await?;
         view.permit_range(context.login, &request.range)?;
         let header = self.header(view.revision());
-        let mut response = match view.try_range(&request, Reads::Cached) {
-            Ok(response) => response?,
-            Err(_) => Box::pin(self.sort_slowly(view.clone(), request, context)).await?,
-        };
+        let mut response = self.read_whole(view.clone(), &request, context).await?;
         if !response.keys_only && !response.kvs.iter().all(KeyValue::is_loaded) {
             response.kvs = Box::pin(self.load_values(&response.kvs, Caching::Fill, context))
                 .await
@@ -52,18 +57,22 @@ impl<R: Runtime> Node<R> {
         Ok((response, header))
     }
 
-    /// A range whose order takes long to find.
-    async fn sort_slowly(
+    /// All records of a range at once, as a sort needs them.
+    async fn read_whole(
         &self,
         view: View,
-        request: RangeRequest,
+        request: &RangeRequest,
         context: RequestContext,
     ) -> Result<RangeResponse, Error> {
-        self.read_with_values(context, (view, request), |(view, request)| {
-            view.try_range(request, Reads::Blocking)
-        })
-        .await?
-        .0
+        if let Some(Ok(response)) =
+            self.read_briefly(0, |steps| view.try_range(request, Reads::Cached, steps)).await
+        {
+            return response;
+        }
+        let read = self.read_with_values(context, (view, request.clone()), |(view, request)| {
+            view.try_range(request, Reads::Blocking, &mut Steps::unlimited())
+        });
+        Box::pin(read).await?.0
     }
 
     /// A read-only transaction.
@@ -88,22 +97,12 @@ impl<R: Runtime> Node<R> {
         if buggify!("slow read-only transaction") {
             R::sleep(Duration::from_millis(20)).await;
         }
-        let is_small = view.count_keys(&request, MAX_DIRECT_KEYS) < knob!(MAX_DIRECT_KEYS, 3);
-        let response = match is_small.then(|| view.try_txn(&request, usize::MAX, Reads::Cached)) {
+        let (ops, max_records) = (request.compare.len() + request.ops().count(), self.max_records());
+        let direct =
+            self.read_briefly(ops, |steps| view.try_txn(&request, max_records, Reads::Cached, steps)).await;
+        let response = match direct {
             Some(Ok(response)) => response?,
-            Some(Err(_)) => {
-                let read = self.read_few_values(context, (view.clone(), request), |(view, request)| {
-                    view.try_txn(request, usize::MAX, Reads::Blocking)
-                });
-                Box::pin(read).await??
-            }
-            None => {
-                let subject = (view.clone(), request, self.max_records());
-                let read = self.read_with_values(context, subject, |(view, request, max_records)| {
-                    view.try_txn(request, *max_records, Reads::Blocking)
-                });
-                Box::pin(read).await?.0?
-            }
+            _ => Box::pin(self.read_txn_apart(view.clone(), request, direct.is_some(), context)).await?,
         };
         if response.responses.len() > 1 {
             // The first range was counted with the view.
@@ -114,6 +113,30 @@ impl<R: Runtime> Node<R> {
         Ok((response, self.header(view.revision())))
     }
 
+    /// A read-only transaction on another thread. If it is short but `lacks_value`, it waits for no scan.
+    async fn read_txn_apart(
+        &self,
+        view: View,
+        request: TxnRequest,
+        lacks_value: bool,
+        context: RequestContext,
+    ) -> Result<TxnResponse, Error> {
+        let subject = (view, request, self.max_records());
+        if lacks_value {
+            let read = self.read_few_values(context, subject.clone(), |(view, request, max_records)| {
+                let read = |steps: &mut Steps| view.try_txn(request, *max_records, Reads::Blocking, steps);
+                Steps::within(DIRECT_STEPS, read).transpose()
+            });
+            if let Some(response) = read.await? {
+                return response;
+            }
+        }
+        let read = self.read_with_values(context, subject, |(view, request, max_records)| {
+            view.try_txn(request, *max_records, Reads::Blocking, &mut Steps::unlimited())
+        });
+        read.await?.0
+    }
+
     /// Reads the ranges of a transaction that this member has applied. Errors: Timeout, Stopped,
     /// ReadBudgetExhausted. The transaction has taken effect nevertheless.
     pub(in crate::node) async fn read_ranges(
@@ -121,15 +144,15 @@ impl<R: Runtime> Node<R> {
         mut applied: Applied,
         context: RequestContext,
     ) -> Result<Applied, Error> {
-        if applied.count_unread_keys(MAX_DIRECT_KEYS) < knob!(MAX_DIRECT_KEYS, 3)
-            && let Ok(read) = applied.read_ranges_within(usize::MAX, Reads::Cached)
-        {
+        let (ops, max_records) = (applied.ranges.len(), self.max_records());
+        let direct =
+            self.read_briefly(ops, |steps| applied.read_ranges_within(max_records, Reads::Cached, steps));
+        if let Some(Ok(read)) = direct.await {
             return read.map(|()| applied);
         }
-        let reading =
-            self.read_with_values(context, (applied, self.max_records()), |(applied, max_records)| {
-                applied.read_ranges_within(*max_records, Reads::Blocking)
-            });
+        let reading = self.read_with_values(context, (applied, max_records), |(applied, max_records)| {
+            applied.read_ranges_within(*max_records, Reads::Blocking, &mut Steps::unlimited())
+        });
         let (read, (applied, _)) = reading.await.map_err(|error| match error {
             // These errors would mean that nothing has changed.
             Error::TooManyRequests | Error::Corrupt => Error::Timeout,
@@ -141,6 +164,33 @@ impl<R: Runtime> Node<R> {
     /// The most records that a response can refer to within the read budget.
     fn max_records(&self) -> usize {
         self.inner.budgets.reads().bytes() / size_of::<KeyValue>()
+    }
+
+    /// The next turn for a step of a long read or response.
+    pub(crate) fn turn(&self) -> ReadTurn {
+        self.inner.turns.next::<R>()
+    }
+
+    /// Runs `work` for a request with `ops` operations on this thread. `None` if it is too long for that.
+    async fn read_briefly<T>(&self, ops: usize, mut work: impl FnMut(&mut Steps) -> T) -> Option<T> {
+        let direct = knob!(DIRECT_STEPS, 16);
+        if let Some(done) = Steps::within(direct.min(FREE_STEPS + OP_STEPS * ops.min(MAX_TXN_OPS)), &mut work)
+        {
+            return Some(done);
+        }
+        let _ = self.turn().await;
+        Steps::within(direct, work)
+    }
+
+    /// Whether `command` may change too many keys to examine them on this thread.
+    pub(in crate::node) async fn may_change_many(&self, view: &View, command: &Command) -> bool {
+        let exceeds = |limit| Steps::within(limit, |steps| view.weigh_changes(command, steps)).is_none();
+        // Examining a key takes one step, not those of its change.
+        if !exceeds(Steps::LONG.min(FREE_STEPS * Steps::CHANGE)) {
+            return false;
+        }
+        let _ = self.turn().await;
+        exceeds(Steps::LONG)
     }
 
     /// Runs `work`, which examines many keys or bytes, when it is the turn of its user and connection.

@@ -2,20 +2,23 @@
 //! pass and returns them in a second pass over the same view. A [`RangeScan`] needs one pass. Both work in
 //! steps, so that other tasks can run in between.
 
+use super::FREE_STEPS;
 use super::at_leader::Served;
 use crate::node::Node;
 use crate::node::api::{Header, RequestContext};
 use crate::node::sharing::Origin;
 use crate::node::sharing::budget::{Permit, Revoked};
-use crate::runtime::{Instant, Runtime, yield_to_io};
+use crate::runtime::{Instant, Runtime};
 use crate::state::{RangeWalk, ReadSet, View, is_cut};
-use crate::types::{Error, Hold, KeyValue, RangeRequest, Reads, SortOrder, SortTarget};
+use crate::types::{Error, Hold, KeyValue, RangeRequest, SortOrder, SortTarget};
 
-/// Number of keys in a step, which takes some hundred microseconds.
-const STEP_KEYS: usize = 2048;
+/// The steps in one turn, which takes some hundred microseconds.
+const SCAN_STEPS: usize = 2048;
 /// Maximum number of records (8 bytes each) to keep from the first pass. A range with at most that many
 /// records needs no second pass.
 const MAX_KEPT: usize = 16_384;
+/// At an old revision a pass takes several times as long, so this part of the read budget may be kept.
+const KEPT_PART: usize = 256;
 
 /// A range read with known count and encoded size, whose records are returned in steps.
 pub struct MeasuredRange {
@@ -73,7 +76,7 @@ impl MeasuredRange {
             Source::Kept(kept) => while kept.next().is_some_and(|record| take(&record)) {},
             Source::Walk(walk) => {
                 assert!(!walk.is_done(), "both passes over a view find the same records");
-                walk.step(STEP_KEYS, take);
+                walk.step(SCAN_STEPS, take);
             }
         }
         self.left > 0
@@ -160,20 +163,16 @@ impl<R: Runtime> Node<R> {
         context: RequestContext,
         measure: impl Fn(&KeyValue) -> usize,
     ) -> Result<MeasuredRange, Error> {
-        let (mut walk, hold) = (view.walk(request)?, view.hold().clone());
-        walk.step(STEP_KEYS, |_| true);
-        let response = match walk.is_done().then(|| view.try_range(request, Reads::Cached)) {
-            Some(Ok(response)) => response?,
-            _ => self.sort_slowly(view, request.clone(), context).await?,
-        };
+        let hold = view.hold().clone();
+        let response = self.read_whole(view, request, context).await?;
         self.note_scan(response.count.unsigned_abs(), response.count);
         let (mut bytes, mut largest) = (0, 0);
-        for step in response.kvs.chunks(STEP_KEYS) {
+        for step in response.kvs.chunks(SCAN_STEPS) {
             for size in step.iter().map(&measure) {
                 (bytes, largest) = (bytes + size, largest.max(size));
             }
-            if step.len() == STEP_KEYS {
-                yield_to_io::<R>().await;
+            if step.len() == SCAN_STEPS {
+                let _ = self.turn().await;
             }
         }
         Ok(MeasuredRange {
@@ -204,15 +203,16 @@ async fn measured<R: Runtime>(
     let mut walk = second_pass.clone();
     let limit = usize::try_from(request.limit).ok().filter(|limit| *limit > 0).unwrap_or(usize::MAX);
     let (mut kept, mut found, mut bytes, mut largest) = (Vec::new(), 0, 0, 0);
-    loop {
-        let step_keys = if buggify!("short range step") { 1 } else { STEP_KEYS };
-        walk.step(step_keys, |record| {
+    let spare = if request.revision > 0 { node.max_records() / KEPT_PART } else { 0 };
+    let max_kept = knob!(MAX_KEPT, 2).max(spare.min(8 * knob!(MAX_KEPT, 2)));
+    for steps in std::iter::once(FREE_STEPS).chain(std::iter::repeat(SCAN_STEPS)) {
+        walk.step(if buggify!("short range step") { 1 } else { steps }, |record| {
             found += 1;
             if found <= limit {
                 let size = measure(record);
                 (bytes, largest) = (bytes + size, largest.max(size));
             }
-            if found <= limit.min(knob!(MAX_KEPT, 2)) {
+            if found <= limit.min(max_kept) {
                 kept.push(record.clone());
             }
             true
@@ -220,7 +220,7 @@ async fn measured<R: Runtime>(
         if walk.is_done() {
             break;
         }
-        yield_to_io::<R>().await;
+        let _ = node.turn().await;
     }
     assert!(
         found <= limit.saturating_add(1) || mutant!(SortedReadStopsAtLimit),
@@ -228,11 +228,8 @@ async fn measured<R: Runtime>(
     );
     node.note_scan(walk.examined(), walk.count());
     let left = found.min(limit);
-    let source = if left <= knob!(MAX_KEPT, 2) {
-        Source::Kept(kept.into_iter())
-    } else {
-        Source::Walk(Box::new(second_pass))
-    };
+    let source =
+        if left <= max_kept { Source::Kept(kept.into_iter()) } else { Source::Walk(Box::new(second_pass)) };
     Ok(MeasuredRange {
         source,
         hold: view.hold().clone(),
@@ -270,7 +267,7 @@ impl RangeScan {
         match self {
             RangeScan::Walk { walk, limit, found } => {
                 let limit = usize::try_from(*limit).ok().filter(|limit| *limit > 0).unwrap_or(usize::MAX);
-                walk.step(STEP_KEYS, |record| {
+                walk.step(SCAN_STEPS, |record| {
                     *found += 1;
                     *found > limit || take(record)
                 });

@@ -8,7 +8,7 @@ use crate::node::Node;
 use crate::node::api::RequestContext;
 use crate::raft::{Caching, LoadError};
 use crate::runtime::{Runtime, timeout};
-use crate::types::{Command, Error, Hold, KeyValue, ResponseOp, TxnResponse, Unread};
+use crate::types::{Command, Error, Hold, KeyValue, ResponseOp, Steps, TxnResponse, Unread};
 
 /// Time between attempts to get a copy from another member.
 const REPAIR_PAUSE: Duration = Duration::from_millis(100);
@@ -151,9 +151,18 @@ impl<R: Runtime> Node<R> {
         command: &Command,
         context: RequestContext,
     ) -> Result<(), Error> {
-        let (view, values) = (self.view(), self.inner.consensus.values());
+        let (view, login, values) = (self.view(), context.login, self.inner.consensus.values());
+        let cold = match self.read_briefly(0, |steps| view.cold_values_for(command, login, steps)).await {
+            Some(cold) => cold,
+            None => {
+                let found = self.read_with_values(context, (view.clone(), command.clone(), login), |it| {
+                    Ok(it.0.cold_values_for(&it.1, it.2, &mut Steps::unlimited()))
+                });
+                found.await?.0
+            }
+        };
         let attempt = || async {
-            let mut cold = view.cold_values_for(command, context.login).cloned();
+            let mut cold = cold.iter().filter(|record| record.is_cold()).cloned();
             loop {
                 let batch = next_batch(&mut cold);
                 if batch.is_empty() {

@@ -1,5 +1,5 @@
-//! Executes one entry. A command that needs a value from the disk, or deletes very many keys, is first prepared on another
-//! thread, so that heartbeats and reads go on.
+//! Executes one entry. A command that needs a value from the disk, or compares or changes very many keys, is first prepared
+//! on another thread, so that heartbeats and reads go on.
 
 use std::io;
 use std::sync::Arc;
@@ -15,19 +15,51 @@ use super::type_config::{self, Entry, EntryPayload, StoredMembership};
 use crate::codec::decode_logged;
 use crate::raft::values::LoadError;
 use crate::runtime::{Either, Observation, Runtime, catch, select};
-use crate::state::{Applied, Logged, Resolved, State};
-use crate::types::{AlarmKind, Command, Envelope, LogPosition, Reads, RequestId};
+use crate::state::{Applied, Cost, Logged, Resolved, State};
+use crate::types::{AlarmKind, Command, Envelope, LogPosition, Reads, RequestId, Steps};
 use crate::v2;
 use crate::wal::Wal;
 
 /// Time between attempts to get a value that a committed entry needs.
 const REPAIR_PAUSE: Duration = Duration::from_millis(200);
 
-/// What has been made of an entry that has its memory.
+/// The steps of applied entries after which other tasks run.
+pub(super) const TURN_STEPS: usize = 16_384;
+
+/// What has been made of an entry.
 pub(super) enum Stage {
     Encoded,
-    Decoded(Envelope),
+    Decoded(Envelope, Cost),
     Prepared(Box<Prepared>),
+}
+
+impl Stage {
+    /// That of the entry that `state` applies next.
+    pub fn of(entry: &Entry, state: &State) -> Stage {
+        match command_of(entry).map(decode_logged) {
+            Some(Ok(Logged::V3(envelope))) => {
+                let cost = state.cost(&envelope.command);
+                Stage::Decoded(envelope, cost)
+            }
+            _ => Stage::Encoded,
+        }
+    }
+
+    pub fn is_long(&self) -> bool {
+        matches!(self, Stage::Decoded(_, cost) if cost.is_long())
+    }
+
+    /// One that was prepared on another thread ends its turn.
+    pub fn steps(&self) -> usize {
+        match self {
+            Stage::Encoded => Steps::CHANGE,
+            Stage::Decoded(_, cost) => cost.steps(),
+            Stage::Prepared(prepared) => match &**prepared {
+                Prepared::V3(PreparedV3 { executed: None, .. }) => TURN_STEPS,
+                Prepared::V3(_) | Prepared::V2(..) => Steps::LONG,
+            },
+        }
+    }
 }
 
 /// A command that can be executed at once, in the state that it was prepared in.
@@ -47,7 +79,7 @@ pub(super) struct PreparedV3 {
 /// A command that needs [`Replica::prepare_apart`].
 pub(super) struct Slow {
     command: Logged,
-    deletes_many: bool,
+    changes_many: bool,
 }
 
 fn name(position: LogPosition) -> String {
@@ -77,29 +109,36 @@ pub(super) fn prepare<R: Runtime>(
 ) -> Result<Option<Prepared>, Box<Slow>> {
     let Some(encoded) = command_of(entry) else { return Ok(None) };
     let position = type_config::position(&entry.log_id);
-    let decoded = match stage {
-        Stage::Encoded => decode_logged(encoded),
-        Stage::Decoded(envelope) => Ok(Logged::V3(envelope)),
+    let (envelope, cost) = match stage {
+        Stage::Encoded => return prepare_v2::<R>(&replica.state, position, encoded).map(Some),
+        Stage::Decoded(envelope, cost) => (envelope, cost),
         Stage::Prepared(prepared) => return Ok(Some(*prepared)),
-    };
-    let envelope = match decoded {
-        Ok(Logged::V3(envelope)) => envelope,
-        Ok(Logged::V2(id, command)) if !replica.state.v2_removes_many(&command) && !is_slowed(position) => {
-            return Ok(Some(Prepared::V2(id, command, None)));
-        }
-        Ok(command) => return Err(Box::new(Slow { command, deletes_many: true })),
-        Err(error) => R::crash(&format!("{} cannot be applied: {error}", name(position))),
     };
     #[cfg(mutants)]
     let envelope = crate::raft::mutants::tamper(replica, position.index, envelope);
-    let state = &replica.state;
     let may_delete =
         matches!(envelope.command, Command::DeleteRange(_) | Command::Txn(_) | Command::LeaseRevoke { .. });
-    let deletes_many = state.may_delete_many(&envelope.command) || may_delete && is_slowed(position);
-    let resolve = || state.resolve(&envelope, Reads::Cached).ok().filter(|_| !deletes_many);
+    let changes_many = cost.changes_many() || may_delete && is_slowed(position);
+    sometimes!("long compares are resolved on another thread", cost.compares_many());
+    let is_short = !changes_many && !cost.compares_many();
+    let resolve = || is_short.then(|| replica.state.resolve(&envelope, Reads::Cached).ok()).flatten();
     match or_crash::<R, _>(position, envelope.request_id, resolve) {
         Some(resolved) => Ok(Some(Prepared::V3(PreparedV3 { envelope, resolved, executed: None }))),
-        None => Err(Box::new(Slow { command: Logged::V3(envelope), deletes_many })),
+        None => Err(Box::new(Slow { command: Logged::V3(envelope), changes_many })),
+    }
+}
+
+fn prepare_v2<R: Runtime>(
+    state: &State,
+    position: LogPosition,
+    encoded: &Bytes,
+) -> Result<Prepared, Box<Slow>> {
+    match decode_logged(encoded) {
+        Ok(Logged::V2(id, command)) if !state.v2_removes_many(&command) && !is_slowed(position) => {
+            Ok(Prepared::V2(id, command, None))
+        }
+        Ok(command) => Err(Box::new(Slow { command, changes_many: true })),
+        Err(error) => R::crash(&format!("{} cannot be applied: {error}", name(position))),
     }
 }
 
@@ -114,11 +153,11 @@ impl<R: Runtime> Replica<R> {
         &self,
         wal: &Wal<R>,
         position: LogPosition,
-        Slow { command, deletes_many }: Slow,
+        Slow { command, changes_many }: Slow,
     ) -> io::Result<Prepared> {
         match command {
             Logged::V3(envelope) => {
-                self.prepare_v3(wal, position, envelope, deletes_many).await.map(Prepared::V3)
+                self.prepare_v3(wal, position, envelope, changes_many).await.map(Prepared::V3)
             }
             Logged::V2(id, command) => match execute_v2::apart::<R>(self.copy_state(), command.clone()).await
             {
@@ -140,12 +179,13 @@ impl<R: Runtime> Replica<R> {
         wal: &Wal<R>,
         position: LogPosition,
         envelope: Envelope,
-        deletes_many: bool,
+        changes_many: bool,
     ) -> io::Result<PreparedV3> {
-        let resolved = self.resolve(wal, position, Arc::new(envelope.clone())).await?;
-        if !deletes_many {
+        let envelope = Arc::new(envelope);
+        let resolved = self.resolve(wal, position, envelope.clone()).await?;
+        if !changes_many {
             sometimes!("a committed entry waits for a value on the disk");
-            return Ok(PreparedV3 { envelope, resolved, executed: None });
+            return Ok(PreparedV3 { envelope: Arc::unwrap_or_clone(envelope), resolved, executed: None });
         }
         sometimes!("a large delete is applied on another thread");
         let before = self.copy_state();
@@ -155,7 +195,7 @@ impl<R: Runtime> Replica<R> {
             Box::new((state, applied))
         });
         let preview = async {
-            self.run_preview(wal, before, (position, &envelope, &resolved)).await;
+            self.run_preview(wal, before, (position, &*envelope, &resolved)).await;
             std::future::pending().await
         };
         let (Either::First(executed) | Either::Second(executed)) = select(executed, preview).await;
@@ -171,7 +211,7 @@ impl<R: Runtime> Replica<R> {
                 name(position)
             );
         }
-        Ok(PreparedV3 { envelope, resolved, executed: Some(executed) })
+        Ok(PreparedV3 { envelope: Arc::unwrap_or_clone(envelope), resolved, executed: Some(executed) })
     }
 
     async fn resolve(

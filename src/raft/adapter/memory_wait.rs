@@ -7,9 +7,7 @@ use std::time::Duration;
 use super::execute::Stage;
 use super::replica::{Replica, ReplicaState};
 use super::type_config::{Entry, EntryPayload, Proposal};
-use crate::codec::decode_logged;
 use crate::runtime::{Runtime, yield_to_io};
-use crate::state::Logged;
 
 /// Time between two readings of the memory.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -38,35 +36,46 @@ impl<R: Runtime> Replica<R> {
     }
 
     /// Takes memory for the entry that is applied next. False if the entry must wait.
-    fn take_memory(&self, replica: &ReplicaState, entry: &Entry) -> bool {
-        match &entry.payload {
-            EntryPayload::Normal(proposal) => {
-                self.sink.take_memory(&replica.state, &proposal.0, replica.is_removing)
+    fn take_memory(&self, replica: &ReplicaState, entry: &Entry, stage: &Stage) -> bool {
+        let EntryPayload::Normal(Proposal(encoded)) = &entry.payload else { return true };
+        match stage {
+            Stage::Decoded(envelope, _) => {
+                self.sink.take_memory_for(&replica.state, envelope, encoded, replica.is_removing)
             }
-            EntryPayload::Blank | EntryPayload::Membership(..) | EntryPayload::Unread => true,
+            _ => self.sink.take_memory(&replica.state, encoded, replica.is_removing),
         }
     }
 
-    /// The same, but keeps the envelope that it decodes. `None` if the entry must wait.
+    /// The same for any entry. The estimate for a long one examines its keys, so it is made on another thread.
+    async fn take_memory_for_any(&self, entry: &Entry, stage: &Stage) -> bool {
+        let (EntryPayload::Normal(Proposal(encoded)), true) = (&entry.payload, stage.is_long()) else {
+            return self.take_memory(&self.lock(), entry, stage);
+        };
+        let (sink, encoded) = (self.sink.clone(), encoded.clone());
+        let (state, is_removing) = {
+            let replica = self.lock();
+            (replica.state.clone(), replica.is_removing)
+        };
+        let taken = R::spawn_blocking("apply", move || sink.take_memory(&state, &encoded, is_removing)).await;
+        taken.unwrap_or_else(|_| R::crash(&format!("applying log entry {} panicked", entry.log_id.index)))
+    }
+
+    /// Decodes the entry that is applied next, and takes its memory. `None` if that needs [`Replica::wait_for_memory`].
     pub(super) fn admit(&self, replica: &ReplicaState, entry: &Entry) -> Option<Stage> {
-        if let EntryPayload::Normal(Proposal(encoded)) = &entry.payload
-            && let Ok(Logged::V3(envelope)) = decode_logged(encoded)
-        {
-            let fits = self.sink.take_memory_for(&replica.state, &envelope, encoded, replica.is_removing);
-            return fits.then_some(Stage::Decoded(envelope));
-        }
-        self.take_memory(replica, entry).then_some(Stage::Encoded)
+        Some(Stage::of(entry, &replica.state))
+            .filter(|it| !it.is_long() && self.take_memory(replica, entry, it))
     }
 
-    /// Waits until [`Replica::take_memory`] succeeds. Errors: the member has stopped.
-    pub(super) async fn wait_for_memory(&self, entry: &Entry) -> io::Result<()> {
-        if self.take_memory(&self.lock(), entry) {
-            return Ok(());
+    /// The same, but waits until it succeeds. Errors: the member has stopped.
+    pub(super) async fn wait_for_memory(&self, entry: &Entry) -> io::Result<Stage> {
+        let stage = Stage::of(entry, &self.lock().state);
+        if self.take_memory_for_any(entry, &stage).await {
+            return Ok(stage);
         }
         // Usually the last reading is only outdated.
         self.sink.read_memory().await;
         let mut readings = 0_u32;
-        while !self.take_memory(&self.lock(), entry) {
+        while !self.take_memory_for_any(entry, &stage).await {
             if self.applied.is_closed() {
                 return Err(io::Error::other("the member has stopped while it waited for memory"));
             }
@@ -94,6 +103,6 @@ impl<R: Runtime> Replica<R> {
         if self.failed_readings.swap(0, Ordering::Relaxed) >= PATIENCE {
             tracing::info!("memory is available again, so this member follows the cluster");
         }
-        Ok(())
+        Ok(stage)
     }
 }

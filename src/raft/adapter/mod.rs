@@ -6,6 +6,7 @@ mod commit_notices;
 pub(super) mod election_pause;
 mod execute;
 mod execute_v2;
+mod freer;
 pub(super) mod inbox;
 pub(super) mod log_store;
 mod logged_value;

@@ -4,9 +4,10 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use super::execute::TURN_STEPS;
 use super::replica::{AppliedEntry, Previewed, Replica};
 use crate::codec::envelope;
-use crate::runtime::Runtime;
+use crate::runtime::{Runtime, yield_to_io};
 use crate::state::{Applied, Preview, Resolved, State};
 use crate::types::{Command, Envelope, LogPosition, Payload};
 use crate::wal::Wal;
@@ -29,7 +30,7 @@ impl<R: Runtime> Replica<R> {
     ) -> Option<()> {
         R::sleep(DELAY).await;
         let mut preview = self.offer(position, delete, Preview::begin(state, delete, resolved)?);
-        let (mut next, mut bytes) = (position.index + 1, 0);
+        let (mut next, mut bytes, mut turn_began) = (position.index + 1, 0, 0);
         // Nothing saves what a preview holds.
         while (bytes as u64) < self.unsaved_limit() {
             R::sleep(POLL).await;
@@ -44,6 +45,10 @@ impl<R: Runtime> Replica<R> {
                 (preview, next) = (self.offer(entry.position, &envelope, (advanced, applied)), next + 1);
                 if bytes as u64 >= self.unsaved_limit() {
                     break;
+                }
+                if preview.steps() - turn_began >= knob!(TURN_STEPS, 64) {
+                    turn_began = preview.steps();
+                    yield_to_io::<R>().await;
                 }
             }
         }

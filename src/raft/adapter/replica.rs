@@ -9,6 +9,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 
 use super::apply_times::ApplyTimes;
+use super::freer::Freer;
 use super::inbox::Inbox;
 use super::type_config::{self, SnapshotMeta, StoredMembership};
 use super::v2_sink::{V2Batch, V2Sink};
@@ -20,7 +21,7 @@ use crate::raft::values::Values;
 use crate::runtime::channel::{Notify, oneshot, watch};
 use crate::runtime::{Instant, Runtime, WallTime, lock};
 use crate::state::{Applied, Preview, State, View};
-use crate::types::{Digest, Envelope, Gauges, LogPosition, RequestId};
+use crate::types::{Digest, Envelope, Gauges, LogPosition, RequestId, Steps};
 
 /// One applied command.
 #[derive(Debug)]
@@ -186,6 +187,7 @@ pub struct Replica<R: Runtime> {
     removals: Histogram,
     last_removal: Mutex<WallTime>,
     pub(super) apply_times: ApplyTimes,
+    freer: Freer,
     /// Whether a snapshot of another member is being installed.
     pub is_installing: AtomicBool,
     /// When such a snapshot last found the disk full. `None` after one was installed.
@@ -225,6 +227,8 @@ impl<R: Runtime> Replica<R> {
         limits: CheckpointLimits,
     ) -> Arc<Self> {
         state.state.set_hold(checkpoint.activity().garbage.holds.begin_epoch());
+        let freer = Freer::start::<R>();
+        *state.state.disposal() = freer.disposal();
         let applied = AppliedIndex::new(state.applied.map(|position| position.index));
         let (durable, _) = watch::channel(state.applied);
         Arc::new(Replica {
@@ -253,6 +257,7 @@ impl<R: Runtime> Replica<R> {
             removals: Histogram::doubling(100.0, 14),
             last_removal: Mutex::default(),
             apply_times: ApplyTimes::default(),
+            freer,
             is_installing: AtomicBool::new(false),
             snapshot_lacked_space: Mutex::default(),
             failed_readings: AtomicU32::new(0),
@@ -323,6 +328,7 @@ impl<R: Runtime> Replica<R> {
         gauges.add("checkpoint.removal_runs", usize::from(replica.is_removing));
         self.values.cache().gauges(gauges);
         self.activity.garbage.gauges(gauges);
+        self.freer.gauges(gauges);
     }
 
     /// Adds the checkpoint to the page of metrics.
@@ -397,6 +403,7 @@ impl<R: Runtime> Replica<R> {
             if !removal.removed.is_empty() {
                 replica.state.set_hold(garbage.holds.begin_epoch());
             }
+            replica.state.disposal().advance(removal.removed.len() * Steps::CHANGE);
             self.removal_steps.observe((R::now() - began).as_secs_f64() * 1000.0);
             self.removed_records.add_size(removal.removed.len());
             replica.changes.note_removed(&removal.removed);

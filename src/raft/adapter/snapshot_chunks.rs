@@ -33,6 +33,7 @@ pub async fn send_chunks<R: Runtime, S: ChunkSink>(
     (meta, view): (Meta, View),
     held: Option<Revision>,
 ) -> Result<(), S::Error> {
+    let view = without_compacted::<R>(view).await;
     // What the receiver holds of a newer snapshot may lack records of this one.
     let held = held.filter(|held| held.main <= view.revision());
     for chunk in snapshot::head_chunks(&meta, &view) {
@@ -63,6 +64,15 @@ pub async fn send_chunks<R: Runtime, S: ChunkSink>(
         }
     }
     sink.send(snapshot::end_chunk(rows, view.digest())).await
+}
+
+/// A view whose records can be listed on a shared thread.
+pub(crate) async fn without_compacted<R: Runtime>(view: View) -> View {
+    if view.has_removed_compacted() {
+        return view;
+    }
+    let removed = R::spawn_blocking("snapshot", move || view.without_compacted()).await;
+    removed.unwrap_or_else(|_| R::crash("removing compacted records panicked"))
 }
 
 async fn encode<R: Runtime>(values: Arc<Values<R>>, batch: Vec<KeyValue>) -> Result<Bytes, LoadError> {

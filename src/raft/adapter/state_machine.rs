@@ -10,7 +10,7 @@ use futures_util::{Stream, StreamExt, TryStreamExt};
 use openraft::OptionalSend;
 use openraft::storage::{EntryResponder, RaftStateMachine};
 
-use super::execute::{self, Slow, Stage};
+use super::execute::{self, Slow, Stage, TURN_STEPS};
 use super::log_store::LogStore;
 use super::network::entry_bytes;
 use super::replica::{AppliedEntry, Milestones, Replica, ReplicaState};
@@ -23,7 +23,7 @@ use crate::codec::log::fingerprint;
 use crate::raft::peer::Roster;
 use crate::runtime::{Observation, Runtime, SlowLog, lock, yield_to_io};
 use crate::state::{State, View};
-use crate::types::{Hold, LogPosition, RequestId};
+use crate::types::{Hold, LogPosition, RequestId, Steps};
 
 /// Entries applied before a view is published.
 const BATCH: usize = 1024;
@@ -41,6 +41,8 @@ pub struct StateMachine<R: Runtime> {
     /// Newest level of the replicated state that this member supports.
     newest_level: u32,
     slow_batches: SlowLog,
+    /// What may be applied before other tasks run.
+    turn: Steps,
 }
 
 /// An applied entry as the simulator's checks see it: position, hash, request and revision.
@@ -59,7 +61,7 @@ impl<R: Runtime> StateMachine<R> {
         slow_apply: Duration,
     ) -> Self {
         let slow_batches = SlowLog::new("applying log entries took too long", slow_apply);
-        StateMachine { replica, roster, log, newest_level, slow_batches }
+        StateMachine { replica, roster, log, newest_level, slow_batches, turn: new_turn() }
     }
 
     /// Applies the committed entries of the log before openraft starts, which would read 64 at a time, of any size.
@@ -78,13 +80,16 @@ impl<R: Runtime> StateMachine<R> {
     }
 
     /// Applies entries as memory allows. Errors: the member has stopped.
-    async fn apply_all(&self, entries: Vec<EntryResponder<TypeConfig<R>>>) -> io::Result<()> {
+    async fn apply_all(&mut self, entries: Vec<EntryResponder<TypeConfig<R>>>) -> io::Result<()> {
         let mut entries = entries.into_iter();
         while let Some((first, _)) = entries.as_mut_slice().first_mut() {
+            if self.turn.is_spent() {
+                self.turn = new_turn();
+                yield_to_io::<R>().await;
+            }
             self.replica.wait_for_save().await;
-            self.replica.wait_for_memory(first).await?;
-            let mut slow =
-                self.apply_batch(entries.next().map(|entry| (entry, Stage::Encoded)), &mut entries);
+            let stage = self.replica.wait_for_memory(first).await?;
+            let mut slow = self.apply_batch(entries.next().map(|entry| (entry, stage)), &mut entries);
             while let Some((entry, command)) = slow {
                 let position = type_config::position(&entry.0.log_id);
                 let prepared =
@@ -95,10 +100,10 @@ impl<R: Runtime> StateMachine<R> {
         Ok(())
     }
 
-    /// Applies `next` and the entries after it that need not wait, publishes their view, and responds to openraft.
-    /// Returns the next entry if it must be prepared on another thread.
+    /// Applies `next` and the entries after it that need not wait for memory or another turn, publishes their view, and
+    /// responds to openraft. Returns the next entry if it must be prepared on another thread.
     fn apply_batch(
-        &self,
+        &mut self,
         mut next: Option<Next<R, Stage>>,
         rest: &mut vec::IntoIter<EntryResponder<TypeConfig<R>>>,
     ) -> Option<Next<R, Box<Slow>>> {
@@ -108,8 +113,9 @@ impl<R: Runtime> StateMachine<R> {
         let mut responders = Vec::with_capacity(rest.len() + 1);
         let (mut observed, mut slow, mut replaced) = (Vec::new(), None, None);
         let mut replica = self.replica.lock();
-        let (compact_revision, before) = (replica.state.compact_revision(), replica.applied);
+        let (compact_revision, before, turn) = (replica.state.compact_revision(), replica.applied, self.turn);
         while let Some(((entry, responder), stage)) = next.take() {
+            self.turn.spend(stage.steps());
             let command = match execute::prepare::<R>(&mut replica, &entry, stage) {
                 Ok(command) => command,
                 Err(command) => {
@@ -127,12 +133,14 @@ impl<R: Runtime> StateMachine<R> {
             }
             applied_entries.extend(applied);
             replica.is_removing |= replica.state.compact_revision() != compact_revision;
-            let following = rest.as_slice().first().filter(|_| !self.replica.has_too_much_unsaved(&replica));
+            let goes_on = !self.turn.is_spent() && !self.replica.has_too_much_unsaved(&replica);
+            let following = rest.as_slice().first().filter(|_| goes_on);
             if let Some(stage) = following.and_then(|(entry, _)| self.replica.admit(&replica, entry)) {
                 next = rest.next().map(|entry| (entry, stage));
             }
         }
         let Some(last) = replica.applied.filter(|_| replica.applied != before) else { return slow };
+        replica.state.disposal().advance(self.turn.used() - turn.used());
         let view = self.end_batch(&mut replica);
         drop(replica);
         let changed = R::now();
@@ -185,6 +193,8 @@ impl<R: Runtime> StateMachine<R> {
     fn replace_state(&self, mut state: State, position: LogPosition, membership: &StoredMembership) {
         let _publishing = self.replica.publishing();
         state.set_hold(self.replica.activity.garbage.holds.begin_epoch());
+        *state.disposal() = self.replica.lock().state.disposal().clone();
+        state.disposal().advance(Steps::LONG);
         let (view, digest) = (state.view(), state.digest());
         let mut replaced = {
             let mut replica = self.replica.lock();
@@ -214,6 +224,10 @@ impl<R: Runtime> StateMachine<R> {
         self.replica.applied.advance(position.index);
         drop_apart::<R>(replaced);
     }
+}
+
+fn new_turn() -> Steps {
+    Steps::new(knob!(TURN_STEPS, 64))
 }
 
 /// Freeing a large state takes long.

@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 
-use crate::types::{Error, KeySet, RequestOp};
+use crate::types::{Error, KeyRange, KeySet, RequestOp};
 
 /// Errors: `DuplicateKey`.
 pub fn check(ops: &[RequestOp]) -> Result<(), Error> {
@@ -25,15 +25,44 @@ pub fn check(ops: &[RequestOp]) -> Result<(), Error> {
 struct Touched {
     puts: BTreeSet<Bytes>,
     deletes: KeySet,
+    /// Number of ranges that were added to `deletes`.
+    ranges: usize,
 }
 
 impl Touched {
+    fn has(&self, key: &Bytes) -> bool {
+        self.puts.contains(key) || self.deletes.contains_key(key)
+    }
+
     fn add_put(&mut self, key: &Bytes) -> Result<(), Error> {
-        if self.puts.contains(key) || self.deletes.contains_key(key) {
+        if self.has(key) {
             return Err(Error::DuplicateKey);
         }
         self.puts.insert(key.clone());
         Ok(())
+    }
+
+    fn len(&self) -> usize {
+        self.puts.len() + self.ranges
+    }
+
+    /// Whether it has any of `puts`. Like [`Touched::merge`], this visits only the smaller side, so that the keys of a
+    /// deeply nested transaction are not visited at every level.
+    fn has_any(&self, puts: &BTreeSet<Bytes>) -> bool {
+        if puts.len() <= self.len() {
+            return puts.iter().any(|key| self.has(key));
+        }
+        let is_put =
+            |range: KeyRange| puts.range(range.key.clone()..).next().is_some_and(|key| range.contains(key));
+        self.puts.iter().any(|key| puts.contains(key)) || self.deletes.ranges().any(is_put)
+    }
+
+    fn merge(self, other: Touched) -> Touched {
+        let (mut larger, smaller) = if self.len() >= other.len() { (self, other) } else { (other, self) };
+        larger.puts.extend(smaller.puts);
+        larger.deletes.append(smaller.deletes);
+        larger.ranges += smaller.ranges;
+        larger
     }
 }
 
@@ -45,11 +74,17 @@ fn collect(ops: &[RequestOp]) -> Result<Touched, Error> {
             && !delete.range.is_from_key()
         {
             touched.deletes.insert(&delete.range);
+            touched.ranges += 1;
         }
     }
     for op in ops {
         if let RequestOp::Txn(nested) = op {
-            add_nested(&mut touched, collect(&nested.success)?, collect(&nested.failure)?)?;
+            // Only one branch of a nested transaction runs, so its two branches may overlap.
+            let nested = collect(&nested.success)?.merge(collect(&nested.failure)?);
+            if touched.has_any(&nested.puts) {
+                return Err(Error::DuplicateKey);
+            }
+            touched = touched.merge(nested);
         }
     }
     for op in ops {
@@ -58,17 +93,4 @@ fn collect(ops: &[RequestOp]) -> Result<Touched, Error> {
         }
     }
     Ok(touched)
-}
-
-/// Only one branch of a nested transaction runs, so its two branches may overlap.
-fn add_nested(touched: &mut Touched, success: Touched, failure: Touched) -> Result<(), Error> {
-    for key in &success.puts {
-        touched.add_put(key)?;
-    }
-    for key in failure.puts.difference(&success.puts) {
-        touched.add_put(key)?;
-    }
-    touched.deletes.append(success.deletes);
-    touched.deletes.append(failure.deletes);
-    Ok(())
 }

@@ -110,6 +110,21 @@ proptest! {
         ops.push(put_op(&key));
         prop_assert_eq!(check(ops) == Err(Error::DuplicateKey), expected);
     }
+
+    /// Whichever side is the larger one, a nested put conflicts with what precedes it (etcd:T4).
+    #[test]
+    fn nested_puts_against_earlier_keys(
+        ranges in prop::collection::vec(("[a-e]{1,2}", "|[a-e]{2}"), 0..3),
+        [earlier, success, failure] in prop::array::uniform3(prop::collection::btree_set("[a-e]{2}", 0..5)),
+    ) {
+        let is_deleted = |key: &String| ranges.iter().any(|(begin, end)| (begin == key && end.is_empty()) || (begin..end).contains(&key));
+        let expected = success.union(&failure).any(|key| earlier.contains(key) || is_deleted(key));
+        let [earlier, success, failure] =
+            [earlier, success, failure].map(|keys| keys.iter().map(|key| put_op(key)).collect());
+        let deletes = ranges.iter().map(|(begin, end)| delete_op(begin, end)).collect();
+        let ops = vec![txn_op(earlier, deletes), txn_op(vec![txn_op(success, failure)], vec![])];
+        prop_assert_eq!(check(ops) == Err(Error::DuplicateKey), expected);
+    }
 }
 
 fn corrupt_range(keys_only: bool) {

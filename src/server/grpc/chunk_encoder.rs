@@ -28,12 +28,17 @@ impl ChunkEncoder {
         ChunkEncoder { segments, ..ChunkEncoder::default() }
     }
 
+    /// Number of records that it refers to.
+    pub fn records(&self) -> usize {
+        self.segments.iter().map(Segment::records).sum()
+    }
+
     pub fn has_more(&self) -> bool {
         !self.segments.is_empty() || !self.loaded.is_empty()
     }
 
-    /// The next chunk, of about `full_bytes`; empty at the end of the message. Errors: the value of the next record is
-    /// not in memory. [`ChunkEncoder::supply`] must then get that record.
+    /// The next chunk, of about `full_bytes`; empty at the end of the message, or if a step of a range has found no record.
+    /// Errors: the value of the next record is not in memory. [`ChunkEncoder::supply`] must then get that record.
     pub fn next_chunk(&mut self, full_bytes: usize) -> Result<Vec<u8>, KeyValue> {
         while self.chunk.len() < full_bytes && self.has_more() {
             if let Some(record) = self.loaded.pop_front() {
@@ -47,6 +52,7 @@ impl ChunkEncoder {
                     self.chunk.append(bytes)
                 }
             }
+            let is_range = matches!(self.segments.front(), Some(Segment::Range(..)));
             let (chunk, mut missing) = (&mut self.chunk, None);
             take_records(&mut self.segments, |field, shown, record| {
                 if !put_record(field, record, shown, chunk) {
@@ -57,6 +63,10 @@ impl ChunkEncoder {
             if let Some((field, record)) = missing {
                 self.field = field;
                 return Err(record);
+            }
+            if is_range && matches!(self.segments.front(), Some(Segment::Range(..))) {
+                // Its step has ended, perhaps among deleted keys.
+                break;
             }
         }
         Ok(std::mem::take(&mut self.chunk))

@@ -24,14 +24,14 @@ use super::status::{status, value_status, value_status_after_write};
 use crate::node::api::RequestContext;
 
 use crate::node::sharing::budget::{Permit, Revoked};
-use crate::node::{Caching, Node, ValueError};
+use crate::node::{Caching, Node, ReadTurn, ValueError};
 use crate::runtime::Runtime;
 use crate::server::convert::response_encoder::{Encoded, Segment};
 use crate::server::http::SEND_BUFFER_BYTES;
 use crate::server::http::door::SMALL_BYTES;
 use crate::server::http::paid::{Paid, paid};
 use crate::server::http::revocation::Revocation;
-use crate::types::{Hold, KeyValue};
+use crate::types::{Hold, KeyValue, Steps};
 
 /// Target size of a chunk. A record is never split, so a large one makes a larger chunk.
 const CHUNK_BYTES: usize = 32 * 1024;
@@ -106,23 +106,35 @@ fn one_message<R: Runtime>(
     message: Encoded,
     value_status: fn(ValueError) -> Status,
 ) -> Result<Response<Body>, Status> {
-    if message.length > MAX_SENT_BYTES {
-        return Err(response_too_large(message.length));
-    }
     let held_bytes =
         message.held_bytes() + message.length.min(MAX_CHUNKED_BYTES + long_chunk_bytes(&message));
-    let (permit, revoked) = node.take_read_budget(context.origin(), held_bytes).map_err(status)?;
-    let mut body = ChunkedBody {
-        value_status,
-        ..ChunkedBody::new(node, context, permit, held_bytes, NoMoreMessages { _hold: hold })
+    let taken = match message.length {
+        ..=MAX_SENT_BYTES => node.take_read_budget(context.origin(), held_bytes).map_err(status),
+        length => Err(response_too_large(length)),
     };
+    let (permit, revoked) = match taken {
+        Ok(taken) => taken,
+        Err(refused) => {
+            discard(node, ChunkEncoder::new(Encoded { length: 0, ..message }));
+            return Err(refused);
+        }
+    };
+    let mut body = ChunkedBody::new(node, context, permit, held_bytes, NoMoreMessages { _hold: hold });
+    body.value_status = value_status;
     body.begin(message);
     Ok(revocable(body, revoked))
 }
 
+/// Frees the unsent rest of a message.
+fn discard<R: Runtime>(node: &Node<R>, encoder: ChunkEncoder) {
+    if encoder.records() >= Steps::LONG {
+        node.view().disposal().free(encoder);
+    }
+}
+
 /// What large records add to [`MAX_CHUNKED_BYTES`]: one in the stream, and one that waits for capacity.
 fn long_chunk_bytes(message: &Encoded) -> usize {
-    2 * message.largest_record().saturating_sub(CHUNK_BYTES / 2)
+    2 * message.largest.saturating_sub(CHUNK_BYTES / 2)
 }
 
 /// A response with a message that may be large. Errors as [`chunked_response`].
@@ -163,7 +175,7 @@ fn written_response<R: Runtime>(
     let mut body = ChunkedBody::new(node, context, permit, length, NoMoreMessages { _hold: Hold::default() });
     let mut buffer = Vec::with_capacity(PREFIX_BYTES + length);
     write(&mut buffer);
-    body.begin(Encoded { length, segments: vec![Segment::Bytes(buffer)] });
+    body.begin(Encoded { length, largest: 0, segments: vec![Segment::Bytes(buffer)] });
     Ok(revocable(body, revoked))
 }
 
@@ -212,6 +224,7 @@ struct ChunkedBody<R: Runtime, M> {
     value_status: fn(ValueError) -> Status,
     /// Other tasks run before the next chunk is encoded.
     must_yield: bool,
+    turn: Option<ReadTurn>,
 }
 
 enum Next {
@@ -236,6 +249,7 @@ impl<R: Runtime, M: MessageSource> ChunkedBody<R, M> {
             loading: None,
             value_status,
             must_yield: false,
+            turn: None,
         }
     }
 
@@ -266,6 +280,9 @@ impl<R: Runtime, M: MessageSource> ChunkedBody<R, M> {
                 self.loading = None;
             }
             match self.encoder.next_chunk(if buggify!("short response chunk") { 1 } else { CHUNK_BYTES }) {
+                Ok(chunk) if chunk.is_empty() && self.encoder.has_more() => {
+                    return Poll::Ready(Ok(Next::Yield));
+                }
                 Ok(chunk) if chunk.is_empty() => {
                     ready!(self.source.poll_ready(cx))?;
                     return Poll::Ready(self.step_source(permit));
@@ -300,6 +317,12 @@ impl<R: Runtime, M: MessageSource> ChunkedBody<R, M> {
     }
 }
 
+impl<R: Runtime, M> Drop for ChunkedBody<R, M> {
+    fn drop(&mut self) {
+        discard(&self.node, std::mem::take(&mut self.encoder));
+    }
+}
+
 impl<R: Runtime, M: MessageSource> http_body::Body for ChunkedBody<R, M> {
     type Data = Paid;
     type Error = Infallible;
@@ -309,7 +332,14 @@ impl<R: Runtime, M: MessageSource> http_body::Body for ChunkedBody<R, M> {
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Paid>, Infallible>>> {
         let Some(permit) = self.permit.clone() else { return Poll::Ready(None) };
-        if !std::mem::take(&mut self.must_yield) {
+        loop {
+            if std::mem::take(&mut self.must_yield) {
+                self.turn = Some(self.node.turn());
+            }
+            if let Some(turn) = &mut self.turn {
+                let _ = ready!(Pin::new(turn).poll(cx));
+                self.turn = None;
+            }
             match ready!(self.poll_chunk(&permit, cx)) {
                 Ok(Next::Chunk(bytes)) => {
                     // The connection has accepted the chunk before this one.
@@ -318,7 +348,7 @@ impl<R: Runtime, M: MessageSource> http_body::Body for ChunkedBody<R, M> {
                     mutant!(ReadBudgetLost => std::mem::forget(permit.clone()));
                     return Poll::Ready(Some(Ok(Frame::data(Paid::by_permit(bytes, permit)))));
                 }
-                Ok(Next::Yield) => {}
+                Ok(Next::Yield) => self.must_yield = true,
                 end => {
                     self.permit = None;
                     return Poll::Ready(Some(Ok(
@@ -327,8 +357,6 @@ impl<R: Runtime, M: MessageSource> http_body::Body for ChunkedBody<R, M> {
                 }
             }
         }
-        R::yield_to_io(cx);
-        Poll::Pending
     }
 
     fn is_end_stream(&self) -> bool {

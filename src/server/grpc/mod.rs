@@ -1,6 +1,6 @@
 //! gRPC on top of HTTP: metadata, message framing, deadlines and statuses. Knows no service.
 
-mod chunk_encoder;
+pub(super) mod chunk_encoder;
 pub(super) mod chunked_body;
 pub(super) mod counted_call;
 pub(super) mod framing;

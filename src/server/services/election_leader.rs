@@ -108,7 +108,7 @@ async fn leader<R: Runtime>(
         Segment::Bytes(message),
         Segment::Records(KV, RecordFields::ALL, vec![found.record].into_iter()),
     ];
-    chunked_response(node, context, found.hold, Encoded { length, segments })
+    chunked_response(node, context, found.hold, Encoded { length, largest: length, segments })
 }
 
 struct Observer<R: Runtime> {

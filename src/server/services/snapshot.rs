@@ -126,5 +126,5 @@ fn message(blob: Bytes, remaining_bytes: u64) -> SourceStep {
         pb::SnapshotResponse { header: None, remaining_bytes, blob, version: STORAGE_VERSION.to_owned() };
     let mut bytes = Vec::with_capacity(PREFIX_BYTES + message.encoded_len());
     message.encode_raw(&mut bytes);
-    SourceStep::Message(Encoded { length: bytes.len(), segments: vec![Segment::Bytes(bytes)] })
+    SourceStep::Message(Encoded { length: bytes.len(), largest: 0, segments: vec![Segment::Bytes(bytes)] })
 }

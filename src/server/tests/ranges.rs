@@ -6,6 +6,8 @@ use tower::Service;
 
 use super::*;
 use crate::server::convert;
+use crate::server::convert::response_encoder::{self, RecordFields, record_len};
+use crate::server::grpc::chunk_encoder::ChunkEncoder;
 use crate::server::grpc::chunked_body::MAX_CHUNKED_BYTES;
 
 const EVERYTHING: &[u8] = &[0];
@@ -66,6 +68,27 @@ fn ranges_of_all_sizes_and_orders() {
             let response = kv.range(request.clone()).await.expect("a read").into_inner();
             assert!(response == expected(&member, &request), "{request:?}");
         }
+        member.stop().await;
+    });
+}
+
+#[test]
+fn a_long_range_yields_among_deleted_keys() {
+    block_on(async {
+        let member = Member::start("range-of-tombstones", 1).await;
+        fill(&member, 30_000, 0).await;
+        let delete =
+            pb::DeleteRangeRequest { key: "k000010".into(), range_end: "k01".into(), prev_kv: false };
+        member.kv().await.delete_range(delete).await.expect("a delete");
+        let response = member.kv().await.range(all()).await.expect("a read").into_inner();
+        assert!(response == expected(&member, &all()));
+        let (request, shown) = (convert::range(all()).expect("valid"), RecordFields::ALL);
+        let measured = member.node.measure_range(&request, Default::default(), |it| record_len(it, shown));
+        let (range, header) = measured.await.expect("a read");
+        let mut encoder = ChunkEncoder::new(response_encoder::range(&header, shown, range));
+        let lengths = [(); 2].map(|()| encoder.next_chunk(usize::MAX).expect("in memory").len());
+        assert!(lengths[0] > 0 && lengths[1] == 0 && encoder.has_more(), "{lengths:?}");
+        drop(encoder);
         member.stop().await;
     });
 }

@@ -208,7 +208,7 @@ fn ranges_can_be_read_later() {
     let command = Command::Txn(request.clone());
     let envelope = Envelope { request_id: RequestId::default(), caller: None, client: None, command };
     let mut deferred = state.apply_deferring(&envelope);
-    assert_eq!((deferred.ranges.len(), deferred.count_unread_keys(10)), (4, 9));
+    assert_eq!(deferred.ranges.len(), 4);
     put(&mut state, "d", "1");
     compact(&mut state, 6).expect("compacted");
     while state.remove_compacted(10).more {}

@@ -14,7 +14,7 @@ use crate::codec::meta::Meta;
 use crate::codec::snapshot;
 use crate::node::Node;
 use crate::node::settings::Settings;
-use crate::raft::{AppliedState, Caching, Consensus, LoadError};
+use crate::raft::{AppliedState, Caching, Consensus, LoadError, without_compacted};
 use crate::runtime::{Instant, Runtime, lock, yield_to_io};
 use crate::types::{BackupEnd, KeyValue, LogPosition, Revision};
 
@@ -422,6 +422,7 @@ impl<'a, R: Runtime> Uploader<'a, R> {
         let Some(applied) = self.consensus.applied_state() else { return false };
         let (history, section) = self.begin_base(&applied).await;
         let AppliedState { position, membership, view } = applied;
+        let view = without_compacted::<R>(view).await;
         let meta = Meta { applied: position, membership, state: view.meta(), rows: 0 };
         let (mut head, mut records) = (snapshot::head_chunks(&meta, &view), view.records());
         let (mut content, mut part, mut rows, mut is_last) = (Vec::new(), 0, 0, false);

@@ -72,7 +72,7 @@ impl<'a, R: Runtime> SpaceGuard<'a, R> {
         // A member that lags does not know how many keys a range has. Those of a lease have their memory anyway.
         let has_range = Growth::at_most(command).is_none() && !matches!(command, Command::LeaseRevoke { .. });
         let view = if has_range { self.state.barrier(context).await? } else { self.state.view() };
-        let growth = if view.may_delete_many(command) {
+        let growth = if self.state.may_change_many(&view, command).await {
             let command = command.clone();
             self.state
                 .read_slowly(context, move || view.growth(&command, context.login, context.client))

@@ -37,6 +37,17 @@ pub enum Segment {
     Range(RecordFields, Box<MeasuredRange>),
 }
 
+impl Segment {
+    /// Number of records that it refers to.
+    pub fn records(&self) -> usize {
+        match self {
+            Segment::Bytes(_) => 0,
+            Segment::Records(_, _, records) => records.len(),
+            Segment::Range(_, range) => range.kept().len(),
+        }
+    }
+}
+
 /// Writes the fields of a RangeResponse that follow its records.
 fn put_range_end(more: bool, count: i64, into: &mut Vec<u8>) {
     put_number(3, i64::from(more), into);
@@ -52,6 +63,8 @@ fn range_end_len(more: bool, count: i64) -> usize {
 pub struct Encoded {
     /// Invariant: the number of bytes that `segments` encode to.
     pub length: usize,
+    /// The size of the largest record, approximately.
+    pub largest: usize,
     pub segments: Vec<Segment>,
 }
 
@@ -64,18 +77,6 @@ impl Encoded {
             Segment::Range(_, range) => range.held_bytes(),
         };
         self.segments.iter().map(held).sum()
-    }
-
-    /// The size of the largest record, approximately.
-    pub fn largest_record(&self) -> usize {
-        let largest = |segment: &Segment| match segment {
-            Segment::Bytes(_) => 0,
-            Segment::Records(_, shown, records) => {
-                records.as_slice().iter().map(|record| record_len(record, *shown)).max().unwrap_or(0)
-            }
-            Segment::Range(_, range) => range.largest,
-        };
-        self.segments.iter().map(largest).max().unwrap_or(0)
     }
 
     /// The records whose values it has, except those of a very long range.
@@ -100,6 +101,8 @@ impl Encoded {
 
     fn put_records(&mut self, field: u32, shown: RecordFields, records: Vec<KeyValue>) {
         if !records.is_empty() {
+            self.largest =
+                records.iter().map(|record| record_len(record, shown)).fold(self.largest, usize::max);
             self.segments.push(Segment::Records(field, shown, records.into_iter()));
         }
     }
@@ -109,7 +112,7 @@ impl Encoded {
 pub fn range(header: &Header, shown: RecordFields, range: MeasuredRange) -> Encoded {
     let (more, count) = (range.more, range.count);
     let length = header_len(header) + range.bytes + range_end_len(more, count);
-    let mut encoded = Encoded { length, segments: Vec::with_capacity(3) };
+    let mut encoded = Encoded { length, largest: range.largest, segments: Vec::with_capacity(3) };
     put_header(header, encoded.tail());
     encoded.segments.push(Segment::Range(shown, Box::new(range)));
     put_range_end(more, count, encoded.tail());
@@ -185,6 +188,20 @@ pub fn txn(header: &Header, response: TxnResponse) -> Encoded {
     let mut encoded = Encoded { length: txn_len(header, &response), ..Encoded::default() };
     put_txn(header, response, &mut encoded);
     encoded
+}
+
+/// The steps of [`txn`], which measures a nested response once for each level.
+pub fn txn_steps(response: &TxnResponse) -> usize {
+    fn at_level(response: &TxnResponse, level: usize) -> usize {
+        let steps = |op: &ResponseOp| match op {
+            ResponseOp::Range(_, range) => level * (1 + range.kvs.len()),
+            ResponseOp::Put(..) => level,
+            ResponseOp::DeleteRange(_, delete) => level * (1 + delete.prev_kvs.len()),
+            ResponseOp::Txn(_, nested) => level + at_level(nested, level + 1),
+        };
+        response.responses.iter().map(steps).sum()
+    }
+    at_level(response, 1)
 }
 
 /// A response inside a transaction has only the revision in its header (etcd:M6).

@@ -6,6 +6,7 @@ mod subject;
 use std::future::{Future, ready};
 
 use bytes::Bytes;
+use futures_util::TryFutureExt;
 use futures_util::future::Either;
 use http::{Request, Response};
 use prost::Message;
@@ -16,10 +17,9 @@ use tonic::metadata::MetadataMap;
 use self::subject::{HasSubject, Outline};
 use crate::node::Node;
 use crate::node::api::{Header, RequestContext};
-use crate::node::sharing::account::Charge;
 use crate::node::sharing::budgets::ClientMemory;
 use crate::runtime::Runtime;
-use crate::server::convert::response_encoder;
+use crate::server::convert::response_encoder::{self, Encoded};
 use crate::server::convert::{self, response_header, txn_size};
 use crate::server::grpc::chunked_body::{chunked_response, sized_response, write_response};
 use crate::server::grpc::framing::malformed_message;
@@ -31,6 +31,11 @@ use crate::server::http::door::SMALL_BYTES;
 use crate::server::http::handler::boxed;
 use crate::server::http::request_body::RequestBody;
 use crate::types::{Error, Hold, KeyValue, PutResponse, RequestOp, TxnRequest};
+
+/// A transaction that takes more memory once it is decoded, about 2,000 operations, is decoded on another thread.
+const DIRECT_TXN_BYTES: usize = 1 << 20;
+/// A response with more records is measured on another thread.
+const DIRECT_RECORDS: usize = 8192;
 
 #[derive(Clone, Copy)]
 enum Method {
@@ -123,23 +128,55 @@ pub fn call<R: Runtime>(
                 let (done, header) =
                     node.delete_range_unloaded(request, call.context).await.map_err(delete_status)?;
                 node.note_scan(done.deleted.unsigned_abs(), done.deleted);
-                let encoder = response_encoder::delete_range(&header, done);
+                let records = done.prev_kvs.len();
+                let encoder =
+                    measure::<R>(records, move || response_encoder::delete_range(&header, done)).await?;
                 write_response(&node, call.context, up_to(hold, &header), encoder)
             }
-            Method::Txn => {
-                let (request, outline, _charge) =
-                    decode_txn(&node, &memory, body.read_encoded(&node).await?)?;
-                let has_records = request.success.iter().chain(&request.failure).any(returns_records);
-                let hold = hold_for(&node, call.context, has_records)?;
-                let status = if request.has_puts() { status } else { delete_status };
-                let respond = if request.is_read_only() { chunked_response } else { write_response };
-                let (response, header) = node.txn_unloaded(request, call.context).await.map_err(status)?;
-                outline.note_response(&response, &node);
-                respond(&node, call.context, up_to(hold, &header), response_encoder::txn(&header, response))
-            }
+            Method::Txn => txn(&node, &memory, body, call.context).await,
             Method::Compact => compact(&node, body, call.context).await,
         }
     }))
+}
+
+async fn txn<R: Runtime>(
+    node: &Node<R>,
+    memory: &ClientMemory,
+    body: UnaryBody,
+    context: RequestContext,
+) -> Result<Response<Body>, Status> {
+    let message = body.read_encoded(node).await?;
+    let bytes = txn_size::decoded_bytes(&message, node.config().max_txn_ops).map_err(status)?;
+    let charge = memory.reserve(bytes).map_err(status)?;
+    let (decoded, _charge) = if bytes < knob!(DIRECT_TXN_BYTES, 1) {
+        (decode_txn(node, message), charge)
+    } else {
+        let own = node.clone();
+        node.read_slowly(context, move || (decode_txn(&own, message), charge)).await.map_err(status)?
+    };
+    let (request, outline) = decoded?;
+    let hold = hold_for(node, context, request.ops().any(returns_records))?;
+    let status = if request.has_puts() { status } else { delete_status };
+    let respond = if request.is_read_only() { chunked_response } else { write_response };
+    let (response, header) = node.txn_unloaded(request, context).await.map_err(status)?;
+    let own = node.clone();
+    let encoded = measure::<R>(response_encoder::txn_steps(&response), move || {
+        outline.note_response(&response, &own);
+        response_encoder::txn(&header, response)
+    });
+    let encoded = encoded.await?;
+    respond(node, context, up_to(hold, &header), encoded)
+}
+
+/// Runs `work`, which visits so many `records`. It cannot be refused, because a write has taken effect.
+fn measure<R: Runtime>(
+    records: usize,
+    work: impl FnOnce() -> Encoded + Send + 'static,
+) -> impl Future<Output = Result<Encoded, Status>> + Send {
+    if records < knob!(DIRECT_RECORDS, 8) {
+        return Either::Left(ready(Ok(work())));
+    }
+    Either::Right(R::spawn_blocking("response", work).map_err(|_| status(Error::Stopped)))
 }
 
 async fn compact<R: Runtime>(
@@ -173,18 +210,10 @@ fn put_response<R: Runtime>(
     sized_response(node, context, &convert::put_response(response_header(header), &response))
 }
 
-/// A transaction, with the charge for its decoded form.
-fn decode_txn<R: Runtime>(
-    node: &Node<R>,
-    memory: &ClientMemory,
-    message: Bytes,
-) -> Result<(TxnRequest, Outline, Charge), Status> {
-    let max_ops = node.config().max_txn_ops;
-    let charge = txn_size::decoded_bytes(&message, max_ops).and_then(|bytes| memory.reserve(bytes));
-    let charge = charge.map_err(status)?;
+fn decode_txn<R: Runtime>(node: &Node<R>, message: Bytes) -> Result<(TxnRequest, Outline), Status> {
     let request = Message::decode(message).map_err(malformed_message)?;
     let outline = Outline::noted(&request, node);
-    Ok((convert::txn(request, max_ops).map_err(status)?, outline, charge))
+    Ok((convert::txn(request, node.config().max_txn_ops).map_err(status)?, outline))
 }
 
 /// The hold for the response to a write. Refuses a numbered write whose response has records: the response that is kept
