@@ -123,7 +123,7 @@ fn writes_of_other_keys_overtake_a_large_delete_and_stay_visible() {
         let delete = DeleteRangeRequest { range: KeyRange::new("key", "kez"), prev_kv: false };
         BLOCKING_TIME.set(SLOW);
         let meanwhile = async {
-            // The delete is first resolved and then applied, and each takes `SLOW`. Only the second has a preview.
+            // The delete first gets its memory and is then applied, and each takes `SLOW`. Only the second has a preview.
             TestRuntime::sleep(SLOW + SLOW / 10).await;
             BLOCKING_TIME.set(Duration::from_millis(5));
             for (node, version) in nodes.iter().zip(0..) {

@@ -15,7 +15,7 @@ use super::type_config::{self, Entry, EntryPayload, StoredMembership};
 use crate::codec::decode_logged;
 use crate::raft::values::LoadError;
 use crate::runtime::{Either, Observation, Runtime, catch, select};
-use crate::state::{Applied, Cost, Logged, Resolved, State};
+use crate::state::{Applied, Cost, Logged, Resolved, State, reads_values};
 use crate::types::{AlarmKind, Command, Envelope, LogPosition, Reads, RequestId, Steps};
 use crate::v2;
 use crate::wal::Wal;
@@ -80,6 +80,8 @@ pub(super) struct PreparedV3 {
 pub(super) struct Slow {
     command: Logged,
     changes_many: bool,
+    /// If only its changes take long.
+    resolved: Option<Resolved>,
 }
 
 fn name(position: LogPosition) -> String {
@@ -120,11 +122,13 @@ pub(super) fn prepare<R: Runtime>(
         matches!(envelope.command, Command::DeleteRange(_) | Command::Txn(_) | Command::LeaseRevoke { .. });
     let changes_many = cost.changes_many() || may_delete && is_slowed(position);
     sometimes!("long compares are resolved on another thread", cost.compares_many());
-    let is_short = !changes_many && !cost.compares_many();
-    let resolve = || is_short.then(|| replica.state.resolve(&envelope, Reads::Cached).ok()).flatten();
+    let is_long = cost.compares_many() || cost.changes_many() && reads_values(&envelope.command);
+    let resolve = || (!is_long).then(|| replica.state.resolve(&envelope, Reads::Cached).ok()).flatten();
     match or_crash::<R, _>(position, envelope.request_id, resolve) {
-        Some(resolved) => Ok(Some(Prepared::V3(PreparedV3 { envelope, resolved, executed: None }))),
-        None => Err(Box::new(Slow { command: Logged::V3(envelope), changes_many })),
+        Some(resolved) if !changes_many => {
+            Ok(Some(Prepared::V3(PreparedV3 { envelope, resolved, executed: None })))
+        }
+        resolved => Err(Box::new(Slow { command: Logged::V3(envelope), changes_many, resolved })),
     }
 }
 
@@ -137,7 +141,7 @@ fn prepare_v2<R: Runtime>(
         Ok(Logged::V2(id, command)) if !state.v2_removes_many(&command) && !is_slowed(position) => {
             Ok(Prepared::V2(id, command, None))
         }
-        Ok(command) => Err(Box::new(Slow { command, changes_many: true })),
+        Ok(command) => Err(Box::new(Slow { command, changes_many: true, resolved: None })),
         Err(error) => R::crash(&format!("{} cannot be applied: {error}", name(position))),
     }
 }
@@ -153,11 +157,11 @@ impl<R: Runtime> Replica<R> {
         &self,
         wal: &Wal<R>,
         position: LogPosition,
-        Slow { command, changes_many }: Slow,
+        Slow { command, changes_many, resolved }: Slow,
     ) -> io::Result<Prepared> {
         match command {
             Logged::V3(envelope) => {
-                self.prepare_v3(wal, position, envelope, changes_many).await.map(Prepared::V3)
+                self.prepare_v3(wal, position, (envelope, resolved), changes_many).await.map(Prepared::V3)
             }
             Logged::V2(id, command) => match execute_v2::apart::<R>(self.copy_state(), command.clone()).await
             {
@@ -178,11 +182,14 @@ impl<R: Runtime> Replica<R> {
         &self,
         wal: &Wal<R>,
         position: LogPosition,
-        envelope: Envelope,
+        (envelope, resolved): (Envelope, Option<Resolved>),
         changes_many: bool,
     ) -> io::Result<PreparedV3> {
         let envelope = Arc::new(envelope);
-        let resolved = self.resolve(wal, position, envelope.clone()).await?;
+        let resolved = match resolved {
+            Some(resolved) => resolved,
+            None => self.resolve(wal, position, envelope.clone()).await?,
+        };
         if !changes_many {
             sometimes!("a committed entry waits for a value on the disk");
             return Ok(PreparedV3 { envelope: Arc::unwrap_or_clone(envelope), resolved, executed: None });

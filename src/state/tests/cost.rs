@@ -67,13 +67,16 @@ fn parts_add_up_across_branches_and_levels() {
 
 #[test]
 fn a_read_only_transaction_has_one_allowance() {
-    let view = filled(KEYS).view();
+    let mut state = filled(KEYS);
+    let old = state.revision();
+    (0..KEYS).for_each(|number| drop(put(&mut state, &format!("k{number:05}"), "new")));
+    let view = state.view();
     let fits = |txn: TxnRequest| {
         Steps::within(10 * KEYS, |steps| view.try_txn(&txn, usize::MAX, Reads::Cached, steps)).is_some()
     };
     assert_eq!([1, 10].map(|count| fits(comparing(all_keys(), count))), [true, false]);
     assert_eq!([5, 10].map(|count| fits(doing(RequestOp::Range(all_at(0)), count))), [true, false]);
-    assert!(!fits(doing(RequestOp::Range(all_at(1)), 5)), "an old revision takes more");
+    assert!(!fits(doing(RequestOp::Range(all_at(old)), 5)), "an old revision takes more");
 }
 
 #[test]
