@@ -1,34 +1,47 @@
 //! Mutants of the watch hub.
 
-use super::watcher::Watcher;
-use super::{Hub, WatchEvents};
+use super::shared_event::Parcel;
+use super::watcher::{Place, Watcher};
+use super::{History, Hub};
 
 /// `SnapshotLowersFutureStart`: a watcher with a start revision in the future starts at once.
-pub(super) fn start_now(watcher: &mut Watcher, published: i64, revision: i64) {
-    if !watcher.lagging && watcher.spec.start_revision > revision {
-        watcher.next = published + 1;
+pub(super) fn start_now<H: History>(hub: &mut Hub<H>, published: i64) {
+    let revision = hub.history.revision();
+    for (_, watcher) in hub.watchers.iter_mut() {
+        if watcher.place == Place::Synced && watcher.spec.start_revision > revision {
+            watcher.next = published + 1;
+        }
     }
 }
 
-/// `SnapshotRewindsWatchers`: the watcher starts again at its start revision.
-pub(super) fn restart(watcher: &mut Watcher) {
-    if watcher.spec.start_revision > 0 {
-        watcher.next = watcher.spec.start_revision;
+/// `SnapshotRewindsWatchers`: synced watchers start again at their start revisions.
+pub(super) fn restart<H: History>(hub: &mut Hub<H>) {
+    let synced =
+        hub.watchers.iter().filter(|(_, it)| it.place == Place::Synced && it.spec.start_revision > 0);
+    let starts: Vec<(usize, i64)> = synced.map(|(number, it)| (number, it.spec.start_revision)).collect();
+    for (number, start) in starts {
+        hub.park(number, start);
     }
 }
 
 /// `EventPublishedTwice`: every 16th revision has each event twice.
-pub(super) fn duplicate(mut events: WatchEvents, revision: i64) -> WatchEvents {
+pub(super) fn duplicate(mut parcel: Parcel, revision: i64) -> Parcel {
     if revision % 16 == 0 {
-        let copy = events.clone();
-        events.append(&copy);
+        let copy = parcel.events.clone();
+        parcel.events.append(copy.as_slice());
     }
-    events
+    parcel
 }
 
-/// `CancelledWatchStays`: the watcher stays registered and gets no more events.
-pub(super) fn silence<H>(hub: &mut Hub<H>, number: usize) {
-    if let Some(watcher) = &mut hub.watchers[number] {
-        (watcher.next, watcher.lagging) = (i64::MAX, false);
-    }
+/// `CaughtUpStaysLagging`: published events pass the watcher by.
+pub(super) fn deafen<H: History>(hub: &mut Hub<H>, number: usize) {
+    hub.advance(number, i64::MAX, Place::Synced);
+}
+
+/// `CancelledWatchStays`: the watcher leaves its stream but stays registered, and gets no more events.
+pub(super) fn silence<H: History>(hub: &mut Hub<H>, number: usize) {
+    let watcher = &hub.watchers[number];
+    let leaked = Watcher { spec: watcher.spec.clone(), place: Place::Parked, ticket: 0, ..*watcher };
+    hub.end_watcher(number, 0, "");
+    hub.watchers.insert(leaked);
 }

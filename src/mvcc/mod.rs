@@ -29,6 +29,7 @@ mod index;
 mod mutants;
 mod range;
 mod range_cursor;
+mod range_versions;
 mod restore;
 mod search;
 mod size;

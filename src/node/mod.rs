@@ -46,6 +46,7 @@ mod storage;
 mod tests;
 pub(crate) mod v2;
 mod watch;
+mod watch_tasks;
 
 pub(crate) use advice::{shell_path, shell_word};
 pub use auth::Password;

@@ -161,6 +161,7 @@ fn start_tasks<R: Runtime>(node: &Node<R>) {
     R::spawn("integrity", integrity::run(node.clone())).detach();
     peer_requests::install(node);
     lease::start(node);
+    super::watch_tasks::start(node);
     if node.serves_v2() {
         R::spawn("v2 level", v2::follow_members(node.clone())).detach();
     }

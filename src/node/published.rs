@@ -13,8 +13,8 @@ use crate::runtime::lock;
 use crate::runtime::sync::atomic::{AtomicBool, Ordering};
 use crate::runtime::sync::{Mutex, MutexGuard};
 use crate::state::View;
-use crate::types::{Event, Gauges, Hold, KeyValue};
-use crate::watch::{History, Hub, SessionId};
+use crate::types::{Event, Gauges, Hold, KeyRange, KeyValue, Revision};
+use crate::watch::{History, Hub, SessionId, SharedHub};
 
 impl History for View {
     fn revision(&self) -> i64 {
@@ -23,8 +23,11 @@ impl History for View {
     fn compact_revision(&self) -> i64 {
         View::compact_revision(self)
     }
-    fn changes(&self, from: i64) -> impl Iterator<Item = KeyValue> + '_ {
-        View::changes(self, from)
+    fn changes(&self, from: Revision) -> impl Iterator<Item = &KeyValue> + Send {
+        self.physical_records_from(from)
+    }
+    fn versions(&self, range: &KeyRange, from: i64) -> impl Iterator<Item = &KeyValue> + Send {
+        self.range_versions(range, from)
     }
     fn event(&self, kv: &KeyValue) -> Event {
         View::event(self, kv)
@@ -42,6 +45,29 @@ pub struct Published {
     notifiers: Mutex<BTreeMap<SessionId, Arc<Notify>>>,
     pending: Mutex<PendingProposals>,
     have_watches_ended: AtomicBool,
+    /// Wakes the hub's upkeep when it has work, or when the member stops.
+    pub upkeep: Notify,
+    /// The same for the catch-up.
+    pub catch_up: Notify,
+}
+
+/// Wakes the streams and tasks that a change gives work.
+impl SharedHub<View> for Published {
+    fn change<T>(&self, change: impl FnOnce(&mut Hub<View>) -> T) -> T {
+        let mut hub = self.hub();
+        let result = change(&mut hub);
+        let (touched, needs_upkeep, needs_catch_up) =
+            (hub.take_touched(), hub.needs_upkeep(), hub.needs_catch_up());
+        drop(hub);
+        self.notify(&touched);
+        if needs_upkeep {
+            self.upkeep.notify_one();
+        }
+        if needs_catch_up {
+            self.catch_up.notify_one();
+        }
+        result
+    }
 }
 
 impl Published {
@@ -51,9 +77,12 @@ impl Published {
             notifiers: Mutex::new(BTreeMap::new()),
             pending: Mutex::new(pending),
             have_watches_ended: AtomicBool::new(false),
+            upkeep: Notify::new(),
+            catch_up: Notify::new(),
         }
     }
 
+    /// For changes that give streams or tasks work, use [`SharedHub::change`].
     pub fn hub(&self) -> MutexGuard<'_, Hub<View>> {
         lock(&self.hub)
     }
@@ -79,7 +108,7 @@ impl Published {
         if !mutant!(WatchNotifierStays) {
             lock(&self.notifiers).remove(&id);
         }
-        self.hub().close(id);
+        self.change(|hub| hub.close(id));
     }
 
     /// Adds the gauges of proposals and watches.
@@ -98,6 +127,8 @@ impl Published {
     /// Ends present and future watch streams.
     pub fn end_watches(&self) {
         self.have_watches_ended.store(true, Ordering::Release);
+        self.upkeep.notify_one();
+        self.catch_up.notify_one();
         mutant!(StopWakesNoWatch if !lock(&self.notifiers).is_empty() => return);
         self.notify_all();
     }
@@ -105,11 +136,10 @@ impl Published {
     /// Changes the hub's history by `publish`, which returns the streams to wake. Wakes all streams if users or roles
     /// have changed, because any watcher may have lost its permission.
     pub fn advance(&self, publish: impl FnOnce(&mut Hub<View>) -> Vec<SessionId>) {
-        let mut hub = self.hub();
-        let version = hub.history().auth().version();
-        let touched = publish(&mut hub);
-        let has_other_users = hub.history().auth().version() != version;
-        drop(hub);
+        let (touched, has_other_users) = self.change(|hub| {
+            let version = hub.history().auth().version();
+            (publish(hub), hub.history().auth().version() != version)
+        });
         if has_other_users { self.notify_all() } else { self.notify(&touched) }
     }
 

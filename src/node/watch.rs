@@ -1,4 +1,4 @@
-//! A watch stream: takes events from the hub, and lets lagging watchers catch up from history.
+//! A watch stream: passes its client's requests to the hub, and takes its messages from there.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use crate::runtime::{Instant, Runtime, select, yield_to_io};
 use crate::state::View;
 use crate::types::limits::MIN_PROGRESS_INTERVAL_MS;
 use crate::types::{Error, KeyRange, Login};
-use crate::watch::{Filters, Hub, SessionId, WatcherSpec};
+use crate::watch::{Filters, Hub, SessionId, SharedHub, WatcherSpec};
 
 /// A watch stream of this member. Dropping it ends all its watchers.
 pub struct WatchSession<R: Runtime> {
@@ -27,7 +27,7 @@ pub struct WatchSession<R: Runtime> {
     login: Option<Login>,
     /// The name in the client's certificate, if that is what identifies the user.
     certificate_user: Option<Arc<str>>,
-    /// The version of users and roles by which all watchers are permitted.
+    /// The version of users and roles at which the last check of all watchers began.
     permitted_at: Option<(u64, bool)>,
     id: SessionId,
     listed: Option<Listed>,
@@ -35,8 +35,6 @@ pub struct WatchSession<R: Runtime> {
     notifier: Arc<Notify>,
     /// `None` until the first watcher requests progress notifications.
     progress: Option<Progress<R>>,
-    /// Other tasks run before the next step of a catch-up.
-    must_yield: bool,
 }
 
 impl<R: Runtime> Node<R> {
@@ -56,7 +54,6 @@ impl<R: Runtime> Node<R> {
             listed,
             notifier,
             progress: None,
-            must_yield: false,
         }
     }
 }
@@ -94,7 +91,7 @@ impl<R: Runtime> WatchSession<R> {
         // A negative start revision is reported first, as in etcd (etcd:W9, etcd:W12).
         let range = create.range.clone();
         mutant!(WatchFromKeyNotPermitted => let range = super::mutants::first_key(range));
-        let permitted = identified.and_then(|()| self.permit(hub.history(), &range));
+        let permitted = identified.and_then(|()| self.permit()(hub.history(), &range));
         let objection = permitted.err().map(Error::text).or_else(|| hub.objection(self.id, &create));
         match permitted {
             Err(error) if create.start_revision >= 0 => hub.refuse(self.id, refusal_reason(error)),
@@ -107,21 +104,33 @@ impl<R: Runtime> WatchSession<R> {
         self.notifier.notify_one();
     }
 
-    fn permit(&self, view: &View, range: &KeyRange) -> Result<(), Error> {
-        let by_certificate = self.certificate_user.as_ref().map(|name| view.certificate_login(name));
-        view.permit_range(by_certificate.or(self.login), range)
+    /// Decides whether the stream's user may watch a range.
+    fn permit(&self) -> impl Fn(&View, &KeyRange) -> Result<(), Error> + use<R> {
+        let (certificate_user, login) = (self.certificate_user.clone(), self.login);
+        move |view, range| {
+            let by_certificate = certificate_user.as_ref().map(|name| view.certificate_login(name));
+            view.permit_range(by_certificate.or(login), range)
+        }
     }
 
-    /// Calls `act` with a hub in which this stream has only permitted watchers. Events and users are published under the
+    /// Calls `act` with a hub that gives this stream only permitted events. Events and users are published under the
     /// hub's lock, so no event that follows a revocation gets past this.
-    fn with_permitted_watchers(&mut self, act: impl FnOnce(&mut Hub<View>, SessionId)) {
-        let mut hub = self.node.inner.published.hub();
-        let version = Some(hub.history().auth().version());
-        if std::mem::replace(&mut self.permitted_at, version) != version && !mutant!(WatchOutlivesPermission)
-        {
-            hub.revoke(self.id, |view, range| self.permit(view, range).err().map(refusal_reason));
-        }
-        act(&mut hub, self.id);
+    fn with_permitted_watchers<T>(&mut self, act: impl FnOnce(&mut Hub<View>, SessionId) -> T) -> T {
+        let mut permitted_at = self.permitted_at;
+        let result = self.node.inner.published.change(|hub| {
+            let version = Some(hub.history().auth().version());
+            if permitted_at != version && !hub.is_rechecking(self.id) && !mutant!(WatchOutlivesPermission) {
+                permitted_at = version;
+                let permit = self.permit();
+                hub.recheck(
+                    self.id,
+                    Box::new(move |view, range| permit(view, range).err().map(refusal_reason)),
+                );
+            }
+            act(hub, self.id)
+        });
+        self.permitted_at = permitted_at;
+        result
     }
 
     /// Refuses a watcher for which there is no memory.
@@ -133,8 +142,7 @@ impl<R: Runtime> WatchSession<R> {
 
     /// Cancels a watcher. Unknown ids are ignored (etcd:W13).
     pub fn cancel(&self, watch_id: i64) {
-        self.node.inner.published.hub().cancel(self.id, watch_id);
-        self.notifier.notify_one();
+        self.node.inner.published.change(|hub| hub.cancel(self.id, watch_id));
     }
 
     /// Requests a progress notification for the whole stream (etcd:W19).
@@ -155,51 +163,21 @@ impl<R: Runtime> WatchSession<R> {
                 return None;
             }
             self.tick_progress();
-            let outputs = self.take(max_bytes);
+            let mut outputs = Vec::new();
+            let is_notifying = self.with_permitted_watchers(|hub, id| {
+                hub.take(id, max_bytes, &mut outputs);
+                hub.is_notifying(id)
+            });
             if !outputs.is_empty() {
-                self.count_events(&outputs);
+                self.node
+                    .inner
+                    .metrics
+                    .sent_events
+                    .add_size(outputs.iter().map(WatchOutput::event_count).sum());
                 return Some(outputs);
             }
-            // The events of a step are taken without a pause, so that the caller charges them before other streams
-            // read theirs.
-            if std::mem::take(&mut self.must_yield) {
-                yield_to_io::<R>().await;
-            } else if self.catch_up() {
-                self.must_yield = true;
-            } else {
-                self.wait().await;
-            }
+            if is_notifying { yield_to_io::<R>().await } else { self.wait().await }
         }
-    }
-
-    fn take(&mut self, max_bytes: usize) -> Vec<WatchOutput> {
-        let mut outputs = Vec::new();
-        self.with_permitted_watchers(|hub, id| hub.take(id, max_bytes, &mut outputs));
-        outputs
-    }
-
-    fn count_events(&self, outputs: &[WatchOutput]) {
-        let events = |output: &WatchOutput| match output {
-            WatchOutput::Events { events, .. } => events.as_slice().len(),
-            _ => 0,
-        };
-        self.node.inner.metrics.sent_events.add_size(outputs.iter().map(events).sum());
-    }
-
-    /// Reads the next events of lagging watchers from history, without the hub's lock. Returns whether there
-    /// may be more output.
-    fn catch_up(&self) -> bool {
-        let visible = &self.node.inner.published;
-        let step = {
-            let mut hub = visible.hub();
-            match hub.plan_catch_up(self.id) {
-                Some(step) => step,
-                None => return !hub.is_idle(self.id),
-            }
-        };
-        let found = step.run_within(&|bytes| self.node.inner.space.memory.take_for_events(bytes));
-        visible.hub().finish_catch_up(found);
-        true
     }
 
     /// Waits until the stream has output or a progress notification is due.
@@ -217,7 +195,7 @@ impl<R: Runtime> WatchSession<R> {
         let Some(progress) = &mut self.progress else { return };
         if R::now() >= progress.due {
             progress.rearm();
-            self.node.inner.published.hub().notify_progress(self.id);
+            self.with_permitted_watchers(Hub::notify_progress);
         }
     }
 }

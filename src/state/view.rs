@@ -145,6 +145,15 @@ impl View {
         self.0.store.changes(from).cloned()
     }
 
+    /// See [`crate::mvcc::Store::range_versions`].
+    pub(crate) fn range_versions<'a>(
+        &'a self,
+        range: &crate::types::KeyRange,
+        from: i64,
+    ) -> impl Iterator<Item = &'a KeyValue> + use<'a> {
+        self.0.store.range_versions(range, from)
+    }
+
     /// The event of a record, with the key's previous record (etcd:W17).
     pub fn event(&self, record: &KeyValue) -> Event {
         self.0.store.event(record)

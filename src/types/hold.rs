@@ -33,6 +33,11 @@ pub(crate) struct Removed {
 }
 
 impl Hold {
+    /// A clone, unless this is the default.
+    pub(crate) fn if_any(&self) -> Option<Hold> {
+        self.0.is_some().then(|| self.clone())
+    }
+
     /// Declares that the holder needs no record after main revision `revision`.
     pub(crate) fn limit_to(&self, revision: i64) {
         self.0.iter().for_each(|terms| terms.revision.store(revision, Ordering::Relaxed));

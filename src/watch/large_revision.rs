@@ -1,21 +1,15 @@
 //! The memory for the events of a large revision. A watcher gets a revision as a whole, so the limits of the queues do
 //! not bound it.
 
-use std::collections::BTreeSet;
-
-use super::History;
-use super::hub::Hub;
 use crate::types::{Event, KeyValue};
 
 /// Takes bytes of the member's memory. False if it does not have them.
-pub(super) type TakeMemory<'a> = &'a dyn Fn(u64) -> bool;
+pub(super) type TakeMemory<'a> = &'a (dyn Fn(u64) -> bool + Sync);
 
 /// The events of a revision ask for their memory from this size on. The request limit bounds a single event.
 pub(super) const LARGE_BYTES: u64 = 1024 * 1024;
 /// A shared event with its encoding, besides keys and values.
 const EVENT_BYTES: u64 = 256;
-/// This many events are large, whatever their size.
-const LARGE_EVENTS: usize = (LARGE_BYTES / EVENT_BYTES) as usize;
 /// What each watcher adds to that.
 const WATCHER_BYTES: u64 = 128;
 /// Streams copy smaller events into their buffers.
@@ -36,40 +30,13 @@ fn watcher_bytes(event: &Event, prev_kv: bool) -> u64 {
         + Some(data_bytes(event, prev_kv)).filter(|bytes| *bytes < COPIED_BYTES).map_or(0, |it| 2 * it)
 }
 
-/// The memory for an event that has one watcher.
-pub(super) fn memory_for_one(event: &Event, prev_kv: bool) -> u64 {
-    shared_bytes(event, prev_kv) + watcher_bytes(event, prev_kv)
+/// The memory for giving `event` to a watcher. `is_shared` if another one has it already.
+pub(super) fn memory_for(event: &Event, prev_kv: bool, is_shared: bool) -> u64 {
+    watcher_bytes(event, prev_kv) + if is_shared { 0 } else { shared_bytes(event, prev_kv) }
 }
 
-impl<H: History> Hub<H> {
-    /// The numbers of the synced watchers of a large revision, if it has none or there is no memory to queue it for all.
-    pub(super) fn watchers_without_memory(
-        &self,
-        revision: &[Event],
-        take_memory: TakeMemory<'_>,
-    ) -> Option<BTreeSet<usize>> {
-        let is_large = || {
-            revision.iter().take(LARGE_EVENTS).map(|it| shared_bytes(it, true)).sum::<u64>()
-                >= knob!(LARGE_BYTES, 1000)
-        };
-        if revision.len() == 1 || !is_large() {
-            return None;
-        }
-        let main = revision[0].kv.fields().mod_revision;
-        let (mut bytes, mut watchers) = (0, BTreeSet::new());
-        if self.watchers.iter().all(Option::is_none) {
-            return Some(watchers);
-        }
-        for event in revision {
-            let mut is_encoded = [false; 2];
-            self.visit_synced(event, main, |number, spec| {
-                watchers.insert(number);
-                bytes += match std::mem::replace(&mut is_encoded[usize::from(spec.prev_kv)], true) {
-                    true => watcher_bytes(event, spec.prev_kv),
-                    false => memory_for_one(event, spec.prev_kv),
-                };
-            });
-        }
-        (bytes == 0 || !take_memory(bytes)).then_some(watchers)
-    }
+/// Whether the events of a revision must ask for their memory.
+pub(super) fn is_large(revision: &[Event]) -> bool {
+    revision.len() > 1
+        && revision.iter().map(|it| shared_bytes(it, true)).sum::<u64>() >= knob!(LARGE_BYTES, 1000)
 }

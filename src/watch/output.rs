@@ -1,6 +1,6 @@
 //! The messages that a watch stream gets.
 
-use super::shared_event::WatchEvents;
+use super::shared_event::{WatchEvents, queued_bytes};
 
 /// Approximate size of a message besides its events.
 pub(super) const MESSAGE_BYTES: usize = 64;
@@ -56,11 +56,15 @@ pub enum WatchOutput {
 }
 
 impl WatchOutput {
+    pub(crate) fn event_count(&self) -> usize {
+        if let WatchOutput::Events { events, .. } = self { events.as_slice().len() } else { 0 }
+    }
+
     /// Approximate size of the encoded message.
     pub(crate) fn bytes(&self) -> usize {
         match self {
             WatchOutput::Events { events, prev_kv, .. } => {
-                events.as_slice().iter().map(|event| event.queued_bytes(*prev_kv)).sum()
+                events.as_slice().iter().map(|event| queued_bytes(event.event(), *prev_kv)).sum()
             }
             _ => MESSAGE_BYTES,
         }

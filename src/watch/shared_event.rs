@@ -70,13 +70,12 @@ impl SharedEvent {
     pub(crate) fn is_encoded(&self, prev_kv: bool) -> bool {
         if prev_kv && self.previous().is_some() { &self.with_previous } else { &self.plain }.get().is_some()
     }
+}
 
-    /// Size of the data that the event keeps in memory while it is queued for a watcher with or without
-    /// `prev_kv`.
-    pub(super) fn queued_bytes(&self, prev_kv: bool) -> usize {
-        let previous = self.previous().filter(|_| prev_kv).map_or(0, KeyValue::data_bytes);
-        self.kv().data_bytes() + previous + OVERHEAD_BYTES
-    }
+/// Size of the data that an event keeps in memory while it is queued for a watcher with or without `prev_kv`.
+pub(super) fn queued_bytes(event: &Event, prev_kv: bool) -> usize {
+    let previous = event.prev_kv.as_ref().filter(|_| prev_kv).map_or(0, KeyValue::data_bytes);
+    event.kv.data_bytes() + previous + OVERHEAD_BYTES
 }
 
 impl PartialEq for SharedEvent {
@@ -111,12 +110,37 @@ impl WatchEvents {
     }
 
     /// Appends later events.
-    pub(super) fn append(&mut self, later: &WatchEvents) {
+    pub(super) fn append(&mut self, later: &[Arc<SharedEvent>]) {
         if let WatchEvents::One(event) = self {
             *self = WatchEvents::Many(vec![event.clone()]);
         }
         if let WatchEvents::Many(events) = self {
-            events.extend_from_slice(later.as_slice());
+            events.extend_from_slice(later);
         }
+    }
+}
+
+/// Events of one history for one watcher, with what a queue must know about them. It never has to read them all.
+#[derive(Debug)]
+pub(super) struct Parcel {
+    pub events: WatchEvents,
+    /// The sum of [`queued_bytes`].
+    pub bytes: usize,
+    /// That of the events with large values.
+    pub hold: Option<Hold>,
+}
+
+impl Parcel {
+    /// Adds `event` to the end of `parcel`.
+    pub fn add(parcel: &mut Option<Parcel>, event: &Arc<SharedEvent>, prev_kv: bool) {
+        let bytes = queued_bytes(event.event(), prev_kv);
+        let Some(parcel) = parcel else {
+            *parcel =
+                Some(Parcel { events: WatchEvents::One(event.clone()), bytes, hold: event.hold.if_any() });
+            return;
+        };
+        parcel.events.append(std::slice::from_ref(event));
+        parcel.bytes += bytes;
+        parcel.hold = parcel.hold.take().or_else(|| event.hold.if_any());
     }
 }

@@ -1,7 +1,6 @@
 //! One watcher.
 
-use super::output::WatchOutput;
-use super::shared_event::WatchEvents;
+use super::allowance::{WATCHER_STEPS, steps_for};
 use crate::types::{KeyRange, KeyValue};
 
 /// The kinds of events that a watcher leaves out (etcd:W16).
@@ -39,6 +38,17 @@ impl WatcherSpec {
     }
 }
 
+/// The one list that has a watcher.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Place {
+    /// The hub's index.
+    Synced,
+    /// It lags, and is in its stream's list until the client reads.
+    Parked,
+    /// It lags, and is in the hub's list for this pass of the catch-up.
+    Due(u64),
+}
+
 /// A registered watcher.
 #[derive(Debug)]
 pub(super) struct Watcher {
@@ -51,28 +61,16 @@ pub(super) struct Watcher {
     /// The first revision whose events are not queued yet. Invariant: the stream got, or has in its
     /// queue, all matching events before it. Decreases only when the hub sheds the queue.
     pub next: i64,
-    /// Whether the watcher must catch up from history. Invariant: it is in its stream's list of lagging
-    /// watchers or in a catch-up step in progress.
-    pub lagging: bool,
+    pub place: Place,
+    /// Orders the lagging watchers of a stream. Unique in the hub, and new whenever `next` of a lagging watcher changes.
+    pub ticket: u64,
     /// Whether an event was queued since the last periodic progress notification.
     pub active: bool,
 }
 
 impl Watcher {
-    /// A message with `events` for this watcher.
-    pub fn events(&self, revision: i64, events: WatchEvents) -> WatchOutput {
-        WatchOutput::Events {
-            watch_id: self.watch_id,
-            revision,
-            events,
-            prev_kv: self.spec.prev_kv,
-            fragment: self.spec.fragment,
-        }
-    }
-
-    /// Whether all events up to `revision`, the newest, are queued and its start revision is reached
-    /// (etcd:W8, etcd:W19).
-    pub fn is_current(&self, revision: i64) -> bool {
-        !self.lagging && self.spec.start_revision <= revision
+    /// The steps of moving it to another list.
+    pub fn steps(&self) -> usize {
+        WATCHER_STEPS * steps_for(self.spec.range.key.len() + self.spec.range.range_end.len())
     }
 }

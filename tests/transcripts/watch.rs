@@ -113,11 +113,8 @@ impl Streams {
             let mut outputs = Vec::new();
             self.hub.take(stream, READ_BYTES, &mut outputs);
             outputs.iter().for_each(|output| text.push_str(&message(output)));
-            if outputs.is_empty()
-                && let Some(step) = self.hub.plan_catch_up(stream)
-            {
+            if outputs.is_empty() && self.hub.catch_up_now() {
                 text.push_str("= catch up\n");
-                self.hub.finish_catch_up(step.run());
             }
         }
         text

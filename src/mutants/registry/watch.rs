@@ -50,7 +50,7 @@ mutants! {
     WatcherAtCompactRevisionCancelled => "watcher-at-compact-revision-cancelled", "everything", [];
     /// Every third revision wakes no stream. Its events wait for the next one.
     StreamNotWoken => "stream-not-woken", "silence", ["watch:no-silence", "lock:handed-on"];
-    /// A watcher that has caught up stays marked as lagging, so later events pass it by.
+    /// Later events pass by a watcher that has caught up, as if it still lagged.
     CaughtUpStaysLagging => "caught-up-stays-lagging", "silence", ["watch:no-silence", "watch:progress"];
     /// A progress request gets no response if no watcher of the stream got an event lately.
     IdleProgressIgnored => "idle-progress-ignored", "silence", ["watch:no-silence", "watch:progress"];

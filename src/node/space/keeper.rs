@@ -14,6 +14,7 @@ use crate::runtime::sync::atomic::Ordering;
 use crate::runtime::{Disk, Instant, Runtime, select, timeout};
 use crate::types::{AlarmCause, AlarmKind};
 use crate::wal;
+use crate::watch::SharedHub;
 
 /// Time between two looks at the machine.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -60,7 +61,7 @@ impl<R: Runtime> Keeper<'_, R> {
         self.guard.space.memory.old_views.held_values(values.garbage().held_value_bytes());
         if values.garbage().held_table_bytes() > 0 {
             let looks = self.config.transfer_timeout_ms.div_ceil(INTERVAL.as_millis() as u64);
-            self.published.hub().shed_stalled(looks);
+            self.published.change(|hub| hub.shed_stalled(looks));
             values.sweep_soon();
         }
     }

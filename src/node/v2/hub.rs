@@ -10,7 +10,8 @@ use super::queues::Queues;
 use crate::metrics::Page;
 use crate::node::requests::log_v2_change;
 use crate::raft::{V2Batch, V2Sink};
-use crate::runtime::{Instant, Runtime, WallTime, lock};
+use crate::runtime::channel::Notify;
+use crate::runtime::{Instant, Runtime, WallTime, lock, yield_to_io};
 use crate::state::View;
 use crate::types::{Gauges, RequestId};
 use crate::v2::{Action, Command, Outcome, Refusal, Store};
@@ -30,7 +31,7 @@ pub(super) struct Published {
     pub store: Arc<Store>,
     /// The lease clock, and when it got there.
     clock: (u64, Instant),
-    /// Invariant: they have received the events up to the index of `store`.
+    /// Invariant: they or their backlog have the events up to the index of `store`.
     pub queues: Queues,
     outcomes: BTreeMap<RequestId, Option<Outcome>>,
     /// The leader, and since when this member knows it.
@@ -39,6 +40,8 @@ pub(super) struct Published {
 
 pub(in crate::node) struct Hub<R> {
     published: Mutex<Published>,
+    /// Wakes [`Hub::work_off_backlog`].
+    has_backlog: Notify,
     pub(super) counts: Counts,
     pub(super) started: WallTime,
     runtime: PhantomData<fn() -> R>,
@@ -71,7 +74,13 @@ impl<R: Runtime> Hub<R> {
         let (store, clock, started) = (view.v2().clone(), (view.leases().clock(), R::now()), R::wall_time());
         let (queues, outcomes) = Default::default();
         let published = Mutex::new(Published { store, clock, queues, outcomes, leader: (None, started) });
-        Hub { published, counts: Counts::default(), started, runtime: PhantomData }
+        Hub {
+            published,
+            has_backlog: Notify::new(),
+            counts: Counts::default(),
+            started,
+            runtime: PhantomData,
+        }
     }
 
     pub(super) fn lock(&self) -> MutexGuard<'_, Published> {
@@ -94,9 +103,26 @@ impl<R: Runtime> Hub<R> {
         self.lock().leader = (leader, R::wall_time());
     }
 
+    /// Takes the changes that publishing has left to their watchers, one turn per round of the scheduler. Never ends.
+    pub async fn work_off_backlog(&self) {
+        loop {
+            self.has_backlog.notified().await;
+            yield_to_io::<R>().await;
+            self.fan_out(&mut self.lock().queues, 0);
+        }
+    }
+
+    fn fan_out(&self, queues: &mut Queues, new_changes: usize) {
+        queues.fan_out(new_changes);
+        if queues.backlog() > 0 {
+            self.has_backlog.notify_one();
+        }
+    }
+
     pub fn gauges(&self, gauges: &mut Gauges) {
         let published = self.lock();
         gauges.add("v2.watchers", published.queues.len());
+        gauges.add("v2.watch_backlog", published.queues.backlog());
         gauges.add("v2.awaited_outcomes", published.outcomes.len());
     }
 
@@ -114,14 +140,17 @@ impl<R: Runtime> V2Sink for Hub<R> {
             published.clock = (clock, R::now());
         }
         let Some(V2Batch { changes, outcomes }) = batch else {
-            return published.queues.catch_up(&before, store);
+            published.queues.catch_up(&before, store);
+            return self.fan_out(&mut published.queues, 0);
         };
-        for change in &changes {
-            published.queues.notify(change);
+        let count = changes.len();
+        for change in changes {
             if change.event.action == Action::Expire {
                 self.counts.write(Action::Expire, true);
             }
+            published.queues.notify(change);
         }
+        self.fan_out(&mut published.queues, count);
         for (request_id, command, outcome) in outcomes {
             if let (Command::Write(_, write), Ok(_) | Err(Refusal::Key(_))) = (&command, &outcome) {
                 self.counts.write(write.action(), outcome.is_ok());

@@ -70,6 +70,8 @@ impl<R: Runtime> Watcher<R> {
                 break;
             }
         }
+        // The history has given it the events that are still in the backlog.
+        queue.since = since.max(index + 1);
         let id = published.queues.add(queue);
         drop(published);
         Ok((Watcher { node, hub, id, wake, caller, need: read.need(), _charge, _listed }, index))

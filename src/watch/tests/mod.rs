@@ -1,9 +1,16 @@
 //! The hub on a small in-memory history.
 
+mod bounded;
 mod random;
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::ops::ControlFlow;
+use std::pin::Pin;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
+use std::task::{Context, Waker};
 
+use super::watcher::Place;
 use super::*;
 use crate::types::{Event, KeyRange, KeyValueFields, Revision};
 
@@ -12,6 +19,17 @@ struct Log {
     records: Arc<Vec<KeyValue>>,
     compact_revision: i64,
     revision: i64,
+    /// The indexes of each key's records.
+    by_key: Arc<BTreeMap<Vec<u8>, Vec<usize>>>,
+    /// The records that were read through any clone.
+    reads: Arc<AtomicUsize>,
+}
+
+impl Log {
+    fn read(&self, index: usize) -> &KeyValue {
+        self.reads.fetch_add(1, Ordering::Relaxed);
+        &self.records[index]
+    }
 }
 
 impl History for Log {
@@ -21,8 +39,17 @@ impl History for Log {
     fn compact_revision(&self) -> i64 {
         self.compact_revision
     }
-    fn changes(&self, from: i64) -> impl Iterator<Item = KeyValue> + '_ {
-        self.records.iter().filter(move |kv| kv.fields().mod_revision >= from).cloned()
+    fn changes(&self, from: Revision) -> impl Iterator<Item = &KeyValue> + Send {
+        assert!(from.main >= self.compact_revision);
+        (self.records.partition_point(|kv| kv.revision() < from)..self.records.len()).map(|it| self.read(it))
+    }
+    fn versions(&self, range: &KeyRange, from: i64) -> impl Iterator<Item = &KeyValue> + Send {
+        assert!(from >= self.compact_revision);
+        let keys = self.by_key.range(range.key.to_vec()..).take_while(|(key, _)| range.contains(key));
+        keys.flat_map(move |(_, indexes)| {
+            let versions = indexes.iter().rev().map(|it| self.read(*it)).enumerate();
+            versions.take_while(move |(age, kv)| *age == 0 || kv.revision().main >= from).map(|(_, kv)| kv)
+        })
     }
     fn event(&self, kv: &KeyValue) -> Event {
         Event { kv: kv.clone(), prev_kv: None }
@@ -67,27 +94,34 @@ impl World {
             }
         };
         let records: Vec<KeyValue> = keys.iter().enumerate().map(record).collect();
+        for (index, kv) in (self.log.records.len()..).zip(&records) {
+            Arc::make_mut(&mut self.log.by_key).entry(kv.key().to_vec()).or_default().push(index);
+        }
         Arc::make_mut(&mut self.log.records).extend(records.iter().cloned());
         self.log.revision = main;
         records
     }
 
-    /// Checks the invariants of the hub's fields between catch-up steps.
+    /// Checks the invariants of the hub's fields.
     fn check_invariants(&self) {
-        let sessions =
-            || self.hub.sessions.iter().enumerate().filter_map(|(at, one)| Some((at, one.as_ref()?)));
-        assert_eq!(
-            self.hub.queued_bytes,
-            sessions().map(|(_, session)| session.queued_bytes()).sum::<usize>()
-        );
-        let registered = self.hub.watchers.iter().flatten().count();
-        assert_eq!(registered, sessions().map(|(_, session)| session.watchers.len()).sum::<usize>());
+        let (hub, sessions) = (&self.hub, || self.hub.sessions.iter());
+        assert_eq!(hub.queued_bytes, sessions().map(|(_, session)| session.queued_bytes()).sum::<usize>());
+        assert_eq!(hub.watchers.len(), sessions().map(|(_, session)| session.watchers.len()).sum::<usize>());
+        assert_eq!(hub.due.len(), sessions().map(|(_, session)| session.due).sum::<usize>());
         for (index, session) in sessions() {
             for (watch_id, number) in &session.watchers {
-                let watcher = self.hub.watchers[*number].as_ref().expect("registered");
+                let watcher = &hub.watchers[*number];
                 assert_eq!((watcher.session, watcher.watch_id), (index, *watch_id));
-                let times = session.lagging.iter().filter(|lagging| *lagging == number).count();
-                assert_eq!(times, usize::from(watcher.lagging), "in the list of lagging watchers");
+                let is_it =
+                    |other| if other == *number { ControlFlow::Break(()) } else { ControlFlow::Continue(()) };
+                assert_eq!(
+                    hub.index.visit(&watcher.spec.range.key, is_it).is_break(),
+                    watcher.place == Place::Synced
+                );
+                assert_eq!(session.parked.contains_key(&watcher.ticket), watcher.place == Place::Parked);
+                if let Place::Due(pass) = watcher.place {
+                    assert!(hub.due.contains(&(pass, watcher.next, *number)));
+                }
             }
         }
     }
@@ -98,14 +132,42 @@ impl World {
         while !self.hub.is_idle(id) {
             let before = outputs.len();
             self.hub.take(id, 1, &mut outputs);
-            if outputs.len() == before
-                && let Some(step) = self.hub.plan_catch_up(id)
-            {
-                let found = step.run();
-                self.hub.finish_catch_up(found);
+            if outputs.len() == before {
+                self.hub.catch_up_now();
             }
         }
         outputs
+    }
+}
+
+impl SharedHub<Log> for Mutex<World> {
+    fn change<T>(&self, change: impl FnOnce(&mut Hub<Log>) -> T) -> T {
+        change(&mut self.lock().expect("no panic").hub)
+    }
+}
+
+/// The member's task of the catch-up.
+struct CatchUpTask<'a> {
+    world: &'a Mutex<World>,
+    batch: Option<Pin<Box<dyn Future<Output = ()> + 'a>>>,
+}
+
+impl<'a> CatchUpTask<'a> {
+    fn new(world: &'a Mutex<World>) -> Self {
+        CatchUpTask { world, batch: None }
+    }
+
+    /// Continues the present batch, or begins one whose turns have `steps`.
+    fn turn(&mut self, steps: usize) {
+        let world = self.world;
+        let batch = self.batch.get_or_insert_with(|| {
+            Box::pin(async move {
+                catch_up(world, &|_| true, &mut Allowance::with_steps(steps, |_| {})).await;
+            })
+        });
+        if batch.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_ready() {
+            self.batch = None;
+        }
     }
 }
 
@@ -355,7 +417,10 @@ fn the_watcher_index_agrees_with_a_scan() {
     for n in 0..200 {
         let key = key(n * 13);
         let mut found = Vec::new();
-        index.visit(&key, |w| found.push(w));
+        let _ = index.visit(&key, |watcher| {
+            found.push(watcher);
+            ControlFlow::Continue(())
+        });
         found.sort_unstable();
         let plain: Vec<usize> = all.iter().filter(|(r, _)| r.contains(&key)).map(|(_, n)| *n).collect();
         assert_eq!(found, plain);
@@ -374,6 +439,7 @@ fn queues_of_slow_streams_are_shed() {
     for _ in 0..300 {
         world.commit(&["a"]);
         read.extend(world.drain(reader));
+        world.hub.keep_up();
         assert!(world.hub.queued_bytes <= 70 * 1024, "{}", world.hub.queued_bytes);
     }
     let revisions =
@@ -395,13 +461,13 @@ fn a_revision_that_does_not_fit_into_memory_cancels_only_its_watchers() {
         let id = world.hub.open();
         world.hub.create(id, spec("k", "l", 0));
         world.hub.create(id, spec("k0007", "", 0));
+        world.drain(id);
         let deleted: Vec<Event> =
             world.log(&keys).into_iter().map(|kv| Event { kv, prev_kv: None }).collect();
-        assert_eq!(world.hub.watchers_without_memory(&deleted, &take_memory).is_some(), is_cancelled);
         world.hub.publish_within(world.log.clone(), &deleted, &take_memory);
-        if let Some(step) = world.hub.plan_catch_up(id) {
-            world.hub.finish_catch_up(step.run_within(&take_memory));
-        }
+        assert_eq!(world.hub.is_lagging(0), is_cancelled);
+        world.hub.make_due(id.0);
+        world.hub.catch_up_within(&take_memory);
         world.check_invariants();
         let outputs = world.drain(id);
         let cancelled = WatchOutput::Canceled { watch_id: 0, revision: 2, compact_revision: 3, reason: "" };

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use proptest::prelude::*;
 
 use super::*;
+use crate::watch::allowance::Steps;
 
 /// An operation on the hub. Streams are numbered from 0.
 #[derive(Clone, Debug)]
@@ -20,9 +21,12 @@ enum Step {
         stream: usize,
         bytes: usize,
     },
-    CatchUp {
-        stream: usize,
-    },
+    /// Gives the catch-up a turn, which ends after so many steps.
+    CatchUp(usize),
+    /// Gives the sweep so many steps.
+    Sweep(usize),
+    /// A revision that publishing leaves to the sweep.
+    CommitToSweep(Vec<&'static str>),
     Progress {
         stream: usize,
     },
@@ -40,12 +44,14 @@ enum Step {
 
 fn steps() -> impl Strategy<Value = Vec<Step>> {
     let keys = || prop::collection::vec(prop::sample::select(vec!["a", "b", "c", "-a"]), 1..3);
-    let range = || prop::sample::select(vec![("a", ""), ("b", ""), ("a", "c"), ("a", "\0")]);
+    let range = || prop::sample::select(vec![("a", ""), ("b", ""), ("a", "c"), ("b", "d"), ("a", "\0")]);
     let step = prop_oneof![
         8 => keys().prop_map(Step::Commit),
         2 => (0..3usize, range(), -3..9i64).prop_map(|(stream, range, back)| Step::Create { stream, range, back }),
         4 => (0..3usize, 1..2000usize).prop_map(|(stream, bytes)| Step::Take { stream, bytes }),
-        4 => (0..3usize).prop_map(|stream| Step::CatchUp { stream }),
+        6 => (1..40usize).prop_map(Step::CatchUp),
+        4 => (1..40usize).prop_map(Step::Sweep),
+        1 => keys().prop_map(Step::CommitToSweep),
         1 => (0..3usize).prop_map(|stream| Step::Progress { stream }),
         1 => (0..3usize, 0..4i64).prop_map(|(stream, watch_id)| Step::Cancel { stream, watch_id }),
         1 => Just(Step::ShedQueues),
@@ -79,10 +85,13 @@ fn run(world: &mut World, clients: &mut [Client], step: Step) {
             let client = &mut clients[stream];
             world.hub.take(client.id, bytes, &mut client.outputs);
         }
-        Step::CatchUp { stream } => {
-            if let Some(step) = world.hub.plan_catch_up(clients[stream].id) {
-                world.hub.finish_catch_up(step.run());
-            }
+        Step::CatchUp(_) => unreachable!("it needs the hub's lock"),
+        Step::Sweep(steps) => world.hub.continue_sweep(&mut Steps(steps)),
+        Step::CommitToSweep(keys) => {
+            world.log(&keys);
+            world.hub.history = world.log.clone();
+            world.hub.begin_sweep(world.log.revision);
+            world.hub.continue_sweep(&mut Steps(0));
         }
         Step::Progress { stream } => world.hub.request_progress(clients[stream].id),
         Step::Cancel { stream, watch_id } => {
@@ -171,10 +180,17 @@ proptest! {
             outputs: Vec::new(),
         };
         let mut clients: Vec<Client> = (0..3).map(|_| client(world.hub.open())).collect();
+        let shared = Mutex::new(world);
+        let mut task = CatchUpTask::new(&shared);
         for step in steps {
-            run(&mut world, &mut clients, step);
-            world.check_invariants();
+            match step {
+                Step::CatchUp(steps) => task.turn(steps),
+                step => run(&mut shared.lock().expect("no panic"), &mut clients, step),
+            }
+            shared.lock().expect("no panic").check_invariants();
         }
+        drop(task);
+        let mut world = shared.into_inner().expect("no panic");
         for mut client in clients {
             world.hub.request_progress(client.id);
             client.outputs.extend(world.drain(client.id));

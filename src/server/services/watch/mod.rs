@@ -31,7 +31,7 @@ use tonic::metadata::MetadataMap;
 use crate::node::api::{Header, WatchOutput};
 use crate::node::sharing::account::Charge;
 use crate::node::{Node, WatchSession};
-use crate::runtime::{Either, Runtime, select};
+use crate::runtime::{Either, Runtime, select, yield_to_io};
 use crate::server::convert;
 use crate::server::grpc::message_stream::MessageStream;
 use crate::server::grpc::metadata::{anonymous_context, is_from_gateway, requires_leader, token};
@@ -45,6 +45,9 @@ use crate::types::{Error, KeyRange};
 use memory::StreamMemory;
 use parts::Part;
 use response_writer::ResponseWriter;
+
+/// Requests that a stream serves before other tasks run.
+const TURN_REQUESTS: usize = 256;
 
 /// Serves one request of the service.
 pub fn call<R: Runtime>(node: &Node<R>, request: Request<RequestBody>) -> Result<Response<Body>, Status> {
@@ -64,6 +67,7 @@ pub fn call<R: Runtime>(node: &Node<R>, request: Request<RequestBody>) -> Result
         node: node.clone(),
         requests: MessageStream::new(path, body, node),
         outputs_first: false,
+        served: 0,
         parts: VecDeque::new(),
         is_loading: Arc::default(),
         stream_deadline: StreamDeadline::new(node, deadline, requires_leader(&metadata)),
@@ -101,7 +105,7 @@ enum Batch {
 /// The responses of one stream as HTTP/2 frames. Responses that are ready together share a frame.
 struct WatchBody {
     batches: Pin<Box<dyn Stream<Item = Result<Batch, Status>> + Send>>,
-    /// Whether the next batch waits for values from the disk.
+    /// Whether the next batch waits for values from the disk, or for its turn.
     is_loading: Arc<AtomicBool>,
     writer: ResponseWriter,
     /// For the bytes in `writer`.
@@ -178,6 +182,8 @@ struct WatchStream<R: Runtime> {
     /// Whether outputs come before requests in the next step. They take turns, so that neither direction
     /// starves the other.
     outputs_first: bool,
+    /// The number of requests so far.
+    served: usize,
     /// Shared with the body.
     is_loading: Arc<AtomicBool>,
     stream_deadline: StreamDeadline<R>,
@@ -197,8 +203,8 @@ impl<R: Runtime> WatchStream<R> {
     /// The next outputs for the client. After an error comes `None`.
     async fn next(&mut self) -> Option<Result<Batch, Status>> {
         while !self.ended {
-            if let Some(part) = self.parts.pop_front() {
-                let frames = Box::pin(self.encode_part(part)).await;
+            if let Some(bytes) = self.parts.front().map(|part| part.charge_bytes) {
+                let frames = Box::pin(self.encode_part(bytes)).await;
                 self.ended = frames.is_err();
                 return Some(frames.map(Batch::Frames));
             }
@@ -209,10 +215,8 @@ impl<R: Runtime> WatchStream<R> {
                     self.serve(request).await;
                     continue;
                 }
-                Step::Outputs(Some(outputs)) => match self.prepare(&outputs).await {
-                    Ok(Some(charge)) => {
-                        return Some(Ok(Batch::Outputs(outputs, self.node.header(0), charge)));
-                    }
+                Step::Outputs(Some(outputs)) => match self.prepare(outputs).await {
+                    Ok(Some(batch)) => return Some(Ok(batch)),
                     Ok(None) => continue,
                     Err(error) => error,
                 },
@@ -233,28 +237,33 @@ impl<R: Runtime> WatchStream<R> {
         None
     }
 
-    async fn encode_part(&mut self, part: Part) -> Result<Vec<Paid>, Status> {
-        let charge = self.charge(part.charge_bytes, &[]).await.map_err(status)?;
-        part.encode(&self.node, charge).await.map_err(value_status)
+    /// Encodes the first part.
+    async fn encode_part(&mut self, charge_bytes: usize) -> Result<Vec<Paid>, Status> {
+        let charge = self.charge(charge_bytes, &[]).await.map_err(status)?;
+        let frames = self.parts[0].encode(&self.node, charge).await;
+        self.parts.pop_front();
+        frames.map_err(value_status)
     }
 
     /// Gets all that the writer needs for `outputs`. `None` if they are sent in parts instead.
-    async fn prepare(&mut self, outputs: &[WatchOutput]) -> Result<Option<Charge>, Status> {
-        self.memory.note(outputs);
-        self.node.count_events(outputs);
-        let Some(bytes) = self.memory.charge_for(outputs) else {
-            self.parts = parts::split(outputs, self.node.header(0), fragment_bytes(&self.node), &self.memory);
+    async fn prepare(&mut self, outputs: Vec<WatchOutput>) -> Result<Option<Batch>, Status> {
+        self.memory.note(&outputs);
+        self.node.count_events(&outputs);
+        let bytes = if parts::are_many(&outputs) { None } else { self.memory.charge_for(&outputs) };
+        let Some(bytes) = bytes else {
+            let (header, max_bytes) = (self.node.header(0), fragment_bytes(&self.node));
+            self.parts = Box::pin(parts::split::<R>(outputs, header, max_bytes, &self.memory)).await;
             return Ok(None);
         };
-        let charge = self.charge(bytes, outputs).await.map_err(status)?;
-        let large = large_events::find(outputs);
+        let charge = self.charge(bytes, &outputs).await.map_err(status)?;
+        let large = large_events::find(&outputs);
         if !large.is_empty() {
             self.is_loading.store(true, Ordering::Relaxed);
             let encoded = Box::pin(large_events::encode(&self.node, &large)).await;
             self.is_loading.store(false, Ordering::Relaxed);
             encoded.map_err(value_status)?;
         }
-        Ok(Some(charge))
+        Ok(Some(Batch::Outputs(outputs, self.node.header(0), charge)))
     }
 
     /// Waits for the memory of the responses. Errors: those that end the stream meanwhile.
@@ -305,5 +314,17 @@ impl<R: Runtime> WatchStream<R> {
             // etcd:W24.
             None => {}
         }
+        self.served += 1;
+        if self.served.is_multiple_of(knob!(TURN_REQUESTS, 2)) {
+            self.is_loading.store(true, Ordering::Relaxed);
+            yield_to_io::<R>().await;
+            self.is_loading.store(false, Ordering::Relaxed);
+        }
+    }
+}
+
+impl<R: Runtime> Drop for WatchStream<R> {
+    fn drop(&mut self) {
+        parts::free::<R>(std::mem::take(&mut self.parts));
     }
 }

@@ -134,3 +134,59 @@ fn catching_up_goes_by_bounded_batches() {
         member.stop().await;
     });
 }
+
+/// etcd:W14. The revision is too large for one turn of publishing, of the catch-up and of encoding.
+#[test]
+fn a_large_revision_arrives_whole() {
+    const KEYS: usize = 9000;
+    block_on(async {
+        let member = Member::start("w14-large", 1).await;
+        let (mut client, keys) =
+            (member.kv().await, (0..KEYS).map(|n| format!("k{n:04}")).collect::<Vec<_>>());
+        for keys in keys.chunks(125) {
+            client.txn(all_of(keys.iter().map(|key| put_op(key, "")).collect())).await.expect("a txn");
+        }
+        let mut stream = Stream::open(&member).await;
+        for _ in 0..4 {
+            assert!(stream.create(on("k", "l")).await.created);
+        }
+        client.delete_range(delete("k", "l")).await.expect("a delete");
+        let mut waiting = std::collections::BTreeSet::from([0, 1, 2, 3]);
+        while !waiting.is_empty() {
+            let response = stream.next().await;
+            assert!(waiting.remove(&response.watch_id));
+            assert!(
+                response.events.iter().map(|event| &kv(event).key[..]).eq(keys.iter().map(String::as_bytes))
+            );
+        }
+        member.stop().await;
+    });
+}
+
+/// etcd:W7. The member follows the key's versions instead of reading the changes between them.
+#[test]
+fn a_quiet_key_is_replayed_across_deletions_and_a_compaction() {
+    block_on(async {
+        let member = Member::start("w7-quiet", 1).await;
+        let (mut client, mut expected) = (member.kv().await, Vec::new());
+        for round in 0..6 {
+            let others = (0..100).map(|n| put_op(&format!("other{n}"), "")).collect();
+            client.txn(all_of(others)).await.expect("a txn");
+            let is_delete = round % 2 == 1;
+            if is_delete {
+                client.delete_range(delete("q", "")).await.expect("a delete");
+            } else {
+                client.put(put("q", "1")).await.expect("a put");
+            }
+            expected.push((3 + 2 * round, is_delete));
+        }
+        client.compact(compaction(4)).await.expect("a compaction");
+        let mut stream = Stream::open(&member).await;
+        assert!(stream.create(pb::WatchCreateRequest { start_revision: 4, ..on("q", "") }).await.created);
+        let events = stream.events(5).await;
+        let seen: Vec<_> =
+            events.iter().map(|event| (kv(event).mod_revision, kv(event).version == 0)).collect();
+        assert_eq!(seen, expected[1..]);
+        member.stop().await;
+    });
+}
