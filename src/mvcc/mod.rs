@@ -31,6 +31,7 @@ mod mutants;
 mod past;
 mod range;
 mod range_cursor;
+mod range_versions;
 mod restore;
 mod search;
 mod size;
