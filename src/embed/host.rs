@@ -63,7 +63,7 @@ pub struct Takeover<'a, R: Runtime> {
     pub(super) v2: V2Options,
     /// The ports for clients.
     pub(super) listeners: &'a mut [SecureListener<R>],
-    /// For each of them.
+    /// For all of them together.
     pub(super) max_connections: usize,
     /// What the ports for metrics serve meanwhile.
     pub(super) pages: &'a watch::Sender<Option<Pages>>,
@@ -118,9 +118,6 @@ pub trait Workers<R: Runtime>: Sized + Send {
     /// Starts the threads that `--connection-threads` asks for.
     fn start(wanted: usize) -> io::Result<Self>;
 
-    /// The number of servers between which a listener is shared; at least 1.
-    fn servers(&self) -> usize;
-
     /// Runs `server` for each share of `listener`.
     fn serve<F: Future<Output = ()> + Send + 'static>(
         &self,
@@ -132,10 +129,6 @@ pub trait Workers<R: Runtime>: Sized + Send {
 impl<R: Runtime> Workers<R> for () {
     fn start(_wanted: usize) -> io::Result<()> {
         Ok(())
-    }
-
-    fn servers(&self) -> usize {
-        1
     }
 
     fn serve<F: Future<Output = ()> + Send + 'static>(

@@ -57,13 +57,17 @@ impl<H: Host> Listeners<H> {
         // Before the member's tasks start, so that all of them receive wake-ups in batches.
         let workers = H::Workers::start(options.connection_threads)
             .map_err(|error| format!("cannot start --connection-threads: {error}"))?;
-        let share = max_client_connections(host)?.div_ceil(waiting.len().max(1) * workers.servers());
-        let max_connections = share.min(options.server.max_connections);
-        let limits = ServerOptions { max_connections, ..options.server.clone() };
+        let max_connections = max_client_connections(host)?.min(options.server.max_connections);
+        let limits =
+            ServerOptions { max_connections, has_http_ports: !http.is_empty(), ..options.server.clone() };
         let early_pages = watch::channel(None).0;
         let serve_metrics = |listener: SecureListener<H::Runtime>| {
             tracing::info!(address = listener.local_address(), "serving metrics");
-            let limits = ServerOptions { max_connections: MAX_MONITORING_CONNECTIONS, ..limits.clone() };
+            let limits = ServerOptions {
+                max_connections: MAX_MONITORING_CONNECTIONS,
+                offer: Offer::Http,
+                ..limits.clone()
+            };
             H::Runtime::spawn(
                 "monitoring",
                 serve_monitoring_with(node.clone(), early_pages.subscribe(), listener, limits),

@@ -52,10 +52,6 @@ impl Workers<OsRuntime> for ConnectionThreads {
         ConnectionThreads::start(wanted)
     }
 
-    fn servers(&self) -> usize {
-        self.count().max(1)
-    }
-
     fn serve<F: Future<Output = ()> + Send + 'static>(
         &self,
         listener: SecureListener<OsRuntime>,

@@ -99,9 +99,14 @@ async fn ask_resolver(name: impl ToSocketAddrs + Send + 'static) -> io::Result<V
 }
 
 async fn socket_addresses(address: &str) -> io::Result<Vec<SocketAddr>> {
-    match address.parse() {
-        Ok(literal) => Ok(vec![literal]),
-        Err(_) => ask_resolver(address.to_owned()).await,
+    if let Ok(literal) = address.parse() {
+        return Ok(vec![literal]);
+    }
+    // Only the resolver knows the name of an interface, as in `[fe80::1%eth0]:2380`, and it takes no brackets.
+    let bracketed = address.strip_prefix('[').and_then(|rest| rest.split_once("]:"));
+    match bracketed.and_then(|(host, port)| Some((host.to_owned(), port.parse::<u16>().ok()?))) {
+        Some(host_and_port) => ask_resolver(host_and_port).await,
+        None => ask_resolver(address.to_owned()).await,
     }
 }
 

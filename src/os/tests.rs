@@ -256,6 +256,12 @@ fn connection_threads_share_a_socket_evenly() {
     });
 }
 
+#[cfg(target_os = "linux")]
+#[test]
+fn a_link_local_address_may_name_its_interface() {
+    assert_eq!(block_on(OsNet.resolve("[fe80::1%lo]:2380")).expect("an address"), ["[fe80::1%1]:2380"]);
+}
+
 /// Listens on a name that resolves to `addresses`.
 async fn listen_on(addresses: [&str; 2]) -> io::Result<OsListener> {
     OsListener::bind(addresses.iter().map(|address| address.parse().expect("an address")).collect()).await

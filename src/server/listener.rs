@@ -1,13 +1,14 @@
 //! Accepts client connections and ends them gracefully when the member stops.
 
+use std::io;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::ServerOptions;
-use super::http::connection;
-use super::http::handler::{Client, Handler};
+use super::http::handler::Handler;
 use super::http::write_batcher::WriteBatcher;
+use super::http::{closing, connection};
 use super::monitoring_port::MonitoringPort;
 use super::plain_http::PlainHttp;
 use super::router::Router;
@@ -25,6 +26,8 @@ use crate::runtime::{ConnectionErrors, Either, Listener, Runtime, Stream, select
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(8);
 /// Pause after a failed accept, for example when the process is out of file descriptors.
 const ACCEPT_RETRY_PAUSE: Duration = Duration::from_millis(10);
+/// Pause while a connection that has given way closes on another thread.
+const CLOSING_PAUSE: Duration = Duration::from_millis(1);
 
 /// Serves the clients of `listener` until the node stops.
 pub async fn serve<R: Runtime, L: Listener>(node: Node<R>, listener: L, options: ServerOptions) {
@@ -87,37 +90,42 @@ async fn serve_with<R: Runtime, L: Listener, H: Handler>(
     let _batcher = R::spawn("write batcher", async move { match batcher.run().await {} });
     // Each connection holds the sender that ends it gracefully when it is dropped. They have no common channel,
     // because HTTP/1.1 connections poll the receiver at every wake.
-    let mut connections = Connections::<oneshot::Sender<()>>::new(options.max_connections);
+    let mut connections = Connections::<oneshot::Sender<()>>::new(usize::MAX);
+    // All listeners and threads of a member draw on one limit.
+    budgets.limit_sockets(options.max_connections);
     let refusals = Arc::new(ConnectionErrors::default());
     let mut stopping = pin!(stopping);
     loop {
-        match select(stopping.as_mut(), connections.accept(listener.accept())).await {
+        match select(stopping.as_mut(), connections.accept(accept::<R, _>(&mut listener, budgets))).await {
             Either::First(()) => break,
-            Either::Second(Ok(stream)) if connections.make_space::<R>() => {
-                let Ok(memory) = budgets.admit(number_connection()) else {
+            Either::Second(Ok(stream)) => {
+                let (is_full, memory) = (budgets.is_at_max_connections(), budgets.admit(number_connection()));
+                if is_full {
+                    connections.report::<R>(&format_args!(
+                        "too many connections: the limit is {}",
+                        budgets.max_connections()
+                    ));
+                } else if memory.is_err() {
                     connections.report::<R>(&"the memory for connections is used up");
-                    continue;
-                };
-                let (stop, stopped) = oneshot::channel();
-                let client = Client { memory, usage: Usage::default() };
-                let (usage, writes) = (client.usage.clone(), writes.clone());
+                }
+                let Ok(memory) = memory else { continue };
+                let ((stop, stopped), writes) = (oneshot::channel(), writes.clone());
                 let (address, refusals) = (stream.peer_address(), refusals.clone());
                 let (handler, options) =
-                    (handler.for_connection(client.memory.origin().connection, &address), options.clone());
+                    (handler.for_connection(memory.origin().connection, &address), options.clone());
                 let connection =
-                    connection::serve::<R, _, _>(stream, client, writes, handler, options, stopped);
+                    connection::serve::<R, _, _>(stream, memory, writes, handler, options, stopped);
                 let task = R::spawn("client connection", async move {
-                    if let Some(error) = connection.await.err().filter(connection::is_refusal) {
-                        refusals.report::<R>("rejected a client connection", &address, &error);
+                    if let Some(reason) = connection.await.err().and_then(|error| closing::reason(&*error)) {
+                        refusals.report::<R>("rejected a client connection", &address, &reason);
                     }
                 });
-                connections.add(task, usage, stop);
+                connections.add(task, Usage::default(), stop);
                 // A connection that has given way frees its memory only when it runs.
                 if budgets.is_short_of_connections() {
                     yield_to_io::<R>().await;
                 }
             }
-            Either::Second(Ok(stream)) => drop(stream),
             Either::Second(Err(error)) => {
                 connections.report::<R>(&error);
                 R::sleep(ACCEPT_RETRY_PAUSE).await;
@@ -126,5 +134,15 @@ async fn serve_with<R: Runtime, L: Listener, H: Handler>(
     }
     drop(listener);
     connections.release();
-    timeout::<R, _>(DRAIN_TIMEOUT, connections.all_ended()).await;
+    if timeout::<R, _>(DRAIN_TIMEOUT, connections.all_ended()).await.is_none() {
+        tracing::info!("closing the client connections whose requests outlast the stop");
+    }
+}
+
+/// The next connection, once there is an open file for it.
+async fn accept<R: Runtime, L: Listener>(listener: &mut L, budgets: &Budgets) -> io::Result<L::Stream> {
+    while budgets.has_too_many_sockets() {
+        R::sleep(CLOSING_PAUSE).await;
+    }
+    listener.accept().await
 }

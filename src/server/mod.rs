@@ -39,7 +39,7 @@ use std::time::Duration;
 
 /// For the fuzzer.
 #[cfg(mutants)]
-pub use self::http::authority::Rewriter as AuthorityRewriter;
+pub use self::http::h2_rewriter::Rewriter as AuthorityRewriter;
 /// hyper's I/O traits for a stream, for the simulator's HTTP clients.
 #[cfg(mutants)]
 pub use self::http::hyper_adapter::HyperIo as HyperStream;
@@ -59,14 +59,17 @@ pub struct ServerOptions {
     /// Time without a frame after a ping after which the connection is closed (`--grpc-keepalive-timeout`).
     pub keep_alive_timeout_ms: u64,
     /// Time for the first bytes of a connection, and then for the rest of the client's part of the handshake:
-    /// the HTTP/2 preface and the header of the first frame, or the headers of the first HTTP/1.1 request.
+    /// the HTTP/2 preface and the header of the first frame, or the headers of an HTTP/1.1 request.
     pub preface_timeout_ms: u64,
-    /// Maximum number of connections of a listener. Beyond it, connections without a request give way to new ones.
+    /// Maximum number of connections of all client listeners of a member, or of one listener for metrics. Beyond it,
+    /// connections without a request give way to new ones.
     pub max_connections: usize,
     /// Whether there is a JSON gateway (`--enable-grpc-gateway`).
     pub has_gateway: bool,
     /// What the listener serves.
     pub offer: Offer,
+    /// Whether the member has ports for HTTP alone (`--listen-client-http-urls`).
+    pub has_http_ports: bool,
     /// Web sites whose scripts may use the HTTP endpoints (`--cors`); `*` for all.
     pub cors_origins: Vec<String>,
     /// Whether anybody who reaches the server may take a CPU profile (`--enable-pprof`).
@@ -93,6 +96,12 @@ impl ServerOptions {
     fn preface_timeout(&self) -> Duration {
         Duration::from_millis(self.preface_timeout_ms)
     }
+
+    /// `None` where etcd does not limit pings, because Go's HTTP server has the connection and not gRPC's (etcd:M9).
+    fn min_ping_interval(&self, is_encrypted: bool) -> Option<Duration> {
+        let is_limited = self.offer == Offer::Everything && (!is_encrypted || self.has_http_ports);
+        is_limited.then(|| Duration::from_millis(self.keep_alive_min_time_ms))
+    }
 }
 
 impl Default for ServerOptions {
@@ -106,6 +115,7 @@ impl Default for ServerOptions {
             max_connections: usize::MAX,
             has_gateway: true,
             offer: Offer::Everything,
+            has_http_ports: false,
             cors_origins: Vec::new(),
             has_profiles: false,
             allowed_hosts: Vec::new(),

@@ -22,7 +22,7 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 /// What the flags say about spans.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct SpanSettings {
-    /// `HOST:PORT` of a collector that takes OTLP over gRPC without TLS.
+    /// `HOST:PORT` or `unix://PATH` of a collector that takes OTLP over gRPC without TLS.
     pub collector: String,
     pub service_name: String,
     /// Empty for none.
@@ -92,7 +92,8 @@ fn exporting(machine: &impl Machine, collector: &str) -> Result<Option<TracerPro
         return Ok(None);
     };
     let _connections = thread.enter();
-    let exporter = SpanExporter::builder().with_tonic().with_endpoint(format!("http://{collector}"));
+    let scheme = if collector.starts_with("unix://") { "" } else { "http://" };
+    let exporter = SpanExporter::builder().with_tonic().with_endpoint(format!("{scheme}{collector}"));
     let exporter = exporter.build().map_err(|error| failed(&error))?;
     Ok(Some(
         SdkTracerProvider::builder().with_batch_exporter(Exporter { exporter, is_failing: false.into() }),

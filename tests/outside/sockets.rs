@@ -25,6 +25,24 @@ fn the_peer_port_tells_members_and_version() {
     assert!(http(member.peer_address, "GET /other", "").starts_with("HTTP/1.1 404"));
 }
 
+#[test]
+fn the_log_tells_once_why_connections_were_ended() {
+    const START: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
+    let folder = TempDir::new("ended");
+    let flags = ["--grpc-keepalive-interval=1s", "--grpc-keepalive-timeout=1s"];
+    let member = Member::start(&folder.path("data"), &flags);
+    let pings = b"\0\0\x08\x06\0\0\0\0\x0012345678".repeat(9);
+    for frames in [&pings[..], &pings, b""] {
+        let mut stream = TcpStream::connect(member.client_address).expect("it listens");
+        stream.write_all(&[START, frames].concat()).expect("sent");
+        let _ = stream.read_to_end(&mut Vec::new());
+    }
+    put(&member);
+    let log = String::from_utf8_lossy(&member.stop().stderr).into_owned();
+    let parts = ["too_many_pings", "did not answer a ping", "rejected a client connection"];
+    assert_eq!(parts.map(|part| log.matches(part).count()), [1, 1, 2], "{log}");
+}
+
 #[cfg(target_os = "linux")]
 #[test]
 fn connections_have_tcp_keepalive() {

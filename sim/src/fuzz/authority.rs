@@ -1,6 +1,5 @@
-//! The rewriter of HTTP/2's `:authority`: h2 gets the same requests, however they are compressed, framed and split.
+//! The rewriter of HTTP/2's frames: h2 gets the same requests, however they are compressed, framed and split.
 
-use bytes::BytesMut;
 use etched::server::AuthorityRewriter;
 use loona_hpack::{Decoder, Encoder};
 
@@ -8,6 +7,7 @@ use super::Input;
 
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 const REFUSED: &[u8] = b"#initially=[a:1;b:2]";
+const DATA: u8 = 0;
 const HEADERS: u8 = 1;
 const CONTINUATION: u8 = 9;
 const END_STREAM: u8 = 0x1;
@@ -28,7 +28,7 @@ enum Item {
 pub fn run(data: &[u8]) {
     let mut input = Input::new(data);
     let read_bytes = 1 + usize::from(input.byte());
-    let (sent, mut items) = client(&mut input);
+    let (sent, kept, mut items) = client(&mut input);
     let output = rewritten(&sent, read_bytes).expect("the frames are valid");
     let is_refused = |(name, value): &(Vec<u8>, Vec<u8>)| name == b":authority" && value == REFUSED;
     let mut blocks = items.iter_mut().filter_map(|item| match item {
@@ -40,7 +40,7 @@ pub fn run(data: &[u8]) {
         fields.filter(|field| is_refused(field)).for_each(|field| field.1 = b"unknown.invalid".to_vec());
         assert_eq!(server(&output), items);
     } else {
-        assert_eq!(output, sent, "other clients are left alone");
+        assert_eq!(output, kept, "other clients are left alone");
     }
     let any = [&sent, input.rest()].concat();
     assert_eq!(rewritten(&any, read_bytes), rewritten(&any, any.len()), "the reads make no difference");
@@ -48,24 +48,34 @@ pub fn run(data: &[u8]) {
 
 /// `None` if the connection ends.
 fn rewritten(sent: &[u8], read_bytes: usize) -> Option<Vec<u8>> {
-    let (mut rewriter, mut output) = (AuthorityRewriter::default(), BytesMut::new());
-    sent.chunks(read_bytes).try_for_each(|read| rewriter.push(read, &mut output)).ok()?;
-    Some(output.to_vec())
+    let (mut rewriter, mut output) = (AuthorityRewriter::default(), Vec::new());
+    for read in sent.chunks(read_bytes) {
+        output.extend_from_slice(&read[..rewriter.receive(read)]);
+        while let Some(part) = rewriter.next_part().ok()? {
+            output.extend_from_slice(&part);
+        }
+    }
+    Some(output)
 }
 
 fn frame(kind: u8, flags: u8, stream: u8, payload: &[u8]) -> Vec<u8> {
     [&(payload.len() as u32).to_be_bytes()[1..], &[kind, flags, 0, 0, 0, stream], payload].concat()
 }
 
-fn client(input: &mut Input<'_>) -> (Vec<u8>, Vec<Item>) {
+/// What a client sends, the same without its empty DATA frames, and what that means.
+fn client(input: &mut Input<'_>) -> (Vec<u8>, Vec<u8>, Vec<Item>) {
     let (mut sent, mut items, mut encoder) = (PREFACE.to_vec(), Vec::new(), Encoder::new());
+    let mut kept = sent.clone();
     for _ in 0..input.below(16) {
         let stream = input.byte();
         if input.below(4) == 3 {
             let (kind, flags, length) = (input.pick(&[0, 3, 4, 6, 8, 200]), input.byte(), input.below(40));
             let other = frame(kind, flags, stream, input.bytes(length));
             sent.extend(&other);
-            items.push(Item::Other(other));
+            if kind != DATA || other.len() > 9 || flags & (END_STREAM | PADDED) != 0 {
+                kept.extend(&other);
+                items.push(Item::Other(other));
+            }
             continue;
         }
         let mut fields = vec![(b":authority".to_vec(), input.pick(&[REFUSED, REFUSED, b"a:1"]).to_vec())];
@@ -75,10 +85,12 @@ fn client(input: &mut Input<'_>) -> (Vec<u8>, Vec<Item>) {
         }
         let block = encoder.encode(fields.iter().map(|(name, value)| (&name[..], &value[..])));
         let flags = input.byte() & (END_STREAM | PADDED | PRIORITY);
-        sent.extend(header_frames(input, flags, stream, &block));
+        let frames = header_frames(input, flags, stream, &block);
+        sent.extend(&frames);
+        kept.extend(&frames);
         items.push(Item::Headers { stream, ends_stream: flags & END_STREAM != 0, fields });
     }
-    (sent, items)
+    (sent, kept, items)
 }
 
 fn header_frames(input: &mut Input<'_>, flags: u8, stream: u8, block: &[u8]) -> Vec<u8> {

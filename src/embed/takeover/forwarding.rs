@@ -33,7 +33,7 @@ pub(super) async fn serve<R: Runtime>(
     max_connections: usize,
 ) -> Infallible {
     // Each client takes two sockets.
-    let maximum = (max_connections / 2).max(1);
+    let maximum = (max_connections / 2 / listeners.len().max(1)).max(1);
     join_all(listeners.iter_mut().map(|it| serve_port(it, &net, shown.clone(), &pages, maximum))).await;
     pending().await
 }

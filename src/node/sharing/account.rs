@@ -130,6 +130,12 @@ impl Charge {
         self.bytes
     }
 
+    /// What the connection may still add to all its charges.
+    pub fn room_bytes(&self) -> usize {
+        let used = lock(&self.account.0.balance).used;
+        self.account.0.budget.connection_bytes().saturating_sub(used)
+    }
+
     /// Changes the size. Errors: that of the budget; the size is then unchanged.
     pub fn resize(&mut self, bytes: usize, urgency: Urgency) -> Result<(), Error> {
         if bytes > self.bytes {

@@ -26,6 +26,7 @@ use super::budget::{Budget, Limits, Urgency};
 use super::eviction::Eviction;
 use super::kept_values::{KeptValue, KeptValues};
 use super::silent::{Silence, SilentConnections};
+use crate::runtime::sync::atomic::{AtomicUsize, Ordering};
 use crate::runtime::{MachineMemory, Runtime};
 use crate::types::{Error, Gauges};
 
@@ -85,6 +86,8 @@ struct Shared {
     kept_values: Arc<KeptValues>,
     /// Each client connection holds a clone.
     open: Arc<()>,
+    /// The client connections that there are open files for.
+    max_sockets: AtomicUsize,
     min_request_bytes: usize,
     message_bytes: usize,
 }
@@ -112,6 +115,7 @@ impl Budgets {
             // More than the log's cache holds, which frees no entry until later ones arrive.
             abandoned: AbandonedWrites::new(requests.max(min_request_bytes).max(MIN_BYTES)),
             open: Arc::default(),
+            max_sockets: AtomicUsize::new(usize::MAX),
             silent: Arc::default(),
             kept_values: Arc::default(),
             min_request_bytes,
@@ -176,11 +180,26 @@ impl Budgets {
 
     /// The connections of all listeners. A flood of them must not fill the budget, or the busiest client would give way.
     pub fn max_connections(&self) -> usize {
-        self.0.connections.bytes() / 4 * 3 / CONNECTION_BYTES
+        (self.0.connections.bytes() / 4 * 3 / CONNECTION_BYTES)
+            .min(self.0.max_sockets.load(Ordering::Relaxed))
     }
 
-    fn is_at_max_connections(&self) -> bool {
-        Arc::strong_count(&self.0.open) > self.max_connections()
+    /// Lowers [`Budgets::max_connections`] to `sockets`.
+    pub fn limit_sockets(&self, sockets: usize) {
+        self.0.max_sockets.fetch_min(sockets, Ordering::Relaxed);
+    }
+
+    fn open_connections(&self) -> usize {
+        Arc::strong_count(&self.0.open) - 1
+    }
+
+    pub fn is_at_max_connections(&self) -> bool {
+        self.open_connections() >= self.max_connections()
+    }
+
+    /// Whether a connection that has given way must close its socket before another one is accepted.
+    pub fn has_too_many_sockets(&self) -> bool {
+        self.open_connections() > self.0.max_sockets.load(Ordering::Relaxed)
     }
 
     /// Whether a new connection displaces a silent one.
@@ -190,9 +209,11 @@ impl Budgets {
 
     /// The memory of a new client connection. Errors: TooManyRequests.
     pub fn admit(&self, connection: u64) -> Result<ClientMemory, Error> {
-        if self.is_at_max_connections() {
+        // It counts before the check, so that two threads cannot take the last place.
+        let open = self.0.open.clone();
+        if self.open_connections() > self.max_connections() {
             self.0.silent.close_oldest(0).then_some(()).ok_or(Error::TooManyRequests)?;
-        } else if self.is_short_of_connections() {
+        } else if self.0.connections.is_crowded(CONNECTION_BYTES) {
             self.0.silent.close_oldest(HANDSHAKES);
         }
         let (origin, eviction) = (Origin { user: 0, connection }, Arc::<Eviction>::default());
@@ -201,10 +222,9 @@ impl Budgets {
         let mut buffers = held.charge();
         // Leaves room for a stream within the same step of the account.
         buffers.resize(CONNECTION_BYTES - 8 * 1024, Urgency::Fair)?;
-        let (budgets, open) = (self.clone(), self.0.open.clone());
         Ok(ClientMemory(Arc::new(Client {
             silence: self.0.silent.add(eviction.clone()),
-            budgets,
+            budgets: self.clone(),
             origin,
             eviction,
             held,

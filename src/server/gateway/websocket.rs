@@ -16,10 +16,11 @@ use tonic::body::Body;
 
 use super::websocket_frames::{Reader, Received, write};
 use crate::runtime::channel::mpsc;
-use crate::runtime::select;
+use crate::runtime::{Either, select};
+use crate::server::http::closing::closed;
 use crate::server::http::door::head_bytes;
 use crate::server::http::request_body::RequestBody;
-use crate::server::http::revocation::Revocation;
+use crate::server::http::revocation::{REVOKED, Revocation};
 use crate::server::http::upgrade::{Upgrade, Upgraded};
 
 /// Nothing is queued: responses and pongs wait for the socket, and so for each other.
@@ -68,7 +69,9 @@ pub fn accept<F: Future<Output = Response<Body>> + Send>(
         let frames = stream::poll_fn(move |cx| pieces.poll_recv(cx)).map(|json| Ok(Frame::data(json)));
         let request = Request::from_parts(parts, RequestBody::converted(StreamBody::new(frames), memory));
         let responding = async { respond(serve(request).await, &writer).await };
-        select(receive(reader, &writer, sender, takes_stream), responding).await;
+        let (Either::First(ended) | Either::Second(ended)) =
+            select(receive(reader, &writer, sender, takes_stream), responding).await;
+        ended
     };
     response.extensions_mut().insert(Upgrade::new(Box::new(|stream| Box::pin(session(stream)))));
     response
@@ -98,7 +101,7 @@ async fn receive(
 
 /// Sends each line of the response as a message, then closes the socket. A large message of a unary call goes in
 /// fragments, as it is converted.
-async fn respond(mut response: Response<Body>, writer: &Writer) {
+async fn respond(mut response: Response<Body>, writer: &Writer) -> io::Result<()> {
     let revoked = response.extensions_mut().remove::<Revocation>().and_then(|revocation| revocation.take());
     let revoked = async {
         // An error means that all data is sent.
@@ -122,7 +125,10 @@ async fn respond(mut response: Response<Body>, writer: &Writer) {
         }
         close(writer, &[]).await.ok()
     };
-    select(revoked, sending).await;
+    match select(revoked, sending).await {
+        Either::First(()) => Err(closed(REVOKED)),
+        Either::Second(_) => Ok(()),
+    }
 }
 
 async fn close(writer: &Writer, code: &[u8]) -> io::Result<()> {

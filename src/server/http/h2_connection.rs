@@ -5,72 +5,69 @@
 
 use std::future::{Future, poll_fn};
 use std::pin::Pin;
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::stream::{FuturesUnordered, StreamExt};
-use h2::Reason;
-use h2::server::{Builder, Connection};
-use http::Request;
+use h2::server::{Builder, Connection, SendResponse};
+use h2::{Reason, RecvStream};
+use http::{Method, Request, Response, StatusCode, header};
 use tokio::io::{AsyncRead, AsyncWrite};
 
-use super::authority::AnyAuthority;
+use super::closing::{ConnectionError, closed};
 use super::door::{self, MAX_HEAD_BYTES};
 use super::h2_response::ResponseTask;
-use super::handler::{Client, Handler};
+use super::h2_rewriter::Rewritten;
+use super::handler::Handler;
 use super::inbox::{Collecting, inbox};
 use super::keepalive::{Keepalive, LastReceived};
 use super::ping_enforcer::PingEnforcer;
 use super::ping_policy::PingPolicy;
 use super::request_body::Source;
 use super::turn::Turn;
+use crate::node::sharing::budgets::ClientMemory;
 use crate::runtime::channel::oneshot;
 use crate::runtime::{Either, Runtime, select, timeout};
 use crate::server::ServerOptions;
 
 /// The most that a connection reads before the tasks of its requests run.
 const MAX_TURN_BYTES: usize = 1024 * 1024;
-/// Approximate memory of an unread DATA frame with a small message.
-const SMALL_FRAME_COST_BYTES: usize = 256;
-/// The smallest message on client streams: a gRPC prefix and one small field.
-const SMALL_MESSAGE_BYTES: usize = 7;
-/// h2's own limit on small unread DATA frames, so high that regular clients use up their turn first. Frames
-/// stay in h2 only until the task of their request runs, see [`inbox`].
-const DATA_FRAME_BUDGET_BYTES: usize = MAX_TURN_BYTES / SMALL_MESSAGE_BYTES * SMALL_FRAME_COST_BYTES;
 /// Unsent response data that one stream may buffer.
 pub const SEND_BUFFER_BYTES: usize = 256 * 1024;
-/// Streams that a client may reset before they are accepted. Above this the connection ends, which stops a "rapid
-/// reset" attack. Clients that cancel many requests at once stay below.
-const MAX_PENDING_RESETS: usize = 1024;
+/// Streams that h2 remembers after it has reset them, so that it ignores the frames that were on their way. It answers
+/// those of a forgotten stream with another reset, which clients ignore.
+const REMEMBERED_RESETS: usize = 256;
+const NO_PREFACE: &str = "the HTTP/2 preface did not arrive in time";
 
 /// Serves the connection `stream` until it ends. When `stop` completes or its sender is dropped, the
 /// connection accepts no new streams and ends after the open ones.
 pub async fn serve<R, S, H>(
     stream: S,
-    client: Client,
+    memory: ClientMemory,
     handler: H,
     options: &ServerOptions,
+    min_ping_interval: Option<Duration>,
     mut stop: oneshot::Receiver<()>,
-) -> Result<(), h2::Error>
+) -> Result<(), ConnectionError>
 where
     R: Runtime,
     S: AsyncRead + AsyncWrite + Unpin,
     H: Handler,
 {
-    let policy = PingPolicy::new(Duration::from_millis(options.keep_alive_min_time_ms));
+    let policy = PingPolicy::new(min_ping_interval, R::now());
     let last_received = LastReceived::new();
-    let streams = client.memory.require(0);
+    let streams = memory.require(0);
     let stream = PingEnforcer::<R, _>::new(stream, policy, last_received.clone(), streams);
-    let (turn, stream) = (stream.turn(), AnyAuthority::new(stream));
-    let handshake = timeout::<R, _>(
-        options.preface_timeout(),
-        builder(options, client.memory.windows()).handshake(stream),
-    );
+    let turn = stream.turn();
+    let stream = Rewritten::new(stream, turn.clone());
+    let handshake =
+        timeout::<R, _>(options.preface_timeout(), builder(options, memory.windows()).handshake(stream));
     let mut connection = match select(handshake, &mut stop).await {
         Either::First(Some(connection)) => connection?,
-        Either::First(None) | Either::Second(_) => return Ok(()),
+        Either::First(None) => return Err(closed(NO_PREFACE).into()),
+        Either::Second(_) => return Ok(()),
     };
     let shutdowns = FuturesUnordered::<BoxFuture<'static, Shutdown>>::new();
     shutdowns.push(Box::pin(async move {
@@ -79,12 +76,10 @@ where
     }));
     if let Some(pings) = connection.ping_pong() {
         let mut keepalive = Keepalive::<R>::new(pings, last_received, options);
-        shutdowns.push(Box::pin(async move {
-            poll_fn(|cx| keepalive.poll_dead(cx)).await;
-            Shutdown::Immediate
-        }));
+        shutdowns
+            .push(Box::pin(async move { Shutdown::Immediate(poll_fn(|cx| keepalive.poll_dead(cx)).await) }));
     }
-    ServerConnection::<R, _, _> { connection, client, handler, turn, shutdowns }.await
+    ServerConnection::<R, _, _> { connection, memory, handler, turn, shutdowns }.await
 }
 
 fn builder(options: &ServerOptions, (stream_window, connection_window): (u32, u32)) -> Builder {
@@ -94,9 +89,13 @@ fn builder(options: &ServerOptions, (stream_window, connection_window): (u32, u3
         .initial_window_size(stream_window)
         .initial_connection_window_size(connection_window)
         .max_header_list_size(MAX_HEAD_BYTES as u32)
-        .data_frame_budget(DATA_FRAME_BUDGET_BYTES)
         .max_send_buffer_size(SEND_BUFFER_BYTES)
-        .max_pending_accept_reset_streams(MAX_PENDING_RESETS);
+        .max_concurrent_reset_streams(REMEMBERED_RESETS)
+        // A `Turn` bounds the next three. Each refused request would count towards the first two for good: h2 takes a
+        // small frame off its budget only when the frame is read.
+        .data_frame_budget(usize::MAX)
+        .max_local_error_reset_streams(None)
+        .max_pending_accept_reset_streams(usize::MAX);
     builder
 }
 
@@ -104,18 +103,50 @@ fn builder(options: &ServerOptions, (stream_window, connection_window): (u32, u3
 enum Shutdown {
     /// Accept no new streams, finish the open ones.
     Graceful,
-    /// Drop the connection, because the client did not answer a keepalive ping.
-    Immediate,
+    /// Drop the connection, for this reason.
+    Immediate(&'static str),
 }
 
 /// A connection after the handshake.
 struct ServerConnection<R: Runtime, S, H> {
-    connection: Connection<AnyAuthority<PingEnforcer<R, S>>, Bytes>,
-    client: Client,
+    connection: Connection<Rewritten<PingEnforcer<R, S>>, Bytes>,
+    memory: ClientMemory,
     handler: H,
     turn: Turn,
     /// `FuturesUnordered` polls only the futures that were woken, not all whenever the connection is.
     shutdowns: FuturesUnordered<BoxFuture<'static, Shutdown>>,
+}
+
+impl<R: Runtime, S, H: Handler> ServerConnection<R, S, H> {
+    /// Starts the task of a request.
+    fn start(&self, request: Request<RecvStream>, mut respond: SendResponse<Bytes>) {
+        // A member that was slow finds many requests whose clients have given up.
+        if respond.poll_reset(&mut Context::from_waker(Waker::noop())).is_ready() {
+            self.memory.note_request();
+            return;
+        }
+        let (head, body) = request.into_parts();
+        if head
+            .headers
+            .get(header::EXPECT)
+            .is_some_and(|it| it.as_bytes().eq_ignore_ascii_case(b"100-continue"))
+        {
+            let mut go_on = Response::new(());
+            *go_on.status_mut() = StatusCode::CONTINUE;
+            // The task notices if the stream is gone.
+            let _ = respond.send_informational(go_on);
+        }
+        let (has_body, (body, collector)) = (head.method != Method::HEAD, inbox(body, self.memory.clone()));
+        match door::enter(self.handler.clone(), &self.memory, Request::from_parts(head, Source::Http2(body)))
+        {
+            Ok(response) => {
+                let response = ResponseTask::new(response, respond, has_body);
+                R::spawn_detached("http", Collecting { response, collector });
+            }
+            // Tells the client that it may send the request again.
+            Err(_) => respond.send_reset(Reason::REFUSED_STREAM),
+        }
+    }
 }
 
 impl<R, S, H> Future for ServerConnection<R, S, H>
@@ -124,33 +155,22 @@ where
     S: AsyncRead + AsyncWrite + Unpin,
     H: Handler,
 {
-    type Output = Result<(), h2::Error>;
+    type Output = Result<(), ConnectionError>;
 
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         let this = self.get_mut();
-        this.turn.begin(this.client.memory.read_ahead_bytes().min(MAX_TURN_BYTES));
+        this.turn.begin(this.memory.read_ahead_bytes().min(MAX_TURN_BYTES));
         loop {
             while let Poll::Ready(accepted) = this.connection.poll_accept(cx) {
                 let Some(accepted) = accepted else { return Poll::Ready(Ok(())) };
-                let (request, mut respond) = accepted?;
-                this.client.usage.begin();
-                let (head, body) = request.into_parts();
-                let (body, collector) = inbox(body, this.client.memory.clone());
-                let request = Request::from_parts(head, Source::Http2(body));
-                match door::enter(this.handler.clone(), &this.client.memory, request) {
-                    Ok(response) => {
-                        let response = ResponseTask::new(response, respond);
-                        R::spawn_detached("http", Collecting { response, collector });
-                    }
-                    // Tells the client that it may send the request again.
-                    Err(_) => respond.send_reset(Reason::REFUSED_STREAM),
-                }
+                let (request, respond) = accepted?;
+                this.start(request, respond);
             }
             // Keepalive is checked only after reading, because received frames may have waited unread for longer
             // than its timeout.
             match ready!(this.shutdowns.poll_next_unpin(cx)) {
                 Some(Shutdown::Graceful) => this.connection.graceful_shutdown(),
-                Some(Shutdown::Immediate) => return Poll::Ready(Ok(())),
+                Some(Shutdown::Immediate(reason)) => return Poll::Ready(Err(closed(reason).into())),
                 None => return Poll::Pending,
             }
         }

@@ -25,6 +25,7 @@ pin_project! {
     /// handler is dropped then.
     pub struct ResponseTask<F, B> {
         respond: SendResponse<Bytes>,
+        has_body: bool,
         #[pin]
         state: State<F, B>,
     }
@@ -46,8 +47,9 @@ where
     F: Future<Output = Response<B>>,
     B: Body<Data = Bytes> + Unpin,
 {
-    pub fn new(handler: F, respond: SendResponse<Bytes>) -> Self {
-        ResponseTask { respond, state: State::Handling { handler } }
+    /// Without `has_body`, only the headers of the response are sent.
+    pub fn new(handler: F, respond: SendResponse<Bytes>, has_body: bool) -> Self {
+        ResponseTask { respond, has_body, state: State::Handling { handler } }
     }
 }
 
@@ -68,7 +70,7 @@ where
                         sometimes!("a client cancels a request before its response", reset.is_ready());
                         return reset.map(drop);
                     };
-                    match BodySender::start(response, this.respond) {
+                    match BodySender::start(response, this.respond, *this.has_body) {
                         Some(body) => this.state.set(State::Sending { body }),
                         None => return Poll::Ready(()),
                     }
@@ -101,10 +103,12 @@ struct BodySender<B> {
 
 impl<B: Body<Data = Bytes> + Unpin> BodySender<B> {
     /// Sends the headers of `response`. Returns `None` if the response has no body, or if the stream is gone.
-    fn start(response: Response<B>, respond: &mut SendResponse<Bytes>) -> Option<Self> {
+    fn start(response: Response<B>, respond: &mut SendResponse<Bytes>, has_body: bool) -> Option<Self> {
         let (mut head, body) = response.into_parts();
-        let is_end = body.is_end_stream();
-        if !is_end && let Some(length) = body.size_hint().exact() {
+        let is_end = !has_body || body.is_end_stream();
+        if !body.is_end_stream()
+            && let Some(length) = body.size_hint().exact()
+        {
             head.headers.entry(header::CONTENT_LENGTH).or_insert_with(|| HeaderValue::from(length));
         }
         let idle_hint = head.extensions.remove();

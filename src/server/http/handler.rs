@@ -10,15 +10,6 @@ use http::{Request, Response};
 use http_body::Body;
 
 use super::request_body::RequestBody;
-use crate::node::sharing::budgets::ClientMemory;
-use crate::runtime::connections::Usage;
-
-/// The client of one connection.
-pub struct Client {
-    pub memory: ClientMemory,
-    /// Begins with the first request.
-    pub usage: Usage,
-}
 
 /// Answers requests. Each request gets a clone.
 pub trait Handler: Clone + Send + Unpin + 'static {

@@ -71,8 +71,8 @@ impl<R: Runtime> Keepalive<R> {
         }
     }
 
-    /// Completes when the client is considered dead. A ping wakes the task that drives the connection.
-    pub fn poll_dead(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+    /// Completes with the reason when the client is considered dead. A ping wakes the task that drives the connection.
+    pub fn poll_dead(&mut self, cx: &mut Context<'_>) -> Poll<&'static str> {
         loop {
             ready!(self.timer.as_mut().poll(cx));
             let now = R::now();
@@ -82,10 +82,12 @@ impl<R: Runtime> Keepalive<R> {
                 self.timeout_left = None;
             }
             if self.first_frame_deadline.is_some_and(|deadline| now >= deadline) {
-                return Poll::Ready(());
+                return Poll::Ready("the first HTTP/2 frame did not arrive in time");
             }
             let next = match self.timeout_left {
-                Some(Duration::ZERO) => return Poll::Ready(()),
+                Some(Duration::ZERO) => {
+                    return Poll::Ready("the client did not answer a ping within --grpc-keepalive-timeout");
+                }
                 Some(left) => now + self.take_step(left),
                 None if now < self.active_at + self.interval => self.active_at + self.interval,
                 None => {

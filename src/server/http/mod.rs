@@ -1,14 +1,22 @@
 //! HTTP/1.1 and HTTP/2 connections over the runtime's byte streams. Knows neither gRPC nor etcd: requests go
 //! to a [`handler::Handler`].
 
-pub(super) mod authority;
+mod authority;
+pub(super) mod closing;
 pub(super) mod connection;
 mod delayed_ack;
 pub(super) mod door;
 mod frame_parser;
+mod h1_body;
+mod h1_connection;
+mod h1_head;
+mod h1_input;
+mod h1_unread;
 mod h2_connection;
 mod h2_response;
+pub(super) mod h2_rewriter;
 pub(super) mod handler;
+mod huffman;
 pub(crate) mod hyper_adapter;
 pub(super) mod idle_hint;
 mod inbox;
@@ -20,6 +28,7 @@ mod ping_policy;
 pub(super) mod request_body;
 pub(super) mod revocation;
 mod rewind;
+mod target;
 mod turn;
 pub(super) mod upgrade;
 pub(super) mod write_batcher;

@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
+use super::closing::closed;
 use super::delayed_ack::DelayedAck;
 use super::door::REQUEST_BYTES;
 use super::frame_parser::{FrameHeader, FrameKind, FrameParser};
@@ -21,9 +22,16 @@ use super::turn::Turn;
 use crate::node::sharing::account::Charge;
 use crate::runtime::Runtime;
 
-/// Frames after which other tasks have their turn. h2 would go on for as long as frames arrive, and small ones without a
-/// message, such as settings, cost a flooding client nothing.
-const FRAMES_A_TURN: usize = 512;
+/// Approximate memory of a closed stream in h2.
+const CLOSED_STREAM_BYTES: usize = 512;
+/// Requests are charged before they can be refused, and eight bytes of them can cost [`REQUEST_BYTES`]. So a read is at
+/// most this part of the memory that the connection has left.
+const READ_PART: usize = REQUEST_BYTES / 8;
+const MIN_READ_BYTES: usize = 128;
+/// With memory for less than such a read, new requests end the turn, so that they are refused before more arrive.
+const AMPLE_READ_BYTES: usize = 4096;
+const TOO_MANY_PINGS: &str = "too_many_pings: the client must ping less often than --grpc-keepalive-min-time, and \
+                              only while it has a call open";
 /// Time for the client to disconnect after the GOAWAY. Its data is discarded meanwhile.
 const LINGER: Duration = Duration::from_secs(1);
 /// GOAWAY on stream 0. The last stream id is the highest possible, because any stream may have been
@@ -40,8 +48,6 @@ pub struct PingEnforcer<R: Runtime, S> {
     policy: PingPolicy,
     ack: DelayedAck<R>,
     streams: Charge,
-    /// Frames received since other tasks had their turn.
-    turn_frames: usize,
     turn: Turn,
     state: State<R>,
 }
@@ -68,8 +74,7 @@ impl<R: Runtime, S> PingEnforcer<R, S> {
             policy,
             ack: DelayedAck::new(),
             streams,
-            turn_frames: 0,
-            turn: Turn::unlimited(),
+            turn: Turn::first(),
             state: State::Open,
         }
     }
@@ -88,14 +93,16 @@ impl<R: Runtime, S> PingEnforcer<R, S> {
                 is_allowed &= policy.allow_ping(R::now());
             } else {
                 policy.on_received(frame);
+                if frame.stream != 0 && !policy.is_open(frame.stream) {
+                    self.turn.count_stray();
+                }
             }
             if frame.kind == FrameKind::Headers {
                 self.ack.on_request();
             }
         });
         self.charge_streams();
-        self.turn_frames += frames;
-        self.turn.count(bytes.len());
+        self.turn.count(bytes.len(), frames);
         if frames > 0 {
             self.last_received.set(R::now());
         }
@@ -115,7 +122,24 @@ impl<R: Runtime, S> PingEnforcer<R, S> {
     }
 
     fn charge_streams(&mut self) {
-        self.streams.require(self.policy.open_streams() * REQUEST_BYTES);
+        let closed_bytes = self.turn.blocked_strays() * CLOSED_STREAM_BYTES;
+        self.streams.require(self.policy.open_streams() * REQUEST_BYTES + closed_bytes);
+    }
+
+    /// Notes whether output waits for the socket.
+    fn set_blocked(&mut self, is_blocked: bool, cx: &mut Context<'_>) {
+        let has_waited = self.turn.waits_for_client();
+        if self.turn.set_blocked(is_blocked) != is_blocked {
+            self.charge_streams();
+        }
+        if has_waited && !is_blocked {
+            R::yield_to_io(cx);
+        }
+    }
+
+    /// `result`, with the reason for the GOAWAY in place of any error that follows it.
+    fn explained<T>(&self, result: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
+        result.map_err(|error| if matches!(self.state, State::Open) { error } else { closed(TOO_MANY_PINGS) })
     }
 }
 
@@ -142,12 +166,74 @@ impl<R: Runtime, S: AsyncRead + AsyncWrite + Unpin> PingEnforcer<R, S> {
                     let is_over = timer.as_mut().poll(cx).is_ready();
                     let read = Pin::new(&mut self.stream).poll_read(cx, &mut buffer);
                     if is_over || matches!(&read, Poll::Ready(Ok(())) if buffer.filled().is_empty()) {
-                        return Poll::Ready(Err(io::Error::other("the client pinged too often")));
+                        return Poll::Ready(Err(closed(TOO_MANY_PINGS)));
                     }
                     ready!(read)?;
                 }
             }
         }
+    }
+
+    fn poll_receive(&mut self, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        ready!(self.poll_open(cx))?;
+        if self.turn.is_over() {
+            if !self.turn.waits_for_client() {
+                R::yield_to_io(cx);
+            }
+            return Poll::Pending;
+        }
+        let (old_length, old_streams) = (buffer.filled().len(), self.policy.open_streams());
+        let max_bytes = (self.streams.room_bytes() / READ_PART).max(MIN_READ_BYTES);
+        if max_bytes < buffer.remaining() {
+            let mut part = ReadBuf::new(buffer.initialize_unfilled_to(max_bytes));
+            ready!(Pin::new(&mut self.stream).poll_read(cx, &mut part))?;
+            let length = part.filled().len();
+            buffer.advance(length);
+        } else {
+            ready!(Pin::new(&mut self.stream).poll_read(cx, buffer))?;
+        }
+        self.on_received(&buffer.filled()[old_length..]);
+        if max_bytes < AMPLE_READ_BYTES && self.policy.open_streams() > old_streams {
+            self.turn.end();
+        }
+        Poll::Ready(Ok(()))
+    }
+
+    fn poll_send(&mut self, cx: &mut Context<'_>, buffers: &[io::IoSlice<'_>]) -> Poll<io::Result<usize>> {
+        match self.state {
+            State::Open => {}
+            State::FinishingFrame => {
+                let first = buffers.iter().find(|buffer| !buffer.is_empty());
+                return self.poll_finish_frame(cx, first.map_or(&[], |buffer| buffer));
+            }
+            State::SendingGoAway(_) | State::Lingering(_) => {
+                if let Poll::Ready(Err(error)) = self.poll_open(cx) {
+                    return Poll::Ready(Err(error));
+                }
+                // Frames behind the GOAWAY are discarded.
+                return Poll::Ready(Ok(buffers.iter().map(|buffer| buffer.len()).sum()));
+            }
+        }
+        if let Some(length) = self.outbound.is_between_frames().then(|| self.ack.delay(buffers)).flatten() {
+            return Poll::Ready(Ok(length));
+        }
+        ready!(self.ack.poll_finish(&mut self.stream, cx))?;
+        self.ack.on_write();
+        let written = ready!(Pin::new(&mut self.stream).poll_write_vectored(cx, buffers))?;
+        let mut left = written;
+        for buffer in buffers {
+            let sent = &buffer[..left.min(buffer.len())];
+            self.on_sent(sent);
+            left -= sent.len();
+        }
+        Poll::Ready(Ok(written))
+    }
+
+    fn poll_send_rest(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        if matches!(self.state, State::Open) && self.outbound.is_between_frames() {
+            ready!(self.ack.poll_send(&mut self.stream, cx))?;
+        }
+        Pin::new(&mut self.stream).poll_flush(cx)
     }
 
     /// Writes the rest of the frame that h2 is writing, and nothing behind it.
@@ -170,17 +256,8 @@ impl<R: Runtime, S: AsyncRead + AsyncWrite + Unpin> AsyncRead for PingEnforcer<R
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let this = &mut *self;
-        ready!(this.poll_open(cx))?;
-        if this.turn_frames >= FRAMES_A_TURN || this.turn.is_over() {
-            this.turn_frames = 0;
-            R::yield_to_io(cx);
-            return Poll::Pending;
-        }
-        let old_length = buffer.filled().len();
-        ready!(Pin::new(&mut this.stream).poll_read(cx, buffer))?;
-        this.on_received(&buffer.filled()[old_length..]);
-        Poll::Ready(Ok(()))
+        let read = self.poll_receive(cx, buffer);
+        self.explained(read)
     }
 }
 
@@ -194,42 +271,17 @@ impl<R: Runtime, S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for PingEnforcer<
         cx: &mut Context<'_>,
         buffers: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        let this = &mut *self;
-        match this.state {
-            State::Open => {}
-            State::FinishingFrame => {
-                let first = buffers.iter().find(|buffer| !buffer.is_empty());
-                return this.poll_finish_frame(cx, first.map_or(&[], |buffer| buffer));
-            }
-            State::SendingGoAway(_) | State::Lingering(_) => {
-                if let Poll::Ready(Err(error)) = this.poll_open(cx) {
-                    return Poll::Ready(Err(error));
-                }
-                // Frames behind the GOAWAY are discarded.
-                return Poll::Ready(Ok(buffers.iter().map(|buffer| buffer.len()).sum()));
-            }
+        let written = self.poll_send(cx, buffers);
+        if written.is_pending() {
+            self.set_blocked(true, cx);
         }
-        if let Some(length) = this.outbound.is_between_frames().then(|| this.ack.delay(buffers)).flatten() {
-            return Poll::Ready(Ok(length));
-        }
-        ready!(this.ack.poll_finish(&mut this.stream, cx))?;
-        this.ack.on_write();
-        let written = ready!(Pin::new(&mut this.stream).poll_write_vectored(cx, buffers))?;
-        let mut left = written;
-        for buffer in buffers {
-            let sent = &buffer[..left.min(buffer.len())];
-            this.on_sent(sent);
-            left -= sent.len();
-        }
-        Poll::Ready(Ok(written))
+        self.explained(written)
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        let this = &mut *self;
-        if matches!(this.state, State::Open) && this.outbound.is_between_frames() {
-            ready!(this.ack.poll_send(&mut this.stream, cx))?;
-        }
-        Pin::new(&mut this.stream).poll_flush(cx)
+        let flushed = self.poll_send_rest(cx);
+        self.set_blocked(flushed.is_pending(), cx);
+        self.explained(flushed)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
@@ -249,6 +301,7 @@ mod tests {
 
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
+    use super::super::turn::FRAMES_A_TURN;
     use super::*;
     use crate::runtime::{timeout, yield_to_io};
     use crate::tests::TestRuntime;
@@ -268,7 +321,7 @@ mod tests {
     fn a_flood_of_settings_leaves_other_tasks_their_turn() {
         block_on(async {
             let (near, mut far) = tokio::io::duplex(1 << 20);
-            let policy = PingPolicy::new(Duration::from_secs(5));
+            let policy = PingPolicy::new(Some(Duration::from_secs(5)), TestRuntime::now());
             let mut stream =
                 PingEnforcer::<TestRuntime, _>::new(near, policy, LastReceived::new(), streams());
             far.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n").await.expect("the preface");
@@ -294,7 +347,7 @@ mod tests {
     fn the_network_is_polled_between_the_turns_of_a_flood() {
         block_on(async {
             let (near, mut far) = tokio::io::duplex(1 << 20);
-            let policy = PingPolicy::new(Duration::from_secs(5));
+            let policy = PingPolicy::new(Some(Duration::from_secs(5)), TestRuntime::now());
             let mut stream =
                 PingEnforcer::<TestRuntime, _>::new(near, policy, LastReceived::new(), streams());
             far.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n").await.expect("the preface");
@@ -302,9 +355,15 @@ mod tests {
             let reads = Arc::new(AtomicUsize::new(0));
             let counter = reads.clone();
             let _connection = TestRuntime::spawn("connection", async move {
-                while stream.read(&mut [0; 2 * FRAMES_A_TURN * 9]).await.expect("open") > 0 {
-                    counter.fetch_add(1, Ordering::Relaxed);
-                }
+                let (turn, mut space) = (stream.turn(), [0; 2 * FRAMES_A_TURN * 9]);
+                poll_fn(|cx| {
+                    turn.begin(usize::MAX);
+                    while Pin::new(&mut stream).poll_read(cx, &mut ReadBuf::new(&mut space)).is_ready() {
+                        counter.fetch_add(1, Ordering::Relaxed);
+                    }
+                    Poll::<()>::Pending
+                })
+                .await;
             });
             // Ends with the next poll of the network.
             yield_to_io::<TestRuntime>().await;
@@ -321,7 +380,8 @@ mod tests {
         block_on(async {
             let ((from_client, mut to_server), (mut from_server, to_client)) =
                 (tokio::io::duplex(4096), tokio::io::duplex(socket_bytes));
-            let (near, policy) = (tokio::io::join(from_client, to_client), PingPolicy::new(Duration::ZERO));
+            let (near, policy) =
+                (tokio::io::join(from_client, to_client), PingPolicy::new(None, TestRuntime::now()));
             let stream = PingEnforcer::<TestRuntime, _>::new(near, policy, LastReceived::new(), streams());
             let _server = TestRuntime::spawn("server", async move {
                 let mut connection = h2::server::handshake(stream).await.expect("a handshake");
@@ -366,7 +426,7 @@ mod tests {
     fn go_away_waits_for_the_end_of_a_frame() {
         block_on(async {
             let (near, mut far) = tokio::io::duplex(4096);
-            let policy = PingPolicy::new(Duration::from_secs(5));
+            let policy = PingPolicy::new(Some(Duration::from_secs(5)), TestRuntime::now());
             let mut stream =
                 PingEnforcer::<TestRuntime, _>::new(near, policy, LastReceived::new(), streams());
             let data = b"\x00\x00\x04\x00\x00\x00\x00\x00\x01word";

@@ -3,6 +3,9 @@
 //! A ping is a strike if it follows the last one sooner than the minimum time or, without an open stream,
 //! sooner than two hours. HEADERS or DATA from the server reset the strikes and allow one more ping. The
 //! third strike ends the connection.
+//!
+//! Unlike in grpc-go, a ping that is late leaves its time to the next ones. A member that was slow reads several pings at
+//! once, and on a quiet connection nothing would ever reset those strikes.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -13,28 +16,34 @@ use crate::runtime::Instant;
 const MAX_STRIKES: u32 = 2;
 /// Minimum time between pings without an open stream.
 const IDLE_MIN_TIME: Duration = Duration::from_secs(2 * 3600);
+/// The most that late pings leave to later ones.
+const MAX_CREDIT: Duration = Duration::from_secs(600);
 
 /// Counts the ping strikes of one client.
 pub struct PingPolicy {
-    /// Minimum time between pings while a stream is open.
-    min_time: Duration,
+    /// Minimum time between pings while a stream is open. `None` if pings are not limited.
+    min_time: Option<Duration>,
     open_streams: BTreeSet<u32>,
     newest_stream: u32,
-    last_ping: Option<Instant>,
+    /// When the last ping was read, and how much earlier it could have been sent without a strike.
+    last_ping: Instant,
+    credit: Duration,
     strikes: u32,
-    /// The server has sent HEADERS or DATA since the last ping.
+    /// The server has sent HEADERS or DATA since the last ping, or there was none.
     is_reset: bool,
 }
 
 impl PingPolicy {
-    pub fn new(min_time: Duration) -> Self {
+    /// For a connection that begins `now`.
+    pub fn new(min_time: Option<Duration>, now: Instant) -> Self {
         PingPolicy {
             min_time,
             open_streams: BTreeSet::new(),
             newest_stream: 0,
-            last_ping: None,
+            last_ping: now,
+            credit: Duration::ZERO,
             strikes: 0,
-            is_reset: false,
+            is_reset: true,
         }
     }
 
@@ -43,15 +52,21 @@ impl PingPolicy {
         self.open_streams.len()
     }
 
+    /// Whether `stream` is one of them.
+    pub fn is_open(&self, stream: u32) -> bool {
+        self.open_streams.contains(&stream)
+    }
+
     /// Records a ping. Returns false if it ends the connection.
     pub fn allow_ping(&mut self, now: Instant) -> bool {
-        let since_last = self.last_ping.replace(now).map(|last| now - last);
+        let Some(min_time) = self.min_time else { return true };
+        let since_last = now - std::mem::replace(&mut self.last_ping, now) + self.credit;
+        self.credit = since_last.saturating_sub(min_time).min(MAX_CREDIT);
         if std::mem::take(&mut self.is_reset) {
             self.strikes = 0;
             return true;
         }
-        let min_time = if self.open_streams.is_empty() { IDLE_MIN_TIME } else { self.min_time };
-        if since_last.is_some_and(|since_last| since_last < min_time) {
+        if since_last < if self.open_streams.is_empty() { IDLE_MIN_TIME } else { min_time } {
             self.strikes += 1;
         }
         self.strikes <= MAX_STRIKES || mutant!(ThirdStrikeTolerated if self.strikes == 3)
@@ -91,7 +106,7 @@ mod tests {
     }
 
     fn with_open_stream() -> PingPolicy {
-        let mut policy = PingPolicy::new(MIN_TIME);
+        let mut policy = PingPolicy::new(Some(MIN_TIME), at(0));
         policy.on_received(FrameHeader { kind: FrameKind::Headers, flags: 4, stream: 1 });
         policy
     }
@@ -107,6 +122,15 @@ mod tests {
     fn pings_at_the_minimum_time_are_allowed() {
         let mut policy = with_open_stream();
         assert!((0..100).all(|n| policy.allow_ping(at(5 * n))));
+    }
+
+    #[test]
+    fn pings_that_a_slow_member_reads_late_are_no_strikes() {
+        let mut policy = with_open_stream();
+        // The client pings every 6 s, and the member reads once a minute.
+        assert!((1..1000).all(|n: u64| policy.allow_ping(at((6 * n).next_multiple_of(60)))));
+        let flood = (0..1000).take_while(|_| policy.allow_ping(at(1_000_000))).count();
+        assert_eq!(flood, 1 + 600 / 5 + 2);
     }
 
     #[test]

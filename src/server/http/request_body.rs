@@ -8,8 +8,8 @@ use bytes::Bytes;
 use http_body::{Body, Frame};
 use http_body_util::BodyExt;
 use http_body_util::combinators::BoxBody;
-use hyper::body::Incoming;
 
+use super::h1_unread::Lent;
 use super::inbox::Inbox;
 use crate::node::sharing::budgets::ClientMemory;
 
@@ -23,7 +23,7 @@ pub struct RequestBody {
 }
 
 pub(super) enum Source {
-    Http1(Incoming),
+    Http1(Lent),
     Http2(Inbox),
     Converted(BoxBody<Bytes, BodyError>),
 }
@@ -61,7 +61,7 @@ impl Body for RequestBody {
     ) -> Poll<Option<Result<Frame<Bytes>, Self::Error>>> {
         let this = self.get_mut();
         match &mut this.source {
-            Source::Http1(body) => Pin::new(body).poll_frame(cx).map_err(Into::into),
+            Source::Http1(body) => body.poll_frame(cx).map_err(Into::into),
             Source::Http2(inbox) => inbox.poll_data(&this.memory, cx).map_ok(Frame::data).map_err(Into::into),
             Source::Converted(body) => Pin::new(body).poll_frame(cx),
         }

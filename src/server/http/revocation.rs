@@ -7,6 +7,9 @@ use crate::runtime::lock;
 use crate::runtime::sync::Mutex;
 use crate::types::Error;
 
+/// Why a connection ends whose protocol cannot end the response alone.
+pub const REVOKED: &str = "a large response was left unread, or had to give way to other clients";
+
 /// Completes with an error's reason when the response must end, and fails when all its data is sent.
 pub type Revoked = oneshot::Receiver<Error>;
 

@@ -1,5 +1,6 @@
 //! An HTTP/1.1 connection that goes on with another protocol.
 
+use std::io;
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
@@ -14,7 +15,7 @@ pub trait Upgraded: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<S: AsyncRead + AsyncWrite + Send + Unpin> Upgraded for S {}
 
 /// Serves the rest of a connection.
-pub type Session = Box<dyn FnOnce(Box<dyn Upgraded>) -> BoxFuture<'static, ()> + Send>;
+pub type Session = Box<dyn FnOnce(Box<dyn Upgraded>) -> BoxFuture<'static, io::Result<()>> + Send>;
 
 /// An extension of a response with the status 101.
 #[derive(Clone)]

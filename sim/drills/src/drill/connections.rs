@@ -72,7 +72,8 @@ pub async fn pings(it: &mut Examiner) -> Checked {
     let min_ms = it.number("grpc-keepalive-min-time", 5000);
     for round in 0..5 {
         let (mut wire, _) = Wire::open_http2(it).await?;
-        let (mut strikes, mut is_forgiven, mut open, mut pinged_ms) = (0, true, None, now_ms());
+        // From `due_ms` on, the next ping is no strike. A late ping leaves its time to the next ones.
+        let (mut strikes, mut is_forgiven, mut open, mut due_ms) = (0, true, None, None::<u64>);
         for stream in (1..).step_by(2) {
             match (it.random.below(if stream < 30 { 7 } else { 1 }), open) {
                 (1, Some(ended)) => {
@@ -89,10 +90,10 @@ pub async fn pings(it: &mut Examiner) -> Checked {
                 _ => {}
             }
             let is_early = stream > 30 || it.random.coin();
-            pause((pinged_ms + if is_early { min_ms - 8 } else { min_ms + 8 }).saturating_sub(now_ms()))
-                .await;
+            let at_ms = due_ms.map_or(0, |due_ms| if is_early { due_ms - 8 } else { due_ms + 8 });
+            pause(at_ms.saturating_sub(now_ms())).await;
             strikes = if is_forgiven { 0 } else { strikes + u32::from(is_early || open.is_none()) };
-            (is_forgiven, pinged_ms) = (false, now_ms());
+            (is_forgiven, due_ms) = (false, Some(due_ms.unwrap_or(u64::MAX).min(now_ms()) + min_ms));
             // An acknowledgement is no ping.
             wire.send(&[frame(PING, ACK, 0, &[1; 8]), frame(PING, 0, 0, &[0; 8])].concat()).await;
             let (kind, payload) = it.wait("the answer to a ping", wire.next(&[PING, GO_AWAY])).await?;

@@ -56,7 +56,7 @@ where
     TestRuntime::spawn_detached("server", async move {
         let mut connection = h2::server::handshake(near).await.expect("a client");
         let (request, respond) = connection.accept().await.expect("a request").expect("no error");
-        let future = ResponseTask::new(handler(request.into_body()), respond);
+        let future = ResponseTask::new(handler(request.into_body()), respond, true);
         TestRuntime::spawn_detached("response", CountPolls { future, polls: counter });
         while connection.accept().await.is_some() {}
     });

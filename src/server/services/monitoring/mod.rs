@@ -2,6 +2,7 @@
 //! (`--listen-metrics-urls`), from the start of the member on.
 
 mod checks;
+mod encoding;
 mod health;
 
 use std::sync::Arc;
@@ -75,7 +76,8 @@ pub async fn serve<R: Runtime>(
 ) -> Option<Response<Full<Bytes>>> {
     let (path, query) = (request.uri().path(), request.uri().query().unwrap_or(""));
     if path == "/metrics" {
-        let page = metrics(node, Origin { user: 0, connection: request.body().connection() }).await;
+        let origin = Origin { user: 0, connection: request.body().connection() };
+        let page = metrics(node, origin, encoding::prefers_gzip(request.headers())).await;
         let refused = |error| respond(StatusCode::SERVICE_UNAVAILABLE, PLAIN_TEXT, format!("{error}\n"));
         return Some(page.unwrap_or_else(refused));
     }
@@ -93,9 +95,15 @@ pub async fn serve<R: Runtime>(
 }
 
 /// The page is written off the async threads, because it reads files and has more than a thousand lines.
-async fn metrics<R: Runtime>(node: &Node<R>, origin: Origin) -> Result<Response<Full<Bytes>>, Error> {
+async fn metrics<R: Runtime>(
+    node: &Node<R>,
+    origin: Origin,
+    in_gzip: bool,
+) -> Result<Response<Full<Bytes>>, Error> {
     let member = node.clone();
-    let write = move || SideJob::Metrics.call(|| member.metrics_page().text());
+    let encode =
+        move |text: String| if in_gzip { encoding::gzip(text.as_bytes()) } else { text.into_bytes() };
+    let write = move || SideJob::Metrics.call(|| encode(member.metrics_page().text()));
     let text = match node.metrics().scrapes.run::<R, _>(origin, write).await? {
         Ok(text) => text,
         Err(error) => {
@@ -106,7 +114,9 @@ async fn metrics<R: Runtime>(node: &Node<R>, origin: Origin) -> Result<Response<
     let mut response =
         paid_whole(Paid::by_permit(text, Arc::new(permit)), |text| respond(StatusCode::OK, METRICS, text));
     response.extensions_mut().insert(Revocation::new(revoked));
-
+    if in_gzip {
+        response.headers_mut().insert(header::CONTENT_ENCODING, HeaderValue::from_static("gzip"));
+    }
     Ok(response)
 }
 

@@ -146,3 +146,25 @@ fn unread_tiny_frames_are_joined_and_charged() {
         member.stop().await;
     });
 }
+
+/// h2 queues a reset for each.
+#[test]
+fn frames_of_closed_streams_wait_until_their_client_reads() {
+    block_on(async {
+        const STREAMS: u32 = 300_000;
+        let member = Member::start("flood-closed", 1).await;
+        let (mut reader, mut writer) = tokio::io::split(connect_with_settings(&member).await);
+        writer.write_all(&open_stream(2 * STREAMS + 1, "/etcdserverpb.Watch/Watch")).await.expect("sent");
+        let flood: Vec<u8> = (0..STREAMS).flat_map(|n| frame(DATA, 2 * n + 1, b"x")).collect();
+        let mut writing = Box::pin(writer.write_all(&flood));
+        assert!(timeout::<TestRuntime, _>(Duration::from_secs(5), &mut writing).await.is_none());
+        let charged = member.node.gauges().get("node.connection_budget_bytes").expect("a gauge");
+        assert!((500_000..2 << 20).contains(&charged), "{charged}");
+        let reading = async {
+            while read_frame(&mut reader).await.expect("an open connection").stream != 2 * STREAMS - 1 {}
+        };
+        futures_util::join!(writing, reading).0.expect("sent");
+        drop((reader, writer));
+        member.stop().await;
+    });
+}

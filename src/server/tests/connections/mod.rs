@@ -3,9 +3,11 @@
 mod floods;
 mod handshake;
 mod keepalive;
+mod lifetime;
 mod maximum;
 mod partial_requests;
 mod pings;
+mod plain_tools;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
@@ -21,11 +23,14 @@ const PING: u8 = 6;
 const GOAWAY: u8 = 7;
 
 const ACK: u8 = 1;
+const END_STREAM: u8 = 1;
+const END_HEADERS: u8 = 4;
 
 /// A frame that the server sent.
 struct Frame {
     kind: u8,
     flags: u8,
+    stream: u32,
     payload: Vec<u8>,
 }
 
@@ -36,9 +41,14 @@ impl Frame {
 }
 
 /// A frame without flags, as a client sends it.
-fn frame(kind: u8, stream: u8, payload: &[u8]) -> Vec<u8> {
+fn frame(kind: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
     let length = u16::try_from(payload.len()).expect("a short frame").to_be_bytes();
-    [&[0, length[0], length[1], kind, 0, 0, 0, 0, stream][..], payload].concat()
+    [&[0, length[0], length[1], kind, 0][..], &stream.to_be_bytes(), payload].concat()
+}
+
+fn flagged(flags: u8, mut frame: Vec<u8>) -> Vec<u8> {
+    frame[4] |= flags;
+    frame
 }
 
 fn ping() -> Vec<u8> {
@@ -46,7 +56,7 @@ fn ping() -> Vec<u8> {
 }
 
 /// HEADERS that open a gRPC stream without ending it. All fields are literals without Huffman coding.
-fn open_stream(id: u8, path: &str) -> Vec<u8> {
+fn open_stream(id: u32, path: &str) -> Vec<u8> {
     // `:method: POST` and `:scheme: http` of the static table.
     let mut block = vec![0x83, 0x86];
     for (name, value) in [(":path", path), (":authority", "x"), ("content-type", "application/grpc")] {
@@ -56,10 +66,7 @@ fn open_stream(id: u8, path: &str) -> Vec<u8> {
             block.extend(text.as_bytes());
         }
     }
-    let mut frame = frame(HEADERS, id, &block);
-    // END_HEADERS.
-    frame[4] = 4;
-    frame
+    flagged(END_HEADERS, frame(HEADERS, id, &block))
 }
 
 /// Connects and sends the preface with empty SETTINGS.
@@ -77,7 +84,8 @@ async fn read_frame(stream: &mut (impl AsyncReadExt + Unpin)) -> Option<Frame> {
     let length = u32::from_be_bytes([0, header[0], header[1], header[2]]);
     let mut payload = vec![0; length as usize];
     stream.read_exact(&mut payload).await.ok()?;
-    Some(Frame { kind: header[3], flags: header[4], payload })
+    let stream = u32::from_be_bytes([header[5], header[6], header[7], header[8]]);
+    Some(Frame { kind: header[3], flags: header[4], stream, payload })
 }
 
 /// The last frame before the server closes the connection.

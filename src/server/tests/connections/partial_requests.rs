@@ -45,7 +45,7 @@ fn announced_bytes_take_no_memory() {
 }
 
 /// Begins a put and sends `frames` times 16 KiB of it.
-async fn begin_put(stream: &mut impl Stream, id: u8, frames: usize) {
+async fn begin_put(stream: &mut impl Stream, id: u32, frames: usize) {
     stream.write_all(&open_stream(id, PUT)).await.expect("sent");
     let mut first = ANNOUNCEMENT.to_vec();
     first.resize(16 * 1024, 0);

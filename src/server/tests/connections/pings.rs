@@ -1,6 +1,7 @@
 //! The limit on client pings (etcd:M9).
 
 use super::*;
+use crate::server::Offer;
 
 /// Payload of the GOAWAY for too many pings.
 const TOO_MANY_PINGS: &[u8] = b"\x7f\xff\xff\xff\x00\x00\x00\x0btoo_many_pings";
@@ -53,4 +54,15 @@ fn pings_in_partial_frames_are_counted() {
         assert_eq!(last_frame(&mut stream).await.payload, TOO_MANY_PINGS);
         member.stop().await;
     });
+}
+
+#[test]
+fn pings_are_limited_only_where_etcd_limits_them() {
+    let is_limited = |offer, has_http_ports, is_encrypted| {
+        ServerOptions { offer, has_http_ports, ..ServerOptions::default() }
+            .min_ping_interval(is_encrypted)
+            .is_some()
+    };
+    assert!(is_limited(Offer::Everything, false, false) && is_limited(Offer::Everything, true, true));
+    assert!(!is_limited(Offer::Everything, false, true) && !is_limited(Offer::Http, true, true));
 }
