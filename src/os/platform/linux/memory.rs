@@ -11,6 +11,7 @@ use crate::runtime::MachineMemory;
 const VERSION_1: Groups = Groups {
     folder: "/sys/fs/cgroup/memory",
     limits: &["memory.limit_in_bytes"],
+    inherited_limit: Some("hierarchical_memory_limit"),
     usage: "memory.usage_in_bytes",
     caches: &["total_active_file", "total_inactive_file"],
 };
@@ -18,6 +19,7 @@ const VERSION_2: Groups = Groups {
     folder: "/sys/fs/cgroup",
     // Above `memory.high`, the kernel throttles a process until it is as good as dead.
     limits: &["memory.max", "memory.high"],
+    inherited_limit: None,
     usage: "memory.current",
     caches: &["active_file", "inactive_file", "slab_reclaimable"],
 };
@@ -25,6 +27,8 @@ const VERSION_2: Groups = Groups {
 struct Groups {
     folder: &'static str,
     limits: &'static [&'static str],
+    /// The line of `memory.stat` with the least limit of the groups above, which a container does not see.
+    inherited_limit: Option<&'static str>,
     usage: &'static str,
     caches: &'static [&'static str],
 }
@@ -83,8 +87,10 @@ impl Groups {
     /// The same from the `text` of its files.
     fn limit(&self, text: impl Fn(&str) -> Option<String>) -> Option<MachineMemory> {
         let bytes = |name: &str| text(name)?.trim().parse::<u64>().ok();
-        let total_bytes = self.limits.iter().filter_map(|name| bytes(name)).min()?;
+        let own_limit = self.limits.iter().filter_map(|name| bytes(name)).min()?;
         let stat = text("memory.stat")?;
+        let inherited_limit = self.inherited_limit.and_then(|name| number(&stat, name));
+        let total_bytes = own_limit.min(inherited_limit.unwrap_or(u64::MAX));
         let caches: Vec<u64> = self.caches.iter().filter_map(|name| number(&stat, name)).collect();
         Some(of_group(total_bytes, bytes(self.usage)?, &caches))
     }
@@ -131,6 +137,21 @@ mod tests {
                 )
             };
             assert_eq!(VERSION_2.limit(text).map(|it| it.total_bytes), total);
+        }
+    }
+
+    #[test]
+    fn the_limit_of_a_hidden_parent_counts() {
+        for (own, total_bytes) in [("9223372036854771712", 900), ("700", 700)] {
+            let text = |name: &str| {
+                Some(String::from(match name {
+                    "memory.limit_in_bytes" => own,
+                    "memory.stat" => "hierarchical_memory_limit 900\nhierarchical_memsw_limit 50\n",
+                    _ => "100",
+                }))
+            };
+            let expected = MachineMemory { total_bytes, available_bytes: total_bytes - 100 };
+            assert_eq!(VERSION_1.limit(text), Some(expected));
         }
     }
 
