@@ -9,7 +9,7 @@ use super::reader::read_manifest;
 use super::tables::Tables;
 use super::{CheckpointError, DIRECTORY, MANIFEST};
 use crate::codec::CodecError;
-use crate::runtime::{Disk, Runtime, names_in, replace_file};
+use crate::runtime::{Disk, Runtime, fit_to_volume, names_in, replace_file};
 
 /// An empty file. A start reads no values, so it would not find by itself that one is gone. Opening removes it.
 pub(super) const MARK: &str = "corrupt";
@@ -49,7 +49,7 @@ impl<R: Runtime> Tables<R> {
         disk.sync_dir("").await.map_err(failed)?;
         let files = disk.subdirectory(DIRECTORY);
         let names = files.list("").await.map_err(failed)?;
-        let folder = Folder::<R>::new(files, &names, table_bytes);
+        let folder = Folder::<R>::new(files, &names, fit_to_volume(disk, DIRECTORY, table_bytes).await);
         let tables = Tables::new(folder.clone(), Layout::default(), SavedLeases::default(), None);
         let resume = move || {
             let listed = read_manifest(&folder.disk).map_or(Vec::new(), |(manifest, _)| manifest.tables);

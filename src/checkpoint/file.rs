@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, Weak};
 
 use super::activity::Activity;
 use super::error::CheckpointError;
-use crate::runtime::{BlockFile, Disk, OpenMode, lock};
+use crate::runtime::{BlockFile, Disk, OpenMode, is_disk_full, lock};
 use crate::types::{Place, RELEASED, ValueFile};
 
 /// The descriptors that a member keeps open. Reads and writes in progress may each have one more.
@@ -152,9 +152,9 @@ impl OpenFile {
         Ok(descriptor)
     }
 
-    /// Syncs what was written through `descriptor`.
+    /// Syncs what was written through `descriptor`. After an error, none of that may be used.
     pub fn sync(&self, descriptor: &Descriptor) -> Result<(), CheckpointError> {
-        descriptor.sync().map_err(|error| self.failed(unrepeatable(error)))
+        descriptor.sync().map_err(|error| self.failed(of_discarded_file(error)))
     }
 
     /// Closes the file before its removal. Later reads fail. Blocks.
@@ -173,6 +173,11 @@ fn released() -> io::Error {
 /// A failed sync must not be repeated, also if the disk was full. The new error hides the kind of the old one.
 pub(super) fn unrepeatable(error: io::Error) -> io::Error {
     io::Error::other(error)
+}
+
+/// The error of a sync whose caller discards what it has written, and so can begin anew once the disk has space.
+pub(super) fn of_discarded_file(error: io::Error) -> io::Error {
+    if is_disk_full(&error) { error } else { unrepeatable(error) }
 }
 
 impl ValueFile for OpenFile {

@@ -64,6 +64,7 @@ pub use released::Checkpoint;
 #[cfg(mutants)]
 pub use released::write_tables;
 pub(crate) use remains::{Remains, read_remains};
+pub(crate) use reserve::remove_reserve;
 pub(crate) use rewrite::{Rewrite, Thoroughness};
 pub(crate) use scrub::TableScrub;
 pub(crate) use tables::{Staged, Tables};

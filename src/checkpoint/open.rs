@@ -10,7 +10,7 @@ use super::layout::{Layout, Table};
 use super::leases::SavedLeases;
 use super::tables::{Tables, temporary};
 use super::{CheckpointError, DIRECTORY, FILE, Loaded, MANIFEST, convert, corrupt, reader};
-use crate::runtime::{BlockFile, Disk, OpenMode, Runtime};
+use crate::runtime::{BlockFile, Disk, OpenMode, Runtime, fit_to_volume};
 
 /// An open checkpoint.
 pub(crate) struct Opened<R: Runtime> {
@@ -59,7 +59,7 @@ impl<R: Runtime> Tables<R> {
             remove(&files, corrupt::MARK).await?;
             files.sync_dir("").await.map_err(failed)?;
         }
-        let folder = Folder::<R>::new(files, &names, table_bytes);
+        let folder = Folder::<R>::new(files, &names, fit_to_volume(disk, DIRECTORY, table_bytes).await);
         if has(FILE) {
             let (tables, loaded) = convert::upgrade(folder.clone(), &names, fence).await?;
             return Ok(Opened::new(tables, Some(loaded), Incoming::new(folder)));

@@ -18,6 +18,8 @@ const LOG_PART: u64 = 16;
 pub(super) struct Reserve {
     /// The length of the file, once this process has set it.
     bytes: Option<u64>,
+    /// Whether the log's part stays free, because the log needs space for every write.
+    pub spares_log: bool,
 }
 
 impl Reserve {
@@ -27,7 +29,8 @@ impl Reserve {
         let step = table_bytes.div_ceil(STEP_PART);
         let wanted = (live + garbage).clamp(1, table_bytes).next_multiple_of(step);
         if self.bytes != Some(wanted) {
-            self.set(folder, resize(&folder.disk, |_| wanted).await.ok());
+            let spared = if self.spares_log { table_bytes / LOG_PART } else { 0 };
+            self.set(folder, resize(&folder.disk, spared, |_| wanted).await.ok());
         }
     }
 
@@ -35,7 +38,7 @@ impl Reserve {
     pub async fn lend_to_log<R: Runtime>(&mut self, folder: &Folder<R>) {
         let part = folder.table_bytes() / LOG_PART;
         if folder.disk.free_bytes("").await.is_ok_and(|free| free < folder.table_bytes()) {
-            self.set(folder, resize(&folder.disk, |length| length - part.min(length / 2)).await.ok());
+            self.set(folder, resize(&folder.disk, 0, |length| length - part.min(length / 2)).await.ok());
         }
     }
 
@@ -53,10 +56,15 @@ impl Reserve {
     }
 }
 
-/// `wanted` gets the old length. Returns the new one, which is less on a full disk.
-async fn resize(disk: &impl Disk, wanted: impl FnOnce(u64) -> u64) -> io::Result<u64> {
+/// Frees the reserve of the data directory `disk` before its checkpoint is opened. Returns whether there was one.
+pub(crate) async fn remove_reserve(disk: &impl Disk) -> bool {
+    disk.remove(&format!("{}/{FILE}", super::DIRECTORY)).await.is_ok()
+}
+
+/// `wanted` gets the old length. Returns the new one, which is less if growing would not leave `spared` bytes free.
+async fn resize(disk: &impl Disk, spared: u64, wanted: impl FnOnce(u64) -> u64) -> io::Result<u64> {
     let file = disk.open(FILE, OpenMode::Create).await?;
-    let before = file.len().await?;
-    let length = wanted(before).min(before.saturating_add(disk.free_bytes("").await?));
+    let (before, free) = (file.len().await?, disk.free_bytes("").await.unwrap_or(u64::MAX));
+    let length = wanted(before).min(before.saturating_add(free.saturating_sub(spared)));
     file.set_len(length).await.map(|()| length)
 }

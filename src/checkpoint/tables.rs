@@ -11,7 +11,7 @@ use super::activity::Activity;
 use super::cache::Cache;
 use super::copies::Copies;
 use super::error::CheckpointError;
-use super::file::unrepeatable;
+use super::file::{of_discarded_file, unrepeatable};
 use super::folder::{Claim, Folder};
 use super::layout::{Layout, Table};
 use super::leases::SavedLeases;
@@ -290,6 +290,11 @@ impl<R: Runtime> Tables<R> {
         }
     }
 
+    /// From now on, the reserve grows only while it leaves the log some space.
+    pub fn spare_space_for_log(&mut self) {
+        self.reserve.spares_log = true;
+    }
+
     /// Gives that space back. False if there was none.
     pub async fn release_reserve(&mut self) -> bool {
         self.reserve.release(&self.folder).await
@@ -497,7 +502,7 @@ pub(super) fn write_temporary(disk: &impl Disk, name: &str, bytes: &[u8]) -> Res
         let file = disk.block_file(&temporary(name), OpenMode::Create)?;
         file.set_len(0)?;
         file.write_all_at(0, bytes)?;
-        file.sync().map_err(unrepeatable)
+        file.sync().map_err(of_discarded_file)
     };
     write().map_err(|error| CheckpointError::io(name, error))
 }

@@ -61,7 +61,7 @@ pub struct NodeConfig {
     pub catchup_entries: u64,
     /// Log segments to keep beyond those needed for recovery; 0 keeps all.
     pub max_wals: u64,
-    /// Size of a log segment.
+    /// Size of a log segment and of a table, unless the volume is small.
     pub segment_bytes: u64,
     /// Storage quota; zero and negative numbers mean none.
     pub quota_bytes: i64,

@@ -18,7 +18,7 @@ use super::requests::Scope;
 use super::sharing::budgets::{Budgets, Sizes};
 use super::sharing::slots::WorkSlots;
 use super::space::{self, Space};
-use super::storage::{Imported, Storage};
+use super::storage::{Imported, Storage, check_volumes};
 use super::{Inner, Node, NodeConfig, auto_compaction, backup, peer_requests, settings, v2};
 use crate::codec::identity::Identity;
 use crate::codec::peer::DataDirectory;
@@ -52,6 +52,7 @@ impl<R: Runtime> Node<R> {
     ) -> Result<Node<R>, OpenError> {
         let net = peer_net::<R>(&config, net)?;
         let jwt = config.jwt.clone().map(Jwt::open).transpose().map_err(OpenError::Config)?;
+        check_volumes(&disk).await?;
         let identity = identity::claim::<R>(&disk, &net, &config).await?;
         let listeners = listen::<R>(&config, &net).await?;
         listeners.iter().for_each(|it| tracing::info!(address = it.local_address(), "serving peer traffic"));

@@ -8,7 +8,7 @@ use super::recovery::{self, Recovery};
 use crate::checkpoint::{self, Loaded, Opened, Tables};
 use crate::codec::identity::Identity;
 use crate::raft::{OpenStorage, Start};
-use crate::runtime::{Disk, Runtime, names_in};
+use crate::runtime::{Disk, MIN_VOLUME_BYTES, Runtime, is_disk_full, names_in};
 use crate::types::{LogPosition, Payload};
 use crate::wal::remains::Mended;
 use crate::wal::scan::Scan;
@@ -81,6 +81,23 @@ impl<R: Runtime> Storage<R> {
     }
 }
 
+/// Errors: the volume of the data directory `disk` or of its log is so small that the alarm NOSPACE might never end.
+pub(super) async fn check_volumes(disk: &impl Disk) -> Result<(), OpenError> {
+    for (folder, what) in [("", "data directory"), (wal::DIRECTORY, "the write-ahead log of")] {
+        let bytes = disk.volume_bytes(folder).await;
+        if bytes < MIN_VOLUME_BYTES {
+            return Err(OpenError::Config(format!(
+                "the volume of {what} {} is too small: it has {} MB, and a member needs {} MB of space; enlarge it, \
+                 or use another one",
+                disk.display(),
+                bytes / 1_000_000,
+                MIN_VOLUME_BYTES / 1_000_000
+            )));
+        }
+    }
+    Ok(())
+}
+
 pub(super) async fn open_log<R: Runtime>(
     disk: &R::Disk,
     config: &NodeConfig,
@@ -90,7 +107,13 @@ pub(super) async fn open_log<R: Runtime>(
         max_wals: usize::try_from(config.max_wals).unwrap_or(usize::MAX),
         ..WalOptions::default()
     };
-    let opened = Wal::<R>::open(disk.clone(), options).await;
+    let mut opened = Wal::<R>::open(disk.clone(), options.clone()).await;
+    // With copy on write, even the few bytes that a start writes need new blocks.
+    if matches!(&opened, Err(WalError::Io { error, .. }) if is_disk_full(error))
+        && checkpoint::remove_reserve(disk).await
+    {
+        opened = Wal::<R>::open(disk.clone(), options).await;
+    }
     // Recovery has held a whole segment.
     R::release_memory();
     opened.map_err(|error| Damage::of(disk.display()).log(&error))

@@ -84,7 +84,6 @@ fn open(path: &Path, mode: OpenMode) -> io::Result<RawFile> {
     }
     let file = options.open(path)?;
     if matches!(mode, OpenMode::Create | OpenMode::CreateNew) && file.metadata()?.len() == 0 {
-        platform::disable_copy_on_write(&file);
         owner::inherit_owner(path)?;
     }
     Ok(file)
@@ -155,7 +154,7 @@ impl OpenFile {
         }
         // fdatasync covers data and length. After an allocation, fsync also writes the state of the blocks.
         if self.resized.swap(false, Ordering::AcqRel) {
-            platform::sync_all(&self.raw)
+            platform::sync_all(&self.raw).inspect_err(|_| self.resized.store(true, Ordering::Release))
         } else {
             platform::sync_data(&self.raw)
         }
@@ -167,6 +166,10 @@ impl OpenFile {
         self.resized.store(true, Ordering::Release);
         let now = self.raw.metadata()?.len();
         *lock(&self.unwritten) = 0..0;
+        if length >= now && platform::has_holes(&self.raw) {
+            // A copy of a file lacks the blocks that were only allocated. A later write reports a lack of space.
+            let _ = platform::reserve(&self.raw, 0..now);
+        }
         if length <= now {
             return self.raw.set_len(length);
         }
@@ -212,9 +215,9 @@ impl File for OsFile {
             .await
     }
 
-    async fn write_sync(&self, offset: u64, data: Vec<u8>) -> io::Result<()> {
+    async fn write_sync(&self, offset: u64, data: impl AsRef<[u8]> + Send + 'static) -> io::Result<()> {
         self.run(move |file| {
-            file.write(offset, &data)?;
+            file.write(offset, data.as_ref())?;
             file.sync()
         })
         .await
@@ -354,7 +357,14 @@ impl Disk for OsDisk {
 
     async fn free_bytes(&self, path: &str) -> io::Result<u64> {
         let path = self.path(path)?;
-        self.run(move || platform::free_bytes(&path)).await
+        let space = self.run(move || platform::disk_space(&path)).await?;
+        Ok(space.map_or(u64::MAX, |space| space.free_bytes))
+    }
+
+    async fn volume_bytes(&self, path: &str) -> u64 {
+        let path = self.path(path);
+        let space = self.run(move || platform::disk_space(&path?)).await;
+        space.ok().flatten().map_or(u64::MAX, |space| space.total_bytes)
     }
 
     fn display(&self) -> String {
@@ -385,6 +395,23 @@ mod tests {
         assert_eq!(zeros_after(1, 512), 0, "one small write among large ones");
         assert!(zeros_after(200, 512) > 0);
         std::fs::remove_file(path).expect("removed");
+    }
+
+    #[test]
+    fn a_sparse_copy_gets_its_blocks_back() {
+        let path = std::env::temp_dir().join(format!("etched-os-{}-sparse", std::process::id()));
+        let file = OpenFile::new(open(&path, OpenMode::Create).expect("a file"), false);
+        file.raw.set_len(ZEROS_BYTES as u64).expect("a hole");
+        assert!(platform::has_holes(&file.raw));
+        file.set_len(ZEROS_BYTES as u64).expect("space");
+        assert!(!platform::has_holes(&file.raw));
+        std::fs::remove_file(path).expect("removed");
+    }
+
+    #[tokio::test]
+    async fn a_file_system_without_a_size_is_not_full() {
+        let disk = OsDisk::at("/proc".into(), false).expect("threads");
+        assert_eq!((disk.free_bytes("").await.ok(), disk.volume_bytes("").await), (Some(u64::MAX), u64::MAX));
     }
 
     #[test]

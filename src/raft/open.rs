@@ -28,7 +28,7 @@ use super::{Consensus, RaftMember};
 use crate::checkpoint::{Changes, Checkpoint, Loaded, Opened};
 use crate::codec::peer::{ALL_MESSAGES, DataDirectory};
 use crate::runtime::channel::watch;
-use crate::runtime::{Runtime, Task, lock, timeout};
+use crate::runtime::{Runtime, Task, fit_to_volume, lock, timeout};
 use crate::state::State;
 use crate::tls::{SecureListener, SecureNet};
 use crate::types::limits;
@@ -41,6 +41,8 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
 /// Payload bytes applied after which a checkpoint is due, unless this part of the memory is less. Twice as much can be
 /// unsaved.
 const CHECKPOINT_BYTES: u64 = 16 << 20;
+/// The same while saves are slow.
+const SLOW_DISK_CHECKPOINT_BYTES: u64 = 128 << 20;
 const CHECKPOINT_MEMORY_PART: u64 = 32;
 
 /// The configuration of a Raft member.
@@ -86,9 +88,12 @@ impl ConsensusConfig {
         }
     }
 
-    fn checkpoint_limits<R: Runtime>(&self) -> CheckpointLimits {
+    /// What is unsaved must still fit on the disk when that runs short.
+    async fn checkpoint_limits<R: Runtime>(&self, disk: &R::Disk) -> CheckpointLimits {
         let bytes = R::memory().map_or(u64::MAX, |memory| memory.total_bytes / CHECKPOINT_MEMORY_PART);
-        CheckpointLimits { entries: self.snapshot_count.max(1), bytes: bytes.min(CHECKPOINT_BYTES) }
+        let slow_disk_bytes = fit_to_volume(disk, "", SLOW_DISK_CHECKPOINT_BYTES).await;
+        let bytes = bytes.min(CHECKPOINT_BYTES).min(slow_disk_bytes);
+        CheckpointLimits { entries: self.snapshot_count.max(1), bytes, slow_disk_bytes }
     }
 
     /// Maximum number of entries in the log of an idle member: those kept behind the last checkpoint, and those after
@@ -165,7 +170,8 @@ impl<R: Runtime> Consensus<R> {
     ) -> Result<Consensus<R>, ConsensusError> {
         let election_ms = election_ms(config.election_ms, wal.measure_sync().await.map_err(failed)?);
         let election_timeout = Duration::from_millis(election_ms);
-        let (local, limits) = (config.local_member(election_timeout / 2), config.checkpoint_limits::<R>());
+        let (local, limits) =
+            (config.local_member(election_timeout / 2), config.checkpoint_limits::<R>(&disk).await);
         let campaign = first_entry::prepare(&wal, config.member_id, &config.start).await.map_err(failed)?;
         let state = recover(loaded)?;
         let roster = open_roster(&config, disk, &wal, &state).await.map_err(failed)?;

@@ -1,8 +1,9 @@
 //! Durable storage: one directory and its files.
 //!
 //! A write is durable after `sync` of the file. A created, renamed or removed name is durable after
-//! `sync_dir` of its folder. After a failed sync the content of the file is unknown, so the node must stop
-//! and recover. Paths are relative to the directory and use `/`; `..` and absolute paths are errors.
+//! `sync_dir` of its folder. After a failed sync, what was written since the last good one is unknown, even if a later
+//! sync succeeds. So the node must stop and recover, or write all of it again if the disk was only full.
+//! Paths are relative to the directory and use `/`; `..` and absolute paths are errors.
 
 mod overlay;
 
@@ -30,7 +31,11 @@ pub trait File: Clone + Send + Sync + 'static {
     /// Reads `length` bytes from `offset`, or fewer at the end of the file.
     fn read_at(&self, offset: u64, length: usize) -> impl Future<Output = io::Result<Vec<u8>>> + Send;
     /// Writes `data` at `offset`, then syncs the file. The file grows if needed.
-    fn write_sync(&self, offset: u64, data: Vec<u8>) -> impl Future<Output = io::Result<()>> + Send;
+    fn write_sync(
+        &self,
+        offset: u64,
+        data: impl AsRef<[u8]> + Send + 'static,
+    ) -> impl Future<Output = io::Result<()>> + Send;
     /// Sets the length, filling with zeros. Durable after the next `write_sync`.
     fn set_len(&self, length: u64) -> impl Future<Output = io::Result<()>> + Send;
     /// The length in bytes.
@@ -59,7 +64,7 @@ pub trait BlockFile: std::fmt::Debug + Send + Sync + 'static {
     fn read_ahead(&self, _offset: u64, _length: u64) {}
 }
 
-/// Whether an operation failed because the disk is full. If it was no sync, it may be repeated later.
+/// Whether an operation failed because the disk is full. It may be repeated later, a sync only together with its writes.
 pub fn is_disk_full(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
 }
@@ -102,6 +107,18 @@ pub(crate) async fn names_in(disk: &impl Disk, folder: &str) -> io::Result<Vec<S
     }
 }
 
+/// The smallest volume for a data directory or a log. Its [part](fit_to_volume) holds a request of the usual maximum size.
+pub(crate) const MIN_VOLUME_BYTES: u64 = 32_000_000;
+
+/// `bytes`, or a sixteenth of the volume of `folder` if that is less. Segments, tables and the levels of free space all
+/// follow this, so that a member's own overhead leaves room for data on any volume.
+pub(crate) async fn fit_to_volume(disk: &impl Disk, folder: &str, bytes: u64) -> u64 {
+    const VOLUME_PART: u64 = 16;
+    const BLOCK_BYTES: u64 = 4096;
+    let part = disk.volume_bytes(folder).await.max(MIN_VOLUME_BYTES) / VOLUME_PART;
+    bytes.min(part - part % BLOCK_BYTES)
+}
+
 /// A directory of one node.
 pub trait Disk: Clone + Send + Sync + 'static {
     /// A file with asynchronous operations.
@@ -133,8 +150,12 @@ pub trait Disk: Clone + Send + Sync + 'static {
     /// Takes the exclusive lock on file `path`; `WouldBlock` when another process holds it. The
     /// lock is held until the last clone of this handle drops.
     fn lock(&self, path: &str) -> impl Future<Output = io::Result<()>> + Send;
-    /// Free space for files in a folder. `""` is the root.
+    /// Free space for files in a folder; `u64::MAX` if the file system does not say. `""` is the root.
     fn free_bytes(&self, path: &str) -> impl Future<Output = io::Result<u64>> + Send;
+    /// The size of the volume of a folder; `u64::MAX` if it is unknown.
+    fn volume_bytes(&self, _path: &str) -> impl Future<Output = u64> + Send {
+        std::future::ready(u64::MAX)
+    }
     /// The directory's path, for messages.
     fn display(&self) -> String;
 }

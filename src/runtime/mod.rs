@@ -46,7 +46,7 @@ pub use clock::{Instant, WallTime};
 #[cfg(not(threads))]
 pub(crate) use connection_errors::ConnectionErrors;
 pub use disk::{BlockFile, Disk, File, OpenMode, Overlay, is_disk_full, replace_file};
-pub(crate) use disk::{is_refusal, is_unopened, names_in};
+pub(crate) use disk::{MIN_VOLUME_BYTES, fit_to_volume, is_refusal, is_unopened, names_in};
 pub use file_system::{FileKind, FileStatus, FileSystem};
 pub use lock::lock;
 pub use machine::{DiskOf, Machine, NetOf};

@@ -19,6 +19,8 @@ thread_local! {
     pub static SYNC_TIME: Cell<Duration> = const { Cell::new(Duration::ZERO) };
     /// The free space of all disks.
     pub static FREE_BYTES: Cell<u64> = const { Cell::new(u64::MAX) };
+    /// The size of all disks.
+    pub static VOLUME_BYTES: Cell<u64> = const { Cell::new(u64::MAX) };
     /// The number of lookups (listings and opens) that succeed before one fails. `None` after that.
     pub static GOOD_LOOKUPS: Cell<Option<u32>> = const { Cell::new(None) };
 }
@@ -106,6 +108,9 @@ impl Disk for TestDisk {
     async fn free_bytes(&self, _path: &str) -> io::Result<u64> {
         Ok(FREE_BYTES.get())
     }
+    async fn volume_bytes(&self, _path: &str) -> u64 {
+        VOLUME_BYTES.get()
+    }
     fn display(&self) -> String {
         self.0.display()
     }
@@ -115,7 +120,7 @@ impl File for TestFile {
     async fn read_at(&self, offset: u64, length: usize) -> io::Result<Vec<u8>> {
         at_once(self.0.read_at(offset, length)).await
     }
-    async fn write_sync(&self, offset: u64, data: Vec<u8>) -> io::Result<()> {
+    async fn write_sync(&self, offset: u64, data: impl AsRef<[u8]> + Send + 'static) -> io::Result<()> {
         if !SYNC_TIME.get().is_zero() {
             TestRuntime::sleep(SYNC_TIME.get()).await;
         }

@@ -4,7 +4,7 @@
 mod disk;
 mod net;
 
-pub use disk::{FREE_BYTES, GOOD_LOOKUPS, LOOKUP_FAILURE, SYNC_TIME, TestDisk};
+pub use disk::{FREE_BYTES, GOOD_LOOKUPS, LOOKUP_FAILURE, SYNC_TIME, TestDisk, VOLUME_BYTES};
 pub use net::{BUFFER_BYTES, TestNet};
 
 use std::cell::Cell;

@@ -43,15 +43,20 @@ use std::time::Duration;
 use crate::codec::log::fingerprint;
 use crate::metrics::Page;
 use crate::runtime::channel::oneshot;
+use crate::runtime::sync::atomic::Ordering;
 use crate::runtime::{Instant, Observation, Runtime, Task};
 use crate::types::{Gauges, LogEntry, LogPosition, Vote};
 
 use shared::{Callback, Operation, Shared};
 
+/// Time between attempts to write while the disk is full.
+const FULL_DISK_PAUSE: Duration = Duration::from_secs(1);
+
 /// Size limits of a log.
 #[derive(Clone, Debug)]
 pub struct WalOptions {
-    /// Length of a segment, in bytes. An entry that does not fit gets a longer segment. At most 4 GiB.
+    /// Length of a segment, in bytes. A small volume gets shorter ones, and an entry that does not fit a longer one.
+    /// At most 4 GiB.
     pub segment_bytes: u64,
     /// Maximum number of purged segments kept for reuse; 0 means no limit.
     pub max_wals: usize,
@@ -214,6 +219,11 @@ impl<R: Runtime> Wal<R> {
     /// Whether the disk has no space for the log. Operations wait until there is some.
     pub fn is_full(&self) -> bool {
         self.shared.is_full()
+    }
+
+    /// Whether a write within a segment has ever found the disk full. Every batch then needs some free space.
+    pub(crate) fn needs_space_to_overwrite(&self) -> bool {
+        self.shared.needs_space_to_overwrite.load(Ordering::Relaxed)
     }
 
     /// Lets a log that waits for space try again at once, before another program takes it.

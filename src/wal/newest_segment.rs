@@ -10,10 +10,11 @@ use super::segment::segment_name;
 pub const NAME: &str = "newest-segment";
 
 /// The open file. It is written after the first batch of a segment and before any entry in it.
+#[derive(Clone)]
 pub(super) struct NewestSegment<F: File> {
     file: F,
-    /// The generation in the file; 0 if there is none.
-    pub(super) generation: u64,
+    /// The generation in the file when it was opened; 0 if there was none.
+    generation: u64,
 }
 
 impl<F: File> NewestSegment<F> {
@@ -37,11 +38,9 @@ impl<F: File> NewestSegment<F> {
     }
 
     /// Stores the generation durably. The file has one sector, so a crash leaves the old or the new content.
-    pub(super) async fn set(&mut self, generation: u64) -> io::Result<()> {
+    pub(super) async fn set(&self, generation: u64) -> io::Result<()> {
         let number = generation.to_le_bytes();
-        self.file.write_sync(0, [&number[..], &checksum(&number)].concat()).await?;
-        self.generation = generation;
-        Ok(())
+        self.file.write_sync(0, [&number[..], &checksum(&number)].concat()).await
     }
 }
 

@@ -18,7 +18,7 @@ use super::spares::Spares;
 use super::writer::{ActiveSegment, Writer};
 use super::{Recovered, WalError, WalOptions};
 
-type FileOf<R> = <<R as Runtime>::Disk as Disk>::File;
+pub(super) type FileOf<R> = <<R as Runtime>::Disk as Disk>::File;
 
 /// Bytes of a segment that are read at a time.
 const PIECE_BYTES: usize = 1 << 20;
@@ -29,7 +29,7 @@ pub(super) async fn open<R: Runtime>(
     options: WalOptions,
 ) -> Result<(Arc<Shared<R>>, Writer<R>, Recovered), WalError> {
     let failed = |error| WalError::io(&root.display(), error);
-    let mut newest = NewestSegment::open(root).await.map_err(failed)?;
+    let newest = NewestSegment::open(root).await.map_err(failed)?;
     let disk = create_folder::<R>(root).await?;
     let Listing { segments, spares } = list(&disk).await?;
     let SegmentRun { current, obsolete } = newest_run::<R>(&disk, segments).await?;
@@ -79,6 +79,7 @@ pub(super) async fn open<R: Runtime>(
         spares,
         durable: recovered,
         pending: VecDeque::from([Operation::SetIncarnation(incarnation)]),
+        is_running: false,
     };
     begin(&mut writer).await.map_err(|error| WalError::io(&writer.disk.display(), error))?;
     let LogState { vote, purged, committed, last, .. } = recovered;

@@ -38,6 +38,8 @@ pub(super) struct Shared<R: Runtime> {
     pub(super) wake: Notify,
     /// Whether operations wait because the disk is full.
     is_full: AtomicBool,
+    /// See [`super::Wal::needs_space_to_overwrite`].
+    pub(super) needs_space_to_overwrite: AtomicBool,
     /// See [`super::Wal::waits_since`].
     waits_since: Mutex<Option<Instant>>,
     /// Notified once the log is closed.
@@ -74,6 +76,7 @@ impl<R: Runtime> Shared<R> {
             log: Mutex::new(log),
             wake: Notify::new(),
             is_full: AtomicBool::new(false),
+            needs_space_to_overwrite: AtomicBool::new(false),
             waits_since: Mutex::new(None),
             closing: Notify::new(),
             space_freed: Notify::new(),

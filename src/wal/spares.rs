@@ -6,7 +6,7 @@
 use std::io::ErrorKind::NotFound;
 
 use crate::runtime::channel::oneshot;
-use crate::runtime::{Disk, Runtime, Task};
+use crate::runtime::{Disk, Runtime, Task, is_disk_full};
 
 pub(super) struct Spares<R: Runtime> {
     /// The log's folder, with another I/O thread than the writer's.
@@ -46,6 +46,13 @@ impl<R: Runtime> Spares<R> {
         self.delete_from(0, Some(done));
     }
 
+    /// Begins to delete all spares, because the disk is full.
+    pub(super) fn give_up(&mut self) {
+        if !self.names.is_empty() {
+            self.delete_from(0, None);
+        }
+    }
+
     fn delete_from(&mut self, first: usize, done: Option<oneshot::Sender<()>>) {
         let (disk, names, earlier) = (self.disk.clone(), self.names.split_off(first), self.deletion.take());
         self.deletion = Some(R::spawn("wal spares", async move {
@@ -53,10 +60,14 @@ impl<R: Runtime> Spares<R> {
                 let _ = earlier.await;
             }
             for name in names {
-                if let Err(error) = disk.remove(&name).await
+                while let Err(error) = disk.remove(&name).await
                     && error.kind() != NotFound
                 {
-                    R::crash(&format!("log {}: deleting {name} failed: {error}", disk.display()));
+                    // With copy on write, even that takes space.
+                    if !is_disk_full(&error) {
+                        R::crash(&format!("log {}: deleting {name} failed: {error}", disk.display()));
+                    }
+                    R::sleep(super::FULL_DISK_PAUSE).await;
                 }
             }
             if let Some(done) = done {

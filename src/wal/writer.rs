@@ -1,27 +1,35 @@
 //! The writer task: puts all queued operations into one batch, writes and syncs it, then calls the
 //! callbacks in order. Operations queued during a sync form the next batch.
+//!
+//! On a full disk the writer waits. A file system that copies on write needs space even within a segment, and may say so
+//! only in the sync. The same bytes are then written again, because a second sync alone would not store them.
 
 use std::collections::VecDeque;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
+
 use crate::codec::log::sector::{
     SECTOR_BYTES, SECTOR_DATA_BYTES, capacity, file_bytes, file_range, offset_in_sector,
 };
 use crate::codec::log::{BatchBuilder, HEAD_BYTES, Record, SegmentEnd, SegmentStart};
+use crate::runtime::sync::atomic::Ordering;
 use crate::runtime::{
-    Disk, Either, File, Observation, OpenMode, Runtime, is_disk_full, is_refusal, select, timeout,
+    Disk, Either, File, Instant, Observation, OpenMode, Runtime, fit_to_volume, is_disk_full, is_refusal,
+    select, timeout,
 };
 
-use super::WalOptions;
 use super::log_state::{LogState, next_index};
 use super::newest_segment::NewestSegment;
+use super::open::FileOf;
 use super::replay::{ReplayedSegment, Tail};
 use super::segment::{FIRST_GENERATION, segment_name, spare_name};
 use super::shared::{Operation, Shared};
 use super::spares::Spares;
 use super::write_batch::{PADDING_BYTES, Sectors, WriteBatch, backlog_bytes, encoded_bytes};
+use super::{FULL_DISK_PAUSE, WalOptions};
 
 /// Time after which a write with its sync counts as slow.
 const SLOW_SYNC: Duration = Duration::from_secs(1);
@@ -41,8 +49,6 @@ const SEGMENT_SYNCS: usize = 4;
 const SEGMENT_UNIT_BYTES: u64 = 4096;
 /// On a nearly full disk a segment has this part of the usual length, which fits into the checkpoint's reserve.
 const SHORT_PART: u64 = 16;
-/// Time between attempts to write while the disk is full.
-const FULL_DISK_PAUSE: Duration = Duration::from_secs(1);
 /// Part of a segment, and maximum number of bytes, that appended entries leave free. With them a member whose disk is
 /// full can still start, which writes a few small records.
 const RESERVE_PART: u32 = 64;
@@ -66,6 +72,8 @@ pub(super) struct Writer<R: Runtime> {
     pub(super) durable: LogState,
     /// Operations taken off the shared queue but not written yet.
     pub(super) pending: VecDeque<Operation>,
+    /// False while the log is opened, when a full disk is an error.
+    pub(super) is_running: bool,
 }
 
 pub(super) struct ActiveSegment<R: Runtime> {
@@ -98,23 +106,24 @@ impl<R: Runtime> ActiveSegment<R> {
         self.free().saturating_sub(reserve as usize)
     }
 
-    /// Writes a batch at the segment's end, syncs the file, and moves the end.
-    async fn append(&mut self, Sectors { bytes, length, crc }: Sectors) -> io::Result<()> {
+    /// Moves the end behind a batch. Returns the offset in the file and the bytes that must be made durable there before
+    /// the segment is used again.
+    fn append(&mut self, Sectors { bytes, length, crc }: Sectors) -> (u64, Bytes) {
         assert_eq!(self.partial_sector.len(), offset_in_sector(self.tail.end));
         let (offset, end) = (file_range(self.tail.end..self.tail.end).start, self.tail.end + length);
         assert!(end <= self.capacity, "a batch must fit into its segment");
         let last_sector = &bytes[bytes.len() - SECTOR_BYTES..];
         self.partial_sector.clear();
         self.partial_sector.extend_from_slice(&last_sector[..offset_in_sector(end)]);
-        self.file.write_sync(offset, bytes).await?;
         self.tail = Tail { end, crc, durable: end, ..self.tail };
-        Ok(())
+        (offset, bytes.into())
     }
 }
 
 impl<R: Runtime> Writer<R> {
     /// Runs until aborted. A disk failure ends the node.
     pub(super) async fn run(mut self) {
+        self.is_running = true;
         loop {
             self.take_queue();
             if self.pending.is_empty() {
@@ -135,12 +144,45 @@ impl<R: Runtime> Writer<R> {
                         self.refuse_all().await;
                     }
                 }
+                // The log was closed while a write waited.
+                Err(error) if is_disk_full(&error) => self.refuse_all().await,
                 Err(error) => {
                     self.fail_pending(&error);
                     R::crash(&format!("log {}: write or sync failed: {error}", self.disk.display()));
                 }
             }
         }
+    }
+
+    /// Repeats `attempt` while the disk is full. Errors: also that, if the log is not running or is closed meanwhile.
+    async fn with_space<F: Future<Output = io::Result<()>>>(
+        &mut self,
+        mut attempt: impl FnMut() -> F,
+    ) -> io::Result<()> {
+        loop {
+            let error = match attempt().await {
+                Err(error) if is_disk_full(&error) && self.is_running => error,
+                done => return done,
+            };
+            self.shared.needs_space_to_overwrite.store(true, Ordering::Relaxed);
+            self.spares.give_up();
+            self.shared.set_waiting(false);
+            if !wait_for_space::<R>(&self.shared, &self.disk).await {
+                return Err(error);
+            }
+            self.shared.set_waiting(true);
+        }
+    }
+
+    /// Makes `bytes` durable at `offset`. Returns the time that the last attempt began, and its result.
+    async fn write(&mut self, file: &FileOf<R>, (offset, bytes): (u64, Bytes)) -> (Instant, io::Result<()>) {
+        let mut began = None;
+        let attempt = || {
+            began = Some(R::now());
+            file.write_sync(offset, bytes.clone())
+        };
+        let written = self.with_space(attempt).await;
+        (began.expect("there is an attempt"), written)
     }
 
     /// Moves a purge of durable entries before the operations that wait for space, because it may release a segment for
@@ -189,7 +231,8 @@ impl<R: Runtime> Writer<R> {
         });
         if free < needed || is_entry && (0..2).all(|_| buggify!("short segment")) {
             match self.next_roomy_file(needed).await {
-                Ok(file) => self.start_segment(file).await?,
+                Ok(file) if self.make_durable(&file).await? => self.start_segment(file).await?,
+                Ok(_) => return Ok(false),
                 Err(error) if is_disk_full(&error) => return Ok(false),
                 // A start reports it instead.
                 Err(error) if is_entry && is_refusal(&error) => {
@@ -239,9 +282,13 @@ impl<R: Runtime> Writer<R> {
     async fn write_and_sync(&mut self, mut batch: WriteBatch) -> io::Result<()> {
         let Some(active) = self.active.as_mut() else { return Ok(()) };
         if let Some(sectors) = batch.sectors.take() {
-            let (began, length) = (R::now(), sectors.length as usize);
+            let (file, generation, length) =
+                (active.file.clone(), active.tail.generation, sectors.length as usize);
+            let highest = batch.entries.iter().map(|(position, _)| position.index).max();
+            active.max_index = active.max_index.max(highest);
+            let sectors = active.append(sectors);
             self.shared.written_bytes.add_size(length);
-            let written = active.append(sectors).await;
+            let (began, written) = self.write(&file, sectors).await;
             let took = R::now() - began;
             self.shared.sync_seconds.observe_time(took);
             crate::runtime::lock(&self.shared.sync_times).note(length, took, began + took);
@@ -252,9 +299,6 @@ impl<R: Runtime> Writer<R> {
                 batch.callbacks.drain(..).for_each(|done| done(Err(copy(&error))));
                 return Err(error);
             }
-            let highest = batch.entries.iter().map(|(position, _)| position.index).max();
-            active.max_index = active.max_index.max(highest);
-            let generation = active.tail.generation;
             self.durable = batch.state;
             self.shared.lock().set_locations(generation, &batch.entries);
             self.observe(&batch);
@@ -284,17 +328,17 @@ impl<R: Runtime> Writer<R> {
     /// As [`Self::next_file`], but longer than configured if the backlog would otherwise grow while segments are started,
     /// and shorter if the disk is nearly full.
     async fn next_roomy_file(&mut self, needed: usize) -> io::Result<NextFile<R>> {
-        let usual = self.options.segment_bytes;
+        let usual = fit_to_volume(&self.disk, "", self.options.segment_bytes).await;
+        let free = self.disk.free_bytes("").await.unwrap_or(u64::MAX);
         // A whole segment must not take the space that a checkpoint needs to release the older ones.
-        if self.active.is_some()
-            && let Ok(free) = self.disk.free_bytes("").await
-            && free < 2 * usual
-        {
+        if self.active.is_some() && free < 2 * usual {
             let short = (usual / SHORT_PART).min(free);
             return self.next_file(needed, short - short % SEGMENT_UNIT_BYTES).await;
         }
+        // The segment in use cannot be freed, so a long one must leave enough for the alarm NOSPACE to end.
         let backlog = backlog_bytes(&self.pending).min(self.max_batch_bytes());
-        if self.is_slow() && backlog as u64 >= usual / 2 {
+        let is_affordable = (SEGMENT_SYNCS * backlog) as u64 <= free / 4;
+        if self.is_slow() && backlog as u64 >= usual / 2 && is_affordable {
             match self.next_file(needed.max(SEGMENT_SYNCS * backlog), usual).await {
                 Err(error) if is_disk_full(&error) => {}
                 file => return file,
@@ -319,6 +363,9 @@ impl<R: Runtime> Writer<R> {
                 && error.kind() != io::ErrorKind::NotFound
             {
                 self.spares.add(spare);
+                if is_disk_full(&error) {
+                    self.spares.give_up();
+                }
                 return Err(error);
             }
         }
@@ -332,19 +379,31 @@ impl<R: Runtime> Writer<R> {
         Ok(NextFile { file, generation, length })
     }
 
-    /// Starts the next segment in `next`.
+    /// Makes the length and the name of `next` durable. False if the disk is full; the file is then gone, because a
+    /// second sync would prove nothing.
+    async fn make_durable(&mut self, next: &NextFile<R>) -> io::Result<bool> {
+        // The length must be durable before the first batch. Otherwise a crash could leave a started segment that
+        // looks cut off.
+        let mut synced = next.file.write_sync(0, Vec::new()).await;
+        if synced.is_ok() {
+            self.shared.note_progress();
+            // The name must be durable before the first write. Otherwise a crash could leave bytes of this
+            // generation in a file with another name.
+            synced = self.disk.sync_dir("").await;
+        }
+        self.shared.note_progress();
+        if !synced.as_ref().is_err_and(is_disk_full) {
+            return synced.map(|()| true);
+        }
+        let (disk, name) = (self.disk.clone(), segment_name(next.generation));
+        self.with_space(|| disk.remove(&name)).await.map(|()| false)
+    }
+
+    /// Starts the next segment in `next`. From its first write on, the segment before must not change.
     async fn start_segment(&mut self, next: NextFile<R>) -> io::Result<()> {
         let NextFile { file, generation, length } = next;
         let full = self.active.take();
         let previous = full.as_ref().map(|full| full.tail);
-        // The length must be durable before the first batch. Otherwise a crash could leave a started segment that
-        // looks cut off.
-        file.write_sync(0, Vec::new()).await?;
-        self.shared.note_progress();
-        // The name must be durable before the first write. Otherwise a crash could leave bytes of this
-        // generation in a file with another name.
-        self.disk.sync_dir("").await?;
-        self.shared.note_progress();
         let first = Sectors::new(self.first_batch(generation, previous, length), generation, &[]);
         assert!(first.length as usize <= FIRST_BATCH_BYTES);
         let mut active = ActiveSegment {
@@ -354,10 +413,11 @@ impl<R: Runtime> Writer<R> {
             partial_sector: Vec::new(),
             max_index: None,
         };
-        active.append(first).await?;
+        self.write(&file, active.append(first)).await.1?;
         self.shared.note_progress();
         if !mutant!(NewestSegmentNotMarked if generation > 1) {
-            self.newest.set(generation).await?;
+            let newest = self.newest.clone();
+            self.with_space(|| newest.set(generation)).await?;
             self.shared.note_progress();
         }
         if let Some(full) = full {
@@ -404,8 +464,14 @@ impl<R: Runtime> Writer<R> {
             let name = segment_name(oldest.generation);
             self.shared.lock().files.remove(&oldest.generation);
             let spare = spare_name(oldest.generation);
-            self.disk.rename(&name, &spare).await?;
-            self.spares.add(spare);
+            match self.disk.rename(&name, &spare).await {
+                Ok(()) => self.spares.add(spare),
+                Err(error) if is_disk_full(&error) => {
+                    let disk = self.disk.clone();
+                    self.with_space(|| disk.remove(&name)).await?;
+                }
+                Err(error) => return Err(error),
+            }
         }
         self.shared.lock().awaits_purge = self.full.front().is_some_and(|oldest| oldest.max_index > purged);
         self.spares.delete_surplus();
@@ -423,7 +489,7 @@ impl<R: Runtime> Writer<R> {
     }
 }
 
-/// Pauses, because the disk has no space for another segment. Everything that was queued waits. Returns false if the log
+/// Pauses, because the disk has no space. Everything that was queued waits. Returns false if the log
 /// is closed meanwhile.
 async fn wait_for_space<R: Runtime>(shared: &Shared<R>, disk: &R::Disk) -> bool {
     if shared.set_full(true) {

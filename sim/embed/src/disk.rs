@@ -76,8 +76,8 @@ impl<S: Simulator> File for SimFile<S> {
     async fn read_at(&self, offset: u64, length: usize) -> io::Result<Vec<u8>> {
         self.file.read_at(offset, length).await
     }
-    async fn write_sync(&self, offset: u64, data: Vec<u8>) -> io::Result<()> {
-        self.file.write_all_at(offset, &data)?;
+    async fn write_sync(&self, offset: u64, data: impl AsRef<[u8]> + Send + 'static) -> io::Result<()> {
+        self.file.write_all_at(offset, data.as_ref())?;
         S::sleep_until(S::now() + self.sync_time).await;
         self.file.sync()
     }

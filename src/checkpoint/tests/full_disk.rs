@@ -51,6 +51,27 @@ fn a_save_that_fills_the_disk_halfway_gives_its_space_back() {
 }
 
 #[test]
+fn a_save_whose_sync_finds_the_disk_full_is_written_anew() {
+    for step in 1.. {
+        let disk = MemoryDisk::default();
+        let mut member = saved_member(&disk, 9);
+        member.steps(30, &mut 1).unwrap();
+        disk.fail_full_syncs();
+        disk.fill_at(disk.operations() + step);
+        let Err(error) = run(member.save()).unwrap() else {
+            return assert!(step > 2, "no save has failed halfway");
+        };
+        assert!(error.is_disk_full(), "at operation {step}: {error}");
+        disk.set_full(false);
+        run(member.save()).unwrap().expect("there is space");
+        let saved = member.model.clone();
+        drop(member);
+        disk.cut(crate::runtime::memory::Loss::All);
+        Member::reopen(&disk, SMALL, &saved);
+    }
+}
+
+#[test]
 fn a_start_on_a_full_disk_finds_the_last_save() {
     let disk = MemoryDisk::default();
     let mut member = saved_member(&disk, 9);

@@ -6,7 +6,7 @@ use crate::backup::EtcdDatabase;
 use crate::embed::directories::EtcdFiles;
 use crate::import::{EtcdMember, with_database};
 use crate::node::NodeConfig;
-use crate::runtime::{BlockFile, Disk, FileSystem, Runtime};
+use crate::runtime::{BlockFile, Disk, FileSystem, Runtime, fit_to_volume};
 
 /// Memory for each stored revision besides its bytes, at the peak of an import.
 const RECORD_BYTES: u64 = 256;
@@ -42,10 +42,13 @@ impl Needs {
 
     /// Errors: the disk of `member` or of `log` lacks space.
     pub async fn check_disks(&self, host: &impl FileSystem, member: &Path, log: &Path) -> Result<(), String> {
-        let (free, free_for_log) = (free_bytes(host, member).await?, free_bytes(host, log).await?);
+        let segment_bytes = self.log_bytes / SEGMENTS;
+        let (free, _) = measure(host, member, segment_bytes).await?;
+        let (free_for_log, segment_bytes) = measure(host, log, segment_bytes).await?;
+        let log_bytes = SEGMENTS * segment_bytes;
         // Two disks hardly have the same free space.
-        let needed = if free == free_for_log { self.disk_bytes() } else { self.checkpoint_bytes };
-        for (path, free, needed) in [(member, free, needed), (log, free_for_log, self.log_bytes)] {
+        let needed = self.checkpoint_bytes + if free == free_for_log { log_bytes } else { 0 };
+        for (path, free, needed) in [(member, free, needed), (log, free_for_log, log_bytes)] {
             if free < needed {
                 let (path, free, needed) = (path.display(), free / MB, needed.div_ceil(MB));
                 return Err(format!(
@@ -71,8 +74,12 @@ impl Needs {
     }
 }
 
-async fn free_bytes(host: &impl FileSystem, folder: &Path) -> Result<u64, String> {
-    let free = async { host.disk(folder, false)?.free_bytes("").await };
+/// The free space of the volume of `folder`, and what `segment_bytes` becomes there.
+async fn measure(host: &impl FileSystem, folder: &Path, segment_bytes: u64) -> Result<(u64, u64), String> {
+    let free = async {
+        let disk = host.disk(folder, false)?;
+        std::io::Result::Ok((disk.free_bytes("").await?, fit_to_volume(&disk, "", segment_bytes).await))
+    };
     free.await.map_err(|error| format!("cannot read the free space of {}: {error}", folder.display()))
 }
 

@@ -7,11 +7,22 @@ pub struct DiskWatch {
     is_low: bool,
 }
 
+/// The volume of the data directory or of the log.
+pub struct Volume {
+    pub free_bytes: u64,
+    /// What the log and the checkpoint need while writes are refused.
+    pub reserve_bytes: u64,
+}
+
 impl DiskWatch {
-    /// `reserve_bytes` is what the log and the checkpoint need while writes are refused.
-    pub fn is_low(&mut self, free_bytes: Option<u64>, reserve_bytes: u64) -> bool {
-        let level = if self.is_low { reserve_bytes.saturating_add(reserve_bytes / 2) } else { reserve_bytes };
-        self.is_low = free_bytes.is_some_and(|free_bytes| free_bytes < level);
+    pub fn is_low(&mut self, volumes: &[Volume]) -> bool {
+        self.is_low = volumes.iter().any(|&Volume { free_bytes, reserve_bytes }| {
+            free_bytes < reserve_bytes.saturating_add(if self.is_low { reserve_bytes / 2 } else { 0 })
+        });
+        self.is_low
+    }
+
+    pub fn was_low(&self) -> bool {
         self.is_low
     }
 }
@@ -23,6 +34,7 @@ mod tests {
     #[test]
     fn a_disk_is_low_before_it_is_full() {
         let mut disk = DiskWatch::default();
-        assert_eq!([100, 99, 149, 150].map(|free| disk.is_low(Some(free), 100)), [false, true, true, false]);
+        let is_low = |free_bytes| disk.is_low(&[Volume { free_bytes, reserve_bytes: 100 }]);
+        assert_eq!([100, 99, 149, 150].map(is_low), [false, true, true, false]);
     }
 }

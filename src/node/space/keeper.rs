@@ -2,16 +2,17 @@
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
+use std::pin::pin;
 use std::time::Duration;
 
-use super::disk::DiskWatch;
+use super::disk::{DiskWatch, Volume};
 use super::guard::{Shortage, SpaceGuard};
 use crate::node::NodeConfig;
 use crate::node::api::RequestContext;
 use crate::node::published::Published;
 use crate::node::sharing::budgets::Budgets;
 use crate::runtime::sync::atomic::Ordering;
-use crate::runtime::{Disk, Instant, Runtime, select, timeout};
+use crate::runtime::{Disk, Either, Instant, Runtime, fit_to_volume, select, timeout};
 use crate::types::{AlarmCause, AlarmKind};
 use crate::wal;
 
@@ -50,7 +51,18 @@ impl<R: Runtime> Keeper<'_, R> {
             } else {
                 silent.clear();
             }
-            select(R::sleep(INTERVAL), self.guard.space.exceeded.notified()).await;
+            self.pause(&mut disk).await;
+        }
+    }
+
+    /// Waits until the next look is due. Writes can fill a small volume sooner, so it is measured while the store grows.
+    async fn pause(&self, disk: &mut DiskWatch) {
+        let (space, was_low) = (self.guard.space, disk.was_low());
+        let mut due = pin!(select(R::sleep(INTERVAL), space.exceeded.notified()));
+        while let Either::Second(()) = select(due.as_mut(), space.grown.notified()).await {
+            if self.is_disk_low(disk).await != was_low {
+                break;
+            }
         }
     }
 
@@ -72,24 +84,31 @@ impl<R: Runtime> Keeper<'_, R> {
         memory.tick();
         memory.read::<R>().await;
         self.budgets.fit(memory.last_reading());
+        let is_disk_low = self.is_disk_low(disk).await;
+        let is_memory_low = memory.is_low() || self.guard.consensus.lacks_memory();
+        is_memory_low.then_some(Shortage::Memory).or(is_disk_low.then_some(Shortage::Disk))
+    }
+
+    /// Also has space freed well before that.
+    async fn is_disk_low(&self, disk: &mut DiskWatch) -> bool {
+        let segment_bytes = async |folder| fit_to_volume(self.disk, folder, self.config.segment_bytes).await;
         // The log may be on another disk.
         let (data, log) = (self.disk.free_bytes("").await, self.disk.free_bytes(wal::DIRECTORY).await);
         mutant!(LogDiskIgnored => let log = log.map(|_| u64::MAX));
+        let (data, log) = (data.unwrap_or(u64::MAX), log.unwrap_or(u64::MAX));
+        let (data_segment, log_segment) = (segment_bytes("").await, segment_bytes(wal::DIRECTORY).await);
+        let step_bytes = data_segment.min(log_segment) / 2;
+        self.guard.space.growth_until_look.store(step_bytes, Ordering::Relaxed);
         // What the checkpoint has set aside counts as free, also for the log if that seems to be on the same disk.
-        let (data, set_aside) =
-            (data.ok(), self.guard.consensus.reserved_bytes().min(self.config.segment_bytes));
-        let with_set_aside = |free: u64| match data {
-            Some(data) if data.abs_diff(free) < set_aside => free.saturating_add(set_aside),
-            _ => free,
-        };
-        let free_bytes = data.into_iter().chain(log.ok()).map(with_set_aside).min();
-        let reserve_bytes = self.config.segment_bytes * RESERVED_SEGMENTS;
-        if free_bytes.is_some_and(|free_bytes| free_bytes < 2 * reserve_bytes) {
+        let set_aside = self.guard.consensus.reserved_bytes().min(data_segment);
+        let volumes = [(data, data_segment), (log, log_segment)].map(|(free, segment_bytes)| Volume {
+            free_bytes: free.saturating_add(if data.abs_diff(free) < set_aside { set_aside } else { 0 }),
+            reserve_bytes: segment_bytes * RESERVED_SEGMENTS,
+        });
+        if volumes.iter().any(|volume| volume.free_bytes < 2 * volume.reserve_bytes) {
             self.guard.consensus.note_short_disk();
         }
-        let is_disk_low = disk.is_low(free_bytes, reserve_bytes);
-        let is_memory_low = memory.is_low() || self.guard.consensus.lacks_memory();
-        is_memory_low.then_some(Shortage::Memory).or(is_disk_low.then_some(Shortage::Disk))
+        disk.is_low(&volumes)
     }
 
     /// Raises this member's alarm, changes its cause, or ends it.

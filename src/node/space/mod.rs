@@ -50,6 +50,9 @@ pub(super) struct Space {
     pub memory: Memory,
     /// Wakes the keeper when the store grows beyond the quota, or memory becomes low.
     exceeded: Notify,
+    /// By how much the store may grow until `grown` has the keeper measure the disk again.
+    growth_until_look: AtomicU64,
+    grown: Notify,
     /// Locked while this member raises its alarm, so that refused writes raise it once.
     raising: tokio::sync::Mutex<()>,
     /// Passes over all keys, one at a time. They take no slot of the reads, so that they delay none.
@@ -75,6 +78,8 @@ impl Space {
             is_machine_short: AtomicBool::new(false),
             memory: Memory::new(view, R::memory(), cache, reads),
             exceeded: Notify::new(),
+            growth_until_look: AtomicU64::new(0),
+            grown: Notify::new(),
             raising: tokio::sync::Mutex::new(()),
             surveys: WorkSlots::new(1, WAITING_SURVEYS),
         }
@@ -87,6 +92,11 @@ impl Space {
         self.is_refusing.store(view.is_out_of_space(), Ordering::Relaxed);
         if used > self.quota && used > before && !self.has_exceeded.swap(true, Ordering::Relaxed) {
             self.exceeded.notify_one();
+        }
+        // The counter wraps around, so that it wakes the keeper once.
+        let growth = used.saturating_sub(before);
+        if self.growth_until_look.fetch_sub(growth, Ordering::Relaxed) < growth {
+            self.grown.notify_one();
         }
         if self.memory.published(view) {
             self.exceeded.notify_one();

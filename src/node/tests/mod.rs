@@ -19,6 +19,7 @@ mod settings;
 mod side_jobs;
 mod storage;
 mod v2;
+mod volumes;
 
 use std::time::Duration;
 

@@ -15,8 +15,6 @@ pub fn defer_huge_pages() {}
 
 pub fn prefer_short_slices() {}
 
-pub fn disable_copy_on_write(_: &RawFile) {}
-
 pub fn disable_read_ahead(_: &RawFile) {}
 
 pub fn read_ahead(_: &RawFile, _: u64, _: u64) {}

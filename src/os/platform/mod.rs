@@ -37,3 +37,9 @@ pub use windows::*;
 /// An open file or directory.
 #[expect(clippy::disallowed_types, reason = "this is the disk")]
 pub type RawFile = std::fs::File;
+
+/// The space on a volume that this user may use.
+pub struct DiskSpace {
+    pub total_bytes: u64,
+    pub free_bytes: u64,
+}

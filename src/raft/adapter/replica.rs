@@ -90,6 +90,8 @@ pub struct CheckpointLimits {
     pub entries: u64,
     /// Payload bytes.
     pub bytes: u64,
+    /// Payload bytes while saves are slow.
+    pub slow_disk_bytes: u64,
 }
 
 /// The state and its position in the log.

@@ -62,6 +62,9 @@ impl<R: Runtime> Replica<R> {
             }
             let sweep = self.checkpoint.lock().await.sweep();
             sweep.await;
+            if wal.needs_space_to_overwrite() {
+                self.checkpoint.lock().await.spare_space_for_log();
+            }
             self.checkpoint.lock().await.adjust_reserve(wal.is_full()).await;
             wal.note_freed_space();
             requests.into_iter().for_each(|waiting| _ = waiting.send(has_space));

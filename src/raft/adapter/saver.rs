@@ -21,9 +21,8 @@ const FULL_DISK_PAUSE: Duration = Duration::from_secs(5);
 /// While memory is tight, a checkpoint is due at this part of the usual bytes.
 const TIGHT_PART: u64 = 8;
 /// A checkpoint takes several fsyncs. If entries have waited this long for one, more may stay unsaved, up to
-/// [`SLOW_DISK_BYTES`] and [`MEMORY_PART`] of the memory, until checkpoints are fast again.
+/// the limit for slow disks and [`MEMORY_PART`] of the memory, until checkpoints are fast again.
 const LONG_WAIT: Duration = Duration::from_secs(1);
-const SLOW_DISK_BYTES: u64 = 128 << 20;
 const MEMORY_PART: u64 = 64;
 /// Less unsaved payload is not worth a checkpoint to a write that waits for memory.
 const WORTHWHILE_BYTES: u64 = 512 << 10;
@@ -155,7 +154,7 @@ impl<R: Runtime> Replica<R> {
             self.checkpoint_due.notify_one();
             if let Either::Second(()) = select(self.save_progress.notified(), R::sleep(LONG_WAIT)).await {
                 let spare = R::memory().map_or(0, |memory| memory.total_bytes / MEMORY_PART);
-                self.slow_disk_bytes.store(spare.min(SLOW_DISK_BYTES), Ordering::Relaxed);
+                self.slow_disk_bytes.store(spare.min(self.limits.slow_disk_bytes), Ordering::Relaxed);
             }
         }
     }

@@ -133,7 +133,7 @@ impl StoreBuilder<TypeConfig<TestRuntime>, LogStore<TestRuntime>, WithoutGaps> f
         let (wal, _) = Wal::open(disk.clone(), options).await.expect("a log");
         let Opened { tables, loaded, incoming } =
             Tables::open(&disk, 1 << 20, async { Ok(()) }).await.expect("a checkpoint");
-        let limits = CheckpointLimits { entries: u64::MAX, bytes: u64::MAX };
+        let limits = CheckpointLimits { entries: u64::MAX, bytes: u64::MAX, slow_disk_bytes: u64::MAX };
         let state = recover(loaded).expect("a state");
         let replica = Replica::new(state, (Arc::new(NoSink), None), (tables, incoming), None, limits);
         // The suite purges entries without a checkpoint.

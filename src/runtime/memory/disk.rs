@@ -44,6 +44,12 @@ impl MemoryDisk {
         lock(&self.medium).fills_at = Some(step);
     }
 
+    /// Lets syncs fail while the disk is full, as if it found space for writes only then.
+    #[cfg(test)]
+    pub(crate) fn fail_full_syncs(&self) {
+        lock(&self.medium).fails_full_syncs = true;
+    }
+
     /// Fails one block read, after `count` that succeed.
     #[cfg(test)]
     pub(crate) fn fail_read_after(&self, count: u64) {
@@ -177,8 +183,8 @@ impl File for MemoryFile {
         let from = (offset as usize).min(bytes.len());
         Ok(bytes[from..from.saturating_add(length).min(bytes.len())].to_vec())
     }
-    async fn write_sync(&self, offset: u64, data: Vec<u8>) -> io::Result<()> {
-        lock(&self.medium).change(&self.id, Change::Write(offset as usize, data))?;
+    async fn write_sync(&self, offset: u64, data: impl AsRef<[u8]> + Send + 'static) -> io::Result<()> {
+        lock(&self.medium).change(&self.id, Change::Write(offset as usize, data.as_ref().to_vec()))?;
         super::yield_now().await;
         lock(&self.medium).sync(&self.id)
     }

@@ -54,6 +54,8 @@ pub struct Medium {
     pub operations: u64,
     /// Whether files cannot grow.
     pub is_full: bool,
+    /// Whether a full disk also fails syncs, which then lose their changes.
+    pub fails_full_syncs: bool,
     /// Number of the operation at which the disk becomes full.
     pub fills_at: Option<u64>,
     /// The number of block reads that succeed before one fails.
@@ -146,7 +148,12 @@ impl Medium {
 
     pub fn sync(&mut self, id: &FileId) -> io::Result<()> {
         Self::ended(self.step()?)?;
+        let fails = self.is_full && self.fails_full_syncs;
         let content = self.content(id)?;
+        if fails {
+            content.pending.clear();
+            return Err(io::ErrorKind::QuotaExceeded.into());
+        }
         for change in std::mem::take(&mut content.pending) {
             Self::apply(&mut content.durable, &change);
         }

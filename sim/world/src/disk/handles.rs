@@ -185,9 +185,9 @@ impl File for SimFile {
         Ok(self.0.read(offset, length))
     }
 
-    async fn write_sync(&self, offset: u64, data: Vec<u8>) -> io::Result<()> {
+    async fn write_sync(&self, offset: u64, data: impl AsRef<[u8]> + Send + 'static) -> io::Result<()> {
         self.0.step("write", false).await?;
-        self.0.write(offset, &data)?;
+        self.0.write(offset, data.as_ref())?;
         self.0.step("sync", true).await?;
         self.0.sync();
         Ok(())

@@ -1,11 +1,11 @@
-//! Hints to the page cache and the file system. A hint that fails only costs time.
+//! Hints to the page cache. A hint that fails only costs time.
 
 use std::num::NonZeroU64;
 use std::ops::Range;
 use std::os::fd::AsRawFd;
 
 use memmap2::MmapRaw;
-use rustix::fs::{Advice, IFlags, fadvise, ioctl_getflags, ioctl_setflags};
+use rustix::fs::{Advice, fadvise};
 
 use crate::os::platform::RawFile;
 
@@ -45,11 +45,6 @@ pub fn start_writeback(file: &RawFile, offset: u64, length: u64) {
             libc::SYNC_FILE_RANGE_WRITE,
         )
     };
-}
-
-/// With copy on write, space that was allocated for a file would not last. Only btrfs has this flag, for empty files.
-pub fn disable_copy_on_write(file: &RawFile) {
-    let _ = ioctl_getflags(file).and_then(|flags| ioctl_setflags(file, flags | IFlags::NOCOW));
 }
 
 /// Prepares mapped pages for writes. Has no effect before Linux 5.14.

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use rustix::fs::{FallocateFlags, fallocate, fsync, statvfs};
 use rustix::io::{Errno, retry_on_intr};
 
-use crate::os::platform::RawFile;
+use crate::os::platform::{DiskSpace, RawFile};
 
 /// Whether links may have relative targets, and targets that are files.
 pub const HAS_RELATIVE_LINKS: bool = true;
@@ -70,6 +70,11 @@ pub fn reserve(file: &RawFile, range: Range<u64>) -> io::Result<bool> {
     }
 }
 
+/// Whether the file has fewer blocks than its length takes.
+pub fn has_holes(file: &RawFile) -> bool {
+    file.metadata().is_ok_and(|status| status.blocks() < status.len() / 512)
+}
+
 /// Makes the content of a file, or the names in a directory, durable.
 pub fn sync_path(path: &Path) -> io::Result<()> {
     sync_all(&RawFile::open(path)?)
@@ -100,10 +105,17 @@ fn or_plain_sync(
     }
 }
 
-/// The space that this user may still use on the disk of `directory`.
-pub fn free_bytes(directory: &Path) -> io::Result<u64> {
-    let status = statvfs(directory)?;
-    Ok(status.f_bavail.saturating_mul(status.f_frsize))
+/// `None` if the file system of `directory` has no size, like ramfs and some of FUSE.
+pub fn disk_space(directory: &Path) -> io::Result<Option<DiskSpace>> {
+    let status = match retry_on_intr(|| statvfs(directory)) {
+        Err(error) if [Errno::NOSYS, Errno::OPNOTSUPP, Errno::NOTSUP].contains(&error) => return Ok(None),
+        status => status?,
+    };
+    // Free blocks that are not available belong to root.
+    let usable_blocks = status.f_blocks.saturating_sub(status.f_bfree.saturating_sub(status.f_bavail));
+    let [total_bytes, free_bytes] =
+        [usable_blocks, status.f_bavail].map(|it| it.saturating_mul(status.f_frsize));
+    Ok((total_bytes > 0).then_some(DiskSpace { total_bytes, free_bytes }))
 }
 
 /// A number that a rename keeps and a copy does not. `found` is the status of `path`.

@@ -16,7 +16,7 @@ use windows_sys::Win32::Storage::FileSystem::{
 };
 
 use super::check;
-use crate::os::platform::RawFile;
+use crate::os::platform::{DiskSpace, RawFile};
 
 /// Links are junctions, because symbolic links need a privilege. A junction leads to the absolute path of a directory.
 pub const HAS_RELATIVE_LINKS: bool = false;
@@ -81,13 +81,20 @@ pub fn sync_data(file: &RawFile) -> io::Result<()> {
     file.sync_data()
 }
 
-pub fn free_bytes(directory: &Path) -> io::Result<u64> {
+/// Windows makes no file sparse unless it is asked to.
+pub fn has_holes(_: &RawFile) -> bool {
+    false
+}
+
+pub fn disk_space(directory: &Path) -> io::Result<Option<DiskSpace>> {
     // The path of a network share must end with a separator.
     let path: Vec<u16> = directory.join("").as_os_str().encode_wide().chain([0]).collect();
-    let mut free = 0;
-    #[expect(unsafe_code, reason = "the path ends with a zero, and the other results are optional")]
-    check(unsafe { GetDiskFreeSpaceExW(path.as_ptr(), &raw mut free, null_mut(), null_mut()) })?;
-    Ok(free)
+    let (mut free_bytes, mut total_bytes) = (0, 0);
+    #[expect(unsafe_code, reason = "the path ends with a zero, and the last result is optional")]
+    check(unsafe {
+        GetDiskFreeSpaceExW(path.as_ptr(), &raw mut free_bytes, &raw mut total_bytes, null_mut())
+    })?;
+    Ok((total_bytes > 0).then_some(DiskSpace { total_bytes, free_bytes }))
 }
 
 /// The serial number of the volume, and the number of the file on it.
