@@ -147,6 +147,7 @@ struct Inner<R: Runtime> {
     stopping: follow::Sender<bool>,
     /// Each client in the queue of a lock or election holds a clone, which the shutdown waits for.
     queued_clients: Arc<()>,
+    queue_orders: concurrency::Orders,
     /// Likewise for each server of clients.
     servers: Arc<()>,
 }

@@ -19,7 +19,7 @@ use super::sharing::budgets::{Budgets, Sizes};
 use super::sharing::slots::WorkSlots;
 use super::space::{self, Space};
 use super::storage::{Imported, Storage, check_volumes};
-use super::{Inner, Node, NodeConfig, auto_compaction, backup, peer_requests, settings, v2};
+use super::{Inner, Node, NodeConfig, auto_compaction, backup, concurrency, peer_requests, settings, v2};
 use crate::codec::identity::Identity;
 use crate::codec::peer::DataDirectory;
 use crate::jwt::Jwt;
@@ -98,6 +98,7 @@ impl<R: Runtime> Node<R> {
                 client_net: Default::default(),
                 stopping: follow::channel(false).0,
                 queued_clients: Arc::new(()),
+                queue_orders: Default::default(),
                 servers: Arc::new(()),
             }),
         };
@@ -160,6 +161,7 @@ fn start_tasks<R: Runtime>(node: &Node<R>) {
     }
     node.start_side_job(SideJob::Space, space::run);
     R::spawn("integrity", integrity::run(node.clone())).detach();
+    R::spawn("queue indexes", concurrency::keep_orders(node.clone())).detach();
     peer_requests::install(node);
     lease::start(node);
     if node.serves_v2() {

@@ -31,6 +31,7 @@ impl<R: Runtime> Node<R> {
         self.inner.budgets.gauges(&mut gauges);
         self.inner.lessor.gauges(&mut gauges);
         gauges.add("node.queued_lock_clients", Arc::strong_count(&self.inner.queued_clients) - 1);
+        self.inner.queue_orders.gauges(&mut gauges, &self.view());
         self.inner.logins.gauges(&mut gauges);
         self.inner.slow_reads.gauges(["node.slow_reads", "node.slow_reads_waiting"], &mut gauges);
         self.inner.v2.iter().for_each(|hub| hub.gauges(&mut gauges));

@@ -2,14 +2,14 @@
 
 use bytes::Bytes;
 
+use super::order::Wanted;
 use super::wait::Events;
 use super::{created_at, queue_range};
 use crate::node::Node;
 use crate::node::api::{Header, RequestContext};
 use crate::runtime::Runtime;
 use crate::types::{
-    DeleteRangeRequest, Error, Hold, KeyRange, KeyValue, LeaseId, PutRequest, RangeRequest, RequestOp,
-    SortOrder, SortTarget, TxnRequest,
+    DeleteRangeRequest, Error, Hold, KeyRange, KeyValue, LeaseId, PutRequest, RequestOp, TxnRequest,
 };
 
 /// The proof of leadership, as returned by a campaign.
@@ -104,17 +104,10 @@ impl<R: Runtime> Node<R> {
         name: &[u8],
         context: RequestContext,
     ) -> Result<(Option<FoundLeader>, Header), Error> {
-        let oldest = RangeRequest {
-            limit: 1,
-            keys_only: true,
-            sort_order: SortOrder::Ascend,
-            sort_target: SortTarget::Create,
-            serializable: mutant!(LeaderFromOldView),
-            ..RangeRequest::newest(queue_range(name))
-        };
-        let hold = self.hold();
-        let (response, header) = self.range(oldest, context).await?;
-        Ok((response.kvs.into_iter().next().map(|record| FoundLeader { record, header, hold }), header))
+        let (oldest, view) =
+            self.find_queued((name, Wanted::Oldest), mutant!(LeaderFromOldView), context).await?;
+        let header = self.header(view.revision());
+        Ok((oldest.map(|record| FoundLeader { record, header, hold: view.hold().clone() }), header))
     }
 
     /// Election.Observe: the current leader, and all later leaders and proclaimed values.

@@ -5,10 +5,12 @@
 //! oldest, the create revision serves as the fencing token: it is larger than that of all previous owners.
 
 mod election;
+mod order;
 mod queue;
 mod wait;
 
 pub use election::{ElectionObserver, LeaderKey};
+pub(super) use order::{Orders, keep_orders};
 pub use queue::QueueKey;
 
 use bytes::Bytes;

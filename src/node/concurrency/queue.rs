@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::{LeaderKey, SESSION_TTL_S, created_at, queue_key, queue_range};
+use super::{LeaderKey, SESSION_TTL_S, created_at, queue_key};
 use crate::node::Node;
 use crate::node::api::{Header, RequestContext};
 use crate::runtime::channel::oneshot;
@@ -135,8 +135,7 @@ impl<R: Runtime> Node<R> {
         own: &QueueKey,
         context: RequestContext,
     ) -> Result<(), Error> {
-        let queue = queue_range(name);
-        let first = self.wait_for_older_keys(&queue, own.revision, context);
+        let first = self.wait_for_older_keys(name, own.revision, context);
         let exists = match select(first, self.wait_until_deleted(own, context)).await {
             Either::First(first) => {
                 first?;

@@ -4,10 +4,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::order::Wanted;
 use crate::node::api::{RequestContext, WatchCreate, WatchOutput};
 use crate::node::{Node, WatchSession};
 use crate::runtime::Runtime;
-use crate::types::{Error, KeyRange, Login, RangeRequest, SortOrder, SortTarget};
+use crate::types::{Error, KeyRange, Login};
 use crate::watch::SharedEvent;
 
 /// Approximate size of the watch output that is read at once.
@@ -67,26 +68,20 @@ impl<R: Runtime> Events<R> {
 }
 
 impl<R: Runtime> Node<R> {
-    /// Waits until `range` has no key that was created before `revision`.
-    pub async fn wait_for_older_keys(
+    /// Waits until the queue of `name` has no key that was created before `revision`.
+    pub(super) async fn wait_for_older_keys(
         &self,
-        range: &KeyRange,
+        name: &[u8],
         revision: i64,
         context: RequestContext,
     ) -> Result<(), Error> {
         loop {
-            // The newest of the older keys, which is the one directly ahead in the queue.
-            let predecessor = RangeRequest {
-                limit: 1,
-                sort_order: SortOrder::Descend,
-                sort_target: SortTarget::Create,
-                max_create_revision: revision - 1,
-                ..RangeRequest::newest(range.clone())
+            let (key, from) = match self.find_queued((name, Wanted::Before(revision)), false, context).await?
+            {
+                (Some(ahead), view) => (Bytes::copy_from_slice(ahead.key()), view.revision() + 1),
+                (None, _) => return Ok(()),
             };
-            let (response, header) = self.range(predecessor, context).await?;
-            let Some(ahead) = response.kvs.first() else { return Ok(()) };
-            let key = Bytes::copy_from_slice(ahead.key());
-            self.wait_for_deletion(key, header.revision + 1, context.login).await?;
+            self.wait_for_deletion(key, from, context.login).await?;
             mutant!(LockWaitsForOne => return Ok(()));
         }
     }

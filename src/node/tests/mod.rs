@@ -13,6 +13,7 @@ mod leases;
 mod members;
 mod memory;
 mod new_cluster;
+mod queues;
 mod quota;
 mod restarts;
 mod settings;
