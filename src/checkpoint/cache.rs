@@ -15,6 +15,8 @@ const MEMORY_PART: u64 = 16;
 const MAX_DEFAULT_BYTES: u64 = 64 << 20;
 /// Memory of a cached value besides its bytes.
 const ENTRY_BYTES: u64 = 48;
+/// Used values that are passed over for one new value. Readers mark records all the time, and Raft's thread may be waiting.
+const MAX_CHANCES: usize = 32;
 
 pub(crate) struct Cache {
     /// Invariant: each of these has a place, and its value in memory unless that is released.
@@ -67,17 +69,28 @@ impl Cache {
 
     /// Takes a saved record whose value has just come into memory.
     pub fn admit(&self, record: &KeyValue) {
-        let mut records = lock(&self.records);
+        self.admit_to(&mut lock(&self.records), record);
+    }
+
+    /// Keeps the value of `loaded`, a loaded copy of `record`, unless that would mean waiting for another thread.
+    pub fn offer(&self, record: &KeyValue, loaded: &KeyValue) {
+        if let Ok(mut records) = self.records.try_lock()
+            && record.fill(loaded)
+        {
+            self.admit_to(&mut records, record);
+        }
+    }
+
+    fn admit_to(&self, records: &mut VecDeque<KeyValue>, record: &KeyValue) {
         let capacity = if self.is_suspended() { 0 } else { self.capacity.load(Ordering::Relaxed) };
         let Some(left) = capacity.checked_sub(cost(record)) else { return record.evict() };
-        self.shrink_to(&mut records, left);
+        self.shrink_to(records, left);
         self.bytes.fetch_add(cost(record), Ordering::Relaxed);
         records.push_back(record.clone());
     }
 
     fn shrink_to(&self, records: &mut VecDeque<KeyValue>, bytes: u64) {
-        // Bounded, because readers mark records all the time.
-        let mut chances = records.len();
+        let mut chances = records.len().min(MAX_CHANCES);
         while self.bytes() > bytes {
             let record = records.pop_front().expect("the bytes are those of the records");
             if chances > 0 && record.take_use() {
@@ -99,6 +112,10 @@ impl Cache {
             }
             !is_removed
         });
+    }
+
+    pub fn capacity(&self) -> u64 {
+        self.capacity.load(Ordering::Relaxed)
     }
 
     pub fn bytes(&self) -> u64 {

@@ -191,6 +191,12 @@ impl ValueFile for OpenFile {
         if matches!(*lock(&self.state), State::Released) { Err(released()) } else { read }
     }
 
+    fn read_if_cached(&self, offset: u64, buffer: &mut [u8]) -> bool {
+        // The lock is kept, so that this thread never closes the file, which may take long.
+        let Ok(state) = self.state.try_lock() else { return false };
+        matches!(&*state, State::Open(descriptor) if descriptor.read_if_cached(offset, buffer))
+    }
+
     fn read_ahead(&self, bytes: Range<u64>) {
         // The read itself reports an error.
         if let Ok(descriptor) = self.open() {

@@ -246,6 +246,10 @@ impl BlockFile for OsBlockFile {
         platform::read_exact_at(&self.0.raw, offset, buffer)
     }
 
+    fn read_if_cached(&self, offset: u64, buffer: &mut [u8]) -> bool {
+        platform::read_if_cached(&self.0.raw, offset, buffer)
+    }
+
     fn write_all_at(&self, offset: u64, data: &[u8]) -> io::Result<()> {
         platform::write_all_at(&self.0.raw, offset, data)
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -16,12 +16,14 @@ use crate::checkpoint::{Activity, Cache, Garbage};
 use crate::codec::peer::{Answer, Message, Purpose};
 use crate::codec::repair::{self, Found};
 use crate::metrics::Page;
-use crate::runtime::{Instant, Runtime, lock, timeout};
+use crate::runtime::{Instant, Runtime, lock, timeout, yield_to_io};
 use crate::state::View;
-use crate::types::{KeyValue, Reads, Revision, Unread, Value, read_ahead};
+use crate::types::{KeyValue, Reads, Revision, Unread, Value, ValueBatch};
 
 /// Batches that are read at the same time. Each takes a thread.
 const MAX_READS: usize = 16;
+/// What the caller's thread copies from the operating system's cache in one turn. Larger batches go to another thread.
+const TURN_BYTES: usize = 512 * 1024;
 /// The values that one question asks for, unless there is only one.
 const QUESTION_BYTES: usize = 512 * 1024;
 const QUESTION_RECORDS: usize = 1024;
@@ -43,7 +45,9 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(10);
 pub(crate) enum Caching {
     /// For what clients ask for.
     Fill,
-    /// For walks over the whole store, which would displace everything else.
+    /// For what they ask for in bulk, which would displace everything else.
+    Scan,
+    /// The same for the member's own work, which the metrics of the cache leave out.
     Bypass,
 }
 
@@ -86,6 +90,8 @@ pub(crate) struct Values<R: Runtime> {
     cache: Arc<Cache>,
     reads: Arc<Semaphore>,
     answers: Semaphore,
+    /// Counts what callers have read on their own threads.
+    copied_bytes: AtomicUsize,
     /// `None` in tests of the state machine alone.
     peers: Option<Arc<Peers<R>>>,
     lost: Mutex<BTreeSet<Revision>>,
@@ -106,6 +112,7 @@ impl<R: Runtime> Values<R> {
             cache,
             reads,
             answers,
+            copied_bytes: AtomicUsize::new(0),
             peers,
             lost,
             suspects: Mutex::default(),
@@ -116,6 +123,11 @@ impl<R: Runtime> Values<R> {
 
     pub fn cache(&self) -> &Arc<Cache> {
         &self.cache
+    }
+
+    /// For a response of `bytes`.
+    pub fn caching_for(&self, bytes: usize) -> Caching {
+        if bytes as u64 > self.cache.capacity() / 2 { Caching::Scan } else { Caching::Fill }
     }
 
     pub fn garbage(&self) -> &Garbage {
@@ -147,7 +159,7 @@ impl<R: Runtime> Values<R> {
     ) -> Vec<Result<KeyValue, LoadError>> {
         let in_memory = |record: &KeyValue| match caching {
             _ if record.is_loaded() => Some(record.clone()),
-            Caching::Fill => record.cached().map(|value| record.loaded(value)),
+            Caching::Fill | Caching::Scan => record.cached().map(|value| record.loaded(value)),
             Caching::Bypass => record.load(Reads::Cached).ok(),
         };
         let found: Vec<Option<KeyValue>> = records.iter().map(in_memory).collect();
@@ -161,18 +173,9 @@ impl<R: Runtime> Values<R> {
         if records.is_empty() {
             return Vec::new();
         }
-        let (began, cache) = (R::now(), (caching == Caching::Fill).then(|| self.cache.clone()));
-        let read_one = move |record: &KeyValue| {
-            let loaded = record.load(Reads::Blocking)?;
-            cache.iter().filter(|_| record.fill(&loaded)).for_each(|cache| cache.admit(record));
-            Ok(loaded)
-        };
-        let read_all = move || {
-            read_ahead(&records);
-            records.iter().map(read_one).collect()
-        };
-        let read: Vec<Result<KeyValue, Unread>> = self.blocking(read_all).await;
-        if caching == Caching::Fill {
+        let began = R::now();
+        let read = self.read_batch(records, caching).await;
+        if caching != Caching::Bypass {
             sometimes!("a request waits for a value on the disk");
             self.activity.misses.add_size(read.len());
             self.activity.read_seconds.observe_time(R::now() - began);
@@ -183,6 +186,33 @@ impl<R: Runtime> Values<R> {
             if unread.is_empty() { Vec::new() } else { Box::pin(self.repair(&unread)).await }.into_iter();
         let mut repair = |unread| require_held(&unread).and_then(|()| repaired.next().expect("one for each"));
         read.into_iter().map(|read| read.or_else(&mut repair)).collect()
+    }
+
+    async fn read_batch(&self, records: Vec<KeyValue>, caching: Caching) -> Vec<Result<KeyValue, Unread>> {
+        let bytes: usize = records.iter().map(KeyValue::value_len).sum();
+        let cached = (caching == Caching::Fill).then(|| (self.cache.clone(), records.clone()));
+        let finish = move |batch: ValueBatch| {
+            let read = batch.finish();
+            let Some((cache, records)) = cached else { return read };
+            for (record, loaded) in records.iter().zip(&read) {
+                loaded.iter().for_each(|loaded| cache.offer(record, loaded));
+            }
+            read
+        };
+        if bytes > TURN_BYTES {
+            let read = move || {
+                let mut batch = ValueBatch::new(records);
+                batch.read_cached();
+                finish(batch)
+            };
+            return self.blocking(read).await;
+        }
+        // Callers read batch after batch.
+        if self.copied_bytes.fetch_add(bytes, Ordering::Relaxed) % TURN_BYTES + bytes >= TURN_BYTES {
+            yield_to_io::<R>().await;
+        }
+        let mut batch = ValueBatch::new(records);
+        if batch.read_cached() { finish(batch) } else { self.blocking(move || finish(batch)).await }
     }
 
     /// Runs `work` on another thread, and again after each value that it has failed to read is repaired.

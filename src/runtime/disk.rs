@@ -48,6 +48,10 @@ pub trait File: Clone + Send + Sync + 'static {
 pub trait BlockFile: std::fmt::Debug + Send + Sync + 'static {
     /// Fills `buffer` from `offset`; short reads are an error.
     fn read_exact_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()>;
+    /// The same if the operating system has the bytes in memory, and false otherwise. Does not wait for the disk.
+    fn read_if_cached(&self, _offset: u64, _buffer: &mut [u8]) -> bool {
+        false
+    }
     /// Writes all of `data` at `offset`.
     fn write_all_at(&self, offset: u64, data: &[u8]) -> io::Result<()>;
     /// Sets the length, filling with zeros.

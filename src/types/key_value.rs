@@ -1,5 +1,6 @@
 //! Revisions and the records of the store.
 
+mod batch;
 mod extra;
 #[cfg(any(test, mutants))]
 mod inspect;
@@ -7,6 +8,7 @@ mod large;
 mod read_ahead;
 mod values;
 
+pub(crate) use batch::ValueBatch;
 #[cfg(any(test, mutants))]
 pub use inspect::set_inline_bytes;
 pub(crate) use large::{Place, RELEASED, Summary, Value, ValueFile};

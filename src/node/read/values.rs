@@ -64,7 +64,12 @@ impl<R: Runtime> Node<R> {
         self.until_deadline(context, || self.inner.consensus.values().load(records, caching)).await
     }
 
-    /// The same for one record.
+    /// How the values of a response of `bytes` are loaded.
+    pub(crate) fn caching_for(&self, bytes: usize) -> Caching {
+        self.inner.consensus.values().caching_for(bytes)
+    }
+
+    /// [`Node::load_values`] for one record.
     pub(crate) async fn load_value(
         &self,
         record: &KeyValue,

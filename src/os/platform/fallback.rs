@@ -19,6 +19,10 @@ pub fn disable_read_ahead(_: &RawFile) {}
 
 pub fn read_ahead(_: &RawFile, _: u64, _: u64) {}
 
+pub fn read_if_cached(_: &RawFile, _: u64, _: &mut [u8]) -> bool {
+    false
+}
+
 pub fn start_writeback(_: &RawFile, _: u64, _: u64) {}
 
 pub fn drop_cache(_: &RawFile) {}

@@ -205,6 +205,8 @@ struct ChunkedBody<R: Runtime, M> {
     /// The size of the permit without the messages of `source`, and with the current one.
     held_bytes: usize,
     message_bytes: usize,
+    /// The length of all messages so far.
+    response_bytes: usize,
     encoder: ChunkEncoder,
     source: M,
     loading: Option<(Purpose, Loading)>,
@@ -231,6 +233,7 @@ impl<R: Runtime, M: MessageSource> ChunkedBody<R, M> {
             permit: Some(Arc::new(permit)),
             held_bytes,
             message_bytes: held_bytes,
+            response_bytes: 0,
             encoder: ChunkEncoder::default(),
             source,
             loading: None,
@@ -240,6 +243,7 @@ impl<R: Runtime, M: MessageSource> ChunkedBody<R, M> {
     }
 
     fn begin(&mut self, message: Encoded) {
+        self.response_bytes += message.length;
         let lost = self.node.known_lost(message.records());
         if !lost.is_empty() {
             self.load(Purpose::Nobody, lost);
@@ -249,7 +253,10 @@ impl<R: Runtime, M: MessageSource> ChunkedBody<R, M> {
 
     fn load(&mut self, purpose: Purpose, records: Vec<KeyValue>) {
         let (node, context) = (self.node.clone(), self.context);
-        let caching = if matches!(purpose, Purpose::Source) { Caching::Bypass } else { Caching::Fill };
+        let caching = match purpose {
+            Purpose::Source => Caching::Bypass,
+            Purpose::Encoder | Purpose::Nobody => node.caching_for(self.response_bytes),
+        };
         self.loading =
             Some((purpose, Box::pin(async move { node.load_values(&records, caching, context).await })));
     }
@@ -272,7 +279,7 @@ impl<R: Runtime, M: MessageSource> ChunkedBody<R, M> {
                 }
                 Ok(chunk) => return Poll::Ready(Ok(Next::Chunk(chunk))),
                 Err(missing) => {
-                    let has_room = self.encoder.has_records()
+                    let has_room = self.encoder.has_values()
                         && permit.resize_if_free(self.message_bytes + BATCH_BYTES).is_ok();
                     let batch =
                         self.encoder.batch(missing, if has_room { knob!(BATCH_BYTES, 100) } else { 0 });

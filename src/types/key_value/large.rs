@@ -49,6 +49,10 @@ pub(crate) trait ValueFile: Send + Sync {
     fn path(&self) -> &str;
     /// Fills `buffer` from `offset`. Blocks. Errors: [`RELEASED`] if the file was given up.
     fn read(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()>;
+    /// The same if that needs no waiting, and false otherwise.
+    fn read_if_cached(&self, _offset: u64, _buffer: &mut [u8]) -> bool {
+        false
+    }
     /// These bytes will be read soon. Blocks, but does not wait for them.
     fn read_ahead(&self, _bytes: Range<u64>) {}
     /// One of its values was found in the cache.

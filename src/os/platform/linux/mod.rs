@@ -16,7 +16,7 @@ pub use huge_pages::defer_huge_pages;
 pub use memory::memory;
 pub use notify::notify_service_manager;
 pub use page_cache::{
-    disable_read_ahead, drop_cache, max_write_bytes, populate, read_ahead, start_writeback,
+    disable_read_ahead, drop_cache, max_write_bytes, populate, read_ahead, read_if_cached, start_writeback,
 };
 pub use process::{transferred_bytes, usage as process_usage};
 #[cfg(any(target_arch = "x86_64", target_arch = "aarch64"))]

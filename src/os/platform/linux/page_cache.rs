@@ -1,11 +1,13 @@
 //! Hints to the page cache. A hint that fails only costs time.
 
+use std::io::IoSliceMut;
 use std::num::NonZeroU64;
 use std::ops::Range;
 use std::os::fd::AsRawFd;
 
 use memmap2::MmapRaw;
 use rustix::fs::{Advice, fadvise};
+use rustix::io::{ReadWriteFlags, preadv2};
 
 use crate::os::platform::RawFile;
 
@@ -27,6 +29,12 @@ pub fn read_ahead(file: &RawFile, offset: u64, length: u64) {
     if let Some(length) = NonZeroU64::new(length) {
         let _ = fadvise(file, offset, Some(length), Advice::WillNeed);
     }
+}
+
+/// Fills `buffer` from the page cache alone. False also if the file system cannot do that.
+pub fn read_if_cached(file: &RawFile, offset: u64, buffer: &mut [u8]) -> bool {
+    let length = buffer.len();
+    preadv2(file, &mut [IoSliceMut::new(buffer)], offset, ReadWriteFlags::NOWAIT) == Ok(length)
 }
 
 /// Makes the next reads go to the disk.

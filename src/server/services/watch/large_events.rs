@@ -46,7 +46,7 @@ pub async fn encode<R: Runtime>(node: &Node<R>, mut events: &[Wanted<'_>]) -> Re
         }
         // The stream's own deadline ends it elsewhere.
         let mut loaded =
-            node.load_values(&batch, Caching::Fill, RequestContext::default()).await?.into_iter();
+            node.load_values(&batch, Caching::Scan, RequestContext::default()).await?.into_iter();
         for event in wanted {
             let own: Vec<KeyValue> = loaded.by_ref().take(records(event).count()).collect();
             event.0.encoded(event.1, |_, _| event_field(&own[0], own.get(1)));
