@@ -38,7 +38,7 @@ pub mod watchdog;
 pub use activity::Activity;
 pub use atlas::FaultAtlas;
 pub use clock::ClockControl;
-pub use disk::{BadWrite, Mishaps, Volume};
+pub use disk::{BadWrite, Mishaps, Volume, WriteStep};
 pub use disk::{DiskControl, DiskFaults, Files, Inode, Kind, SimAppender, SimDisk, SimLock, SyncEvent, Tree};
 pub use facts::{Fact, FactLog, Facts, Message};
 #[doc(hidden)]

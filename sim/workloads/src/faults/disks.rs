@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use sim_check::durable_until;
 use sim_world::rng::Latency;
-use sim_world::{DiskFaults, NodeId};
+use sim_world::{DiskFaults, NodeId, WriteStep};
 
 use super::{Draw, Effect, FaultKind, Inject, Nemesis};
 
@@ -81,16 +81,40 @@ impl Inject for DiskError {
 pub struct FullDisk {
     member: u32,
     free_bytes: u64,
+    #[serde(default)]
+    overwrites: Overwrites,
+}
+
+/// What becomes of a write to space that a file has already.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Overwrites {
+    #[default]
+    Succeed,
+    Fail,
+    FailInSync,
 }
 
 impl Inject for FullDisk {
     fn draw(draw: &mut Draw<'_>) -> Self {
-        FullDisk { member: draw.member(), free_bytes: draw.random.below(64 * 1024) }
+        let (member, free_bytes) = (draw.member(), draw.random.below(64 * 1024));
+        // An overwrite takes space only for a moment, so it would rarely fail if some were left.
+        match draw.random.below(4) {
+            0 => FullDisk { member, free_bytes: 0, overwrites: Overwrites::Fail },
+            1 => FullDisk { member, free_bytes: 0, overwrites: Overwrites::FailInSync },
+            _ => FullDisk { member, free_bytes, overwrites: Overwrites::Succeed },
+        }
     }
 
     fn inject(&self, nemesis: &Nemesis, until_ns: u64) -> Option<Effect> {
         let used = nemesis.run.world.disk(NodeId(self.member)).used_bytes();
-        let faults = DiskFaults { capacity_bytes: Some(used + self.free_bytes), ..DiskFaults::default() };
+        let overwrite_fails_in = match self.overwrites {
+            Overwrites::Succeed => None,
+            Overwrites::Fail => Some(WriteStep::Write),
+            Overwrites::FailInSync => Some(WriteStep::Sync),
+        };
+        let capacity_bytes = Some(used + self.free_bytes);
+        let faults = DiskFaults { capacity_bytes, overwrite_fails_in, ..DiskFaults::default() };
         set_disk_faults(nemesis, self.member, faults, until_ns);
         Some(Effect::Struck)
     }

@@ -26,6 +26,16 @@ pub struct DiskFaults {
     pub is_hung: bool,
     /// Writes beyond this many bytes fail: the disk is full.
     pub capacity_bytes: Option<u64>,
+    /// Where an overwrite fails if its bytes do not fit beside the old ones. `None` if it happens in place.
+    pub overwrite_fails_in: Option<WriteStep>,
+}
+
+/// The step at which a file system that copies on write notices that it has no space.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WriteStep {
+    Write,
+    /// Any sector of the write may then be lost.
+    Sync,
 }
 
 impl Default for DiskFaults {
@@ -39,6 +49,7 @@ impl Default for DiskFaults {
             stall_ns: 0,
             is_hung: false,
             capacity_bytes: None,
+            overwrite_fails_in: None,
         }
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use etched::runtime::{BlockFile, Disk, File, OpenMode};
 
-use super::{BadWrite, DiskNode, Holder, Inode, Kind, SyncEvent};
+use super::{BadWrite, DiskNode, Holder, Inode, Kind, SyncEvent, WriteStep};
 use crate::blocking::{self, add_delay};
 use crate::process_id::{ProcessId, current_process};
 use crate::{Activity, Fact, NodeId, WorldState};
@@ -187,8 +187,13 @@ impl File for SimFile {
 
     async fn write_sync(&self, offset: u64, data: impl AsRef<[u8]> + Send + 'static) -> io::Result<()> {
         self.0.step("write", false).await?;
+        let bytes = offset..offset + data.as_ref().len() as u64;
+        let lacks_space = |step| self.0.disk.medium().check_overwrite(step, self.0.id, bytes.clone());
+        let sync_error = lacks_space(WriteStep::Sync);
+        self.0.fails(false, lacks_space(WriteStep::Write))?;
         self.0.write(offset, data.as_ref())?;
         self.0.step("sync", true).await?;
+        self.0.fails(true, sync_error)?;
         self.0.sync();
         Ok(())
     }

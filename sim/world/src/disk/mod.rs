@@ -11,8 +11,8 @@ mod paths;
 mod tests;
 mod tree;
 
-pub use control::Volume;
 pub use control::{DiskControl, DiskFaults, Files};
+pub use control::{Volume, WriteStep};
 pub use handles::SimDisk;
 pub use paths::{SimAppender, SimLock};
 pub use tree::{Inode, Kind, Tree};
@@ -256,6 +256,10 @@ impl DiskNode {
     }
 }
 
+fn no_space() -> io::Error {
+    io::Error::new(io::ErrorKind::StorageFull, "no space left on the simulated disk")
+}
+
 impl Medium {
     fn is_on_full_volume(&self, path: &str) -> bool {
         self.full_volume.is_some_and(|full| full == Volume::of(path))
@@ -266,9 +270,18 @@ impl Medium {
         let Some(capacity) = self.faults.capacity_bytes else { return Ok(()) };
         let growth = length.saturating_sub(self.tree.content(id).length());
         if growth > 0 && self.tree.used_bytes() + growth > capacity {
-            return Err(io::Error::new(io::ErrorKind::StorageFull, "no space left on the simulated disk"));
+            return Err(no_space());
         }
         Ok(())
+    }
+
+    /// The error of `step`, if the disk has no space for a copy of the `bytes` of a file.
+    fn check_overwrite(&self, step: WriteStep, id: usize, bytes: Range<u64>) -> Option<io::Error> {
+        let capacity = self.faults.capacity_bytes.filter(|_| self.faults.overwrite_fails_in == Some(step))?;
+        let copied = bytes.end.min(self.tree.content(id).length()).saturating_sub(bytes.start);
+        let fails = copied > 0 && self.tree.used_bytes() + copied > capacity;
+        etched::sometimes!("an overwrite finds the disk full", fails);
+        fails.then(no_space)
     }
 
     fn fail_sync(&mut self, id: usize) {
