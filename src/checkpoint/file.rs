@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, Weak};
 
 use super::activity::Activity;
 use super::error::CheckpointError;
-use crate::runtime::{BlockFile, Disk, OpenMode, lock};
+use crate::runtime::{BlockFile, Disk, OpenMode, is_disk_full, lock};
 use crate::types::{Place, RELEASED, ValueFile};
 
 /// The descriptors that a member keeps open. Reads and writes in progress may each have one more.
@@ -152,9 +152,9 @@ impl OpenFile {
         Ok(descriptor)
     }
 
-    /// Syncs what was written through `descriptor`.
+    /// Syncs what was written through `descriptor`. After an error, none of that may be used.
     pub fn sync(&self, descriptor: &Descriptor) -> Result<(), CheckpointError> {
-        descriptor.sync().map_err(|error| self.failed(unrepeatable(error)))
+        descriptor.sync().map_err(|error| self.failed(of_discarded_file(error)))
     }
 
     /// Closes the file before its removal. Later reads fail. Blocks.
@@ -175,6 +175,11 @@ pub(super) fn unrepeatable(error: io::Error) -> io::Error {
     io::Error::other(error)
 }
 
+/// The error of a sync whose caller discards what it has written, and so can begin anew once the disk has space.
+pub(super) fn of_discarded_file(error: io::Error) -> io::Error {
+    if is_disk_full(&error) { error } else { unrepeatable(error) }
+}
+
 impl ValueFile for OpenFile {
     fn path(&self) -> &str {
         &self.path
@@ -184,6 +189,12 @@ impl ValueFile for OpenFile {
         let read = self.open()?.read_exact_at(offset, buffer);
         // A removed file may shrink under a read, which must not be mistaken for damage.
         if matches!(*lock(&self.state), State::Released) { Err(released()) } else { read }
+    }
+
+    fn read_if_cached(&self, offset: u64, buffer: &mut [u8]) -> bool {
+        // The lock is kept, so that this thread never closes the file, which may take long.
+        let Ok(state) = self.state.try_lock() else { return false };
+        matches!(&*state, State::Open(descriptor) if descriptor.read_if_cached(offset, buffer))
     }
 
     fn read_ahead(&self, bytes: Range<u64>) {

@@ -18,8 +18,8 @@ use super::requests::Scope;
 use super::sharing::budgets::{Budgets, Sizes};
 use super::sharing::slots::WorkSlots;
 use super::space::{self, Space};
-use super::storage::{Imported, Storage};
-use super::{Inner, Node, NodeConfig, auto_compaction, backup, peer_requests, settings, v2};
+use super::storage::{Imported, Storage, check_volumes};
+use super::{Inner, Node, NodeConfig, auto_compaction, backup, concurrency, peer_requests, settings, v2};
 use crate::codec::identity::Identity;
 use crate::codec::peer::DataDirectory;
 use crate::jwt::Jwt;
@@ -52,6 +52,7 @@ impl<R: Runtime> Node<R> {
     ) -> Result<Node<R>, OpenError> {
         let net = peer_net::<R>(&config, net)?;
         let jwt = config.jwt.clone().map(Jwt::open).transpose().map_err(OpenError::Config)?;
+        check_volumes(&disk).await?;
         let identity = identity::claim::<R>(&disk, &net, &config).await?;
         let listeners = listen::<R>(&config, &net).await?;
         listeners.iter().for_each(|it| tracing::info!(address = it.local_address(), "serving peer traffic"));
@@ -98,6 +99,7 @@ impl<R: Runtime> Node<R> {
                 client_net: Default::default(),
                 stopping: follow::channel(false).0,
                 queued_clients: Arc::new(()),
+                queue_orders: Default::default(),
                 servers: Arc::new(()),
             }),
         };
@@ -160,6 +162,7 @@ fn start_tasks<R: Runtime>(node: &Node<R>) {
     }
     node.start_side_job(SideJob::Space, space::run);
     R::spawn("integrity", integrity::run(node.clone())).detach();
+    R::spawn("queue indexes", concurrency::keep_orders(node.clone())).detach();
     peer_requests::install(node);
     lease::start(node);
     super::watch_tasks::start(node);

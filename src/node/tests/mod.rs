@@ -13,6 +13,7 @@ mod leases;
 mod members;
 mod memory;
 mod new_cluster;
+mod queues;
 mod quota;
 mod restarts;
 mod settings;
@@ -20,6 +21,7 @@ mod side_jobs;
 mod storage;
 mod turns;
 mod v2;
+mod volumes;
 
 use std::time::Duration;
 

@@ -15,11 +15,13 @@ pub fn defer_huge_pages() {}
 
 pub fn prefer_short_slices() {}
 
-pub fn disable_copy_on_write(_: &RawFile) {}
-
 pub fn disable_read_ahead(_: &RawFile) {}
 
 pub fn read_ahead(_: &RawFile, _: u64, _: u64) {}
+
+pub fn read_if_cached(_: &RawFile, _: u64, _: &mut [u8]) -> bool {
+    false
+}
 
 pub fn start_writeback(_: &RawFile, _: u64, _: u64) {}
 

@@ -1,11 +1,13 @@
-//! Hints to the page cache and the file system. A hint that fails only costs time.
+//! Hints to the page cache. A hint that fails only costs time.
 
+use std::io::IoSliceMut;
 use std::num::NonZeroU64;
 use std::ops::Range;
 use std::os::fd::AsRawFd;
 
 use memmap2::MmapRaw;
-use rustix::fs::{Advice, IFlags, fadvise, ioctl_getflags, ioctl_setflags};
+use rustix::fs::{Advice, fadvise};
+use rustix::io::{ReadWriteFlags, preadv2};
 
 use crate::os::platform::RawFile;
 
@@ -29,6 +31,12 @@ pub fn read_ahead(file: &RawFile, offset: u64, length: u64) {
     }
 }
 
+/// Fills `buffer` from the page cache alone. False also if the file system cannot do that.
+pub fn read_if_cached(file: &RawFile, offset: u64, buffer: &mut [u8]) -> bool {
+    let length = buffer.len();
+    preadv2(file, &mut [IoSliceMut::new(buffer)], offset, ReadWriteFlags::NOWAIT) == Ok(length)
+}
+
 /// Makes the next reads go to the disk.
 pub fn drop_cache(file: &RawFile) {
     let _ = fadvise(file, 0, None, Advice::DontNeed);
@@ -45,11 +53,6 @@ pub fn start_writeback(file: &RawFile, offset: u64, length: u64) {
             libc::SYNC_FILE_RANGE_WRITE,
         )
     };
-}
-
-/// With copy on write, space that was allocated for a file would not last. Only btrfs has this flag, for empty files.
-pub fn disable_copy_on_write(file: &RawFile) {
-    let _ = ioctl_getflags(file).and_then(|flags| ioctl_setflags(file, flags | IFlags::NOCOW));
 }
 
 /// Prepares mapped pages for writes. Has no effect before Linux 5.14.
