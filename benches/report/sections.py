@@ -21,6 +21,7 @@ class Section:
 
 
 SPEED = "benches/speed/run {server} "
+OPERATIONS = "benches/operations/run {server} "
 VERSUS = "{versus_etcd} --only {name} --{name} {server} "
 ATTACKS = "benches/attacks/run {flag} {server} --seconds 4 "
 LONE_PUTS = SPEED + "--workloads put-1 "
@@ -31,6 +32,8 @@ SECTIONS: dict[str, Section] = {
         minor="Gets, one client|Gets.*TLS|one client.*: |three members.*: ",
         shows_ratios=True,
     ),
+    # It runs both servers itself, and its figures are ratios.
+    "operations": Section([OPERATIONS], ("etched",)),
     "threads": Section(
         ["env ETCD_CONNECTION_THREADS=1 " + VERSUS + "speed --nodes 1 --workloads put-1000,get-1000"],
         ("etched",),
@@ -83,6 +86,7 @@ ALIASES = {"tls": "speed", "paging": "million-keys", "memory": "million-keys", "
 # Each program once.
 SMOKE: dict[str, Section] = {
     "speed": Section([SPEED + "--members 1 --scale 0.02"]),
+    "operations": Section([OPERATIONS + "-scale 0.01"], ("etched",)),
     "leases": Section([VERSUS + "keep-alives --seconds 1"]),
     "watches": Section(["{watch} {server} --only one-key", "{member} watch --server {server} --seconds 1"]),
     "attacks": Section([ATTACKS + "--only garbage --seconds 1"]),

@@ -1,1 +1,1 @@
-"""What the scripts in tests/ and benches/ share. The Go programs share launch.go."""
+"""What the scripts in tests/ and benches/ share. The Go programs share the Go files."""

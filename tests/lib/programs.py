@@ -41,10 +41,10 @@ def go_build(name: str, modules: list[str], sources: dict[str, str], package: st
     return work / "program"
 
 
-def go_test_program(folder: Path, module: str) -> Path:
-    """Builds the Go files in `folder` with the launcher and one of etcd's modules."""
-    sources = {file.name: file.read_text() for file in [*folder.glob("*.go"), LAUNCHER]}
-    return go_build(folder.name, [f"go.etcd.io/etcd/{module}/v3@{ETCD_RELEASE}"], sources)
+def go_test_program(folder: Path, module: str, *helpers: str, release: str = ETCD_RELEASE) -> Path:
+    """Builds the Go files in `folder` with one of etcd's modules, the launcher, and the files `helpers` beside it."""
+    sources = {file.name: file.read_text() for file in [*folder.glob("*.go"), LAUNCHER, *map(LAUNCHER.with_name, helpers)]}
+    return go_build(folder.name, [f"go.etcd.io/etcd/{module}/v3@{release}"], sources)
 
 
 def go_source(module: str) -> Path:

@@ -59,7 +59,7 @@ func startCluster() *cluster {
 	c := &cluster{folder: must(os.MkdirTemp("", "soak"))}
 	c.backup = filepath.Join(c.folder, "backup")
 	check(os.Mkdir(c.backup, 0o700))
-	c.root, c.guest = makeCertificates(c.folder)
+	c.root, c.guest = makeCertificates(c.folder, *duration)
 	for _, name := range []string{"leader", "follower", "restless"} {
 		m := &member{name: name, address: freeAddress(), peer: "https://" + freeAddress(), metrics: "http://" + freeAddress()}
 		m.client, m.data = dial(m.address, c.root), filepath.Join(c.folder, name)

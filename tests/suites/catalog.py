@@ -87,7 +87,7 @@ SUITES = [
     Suite("takeover", 120, ["tests/takeover/run -etched {etched}"], EVERY_ETCD),
     Suite("assertions", 120, ["cargo test --workspace --profile checked"]),
     Suite("fuzz", 90, ["fuzz/run smoke"], apt("c++", "g++")),
-    Suite("benchmarks", 90, ["benches/all --smoke"], ETCD | pip("matplotlib", "~=3.9")),
+    Suite("benchmarks", 300, ["benches/all --smoke"], ETCD | pip("matplotlib", "~=3.9")),
     Suite("platform-linux-arm64", 90, ["tests/install/platforms linux-arm64"], ARM64),
     Suite("platform-macos", 90, ["tests/install/platforms macos"], cross("aarch64-apple-darwin")),
     Suite("platform-windows", 90, ["tests/install/platforms windows"], WINDOWS),
