@@ -28,6 +28,8 @@ use crate::types::Error;
 
 /// The bytes that are converted at a time. Their JSON is charged or freed before any other task runs.
 const STEP_BYTES: usize = 48 * 1024;
+/// About what the names and numbers of a header and of one record take.
+const HEADER_JSON_BYTES: usize = 256;
 
 /// Converts a response whose messages have the type `message`. Waits for the first message or the refusal, which
 /// decides about the HTTP status.
@@ -171,9 +173,9 @@ impl JsonMessages {
 
     /// Converts a part of `source`. Returns the piece to send, if that completes one.
     fn step(&mut self) -> Result<Option<Paid>, Status> {
-        let (source, mut json, mut joined) =
-            (std::mem::take(&mut self.source), Vec::new(), std::mem::take(&mut self.partial));
+        let (source, mut joined) = (std::mem::take(&mut self.source), std::mem::take(&mut self.partial));
         let mut taken = source.len().min(knob!(STEP_BYTES, 300));
+        let mut json = Vec::with_capacity(taken / 2 * 3 + HEADER_JSON_BYTES);
         let mut rest = &source[..taken];
         if !joined.is_empty() {
             joined.extend_from_slice(rest);

@@ -1,11 +1,20 @@
 //! Protobuf messages as JSON with the fields' names in the `.proto` files, written while the messages arrive. So
 //! large responses need little memory.
 
+use std::io::Write as _;
+use std::sync::LazyLock;
+
 use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
+use base64::engine::{self, general_purpose::PAD};
 use prost::bytes::Buf;
 use prost::encoding::decode_varint;
 use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor};
+
+#[cfg(any(target_arch = "x86_64", target_arch = "aarch64"))]
+static BASE64: LazyLock<engine::Simd> = LazyLock::new(|| engine::Simd::standard(PAD));
+#[cfg(not(any(target_arch = "x86_64", target_arch = "aarch64")))]
+static BASE64: LazyLock<engine::Scalar> =
+    LazyLock::new(|| engine::Scalar::new(&base64::alphabet::STANDARD, PAD));
 
 /// The JSON of one message.
 pub struct JsonWriter {
@@ -62,36 +71,29 @@ impl JsonWriter {
             let mut rest = *bytes;
             let Some((number, payload)) = field(&mut rest) else { return false };
             let descriptor = open.message.get_field(number);
-            let inner = match (&payload, descriptor.as_ref().map(FieldDescriptor::kind)) {
-                (Payload::Length(length), Some(Kind::Message(inner))) => {
-                    Some(OpenMessage::new(inner, *length))
-                }
-                (_, Some(Kind::Bytes)) => None,
-                (Payload::Length(length), _) if *length > rest.len() => return false,
-                _ => None,
-            };
+            let kind = descriptor.as_ref().map(FieldDescriptor::kind);
+            let length = if let Payload::Length(length) = payload { length } else { 0 };
+            if length > rest.len() && !matches!(kind, Some(Kind::Message(_) | Kind::Bytes)) {
+                return false;
+            }
             if let Some(descriptor) = &descriptor {
                 open.begin_value(descriptor, into);
             }
-            let header = bytes.len() - rest.len();
-            let length = if let Payload::Length(length) = payload { length } else { 0 };
-            open.left = open.left.saturating_sub(header + length);
+            open.left = open.left.saturating_sub(bytes.len() - rest.len() + length);
             *bytes = rest;
-            match (inner, descriptor) {
-                (Some(inner), _) => {
+            match kind {
+                Some(Kind::Message(inner)) => {
                     into.push(b'{');
-                    self.open.push(inner);
+                    self.open.push(OpenMessage::new(inner, length));
                     continue;
                 }
-                (None, Some(descriptor)) if descriptor.kind() == Kind::Bytes => {
+                Some(Kind::Bytes) => {
                     into.push(b'"');
                     self.bytes_left = Some(length);
                     continue;
                 }
-                (None, Some(descriptor)) => {
-                    write_value(&descriptor.kind(), &payload, &rest[..length], self.text, into);
-                }
-                (None, None) => {}
+                Some(kind) => write_value(&kind, &payload, &rest[..length], self.text, into),
+                None => {}
             }
             bytes.advance(length);
         }
@@ -103,7 +105,7 @@ impl JsonWriter {
         let Some(left) = self.bytes_left else { return true };
         let (start, taken) = (into.len(), if left <= bytes.len() { left } else { bytes.len() / 3 * 3 });
         into.resize(start + taken.div_ceil(3) * 4, 0);
-        STANDARD
+        BASE64
             .encode_slice(&bytes[..taken], &mut into[start..])
             .expect("the space is what padded base64 takes");
         bytes.advance(taken);
@@ -128,7 +130,7 @@ impl OpenMessage {
         if !std::mem::take(&mut self.is_empty) {
             into.push(b',');
         }
-        into.extend_from_slice(format!("\"{}\":", field.name()).as_bytes());
+        ["\"", field.name(), "\":"].iter().for_each(|part| into.extend_from_slice(part.as_bytes()));
         if field.is_list() {
             self.list = Some(field.number());
             into.push(b'[');
@@ -156,21 +158,22 @@ fn field(bytes: &mut &[u8]) -> Option<(u32, Payload)> {
 }
 
 fn write_value(kind: &Kind, payload: &Payload, bytes: &[u8], text: TextForm, into: &mut Vec<u8>) {
-    let json = match (kind, payload) {
-        (Kind::Bool, Payload::Number(value)) => (*value != 0).to_string(),
-        // The lower half of a negative number is the number.
-        (Kind::Int32, Payload::Number(value)) => (*value as i32).to_string(),
-        (Kind::Int64, Payload::Number(value)) if mutant!(GatewayNumbersUnquoted) => value.to_string(),
-        (Kind::Int64, Payload::Number(value)) => format!("\"{}\"", *value as i64),
-        (Kind::Uint64, Payload::Number(value)) => format!("\"{value}\""),
-        (Kind::Enum(names), Payload::Number(value)) => match names.get_value(*value as i32) {
-            Some(known) => format!("\"{}\"", known.name()),
-            None => (*value as i32).to_string(),
-        },
-        (_, Payload::Number(value)) => value.to_string(),
-        (_, Payload::Length(_)) => return write_text(&String::from_utf8_lossy(bytes), text, into),
+    let Payload::Number(value) = *payload else {
+        return write_text(&String::from_utf8_lossy(bytes), text, into);
     };
-    into.extend_from_slice(json.as_bytes());
+    let written = match kind {
+        Kind::Bool => write!(into, "{}", value != 0),
+        Kind::Int64 if mutant!(GatewayNumbersUnquoted) => write!(into, "{value}"),
+        Kind::Int64 => write!(into, "\"{}\"", value as i64),
+        Kind::Uint64 => write!(into, "\"{value}\""),
+        Kind::Enum(names) if let Some(known) = names.get_value(value as i32) => {
+            write!(into, "\"{}\"", known.name())
+        }
+        // The lower half of a negative number is the number.
+        Kind::Int32 | Kind::Enum(_) => write!(into, "{}", value as i32),
+        _ => write!(into, "{value}"),
+    };
+    written.expect("a vector takes any text");
 }
 
 /// Writes a JSON string.

@@ -1,5 +1,7 @@
 //! Finds the end of a JSON object that arrives in pieces, in one pass over its bytes.
 
+use memchr::memchr2;
+
 /// The state between two pieces.
 #[derive(Default)]
 pub struct ObjectEnd {
@@ -15,12 +17,17 @@ impl ObjectEnd {
     /// The end of the object in `bytes`, which follow those of the call before. Anything but an object ends at once,
     /// because its reader refuses it.
     pub fn find(&mut self, bytes: &[u8]) -> Option<usize> {
-        for (byte, read) in bytes.iter().zip(1..) {
+        let mut read = 0;
+        loop {
+            if self.is_in_text && !self.is_escaped {
+                read += memchr2(b'"', b'\\', &bytes[read..])?;
+            }
+            let byte = bytes.get(read)?;
+            read += 1;
             match byte {
                 _ if std::mem::take(&mut self.is_escaped) => {}
                 b'\\' if self.is_in_text => self.is_escaped = true,
                 b'"' if self.depth > 0 => self.is_in_text = !self.is_in_text,
-                _ if self.is_in_text => {}
                 b',' if self.depth > 0 => self.cost += self.depth,
                 b'{' | b'[' => (self.cost, self.depth) = (self.cost + self.depth, self.depth + 1),
                 b'}' | b']' if self.depth > 1 => self.depth -= 1,
@@ -29,7 +36,6 @@ impl ObjectEnd {
                 _ => {}
             }
         }
-        None
     }
 }
 
