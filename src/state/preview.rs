@@ -59,7 +59,7 @@ pub(crate) struct Preview {
 
 /// A preview would take as long for this as the state.
 fn expires_many_v2(state: &State, command: &Command) -> bool {
-    matches!(command, Command::LeaseTick(tick) if state.v2.expires_many(tick.clock_ms, MANY_KEYS))
+    matches!(command, Command::LeaseTick(tick) if state.v2.is_tick_slow(tick.clock_ms, MANY_KEYS))
 }
 
 /// Writes.

@@ -104,7 +104,7 @@ impl State {
             }
             Command::LeaseTick(tick) => {
                 self.leases.attached().keys >= MANY_KEYS as u64 && self.may_expire(tick)
-                    || self.v2.expires_many(tick.clock_ms.max(self.leases.clock()), MANY_KEYS)
+                    || self.v2.is_tick_slow(tick.clock_ms.max(self.leases.clock()), MANY_KEYS)
             }
             _ => false,
         }

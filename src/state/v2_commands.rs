@@ -71,8 +71,8 @@ impl State {
     }
 
     /// Whether `command` should be applied on another thread.
-    pub(crate) fn v2_removes_many(&self, command: &Command) -> bool {
-        matches!(command, Command::Write(_, write) if self.v2.removes_many(write, MANY_KEYS))
+    pub(crate) fn is_slow_v2(&self, command: &Command) -> bool {
+        self.v2.is_slow(command, MANY_KEYS)
     }
 
     /// Whether the older version of a downgrade that begins now would lose keys, users or roles.

@@ -1,11 +1,13 @@
 //! All users and roles: what they permit, and how they change.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use im::OrdMap;
 
 use super::command::{Outcome, Refusal, Reply};
 use super::node::OVERHEAD_BYTES;
+use super::patterns::Patterns;
 use super::users::{AuthChange, Caller, List, Need, Permissions, Role, User};
 use crate::types::{Digest, Hasher, Subject};
 
@@ -18,8 +20,8 @@ const MAX_BYTES: u64 = 16 << 20;
 pub(crate) struct Access {
     /// `None` until the first change.
     pub(super) is_enabled: Option<bool>,
-    users: OrdMap<String, User>,
-    roles: OrdMap<String, Role>,
+    users: OrdMap<String, Arc<User>>,
+    roles: OrdMap<String, Arc<IndexedRole>>,
     pub(super) bytes: u64,
     pub(super) digest: Digest,
 }
@@ -32,13 +34,26 @@ impl Permissions {
     pub fn is_empty(&self) -> bool {
         self.read.iter().chain(&self.write).all(Vec::is_empty)
     }
+}
 
-    fn allow(&self, key: &[u8], is_recursive: bool, writes: bool) -> bool {
-        let patterns = if writes { &self.write } else { &self.read };
-        patterns.iter().flatten().any(|pattern| match pattern.strip_suffix('*') {
-            Some(prefix) => key.starts_with(prefix.as_bytes()),
-            None => !is_recursive && key == pattern.as_bytes(),
-        })
+#[derive(Debug)]
+struct IndexedRole {
+    role: Arc<Role>,
+    read: Patterns,
+    write: Patterns,
+}
+
+impl IndexedRole {
+    fn new(role: Role) -> Arc<IndexedRole> {
+        let (read, write) = (Patterns::of(&role.permissions.read), Patterns::of(&role.permissions.write));
+        Arc::new(IndexedRole { role: Arc::new(role), read, write })
+    }
+
+    fn allows(&self, key: &[u8], is_recursive: bool, writes: bool) -> bool {
+        match writes {
+            true => self.write.matches(&self.role.permissions.write, key, is_recursive),
+            false => self.read.matches(&self.role.permissions.read, key, is_recursive),
+        }
     }
 }
 
@@ -50,9 +65,9 @@ impl Role {
 }
 
 impl User {
-    fn with_root_role(mut self) -> User {
+    fn with_root_role(mut self: Arc<User>) -> Arc<User> {
         if self.name == ROOT && !self.roles.iter().flatten().any(|role| role == ROOT) {
-            self.roles.get_or_insert_default().push(ROOT.to_owned());
+            Arc::make_mut(&mut self).roles.get_or_insert_default().push(ROOT.to_owned());
         }
         self
     }
@@ -88,31 +103,38 @@ impl Access {
         (self.digest, self.is_enabled())
     }
 
-    pub fn users(&self) -> impl Iterator<Item = &User> {
+    /// As they are stored.
+    pub(super) fn users(&self) -> impl Iterator<Item = &Arc<User>> {
         self.users.values()
     }
 
     /// Without the built-in role `root`.
-    pub fn roles(&self) -> impl Iterator<Item = &Role> {
-        self.roles.values()
+    pub(super) fn roles(&self) -> impl Iterator<Item = &Arc<Role>> {
+        self.roles.values().map(|it| &it.role)
     }
 
-    /// All roles, by name.
-    pub fn role_names(&self) -> BTreeSet<&str> {
-        self.roles.keys().map(String::as_str).chain([ROOT]).collect()
+    /// As clients see them, by name.
+    pub fn into_users(self) -> impl Iterator<Item = Arc<User>> {
+        self.users.into_iter().map(|(_, user)| user.with_root_role())
     }
 
-    pub fn user(&self, name: &str) -> Result<User, Refusal> {
+    /// As clients see them, by name.
+    pub fn into_roles(mut self) -> impl Iterator<Item = Arc<Role>> {
+        self.roles.insert(ROOT.to_owned(), IndexedRole::new(Role::unlimited(ROOT)));
+        self.roles.into_iter().map(|(_, it)| it.role.clone())
+    }
+
+    pub fn user(&self, name: &str) -> Result<Arc<User>, Refusal> {
         match self.users.get(name) {
             Some(user) => Ok(user.clone().with_root_role()),
             None => refused(404, format_args!("User {name} does not exist.")),
         }
     }
 
-    pub fn role(&self, name: &str) -> Result<Role, Refusal> {
+    pub fn role(&self, name: &str) -> Result<Arc<Role>, Refusal> {
         match self.roles.get(name) {
-            _ if name == ROOT => Ok(Role::unlimited(ROOT)),
-            Some(role) => Ok(role.clone()),
+            _ if name == ROOT => Ok(Arc::new(Role::unlimited(ROOT))),
+            Some(it) => Ok(it.role.clone()),
             None => refused(404, format_args!("Role {name} does not exist.")),
         }
     }
@@ -122,10 +144,9 @@ impl Access {
             _ if role == ROOT => true,
             Need::Root => false,
             // As in etcd, a guest's pattern without `*` also covers a recursive request for that directory.
-            Need::Key { key, is_recursive, writes } => self
-                .roles
-                .get(role)
-                .is_some_and(|it| it.permissions.allow(key, *is_recursive && !is_guest, *writes)),
+            Need::Key { key, is_recursive, writes } => {
+                self.roles.get(role).is_some_and(|it| it.allows(key, *is_recursive && !is_guest, *writes))
+            }
         };
         let is_allowed = match caller {
             _ if !self.is_enabled() => true,
@@ -202,14 +223,14 @@ impl Access {
 
     pub(super) fn set_user(&mut self, name: &str, user: Option<User>) {
         let old = self.users.remove(name);
-        self.account(old.as_ref().map(measure_user), user.as_ref().map(measure_user));
-        self.users.extend(user.map(|user| (name.to_owned(), user)));
+        self.account(old.as_deref().map(measure_user), user.as_ref().map(measure_user));
+        self.users.extend(user.map(|user| (name.to_owned(), Arc::new(user))));
     }
 
     pub(super) fn set_role(&mut self, name: &str, role: Option<Role>) {
         let old = self.roles.remove(name);
-        self.account(old.as_ref().map(measure_role), role.as_ref().map(measure_role));
-        self.roles.extend(role.map(|role| (name.to_owned(), role)));
+        self.account(old.map(|it| measure_role(&it.role)), role.as_ref().map(measure_role));
+        self.roles.extend(role.map(|role| (name.to_owned(), IndexedRole::new(role))));
     }
 
     fn account(&mut self, old: Option<(u64, Digest)>, new: Option<(u64, Digest)>) {
@@ -227,7 +248,7 @@ impl Access {
             } else if exists {
                 return refused(409, format_args!("User {name} already exists."));
             }
-            let user = given.clone().with_root_role();
+            let user = Arc::unwrap_or_clone(Arc::new(given.clone()).with_root_role());
             self.set_user(name, Some(user.clone()));
             // etcd reports a creation only if it has had to find out.
             return Ok(Reply::User { user, is_created: !has_roles });
@@ -243,7 +264,7 @@ impl Access {
         })?;
         let hash = if given.password_hash.is_empty() { &old.password_hash } else { &given.password_hash };
         let user = User { name: name.clone(), password_hash: hash.clone(), roles };
-        if user == old {
+        if user == *old {
             return refused(400, "User not updated. Use grant/revoke/password to update the user.");
         }
         self.set_user(name, Some(user.clone()));
@@ -296,7 +317,7 @@ impl Access {
             }
         }
         let role = Role { name: name.to_owned(), permissions: Permissions { read, write } };
-        if role == old {
+        if role == *old {
             return refused(400, "Role not updated. Use grant/revoke to update the role.");
         }
         self.set_role(name, Some(role.clone()));

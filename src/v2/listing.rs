@@ -1,17 +1,34 @@
-//! Walks a node and its entries in the order of a response. It keeps one path, however large or deep the tree is.
+//! Walks a node and its entries in the order of a response. It keeps a few paths, however large or deep the tree is.
 
+use std::collections::VecDeque;
+use std::ops::Bound::{self, Excluded, Included};
 use std::sync::Arc;
 
 use super::event::KeyError;
 use super::node::Node;
 use super::path::Path;
 use super::store::Store;
+use super::tree::RUN_NODES;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Step {
     /// The entries of the node follow, and then its `Leave`.
     Enter(Path, Node),
-    Leave(Path, Node),
+    Leave {
+        modified: u64,
+        created: u64,
+    },
+}
+
+fn leave(node: &Node) -> Step {
+    Step::Leave { modified: node.modified, created: node.created }
+}
+
+/// A directory, and where its remaining entries begin.
+type Position = (Path, Bound<Path>);
+
+fn start_of(directory: &Path) -> Position {
+    (directory.clone(), Excluded(directory.join(b"")))
 }
 
 /// The entries of a directory are sorted by name. Hidden ones are left out.
@@ -20,29 +37,39 @@ pub(crate) struct Listing {
     top: Path,
     is_recursive: bool,
     shows_hidden: bool,
-    next: Option<Step>,
+    /// The steps before `position`.
+    ahead: VecDeque<Step>,
+    position: Option<Position>,
 }
 
 impl Listing {
     pub fn new(store: Arc<Store>, top: Path, is_recursive: bool) -> Result<Listing, KeyError> {
-        let next = Some(Step::Enter(top.clone(), store.get(&top)?.clone()));
-        Ok(Listing { store, top, is_recursive, shows_hidden: false, next })
+        let node = store.get(&top)?;
+        let position = node.is_directory().then(|| start_of(&top));
+        let ahead = [Step::Enter(top.clone(), node.clone())].into_iter();
+        let ahead = ahead.chain(position.is_none().then(|| leave(node))).collect();
+        Ok(Listing { store, top, is_recursive, shows_hidden: false, ahead, position })
     }
 
-    /// The first entry of `directory` after `bound` that is not hidden.
-    fn entry_after(&self, directory: &Path, bound: &Path) -> Option<Step> {
-        let (path, node) = self.store.tree.after(bound).next()?;
-        if path.directory() != directory.as_bytes() {
-            return None;
-        } else if self.shows_hidden || !path.is_hidden() {
-            return Some(Step::Enter(path.clone(), node.clone()));
+    /// Takes the steps that one search of the tree yields, and returns the position after them.
+    fn read_ahead(&mut self, (directory, from): Position) -> Option<Position> {
+        let tree = &self.store.tree;
+        for (path, node) in tree.from(from).take_while(|(path, _)| path.directory() == directory.as_bytes()) {
+            if path.is_hidden() && !self.shows_hidden {
+                // The first name that sorts after all hidden ones.
+                return Some((directory.clone(), Included(directory.join(b"`"))));
+            }
+            self.ahead.push_back(Step::Enter(path.clone(), node.clone()));
+            if self.is_recursive && node.is_directory() {
+                return Some(start_of(path));
+            }
+            self.ahead.push_back(leave(node));
+            if self.ahead.len() >= 2 * knob!(RUN_NODES, 2) {
+                return Some((directory.clone(), Excluded(path.clone())));
+            }
         }
-        // The first name that sorts after all hidden ones.
-        let visible = directory.join(b"`");
-        match self.store.tree.get(&visible) {
-            Some(node) => Some(Step::Enter(visible, node.clone())),
-            None => self.entry_after(directory, &visible),
-        }
+        self.ahead.push_back(leave(tree.get(&directory).expect("the directory was entered")));
+        (directory != self.top).then(|| (directory.parent(), Excluded(directory)))
     }
 }
 
@@ -62,20 +89,12 @@ impl Iterator for Listing {
     type Item = Step;
 
     fn next(&mut self) -> Option<Step> {
-        let step = self.next.take()?;
-        self.next = match &step {
-            Step::Enter(path, node) => {
-                let descends = node.is_directory() && (self.is_recursive || *path == self.top);
-                let first = descends.then(|| self.entry_after(path, &path.join(b""))).flatten();
-                Some(first.unwrap_or_else(|| Step::Leave(path.clone(), node.clone())))
+        while self.ahead.is_empty() {
+            self.position = self.position.take().and_then(|position| self.read_ahead(position));
+            if self.position.is_none() {
+                break;
             }
-            Step::Leave(path, _) if *path == self.top => None,
-            Step::Leave(path, _) => {
-                let parent = path.parent();
-                let node = self.store.tree.get(&parent).expect("a node has a parent").clone();
-                Some(self.entry_after(&parent, path).unwrap_or(Step::Leave(parent, node)))
-            }
-        };
-        Some(step)
+        }
+        self.ahead.pop_front()
     }
 }

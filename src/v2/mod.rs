@@ -4,11 +4,13 @@
 
 mod access;
 mod command;
+mod cost;
 mod event;
 mod history;
 mod listing;
 mod node;
 mod path;
+mod patterns;
 mod records;
 mod store;
 #[cfg(test)]
@@ -25,4 +27,4 @@ pub(crate) use node::{Expiry, Node, Shown, Timer};
 pub(crate) use path::Path;
 pub(crate) use records::{Head, Record};
 pub(crate) use store::Store;
-pub(crate) use users::{AuthChange, Caller, Need, Permissions, Role, User};
+pub(crate) use users::{AuthChange, Caller, List, Need, Permissions, Role, User};

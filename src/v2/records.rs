@@ -1,5 +1,6 @@
 //! The store as a sequence of records, for checkpoints, snapshots and other clusters.
 
+use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 
 use super::access::Access;
@@ -8,7 +9,7 @@ use super::history::History;
 use super::node::{Node, Timer};
 use super::path::Path;
 use super::store::Store;
-use super::tree::Tree;
+use super::tree::{RUN_NODES, Tree};
 use super::users::{Role, User};
 
 /// Leaves space for all writes to come.
@@ -54,17 +55,20 @@ impl Store {
 
     /// All records, with directories before their entries. Holds no reference to the store.
     pub fn records(&self) -> impl Iterator<Item = Record> + Clone + Send + Sync + use<> {
-        let (tree, mut last) = (self.tree.clone(), Path::root());
-        let nodes = std::iter::from_fn(move || {
-            let (path, node) = tree.after(&last).next()?;
-            last = path.clone();
-            Some(Record::Node(path.clone(), node.clone()))
+        let (tree, mut from) = (self.tree.clone(), Unbounded);
+        let runs = std::iter::from_fn(move || {
+            let run = tree.from(from.clone()).take(knob!(RUN_NODES, 2));
+            let run: Vec<_> = run.map(|(path, node)| (path.clone(), node.clone())).collect();
+            from = Excluded(run.last()?.0.clone());
+            Some(run)
         });
-        let events = self.history.from(0).cloned().map(Record::Event);
-        let users = self.access.users().cloned().map(Record::User);
-        let others: Vec<Record> =
-            events.chain(users).chain(self.access.roles().cloned().map(Record::Role)).collect();
-        nodes.chain(others)
+        let events: Vec<_> = self.history.from(0).cloned().collect();
+        let users: Vec<_> = self.access.users().cloned().collect();
+        let roles: Vec<_> = self.access.roles().cloned().collect();
+        (runs.flatten().map(|(path, node)| Record::Node(path, node)))
+            .chain(events.into_iter().map(Record::Event))
+            .chain(users.into_iter().map(|user| Record::User(Arc::unwrap_or_clone(user))))
+            .chain(roles.into_iter().map(|role| Record::Role(Arc::unwrap_or_clone(role))))
     }
 
     /// A store to which [`Store::add`] adds the records. Errors: what is wrong with `head`.

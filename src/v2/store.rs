@@ -1,5 +1,6 @@
 //! The whole state of the v2 API, and the commands that change it.
 
+use std::ops::Bound::Unbounded;
 use std::sync::Arc;
 
 use super::access::Access;
@@ -87,7 +88,7 @@ impl Store {
     pub fn summary(&self) -> Option<String> {
         let (nodes, users, roles) =
             (self.tree.len(), self.access.users().count(), self.access.roles().count());
-        let first = self.tree.after(&Path::root()).take(5).map(|(path, _)| path).collect::<Vec<_>>();
+        let first = self.tree.from(Unbounded).take(5).map(|(path, _)| path).collect::<Vec<_>>();
         let among = if first.is_empty() { String::new() } else { format!(", including {first:?}") };
         (nodes + users + roles > 0)
             .then(|| format!("{users} users, {roles} roles and {nodes} keys and directories{among}"))

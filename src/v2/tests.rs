@@ -80,6 +80,35 @@ fn a_listing_skips_hidden_entries_and_a_delete_does_not_touch_similar_names() {
 }
 
 #[test]
+fn a_listing_continues_across_runs_hidden_entries_and_directories() {
+    let (mut store, mut expected) = (Store::default(), vec!["/d".to_owned()]);
+    for first in ["A", "_", "a"] {
+        for number in 0..2 * tree::RUN_NODES + 1 {
+            let key = format!("/d/{first}{number:03}");
+            let inner = (number == 100).then(|| format!("{key}/inner"));
+            write(&mut store, &put(inner.as_ref().unwrap_or(&key), "v")).expect("a write");
+            expected.extend([key].into_iter().chain(inner).filter(|_| first != "_"));
+        }
+    }
+    assert_eq!(listed(&store, "/d", true), expected);
+    assert_eq!(store.rebuilt().map(|it| it.digest()), Ok(store.digest()));
+}
+
+#[test]
+fn large_values_make_deletes_and_ticks_slow() {
+    for (value_bytes, is_slow) in [(10, false), (100_000, true)] {
+        let mut store = Store::default();
+        for key in ["/d/a", "/d/b"] {
+            write(&mut store, &lasting(1000, put(key, &"v".repeat(value_bytes)))).expect("a write");
+        }
+        assert_eq!(store.is_slow(&Command::Write(Caller::Guest, delete("/d")), 100), is_slow);
+        assert_eq!(store.is_tick_slow(0, 100), is_slow, "timers start");
+        tick(&mut store, 0);
+        assert_eq!([500, 5000].map(|clock| store.is_tick_slow(clock, 100)), [false, is_slow], "they end");
+    }
+}
+
+#[test]
 fn a_ttl_begins_with_the_next_tick_and_a_refresh_has_no_event() {
     let mut store = Store::default();
     write(&mut store, &lasting(1000, Write { is_directory: true, ..put("/d", "") })).expect("a directory");

@@ -1,6 +1,6 @@
 //! The nodes by path, with their timers, size and digest.
 
-use std::ops::Bound::{Excluded, Unbounded};
+use std::ops::Bound::{self, Excluded, Unbounded};
 
 use im::{OrdMap, OrdSet};
 
@@ -8,6 +8,9 @@ use super::event::Code;
 use super::node::{Expiry, Node, Timer};
 use super::path::Path;
 use crate::types::Digest;
+
+/// The nodes that a walk takes from each search of the tree.
+pub(super) const RUN_NODES: usize = 64;
 
 /// All nodes but the root. A clone copies a few pointers.
 #[derive(Clone, Debug, Default)]
@@ -48,17 +51,16 @@ impl Tree {
         lengths.split_off(lengths.partition_point(|length| self.get(&path.cut(*length)).is_some()))
     }
 
-    /// The nodes after `path`, with parents before their entries.
-    pub fn after(&self, path: &Path) -> impl Iterator<Item = (&Path, &Node)> + use<'_> {
-        self.nodes.range((Excluded(path.clone()), Unbounded))
+    /// The nodes from `bound` on, with parents before their entries.
+    pub fn from(&self, bound: Bound<Path>) -> impl Iterator<Item = (&Path, &Node)> {
+        self.nodes.range((bound, Unbounded))
     }
 
-    /// All that is inside `directory`.
-    pub fn below<'a>(&'a self, directory: &'a Path) -> impl Iterator<Item = &'a Path> {
-        let [own, deeper] = directory.runs_below();
-        let paths = |bound: &Path| self.after(bound).map(|(path, _)| path);
-        let entries = paths(&own).take_while(|path| path.directory() == directory.as_bytes());
-        entries.chain(paths(&deeper).take_while(|path| path.below(directory).is_some()))
+    /// All that is inside `directory`, in order.
+    pub fn below<'a>(&'a self, directory: &'a Path) -> impl Iterator<Item = (&'a Path, &'a Node)> {
+        let [own, deeper] = directory.runs_below().map(Excluded);
+        let entries = self.from(own).take_while(|(path, _)| path.directory() == directory.as_bytes());
+        entries.chain(self.from(deeper).take_while(|(path, _)| path.below(directory).is_some()))
     }
 
     /// The timers from `first` on, in order.
@@ -86,7 +88,7 @@ impl Tree {
 
     /// Removes a node with all that is inside, and returns the paths of the latter.
     pub fn remove(&mut self, path: &Path) -> Vec<Path> {
-        let inside: Vec<Path> = self.below(path).cloned().collect();
+        let inside: Vec<Path> = self.below(path).map(|(path, _)| path.clone()).collect();
         for path in inside.iter().chain([path]) {
             let node = self.nodes.remove(path).expect("only a node that exists is removed");
             self.forget(path, &node);

@@ -3,7 +3,7 @@
 use super::path::Path;
 
 /// Clients see whether a list was never given.
-pub(super) type List = Option<Vec<String>>;
+pub(crate) type List = Option<Vec<String>>;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct User {

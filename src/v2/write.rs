@@ -133,13 +133,6 @@ impl Store {
         changes.push(Change { event: event.clone(), removed });
         event
     }
-
-    /// Whether `write` may remove more than `nodes`.
-    pub fn removes_many(&self, write: &Write, nodes: usize) -> bool {
-        write.action() == Action::Delete
-            && write.is_recursive
-            && self.tree.below(&write.path).nth(nodes).is_some()
-    }
 }
 
 /// Timers.
@@ -159,13 +152,10 @@ impl Store {
         self.pending().next().is_some() || self.due(clock).next().is_some()
     }
 
-    /// Whether a tick to `clock` may remove more than `nodes` from within directories.
-    pub fn expires_many(&self, clock: u64, nodes: usize) -> bool {
-        self.due(clock)
-            .take(knob!(MAX_TICK_EXPIRIES, 1))
-            .flat_map(|(_, path)| self.tree.below(path))
-            .nth(nodes)
-            .is_some()
+    /// The nodes whose timers a tick to `clock` starts, and those that it may remove.
+    pub(super) fn ticking(&self, clock: u64) -> (impl Iterator<Item = &Path>, impl Iterator<Item = &Path>) {
+        let started = self.pending().take(knob!(MAX_STARTED, 1)).map(|(_, path)| path);
+        (started, self.due(clock).take(knob!(MAX_TICK_EXPIRIES, 1)).map(|(_, path)| path))
     }
 
     fn pending(&self) -> impl Iterator<Item = (u64, &Path)> {

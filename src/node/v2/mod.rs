@@ -132,13 +132,14 @@ impl<R: Runtime> V2Session<R> {
             Credentials::Basic { .. } | Credentials::Malformed => return Ok(Caller::Unverified),
             Credentials::None => {
                 let named = self.node.scope.certificate_user().and_then(|name| access.user(name).ok());
-                return Ok(
-                    named.map_or(Caller::Guest, |user| Caller::User { name: user.name, password_hash: None })
-                );
+                return Ok(named.map_or(Caller::Guest, |user| Caller::User {
+                    name: user.name.clone(),
+                    password_hash: None,
+                }));
             }
         };
         let Ok(user) = access.user(name) else { return Ok(Caller::Unverified) };
-        let (logins, state, hash) = (&self.node.inner.logins, self.node.reader(), user.password_hash);
+        let (logins, state, hash) = (&self.node.inner.logins, self.node.reader(), user.password_hash.clone());
         if !logins.verify(state, name, password.clone(), hash.clone(), self.context).await? {
             tracing::warn!(user = name, "v2 request with a wrong password");
             self.node.note_content(format_args!("wrong_password_of:{}", Quoted(name)));
@@ -146,7 +147,7 @@ impl<R: Runtime> V2Session<R> {
         }
 
         self.node.note_user(name);
-        Ok(Caller::User { name: user.name, password_hash: Some(hash) })
+        Ok(Caller::User { name: user.name.clone(), password_hash: Some(hash) })
     }
 
     /// The state that permits `need`, and the client in it.

@@ -84,7 +84,7 @@ pub(super) fn prepare<R: Runtime>(
     };
     let envelope = match decoded {
         Ok(Logged::V3(envelope)) => envelope,
-        Ok(Logged::V2(id, command)) if !replica.state.v2_removes_many(&command) && !is_slowed(position) => {
+        Ok(Logged::V2(id, command)) if !replica.state.is_slow_v2(&command) && !is_slowed(position) => {
             return Ok(Some(Prepared::V2(id, command, None)));
         }
         Ok(command) => return Err(Box::new(Slow { command, deletes_many: true })),

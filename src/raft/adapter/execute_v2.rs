@@ -8,7 +8,7 @@ use crate::v2::{Command, Outcome};
 
 /// Applies `command` to `state`, which is a copy, on another thread.
 pub(super) async fn apart<R: Runtime>(mut state: State, command: Command) -> Option<Box<(State, Outcome)>> {
-    sometimes!("a large v2 directory is deleted on another thread");
+    sometimes!("a large v2 directory is deleted on another thread", matches!(command, Command::Write(..)));
     let executed = R::spawn_blocking("apply", move || {
         let outcome = state.apply_v2(&command);
         Box::new((state, outcome))

@@ -67,6 +67,50 @@ fn a_long_poll_on_a_missing_key_sees_it_come_and_expire() {
 }
 
 #[test]
+fn a_recursive_delete_wakes_the_watchers_of_just_the_keys_that_it_removes() {
+    block_on(async {
+        let member = start("v2-removed", &["--enable-v2"]).await;
+        for key in ["c/x", "d/a", "d/c", "d/e/f", "d/e/h", "d.e/x", "e/x"] {
+            call(&member, &format!("PUT /v2/keys/{key} value=v")).await;
+        }
+        let watched = ["c/x", "d/a", "d/b", "d/c", "d/e", "d/e/g", "d/e/h", "d.e/x", "e/x"];
+        let polls = watched.map(async |key| {
+            let request = format!("GET /v2/keys/{key}?wait=true");
+            timeout::<TestRuntime, _>(Duration::from_secs(10), call(&member, &request)).await.map(|_| key)
+        });
+        let delete = async {
+            TestRuntime::sleep(Duration::from_secs(1)).await;
+            call(&member, "DELETE /v2/keys/d?recursive=true").await
+        };
+        let (woken, _) = futures_util::join!(futures_util::future::join_all(polls), delete);
+        assert_eq!(Vec::from_iter(woken.into_iter().flatten()), ["d/a", "d/c", "d/e", "d/e/h"]);
+        member.stop().await;
+    });
+}
+
+#[test]
+fn users_are_listed_as_the_client_reads_them() {
+    block_on(async {
+        let member = start("v2-users", &["--enable-v2", "--bcrypt-cost=4"]).await;
+        let patterns = serde_json::json!(Vec::from_iter((0..10_000).map(|number| format!("/{number}"))));
+        let role = serde_json::json!({"role": "r", "permissions": {"kv": {"read": patterns, "write": null}}});
+        let added = call(&member, &format!("PUT /v2/auth/roles/r {role}")).await;
+        assert_eq!(added.strip_prefix("201 - ").map(|it| it.parse().ok()), Some(Some(role)));
+        // Its JSON has 5 GB.
+        let user = serde_json::json!({"user": "u", "password": "p", "roles": vec!["r"; 60_000]});
+        assert!(call(&member, &format!("PUT /v2/auth/users/u {user}")).await.starts_with("200"));
+        for path in ["users", "users/u"] {
+            let mut stream = TestNet.dial(&member.address).await.expect("a connection");
+            stream.write_all(format!("GET /v2/auth/{path} HTTP/1.0\r\n\r\n").as_bytes()).await.expect("sent");
+            let mut start = vec![0; 200_000];
+            stream.read_exact(&mut start).await.expect("a response");
+            assert!(String::from_utf8_lossy(&start).contains(r#""/9999"],"write":null}}},{"role":"r""#));
+        }
+        member.stop().await;
+    });
+}
+
+#[test]
 fn the_limits_of_all_requests_apply() {
     block_on(async {
         let member = start("v2-limits", &["--enable-v2", "--max-request-bytes=1000"]).await;

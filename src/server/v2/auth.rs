@@ -1,39 +1,39 @@
 //! `/v2/auth`: users, roles, and whether they are in force.
 
+use std::sync::Arc;
+
 use serde_json::Value;
 
-use super::json::Json;
 use super::request::{Call, field, strings};
 use super::response::{Refused, Served, json, message, of_cluster, refused};
+use super::tokens::{Tokens, line, list, literal, object, some, text};
 use super::tracking::note_auth_change;
 use crate::runtime::Runtime;
-use crate::v2::{Access, AuthChange, Permissions, Reply, Role, User};
+use crate::v2::{Access, AuthChange, List, Permissions, Reply, Role, User};
 
-fn write_role(json: &mut Json, Role { name, permissions }: Role) {
-    json.object(|json| {
-        json.field("role").string(name);
-        json.field("permissions").object(|json| {
-            json.field("kv").object(|json| {
-                json.field("read").list(permissions.read, Json::string);
-                json.field("write").list(permissions.write, Json::string);
-            });
-        });
-    });
+/// What `convert` makes of each item of a list in `owner`, which is not copied.
+fn each<T, U, F: FnMut(&str) -> U>(
+    owner: Arc<T>,
+    items: fn(&T) -> &List,
+    mut convert: F,
+) -> Option<impl Iterator<Item = U> + use<T, U, F>> {
+    let length = items(&owner).as_ref()?.len();
+    Some((0..length).map(move |at| convert(&items(&owner).as_deref().unwrap_or_default()[at])))
 }
 
-fn write_user(json: &mut Json, name: &str, roles: Vec<Role>) {
-    json.object(|json| {
-        json.field("user").string(name);
-        if !roles.is_empty() {
-            json.field("roles").list(Some(roles), write_role);
-        }
-    });
+fn role_tokens(role: Arc<Role>) -> Tokens {
+    let read = list(each(role.clone(), |role| &role.permissions.read, text));
+    let write = list(each(role.clone(), |role| &role.permissions.write, text));
+    let keys = object([("read", read), ("write", write)]);
+    object([("role", text(&role.name)), ("permissions", object([("kv", keys)]))])
 }
 
-fn line(status: u16, write: impl FnOnce(&mut Json)) -> Served {
-    let mut body = Json::default();
-    write(&mut body);
-    Ok(json(status, body.line()))
+/// With those of its roles that exist.
+fn user_tokens(user: Arc<User>, access: Access) -> Tokens {
+    let name = ("user", text(&user.name));
+    let roles = each(user, |user| &user.roles, move |name| access.role(name).ok());
+    let roles = some(roles.into_iter().flatten().flatten().map(role_tokens));
+    object([name].into_iter().chain(roles.map(|roles| ("roles", list(Some(roles))))))
 }
 
 /// Checks the path, the method and the client, in etcd's order.
@@ -72,13 +72,11 @@ async fn execute<R: Runtime>(call: &Call<R>, change: AuthChange, password: Optio
     note_auth_change(call.session.node(), &change, password.is_some());
     let status = |is_created| if is_created { 201 } else { 200 };
     match call.session.change_auth(change, password).await.map_err(refused)? {
-        Reply::Role { role, is_created } => line(status(is_created), |json| write_role(json, role)),
-        Reply::User { user, is_created } => line(status(is_created), |json| {
-            json.object(|json| {
-                json.field("user").string(user.name);
-                json.field("roles").list(user.roles, Json::string);
-            });
-        }),
+        Reply::Role { role, is_created } => line(&call.session, status(is_created), role_tokens(role.into())),
+        Reply::User { user, is_created } => {
+            let (name, roles) = (text(&user.name), list(each(Arc::new(user), |user| &user.roles, text)));
+            line(&call.session, status(is_created), object([("user", name), ("roles", roles)]))
+        }
         Reply::Done | Reply::Event(_) => Ok(json(200, String::new())),
     }
 }
@@ -116,21 +114,21 @@ fn parse_role(body: &Value, name: String) -> Parsed {
 /// All users for an empty `name`.
 pub(super) async fn users<R: Runtime>(mut call: Call<R>, name: &str) -> Served {
     let (method, access) = admit(&call, name).await?;
-    let roles_of = |user: User| user.roles.into_iter().flatten().map(|role| access.role(&role));
     let served = match method {
         "PUT" => put(&mut call, ("User", name), parse_user).await,
         "DELETE" => execute(&call, AuthChange::DeleteUser(name.to_owned()), None).await,
         _ if name.is_empty() => {
-            let users: Vec<User> = access.users().filter_map(|user| access.user(&user.name).ok()).collect();
-            let write = |json: &mut Json, user: User| {
-                write_user(json, &user.name.clone(), roles_of(user).flatten().collect())
-            };
-            line(200, |json| {
-                json.object(|json| json.field("users").list(Some(users).filter(|it| !it.is_empty()), write))
-            })
+            let users = access.clone().into_users().map(move |user| user_tokens(user, access.clone()));
+            line(&call.session, 200, object([("users", list(some(users)))]))
         }
-        _ => (access.user(name).and_then(|user| roles_of(user).collect()).map_err(refused))
-            .and_then(|roles| line(200, |json| write_user(json, name, roles))),
+        _ => {
+            let with_all_roles = |user: Arc<User>| {
+                user.roles.iter().flatten().try_for_each(|role| access.role(role).map(drop))?;
+                Ok(user)
+            };
+            let user = access.user(name).and_then(with_all_roles).map_err(refused);
+            user.and_then(|user| line(&call.session, 200, user_tokens(user, access)))
+        }
     };
     of_cluster(&call.session, served)
 }
@@ -142,19 +140,19 @@ pub(super) async fn roles<R: Runtime>(mut call: Call<R>, name: &str) -> Served {
         "PUT" => put(&mut call, ("Role", name), parse_role).await,
         "DELETE" => execute(&call, AuthChange::DeleteRole(name.to_owned()), None).await,
         _ if name.is_empty() => {
-            let roles = access.role_names().into_iter().filter_map(|name| access.role(name).ok());
-            line(200, |json| json.object(|json| json.field("roles").list(Some(roles), write_role)))
+            line(&call.session, 200, object([("roles", list(Some(access.into_roles().map(role_tokens))))]))
         }
-        _ => access.role(name).map_err(refused).and_then(|role| line(200, |json| write_role(json, role))),
+        _ => access.role(name).map_err(refused).and_then(|role| line(&call.session, 200, role_tokens(role))),
     };
     of_cluster(&call.session, served)
 }
 
 pub(super) async fn enable<R: Runtime>(call: Call<R>) -> Served {
     let served = match call.allow("GET,PUT,DELETE")? {
-        "GET" => line(200, |json| {
-            json.object(|json| json.field("enabled").literal(call.session.is_auth_enabled()))
-        }),
+        "GET" => {
+            let is_enabled = if call.session.is_auth_enabled() { "true" } else { "false" };
+            line(&call.session, 200, object([("enabled", literal(is_enabled))]))
+        }
         method => {
             call.session.access(true).await.map_err(refused)?;
             execute(&call, AuthChange::Enable(method == "PUT"), None).await

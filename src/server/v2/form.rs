@@ -1,5 +1,7 @@
 //! The parameters of a request, as Go reads them from a form and a query.
 
+use memchr::{memchr, memchr_iter, memchr2};
+
 /// The parameters that the API knows.
 const NAMES: [&str; 14] = [
     "value",
@@ -25,8 +27,10 @@ pub(super) struct Form([Option<Vec<u8>>; NAMES.len()]);
 impl Form {
     /// Adds the parameters that it does not have yet. Errors: Go's text.
     pub fn add(&mut self, text: &[u8]) -> Result<(), String> {
-        for pair in text.split(|byte| *byte == b'&') {
-            if pair.contains(&b';') {
+        let mut start = 0;
+        for end in memchr_iter(b'&', text).chain([text.len()]) {
+            let pair = &text[std::mem::replace(&mut start, end + 1)..end];
+            if memchr(b';', pair).is_some() {
                 return Err("invalid semicolon separator in query".to_owned());
             }
             let mut parts = pair.splitn(2, |byte| *byte == b'=').map(|part| unescape(part, b' '));
@@ -62,21 +66,23 @@ impl Form {
 /// Decodes percent escapes, and each `+` as `plus`. Errors: Go's text.
 pub(super) fn unescape(mut text: &[u8], plus: u8) -> Result<Vec<u8>, String> {
     let mut decoded = Vec::with_capacity(text.len());
-    while let Some((byte, rest)) = text.split_first() {
-        let digit = |at: usize| char::from(*rest.get(at)?).to_digit(16);
-        let (byte, length) = match (byte, digit(0).zip(digit(1))) {
-            (b'%', Some((high, low))) => ((high * 16 + low) as u8, 3),
-            (b'%', None) => {
+    while let Some(plain) = memchr2(b'%', b'+', text) {
+        decoded.extend_from_slice(&text[..plain]);
+        text = &text[plain..];
+        let digit = |at: usize| char::from(*text.get(at)?).to_digit(16);
+        let (byte, length) = match (text[0], digit(1).zip(digit(2))) {
+            (b'+', _) => (plus, 1),
+            (_, Some((high, low))) => ((high * 16 + low) as u8, 3),
+            (_, None) => {
                 return Err(format!(
                     "invalid URL escape {:?}",
                     String::from_utf8_lossy(&text[..text.len().min(3)])
                 ));
             }
-            (b'+', _) => (plus, 1),
-            (byte, _) => (*byte, 1),
         };
         decoded.push(byte);
         text = &text[length..];
     }
+    decoded.extend_from_slice(text);
     Ok(decoded)
 }

@@ -88,6 +88,13 @@ impl Json {
         }
     }
 
+    /// The next chunk of at most `max_bytes`, if anything is left.
+    pub fn next_chunk(&mut self, max_bytes: usize) -> Option<String> {
+        let mut chunk = String::with_capacity(max_bytes);
+        self.drain(&mut chunk, max_bytes);
+        Some(chunk).filter(|chunk| !chunk.is_empty())
+    }
+
     fn end_text(&mut self) {
         self.parts.extend((!self.text.is_empty()).then(|| Part::Text(std::mem::take(&mut self.text), 0)));
     }
@@ -101,16 +108,21 @@ impl Json {
         self.take() + "\n"
     }
 
-    /// A number, `true`, `false` or `null`.
-    pub fn literal(&mut self, value: impl Display) {
+    /// Precedes each value and each field.
+    fn separate(&mut self) -> &mut String {
         if std::mem::replace(&mut self.needs_comma, true) {
             self.text.push(',');
         }
-        write!(self.text, "{value}").expect("a string takes any text");
+        &mut self.text
+    }
+
+    /// A number, `true`, `false` or `null`.
+    pub fn literal(&mut self, value: impl Display) {
+        write!(self.separate(), "{value}").expect("a string takes any text");
     }
 
     pub fn open(&mut self, bracket: char) {
-        self.literal(bracket);
+        self.separate().push(bracket);
         self.needs_comma = false;
     }
 
@@ -137,17 +149,16 @@ impl Json {
         self.close(']');
     }
 
-    /// Its value follows.
+    /// Its value follows. `name` needs no escapes.
     pub fn field(&mut self, name: &str) -> &mut Json {
-        self.string(name);
-        self.text.push(':');
+        self.separate().extend(["\"", name, "\":"]);
         self.needs_comma = false;
         self
     }
 
     /// Each byte that is not UTF-8 becomes a replacement character.
     pub fn string(&mut self, bytes: impl AsRef<[u8]>) {
-        self.literal('"');
+        self.separate().push('"');
         escape(bytes.as_ref(), &mut self.text);
         self.text.push('"');
     }
@@ -157,7 +168,7 @@ impl Json {
         if value.len() <= knob!(COPIED_BYTES, 2) {
             return self.string(value);
         }
-        self.literal('"');
+        self.separate().push('"');
         self.end_text();
         self.parts.push_back(Part::Value(value.clone(), 0));
         self.text.push('"');
@@ -180,7 +191,34 @@ fn boundary(bytes: &[u8], at: usize) -> usize {
     (at - 3..=at).rfind(|at| bytes[*at] & 0xc0 != 0x80).unwrap_or(at)
 }
 
-fn escape(bytes: &[u8], text: &mut String) {
+/// Has no branches, so that the compiler tests a block of bytes at once.
+fn is_plain(byte: u8) -> bool {
+    (b' '..0x80).contains(&byte)
+        & (byte != b'"')
+        & (byte != b'\\')
+        & (byte != b'<')
+        & (byte != b'>')
+        & (byte != b'&')
+}
+
+fn escape(mut bytes: &[u8], text: &mut String) {
+    const BLOCK_BYTES: usize = 16;
+    text.reserve(bytes.len());
+    while !bytes.is_empty() {
+        let blocks = bytes.as_chunks::<BLOCK_BYTES>().0.iter();
+        let checked = BLOCK_BYTES
+            * blocks.take_while(|block| block.iter().fold(true, |all, byte| all & is_plain(*byte))).count();
+        let (plain, rest) =
+            bytes.split_at(checked + bytes[checked..].iter().take_while(|byte| is_plain(**byte)).count());
+        *text += str::from_utf8(plain).expect("plain bytes are ASCII");
+        // No character has a plain byte in it, so none is split.
+        let others;
+        (others, bytes) = rest.split_at(rest.iter().take_while(|byte| !is_plain(**byte)).count());
+        escape_each(others, text);
+    }
+}
+
+fn escape_each(bytes: &[u8], text: &mut String) {
     for chunk in bytes.utf8_chunks() {
         for character in chunk.valid().chars() {
             match character {
@@ -201,6 +239,19 @@ fn escape(bytes: &[u8], text: &mut String) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn every_byte_is_escaped_at_every_place_in_a_block() {
+        for (byte, at) in (0..=255).flat_map(|byte| (0..40).map(move |at| (byte, at))) {
+            let mut bytes = "a".repeat(33).into_bytes();
+            bytes.extend("€\u{2028}a".bytes());
+            bytes[at] = byte;
+            let (mut in_runs, mut one_by_one) = (String::new(), String::new());
+            escape(&bytes, &mut in_runs);
+            escape_each(&bytes, &mut one_by_one);
+            assert_eq!(in_runs, one_by_one);
+        }
+    }
 
     #[test]
     fn chunks_of_any_size_add_up_to_the_same_text() {

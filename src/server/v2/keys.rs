@@ -143,7 +143,7 @@ async fn get<R: Runtime>(
         Some(json) => paced::one::<R>(200, json, body.memory()),
         None => {
             let noted = std::iter::from_fn(move || chunks.next().inspect(|_| note(&mut chunks)));
-            chunked(session, noted).map_err(|error| refused_key(error.into()))?
+            chunked(session, 200, noted).map_err(|error| refused_key(error.into()))?
         }
     };
     Ok((response, snapshot.store.index()))

@@ -10,6 +10,7 @@ mod paced;
 mod request;
 mod response;
 mod stats;
+mod tokens;
 mod tracking;
 
 use http::{Method, Request, Response, header};

@@ -84,8 +84,8 @@ impl Chunks {
         self.steps.peek().is_none().then(|| std::mem::take(&mut self.json))
     }
 
-    fn shown(&self, node: &Node) -> Shown {
-        let ((clock, now_ns), mut node) = (self.now, node.clone());
+    fn shown(&self, mut node: Node) -> Shown {
+        let (clock, now_ns) = self.now;
         if let Some(expiry) = &mut node.expiry {
             if expiry.timer == Timer::Imported {
                 expiry.timer = expiry.pending_from(now_ns);
@@ -103,24 +103,25 @@ impl Chunks {
         if self.steps.peek().is_none() {
             return;
         }
-        while let Some(step) =
-            self.steps.next_if(|step| self.json.len() < CHUNK_BYTES || matches!(step, Step::Leave(..)))
-        {
-            let has_left = std::mem::replace(&mut self.has_left, matches!(step, Step::Leave(..)));
+        // A node without entries is always finished.
+        while let Some(step) = self.steps.next_if(|step| {
+            self.json.len() < CHUNK_BYTES || !self.has_left && matches!(step, Step::Leave { .. })
+        }) {
+            let has_left = std::mem::replace(&mut self.has_left, matches!(step, Step::Leave { .. }));
             match step {
                 Step::Enter(path, node) => {
                     self.written_nodes += 1;
-                    let shown = self.shown(&node);
+                    let shown = self.shown(node);
                     begin(&mut self.json, &path, &shown);
                     if matches!(self.steps.peek(), Some(Step::Enter(..))) {
                         self.json.field("nodes").open('[');
                     }
                 }
-                Step::Leave(_, node) => {
+                Step::Leave { modified, created } => {
                     if has_left {
                         self.json.close(']');
                     }
-                    end(&mut self.json, node.modified, node.created);
+                    end(&mut self.json, modified, created);
                 }
             }
         }
@@ -136,8 +137,6 @@ impl Iterator for Chunks {
 
     fn next(&mut self) -> Option<String> {
         self.write_nodes();
-        let mut chunk = String::with_capacity(CHUNK_BYTES);
-        self.json.drain(&mut chunk, CHUNK_BYTES);
-        Some(chunk).filter(|chunk| !chunk.is_empty())
+        self.json.next_chunk(CHUNK_BYTES)
     }
 }

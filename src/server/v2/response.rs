@@ -69,7 +69,7 @@ pub(super) fn of_cluster<R: Runtime>(session: &V2Session<R>, served: Served) -> 
 /// JSON of any size within the read budget. `next` makes each chunk when the connection has taken the one before.
 pub(super) fn chunked<R: Runtime>(
     session: &V2Session<R>,
-
+    status: u16,
     next: impl Iterator<Item = String> + Send + 'static,
 ) -> Result<Response<Body>, Error> {
     let (permit, revoked) =
@@ -83,7 +83,8 @@ pub(super) fn chunked<R: Runtime>(
         yield_to_io::<R>().await;
         frame
     });
-    let mut response = paid(StreamBody::new(paced), |body| respond(200, "application/json", Body::new(body)));
+    let mut response =
+        paid(StreamBody::new(paced), |body| respond(status, "application/json", Body::new(body)));
     response.extensions_mut().insert(Revocation::new(revoked));
 
     Ok(response)
