@@ -1,6 +1,5 @@
-//! Tells which commands take too long for the thread that applies the log.
-//!
-//! A *step* is about as long as the removal of a key of the v3 API.
+//! The work of a command besides that for its own size, in steps of about 0.1 µs. It comes in small parts, so that an
+//! estimate can end early.
 
 use super::command::Command;
 use super::event::Action;
@@ -8,35 +7,44 @@ use super::node::Node;
 use super::path::Path;
 use super::store::Store;
 
+/// The steps of deleting a key of the v3 API.
+const KEY_STEPS: usize = 8;
+
 /// Each change of a node hashes its path and its value.
 fn steps((path, node): (&Path, &Node)) -> usize {
-    const NODE_STEPS: usize = 2;
-    const STEP_BYTES: u64 = 1024;
-    NODE_STEPS + (node.bytes(path) / STEP_BYTES) as usize
+    const STEP_BYTES: u64 = 256;
+    2 * KEY_STEPS + (node.bytes(path) / STEP_BYTES) as usize
 }
 
-fn exceed<'a>(nodes: impl Iterator<Item = (&'a Path, &'a Node)>, max_steps: usize) -> bool {
-    nodes.map(steps).try_fold(max_steps, usize::checked_sub).is_none()
+fn exceed(mut costs: impl Iterator<Item = usize>, keys: usize) -> bool {
+    costs.try_fold(keys * KEY_STEPS, usize::checked_sub).is_none()
 }
 
 impl Store {
-    /// Whether `command` may take more than `max_steps`, besides those for its own size.
-    pub fn is_slow(&self, command: &Command, max_steps: usize) -> bool {
-        match command {
-            Command::Write(_, write) => {
-                let removes_entries = write.action() == Action::Delete && write.is_recursive;
-                removes_entries && exceed(self.tree.below(&write.path), max_steps)
-            }
-            // They are rare, and work on whole roles or on thousands of timers.
-            Command::Auth(..) | Command::StartImported { .. } => true,
-        }
+    /// Whether `command` may take longer than deleting so many `keys` of the v3 API.
+    pub fn is_slow(&self, command: &Command, keys: usize) -> bool {
+        exceed(self.costs(command), keys)
     }
 
     /// The same for a tick to `clock`.
-    pub fn is_tick_slow(&self, clock: u64, max_steps: usize) -> bool {
+    pub fn is_tick_slow(&self, clock: u64, keys: usize) -> bool {
+        exceed(self.tick_costs(clock), keys)
+    }
+
+    pub fn costs<'a>(&'a self, command: &'a Command) -> impl Iterator<Item = usize> {
+        let write = if let Command::Write(_, write) = command { Some(write) } else { None };
+        let old = write.and_then(|write| Some((&write.path, self.tree.get(&write.path)?)));
+        let removal = write.filter(|write| write.action() == Action::Delete && write.is_recursive);
+        let inside = removal.into_iter().flat_map(|write| self.tree.below(&write.path));
+        // The other commands are rare, and work on whole roles or on thousands of timers.
+        let own = if write.is_some() { 2 * KEY_STEPS } else { usize::MAX };
+        [own].into_iter().chain(old.into_iter().chain(inside).map(steps))
+    }
+
+    pub fn tick_costs(&self, clock: u64) -> impl Iterator<Item = usize> {
         let with_node = |path| (path, self.tree.get(path).expect("a timer has a node"));
         let (started, due) = self.ticking(clock);
-        let removed = due.flat_map(|path| [with_node(path)].into_iter().chain(self.tree.below(path)));
-        exceed(started.map(with_node).chain(removed), max_steps)
+        let removed = due.flat_map(move |path| [with_node(path)].into_iter().chain(self.tree.below(path)));
+        started.map(with_node).chain(removed).map(steps)
     }
 }

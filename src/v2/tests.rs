@@ -101,10 +101,10 @@ fn large_values_make_deletes_and_ticks_slow() {
         for key in ["/d/a", "/d/b"] {
             write(&mut store, &lasting(1000, put(key, &"v".repeat(value_bytes)))).expect("a write");
         }
-        assert_eq!(store.is_slow(&Command::Write(Caller::Guest, delete("/d")), 100), is_slow);
-        assert_eq!(store.is_tick_slow(0, 100), is_slow, "timers start");
+        assert_eq!(store.is_slow(&Command::Write(Caller::Guest, delete("/d")), 50), is_slow);
+        assert_eq!(store.is_tick_slow(0, 50), is_slow, "timers start");
         tick(&mut store, 0);
-        assert_eq!([500, 5000].map(|clock| store.is_tick_slow(clock, 100)), [false, is_slow], "they end");
+        assert_eq!([500, 5000].map(|clock| store.is_tick_slow(clock, 50)), [false, is_slow], "they end");
     }
 }
 
