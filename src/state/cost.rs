@@ -101,7 +101,7 @@ impl State {
                             + Steps::for_bytes(attached.key_bytes as usize),
                     );
                 }
-                if self.v2.expires_many(tick.clock_ms.max(self.leases.clock()), MANY_KEYS) {
+                if self.v2.is_tick_slow(tick.clock_ms.max(self.leases.clock()), MANY_KEYS) {
                     steps.spend(Steps::LONG);
                 }
             }

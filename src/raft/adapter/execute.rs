@@ -138,7 +138,7 @@ fn prepare_v2<R: Runtime>(
     encoded: &Bytes,
 ) -> Result<Prepared, Box<Slow>> {
     match decode_logged(encoded) {
-        Ok(Logged::V2(id, command)) if !state.v2_removes_many(&command) && !is_slowed(position) => {
+        Ok(Logged::V2(id, command)) if !state.is_slow_v2(&command) && !is_slowed(position) => {
             Ok(Prepared::V2(id, command, None))
         }
         Ok(command) => Err(Box::new(Slow { command, changes_many: true, resolved: None })),
