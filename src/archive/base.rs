@@ -12,7 +12,7 @@ use super::replay::{Goal, Replay};
 use super::values::ArchivedValues;
 use crate::codec::frame;
 use crate::codec::log::piece::{LogPiece, Mark};
-use crate::codec::snapshot::{self, Receiver, Snapshot};
+use crate::codec::snapshot::{Receiver, Snapshot};
 use crate::state::{State, StateMeta};
 use crate::types::KeyValue;
 use crate::v2;
@@ -51,7 +51,8 @@ pub(super) async fn read_base<P: Pace>(
     let Base { records, values, snapshot, mut receiver } = base;
     let v2 = receiver.take_v2().map_err(|error| damaged(section, &error))?;
     let snapshot = Snapshot { records, ..snapshot.ok_or_else(|| damaged(section, &"it is truncated"))? };
-    let extra_bytes = (snapshot.records.len() + snapshot.leases.len()) as u64 * INDEX_BYTES;
+    let extra_bytes =
+        (snapshot.records.len() + snapshot.leases.len() + receiver.items()) as u64 * INDEX_BYTES;
     pace.run(Step { read_bytes: 0, extra_bytes }, move || {
         assemble(section, &head, (snapshot, v2), goal, values)
     })
@@ -107,11 +108,28 @@ pub(super) async fn read_meta(
     history: History,
     section: Section,
 ) -> io::Result<Option<StateMeta>> {
+    let mut receiver = Receiver::default();
+    for part in 1.. {
+        let Some(content) = read_part(archive, history, section, part).await? else { break };
+        match receiver.read_meta(&content) {
+            Ok(None) => {}
+            read => return Ok(read.ok().flatten().map(|meta| meta.state)),
+        }
+    }
+    Ok(None)
+}
+
+/// `None` if the part is missing or damaged.
+async fn read_part(
+    archive: &Archive,
+    history: History,
+    section: Section,
+    part: u32,
+) -> io::Result<Option<Vec<u8>>> {
     for is_last in [true, false] {
-        match archive.read(history, section, Object::Base { part: 1, is_last }).await {
-            Ok(part) => return Ok(snapshot::first_meta(&part).ok().map(|meta| meta.state)),
+        match archive.read(history, section, Object::Base { part, is_last }).await {
             Err(error) if is_unusable(&error) => {}
-            Err(error) => return Err(error),
+            read => return read.map(Some),
         }
     }
     Ok(None)

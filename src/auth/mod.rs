@@ -4,15 +4,35 @@
 #[path = "../deprecated/auth.rs"]
 mod deprecated;
 
+mod account;
+mod changes;
+mod coverage;
 #[cfg(mutants)]
 #[path = "../mutants/auth.rs"]
 mod mutants;
+mod needs;
+mod permissions;
+mod sweep;
+mod tally;
+#[cfg(test)]
+mod tests;
+
+pub use account::Account;
+pub(crate) use needs::Needs;
+pub use permissions::Permissions;
 
 use std::sync::Arc;
 
-use im::OrdMap;
+use account::Name;
+use im::{OrdMap, OrdSet};
+use tally::Tally;
 
-use crate::types::{Access, AuthRecord, Caller, Error, KeyRange, KeySet, Role, User, UserId};
+use crate::types::limits::ESSENTIAL_AUTH_BYTES;
+use crate::types::{AuthCommand, AuthRecord, Digest, Error, Role, UserId};
+
+/// The most copies of their names and keys that exist while users and roles are saved, and the memory of an entry then.
+const SAVE_COPIES: u64 = 3;
+const SAVED_ENTRY_BYTES: u64 = 160;
 
 /// Name of the user that must exist to enable authentication, and of the role that allows everything
 /// (etcd:A1, etcd:A2).
@@ -27,22 +47,15 @@ pub struct Auth {
     enabled_revision: u64,
     /// Starts at 1 and grows by one with each change.
     revision: u64,
-    users: OrdMap<String, Arc<User>>,
-    roles: OrdMap<String, Arc<Role>>,
-    /// The permissions of each user over all its roles. Invariant: derived from `users` and `roles`;
-    /// each method that changes one of them updates it.
-    grants: OrdMap<UserId, Arc<Grant>>,
-}
-
-/// The permissions of one user.
-#[derive(Debug)]
-struct Grant {
-    /// The user's name.
-    name: String,
-    /// Whether the user has the role root.
-    is_root: bool,
-    reads: KeySet,
-    writes: KeySet,
+    users: OrdMap<Name, Arc<Account>>,
+    /// The same users.
+    by_id: OrdMap<UserId, Arc<Account>>,
+    roles: OrdMap<Name, Permissions>,
+    /// Each role of each user.
+    holders: OrdSet<(Name, UserId)>,
+    tally: Tally,
+    /// See [`Auth::hash_as_wholes`].
+    whole_hash: Option<Digest>,
 }
 
 impl Default for Auth {
@@ -53,48 +66,16 @@ impl Default for Auth {
             revision: 1,
             users: OrdMap::new(),
             roles: OrdMap::new(),
-            grants: OrdMap::new(),
+            by_id: OrdMap::new(),
+            holders: OrdSet::new(),
+            tally: Tally::default(),
+            whole_hash: Some(0),
         }
     }
 }
 
 /// Permission checks. While authentication is disabled, everything is allowed.
 impl Auth {
-    /// Whether `caller` has `access` to all keys of `range` (etcd:A6).
-    ///
-    /// Errors: UserEmpty without a caller (etcd:A4), AuthOldRevision (etcd:A3), PermissionDenied.
-    pub fn permit(&self, caller: Option<Caller>, range: &KeyRange, access: Access) -> Result<(), Error> {
-        self.permit_if(caller, access, |granted| {
-            mutant!(OpenRangeIsOneKey if range.is_from_key() => return granted.contains_key(&range.key));
-            granted.contains_range(range)
-        })
-    }
-
-    /// Whether `caller` has `access` to `key`. Errors as [`Auth::permit`].
-    pub fn permit_key(&self, caller: Option<Caller>, key: &[u8], access: Access) -> Result<(), Error> {
-        self.permit_if(caller, access, |granted| granted.contains_key(key))
-    }
-
-    fn permit_if(
-        &self,
-        caller: Option<Caller>,
-        access: Access,
-        covers: impl Fn(&KeySet) -> bool,
-    ) -> Result<(), Error> {
-        if !self.enabled {
-            return Ok(());
-        }
-        let caller = caller.ok_or(Error::UserEmpty)?;
-        if caller.auth_revision < self.revision && !mutant!(OldRevisionPermitted) {
-            sometimes!("users change between a write and its place in the log");
-            return Err(Error::AuthOldRevision);
-        }
-        let grant = self.grants.get(&caller.user).ok_or(Error::PermissionDenied)?;
-        let granted = grant.is_root
-            || (!access.reads() || covers(&grant.reads)) && (!access.writes() || covers(&grant.writes));
-        if granted { Ok(()) } else { Err(Error::PermissionDenied) }
-    }
-
     /// Whether `user` has the role root (etcd:A2).
     ///
     /// Errors: UserEmpty without a user, UserNotFound, PermissionDenied.
@@ -102,8 +83,8 @@ impl Auth {
         if !self.enabled {
             return Ok(());
         }
-        let grant = self.grants.get(&user.ok_or(Error::UserEmpty)?).ok_or(Error::UserNotFound)?;
-        if grant.is_root { Ok(()) } else { Err(Error::PermissionDenied) }
+        let user = self.user_by_id(user.ok_or(Error::UserEmpty)?).ok_or(Error::UserNotFound)?;
+        if user.has_role(ROOT) { Ok(()) } else { Err(Error::PermissionDenied) }
     }
 
     /// Whether the request came with a valid token. Errors: UserEmpty.
@@ -123,7 +104,7 @@ impl Auth {
     /// Whether `user` may read the role called `name`: one of its own or, with the role root, any
     /// (etcd:A10). Errors as [`Auth::permit_admin`].
     pub fn permit_role_get(&self, user: Option<UserId>, name: &str) -> Result<(), Error> {
-        let has_role = user.and_then(|id| self.user_by_id(id)).is_some_and(|user| has_role(user, name));
+        let has_role = user.and_then(|id| self.user_by_id(id)).is_some_and(|user| user.has_role(name));
         if has_role { Ok(()) } else { self.permit_admin(user) }
     }
 
@@ -164,28 +145,28 @@ impl Auth {
     }
 
     /// The user called `name`.
-    pub fn user(&self, name: &str) -> Option<&User> {
+    pub fn user(&self, name: &str) -> Option<&Account> {
         self.users.get(name).map(Arc::as_ref)
     }
 
     /// The user `id`.
-    pub fn user_by_id(&self, id: UserId) -> Option<&User> {
-        self.grants.get(&id).and_then(|grant| self.user(&grant.name))
+    pub fn user_by_id(&self, id: UserId) -> Option<&Account> {
+        self.by_id.get(&id).map(Arc::as_ref)
     }
 
-    /// The role called `name`.
-    pub fn role(&self, name: &str) -> Option<&Role> {
-        self.roles.get(name).map(Arc::as_ref)
+    /// The permissions of the role called `name`.
+    pub fn role(&self, name: &str) -> Option<&Permissions> {
+        self.roles.get(name)
     }
 
     /// All users, by name.
-    pub fn users(&self) -> impl Iterator<Item = &User> {
+    pub fn users(&self) -> impl ExactSizeIterator<Item = &Account> {
         self.users.values().map(Arc::as_ref)
     }
 
     /// All roles, by name.
-    pub fn roles(&self) -> impl Iterator<Item = &Role> {
-        self.roles.values().map(Arc::as_ref)
+    pub fn roles(&self) -> impl ExactSizeIterator<Item = (&str, &Permissions)> {
+        self.roles.iter().map(|(name, permissions)| (name.as_ref(), permissions))
     }
 
     /// Enables authentication.
@@ -208,103 +189,105 @@ impl Auth {
         self.revision += 1;
         self.revision
     }
+}
 
-    /// Adds a user or replaces the one of the same name, which is returned.
-    pub fn put_user(&mut self, user: User) -> Option<Arc<User>> {
-        let grant = Arc::new(self.grant(&user));
-        self.grants.insert(user.id, grant);
-        self.users.insert(user.name.clone(), Arc::new(user))
+/// Sizes.
+impl Auth {
+    /// The memory of all users and roles. The quota counts it.
+    pub fn bytes(&self) -> u64 {
+        self.tally.bytes
     }
 
-    /// Removes and returns the user called `name`.
-    pub fn remove_user(&mut self, name: &str) -> Option<Arc<User>> {
-        let user = self.users.remove(name)?;
-        self.grants.remove(&user.id);
-        Some(user)
+    /// Number of users, roles, permissions and roles of users.
+    pub(crate) fn entries(&self) -> u64 {
+        self.tally.entries
     }
 
-    /// Adds a role or replaces the one of the same name, which is returned.
-    pub fn put_role(&mut self, role: Role) -> Option<Arc<Role>> {
-        let name = role.name.clone();
-        let before = self.roles.insert(name.clone(), Arc::new(role));
-        mutant!(RevokedPermissionStays if mutants::has_less(self.role(&name), before.as_deref()) =>
-            return before);
-        self.update_grants(&name);
-        before
+    /// The further memory that a checkpoint or a snapshot needs for a moment.
+    pub(crate) fn save_bytes(&self) -> u64 {
+        SAVE_COPIES * self.tally.text_bytes + SAVED_ENTRY_BYTES * self.tally.entries
     }
 
-    /// Removes and returns the role called `name`. The caller removes the name from its users.
-    pub fn remove_role(&mut self, name: &str) -> Option<Arc<Role>> {
-        let role = self.roles.remove(name)?;
-        self.update_grants(name);
-        Some(role)
+    /// Whether `command` needs space in any state.
+    pub(crate) fn may_grow(command: &AuthCommand) -> bool {
+        tally::added_bytes(command) > 0
     }
 
-    /// Updates the grants of all users that have `role`.
-    fn update_grants(&mut self, role: &str) {
-        let users: Vec<Arc<User>> =
-            self.users.values().filter(|user| has_role(user, role)).cloned().collect();
-        for user in users {
-            let grant = Arc::new(self.grant(&user));
-            self.grants.insert(user.id, grant);
-        }
-    }
-
-    fn grant(&self, user: &User) -> Grant {
-        let keys = |allows: fn(Access) -> bool| {
-            let considered = user.roles.len();
-            mutant!(OnlyFirstRoleCounts if considered > 1 => let considered = 1);
-            let roles = user.roles.iter().take(considered).filter_map(|name| self.roles.get(name));
-            let permissions = roles.flat_map(|role| &role.permissions);
-            permissions.filter(|one| allows(one.access)).map(|one| &one.range).collect()
-        };
-        Grant {
-            name: user.name.clone(),
-            is_root: has_role(user, ROOT),
-            reads: keys(Access::reads),
-            writes: keys(Access::writes),
-        }
+    /// The space that `command` may need. 0 if even a full store accepts it.
+    pub(crate) fn space_bytes(&self, command: &AuthCommand) -> u64 {
+        let added = tally::added_bytes(command);
+        if self.bytes() + added > ESSENTIAL_AUTH_BYTES { added } else { 0 }
     }
 }
 
-/// Whether `user` has the role called `role`.
-pub fn has_role(user: &User, role: &str) -> bool {
-    user.roles.iter().any(|name| name == role)
+/// The part of the state's digest.
+impl Auth {
+    /// The sum of the hashes of all users and roles.
+    pub(crate) fn hash(&self) -> Digest {
+        self.whole_hash.unwrap_or(self.tally.hash)
+    }
+
+    /// Chooses whether a role and its permissions, or a user and its roles, have one hash. Each change then hashes the
+    /// whole again. Otherwise each entry has its own.
+    pub(crate) fn hash_as_wholes(&mut self, as_wholes: bool) {
+        self.whole_hash = as_wholes.then(|| self.whole_hash.unwrap_or_else(|| self.hash_wholes()));
+    }
+
+    /// Computes [`Auth::hash`] from scratch.
+    pub(crate) fn recompute_hash(&self) -> Digest {
+        if self.whole_hash.is_some() {
+            return self.hash_wholes();
+        }
+        let roles = self.roles().map(|(name, permissions)| Tally::of_role(name, permissions));
+        let held = self.users().flat_map(|user| user.roles().map(|role| Tally::of_membership(user.id, role)));
+        self.users().map(Tally::of_user).chain(roles).chain(held).sum::<Tally>().hash
+    }
+
+    /// The same as if users and roles were hashed as wholes.
+    pub(crate) fn hash_wholes(&self) -> Digest {
+        let roles = self.roles().map(|(name, permissions)| tally::whole_role(name, permissions));
+        self.users().map(tally::whole_user).chain(roles).fold(0, Digest::wrapping_add)
+    }
 }
 
 /// Checkpoints.
 impl Auth {
     /// All users and roles as they are stored.
     pub fn record(&self) -> AuthRecord {
+        let role =
+            |(name, all): (&str, &Permissions)| Role { name: name.to_owned(), permissions: all.list() };
         AuthRecord {
             enabled: self.enabled,
             enabled_revision: self.enabled_revision,
             revision: self.revision,
-            users: self.users().cloned().collect(),
-            roles: self.roles().cloned().collect(),
+            users: self.users().map(Account::record).collect(),
+            roles: self.roles().map(role).collect(),
         }
     }
 
-    /// Restores users and roles. Errors: the name of a repeated or invalid user or role.
+    /// Restores users and roles, hashed as wholes. Errors: the name of a repeated or invalid user or role.
     pub fn restore(record: AuthRecord) -> Result<Auth, String> {
         let AuthRecord { enabled, enabled_revision, revision, users, roles } = record;
-        let mut auth = Auth { enabled, enabled_revision, revision, ..Auth::default() };
+        let mut auth = Auth { enabled, enabled_revision, revision, whole_hash: None, ..Auth::default() };
         if revision == 0 || enabled_revision > revision {
             return Err(format!("auth revision {revision}"));
         }
-        for role in roles {
-            let name = role.name.clone();
-            if name.is_empty() || auth.roles.insert(name.clone(), Arc::new(role)).is_some() {
+        for Role { name, permissions: listed } in roles {
+            let mut permissions = Permissions::default();
+            let is_unique = listed.iter().all(|it| permissions.set(&it.range, Some(it.access)).is_none());
+            if name.is_empty() || !is_unique || auth.role(&name).is_some() {
                 return Err(name);
             }
+            auth.add_role(&name, permissions);
         }
         for user in users {
-            let name = user.name.clone();
-            let is_valid = !name.is_empty() && (2..=revision).contains(&user.id);
-            if !is_valid || auth.grants.contains_key(&user.id) || auth.put_user(user).is_some() {
-                return Err(name);
+            let is_valid = !user.name.is_empty() && (2..=revision).contains(&user.id);
+            if !is_valid || auth.user_by_id(user.id).is_some() || auth.user(&user.name).is_some() {
+                return Err(user.name);
             }
+            auth.add_user(user);
         }
+        auth.hash_as_wholes(true);
         mutant!(GrantsNotRestored => mutants::clear_grants(&mut auth));
         Ok(auth)
     }

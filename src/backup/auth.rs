@@ -1,5 +1,7 @@
 //! Users and roles as etcd stores them.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use etched_proto::authpb::{self, permission::Type};
 use prost::Message;
@@ -89,7 +91,7 @@ pub(super) fn has_inert_permission(value: &[u8]) -> bool {
 pub(super) fn read_role(name: &[u8], value: &[u8]) -> Result<Role, FileError> {
     let bad = || undecodable("role", name);
     let message = authpb::Role::decode(value).map_err(|_| bad())?;
-    let mut permissions: Vec<Permission> = Vec::new();
+    let mut granted = BTreeMap::new();
     for permission in message.key_permission.into_iter().filter(|it| !is_inert(it)) {
         let access = match Type::try_from(permission.perm_type) {
             Ok(Type::Read) => Access::Read,
@@ -105,12 +107,11 @@ pub(super) fn read_role(name: &[u8], value: &[u8]) -> Result<Role, FileError> {
         };
         let range = KeyRange::new(permission.key, permission.range_end);
         // etcd may hold several permissions for one range, and all of them count.
-        match permissions.iter_mut().find(|other| other.range == range) {
-            Some(other) if other.access != access => other.access = Access::ReadWrite,
-            Some(_) => {}
-            None => permissions.push(Permission { access, range }),
+        let merged = granted.entry(range).or_insert(access);
+        if *merged != access {
+            *merged = Access::ReadWrite;
         }
     }
-    permissions.sort_by(|left, right| left.range.cmp(&right.range));
+    let permissions = granted.into_iter().map(|(range, access)| Permission { access, range }).collect();
     Ok(Role { name: text(message.name).filter(|own| own.as_bytes() == name).ok_or_else(bad)?, permissions })
 }

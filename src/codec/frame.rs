@@ -65,6 +65,8 @@ pub enum Kind {
     SnapshotMetaLevel5 = 21,
     /// Meta row of a checkpoint with parts that came with level 5.
     CheckpointMetaLevel5 = 22,
+    /// Leading bytes of the payload of a meta, whose own frame follows with the rest.
+    MetaPart = 23,
 }
 
 impl Kind {
@@ -92,6 +94,7 @@ impl Kind {
             20 => Kind::ArchivedSecret,
             21 => Kind::SnapshotMetaLevel5,
             22 => Kind::CheckpointMetaLevel5,
+            23 => Kind::MetaPart,
             found => return Err(CodecError::Kind { subject: SUBJECT, found, version }),
         })
     }

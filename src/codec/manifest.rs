@@ -164,8 +164,15 @@ fn malformed(reason: String) -> CodecError {
 }
 
 fn seal(sections: &[(&str, Vec<u8>)]) -> Vec<u8> {
-    let body = encoded(&sections.iter().map(|(name, content)| (*name, Blob(content))).collect::<Vec<_>>());
-    [&MAGIC[..], &crc32c::crc32c(&body).to_le_bytes(), &body].concat()
+    let mut bytes = [MAGIC, [0; 4]].concat();
+    bytes.reserve(sections.iter().map(|(name, content)| 16 + name.len() + content.len()).sum());
+    encode_into(
+        &mut bytes,
+        &sections.iter().map(|(name, content)| (*name, Blob(content))).collect::<Vec<_>>(),
+    );
+    let checksum = crc32c::crc32c(&bytes[8..]);
+    bytes[4..8].copy_from_slice(&checksum.to_le_bytes());
+    bytes
 }
 
 /// The contents of the sections `names`, which must be all. A missing optional one is empty.

@@ -1,18 +1,23 @@
 //! A member's state without records and leases: the meta row of a checkpoint and the first chunk of a
 //! snapshot.
+//!
+//! A meta that is too long for one frame begins with frames of the kind [`Kind::MetaPart`].
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::auth::AuthV1;
 use super::blob::Blob;
-use super::frame::{self, Kind};
+use super::frame::{self, Kind, MAX_PAYLOAD_BYTES};
 use super::retry::RetryV1;
 use super::safeguards::SafeguardsV1;
 use super::wire_types::{AlarmV1, DowngradeV1, MemberV1, PositionV1};
 use super::{CodecError, decode_exact, encode_into};
 use crate::state::StateMeta;
 use crate::types::{Alarm, AuthRecord, LogPosition};
+
+/// The payload of each frame of a meta that has several.
+pub(super) const PART_BYTES: usize = 256 * 1024;
 
 /// A member's state without records and leases, and its position in the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -74,8 +79,24 @@ struct Level5V1 {
 /// build refuses a kind that it does not know, instead of dropping a part of the state.
 pub(super) type MetaKinds = [Kind; 4];
 
-/// Encodes a meta in a frame of the first of `kinds` that has all its parts.
-pub(super) fn encode_as(kinds: MetaKinds, meta: &Meta) -> Vec<u8> {
+/// The frames of a meta: one, unless its payload exceeds `whole_bytes`.
+pub(super) fn frames(
+    kinds: MetaKinds,
+    meta: &Meta,
+    whole_bytes: usize,
+) -> impl Iterator<Item = Vec<u8>> + use<> {
+    let (kind, payload) = encode_payload(kinds, meta);
+    let length = payload.len();
+    let step = if length <= whole_bytes { length } else { knob!(PART_BYTES, 100) };
+    sometimes!("a meta takes several frames", step < length);
+    (0..length).step_by(step).map(move |start| match payload.get(start..start + step + 1) {
+        Some(longer) => frame::encode(Kind::MetaPart, &longer[..step]),
+        None => frame::encode(kind, &payload[start..]),
+    })
+}
+
+/// The payload of a meta, and the first of `kinds` that has all its parts.
+fn encode_payload(kinds: MetaKinds, meta: &Meta) -> (Kind, Vec<u8>) {
     let state = &meta.state;
     let mirror = MetaV1 {
         applied: meta.applied.into(),
@@ -96,29 +117,50 @@ pub(super) fn encode_as(kinds: MetaKinds, meta: &Meta) -> Vec<u8> {
     let newest = Level5V1 { safeguards: SafeguardsV1::from(&state.safeguards) };
     let has_level_5 = newest != Level5V1::default();
     let has_level_2 = has_level_5 || !state.alarms.is_empty() || state.downgrade.is_some();
+    let mut buffer = Vec::new();
     if state.auth == AuthRecord::default() && !has_level_2 {
-        let mut buffer = frame::begin(plain);
         encode_into(&mut buffer, &mirror);
-        return frame::finish(buffer);
+        return (plain, buffer);
     }
     let mirror = MetaAuthV1 { meta: mirror, auth: AuthV1::new(&state.auth) };
     if !has_level_2 {
-        let mut buffer = frame::begin(with_auth);
         encode_into(&mut buffer, &mirror);
-        return frame::finish(buffer);
+        return (with_auth, buffer);
     }
-    let mut buffer = frame::begin(if has_level_5 { level_5 } else { level_2 });
     let alarms = state.alarms.iter().copied().map(AlarmV1::from).collect();
     let downgrade = state.downgrade.map(DowngradeV1::from);
     encode_into(&mut buffer, &MetaLevel2V1 { meta: mirror, alarms, downgrade });
     if has_level_5 {
         encode_into(&mut buffer, &newest);
     }
-    frame::finish(buffer)
+    (if has_level_5 { level_5 } else { level_2 }, buffer)
 }
 
-/// Decodes the payload of a frame made by [`encode_as`]. `kind` is one of `kinds`.
-pub(super) fn decode_payload(
+/// Joins the [`frames`] of a meta.
+#[derive(Debug, Default)]
+pub(super) struct Parts(Vec<u8>);
+
+impl Parts {
+    /// Adds the next frame. Returns the meta after the last one.
+    pub fn add(
+        &mut self,
+        subject: &'static str,
+        kinds: MetaKinds,
+        kind: Kind,
+        payload: &[u8],
+    ) -> Result<Option<Meta>, CodecError> {
+        if kind != Kind::MetaPart && !kinds.contains(&kind) {
+            return Err(CodecError::Kind { subject, found: kind as u16, version: frame::VERSION });
+        }
+        self.0.extend_from_slice(payload);
+        (kind != Kind::MetaPart)
+            .then(|| decode_payload(subject, kinds, kind, &std::mem::take(&mut self.0)))
+            .transpose()
+    }
+}
+
+/// `kind` is one of `kinds`.
+fn decode_payload(
     subject: &'static str,
     kinds: MetaKinds,
     kind: Kind,
@@ -166,15 +208,28 @@ const CHECKPOINT_KINDS: MetaKinds =
 
 /// Encodes a checkpoint's meta row.
 pub fn encode(meta: &Meta) -> Vec<u8> {
-    encode_as(CHECKPOINT_KINDS, meta)
+    let join = |mut all: Vec<u8>, next: Vec<u8>| {
+        all.extend_from_slice(&next);
+        all
+    };
+    frames(CHECKPOINT_KINDS, meta, MAX_PAYLOAD_BYTES).reduce(join).expect("a meta has a frame")
 }
 
 /// Decodes a checkpoint's meta row.
-pub fn decode(bytes: &[u8]) -> Result<Meta, CodecError> {
+pub fn decode(mut bytes: &[u8]) -> Result<Meta, CodecError> {
     const SUBJECT: &str = "checkpoint meta";
-    let found = frame::head(bytes)?.kind;
-    let kind = CHECKPOINT_KINDS.into_iter().find(|kind| *kind == found).unwrap_or(Kind::CheckpointMeta);
-    decode_payload(SUBJECT, CHECKPOINT_KINDS, kind, frame::expect(SUBJECT, kind, bytes)?)
+    let mut parts = Parts::default();
+    loop {
+        let (kind, payload, rest) = frame::decode(bytes)?;
+        match parts.add(SUBJECT, CHECKPOINT_KINDS, kind, payload)? {
+            None => bytes = rest,
+            Some(meta) if rest.is_empty() => return Ok(meta),
+            Some(_) => {
+                let reason = format!("{} bytes follow its frame", rest.len());
+                return Err(CodecError::Malformed { subject: SUBJECT, reason });
+            }
+        }
+    }
 }
 
 #[cfg(test)]
@@ -198,6 +253,18 @@ mod tests {
         let permissions = vec![Permission { access: Access::ReadWrite, range }];
         let roles = vec![Role { name: "r".into(), permissions }];
         AuthRecord { enabled: true, enabled_revision: 3, revision: 5, users: vec![user], roles }
+    }
+
+    #[test]
+    fn a_meta_that_exceeds_its_frame_takes_several() {
+        let mut state = StateMeta { auth: users(), ..crate::state::State::new().meta() };
+        state.auth.users[0].password_hash = vec![7; 2 * PART_BYTES];
+        let meta = Meta { applied: LogPosition::default(), membership: Bytes::new(), state, rows: 0 };
+        let length = encode(&meta).len() - frame::HEAD_BYTES;
+        assert_eq!(frames(CHECKPOINT_KINDS, &meta, length).count(), 1);
+        let parts: Vec<Vec<u8>> = frames(CHECKPOINT_KINDS, &meta, length - 1).collect();
+        assert_eq!((parts.len(), decode(&parts.concat())), (3, Ok(meta)));
+        assert!(decode(&parts[..2].concat()).is_err() && decode(&parts[1..].concat()).is_err());
     }
 
     #[test]

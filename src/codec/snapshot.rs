@@ -1,4 +1,4 @@
-//! The snapshot stream: one chunk with the meta, chunks of leases, of the v2 store and of rows, and an end chunk. Each
+//! The snapshot stream: chunks of the meta, of leases, of the v2 store and of rows, and an end chunk. Each
 //! chunk is a frame.
 //!
 //! In a chunk of rows, each row follows its length (four bytes, little-endian). The end chunk has the number
@@ -9,10 +9,11 @@ use serde::{Deserialize, Serialize};
 
 use super::frame::{self, Kind};
 use super::lease::LeaseV1;
-use super::meta::{Meta, MetaKinds, decode_payload, encode_as};
+use super::meta::{self, Meta, MetaKinds, PART_BYTES, Parts};
 use super::{CodecError, decode_exact, encode_into, row, v2};
 use crate::state::View;
-use crate::types::{Digest, KeyValue, LeaseRecord};
+use crate::types::limits::SAFEGUARDS_LEVEL;
+use crate::types::{Digest, KeyValue, LeaseRecord, LogPosition};
 
 const SUBJECT: &str = "snapshot stream";
 const META_KINDS: MetaKinds =
@@ -23,6 +24,10 @@ const CHUNK_BYTES: usize = 256 * 1024;
 const ROW_BYTES: usize = 24;
 /// Number of leases in a full chunk of leases.
 const CHUNK_LEASES: usize = 8192;
+/// The longest meta that fits into a peer's request and into an object of a backup.
+const WHOLE_META_BYTES: usize = frame::MAX_PAYLOAD_BYTES - 1024;
+/// A user, role or permission takes as much memory as this many records.
+const AUTH_ENTRY_ITEMS: usize = 6;
 
 #[derive(Serialize, Deserialize)]
 struct EndV1 {
@@ -47,28 +52,40 @@ pub fn chunks(
         }
         (!std::mem::replace(&mut ended, true)).then(|| end_chunk(rows, digest))
     });
-    meta_and_leases(meta, leases).chain(rest)
+    meta_chunks(meta).chain(lease_chunks(leases)).chain(rest)
 }
 
-/// The chunks before the rows.
-pub(crate) fn head_chunks<'a>(meta: &Meta, view: &'a View) -> impl Iterator<Item = Bytes> + use<'a> {
-    meta_and_leases(meta, view.lease_records()).chain(v2::chunks(view.v2()))
+/// The first chunks of a snapshot of `view`. Visits all users and roles.
+pub(crate) fn first_chunks(
+    applied: LogPosition,
+    membership: Bytes,
+    view: &View,
+) -> impl Iterator<Item = Bytes> + use<> {
+    meta_chunks(&Meta { applied, membership, state: view.meta(), rows: 0 })
 }
 
-fn meta_and_leases<L: Iterator<Item = LeaseRecord>>(
-    meta: &Meta,
-    leases: L,
-) -> impl Iterator<Item = Bytes> + use<L> {
+/// The chunks between those and the rows.
+pub(crate) fn middle_chunks(view: &View) -> impl Iterator<Item = Bytes> {
+    lease_chunks(view.lease_records()).chain(v2::chunks(view.v2()))
+}
+
+/// A member with little memory accepts only short chunks, but one that runs an earlier release needs a single one.
+fn meta_chunks(meta: &Meta) -> impl Iterator<Item = Bytes> + use<> {
+    let knows_parts = meta.state.level >= SAFEGUARDS_LEVEL;
+    let whole_bytes = if knows_parts { knob!(PART_BYTES, 100) } else { WHOLE_META_BYTES };
+    meta::frames(META_KINDS, meta, whole_bytes).map(Bytes::from)
+}
+
+fn lease_chunks(leases: impl Iterator<Item = LeaseRecord>) -> impl Iterator<Item = Bytes> {
     let mut leases = leases.map(LeaseV1::from);
-    let lease_chunks = std::iter::from_fn(move || {
+    std::iter::from_fn(move || {
         let chunk: Vec<LeaseV1> = leases.by_ref().take(CHUNK_LEASES).collect();
         (!chunk.is_empty()).then(|| {
             let mut buffer = frame::begin(Kind::SnapshotLeases);
             encode_into(&mut buffer, &chunk);
             Bytes::from(frame::finish(buffer))
         })
-    });
-    std::iter::once(Bytes::from(encode_as(META_KINDS, meta))).chain(lease_chunks)
+    })
 }
 
 /// Takes the records for the next chunk of rows.
@@ -101,14 +118,6 @@ pub(crate) fn rows_chunk(records: &[KeyValue]) -> Bytes {
         buffer[at..at + 4].copy_from_slice(&length.to_le_bytes());
     }
     Bytes::from(frame::finish(buffer))
-}
-
-/// The meta in the first chunk of `stream`.
-pub(crate) fn first_meta(stream: &[u8]) -> Result<Meta, CodecError> {
-    let (_, _, rest) = frame::decode(stream)?;
-    let mut receiver = Receiver::default();
-    receiver.chunk(&stream[..stream.len() - rest.len()])?;
-    receiver.meta.ok_or_else(|| malformed("the meta chunk is missing"))
 }
 
 /// The records in some whole chunks.
@@ -173,7 +182,12 @@ pub struct Snapshot {
 /// Assembles a snapshot from its chunks.
 #[derive(Debug, Default)]
 pub struct Receiver {
+    meta_parts: Parts,
+    /// The length of the meta's chunks so far.
+    meta_bytes: u64,
     meta: Option<Meta>,
+    /// What [`Receiver::items`] counts for users and roles.
+    auth_items: usize,
     leases: Vec<LeaseRecord>,
     records: Vec<KeyValue>,
     /// Number of rows so far.
@@ -192,8 +206,11 @@ impl Receiver {
         let (kind, payload) = only_frame(chunk)?;
         self.require_no_end()?;
         match (kind, &self.meta) {
-            (kind, None) if META_KINDS.contains(&kind) => {
-                self.meta = Some(decode_payload(SUBJECT, META_KINDS, kind, payload)?);
+            (kind, None) if kind == Kind::MetaPart || META_KINDS.contains(&kind) => {
+                self.meta = self.meta_parts.add(SUBJECT, META_KINDS, kind, payload)?;
+                self.meta_bytes += payload.len() as u64;
+                self.auth_items =
+                    self.meta.as_ref().map_or(0, |it| AUTH_ENTRY_ITEMS * it.state.auth.entries());
                 Ok(None)
             }
             (Kind::SnapshotLeases, Some(_)) if v2::is_chunk(payload) => self.v2.chunk(payload).map(|()| None),
@@ -213,9 +230,24 @@ impl Receiver {
         }
     }
 
-    /// Number of leases that have arrived.
-    pub(crate) fn lease_count(&self) -> usize {
-        self.leases.len()
+    /// Adds whole chunks from the front of `chunks` until the meta is complete, and then returns that.
+    pub(crate) fn read_meta(&mut self, mut chunks: &[u8]) -> Result<Option<Meta>, CodecError> {
+        while self.meta.is_none() && !chunks.is_empty() {
+            let (_, _, rest) = frame::decode(chunks)?;
+            self.chunk(&chunks[..chunks.len() - rest.len()])?;
+            chunks = rest;
+        }
+        Ok(self.meta.take())
+    }
+
+    /// The meta, from its last chunk until the end.
+    pub(crate) fn meta(&self) -> Option<&Meta> {
+        self.meta.as_ref()
+    }
+
+    /// The leases, users and roles that have arrived, as a number of records whose indexes take as much memory.
+    pub(crate) fn items(&self) -> usize {
+        self.leases.len() + self.auth_items
     }
 
     /// The v2 store of the next chunks shares its values with that of `own`.
@@ -223,9 +255,9 @@ impl Receiver {
         self.v2.own = Some(own.v2().clone());
     }
 
-    /// The memory that the v2 store has taken so far.
-    pub(crate) fn v2_bytes(&self) -> u64 {
-        self.v2.new_bytes
+    /// The memory that the meta and the v2 store have taken so far.
+    pub(crate) fn resident_bytes(&self) -> u64 {
+        self.meta_bytes + self.v2.new_bytes
     }
 
     /// Takes the v2 store, after the last chunk.

@@ -19,7 +19,7 @@ use std::collections::BTreeSet;
 
 use super::release::Release;
 use super::request::{self, Skipped};
-use crate::auth::{ROOT, has_role};
+use crate::auth::ROOT;
 use crate::backup::{EtcdEntry, EtcdRequest, RequestHeader};
 use crate::node::NodeConfig;
 use crate::state::State;
@@ -107,10 +107,10 @@ impl<'a> Replay<'a> {
             return false;
         };
         let view = self.state.view();
-        let granted = view.auth().role(role).map_or(&[][..], |role| &role.permissions);
-        let at_key = || granted.iter().filter(|it| it.range.key == permission.range.key);
+        let Some(granted) = view.auth().role(role) else { return false };
+        let at_key = || granted.beginning_at(&permission.range.key);
         at_key().count() > 1
-            && at_key().any(|it| it.range == permission.range && it.access != permission.access)
+            && at_key().any(|(range, access)| *range == permission.range && access != permission.access)
     }
 
     /// Errors: etcd may have refused this change of keys.
@@ -308,7 +308,7 @@ fn caller(state: &State, header: &RequestHeader, command: &Command) -> Option<Ca
         Command::Compaction(_) | Command::Alarm(_) => None,
         // etcd does not look at the age of an administrator's token.
         Command::Auth(_) => Some(Caller { user: id, auth_revision: auth.revision() }),
-        Command::LeaseRevoke { id } if !has_keys(*id) || user.is_some_and(|user| has_role(user, ROOT)) => {
+        Command::LeaseRevoke { id } if !has_keys(*id) || user.is_some_and(|user| user.has_role(ROOT)) => {
             root(state)
         }
         _ => Some(Caller { user: id, auth_revision: header.auth_revision }),

@@ -147,8 +147,7 @@ fn writes(log: &[Logged]) -> String {
 #[test]
 fn a_permission_with_an_empty_key_grants_nothing() {
     let view = stored().view();
-    let ranges: Vec<_> =
-        view.auth().role("app").expect("imported").permissions.iter().map(|it| &it.range).collect();
+    let ranges: Vec<_> = view.auth().role("app").expect("imported").ranges().collect();
     assert_eq!(ranges, [&KeyRange::new("k", "l"), &KeyRange::new("k", "m")]);
     assert_eq!(writes(&[delete("secret").by_app(), delete("k").by_app()]), "1111");
     let granted = [grant(permission(2, "", "\0")), delete("secret").by_app().at_auth_revision(99)];

@@ -7,8 +7,9 @@ use std::num::NonZeroU64;
 use im::{OrdMap, OrdSet};
 
 use super::keys::Keys;
+use super::verdicts::Question;
 use crate::types::limits::{LEASE_GRACE_MS, MAX_LEASE_TTL_S};
-use crate::types::{Error, KeyRange, KeyValue, LeaseId, LeaseRecord};
+use crate::types::{Error, KeyRange, KeyValue, LeaseId, LeaseRecord, RangeEnd};
 
 /// One lease.
 #[derive(Clone, Debug)]
@@ -45,6 +46,21 @@ impl Lease {
         self.keys.iter()
     }
 
+    /// The number and the length of its keys.
+    pub(crate) fn attached(&self) -> Attached {
+        Attached { keys: self.keys.len() as u64, key_bytes: self.keys.key_bytes() }
+    }
+
+    /// Whether all keys are permitted. `reach` gets keys in ascending order, and returns an end up to which the keys from
+    /// that one on are permitted, or `None` if it is not. `question` must determine which keys those are.
+    pub(crate) fn is_permitted<'a>(
+        &self,
+        question: Question,
+        reach: impl FnMut(&[u8]) -> Option<RangeEnd<'a>>,
+    ) -> bool {
+        self.keys.are_permitted(question, reach)
+    }
+
     /// The lease as it is stored.
     pub fn record(&self, id: LeaseId) -> LeaseRecord {
         LeaseRecord { id, ttl: self.ttl, deadline: self.deadline.map(NonZeroU64::get) }
@@ -57,7 +73,7 @@ impl Lease {
     }
 }
 
-/// The keys of all leases.
+/// The keys of one lease, or of all.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Attached {
     pub keys: u64,
@@ -189,7 +205,8 @@ impl Leases {
             Some(_) => drop(self.queue.remove(&(lease.queued_at, id))),
             None => drop(self.pending.remove(&id)),
         }
-        lease.keys().for_each(|record| self.attached.remove(record));
+        self.attached.keys -= lease.attached().keys;
+        self.attached.key_bytes -= lease.attached().key_bytes;
         Ok(lease)
     }
 
@@ -198,9 +215,10 @@ impl Leases {
     pub(crate) fn keep_first_keys(&mut self, id: LeaseId, count: usize) -> Option<KeyRange> {
         assert!(count > 0, "the end of a lease with keys takes a revision");
         let lease = self.by_id.get_mut(&id).filter(|lease| lease.keys.len() > count)?;
-        let Keys::Many(keys) = &mut lease.keys else { return None };
-        let range = KeyRange::new(keys.get_min()?.0.key().to_vec(), [keys.get_max()?.0.key(), &[0]].concat());
-        *keys = keys.iter().take(count).cloned().collect();
+        let all = std::mem::take(&mut lease.keys);
+        let (first, last) = (all.iter().next()?.key(), all.iter().next_back()?.key());
+        let range = KeyRange::new(first.to_vec(), [last, &[0]].concat());
+        all.iter().take(count).for_each(|record| lease.keys.insert(record.clone()));
         Some(range)
     }
 

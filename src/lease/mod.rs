@@ -14,5 +14,7 @@ mod keys;
 mod leases;
 #[cfg(test)]
 mod tests;
+mod verdicts;
 
 pub use leases::{Lease, Leases};
+pub(crate) use verdicts::Question;

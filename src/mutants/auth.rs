@@ -1,22 +1,11 @@
 //! Mutants of users and roles.
 
-use std::sync::Arc;
+use super::Auth;
 
-use crate::types::{KeySet, Role, User};
-
-use super::{Auth, Grant};
-
-/// `GrantsNotRestored`: after a restore no user has any permission.
+/// `GrantsNotRestored`: after a restore no role permits any key.
 pub(super) fn clear_grants(auth: &mut Auth) {
-    let none = |user: &User| {
-        let (reads, writes) = (KeySet::default(), KeySet::default());
-        Arc::new(Grant { name: user.name.clone(), is_root: false, reads, writes })
-    };
-    auth.grants = auth.users().map(|user| (user.id, none(user))).collect();
-}
-
-/// `RevokedPermissionStays`: whether the role has lost a permission.
-pub(super) fn has_less(now: Option<&Role>, before: Option<&Role>) -> bool {
-    let count = |role: Option<&Role>| role.map_or(0, |role| role.permissions.len());
-    count(now) < count(before)
+    for name in auth.roles.keys().cloned().collect::<Vec<_>>() {
+        let role = auth.roles.get_mut(&name).expect("it is listed");
+        (role.reads, role.writes) = Default::default();
+    }
 }

@@ -19,6 +19,7 @@ mod handles;
 mod inspect;
 mod integrity;
 mod lease;
+mod lists;
 mod members;
 mod metrics;
 pub(crate) mod migration;

@@ -135,9 +135,13 @@ impl<R: Runtime> Node<R> {
         context: RequestContext,
     ) -> Result<(Response, Header), Error> {
         self.permit_proposal(&command, context).await?;
-        let needed_bytes = command.space_bytes();
+        let (needed_bytes, may_be_repeated) = match &command {
+            // Only the proposer refuses these, because apply accepts them under an alarm.
+            Command::Auth(change) => (self.view().auth().space_bytes(change) as usize, false),
+            other => (other.space_bytes(), context.client.is_some()),
+        };
         // A repeated write must get the outcome of the first attempt, which only the log tells.
-        if needed_bytes > 0 && !self.inner.space.has_space(needed_bytes) && context.client.is_none() {
+        if needed_bytes > 0 && !self.inner.space.has_space(needed_bytes) && !may_be_repeated {
             self.space_guard().admit(needed_bytes, context).await?;
         }
         if reads_values(&command) {

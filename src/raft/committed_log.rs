@@ -2,27 +2,15 @@
 
 use std::io;
 
-use bytes::Bytes;
-
 use super::Consensus;
+use super::adapter::snapshot_chunks::AppliedState;
 use super::adapter::type_config;
 use crate::runtime::sync::atomic::{AtomicU64, Ordering};
 use crate::runtime::{Runtime, vital};
-use crate::state::View;
 use crate::types::{LogEntry, LogPosition};
 
 /// Segments of the log that are kept for a backup.
 const KEPT_SEGMENTS: u64 = 4;
-
-/// The state with its place in the log.
-pub struct AppliedState {
-    /// Position of the last entry in `view`.
-    pub position: LogPosition,
-    /// The membership at this position, encoded.
-    pub membership: Bytes,
-    /// The state.
-    pub view: View,
-}
 
 /// The first entry of the log that a backup still needs; `u64::MAX` for none.
 pub(super) struct BackupNeeds(AtomicU64);

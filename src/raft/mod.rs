@@ -49,9 +49,9 @@ mod write_window;
 use std::sync::{Arc, Mutex, OnceLock};
 
 pub use adapter::replica::{AppliedEntry, ApplySink};
+pub use adapter::snapshot_chunks::AppliedState;
 pub(crate) use adapter::v2_sink::{V2Batch, V2Sink};
 pub use background::RemovalPace;
-pub use committed_log::AppliedState;
 pub(crate) use leader_call::ProposalError;
 pub use leader_call::{CallError, LeaderRequest};
 pub use leadership::Leadership;

@@ -3,16 +3,17 @@
 //! The member keeps its ID, because its vote and its log are intact, and the new checkpoint covers all that the log has
 //! purged: it forgets nothing that it has acknowledged. The old files stay until the new manifest is durable.
 
+use bytes::Bytes;
+
 use super::peer::Pull;
 use super::snapshot_pieces::{Failure, Pieces};
 use crate::checkpoint::{CheckpointError, Incoming, Staged, Tables};
 use crate::codec::meta::Meta;
 use crate::codec::peer::Hello;
-use crate::codec::snapshot;
 use crate::runtime::{Observation, Runtime};
 use crate::state::State;
 use crate::tls::SecureNet;
-use crate::types::{LogPosition, Vote};
+use crate::types::{KeyValue, LogPosition, Vote};
 use crate::wal::Wal;
 
 /// Rebuilds the checkpoint of the data directory `disk` from the member at `address`. The next attempt continues the
@@ -26,12 +27,12 @@ pub(crate) async fn rebuild<R: Runtime>(
     let pull = Pull::open(net, address, hello, incoming.held()).await;
     let mut download = Download(Some(Box::new((Pieces::default(), incoming))));
     let rebuilt = async {
-        let (meta, state, staged) =
+        let ((applied, membership), state, staged) =
             download.run(pull.map_err(|error| error.to_string())?, wal, hello).await?;
-        prepare_log(wal, meta.applied, hello.from).await?;
+        prepare_log(wal, applied, hello.from).await?;
         sometimes!("a rebuilt checkpoint lacks only its manifest");
-        tables.install(&state.view(), meta.applied, meta.membership, &staged).await?;
-        R::observe(Observation::SnapshotInstalled { position: meta.applied, digest: state.digest() });
+        tables.install(&state.view(), applied, membership, &staged).await?;
+        R::observe(Observation::SnapshotInstalled { position: applied, digest: state.digest() });
         Ok(())
     };
     let rebuilt = match rebuilt.await {
@@ -72,27 +73,31 @@ impl<R: Runtime> Download<R> {
         mut pull: Pull<R>,
         wal: &Wal<R>,
         hello: &Hello,
-    ) -> Result<(Meta, State, Staged), Failure> {
-        let mut chunk = pull.next_chunk().await.map_err(|error| error.to_string())?;
-        let meta = snapshot::first_meta(&chunk).map_err(|error| error.to_string())?;
-        check(&meta, wal, hello)?;
-        loop {
-            let new = self
-                .blocking(move |pieces, incoming| pieces.decode(&chunk, incoming, &State::new().view()))
-                .await?;
+    ) -> Result<((LogPosition, Bytes), State, Staged), Failure> {
+        let (applied, membership) = loop {
+            self.decode_next(&mut pull).await?;
+            if let Some(meta) = self.parts().0.meta() {
+                check(meta, wal, hello)?;
+                break (meta.applied, meta.membership.clone());
+            }
+        };
+        while !self.parts().0.is_complete() {
+            let new = self.decode_next(&mut pull).await?;
             if self.parts().0.begins_afresh(&new) {
                 self.parts().1.reset(0).await?;
             }
             self.blocking(move |pieces, incoming| pieces.add(new, incoming)).await?;
             self.parts().1.list_full_tables().await?;
-            if self.parts().0.is_complete() {
-                break;
-            }
-            chunk = pull.next_chunk().await.map_err(|error| error.to_string())?;
         }
-        let applied = Some(meta.applied);
-        let (state, staged) = self.blocking(move |pieces, incoming| pieces.finish(applied, incoming)).await?;
-        Ok((meta, state, staged))
+        let (state, staged) =
+            self.blocking(move |pieces, incoming| pieces.finish(Some(applied), incoming)).await?;
+        Ok(((applied, membership), state, staged))
+    }
+
+    /// Returns the new records of the next chunk.
+    async fn decode_next(&mut self, pull: &mut Pull<R>) -> Result<Vec<KeyValue>, Failure> {
+        let chunk = pull.next_chunk().await.map_err(|error| error.to_string())?;
+        self.blocking(move |pieces, incoming| pieces.decode(&chunk, incoming, &State::new().view())).await
     }
 }
 

@@ -6,11 +6,10 @@ use std::marker::PhantomData;
 use bytes::Bytes;
 
 use super::adapter::replica::Replica;
-use super::adapter::snapshot_chunks::{ChunkSink, send_chunks};
+use super::adapter::snapshot_chunks::{AppliedState, ChunkSink, send_chunks};
 use super::adapter::type_config;
 use super::peer::PULL_TIMEOUT;
 use super::values::LoadError;
-use crate::codec::meta::Meta;
 use crate::runtime::channel::mpsc;
 use crate::runtime::{Runtime, Task, timeout};
 use crate::types::Revision;
@@ -45,16 +44,14 @@ impl<R: Runtime> ChunkSink for Queue<R> {
 impl Donor {
     pub fn new<R: Runtime>(replica: &Replica<R>, held: Revision) -> Self {
         let (values, replica) = (replica.values.clone(), replica.lock());
-        let meta = Meta {
-            applied: replica.applied.unwrap_or_default(),
+        let state = AppliedState {
+            position: replica.applied.unwrap_or_default(),
             membership: type_config::encode_stored(&replica.membership),
-            state: replica.state.meta(),
-            rows: 0,
+            view: replica.state.view(),
         };
-        let (view, (sender, chunks)) = (replica.state.view(), mpsc::channel(1));
+        let (sender, chunks) = mpsc::channel(1);
         let encoder = async move {
-            let _ =
-                send_chunks(&mut Queue::<R>(sender, PhantomData), &values, (meta, view), Some(held)).await;
+            let _ = send_chunks(&mut Queue::<R>(sender, PhantomData), &values, state, Some(held)).await;
         };
         Donor { chunks, _encoder: R::spawn("snapshot donor", encoder) }
     }

@@ -2,6 +2,7 @@
 
 use crate::checkpoint::{CheckpointError, Incoming, Staged};
 use crate::codec::CodecError;
+use crate::codec::meta::Meta;
 use crate::codec::resume::{self, Kept};
 use crate::codec::snapshot::{Receiver, Snapshot};
 use crate::runtime::Runtime;
@@ -49,9 +50,9 @@ pub(super) struct Pieces {
 }
 
 impl Pieces {
-    /// The number of records and leases.
+    /// The number of records, and what [`Receiver::items`] counts.
     pub fn items(&self) -> u64 {
-        (self.records.len() + self.receiver.lease_count()) as u64
+        (self.records.len() + self.receiver.items()) as u64
     }
 
     /// Decodes a piece, and returns its new records. `own` is the member's state. Takes long.
@@ -66,9 +67,9 @@ impl Pieces {
             return Ok(Vec::new());
         }
         self.receiver.build_v2_on(own);
-        let v2_bytes = self.receiver.v2_bytes();
+        let before = self.receiver.resident_bytes();
         let snapshot = self.receiver.chunk(piece).map_err(|error| error.to_string())?;
-        self.resident_bytes += self.receiver.v2_bytes() - v2_bytes;
+        self.resident_bytes += self.receiver.resident_bytes() - before;
         self.snapshot = snapshot.or(self.snapshot.take());
         Ok(self.receiver.take_records())
     }
@@ -100,6 +101,11 @@ impl Pieces {
     /// Whether the sender has passed the lists of kept records without one, so that the inbox must be emptied.
     pub fn begins_afresh(&mut self, new: &[KeyValue]) -> bool {
         (!new.is_empty() || self.snapshot.is_some()) && !std::mem::replace(&mut self.is_based, true)
+    }
+
+    /// The meta, from its last piece until the end.
+    pub fn meta(&self) -> Option<&Meta> {
+        self.receiver.meta()
     }
 
     pub fn is_complete(&self) -> bool {

@@ -5,7 +5,6 @@ use std::future::Future;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use etched_proto::etcdserverpb::auth_server::AuthServer;
 use etched_proto::etcdserverpb::cluster_server::ClusterServer;
 use etched_proto::etcdserverpb::maintenance_server::MaintenanceServer;
 use etched_proto::etchedpb::insight_server::InsightServer;
@@ -28,7 +27,7 @@ use super::grpc::status::{max_message_bytes, status, with_grpc_go_error};
 use super::grpc::unary_body::UnaryBody;
 use super::http::handler::{Handler, boxed};
 use super::http::request_body::RequestBody;
-use super::services::auth::Auth;
+use super::services::auth;
 use super::services::cluster::Cluster;
 use super::services::election::Election;
 use super::services::election_leader;
@@ -74,6 +73,7 @@ impl<R: Runtime> Router<R> {
         match service(request.uri().path()) {
             "etcdserverpb.Watch" => watch::call(node, request).unwrap_or_else(Status::into_http),
             "etcdserverpb.Lease" => lease::call(node, request).await.unwrap_or_else(Status::into_http),
+            "etcdserverpb.Auth" => auth::call(node, request).await.unwrap_or_else(Status::into_http),
             _ if request.uri().path() == snapshot::PATH => {
                 snapshot::call(node, request).await.unwrap_or_else(Status::into_http)
             }
@@ -122,7 +122,6 @@ impl<R: Runtime> Router<R> {
             };
         }
         let Ok::<_, Infallible>(response) = match service(&path) {
-            "etcdserverpb.Auth" => serve!(AuthServer, Auth),
             "etcdserverpb.Cluster" => serve!(ClusterServer, Cluster),
             "etcdserverpb.Maintenance" => serve!(MaintenanceServer, Maintenance),
             "etchedpb.Insight" => serve!(InsightServer, Insight),

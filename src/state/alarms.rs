@@ -4,7 +4,7 @@ use im::OrdMap;
 
 use super::State;
 use super::digest;
-use crate::types::limits::MAX_ALARMS;
+use crate::types::limits::{MAX_ALARMS, SAFEGUARDS_LEVEL};
 use crate::types::{Alarm, AlarmCause, AlarmChange, AlarmKind, Command, Error, Response};
 
 /// The active alarms. A clone copies a pointer.
@@ -95,9 +95,12 @@ impl State {
     }
 
     fn raise_alarm(&mut self, alarm: Alarm) -> Result<Alarm, Error> {
+        // Before level 5, any of the four billion kinds has room for one alarm.
+        let has_effect = [AlarmKind::NO_SPACE, AlarmKind::CORRUPT].contains(&alarm.kind);
+        let has_room = (has_effect || self.level < SAFEGUARDS_LEVEL) && !self.alarms.has(alarm.kind);
         match self.alarms.get(alarm.kind, alarm.member) {
             Some(active) if active.cause == AlarmCause::Operator => return Ok(*active),
-            None if self.alarms.0.len() >= MAX_ALARMS && self.alarms.has(alarm.kind) => {
+            None if self.alarms.0.len() >= MAX_ALARMS && !has_room => {
                 return Err(Error::TooManyRequests);
             }
             _ => {}

@@ -4,11 +4,61 @@
 //! state and the caller in the log. The keys that a request accesses follow from the request, including
 //! nested transactions and both branches (etcd:T14), and from the keys of its lease (etcd:A8).
 
+use std::collections::BTreeSet;
+
 use super::{State, View};
+use crate::auth::Needs;
+use crate::lease::Question;
 use crate::types::{
     Access, AuthCommand, Caller, Command, DeleteRangeRequest, Envelope, Error, KeyRange, LeaseId, Login,
     PutRequest, RequestOp, TxnRequest, UNKNOWN_USER, UserId,
 };
+
+/// The keys that a request accesses.
+#[derive(Default)]
+struct Accessed<'a> {
+    needs: Needs<'a>,
+    /// All their keys are written.
+    leases: BTreeSet<LeaseId>,
+}
+
+impl<'a> Accessed<'a> {
+    /// A put on a lease needs write access to all keys of the lease, like a revoke (etcd:A8). A put that
+    /// returns the previous record also needs read access (etcd:A9).
+    fn put(mut self, put: &'a PutRequest) -> Self {
+        let reads = put.prev_kv && !mutant!(PrevKvNotPermitted);
+        self.needs.add_key(&put.key, if reads { Access::ReadWrite } else { Access::Write });
+        if put.lease != 0 && !mutant!(LeaseKeysNotPermitted) {
+            self.leases.insert(put.lease);
+        }
+        self
+    }
+
+    /// etcd:A9.
+    fn delete(mut self, delete: &'a DeleteRangeRequest) -> Self {
+        let reads = delete.prev_kv && !mutant!(DeletedRecordsNotPermitted);
+        self.needs.add_range(&delete.range, if reads { Access::ReadWrite } else { Access::Write });
+        self
+    }
+
+    /// etcd:T14.
+    fn txn(mut self, txn: &'a TxnRequest) -> Self {
+        for compare in &txn.compare {
+            mutant!(CompareNotPermitted => continue);
+            self.needs.add_range(&compare.range, Access::Read);
+        }
+        for op in txn.ops() {
+            match op {
+                RequestOp::Range(range) => self.needs.add_range(&range.range, Access::Read),
+                RequestOp::Put(put) => self = self.put(put),
+                RequestOp::DeleteRange(delete) => self = self.delete(delete),
+                RequestOp::Txn(_) if mutant!(NestedTxnNotPermitted) => {}
+                RequestOp::Txn(nested) => self = self.txn(nested),
+            }
+        }
+        self
+    }
+}
 
 impl State {
     /// Whether the caller may execute the command. Commands that only members propose need no permission,
@@ -23,9 +73,9 @@ impl State {
         }
         mutant!(WriteNotPermittedAtApply => if super::mutants::is_write(command) { return Ok(()) });
         match command {
-            Command::Put(put) => self.permit_put(caller, put),
-            Command::DeleteRange(delete) => self.permit_delete(caller, delete),
-            Command::Txn(txn) => self.permit_txn(caller, txn),
+            Command::Put(put) => self.permit_keys(caller, Accessed::default().put(put)),
+            Command::DeleteRange(delete) => self.permit_keys(caller, Accessed::default().delete(delete)),
+            Command::Txn(txn) => self.permit_keys(caller, Accessed::default().txn(txn)),
             Command::LeaseRevoke { id } => {
                 self.auth.permit_any(caller.map(|caller| caller.user))?;
                 mutant!(RevokeIgnoresKeys => return Ok(()));
@@ -60,39 +110,9 @@ impl State {
         if is_void { Err(Error::AuthOldRevision) } else { Ok(()) }
     }
 
-    /// A put on a lease needs write access to all keys of the lease, like a revoke (etcd:A8). A put that
-    /// returns the previous record also needs read access (etcd:A9).
-    fn permit_put(&self, caller: Option<Caller>, put: &PutRequest) -> Result<(), Error> {
-        let reads = put.prev_kv && !mutant!(PrevKvNotPermitted);
-        let access = if reads { Access::ReadWrite } else { Access::Write };
-        self.auth.permit_key(caller, &put.key, access)?;
-        mutant!(LeaseKeysNotPermitted if put.lease != 0 => return Ok(()));
-        if put.lease == 0 { Ok(()) } else { self.permit_lease(caller, put.lease, Access::Write) }
-    }
-
-    /// etcd:A9.
-    fn permit_delete(&self, caller: Option<Caller>, delete: &DeleteRangeRequest) -> Result<(), Error> {
-        let reads = delete.prev_kv && !mutant!(DeletedRecordsNotPermitted);
-        let access = if reads { Access::ReadWrite } else { Access::Write };
-        self.auth.permit(caller, &delete.range, access)
-    }
-
-    /// etcd:T14.
-    fn permit_txn(&self, caller: Option<Caller>, txn: &TxnRequest) -> Result<(), Error> {
-        for compare in &txn.compare {
-            mutant!(CompareNotPermitted => continue);
-            self.auth.permit(caller, &compare.range, Access::Read)?;
-        }
-        for op in txn.ops() {
-            match op {
-                RequestOp::Range(range) => self.auth.permit(caller, &range.range, Access::Read)?,
-                RequestOp::Put(put) => self.permit_put(caller, put)?,
-                RequestOp::DeleteRange(delete) => self.permit_delete(caller, delete)?,
-                RequestOp::Txn(_) if mutant!(NestedTxnNotPermitted) => {}
-                RequestOp::Txn(nested) => self.permit_txn(caller, nested)?,
-            }
-        }
-        Ok(())
+    fn permit_keys(&self, caller: Option<Caller>, accessed: Accessed<'_>) -> Result<(), Error> {
+        self.auth.permit_all(caller, accessed.needs)?;
+        accessed.leases.into_iter().try_for_each(|id| self.permit_lease(caller, id, Access::Write))
     }
 
     /// Whether the caller has `access` to all keys of the lease. A missing lease has none.
@@ -100,8 +120,11 @@ impl State {
         if self.permit_admin(caller).is_ok() {
             return Ok(());
         }
-        let Some(lease) = self.leases.get(id) else { return Ok(()) };
-        lease.keys().try_for_each(|record| self.auth.permit_key(caller, record.key(), access))
+        let Some(lease) = self.leases.get(id).filter(|it| it.attached().keys > 0) else { return Ok(()) };
+        let Some(user) = self.auth.restricted_user(caller)? else { return Ok(()) };
+        let question = Question { user: user.id, auth_revision: self.auth.revision(), access };
+        let is_permitted = lease.is_permitted(question, self.auth.reach(user, access));
+        if is_permitted { Ok(()) } else { Err(Error::PermissionDenied) }
     }
 }
 
@@ -158,7 +181,7 @@ impl View {
         if !self.0.auth.is_enabled() {
             return Ok(());
         }
-        self.0.permit_txn(self.caller(login)?, txn)
+        self.0.permit_keys(self.caller(login)?, Accessed::default().txn(txn))
     }
 
     /// Whether `login` may read all keys of `leases` (etcd:MA14). Errors as [`View::permit_range`].
@@ -171,7 +194,7 @@ impl View {
         leases.iter().try_for_each(|id| self.permit_lease(login, *id, Access::Read))
     }
 
-    /// Whether `login` has `access` to all keys of lease `id` (etcd:A8, etcd:MA14). Errors as
+    /// Whether `login` may read, or write, all keys of lease `id` (etcd:A8, etcd:MA14). Errors as
     /// [`View::permit_range`].
     pub fn permit_lease(&self, login: Option<Login>, id: LeaseId, access: Access) -> Result<(), Error> {
         if !self.0.auth.is_enabled() {

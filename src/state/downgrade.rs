@@ -1,5 +1,6 @@
 //! Downgrades: the cluster goes back to a level that members of the older version support (etcd:MA13).
 
+use super::auth_commands::revoke_empty_keys;
 use super::{State, digest};
 use crate::types::limits::{COMMON_LEVEL, DELEGATION_LEVEL, SAFEGUARDS_LEVEL, V2_LEVEL};
 use crate::types::{Downgrade, DowngradeStep, Error, Response, Safeguards};
@@ -20,9 +21,10 @@ impl State {
     pub(crate) fn raise_level(&mut self, level: u32) {
         if self.downgrade.is_none() || mutant!(LevelRaisedInDowngrade) {
             if self.level < SAFEGUARDS_LEVEL && level >= SAFEGUARDS_LEVEL {
-                self.revoke_empty_keys();
+                self.change_auth(revoke_empty_keys);
             }
             self.level = self.level.max(level);
+            self.rehash_auth();
         }
     }
 
@@ -49,6 +51,7 @@ impl State {
                 }
                 if self.level < SAFEGUARDS_LEVEL {
                     self.forget_fingerprints();
+                    self.rehash_auth();
                 }
                 if self.level < V2_LEVEL {
                     assert_eq!(

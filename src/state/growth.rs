@@ -3,6 +3,8 @@
 //! A small command can take much: a delete adds a tombstone for each key, and frees nothing until a compaction.
 
 use super::{State, View};
+use crate::auth::Auth;
+use crate::lease::Lease;
 use crate::types::limits::RECORD_OVERHEAD_BYTES;
 use crate::types::{
     Caller, Command, Envelope, KeyRange, KeySet, KeyValue, LeaseId, Login, PutRequest, Reads, RequestOp,
@@ -16,7 +18,7 @@ const RECORD_BYTES: u64 = 288;
 /// An upper estimate of what a command takes, in bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Growth {
-    /// For new values and leases.
+    /// For new values, leases, users and roles.
     pub puts: u64,
     /// For tombstones.
     pub deletes: u64,
@@ -39,6 +41,7 @@ impl Growth {
             Command::Txn(txn) => growth.add_txn(txn)?,
             Command::LeaseGrant { .. } => growth.puts = RECORD_BYTES,
             Command::LeaseRevoke { .. } | Command::LeaseTick(_) => return None,
+            Command::Auth(command) if Auth::may_grow(command) => return None,
             _ => {}
         }
         Some(growth)
@@ -138,8 +141,11 @@ impl Estimate<'_> {
     }
 
     fn end_lease(&mut self, id: LeaseId) {
-        let keys = self.state.leases.get(id).into_iter().flat_map(|lease| lease.keys());
-        keys.for_each(|record| self.growth.add_tombstone(record));
+        mutant!(TombstonesNotCounted => return);
+        let attached = self.state.leases.get(id).map(Lease::attached).unwrap_or_default();
+        let bytes = records_bytes(attached.keys, attached.key_bytes);
+        self.growth.deletes += bytes;
+        self.growth.leased += bytes;
     }
 
     fn of(mut self, command: &Command) -> Growth {
@@ -151,6 +157,7 @@ impl Estimate<'_> {
             Command::LeaseTick(tick) => {
                 self.state.expiring(tick).into_iter().for_each(|id| self.end_lease(id))
             }
+            Command::Auth(command) => self.growth.puts = self.state.auth.space_bytes(command),
             other => return Growth::at_most(other).unwrap_or_default(),
         }
         for range in self.deleted.ranges() {

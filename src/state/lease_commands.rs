@@ -158,7 +158,7 @@ impl State {
             let lease = leases.revoke(id).expect("a due lease exists");
             if lease.deadline() <= Some(before) || !renewed.contains(&id) {
                 expiring.push(id);
-                keys += lease.keys().count();
+                keys += lease.attached().keys as usize;
             }
         }
         expiring

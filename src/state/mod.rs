@@ -29,6 +29,7 @@ mod range_walk;
 mod resolve;
 mod restore;
 mod safeguards;
+mod slow_changes;
 mod txn;
 mod v2_commands;
 mod view;
@@ -232,7 +233,7 @@ impl State {
         std::mem::take(&mut self.touched_leases)
     }
 
-    /// The state without its records and leases.
+    /// The state without its records and leases. Visits all users and roles.
     pub fn meta(&self) -> StateMeta {
         StateMeta {
             revision: self.revision(),
@@ -247,7 +248,7 @@ impl State {
             auth: self.auth.record(),
             alarms: self.alarms.iter().copied().collect(),
             safeguards: self.safeguards().clone(),
-            sum: self.accumulators.sum,
+            sum: self.stored_sum(),
             chain: self.accumulators.chain,
         }
     }

@@ -58,8 +58,9 @@ pub(crate) struct Preview {
 }
 
 /// A preview would take as long for this as the state.
-fn expires_many_v2(state: &State, command: &Command) -> bool {
+fn cannot_abridge(state: &State, command: &Command) -> bool {
     matches!(command, Command::LeaseTick(tick) if state.v2.expires_many(tick.clock_ms, MANY_KEYS))
+        || state.changes_many(command)
 }
 
 /// Writes.
@@ -67,7 +68,7 @@ impl Preview {
     /// The preview of a delete that `state` applies next. Of each outcome, the revision and the error are exact;
     /// for the rest, see [`Preview::has_exact_response`].
     pub fn begin(state: State, envelope: &Envelope, resolved: &Resolved) -> Option<(Preview, Applied)> {
-        if expires_many_v2(&state, &envelope.command) {
+        if cannot_abridge(&state, &envelope.command) {
             return None;
         }
         Preview { state, skipped: Vec::new() }.abridge(envelope.clone(), resolved)
@@ -75,7 +76,7 @@ impl Preview {
 
     /// Applies the next command. `None` if only the real state can.
     pub fn then(mut self, envelope: &Envelope) -> Option<(Preview, Applied)> {
-        if !self.is_independent(&envelope.command) || expires_many_v2(&self.state, &envelope.command) {
+        if cannot_abridge(&self.state, &envelope.command) || !self.is_independent(&envelope.command) {
             return None;
         }
         let resolved = self.state.resolve(envelope, Reads::Cached).ok()?;

@@ -15,9 +15,7 @@ impl State {
             self.accumulators.chain_event(digest::record(&marker));
             self.accumulators.chain_compaction(revision);
         }
-        self.accumulators.remove(digest::auth_scalars(&self.auth));
-        self.auth.void_tokens(raise.of(self.auth.revision()));
-        self.accumulators.add(digest::auth_scalars(&self.auth));
+        self.change_auth(|auth| auth.void_tokens(raise.of(auth.revision())));
         let index = self.v2.index();
         Arc::make_mut(&mut self.v2).raise_index(raise.of(index) - index);
     }

@@ -100,7 +100,7 @@ impl State {
             Command::DeleteRange(delete) => self.keys_to_delete(&delete.range, MANY_KEYS) == MANY_KEYS,
             Command::Txn(txn) => self.keys_to_delete_in(txn, MANY_KEYS) == MANY_KEYS,
             Command::LeaseRevoke { id } => {
-                self.leases.get(*id).is_some_and(|lease| lease.keys().nth(MANY_KEYS).is_some())
+                self.leases.get(*id).is_some_and(|lease| lease.attached().keys > MANY_KEYS as u64)
             }
             Command::LeaseTick(tick) => {
                 self.leases.attached().keys >= MANY_KEYS as u64 && self.may_expire(tick)

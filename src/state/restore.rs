@@ -85,6 +85,7 @@ impl State {
             return Err(RestoreError::Sum { stored, restored });
         }
         state.accumulators = Accumulators { sum: stored, chain };
+        state.rehash_auth();
         Ok(state)
     }
 
@@ -98,10 +99,11 @@ impl State {
         let records = records.inspect(|record| accumulators.chain_event(digest::record(record)));
         let (mut state, sum) = State::assemble(meta, leases, records)?;
         state.accumulators = Accumulators { sum, ..accumulators };
+        state.rehash_auth();
         Ok(state)
     }
 
-    /// The state without its digest, and the digest's sum.
+    /// The state without its digest, and the digest's sum as it is stored.
     fn assemble(
         meta: StateMeta,
         leases: impl IntoIterator<Item = LeaseRecord>,

@@ -68,6 +68,11 @@ impl View {
         self.0.members.iter().cloned().collect()
     }
 
+    /// Whether the member was removed.
+    pub(crate) fn is_removed(&self, id: u64) -> bool {
+        self.0.members.is_removed(id)
+    }
+
     /// The id of the etcd cluster that this one has taken over.
     pub(crate) fn etcd_cluster_id(&self) -> Option<u64> {
         self.0.members.etcd_cluster_id()
@@ -176,14 +181,19 @@ impl View {
         self.0.leases.records()
     }
 
-    /// The state without its records and leases.
+    /// The state without its records and leases. Visits all users and roles.
     pub fn meta(&self) -> StateMeta {
         self.0.meta()
     }
 
-    /// Logical size of live records, readable history, leases and v2 data (etcd:CC5). The same on all members.
+    /// Logical size of live records, readable history, leases, users, roles and v2 data (etcd:CC5). The same on all
+    /// members.
     pub fn size_bytes(&self) -> u64 {
-        self.0.store.size_bytes() + self.0.leases.len() as u64 * RECORD_OVERHEAD_BYTES + self.0.v2.bytes()
+        self.0.store.size_bytes() + self.lease_and_auth_bytes() + self.0.v2.bytes()
+    }
+
+    fn lease_and_auth_bytes(&self) -> u64 {
+        self.0.leases.len() as u64 * RECORD_OVERHEAD_BYTES + self.0.auth.bytes()
     }
 
     /// What each key with `prefix` adds to that size: its newest record, and the sizes of its versions, newest first.
@@ -196,8 +206,7 @@ impl View {
 
     /// The memory of the state without large values.
     pub(crate) fn resident_bytes(&self) -> u64 {
-        let leases = self.0.leases.len() as u64 * RECORD_OVERHEAD_BYTES;
-        self.0.store.resident_bytes() + leases + self.0.v2.resident_bytes()
+        self.0.store.resident_bytes() + self.lease_and_auth_bytes() + self.0.v2.resident_bytes()
     }
 
     /// Number of [physical records](View::physical_records).

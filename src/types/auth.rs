@@ -113,6 +113,11 @@ impl AuthRecord {
         *self != AuthRecord::default()
     }
 
+    /// Number of users, roles and permissions.
+    pub(crate) fn entries(&self) -> usize {
+        self.users.len() + self.roles.iter().map(|role| 1 + role.permissions.len()).sum::<usize>()
+    }
+
     /// Sets the auth revision, and makes void all tokens that were issued at an earlier one.
     pub fn void_tokens(&mut self, revision: u64) {
         (self.revision, self.enabled_revision) = (revision, revision);

@@ -32,6 +32,8 @@ pub(crate) enum Subject {
     V2Store = 18,
     Safeguards = 19,
     Write = 20,
+    Membership = 21,
+    Permission = 22,
 }
 
 /// Hashes a sequence of numbers and byte strings.

@@ -13,6 +13,14 @@ pub struct KeyRange {
     pub range_end: Bytes,
 }
 
+/// The exclusive end of some keys.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum RangeEnd<'a> {
+    Before(&'a [u8]),
+    /// The end of the key space. Greater than any other end.
+    Open,
+}
+
 impl KeyRange {
     /// The range that contains only `key`.
     pub fn single(key: impl Into<Bytes>) -> Self {

@@ -69,7 +69,6 @@ impl KeySet {
             if *other_end < End::Before(begin.clone()) {
                 break;
             }
-            mutant!(TouchingRangesNotMerged if *other_end == End::Before(begin.clone()) => break);
             let other = other.clone();
             end = end.max(self.0.remove(&other).expect("was just found"));
             begin = begin.min(other);
@@ -89,19 +88,8 @@ impl KeySet {
 
     /// Whether the set contains `key`.
     pub fn contains_key(&self, key: &[u8]) -> bool {
-        self.end_after(key).is_some()
-    }
-
-    /// Whether the set contains all keys of `range`. For an empty range, whether it contains
-    /// `range.key`.
-    pub fn contains_range(&self, range: &KeyRange) -> bool {
-        self.end_after(&range.key).is_some_and(|end| *end >= End::of(range))
-    }
-
-    /// The end of the interval that contains `key`.
-    fn end_after(&self, key: &[u8]) -> Option<&End> {
-        let (_, end) = self.0.range::<[u8], _>((Unbounded, Included(key))).next_back()?;
-        Some(end).filter(|end| end.is_after(key))
+        let last = self.0.range::<[u8], _>((Unbounded, Included(key))).next_back();
+        last.is_some_and(|(_, end)| end.is_after(key))
     }
 }
 
@@ -128,34 +116,15 @@ mod tests {
         ranges.iter().collect()
     }
 
-    /// etcd:A6.
     #[test]
     fn touching_ranges_are_merged() {
-        let merged = set(&[("a", "c"), ("c", "e")]);
-        assert_eq!(merged, set(&[("a", "e")]));
-        assert!(merged.contains_range(&range("a", "e")) && merged.contains_range(&range("d", "")));
-        assert!(!merged.contains_range(&range("a", "f")) && !merged.contains_range(&range("e", "")));
-        let gap = set(&[("a", "b"), ("c", "d")]);
-        assert!(!gap.contains_range(&range("a", "d")) && gap.contains_range(&range("c", "cz")));
-    }
-
-    /// etcd:A6. A permission for one key does not allow all keys from it on (GHSA-xg4h-6gfc-h4m8).
-    #[test]
-    fn a_single_key_is_not_a_from_key_range() {
-        let one = set(&[("a", "")]);
-        assert!(one.contains_range(&range("a", "")));
-        assert!(!one.contains_range(&range("a", "\0")) && !one.contains_range(&range("a", "b")));
-        let all = set(&[("\0", "\0")]);
-        assert!(all.contains_range(&range("a", "\0")) && all.contains_range(&range("\0", "\0")));
-        let from = set(&[("b", "\0"), ("a", "b")]);
-        assert!(from.contains_range(&range("a", "\0")) && !from.contains_range(&range("", "\0")));
+        assert_eq!(set(&[("a", "c"), ("c", "e")]), set(&[("a", "e")]));
     }
 
     #[test]
     fn empty_ranges_add_nothing() {
         let none = set(&[("b", "a"), ("c", "c")]);
         assert_eq!(none, KeySet::default());
-        assert!(!none.contains_range(&range("b", "a")) && !none.contains_range(&range("c", "")));
     }
 
     /// All keys of up to three letters.
@@ -176,8 +145,6 @@ mod tests {
         #[test]
         fn agrees_with_a_list_of_ranges(
             ranges in prop::collection::vec(("[ab]{1,3}", "|\0|[ab]{1,3}"), 0..6),
-            key in "[ab]{1,3}",
-            end in "|\0|[ab]{1,3}",
         ) {
             let ranges: Vec<KeyRange> = ranges.iter().map(|(key, end)| range(key, end)).collect();
             let set: KeySet = ranges.iter().collect();
@@ -185,13 +152,6 @@ mod tests {
             let keys = short_keys();
             for key in &keys {
                 prop_assert_eq!(set.contains_key(key.as_bytes()), in_list(key), "{:?}", key);
-            }
-            let wanted = range(&key, &end);
-            if wanted.is_single() {
-                prop_assert_eq!(set.contains_range(&wanted), in_list(&key));
-            } else if !wanted.is_empty() && set.contains_range(&wanted) {
-                // The converse does not hold: a longer key may be missing.
-                prop_assert!(keys.iter().filter(|key| wanted.contains(key.as_bytes())).all(in_list));
             }
             let (left, right) = ranges.split_at(ranges.len() / 2);
             let mut appended: KeySet = left.iter().collect();

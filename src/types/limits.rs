@@ -75,9 +75,10 @@ pub const BCRYPT_COST: u32 = 10;
 pub const MIN_BCRYPT_COST: u32 = 4;
 /// Maximum bcrypt cost.
 pub const MAX_BCRYPT_COST: u32 = 31;
-/// Size limit of a user's or role's name and of each end of a permission's range. Keeps all users and
-/// roles within one frame.
+/// Size limit of a user's or role's name and of each end of a permission's range.
 pub const MAX_AUTH_NAME_BYTES: usize = 4096;
+/// Size up to which users and roles may grow in a full store, so that it does not lock its operator out.
+pub const ESSENTIAL_AUTH_BYTES: u64 = 1 << 20;
 /// Default time after which an unused token expires (etcd:A14).
 pub const AUTH_TOKEN_TTL_MS: u64 = 300_000;
 /// Default maximum number of learners (etcd:CL2).
@@ -89,7 +90,7 @@ pub const MIN_LEVEL: u32 = 1;
 pub(crate) const COMMON_LEVEL: u32 = 2;
 /// The version that brought alarms.
 pub const ALARM_LEVEL: u32 = 2;
-/// Maximum number of alarms, except that each kind may have one. Operators may raise them for any number of members.
+/// Maximum number of alarms, except that NOSPACE and CORRUPT may each have one. Operators may raise them for any number of members.
 pub const MAX_ALARMS: usize = 1000;
 /// The level from which on the cluster knows downgrades. A downgrade leads no further back.
 pub const DOWNGRADE_LEVEL: u32 = 2;

@@ -41,6 +41,7 @@ pub use gauge::{Gauge, Gauges};
 pub(crate) use hasher::{Hasher, Subject};
 pub(crate) use hold::{Hold, Holds, Removed};
 pub use key_range::KeyRange;
+pub(crate) use key_range::RangeEnd;
 pub use key_set::KeySet;
 #[cfg(any(test, mutants))]
 pub use key_value::set_inline_bytes;

@@ -2,8 +2,10 @@
 //! answers them.
 
 use super::Password;
+use crate::auth::Auth;
 use crate::node::Node;
 use crate::node::api::{Header, RequestContext};
+use crate::node::lists::are_many;
 use crate::runtime::Runtime;
 use crate::types::{AuthCommand, Command, Error, Permission};
 
@@ -52,49 +54,68 @@ impl<R: Runtime> Node<R> {
         Ok((view.auth().is_enabled(), view.auth().revision(), self.header(view.revision())))
     }
 
-    /// Auth.UserGet: the roles of the user `name` (etcd:A10).
+    /// Auth.UserGet: what `finish` makes of the roles of the user `name` (etcd:A10), perhaps on another thread.
     ///
-    /// Errors: UserNotFound; as [`Node::permit_admin`] for other users; as a linearizable read.
-    pub async fn user_get(
+    /// Errors: UserNotFound; as [`Node::permit_admin`] for other users; as a linearizable read; TooManyRequests.
+    pub async fn user_get<T: Send + 'static>(
         &self,
         name: &str,
         context: RequestContext,
-    ) -> Result<(Vec<String>, Header), Error> {
+        finish: impl FnOnce(Vec<String>, Header) -> T + Send + 'static,
+    ) -> Result<T, Error> {
         let view = self.read_barrier(context).await?;
         view.auth().permit_user_get(view.user_of(context.login)?, name)?;
-        let user = view.auth().user(name).ok_or(Error::UserNotFound)?;
-        Ok((user.roles.clone(), self.header(view.revision())))
+        let user = view.auth().user(name).cloned().ok_or(Error::UserNotFound)?;
+        let (is_long, header) = (are_many(user.roles().map(str::len)), self.header({ view }.revision()));
+        self.make_list(is_long, context, move || finish(user.roles().map(str::to_owned).collect(), header))
+            .await
     }
 
-    /// Auth.RoleGet: the permissions of the role `name` (etcd:A10), `None` for the role root, which has all.
+    /// Auth.RoleGet: the same for the permissions of the role `name`, `None` for the role root, which has all.
     ///
-    /// Errors: RoleNotFound; as [`Node::permit_admin`] for roles of other users; as a linearizable read.
-    pub async fn role_get(
+    /// Errors: RoleNotFound; otherwise as [`Node::user_get`].
+    pub async fn role_get<T: Send + 'static>(
         &self,
         name: &str,
         context: RequestContext,
-    ) -> Result<(Option<Vec<Permission>>, Header), Error> {
+        finish: impl FnOnce(Option<Vec<Permission>>, Header) -> T + Send + 'static,
+    ) -> Result<T, Error> {
         let view = self.read_barrier(context).await?;
         view.auth().permit_role_get(view.user_of(context.login)?, name)?;
-        let role = view.auth().role(name).ok_or(Error::RoleNotFound)?;
-        let permissions = (name != crate::auth::ROOT).then(|| role.permissions.clone());
-        Ok((permissions, self.header(view.revision())))
+        let role = view.auth().role(name).cloned().ok_or(Error::RoleNotFound)?;
+        let is_long = are_many(role.ranges().map(|range| range.key.len() + range.range_end.len()));
+        let (is_listed, header) = (name != crate::auth::ROOT, self.header({ view }.revision()));
+        self.make_list(is_long, context, move || finish(is_listed.then(|| role.list()), header)).await
     }
 
-    /// Auth.UserList. Errors as those of [`Node::permit_admin`] and of a linearizable read.
-    pub async fn user_list(&self, context: RequestContext) -> Result<(Vec<String>, Header), Error> {
-        let view = self.read_barrier(context).await?;
-        view.auth().permit_admin(view.user_of(context.login)?)?;
-        let names = view.auth().users().map(|user| user.name.clone()).collect();
-        Ok((names, self.header(view.revision())))
+    /// Auth.UserList: the same for the names of all users. Errors as [`Node::user_get`].
+    pub async fn user_list<T: Send + 'static>(
+        &self,
+        context: RequestContext,
+        finish: impl FnOnce(Vec<String>, Header) -> T + Send + 'static,
+    ) -> Result<T, Error> {
+        let (auth, header) = self.auth_for_admin(context).await?;
+        let is_long = are_many(auth.users().map(|user| user.name.len()));
+        let make = move || finish(auth.users().map(|user| user.name.to_string()).collect(), header);
+        self.make_list(is_long, context, make).await
     }
 
-    /// Auth.RoleList. Errors as those of [`Node::permit_admin`] and of a linearizable read.
-    pub async fn role_list(&self, context: RequestContext) -> Result<(Vec<String>, Header), Error> {
+    /// Auth.RoleList: the same for the names of all roles.
+    pub async fn role_list<T: Send + 'static>(
+        &self,
+        context: RequestContext,
+        finish: impl FnOnce(Vec<String>, Header) -> T + Send + 'static,
+    ) -> Result<T, Error> {
+        let (auth, header) = self.auth_for_admin(context).await?;
+        let is_long = are_many(auth.roles().map(|(name, _)| name.len()));
+        let make = move || finish(auth.roles().map(|(name, _)| name.to_owned()).collect(), header);
+        self.make_list(is_long, context, make).await
+    }
+
+    async fn auth_for_admin(&self, context: RequestContext) -> Result<(Auth, Header), Error> {
         let view = self.read_barrier(context).await?;
         view.auth().permit_admin(view.user_of(context.login)?)?;
-        let names = view.auth().roles().map(|role| role.name.clone()).collect();
-        Ok((names, self.header(view.revision())))
+        Ok((view.auth().clone(), self.header(view.revision())))
     }
 
     /// The hash of a new password. Permission is checked first, so that only root can cause this work.

@@ -2,6 +2,7 @@
 //! has not been used on this member for `auth-token-ttl` (etcd:A14).
 
 use std::collections::BTreeMap;
+use std::ops::Bound::{Excluded, Unbounded};
 use std::time::Duration;
 
 use crate::runtime::Instant;
@@ -9,6 +10,8 @@ use crate::types::{Gauges, LogPosition, UserId};
 
 /// Number of tokens below which expired ones are not looked for.
 const MIN_SWEEP: usize = 64;
+/// Tokens that a sweep examines for each new one. So it ends before their number has doubled.
+const SWEEP_STEP: usize = 8;
 
 /// The tokens of one member.
 #[derive(Debug)]
@@ -19,8 +22,10 @@ pub(in crate::node) struct Tokens {
     lost: Option<LogPosition>,
     /// By their letters.
     issued: BTreeMap<String, IssuedToken>,
-    /// Number of tokens at which expired ones are removed.
+    /// Number of tokens at which the removal of expired ones begins.
     sweep_at: usize,
+    /// The last token that it has examined, while it is in progress.
+    swept: Option<String>,
 }
 
 /// The user of a token and its entry in the log.
@@ -37,12 +42,12 @@ pub(super) struct IssuedToken {
 impl Tokens {
     /// No tokens. `lost` is the end of the log at the start of the member.
     pub fn new(ttl: Duration, lost: Option<LogPosition>) -> Self {
-        Tokens { ttl, lost, issued: BTreeMap::new(), sweep_at: knob!(MIN_SWEEP, 2) }
+        Tokens { ttl, lost, issued: BTreeMap::new(), sweep_at: knob!(MIN_SWEEP, 2), swept: None }
     }
 
     /// Adds the gauge of the tokens. Expired tokens count until the next removal.
     pub fn gauges(&self, gauges: &mut Gauges) {
-        gauges.add("auth.tokens", self.issued.len()).limit(self.sweep_at).idle_limit(self.sweep_at);
+        gauges.add("auth.tokens", self.issued.len()).limit(2 * self.sweep_at).idle_limit(2 * self.sweep_at);
     }
 
     /// Adds the token of the login at position `at` of the log.
@@ -51,13 +56,26 @@ impl Tokens {
         if self.lost.is_some_and(|lost| at.term <= lost.term && at.index <= lost.index) {
             return;
         }
-        if self.issued.len() >= self.sweep_at {
-            self.issued.retain(|_, token| token.expires > now);
-            self.sweep_at = knob!(MIN_SWEEP, 2).max(2 * self.issued.len());
+        if self.swept.is_some() || self.issued.len() >= self.sweep_at {
+            self.sweep(now);
         }
         let token = IssuedToken { user, auth_revision, index: at.index, expires: now + self.ttl };
         self.issued.insert(letters, token);
-        assert!(self.issued.len() <= self.sweep_at, "expired tokens are swept before more are added");
+        assert!(self.issued.len() <= 2 * self.sweep_at, "expired tokens are swept as more are added");
+    }
+
+    /// Takes the next step of the removal.
+    fn sweep(&mut self, now: Instant) {
+        let swept = self.swept.take().unwrap_or_default();
+        let next = self.issued.range::<String, _>((Excluded(&swept), Unbounded)).take(SWEEP_STEP);
+        let next: Vec<_> = next.map(|(letters, token)| (letters.clone(), token.expires)).collect();
+        for (letters, _) in next.iter().filter(|(_, expires)| *expires <= now) {
+            self.issued.remove(letters);
+        }
+        self.swept = next.into_iter().nth(SWEEP_STEP - 1).map(|(letters, _)| letters);
+        if self.swept.is_none() {
+            self.sweep_at = knob!(MIN_SWEEP, 2).max(2 * self.issued.len());
+        }
     }
 
     /// The token with `letters`, unless it has expired. Its time begins anew.
@@ -115,6 +133,17 @@ mod tests {
             tokens.add(format!("{n}"), 2, 2, at, Instant(n * 1_000_000));
         }
         assert!(tokens.issued.len() <= 300, "{}", tokens.issued.len());
+    }
+
+    #[test]
+    fn a_login_removes_only_a_few_expired_tokens() {
+        let mut tokens = Tokens::new(Duration::from_secs(1), None);
+        for n in 0..20_000 {
+            let (at, before) = (LogPosition { term: 1, leader: 1, index: n + 1 }, tokens.issued.len());
+            tokens.add(format!("{n}"), 2, 2, at, Instant(n / 4000 * 2_000_000_000));
+            assert!(tokens.issued.len() + SWEEP_STEP > before, "login {n}");
+        }
+        assert!(tokens.issued.len() < 10_000, "{}", tokens.issued.len());
     }
 
     #[test]

@@ -10,6 +10,8 @@ use crate::types::limits::{LEASE_GRACE_MS, MAX_TICK_RENEWALS};
 const SLACK_MS: u64 = 750;
 /// Longest time for which a revoked lease stays here.
 const RECHECK_MS: u64 = 60_000;
+/// Leases that one call of [`Delegated::retire`] looks at.
+const MAX_CHECKS: usize = 4096;
 
 #[derive(Default)]
 pub(super) struct Delegated {
@@ -87,12 +89,14 @@ impl Delegated {
     }
 
     /// Begins to return the leases whose renewals have ceased, and forgets those that have ended. `leases` must include
-    /// all ticks so far.
+    /// all ticks so far. Of very many, it leaves some for the next call.
     pub fn retire(&mut self, leases: &Leases, now_ms: u64) {
         if leases.is_empty() {
             *self = Delegated::default();
         }
+        let mut checks = 0..knob!(MAX_CHECKS, 16);
         while self.returning.len() < knob!(MAX_TICK_RENEWALS, 2)
+            && checks.next().is_some()
             && self.next_check().is_some_and(|at_ms| at_ms <= now_ms)
             && let Some((due_ms, id)) = self.queue.pop_first()
         {

@@ -23,6 +23,7 @@ use renewer::Renewer;
 
 use super::Node;
 use super::api::{Header, RequestContext};
+use super::lists::{ITEM_BYTES, is_long};
 use super::sharing::budget::Permit;
 use crate::lease::{Lease, Leases};
 use crate::runtime::{Either, Runtime, lock, select};
@@ -33,8 +34,7 @@ use crate::types::{Access, Command, Error, LeaseGrantResponse, LeaseId, LeaseTim
 /// Delay that the simulator sometimes adds between reading the clock and reading the lease.
 const LATE_LOOK: Duration = Duration::from_millis(2950);
 
-/// The memory of an item in a list of leases or keys, and the size up to which a list needs no budget.
-const ITEM_BYTES: usize = 48;
+/// The size up to which a list of leases or keys needs no budget.
 const FREE_LIST_BYTES: usize = 32 * 1024;
 
 /// Starts the lease tasks of a member. They end when the member stops.
@@ -134,6 +134,17 @@ impl<R: Runtime> Node<R> {
         keys: bool,
         context: RequestContext,
     ) -> Result<(Option<LeaseTimeToLiveResponse>, Header), Error> {
+        self.lease_time_to_live_as(id, keys, context, |found, header| (found, header)).await
+    }
+
+    /// What `finish` makes of the same, on another thread if there are many keys.
+    pub(crate) async fn lease_time_to_live_as<T: Send + 'static>(
+        &self,
+        id: LeaseId,
+        keys: bool,
+        context: RequestContext,
+        finish: impl FnOnce(Option<LeaseTimeToLiveResponse>, Header) -> T + Send + 'static,
+    ) -> Result<T, Error> {
         self.view().permit_user(context.login)?;
         let deadline = self.deadline(context);
         let fail = |error| self.call_error(error, context);
@@ -156,56 +167,54 @@ impl<R: Runtime> Node<R> {
         if keys && !mutant!(TtlShowsKeysToAll) {
             view.permit_lease(context.login, id, Access::Read)?;
         }
-        let listed = view.leases().get(id).filter(|_| keys).into_iter().flat_map(Lease::keys);
-        let _permit =
-            self.charge_list(listed.map(|record| ITEM_BYTES + record.key().len()).sum(), context)?;
-        let clock_ms = clock_for(reading.clock_ms, &view);
-        let remaining_ms = |lease: &Lease| {
-            Leases::remaining_ms(lease, clock_ms).saturating_sub(if lease.is_delegated() {
-                reading.idle_ms
-            } else {
-                0
-            })
+        let listed = view.leases().get(id).filter(|_| keys).map(Lease::attached).unwrap_or_default();
+        let bytes = ITEM_BYTES * listed.keys as usize + listed.key_bytes as usize;
+        let _permit = self.charge_list(bytes, context)?;
+        let header = self.header(view.revision());
+        let make = move || {
+            let found = view.leases().get(id).map(|lease| {
+                let idle_ms = if lease.is_delegated() { reading.idle_ms } else { 0 };
+                let remaining_ms = Leases::remaining_ms(lease, clock_for(reading.clock_ms, &view));
+                let records = lease.keys().take(listed.keys as usize).inspect(|record| record.verify_head());
+                LeaseTimeToLiveResponse {
+                    ttl: i64::try_from(remaining_ms.saturating_sub(idle_ms) / 1000).unwrap_or(i64::MAX),
+                    granted_ttl: lease.ttl(),
+                    keys: records.map(|record| Bytes::copy_from_slice(record.key())).collect(),
+                }
+            });
+            finish(found, header)
         };
-        let response = view.leases().get(id).map(|lease| LeaseTimeToLiveResponse {
-            ttl: i64::try_from(remaining_ms(lease) / 1000).unwrap_or(i64::MAX),
-            granted_ttl: lease.ttl(),
-            keys: if keys {
-                let records = lease.keys().inspect(|record| record.verify_head());
-                records.map(|record| Bytes::copy_from_slice(record.key())).collect()
-            } else {
-                Vec::new()
-            },
-        });
-        Ok((response, self.header(view.revision())))
+        self.make_list(is_long(bytes), context, make).await
     }
 
-    /// This member's leases by expiry, possibly stale. Errors: UserEmpty,
-    /// PermissionDenied without read permission for the keys of all leases (etcd:MA14).
-    pub fn leases(&self, context: RequestContext) -> Result<(Vec<LeaseId>, Header), Error> {
-        let preview = self.inner.consensus.preview(0, ReadSet::Nothing);
-        self.leases_in(&preview.unwrap_or_else(|| self.view()), context)
-    }
-
-    /// Lease.LeaseLeases (etcd:L7): the cluster's leases. Errors: also those of a linearizable read.
-    pub(crate) async fn granted_leases(
+    /// Lease.LeaseLeases (etcd:L7): what `finish` makes of the cluster's leases by expiry, on another thread if there are
+    /// many.
+    ///
+    /// Errors: UserEmpty; PermissionDenied without read permission for the keys of all leases (etcd:MA14); those of a
+    /// linearizable read.
+    pub(crate) async fn granted_leases<T: Send + 'static>(
         &self,
         context: RequestContext,
-    ) -> Result<(Vec<LeaseId>, Header), Error> {
+        finish: impl FnOnce(Vec<LeaseId>, Header) -> T + Send + 'static,
+    ) -> Result<T, Error> {
         self.permit_any(context)?;
-        self.leases_in(&self.barrier_for(Some(ReadSet::Nothing), context).await?, context)
-    }
-
-    fn leases_in(&self, view: &View, context: RequestContext) -> Result<(Vec<LeaseId>, Header), Error> {
+        let view = self.barrier_for(Some(ReadSet::Nothing), context).await?;
         view.permit_user(context.login)?;
-        let _permit = self.charge_list(ITEM_BYTES * view.leases().len(), context)?;
-        let lessor = &self.inner.lessor;
+        let bytes = ITEM_BYTES * view.leases().len();
+        let _permit = self.charge_list(bytes, context)?;
+        let user = view.user_of(context.login)?.and_then(|id| view.auth().user_by_id(id));
+        let checks = user.map_or(0, |user| user.roles().len()) * view.leases().attached().keys as usize;
+        let (lessor, revision) = (self.inner.lessor.clone(), view.revision());
         let now_ms = lessor.clock().map_or(view.leases().clock(), |clock| clock.at(R::now()));
-        let renewed_ms = |id| lock(&lessor.delegated).as_ref()?.renewed_ms(id);
-        let ids = view.leases().by_expiry_with(|id| renewed_ms(id).unwrap_or(now_ms));
-        view.permit_leases(context.login, &ids)?;
-        self.note_shown(view.revision());
-        Ok((ids, self.header(view.revision())))
+        let header = self.header(revision);
+        let make = move || {
+            let renewed_ms = |id| lock(&lessor.delegated).as_ref()?.renewed_ms(id);
+            let ids = view.leases().by_expiry_with(|id| renewed_ms(id).unwrap_or(now_ms));
+            view.permit_leases(context.login, &ids).map(|()| finish(ids, header))
+        };
+        let list = self.make_list(is_long(bytes + ITEM_BYTES * checks), context, make).await??;
+        self.note_shown(revision);
+        Ok(list)
     }
 
     /// The memory to build a list of `bytes`. Errors: ReadBudgetExhausted.

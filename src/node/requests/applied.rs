@@ -17,7 +17,7 @@ pub(in crate::node) fn log_change(state: &State, index: u64, envelope: &Envelope
     let Some(change) = describe(&envelope.command) else { return };
     let view = state.view();
     let user = envelope.caller.and_then(|caller| view.auth().user_by_id(caller.user));
-    write_line(change, user.map(|user| user.name.as_str()), envelope.request_id, Some(index));
+    write_line(change, user.map(|user| &*user.name), envelope.request_id, Some(index));
 }
 
 /// The same for a successful command of the v2 API.

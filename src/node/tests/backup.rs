@@ -95,7 +95,7 @@ fn a_member_without_a_quorum_passes_nothing_stale_for_current() {
         node.put(put("a", "1"), context).await.expect("a put");
         other.stop().await;
         assert_eq!(node.snapshot(context).await.err(), Some(Error::Timeout));
-        assert_eq!(node.granted_leases(context).await.err(), Some(Error::Timeout));
+        assert_eq!(node.granted_leases(context, |ids, _| ids).await.err(), Some(Error::Timeout));
         node.stop().await;
     });
 }

@@ -73,7 +73,7 @@ fn grant_revoke_and_list_on_one_member() {
         assert_eq!((raised.id, raised.ttl), (-5, TTL));
         assert_eq!(node.lease_grant(-5, 9, context).await.err(), Some(Error::LeaseExists));
         assert_eq!(node.lease_grant(6, 9_000_000_001, context).await.err(), Some(Error::LeaseTtlTooLarge));
-        assert_eq!(node.leases(context).expect("a list").0, [-5, granted.id]);
+        assert_eq!(node.granted_leases(context, |ids, _| ids).await.expect("a list"), [-5, granted.id]);
         attach(node, "b", granted.id).await;
         attach(node, "a", granted.id).await;
         let (found, _) = node.lease_time_to_live(granted.id, true, context).await.expect("a response");
@@ -238,7 +238,7 @@ fn leases_keep_their_remaining_ttl_after_a_restart() {
         let found = found.expect("the lease exists");
         assert!((900..=1000).contains(&found.ttl), "{found:?}");
         assert_eq!(found.keys, ["k"]);
-        assert_eq!(node.leases(context).expect("a list").0, [-7]);
+        assert_eq!(node.granted_leases(context, |ids, _| ids).await.expect("a list"), [-7]);
         node.stop().await;
     });
 }

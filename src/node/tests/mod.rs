@@ -18,6 +18,7 @@ mod restarts;
 mod settings;
 mod side_jobs;
 mod storage;
+mod users;
 mod v2;
 
 use std::time::Duration;

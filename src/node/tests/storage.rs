@@ -303,7 +303,10 @@ fn leases_that_are_granted_during_a_large_delete_are_listed() {
             for id in 1..40 {
                 TestRuntime::sleep(SLOW / 20).await;
                 node.lease_grant(id, 600, context).await.expect("a lease");
-                assert!(node.granted_leases(context).await.expect("a list").0.contains(&id), "lease {id}");
+                assert!(
+                    node.granted_leases(context, |ids, _| ids).await.expect("a list").contains(&id),
+                    "lease {id}"
+                );
             }
         };
         let delete = DeleteRangeRequest { range: KeyRange::new("key", "kez"), prev_kv: false };

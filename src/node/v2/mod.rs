@@ -263,7 +263,7 @@ impl<R: Runtime> V2Session<R> {
     }
 
     pub fn is_removed(&self, member: u64) -> bool {
-        self.node.view().meta().removed_members.contains(&member)
+        self.node.view().is_removed(member)
     }
 
     /// Open to everyone.

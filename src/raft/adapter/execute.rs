@@ -95,7 +95,9 @@ pub(super) fn prepare<R: Runtime>(
     let state = &replica.state;
     let may_delete =
         matches!(envelope.command, Command::DeleteRange(_) | Command::Txn(_) | Command::LeaseRevoke { .. });
-    let deletes_many = state.may_delete_many(&envelope.command) || may_delete && is_slowed(position);
+    let deletes_many = state.may_delete_many(&envelope.command)
+        || state.changes_many(&envelope.command)
+        || may_delete && is_slowed(position);
     let resolve = || state.resolve(&envelope, Reads::Cached).ok().filter(|_| !deletes_many);
     match or_crash::<R, _>(position, envelope.request_id, resolve) {
         Some(resolved) => Ok(Some(Prepared::V3(PreparedV3 { envelope, resolved, executed: None }))),

@@ -5,17 +5,38 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::codec::meta::Meta;
 use crate::codec::{resume, snapshot};
 use crate::raft::values::{Caching, LoadError, Values};
 use crate::runtime::{Runtime, yield_to_io};
 use crate::state::View;
-use crate::types::{KeyValue, Revision};
+use crate::types::{KeyValue, LogPosition, Revision};
 
 /// Records in one list of those that the receiver keeps.
 const KEPT_RECORDS: usize = 4096;
 /// Chunks that are read and encoded at the same time, while an earlier one is sent.
 const ENCODERS: usize = 3;
+
+/// The state with its place in the log.
+#[derive(Clone)]
+pub struct AppliedState {
+    /// Position of the last entry in `view`.
+    pub position: LogPosition,
+    /// The membership at this position, encoded.
+    pub membership: Bytes,
+    /// The state.
+    pub view: View,
+}
+
+impl AppliedState {
+    /// The chunks of its snapshot that precede the rows. Users and roles are encoded on another thread.
+    pub(crate) async fn head_chunks<R: Runtime>(&self) -> impl Iterator<Item = Bytes> {
+        let AppliedState { position, membership, view } = self.clone();
+        let first =
+            R::spawn_blocking("snapshot", move || snapshot::first_chunks(position, membership, &view));
+        let first = first.await.unwrap_or_else(|_| R::crash("encoding a snapshot panicked"));
+        first.chain(snapshot::middle_chunks(&self.view))
+    }
+}
 
 /// The way to the receiver.
 pub trait ChunkSink: Send {
@@ -30,13 +51,15 @@ pub trait ChunkSink: Send {
 pub async fn send_chunks<R: Runtime, S: ChunkSink>(
     sink: &mut S,
     values: &Arc<Values<R>>,
-    (meta, view): (Meta, View),
+    state: AppliedState,
     held: Option<Revision>,
 ) -> Result<(), S::Error> {
+    let view = &state.view;
     // What the receiver holds of a newer snapshot may lack records of this one.
     let held = held.filter(|held| held.main <= view.revision());
-    for chunk in snapshot::head_chunks(&meta, &view) {
+    for chunk in state.head_chunks::<R>().await {
         sink.send(chunk).await?;
+        yield_to_io::<R>().await;
     }
     let (mut records, mut rows) = (view.records().peekable(), 0);
     loop {

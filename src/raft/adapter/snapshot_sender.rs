@@ -11,16 +11,14 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::snapshot::Snapshot;
-use super::snapshot_chunks::{ChunkSink, send_chunks};
+use super::snapshot_chunks::{AppliedState, ChunkSink, send_chunks};
 use super::type_config::{self, RaftVote};
-use crate::codec::meta::Meta;
 use crate::codec::peer::{Answer, Message, RESUMABLE_SNAPSHOTS, Reply, Request};
 use crate::codec::resume;
 use crate::raft::peer::{Link, LinkError, reply_of};
 use crate::raft::values::{LoadError, Values};
 use crate::runtime::Runtime;
 use crate::runtime::channel::oneshot;
-use crate::state::View;
 use crate::types::Revision;
 
 /// Maximum chunks without a reply: the receiver decodes one while others are on their way.
@@ -41,16 +39,11 @@ pub(super) async fn send<R: Runtime>(
     let view = snapshot.snapshot.view;
     let last = snapshot.meta.last_log_id.as_ref().map(type_config::position);
     let membership = type_config::encode_stored(&snapshot.meta.last_membership);
-    let meta = Meta {
-        applied: last.unwrap_or_default(),
-        membership: membership.clone(),
-        state: view.meta(),
-        rows: 0,
-    };
+    let state = AppliedState { position: last.unwrap_or_default(), membership: membership.clone(), view };
     let begin = Request::SnapshotBegin { vote: type_config::vote(vote), last, membership };
     let mut reply = reply_of(link.submit(begin.clone())).await?;
     if reply == Reply::PieceTaken {
-        reply = send_all(link, values, (meta, view)).await.err().unwrap_or(Ok(reply))?;
+        reply = send_all(link, values, state).await.err().unwrap_or(Ok(reply))?;
     }
     if reply != Reply::PieceTaken {
         return Ok(reply);
@@ -103,7 +96,7 @@ impl<R> Window<'_, R> {
 async fn send_all<R: Runtime>(
     link: &Link,
     values: &Arc<Values<R>>,
-    state: (Meta, View),
+    state: AppliedState,
 ) -> Result<(), Ended> {
     let held = ask_what_is_held(link).await?;
     let mut window = Window::<R> { link, unanswered: VecDeque::new(), runtime: PhantomData };

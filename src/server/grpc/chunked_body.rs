@@ -149,6 +149,29 @@ pub fn bytes_response<R: Runtime>(
     }
 }
 
+/// A message that is encoded in pieces, so that sending it copies little at a time.
+pub struct List(Encoded);
+
+impl List {
+    pub fn of(message: &impl Message) -> List {
+        let encoded = message.encode_to_vec();
+        let segments = encoded.chunks(CHUNK_BYTES).map(|piece| Segment::Bytes(piece.to_vec())).collect();
+        List(Encoded { length: encoded.len(), segments })
+    }
+}
+
+/// The same for such a message.
+pub fn list_response<R: Runtime>(
+    node: &Node<R>,
+    context: RequestContext,
+    List(message): List,
+) -> Result<Response<Body>, Status> {
+    match &message.segments[..] {
+        [Segment::Bytes(bytes)] => bytes_response(node, context, bytes),
+        _ => charged_response(node, context, message.length, || message),
+    }
+}
+
 /// A response with a message of `length` bytes, which `write` appends once they are charged.
 fn written_response<R: Runtime>(
     node: &Node<R>,
@@ -156,14 +179,25 @@ fn written_response<R: Runtime>(
     length: usize,
     write: impl FnOnce(&mut Vec<u8>),
 ) -> Result<Response<Body>, Status> {
+    charged_response(node, context, length, || {
+        let mut buffer = Vec::with_capacity(PREFIX_BYTES + length);
+        write(&mut buffer);
+        Encoded { length, segments: vec![Segment::Bytes(buffer)] }
+    })
+}
+
+fn charged_response<R: Runtime>(
+    node: &Node<R>,
+    context: RequestContext,
+    length: usize,
+    encode: impl FnOnce() -> Encoded,
+) -> Result<Response<Body>, Status> {
     if length > MAX_SENT_BYTES {
         return Err(response_too_large(length));
     }
     let (permit, revoked) = node.take_read_budget(context.origin(), length).map_err(status)?;
     let mut body = ChunkedBody::new(node, context, permit, length, NoMoreMessages { _hold: Hold::default() });
-    let mut buffer = Vec::with_capacity(PREFIX_BYTES + length);
-    write(&mut buffer);
-    body.begin(Encoded { length, segments: vec![Segment::Bytes(buffer)] });
+    body.begin(encode());
     Ok(revocable(body, revoked))
 }
 

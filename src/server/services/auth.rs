@@ -1,198 +1,180 @@
-//! etcdserverpb.Auth: users, roles and tokens (etcd:A1–A18).
+//! etcdserverpb.Auth: users, roles and tokens (etcd:A1–A18). Without tonic's generated server, which would encode long
+//! lists on the connection's thread.
 
+use bytes::Bytes;
 use etched_proto::etcdserverpb as pb;
-use tonic::{Request, Response, Status};
+use http::{Request, Response};
+use prost::Message;
+use tonic::Status;
+use tonic::body::Body;
+use tonic::metadata::MetadataMap;
 
+use super::notes;
 use crate::node::Node;
 use crate::node::api::{Header, RequestContext};
-use crate::node::sharing::Origin;
 use crate::runtime::Runtime;
 use crate::server::convert::{self, response_header};
+use crate::server::grpc::chunked_body::{List, list_response};
+use crate::server::grpc::framing::malformed_message;
 use crate::server::grpc::metadata::{anonymous_context, context};
-use crate::server::grpc::status::status;
+use crate::server::grpc::response::unary_response;
+use crate::server::grpc::status::{status, unknown_method};
+use crate::server::grpc::unary_body::UnaryBody;
+use crate::server::http::request_body::RequestBody;
 use crate::types::{AuthCommand, KeyRange};
 
-/// The Auth service of one member.
-pub struct Auth<R: Runtime>(pub Node<R>);
+/// The copies of a request's content that exist until it is answered.
+const COPIES: usize = 4;
 
-impl<R: Runtime> Auth<R> {
-    /// Changes users or roles. Returns the header of the response.
-    async fn change<T>(&self, request: &Request<T>, command: AuthCommand) -> Result<Header, Status> {
-        let context = context(&self.0, request.metadata()).await?;
-        self.0.auth_change(command, context).await.map_err(status)
+/// Serves one request of the service.
+pub async fn call<R: Runtime>(
+    node: &Node<R>,
+    request: Request<RequestBody>,
+) -> Result<Response<Body>, Status> {
+    let (parts, body) = request.into_parts();
+    let (path, connection, memory) = (parts.uri.path(), body.connection(), body.memory().clone());
+    let origin = RequestContext { connection, ..RequestContext::default() };
+    let message = UnaryBody::new(body, &origin).read_encoded(node).await?;
+    let _charge = memory.reserve(COPIES * message.len()).map_err(status)?;
+    notes::note(node, path, message.clone());
+    let call = Call { node, metadata: MetadataMap::from_headers(parts.headers), connection, message };
+    match path.strip_prefix("/etcdserverpb.Auth/").unwrap_or_default() {
+        "AuthStatus" => call.status().await,
+        "Authenticate" => call.authenticate().await,
+        "UserAdd" => call.user_add().await,
+        "UserChangePassword" => call.user_change_password().await,
+        "RoleGrantPermission" => call.role_grant_permission().await,
+        "UserGet" => call.user_get().await,
+        "UserList" => call.user_list().await,
+        "RoleGet" => call.role_get().await,
+        "RoleList" => call.role_list().await,
+        method => {
+            let command = call.command(method)?.ok_or_else(|| unknown_method(path))?;
+            node.auth_change(command, call.context().await?).await.map(changed).map_err(status)
+        }
     }
 }
 
-#[tonic::async_trait]
-impl<R: Runtime> pb::auth_server::Auth for Auth<R> {
-    async fn auth_enable(
-        &self,
-        request: Request<pb::AuthEnableRequest>,
-    ) -> Result<Response<pb::AuthEnableResponse>, Status> {
-        let header = self.change(&request, AuthCommand::Enable).await?;
-        Ok(Response::new(pb::AuthEnableResponse { header: Some(response_header(&header)) }))
+/// The response to any change: all have only a header, in the same field.
+fn changed(header: Header) -> Response<Body> {
+    unary_response(&pb::AuthEnableResponse { header: shown(header) })
+}
+
+fn shown(header: Header) -> Option<pb::ResponseHeader> {
+    Some(response_header(&header))
+}
+
+/// A request that has arrived.
+struct Call<'a, R: Runtime> {
+    node: &'a Node<R>,
+    metadata: MetadataMap,
+    connection: u64,
+    message: Bytes,
+}
+
+impl<R: Runtime> Call<'_, R> {
+    /// Copies the keys, so that a pending request keeps no buffer of its connection.
+    fn decode<M: Message + Default>(&self) -> Result<M, Status> {
+        M::decode(self.message.as_ref()).map_err(malformed_message)
     }
 
-    async fn auth_disable(
-        &self,
-        request: Request<pb::AuthDisableRequest>,
-    ) -> Result<Response<pb::AuthDisableResponse>, Status> {
-        let header = self.change(&request, AuthCommand::Disable).await?;
-        Ok(Response::new(pb::AuthDisableResponse { header: Some(response_header(&header)) }))
+    async fn context(&self) -> Result<RequestContext, Status> {
+        Ok(RequestContext { connection: self.connection, ..context(self.node, &self.metadata).await? })
     }
 
-    async fn auth_status(
-        &self,
-        request: Request<pb::AuthStatusRequest>,
-    ) -> Result<Response<pb::AuthStatusResponse>, Status> {
-        let context = context(&self.0, request.metadata()).await?;
-        let (enabled, auth_revision, header) = self.0.auth_status(context).await.map_err(status)?;
-        Ok(Response::new(pb::AuthStatusResponse {
-            header: Some(response_header(&header)),
-            enabled,
-            auth_revision,
+    /// `None` unless `method` is a change that needs no conversion.
+    fn command(&self, method: &str) -> Result<Option<AuthCommand>, Status> {
+        Ok(Some(match method {
+            "AuthEnable" => self.decode().map(|pb::AuthEnableRequest {}| AuthCommand::Enable)?,
+            "AuthDisable" => self.decode().map(|pb::AuthDisableRequest {}| AuthCommand::Disable)?,
+            "UserDelete" => {
+                AuthCommand::UserDelete { name: self.decode::<pb::AuthUserDeleteRequest>()?.name }
+            }
+            "UserGrantRole" => {
+                let pb::AuthUserGrantRoleRequest { user, role } = self.decode()?;
+                AuthCommand::UserGrantRole { user, role }
+            }
+            "UserRevokeRole" => {
+                let pb::AuthUserRevokeRoleRequest { name: user, role } = self.decode()?;
+                AuthCommand::UserRevokeRole { user, role }
+            }
+            "RoleAdd" => AuthCommand::RoleAdd { name: self.decode::<pb::AuthRoleAddRequest>()?.name },
+            "RoleDelete" => {
+                AuthCommand::RoleDelete { name: self.decode::<pb::AuthRoleDeleteRequest>()?.role }
+            }
+            "RoleRevokePermission" => {
+                let pb::AuthRoleRevokePermissionRequest { role, key, range_end } = self.decode()?;
+                AuthCommand::RoleRevokePermission { role, range: KeyRange::new(key, range_end) }
+            }
+            _ => return Ok(None),
         }))
     }
 
-    /// A token is ignored: a client that logs in again may still send its expired one.
-    async fn authenticate(
-        &self,
-        request: Request<pb::AuthenticateRequest>,
-    ) -> Result<Response<pb::AuthenticateResponse>, Status> {
-        let connection = request.extensions().get().map_or(0, |origin: &Origin| origin.connection);
-        let context = RequestContext { connection, ..anonymous_context(&self.0, request.metadata())? };
-        let pb::AuthenticateRequest { name, password } = request.into_inner();
-        let (token, header) = self.0.authenticate(name, password, context).await.map_err(status)?;
-        Ok(Response::new(pb::AuthenticateResponse { header: Some(response_header(&header)), token }))
+    async fn status(&self) -> Result<Response<Body>, Status> {
+        let pb::AuthStatusRequest {} = self.decode()?;
+        let (enabled, auth_revision, header) =
+            self.node.auth_status(self.context().await?).await.map_err(status)?;
+        Ok(unary_response(&pb::AuthStatusResponse { header: shown(header), enabled, auth_revision }))
     }
 
-    async fn user_add(
-        &self,
-        request: Request<pb::AuthUserAddRequest>,
-    ) -> Result<Response<pb::AuthUserAddResponse>, Status> {
-        let context = context(&self.0, request.metadata()).await?;
-        let given = request.into_inner();
+    async fn authenticate(&self) -> Result<Response<Body>, Status> {
+        let pb::AuthenticateRequest { name, password } = self.decode()?;
+        let context =
+            RequestContext { connection: self.connection, ..anonymous_context(self.node, &self.metadata)? };
+        let (token, header) = self.node.authenticate(name, password, context).await.map_err(status)?;
+        Ok(unary_response(&pb::AuthenticateResponse { header: shown(header), token }))
+    }
+
+    async fn user_add(&self) -> Result<Response<Body>, Status> {
+        let given: pb::AuthUserAddRequest = self.decode()?;
+        let context = self.context().await?;
         let password = match given.options {
             Some(options) if options.no_password => None,
             _ => Some(convert::password_of_new_user(given.password, &given.hashed_password).map_err(status)?),
         };
-        let header = self.0.user_add(given.name, password, context).await.map_err(status)?;
-        Ok(Response::new(pb::AuthUserAddResponse { header: Some(response_header(&header)) }))
+        self.node.user_add(given.name, password, context).await.map(changed).map_err(status)
     }
 
-    async fn user_get(
-        &self,
-        request: Request<pb::AuthUserGetRequest>,
-    ) -> Result<Response<pb::AuthUserGetResponse>, Status> {
-        let context = context(&self.0, request.metadata()).await?;
-        let (roles, header) = self.0.user_get(&request.get_ref().name, context).await.map_err(status)?;
-        Ok(Response::new(pb::AuthUserGetResponse { header: Some(response_header(&header)), roles }))
-    }
-
-    async fn user_list(
-        &self,
-        request: Request<pb::AuthUserListRequest>,
-    ) -> Result<Response<pb::AuthUserListResponse>, Status> {
-        let context = context(&self.0, request.metadata()).await?;
-        let (users, header) = self.0.user_list(context).await.map_err(status)?;
-        Ok(Response::new(pb::AuthUserListResponse { header: Some(response_header(&header)), users }))
-    }
-
-    async fn user_change_password(
-        &self,
-        request: Request<pb::AuthUserChangePasswordRequest>,
-    ) -> Result<Response<pb::AuthUserChangePasswordResponse>, Status> {
-        let context = context(&self.0, request.metadata()).await?;
-        let pb::AuthUserChangePasswordRequest { name, password, hashed_password } = request.into_inner();
+    async fn user_change_password(&self) -> Result<Response<Body>, Status> {
+        let pb::AuthUserChangePasswordRequest { name, password, hashed_password } = self.decode()?;
+        let context = self.context().await?;
         let password = convert::changed_password(password, &hashed_password).map_err(status)?;
-        let header = self.0.user_change_password(name, password, context).await.map_err(status)?;
-        Ok(Response::new(pb::AuthUserChangePasswordResponse { header: Some(response_header(&header)) }))
+        self.node.user_change_password(name, password, context).await.map(changed).map_err(status)
     }
 
-    async fn role_get(
-        &self,
-        request: Request<pb::AuthRoleGetRequest>,
-    ) -> Result<Response<pb::AuthRoleGetResponse>, Status> {
-        let context = context(&self.0, request.metadata()).await?;
-        let (permissions, header) =
-            self.0.role_get(&request.get_ref().role, context).await.map_err(status)?;
-        let perm = convert::role_permissions(permissions);
-        Ok(Response::new(pb::AuthRoleGetResponse { header: Some(response_header(&header)), perm }))
+    async fn role_grant_permission(&self) -> Result<Response<Body>, Status> {
+        let pb::AuthRoleGrantPermissionRequest { name: role, perm } = self.decode()?;
+        mutant!(PermissionBeforeMetadata => convert::permission(perm.as_ref()).map_err(status)?;);
+        let context = self.context().await?;
+        let permission = convert::permission(perm.as_ref()).map_err(status)?;
+        let command = AuthCommand::RoleGrantPermission { role, permission };
+        self.node.auth_change(command, context).await.map(changed).map_err(status)
     }
 
-    async fn role_list(
-        &self,
-        request: Request<pb::AuthRoleListRequest>,
-    ) -> Result<Response<pb::AuthRoleListResponse>, Status> {
-        let context = context(&self.0, request.metadata()).await?;
-        let (roles, header) = self.0.role_list(context).await.map_err(status)?;
-        Ok(Response::new(pb::AuthRoleListResponse { header: Some(response_header(&header)), roles }))
+    async fn user_get(&self) -> Result<Response<Body>, Status> {
+        let (pb::AuthUserGetRequest { name }, context) = (self.decode()?, self.context().await?);
+        let encode = |roles, header| List::of(&pb::AuthUserGetResponse { header: shown(header), roles });
+        list_response(self.node, context, self.node.user_get(&name, context, encode).await.map_err(status)?)
     }
 
-    async fn user_delete(
-        &self,
-        request: Request<pb::AuthUserDeleteRequest>,
-    ) -> Result<Response<pb::AuthUserDeleteResponse>, Status> {
-        let command = AuthCommand::UserDelete { name: request.get_ref().name.clone() };
-        let header = self.change(&request, command).await?;
-        Ok(Response::new(pb::AuthUserDeleteResponse { header: Some(response_header(&header)) }))
+    async fn user_list(&self) -> Result<Response<Body>, Status> {
+        let (pb::AuthUserListRequest {}, context) = (self.decode()?, self.context().await?);
+        let encode = |users, header| List::of(&pb::AuthUserListResponse { header: shown(header), users });
+        list_response(self.node, context, self.node.user_list(context, encode).await.map_err(status)?)
     }
 
-    async fn user_grant_role(
-        &self,
-        request: Request<pb::AuthUserGrantRoleRequest>,
-    ) -> Result<Response<pb::AuthUserGrantRoleResponse>, Status> {
-        let pb::AuthUserGrantRoleRequest { user, role } = request.get_ref().clone();
-        let header = self.change(&request, AuthCommand::UserGrantRole { user, role }).await?;
-        Ok(Response::new(pb::AuthUserGrantRoleResponse { header: Some(response_header(&header)) }))
+    async fn role_get(&self) -> Result<Response<Body>, Status> {
+        let (pb::AuthRoleGetRequest { role }, context) = (self.decode()?, self.context().await?);
+        let encode = |permissions, header| {
+            let perm = convert::role_permissions(permissions);
+            List::of(&pb::AuthRoleGetResponse { header: shown(header), perm })
+        };
+        list_response(self.node, context, self.node.role_get(&role, context, encode).await.map_err(status)?)
     }
 
-    async fn user_revoke_role(
-        &self,
-        request: Request<pb::AuthUserRevokeRoleRequest>,
-    ) -> Result<Response<pb::AuthUserRevokeRoleResponse>, Status> {
-        let pb::AuthUserRevokeRoleRequest { name: user, role } = request.get_ref().clone();
-        let header = self.change(&request, AuthCommand::UserRevokeRole { user, role }).await?;
-        Ok(Response::new(pb::AuthUserRevokeRoleResponse { header: Some(response_header(&header)) }))
-    }
-
-    async fn role_add(
-        &self,
-        request: Request<pb::AuthRoleAddRequest>,
-    ) -> Result<Response<pb::AuthRoleAddResponse>, Status> {
-        let command = AuthCommand::RoleAdd { name: request.get_ref().name.clone() };
-        let header = self.change(&request, command).await?;
-        Ok(Response::new(pb::AuthRoleAddResponse { header: Some(response_header(&header)) }))
-    }
-
-    async fn role_delete(
-        &self,
-        request: Request<pb::AuthRoleDeleteRequest>,
-    ) -> Result<Response<pb::AuthRoleDeleteResponse>, Status> {
-        let command = AuthCommand::RoleDelete { name: request.get_ref().role.clone() };
-        let header = self.change(&request, command).await?;
-        Ok(Response::new(pb::AuthRoleDeleteResponse { header: Some(response_header(&header)) }))
-    }
-
-    async fn role_grant_permission(
-        &self,
-        request: Request<pb::AuthRoleGrantPermissionRequest>,
-    ) -> Result<Response<pb::AuthRoleGrantPermissionResponse>, Status> {
-        mutant!(PermissionBeforeMetadata => convert::permission(request.get_ref().perm.as_ref()).map_err(status)?;);
-        let context = context(&self.0, request.metadata()).await?;
-        let permission = convert::permission(request.get_ref().perm.as_ref()).map_err(status)?;
-        let command = AuthCommand::RoleGrantPermission { role: request.get_ref().name.clone(), permission };
-        let header = self.0.auth_change(command, context).await.map_err(status)?;
-        Ok(Response::new(pb::AuthRoleGrantPermissionResponse { header: Some(response_header(&header)) }))
-    }
-
-    async fn role_revoke_permission(
-        &self,
-        request: Request<pb::AuthRoleRevokePermissionRequest>,
-    ) -> Result<Response<pb::AuthRoleRevokePermissionResponse>, Status> {
-        let pb::AuthRoleRevokePermissionRequest { role, key, range_end } = request.get_ref().clone();
-        let command = AuthCommand::RoleRevokePermission { role, range: KeyRange::new(key, range_end) };
-        let header = self.change(&request, command).await?;
-        Ok(Response::new(pb::AuthRoleRevokePermissionResponse { header: Some(response_header(&header)) }))
+    async fn role_list(&self) -> Result<Response<Body>, Status> {
+        let (pb::AuthRoleListRequest {}, context) = (self.decode()?, self.context().await?);
+        let encode = |roles, header| List::of(&pb::AuthRoleListResponse { header: shown(header), roles });
+        list_response(self.node, context, self.node.role_list(context, encode).await.map_err(status)?)
     }
 }

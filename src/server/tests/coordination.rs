@@ -168,7 +168,8 @@ fn errors_and_own_leases() {
         let text = "etcdserver: requested lease not found";
         assert_eq!(refusal(locks.lock(lock("l", 12345)).await), unknown(text));
         let held = locks.lock(lock("l", 0)).await.expect("the lock").into_inner();
-        let leases = member.node.leases(RequestContext::default()).expect("a list").0;
+        let leases =
+            member.node.granted_leases(RequestContext::default(), |ids, _| ids).await.expect("a list");
         assert_eq!(leases.len(), 1);
         assert_eq!(held.key, format!("l/{:x}", leases[0]));
         let (left, _) = member

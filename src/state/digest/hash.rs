@@ -4,8 +4,8 @@
 
 use crate::types::{
     Alarm, AlarmCause, AutoCompaction, BackupEnd, BackupHealth, BackupPolicy, ClusterSettings, Digest,
-    Downgrade, Hasher, KeyValue, LeaseRecord, Member, Outcome, RetryRecord, Role, Safeguards, SettingsRecord,
-    Subject, User,
+    Downgrade, Hasher, KeyValue, LeaseRecord, Member, Outcome, RetryRecord, Safeguards, SettingsRecord,
+    Subject,
 };
 
 pub(in crate::state) fn record(record: &KeyValue) -> Digest {
@@ -62,33 +62,6 @@ pub(super) fn member(member: &Member) -> Digest {
 pub(super) fn removed_member(id: u64) -> Digest {
     let mut hasher = Hasher::new(Subject::RemovedMember);
     hasher.word(id);
-    hasher.finish()
-}
-
-pub(in crate::state) fn user(user: &User) -> Digest {
-    let mut hasher = Hasher::new(Subject::User);
-    hasher.word(user.id);
-    hasher.bytes(user.name.as_bytes());
-    hasher.bytes(&user.password_hash);
-    hasher.word(u64::from(user.no_password));
-    hasher.word(user.password_revision);
-    hasher.word(user.roles.len() as u64);
-    for role in &user.roles {
-        hasher.bytes(role.as_bytes());
-    }
-    hasher.finish()
-}
-
-pub(in crate::state) fn role(role: &Role) -> Digest {
-    let mut hasher = Hasher::new(Subject::Role);
-    hasher.bytes(role.name.as_bytes());
-    hasher.word(role.permissions.len() as u64);
-    for permission in &role.permissions {
-        hasher.word(u64::from(permission.access.reads()) | u64::from(permission.access.writes()) << 1);
-        hasher.bytes(&permission.range.key);
-        mutant!(DigestIgnoresRangeEnds => continue);
-        hasher.bytes(&permission.range.range_end);
-    }
     hasher.finish()
 }
 

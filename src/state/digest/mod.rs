@@ -7,15 +7,19 @@
 //! - a chain: a running hash over all events and compactions since the cluster was created;
 //! - a hash of the scalars: revision, compact revision, level, lease clock and its term;
 //! - the digest of the v2 store.
+//!
+//! Before level 5, a role with its permissions, and a user with its roles, have one hash. The sum in checkpoints and
+//! snapshots has that form at every level.
 
 pub(super) mod format_1;
 mod hash;
 
-pub(super) use hash::{alarm, lease, record, retry, role, user};
+pub(super) use hash::{alarm, lease, record, retry};
 
 use super::State;
 use crate::auth::Auth;
 use crate::members::Members;
+use crate::types::limits::SAFEGUARDS_LEVEL;
 use crate::types::{Digest, Downgrade, Hasher, Safeguards, Subject};
 
 /// The parts of the digest that are updated with each change.
@@ -108,14 +112,32 @@ impl State {
     pub(super) fn sum_without_records(&self) -> Digest {
         let leases = self.leases.records().map(|record| lease(&record));
         let clients = self.clients.iter().map(retry);
-        let users = self.auth.users().map(user);
-        let roles = self.auth.roles().map(role);
         let alarms = self.alarms.iter().map(alarm);
-        let hashes = leases.chain(clients).chain(users).chain(roles).chain(alarms);
+        let hashes = leases.chain(clients).chain(alarms).chain([self.auth.recompute_hash()]);
         let others = auth_scalars(&self.auth).wrapping_add(members(&self.members));
         let others =
             others.wrapping_add(downgrade(self.downgrade)).wrapping_add(safeguards(&self.safeguards));
         hashes.fold(others, Digest::wrapping_add)
+    }
+
+    /// The digest's sum as it is stored. A wrong sum stays wrong. Visits all users and roles.
+    pub(super) fn stored_sum(&self) -> Digest {
+        self.accumulators.sum.wrapping_sub(self.auth.recompute_hash()).wrapping_add(self.auth.hash_wholes())
+    }
+
+    /// Changes users or roles, and updates the digest.
+    pub(super) fn change_auth<T>(&mut self, change: impl FnOnce(&mut Auth) -> T) -> T {
+        let hash = |auth: &Auth| auth_scalars(auth).wrapping_add(auth.hash());
+        self.accumulators.remove(hash(&self.auth));
+        let result = change(&mut self.auth);
+        self.accumulators.add(hash(&self.auth));
+        result
+    }
+
+    /// Hashes users and roles by the rules of the state's level.
+    pub(super) fn rehash_auth(&mut self) {
+        let as_wholes = self.level < SAFEGUARDS_LEVEL;
+        self.change_auth(|auth| auth.hash_as_wholes(as_wholes));
     }
 }
 
@@ -126,7 +148,7 @@ pub(super) fn members(members: &Members) -> Digest {
 }
 
 /// The hash of the enabled flag and the auth revisions; 0 until the first change of users or roles.
-pub(super) fn auth_scalars(auth: &Auth) -> Digest {
+fn auth_scalars(auth: &Auth) -> Digest {
     if auth.revision() == 1 {
         return 0;
     }

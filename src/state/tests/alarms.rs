@@ -124,6 +124,10 @@ fn the_number_of_alarms_is_bounded() {
     }
     let more = AlarmChange::Raise(alarm(AlarmKind(3), u64::MAX, AlarmCause::Operator));
     assert_eq!(apply(&mut state, Command::Alarm(more)).response, Err(Error::TooManyRequests));
+    raise(&mut state, AlarmKind(4), 1, AlarmCause::Operator);
+    apply(&mut state, Command::RaiseLevel(crate::types::limits::SAFEGUARDS_LEVEL));
+    let other = AlarmChange::Raise(alarm(AlarmKind(5), 1, AlarmCause::Operator));
+    assert_eq!(apply(&mut state, Command::Alarm(other)).response, Err(Error::TooManyRequests));
     raise(&mut state, NO_SPACE, 1, AlarmCause::Quota);
 }
 

@@ -444,7 +444,7 @@ impl Cluster {
                 records_hash: 0,
                 bytes: view.physical_records(0).map(|record| record.data_bytes()).sum(),
                 compact_revision: view.compact_revision(),
-                size: view.size_bytes() - open.inspect_v2_bytes(),
+                size: view.size_bytes() - open.inspect_v2_bytes() - view.auth().bytes(),
             })
         };
         self.members.iter().filter_map(end_state).collect()

@@ -10,7 +10,6 @@ use super::mount;
 use super::own_backup::{self, Found};
 use crate::archive::{Archive, BackupSettings, End, History, Loss, Object, Saved, Seal, Section};
 use crate::codec::log::piece::{self, LogPiece, Mark};
-use crate::codec::meta::Meta;
 use crate::codec::snapshot;
 use crate::node::Node;
 use crate::node::settings::Settings;
@@ -421,9 +420,8 @@ impl<'a, R: Runtime> Uploader<'a, R> {
     async fn save_base(&mut self) -> bool {
         let Some(applied) = self.consensus.applied_state() else { return false };
         let (history, section) = self.begin_base(&applied).await;
-        let AppliedState { position, membership, view } = applied;
-        let meta = Meta { applied: position, membership, state: view.meta(), rows: 0 };
-        let (mut head, mut records) = (snapshot::head_chunks(&meta, &view), view.records());
+        let view = &applied.view;
+        let (mut head, mut records) = (applied.head_chunks::<R>().await, view.records());
         let (mut content, mut part, mut rows, mut is_last) = (Vec::new(), 0, 0, false);
         while !is_last {
             let chunk = match head.next() {

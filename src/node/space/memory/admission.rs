@@ -70,7 +70,8 @@ impl<'a, R: Runtime> SpaceGuard<'a, R> {
     async fn find_memory(self, command: &Command, context: RequestContext) -> Result<Promise<'a>, Error> {
         let memory = &self.space.memory;
         // A member that lags does not know how many keys a range has. Those of a lease have their memory anyway.
-        let has_range = Growth::at_most(command).is_none() && !matches!(command, Command::LeaseRevoke { .. });
+        let has_range = Growth::at_most(command).is_none()
+            && !matches!(command, Command::LeaseRevoke { .. } | Command::Auth(_));
         let view = if has_range { self.state.barrier(context).await? } else { self.state.view() };
         let growth = if view.may_delete_many(command) {
             let command = command.clone();

@@ -66,7 +66,7 @@ fn whole_reserve(memory: MachineMemory) -> u64 {
 pub struct Store {
     pub bytes: u64,
     pub records: u64,
-    /// Kept free, because an expiry cannot be refused.
+    /// Kept free, because neither an expiry nor a save of users and roles can be refused.
     pub expiry_bytes: u64,
     pub compact_revision: i64,
     pub is_out_of_space: bool,

@@ -118,7 +118,7 @@ impl Memory {
         let store = Store {
             bytes,
             records: view.record_count() as u64,
-            expiry_bytes: view.expiry_bytes(),
+            expiry_bytes: view.expiry_bytes() + view.auth().save_bytes(),
             compact_revision: view.compact_revision(),
             is_out_of_space: view.is_out_of_space(),
         };

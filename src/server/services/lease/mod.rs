@@ -9,16 +9,17 @@ use tonic::body::Body;
 use tonic::metadata::MetadataMap;
 
 use crate::node::Node;
-use crate::node::api::RequestContext;
+use crate::node::api::{Header, RequestContext};
 use crate::node::requests::Subject;
 use crate::runtime::Runtime;
 use crate::server::convert::response_header;
-use crate::server::grpc::chunked_body::sized_response;
+use crate::server::grpc::chunked_body::{List, list_response};
 use crate::server::grpc::metadata::context;
 use crate::server::grpc::response::unary_response;
 use crate::server::grpc::status::{delete_status, status, unknown_method};
 use crate::server::grpc::unary_body::UnaryBody;
 use crate::server::http::request_body::RequestBody;
+use crate::types::{LeaseId, LeaseTimeToLiveResponse};
 
 /// Serves one request of the service.
 pub async fn call<R: Runtime>(
@@ -43,10 +44,11 @@ pub async fn call<R: Runtime>(
         Method::TimeToLive => time_to_live(node, body.read(node).await?, context).await,
         Method::Leases => {
             let pb::LeaseLeasesRequest {} = body.read(node).await?;
-            let (ids, header) = node.granted_leases(context).await.map_err(status)?;
-            let leases = ids.into_iter().map(|id| pb::LeaseStatus { id }).collect();
-            let header = Some(response_header(&header));
-            sized_response(node, context, &pb::LeaseLeasesResponse { header, leases })
+            let encode = |ids: Vec<LeaseId>, header| {
+                let leases = ids.into_iter().map(|id| pb::LeaseStatus { id }).collect();
+                List::of(&pb::LeaseLeasesResponse { header: Some(response_header(&header)), leases })
+            };
+            list_response(node, context, node.granted_leases(context, encode).await.map_err(status)?)
         }
     }
 }
@@ -87,9 +89,17 @@ async fn time_to_live<R: Runtime>(
 ) -> Result<Response<Body>, Status> {
     let pb::LeaseTimeToLiveRequest { id, keys } = request;
     node.note_content(format_args!("ID:{id:x}"));
-    let (found, header) = node.lease_time_to_live(id, keys, context).await.map_err(status)?;
-    let header = Some(response_header(&header));
-    let response = match found {
+    let encode = move |found, header| List::of(&time_to_live_response(id, found, &header));
+    list_response(node, context, node.lease_time_to_live_as(id, keys, context, encode).await.map_err(status)?)
+}
+
+fn time_to_live_response(
+    id: LeaseId,
+    found: Option<LeaseTimeToLiveResponse>,
+    header: &Header,
+) -> pb::LeaseTimeToLiveResponse {
+    let header = Some(response_header(header));
+    match found {
         Some(lease) => pb::LeaseTimeToLiveResponse {
             header,
             id,
@@ -101,6 +111,5 @@ async fn time_to_live<R: Runtime>(
             pb::LeaseTimeToLiveResponse { header, id, ..pb::LeaseTimeToLiveResponse::default() }
         }
         None => pb::LeaseTimeToLiveResponse { header, id, ttl: -1, granted_ttl: 0, keys: Vec::new() },
-    };
-    sized_response(node, context, &response)
+    }
 }

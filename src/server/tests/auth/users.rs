@@ -36,6 +36,26 @@ fn auth_needs_a_root_user() {
     });
 }
 
+#[test]
+fn long_lists_arrive_whole() {
+    block_on(async {
+        let member = start("auth-lists", |_| {}).await;
+        let mut auth = client(&member).await;
+        let options = Some(etched_proto::authpb::UserAddOptions { no_password: true });
+        let add = pb::AuthUserAddRequest { name: "ann".into(), options, ..Default::default() };
+        auth.user_add(add).await.expect("a user");
+        let names: Vec<String> = (0..80).map(|n| format!("{n:04000}")).collect();
+        for name in &names {
+            auth.role_add(pb::AuthRoleAddRequest { name: name.clone() }).await.expect("a role");
+            let grant = pb::AuthUserGrantRoleRequest { user: "ann".into(), role: name.clone() };
+            auth.user_grant_role(grant).await.expect("a grant");
+        }
+        assert!(auth.role_list(pb::AuthRoleListRequest {}).await.expect("all").into_inner().roles == names);
+        assert!(auth.user_get(user("ann")).await.expect("the user").into_inner().roles == names);
+        member.stop().await;
+    });
+}
+
 /// etcd:A10.
 #[test]
 fn users_see_themselves_and_their_roles() {

@@ -1,5 +1,6 @@
 //! User and role commands, and the permission checks of commands and reads.
 
+mod large;
 mod random;
 
 use super::{apply, range_of as range};
@@ -213,7 +214,7 @@ fn roles_and_users() {
     assert_eq!(grant(&mut state, "no", Access::Read, "a", ""), Err(Error::RoleNotFound));
     assert!(grant(&mut state, "r", Access::Read, "a", "\0").is_ok());
     assert!(grant(&mut state, "r", Access::Write, "a", "\0").is_ok(), "in place of the first");
-    assert_eq!(state.view().auth().role("r").map(|role| role.permissions.len()), Some(1));
+    assert_eq!(state.view().auth().role("r").map(|role| role.len()), Some(1));
     assert_eq!(grant_role(&mut state, "bob", "r"), Err(Error::UserNotFound));
     assert!(grant_role(&mut state, "ann", "r").is_ok());
     let revision = state.view().auth().revision();

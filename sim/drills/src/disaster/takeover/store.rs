@@ -160,7 +160,7 @@ impl Store {
             history: view.records().map(record).collect(),
             leases: view.lease_records().filter(|lease| lease.ttl == TTL).map(|lease| lease.id).collect(),
             auth_revision: if view.auth().is_enabled() { view.auth().revision() } else { 0 },
-            is_permitted: view.auth().role("app").is_some_and(|role| !role.permissions.is_empty()),
+            is_permitted: view.auth().role("app").is_some_and(|role| !role.is_empty()),
             has_alarm: view.alarms().iter().next().is_some(),
         }
     }
