@@ -83,6 +83,7 @@ impl State {
 
     fn weigh_changes(&self, command: &Command, steps: &mut Steps) {
         match command {
+            _ if self.changes_many_users_or_leases(command) => steps.spend(Steps::LONG),
             Command::Put(put) => self.weigh_put(put, steps),
             Command::DeleteRange(delete) => self.weigh_delete(&delete.range, steps),
             Command::Txn(txn) => self.weigh_ops(txn, steps),

@@ -70,8 +70,9 @@ fn parts_of(txn: &TxnRequest) -> usize {
 }
 
 /// A preview would take as long for this as the state.
-fn expires_many_v2(state: &State, command: &Command) -> bool {
+fn cannot_abridge(state: &State, command: &Command) -> bool {
     matches!(command, Command::LeaseTick(tick) if state.v2.is_tick_slow(tick.clock_ms, MANY_KEYS))
+        || state.changes_many_users_or_leases(command)
 }
 
 /// Writes.
@@ -79,7 +80,7 @@ impl Preview {
     /// The preview of a delete that `state` applies next. Of each outcome, the revision and the error are exact;
     /// for the rest, see [`Preview::has_exact_response`].
     pub fn begin(state: State, envelope: &Envelope, resolved: &Resolved) -> Option<(Preview, Applied)> {
-        if expires_many_v2(&state, &envelope.command) {
+        if cannot_abridge(&state, &envelope.command) {
             return None;
         }
         Preview { state, skipped: Vec::new(), steps: 0 }.abridge(envelope, resolved)
@@ -94,7 +95,7 @@ impl Preview {
         if cost.compares_many()
             || checks > MAX_STEPS
             || !self.is_independent(&envelope.command)
-            || expires_many_v2(&self.state, &envelope.command)
+            || cannot_abridge(&self.state, &envelope.command)
         {
             return None;
         }

@@ -20,6 +20,7 @@ mod settings;
 mod side_jobs;
 mod storage;
 mod turns;
+mod users;
 mod v2;
 mod volumes;
 

@@ -182,8 +182,11 @@ mod tests {
                 Segment::Records(2 + u32::from(number % 2), RecordFields::ALL, records),
             ]
         };
-        let mut encoder =
-            ChunkEncoder::new(Encoded { length: 0, segments: (0..20).flat_map(operation).collect() });
+        let mut encoder = ChunkEncoder::new(Encoded {
+            length: 0,
+            largest: 0,
+            segments: (0..20).flat_map(operation).collect(),
+        });
         let (mut bytes, mut batches) = (Vec::new(), 0);
         loop {
             match encoder.next_chunk(3000) {
