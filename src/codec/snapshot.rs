@@ -52,7 +52,7 @@ pub fn chunks(
         }
         (!std::mem::replace(&mut ended, true)).then(|| end_chunk(rows, digest))
     });
-    meta_chunks(meta).chain(lease_chunks(leases)).chain(rest)
+    meta::frames(META_KINDS, meta, WHOLE_META_BYTES).map(Bytes::from).chain(lease_chunks(leases)).chain(rest)
 }
 
 /// The first chunks of a snapshot of `view`. Visits all users and roles.
@@ -61,19 +61,16 @@ pub(crate) fn first_chunks(
     membership: Bytes,
     view: &View,
 ) -> impl Iterator<Item = Bytes> + use<> {
-    meta_chunks(&Meta { applied, membership, state: view.meta(), rows: 0 })
+    // A member with little memory accepts only short chunks, but one that runs an earlier release needs a single one.
+    let knows_parts = view.level() >= SAFEGUARDS_LEVEL;
+    let whole_bytes = if knows_parts { knob!(PART_BYTES, 100) } else { WHOLE_META_BYTES };
+    let meta = Meta { applied, membership, state: view.meta(), rows: 0 };
+    meta::frames(META_KINDS, &meta, whole_bytes).map(Bytes::from)
 }
 
 /// The chunks between those and the rows.
 pub(crate) fn middle_chunks(view: &View) -> impl Iterator<Item = Bytes> {
     lease_chunks(view.lease_records()).chain(v2::chunks(view.v2()))
-}
-
-/// A member with little memory accepts only short chunks, but one that runs an earlier release needs a single one.
-fn meta_chunks(meta: &Meta) -> impl Iterator<Item = Bytes> + use<> {
-    let knows_parts = meta.state.level >= SAFEGUARDS_LEVEL;
-    let whole_bytes = if knows_parts { knob!(PART_BYTES, 100) } else { WHOLE_META_BYTES };
-    meta::frames(META_KINDS, meta, whole_bytes).map(Bytes::from)
 }
 
 fn lease_chunks(leases: impl Iterator<Item = LeaseRecord>) -> impl Iterator<Item = Bytes> {
