@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use super::blob::Blob;
 use super::lease::LeaseV1;
 use super::meta::{self, Meta};
-use super::{CodecError, decode_exact, encode_into};
+use super::{CodecError, decode_exact, decode_unlimited, encode_into};
 use crate::types::{LeaseId, LeaseRecord};
 
 const SUBJECT: &str = "manifest";
@@ -116,7 +116,9 @@ pub(crate) fn encode_leases(leases: impl Iterator<Item = LeaseRecord>) -> Vec<u8
 }
 
 pub(crate) fn decode_leases(bytes: &[u8]) -> Result<Vec<LeaseRecord>, CodecError> {
-    Ok(decode_exact::<Vec<LeaseV1>>("lease file", bytes)?.into_iter().map(Into::into).collect())
+    let (leases, rest) = decode_unlimited::<Vec<LeaseV1>>("lease file", bytes)?;
+    decode_exact::<()>("lease file", rest)?;
+    Ok(leases.into_iter().map(Into::into).collect())
 }
 
 fn encode_tables(tables: &[TableRef]) -> Vec<u8> {
@@ -191,8 +193,9 @@ fn unseal<'a, const N: usize>(bytes: &'a [u8], names: [&str; N]) -> Result<[&'a 
         return Err(CodecError::Checksum { subject: SUBJECT, stored, computed });
     }
     let mut contents = [None; N];
-    for (at, (name, content)) in decode_exact::<Vec<(&str, Blob<'_>)>>(SUBJECT, body)?.into_iter().enumerate()
-    {
+    let (sections, rest) = decode_unlimited::<Vec<(&str, Blob<'_>)>>(SUBJECT, body)?;
+    decode_exact::<()>(SUBJECT, rest)?;
+    for (at, (name, content)) in sections.into_iter().enumerate() {
         let unknown = CodecError::Kind { subject: "section of the manifest", found: at as u16, version: 3 };
         contents[names.iter().position(|known| *known == name).ok_or(unknown)?] = Some(content.0);
     }
@@ -240,6 +243,19 @@ mod tests {
             bad[bit / 8] ^= 1 << (bit % 8);
             assert!(decode(&bad).is_err_and(|error| !error.is_newer_format()), "bit {bit}");
         }
+    }
+
+    #[test]
+    fn users_and_roles_may_exceed_a_frame() {
+        use crate::types::{Access, KeyRange, Permission, Role};
+
+        let key = Bytes::from(vec![b'k'; 4096]);
+        let permission = Permission { access: Access::Read, range: KeyRange::new(key.clone(), key) };
+        let mut manifest = sample();
+        manifest.meta.state.auth.roles.push(Role { name: "r".into(), permissions: vec![permission; 33_000] });
+        let bytes = encode(&manifest);
+        assert!(bytes.len() > crate::codec::frame::MAX_PAYLOAD_BYTES);
+        assert_eq!(decode(&bytes).map(|decoded| decoded == manifest), Ok(true));
     }
 
     #[test]

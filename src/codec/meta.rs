@@ -12,7 +12,7 @@ use super::frame::{self, Kind, MAX_PAYLOAD_BYTES};
 use super::retry::RetryV1;
 use super::safeguards::SafeguardsV1;
 use super::wire_types::{AlarmV1, DowngradeV1, MemberV1, PositionV1};
-use super::{CodecError, decode_exact, encode_into};
+use super::{CodecError, decode_exact, decode_first, decode_unlimited, encode_into};
 use crate::state::StateMeta;
 use crate::types::{Alarm, AuthRecord, LogPosition};
 
@@ -52,18 +52,15 @@ struct MetaV1<'a> {
 }
 
 /// Wire form of a [`Meta`] with users and roles.
-#[derive(Serialize, Deserialize)]
+#[derive(Serialize)]
 struct MetaAuthV1<'a> {
-    #[serde(borrow)]
     meta: MetaV1<'a>,
-    #[serde(borrow)]
     auth: AuthV1<'a>,
 }
 
 /// Wire form of a [`Meta`] with parts that came with level 2.
-#[derive(Serialize, Deserialize)]
+#[derive(Serialize)]
 struct MetaLevel2V1<'a> {
-    #[serde(borrow)]
     meta: MetaAuthV1<'a>,
     alarms: Vec<AlarmV1>,
     downgrade: Option<DowngradeV1>,
@@ -167,22 +164,21 @@ fn decode_payload(
     payload: &[u8],
 ) -> Result<Meta, CodecError> {
     let [plain, with_auth, level_2, _] = kinds;
+    let (mirror, used) = decode_first::<MetaV1<'_>>(subject, payload)?;
+    let (mut auth, mut rest) = (AuthRecord::default(), &payload[used..]);
+    if kind != plain {
+        let (found, after) = decode_unlimited::<AuthV1<'_>>(subject, rest)?;
+        (auth, rest) = (found.restore(), after);
+    }
+    let (mut alarms, mut downgrade) = (Vec::<AlarmV1>::new(), None::<DowngradeV1>);
     let mut newest = Level5V1::default();
-    let (mirror, auth, alarms, downgrade) = if kind == plain {
-        (decode_exact::<MetaV1<'_>>(subject, payload)?, AuthRecord::default(), Vec::new(), None)
-    } else if kind == with_auth {
-        let MetaAuthV1 { meta, auth } = decode_exact(subject, payload)?;
-        (meta, auth.restore(), Vec::new(), None)
+    if kind == plain || kind == with_auth {
+        decode_exact::<()>(subject, rest)?;
+    } else if kind == level_2 {
+        (alarms, downgrade) = decode_exact(subject, rest)?;
     } else {
-        let older;
-        if kind == level_2 {
-            older = decode_exact(subject, payload)?;
-        } else {
-            (older, newest) = decode_exact(subject, payload)?;
-        }
-        let MetaLevel2V1 { meta, alarms, downgrade } = older;
-        (meta.meta, meta.auth.restore(), alarms, downgrade)
-    };
+        (alarms, downgrade, newest) = decode_exact(subject, rest)?;
+    }
     let state = StateMeta {
         revision: mirror.revision,
         compact_revision: mirror.compact_revision,

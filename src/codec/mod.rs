@@ -108,6 +108,18 @@ fn decode_first<'a, T: Deserialize<'a>>(
         .map_err(|error| CodecError::Malformed { subject, reason: error.to_string() })
 }
 
+/// Decodes a value of any size at the front of `bytes`, and returns the rest. It must borrow all its strings, because
+/// only the size limit keeps a wrong length from being allocated.
+fn decode_unlimited<'a, T: Deserialize<'a>>(
+    subject: &'static str,
+    bytes: &'a [u8],
+) -> Result<(T, &'a [u8]), CodecError> {
+    match bincode::serde::borrow_decode_from_slice(bytes, bincode::config::standard()) {
+        Ok((value, used)) => Ok((value, &bytes[used..])),
+        Err(error) => Err(CodecError::Malformed { subject, reason: error.to_string() }),
+    }
+}
+
 /// Decodes one value, which must fill `bytes` exactly.
 fn decode_exact<'a, T: Deserialize<'a>>(subject: &'static str, bytes: &'a [u8]) -> Result<T, CodecError> {
     let (value, used) = decode_first(subject, bytes)?;
