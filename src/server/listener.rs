@@ -15,7 +15,7 @@ use super::router::Router;
 use super::services::monitoring::Monitoring;
 use super::spans::Spans;
 use crate::node::Node;
-use crate::node::sharing::budgets::Budgets;
+use crate::node::sharing::budgets::{Budgets, ClientMemory};
 use crate::pages::Pages;
 use crate::runtime::channel::{oneshot, watch};
 use crate::runtime::connections::{Connections, Usage};
@@ -99,16 +99,9 @@ async fn serve_with<R: Runtime, L: Listener, H: Handler>(
         match select(stopping.as_mut(), connections.accept(accept::<R, _>(&mut listener, budgets))).await {
             Either::First(()) => break,
             Either::Second(Ok(stream)) => {
-                let (is_full, memory) = (budgets.is_at_max_connections(), budgets.admit(number_connection()));
-                if is_full {
-                    connections.report::<R>(&format_args!(
-                        "too many connections: the limit is {}",
-                        budgets.max_connections()
-                    ));
-                } else if memory.is_err() {
-                    connections.report::<R>(&"the memory for connections is used up");
-                }
-                let Ok(memory) = memory else { continue };
+                let Some(memory) = admit::<R, _>(budgets, number_connection(), &mut connections) else {
+                    continue;
+                };
                 let ((stop, stopped), writes) = (oneshot::channel(), writes.clone());
                 let (address, refusals) = (stream.peer_address(), refusals.clone());
                 let (handler, options) =
@@ -137,6 +130,22 @@ async fn serve_with<R: Runtime, L: Listener, H: Handler>(
     if timeout::<R, _>(DRAIN_TIMEOUT, connections.all_ended()).await.is_none() {
         tracing::info!("closing the client connections whose requests outlast the stop");
     }
+}
+
+/// The memory of a new connection, unless it is turned away.
+fn admit<R: Runtime, T: Unpin>(
+    budgets: &Budgets,
+    number: u64,
+    connections: &mut Connections<T>,
+) -> Option<ClientMemory> {
+    let (is_full, memory) = (budgets.is_at_max_connections(), budgets.admit(number).ok());
+    if is_full {
+        connections
+            .report::<R>(&format_args!("too many connections: the limit is {}", budgets.max_connections()));
+    } else if memory.is_none() {
+        connections.report::<R>(&"the memory for connections is used up");
+    }
+    memory
 }
 
 /// The next connection, once there is an open file for it.

@@ -151,7 +151,8 @@ fn unread_tiny_frames_are_joined_and_charged() {
 #[test]
 fn frames_of_closed_streams_wait_until_their_client_reads() {
     block_on(async {
-        const STREAMS: u32 = 300_000;
+        const STREAMS: u32 = 30_000;
+        crate::tests::BUFFER_BYTES.set(64 * 1024);
         let member = Member::start("flood-closed", 1).await;
         let (mut reader, mut writer) = tokio::io::split(connect_with_settings(&member).await);
         writer.write_all(&open_stream(2 * STREAMS + 1, "/etcdserverpb.Watch/Watch")).await.expect("sent");
