@@ -50,21 +50,18 @@ impl<R: Runtime> Node<R> {
         imported: Option<Imported<R>>,
         (cache_bytes, serves_v2): (Option<u64>, bool),
     ) -> Result<Node<R>, OpenError> {
-        let net = peer_net::<R>(&config, net)?;
-        let jwt = config.jwt.clone().map(Jwt::open).transpose().map_err(OpenError::Config)?;
-        check_volumes(&disk).await?;
+        let (net, jwt) = prepare::<R>(&config, net, &disk).await?;
         let identity = identity::claim::<R>(&disk, &net, &config).await?;
         let listeners = listen::<R>(&config, &net).await?;
         listeners.iter().for_each(|it| tracing::info!(address = it.local_address(), "serving peer traffic"));
         let storage = Storage::<R>::open(&disk, &config, imported).await?;
-        let consensus_config = consensus_config(&config, &identity, &storage, &disk)?;
+        let raft = consensus_config(&config, &identity, &storage, &disk)?;
         let budgets = budgets::<R>(&config);
         let sink = Arc::new(new_sink(&config, &identity, &storage, jwt, cache_bytes, &budgets));
-        let (storage, due) = storage.for_consensus(&disk, &consensus_config.start, &identity).await?;
+        let (storage, due) = storage.for_consensus(&disk, &raft.start, &identity).await?;
         let v2 = serves_v2.then(|| Arc::new(v2::Hub::new(&sink.published.view())));
         let sinks = (sink.clone() as _, v2.clone().map(|hub| hub as _));
-        let opened = Consensus::open_with(consensus_config, net.clone(), listeners, storage, sinks);
-        let consensus = opened.await.map_err(OpenError::from)?;
+        let consensus = Consensus::open_with(raft, net.clone(), listeners, storage, sinks).await?;
         recovery::end(due, &disk).await?;
         let node = Node {
             scope: Scope::Member,
@@ -115,6 +112,18 @@ impl<R: Runtime> Node<R> {
         let running = async move { job.keep_running::<R, _>(|| run(node.clone()), node.stopping()).await };
         R::spawn(job.name(), running).detach();
     }
+}
+
+/// Everything that can refuse a start before the data directory is claimed.
+async fn prepare<R: Runtime>(
+    config: &NodeConfig,
+    net: R::Net,
+    disk: &R::Disk,
+) -> Result<(SecureNet<R>, Option<Arc<Jwt<R>>>), OpenError> {
+    let net = peer_net::<R>(config, net)?;
+    let jwt = config.jwt.clone().map(Jwt::open).transpose().map_err(OpenError::Config)?;
+    check_volumes(disk).await?;
+    Ok((net, jwt))
 }
 
 fn new_sink<R: Runtime>(

@@ -107,16 +107,21 @@ pub(super) async fn open_log<R: Runtime>(
         max_wals: usize::try_from(config.max_wals).unwrap_or(usize::MAX),
         ..WalOptions::default()
     };
+    let is_full = |error: &WalError| matches!(error, WalError::Io { error, .. } if is_disk_full(error));
     let mut opened = Wal::<R>::open(disk.clone(), options.clone()).await;
     // With copy on write, even the few bytes that a start writes need new blocks.
-    if matches!(&opened, Err(WalError::Io { error, .. }) if is_disk_full(error))
-        && checkpoint::remove_reserve(disk).await
-    {
+    if opened.as_ref().is_err_and(is_full) && checkpoint::remove_reserve(disk).await {
         opened = Wal::<R>::open(disk.clone(), options).await;
     }
     // Recovery has held a whole segment.
     R::release_memory();
-    opened.map_err(|error| Damage::of(disk.display()).log(&error))
+    opened.map_err(|error| match is_full(&error) {
+        true => OpenError::Disk(format!(
+            "cannot open the write-ahead log in data directory {}: {error}; free some space on its disk",
+            disk.display()
+        )),
+        false => Damage::of(disk.display()).log(&error),
+    })
 }
 
 /// A replacement for the damaged log in `folder`, if the damage has hit nothing that the checkpoint lacks.

@@ -15,10 +15,8 @@ use super::replay::{Replay, Tail, is_started};
 use super::segment::{DIRECTORY, FIRST_GENERATION, Listing, list, segment_name};
 use super::shared::{Log, Operation, Shared};
 use super::spares::Spares;
-use super::writer::{ActiveSegment, Writer};
+use super::writer::{ActiveSegment, FileOf, Writer};
 use super::{Recovered, WalError, WalOptions};
-
-pub(super) type FileOf<R> = <<R as Runtime>::Disk as Disk>::File;
 
 /// Bytes of a segment that are read at a time.
 const PIECE_BYTES: usize = 1 << 20;
@@ -68,15 +66,14 @@ pub(super) async fn open<R: Runtime>(
         awaits_purge: false,
     };
     let shared = Arc::new(Shared::new(log));
-    let spares = Spares::new(root.subdirectory(DIRECTORY), spares, options.max_wals);
     let mut writer = Writer {
         shared: shared.clone(),
         disk,
+        spares: Spares::new(root.subdirectory(DIRECTORY), spares, options.max_wals),
         options,
         active,
         full: replay.segments.into(),
         newest,
-        spares,
         durable: recovered,
         pending: VecDeque::from([Operation::SetIncarnation(incarnation)]),
         is_running: false,

@@ -23,7 +23,6 @@ use crate::runtime::{
 
 use super::log_state::{LogState, next_index};
 use super::newest_segment::NewestSegment;
-use super::open::FileOf;
 use super::replay::{ReplayedSegment, Tail};
 use super::segment::{FIRST_GENERATION, segment_name, spare_name};
 use super::shared::{Operation, Shared};
@@ -55,6 +54,8 @@ const RESERVE_PART: u32 = 64;
 const MAX_RESERVE_BYTES: u32 = 64 * 1024;
 /// Maximum length of a segment's first batch. It fits into one sector, so no crash can tear it.
 const FIRST_BATCH_BYTES: usize = SECTOR_DATA_BYTES;
+
+pub(super) type FileOf<R> = <<R as Runtime>::Disk as Disk>::File;
 
 pub(super) struct Writer<R: Runtime> {
     pub(super) shared: Arc<Shared<R>>,
