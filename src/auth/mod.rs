@@ -28,7 +28,7 @@ use im::{OrdMap, OrdSet};
 use tally::Tally;
 
 use crate::types::limits::ESSENTIAL_AUTH_BYTES;
-use crate::types::{AuthCommand, AuthRecord, Digest, Error, Role, UserId};
+use crate::types::{AuthCommand, AuthRecord, Digest, Error, KeyRange, Role, UserId};
 
 /// The most copies of their names and keys that exist while users and roles are saved, and the memory of an entry then.
 const SAVE_COPIES: u64 = 3;
@@ -53,6 +53,8 @@ pub struct Auth {
     roles: OrdMap<Name, Permissions>,
     /// Each role of each user.
     holders: OrdSet<(Name, UserId)>,
+    /// Each permission of each role.
+    granted: OrdSet<(KeyRange, Name)>,
     tally: Tally,
     /// See [`Auth::hash_as_wholes`].
     whole_hash: Option<Digest>,
@@ -68,6 +70,7 @@ impl Default for Auth {
             roles: OrdMap::new(),
             by_id: OrdMap::new(),
             holders: OrdSet::new(),
+            granted: OrdSet::new(),
             tally: Tally::default(),
             whole_hash: Some(0),
         }

@@ -1,10 +1,15 @@
 //! The keys that a request accesses, and whether its caller may.
 
-use super::account::Account;
-use super::coverage::Coverage;
+use super::account::{Account, Name};
+use super::coverage::{Coverage, Position};
 use super::sweep::Sweep;
 use super::{Auth, ROOT};
 use crate::types::{Access, Caller, Error, KeyRange, RangeEnd};
+
+/// Visiting this many roles is cheaper than a guess.
+const FEW_ROLES: usize = 8;
+/// The permissions that a guess tries.
+const GUESSES: usize = 16;
 
 /// The keys that a request reads and writes. They are checked together, so that each role is looked at once.
 #[derive(Default)]
@@ -88,13 +93,30 @@ impl Auth {
         &'a self,
         user: &'a Account,
         access: Access,
-    ) -> Sweep<'a, impl Iterator<Item = &'a Coverage>> {
+    ) -> Sweep<'a, impl Iterator<Item = &'a Coverage>, impl Fn(&[u8]) -> Option<RangeEnd<'a>>> {
         assert_ne!(access, Access::ReadWrite, "reads and writes are checked apart");
         let considered = user.roles.len();
         mutant!(OnlyFirstRoleCounts if considered > 1 => let considered = 1);
         // An iterator over a tree allocates, and most requests need only one of the two sweeps.
         let names = std::iter::once(user).flat_map(Account::roles).take(considered);
         let roles = names.filter_map(|name| self.roles.get(name));
-        Sweep::new(roles.map(move |role| if access.reads() { &role.reads } else { &role.writes }))
+        Sweep::new(roles.map(move |role| role.coverage(access)), move |key: &[u8]| {
+            self.guess(user, access, key)
+        })
+    }
+
+    /// Tries the roles whose permissions begin last before `key`. That spares a user with many roles a visit to each.
+    fn guess(&self, user: &Account, access: Access, key: &[u8]) -> Option<RangeEnd<'_>> {
+        if user.roles.len() <= knob!(FEW_ROLES, 1) {
+            return None;
+        }
+        let after = (KeyRange::single([key, &[0]].concat()), Name::from(""));
+        let nearest = self.granted.range(..after).rev().take(GUESSES);
+        nearest.filter(|(_, role)| user.has_role(role)).find_map(|(_, role)| {
+            match self.roles[role].coverage(access).locate(key) {
+                Position::Inside(end) => Some(end),
+                Position::Before(_) | Position::Behind => None,
+            }
+        })
     }
 }

@@ -52,6 +52,11 @@ impl Permissions {
         from.take_while(move |(range, _)| range.key == key).map(|(range, (access, _))| (range, *access))
     }
 
+    /// The keys that may be read, or else written.
+    pub(super) fn coverage(&self, access: Access) -> &Coverage {
+        if access.reads() { &self.reads } else { &self.writes }
+    }
+
     /// Grants `access` to `range`, or revokes the permission for it. Returns the access that it had.
     pub(super) fn set(&mut self, range: &KeyRange, access: Option<Access>) -> Option<Access> {
         // The trees share the bytes of the first grant.
@@ -60,8 +65,8 @@ impl Permissions {
             None => (range.clone(), None),
         };
         let had = before.map(|(access, _)| access);
-        let kinds: [(_, fn(Access) -> bool); 2] =
-            [(&mut self.reads, Access::reads), (&mut self.writes, Access::writes)];
+        let kinds =
+            [(&mut self.reads, Access::reads as fn(Access) -> bool), (&mut self.writes, Access::writes)];
         for (coverage, allows) in kinds {
             let count = i32::from(access.is_some_and(allows)) - i32::from(had.is_some_and(allows));
             if count != 0 && !mutant!(RevokedPermissionStays if access.is_none()) {

@@ -9,25 +9,42 @@ use std::collections::BinaryHeap;
 use super::coverage::{Coverage, Position};
 use crate::types::RangeEnd;
 
-pub(super) struct Sweep<'a, Roles> {
+pub(super) struct Sweep<'a, Roles, Guess> {
+    /// Finds an end up to which the keys from a key on are permitted, if that is easy.
+    guess: Guess,
     /// The roles that no key has needed so far.
     unseen: Roles,
     /// The role that has permitted the last key, and up to where.
     current: Option<(&'a Coverage, RangeEnd<'a>)>,
+    /// The end that the last guess has found.
+    guessed: Option<RangeEnd<'a>>,
     /// The other roles that permit later keys: the first such key, and the place in `waiting_roles`.
     waiting: BinaryHeap<Reverse<(&'a [u8], usize)>>,
     waiting_roles: Vec<&'a Coverage>,
 }
 
-impl<'a, Roles: Iterator<Item = &'a Coverage>> Sweep<'a, Roles> {
-    pub fn new(unseen: Roles) -> Self {
-        Sweep { unseen, current: None, waiting: BinaryHeap::new(), waiting_roles: Vec::new() }
+impl<'a, Roles: Iterator<Item = &'a Coverage>, Guess: Fn(&[u8]) -> Option<RangeEnd<'a>>>
+    Sweep<'a, Roles, Guess>
+{
+    pub fn new(unseen: Roles, guess: Guess) -> Self {
+        Sweep {
+            guess,
+            guessed: None,
+            unseen,
+            current: None,
+            waiting: BinaryHeap::new(),
+            waiting_roles: Vec::new(),
+        }
     }
 
     /// An end up to which the keys from `key` on are permitted. `None` if `key` is not, which ends the sweep.
     pub fn reach(&mut self, key: &[u8]) -> Option<RangeEnd<'a>> {
         if let Some((_, end)) = self.current.filter(|(_, end)| *end > RangeEnd::Before(key)) {
             return Some(end);
+        }
+        self.guessed = self.guessed.filter(|end| *end > RangeEnd::Before(key)).or_else(|| (self.guess)(key));
+        if self.guessed.is_some() {
+            return self.guessed;
         }
         loop {
             let current = self.current.take().map(|(role, _)| role);

@@ -107,7 +107,7 @@ fn a_sweep_takes_each_role_once_and_only_if_needed() {
         coverage
     };
     let (roles, taken) = ((0..1000).rev().map(role).collect::<Vec<_>>(), Cell::new(0));
-    let sweep = || Sweep::new(roles.iter().inspect(|_| taken.set(taken.get() + 1)));
+    let sweep = || Sweep::new(roles.iter().inspect(|_| taken.set(taken.get() + 1)), |_: &[u8]| None);
     assert!(sweep().covers(b"0000", RangeEnd::Before(b"1000")));
     assert_eq!(taken.take(), 1000);
     assert!(sweep().covers(b"0999", RangeEnd::Before(b"1000")));

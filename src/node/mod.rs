@@ -11,6 +11,7 @@ mod apply_sink;
 mod auth;
 mod auto_compaction;
 mod backup;
+pub(crate) mod catch_up;
 mod concurrency;
 mod config;
 mod format_2;

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::catch_up::SharedHub;
 use super::pending::PendingProposals;
 use crate::runtime::channel::Notify;
 use crate::runtime::lock;
@@ -14,7 +15,7 @@ use crate::runtime::sync::atomic::{AtomicBool, Ordering};
 use crate::runtime::sync::{Mutex, MutexGuard};
 use crate::state::View;
 use crate::types::{Event, Gauges, Hold, KeyRange, KeyValue, Revision};
-use crate::watch::{History, Hub, SessionId, SharedHub};
+use crate::watch::{History, Hub, SessionId};
 
 impl History for View {
     fn revision(&self) -> i64 {

@@ -4,10 +4,11 @@
 use std::sync::Arc;
 
 use super::Node;
+use super::catch_up::{self, Allowance, SharedHub};
 use super::published::Published;
 use super::space::Space;
 use crate::runtime::{Runtime, select, yield_to_io};
-use crate::watch::{self, Allowance, Hub, SharedHub};
+use crate::watch::Hub;
 
 /// Starts the tasks. They end with the watch streams.
 pub(super) fn start<R: Runtime>(node: &Node<R>) {
@@ -34,6 +35,6 @@ async fn catch_up<R: Runtime>(published: Arc<Published>, space: Arc<Space>) {
     let take_memory = |bytes| space.memory.take_for_events(bytes);
     while !published.have_watches_ended() {
         published.catch_up.notified().await;
-        watch::catch_up(&*published, &take_memory, &mut allowance).await;
+        catch_up::catch_up(&*published, &take_memory, &mut allowance).await;
     }
 }

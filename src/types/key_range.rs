@@ -47,11 +47,46 @@ impl KeyRange {
         !self.is_single() && !self.is_from_key() && self.range_end <= self.key
     }
 
+    /// The smallest range that contains both. An empty one counts as its first key.
+    pub(crate) fn hull(&self, other: &KeyRange) -> KeyRange {
+        let key = (&self.key).min(&other.key).clone();
+        if let Some(open) = [self, other].into_iter().find(|range| range.is_from_key()) {
+            return KeyRange { key, range_end: open.range_end.clone() };
+        }
+        let (last_start, range_end) = ((&self.key).max(&other.key), (&self.range_end).max(&other.range_end));
+        let range_end =
+            if range_end > last_start { range_end.clone() } else { [last_start, &[0][..]].concat().into() };
+        KeyRange { key, range_end }
+    }
+
     /// Whether the range contains `key`.
     pub fn contains(&self, key: &[u8]) -> bool {
         if self.is_single() {
             return key == self.key.as_ref();
         }
         key >= self.key.as_ref() && (self.is_from_key() || key < self.range_end.as_ref())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_hull_contains_both_ranges_and_their_first_keys() {
+        let keys = ["\0", "a", "a\0", "aa", "b", "c"];
+        let ranges = keys.map(|key| ["", "\0", "a", "a\0", "b", "c"].map(|end| KeyRange::new(key, end)));
+        let ranges = ranges.as_flattened();
+        for (first, second) in
+            ranges.iter().flat_map(|first| ranges.iter().map(move |second| (first, second)))
+        {
+            let is_needed = |key: &&[u8]| [first, second].iter().any(|it| it.key == key || it.contains(key));
+            let hull = first.hull(second);
+            assert!(
+                keys.map(str::as_bytes).into_iter().filter(is_needed).all(|key| hull.contains(key)),
+                "{hull:?}"
+            );
+        }
+        assert_eq!(KeyRange::new("a", "b").hull(&KeyRange::single("c")), KeyRange::new("a", "c\0"));
     }
 }

@@ -29,7 +29,8 @@ impl Steps {
     /// The result of `work`, unless it has ended early.
     pub fn within<T>(limit: usize, work: impl FnOnce(&mut Steps) -> T) -> Option<T> {
         let mut steps = Steps::new(limit);
-        Some(work(&mut steps)).filter(|_| !steps.is_spent())
+        let result = work(&mut steps);
+        (!steps.is_spent()).then_some(result)
     }
 
     /// The steps for copying, comparing or hashing `bytes`.

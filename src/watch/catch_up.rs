@@ -1,102 +1,38 @@
-//! Catching up: the due watchers of all streams read their events from history.
+//! The hub's part in catching up: it plans batches of due watchers, and queues what a search has found for them.
 //!
-//! Each *pass* gives every due watcher one message. It takes them in batches, in the order of their next revisions. A batch
-//! shares one [search](super::search) and its events. Only planning a batch and queuing a message need the hub's lock.
-
-use std::pin::pin;
-use std::sync::Mutex;
-use std::task::{Context, Poll, Waker};
+//! Each *pass* gives every due watcher one message. It takes them in batches, in the order of their next revisions.
 
 use super::History;
-use super::allowance::{Allowance, Steps, WATCHER_STEPS, steps_for};
-use super::found::{Found, Share};
+use super::allowance::Steps;
 use super::hub::Hub;
 use super::lag::BATCH_WATCHERS;
-use super::large_revision::TakeMemory;
-use super::search::{Ranges, search};
+use super::shared_event::Parcel;
 use super::watcher::{Place, WatcherSpec};
 
-/// A hub that others use between the calls.
-pub(crate) trait SharedHub<H>: Sync {
-    /// Calls `change` under the hub's lock.
-    fn change<T>(&self, change: impl FnOnce(&mut Hub<H>) -> T) -> T;
-}
-
-impl<H: History> SharedHub<H> for Mutex<&mut Hub<H>> {
-    fn change<T>(&self, change: impl FnOnce(&mut Hub<H>) -> T) -> T {
-        change(&mut self.lock().expect("no user has panicked"))
-    }
+/// What one watcher gets of a search.
+pub(crate) enum Share {
+    /// All its events before the revision `next`.
+    Events { parcel: Option<Parcel>, next: i64 },
+    /// Its events of this revision do not fit into memory.
+    TooLarge(i64),
 }
 
 /// A due watcher as it was when its batch was planned.
-struct Planned {
+pub(crate) struct Planned {
     number: usize,
     ticket: u64,
-    next: i64,
-    spec: WatcherSpec,
-}
-
-/// Serves one batch. Returns whether it had watchers. A watcher of a large revision is cancelled unless `take_memory` has the
-/// bytes for its events.
-pub(crate) async fn catch_up<H: History>(
-    hub: &impl SharedHub<H>,
-    take_memory: TakeMemory<'_>,
-    allowance: &mut Allowance,
-) -> bool {
-    // A watcher is synced only if nothing was published since the plan. So a short batch must fit into one turn.
-    allowance.renew().await;
-    let (history, batch, steps) = hub.change(|hub| hub.plan());
-    allowance.spend(steps).await;
-    let Some(&Planned { next: from, .. }) = batch.first() else { return false };
-    let ranges = Ranges::union(batch.iter().map(|planned| planned.spec.range.clone()).collect());
-    let mut found = Found::new(batch.len(), history.revision());
-    search(&history, (&ranges, from), &mut found, allowance).await;
-    for planned in &batch {
-        if planned.next >= found.next && found.next <= history.revision() {
-            // It stays due in this pass.
-            break;
-        }
-        let mut steps = WATCHER_STEPS;
-        if hub.change(|hub| hub.admit(planned)) {
-            let share = found.share(&history, (&planned.spec, planned.next), take_memory, allowance).await;
-            // The stream will encode these bytes. Counting them lets it take them before many more are queued.
-            if let Share::Events { parcel: Some(parcel), .. } = &share {
-                steps += steps_for(parcel.bytes);
-            }
-            hub.change(|hub| hub.deliver(planned, share));
-        }
-        allowance.spend(steps).await;
-    }
-    found.free(allowance).await;
-    true
+    pub next: i64,
+    pub spec: WatcherSpec,
 }
 
 impl<H: History> Hub<H> {
-    /// Whether [`catch_up`] has work. It waits for a sweep, which might not end if watchers kept returning to the index.
+    /// Whether the catch-up has work. It waits for a sweep, which might not end if watchers kept returning to the index.
     pub(crate) fn needs_catch_up(&self) -> bool {
         !self.due.is_empty() && self.sweep.is_none()
     }
 
-    /// Does the hub's upkeep and one batch of the catch-up without a pause. Returns whether the batch had watchers.
-    pub fn catch_up_now(&mut self) -> bool {
-        self.catch_up_within(&|_| true)
-    }
-
-    pub(super) fn catch_up_within(&mut self, take_memory: TakeMemory<'_>) -> bool {
-        while self.needs_upkeep() {
-            self.keep_up();
-        }
-        let (hub, mut allowance) = (Mutex::new(self), Allowance::new(|_| {}));
-        let mut batch = pin!(catch_up(&hub, take_memory, &mut allowance));
-        loop {
-            if let Poll::Ready(had_watchers) = batch.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
-                return had_watchers;
-            }
-        }
-    }
-
     /// The history, the next batch, and the steps taken. Cancels the watchers that compaction has passed (etcd:W11).
-    fn plan(&mut self) -> (H, Vec<Planned>, usize) {
+    pub(crate) fn plan(&mut self) -> (H, Vec<Planned>, usize) {
         let (compact_revision, mut batch, mut overtaken) =
             (self.history.compact_revision(), Vec::new(), Vec::new());
         self.pass = self.due.first().map_or(self.pass, |(pass, ..)| *pass);
@@ -132,7 +68,7 @@ impl<H: History> Hub<H> {
     }
 
     /// Whether a watcher is as it was planned, and its stream has room. Parks it if not the latter.
-    fn admit(&mut self, planned: &Planned) -> bool {
+    pub(crate) fn admit(&mut self, planned: &Planned) -> bool {
         let Some(watcher) = self.watchers.get(planned.number) else { return false };
         if watcher.ticket != planned.ticket {
             // Its queue was shed, so it must read earlier events first. Or its number belongs to a new watcher.
@@ -149,7 +85,7 @@ impl<H: History> Hub<H> {
     }
 
     /// Queues a watcher's share. The watcher is synced if that covers all published revisions.
-    fn deliver(&mut self, planned: &Planned, mut share: Share) {
+    pub(crate) fn deliver(&mut self, planned: &Planned, mut share: Share) {
         // Others can do this while the batch runs.
         if buggify!("queues given back during a step") {
             self.shed_queues();

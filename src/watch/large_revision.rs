@@ -4,10 +4,10 @@
 use crate::types::{Event, KeyValue};
 
 /// Takes bytes of the member's memory. False if it does not have them.
-pub(super) type TakeMemory<'a> = &'a (dyn Fn(u64) -> bool + Sync);
+pub(crate) type TakeMemory<'a> = &'a (dyn Fn(u64) -> bool + Sync);
 
 /// The events of a revision ask for their memory from this size on. The request limit bounds a single event.
-pub(super) const LARGE_BYTES: u64 = 1024 * 1024;
+pub(crate) const LARGE_BYTES: u64 = 1024 * 1024;
 /// A shared event with its encoding, besides keys and values.
 const EVENT_BYTES: u64 = 256;
 /// What each watcher adds to that.
@@ -31,7 +31,7 @@ fn watcher_bytes(event: &Event, prev_kv: bool) -> u64 {
 }
 
 /// The memory for giving `event` to a watcher. `is_shared` if another one has it already.
-pub(super) fn memory_for(event: &Event, prev_kv: bool, is_shared: bool) -> u64 {
+pub(crate) fn memory_for(event: &Event, prev_kv: bool, is_shared: bool) -> u64 {
     watcher_bytes(event, prev_kv) + if is_shared { 0 } else { shared_bytes(event, prev_kv) }
 }
 

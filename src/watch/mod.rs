@@ -17,7 +17,6 @@ pub use deprecated::*;
 
 mod allowance;
 mod catch_up;
-mod found;
 mod hub;
 mod lag;
 mod large_revision;
@@ -30,7 +29,6 @@ mod publish;
 mod range_tree;
 mod recheck;
 mod requests;
-mod search;
 mod session;
 mod shared_event;
 mod slots;
@@ -42,10 +40,12 @@ mod upkeep;
 mod watcher;
 mod watcher_index;
 
-pub(crate) use allowance::Allowance;
-pub(crate) use catch_up::{SharedHub, catch_up};
+pub(crate) use allowance::{Steps, WATCHER_STEPS, steps_for};
+pub(crate) use catch_up::{Planned, Share};
 pub use hub::{Hub, SessionId};
+pub(crate) use large_revision::{LARGE_BYTES, TakeMemory, memory_for};
 pub use output::WatchOutput;
+pub(crate) use shared_event::{Parcel, queued_bytes};
 pub use shared_event::{SharedEvent, WatchEvents};
 pub use watcher::{Filters, WatcherSpec};
 

@@ -6,6 +6,7 @@
 use super::History;
 use super::allowance::Steps;
 use super::hub::{Hub, Objection, Recheck, SessionId};
+use crate::types::KeyRange;
 
 /// What a stream checks by itself. A change wakes all streams at once.
 const RECHECK_STEPS: usize = 128;
@@ -15,10 +16,23 @@ impl<H: History> Hub<H> {
         self.rechecks.contains_key(&id.0)
     }
 
+    /// Notes a new watcher of a stream.
+    pub(super) fn widen_hull(&mut self, stream: usize, range: &KeyRange) {
+        let hull = &mut self.sessions[stream].hull;
+        *hull = Some(hull.as_ref().map_or_else(|| range.clone(), |hull| hull.hull(range)));
+    }
+
     /// Begins to cancel the watchers of a stream that `objection` has a reason against, and to drop their queued events.
     pub(crate) fn recheck(&mut self, id: SessionId, objection: Objection<H>) {
         assert!(!self.is_rechecking(id), "a stream has one check at a time");
-        let recheck = Recheck { from: i64::MIN, sealed: self.sessions[id.0].seal(), objection };
+        let session = &mut self.sessions[id.0];
+        let sealed = session.seal();
+        // Usually one permission covers all watchers of a stream.
+        if session.hull.as_ref().is_none_or(|hull| objection(&self.history, hull).is_none()) {
+            session.permitted = sealed;
+            return;
+        }
+        let recheck = Recheck { from: i64::MIN, sealed, objection };
         self.continue_recheck(id.0, recheck, &mut Steps(knob!(RECHECK_STEPS, 1)));
         sometimes!("the permissions of a stream are checked in several turns", self.is_rechecking(id));
     }

@@ -51,6 +51,7 @@ impl<H: History> Hub<H> {
         }
         let next = if spec.start_revision == 0 { revision + 1 } else { spec.start_revision };
         mutant!(WatchStartOffByOne => let next = next + i64::from(spec.start_revision > 0));
+        self.widen_hull(id.0, &spec.range);
         self.add_watcher(id.0, watch_id, spec, next);
     }
 

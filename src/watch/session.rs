@@ -7,7 +7,7 @@ use super::output::{MESSAGE_BYTES, WatchOutput};
 use super::shared_event::{Parcel, WatchEvents};
 use super::trash::Trash;
 use super::watcher::Watcher;
-use crate::types::Hold;
+use crate::types::{Hold, KeyRange};
 
 /// Messages in a stream's queue before its watchers lag.
 const QUEUE_MESSAGES: usize = if cfg!(test) { 256 } else { 8192 };
@@ -39,6 +39,8 @@ pub(super) struct Session {
     pub owes_progress: bool,
     /// The watch id at which periodic progress notifications continue.
     pub notifies_from: Option<i64>,
+    /// A range that has contained the keys of all its watchers.
+    pub hull: Option<KeyRange>,
     /// The messages with lower numbers have passed a check of permissions.
     pub permitted: u64,
     /// Whether watchers became due during a check of permissions, so that some of their queued events may be unchecked.

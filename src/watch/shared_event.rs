@@ -28,7 +28,7 @@ impl SharedEvent {
     }
 
     /// An event of `history`.
-    pub(super) fn of(history: &impl super::History, event: Event) -> Arc<Self> {
+    pub(crate) fn of(history: &impl super::History, event: Event) -> Arc<Self> {
         let is_loaded = event.kv.is_loaded() && event.prev_kv.as_ref().is_none_or(KeyValue::is_loaded);
         let hold = if is_loaded { Hold::default() } else { history.hold() };
         Arc::new(SharedEvent { hold, ..SharedEvent::new(event) })
@@ -73,7 +73,7 @@ impl SharedEvent {
 }
 
 /// Size of the data that an event keeps in memory while it is queued for a watcher with or without `prev_kv`.
-pub(super) fn queued_bytes(event: &Event, prev_kv: bool) -> usize {
+pub(crate) fn queued_bytes(event: &Event, prev_kv: bool) -> usize {
     let previous = event.prev_kv.as_ref().filter(|_| prev_kv).map_or(0, KeyValue::data_bytes);
     event.kv.data_bytes() + previous + OVERHEAD_BYTES
 }
@@ -122,7 +122,7 @@ impl WatchEvents {
 
 /// Events of one history for one watcher, with what a queue must know about them. It never has to read them all.
 #[derive(Debug)]
-pub(super) struct Parcel {
+pub(crate) struct Parcel {
     pub events: WatchEvents,
     /// The sum of [`queued_bytes`].
     pub bytes: usize,

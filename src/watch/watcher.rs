@@ -33,7 +33,7 @@ pub struct WatcherSpec {
 
 impl WatcherSpec {
     /// Whether the filters pass this record. The caller checks the range.
-    pub(super) fn wants(&self, kv: &KeyValue) -> bool {
+    pub(crate) fn wants(&self, kv: &KeyValue) -> bool {
         !(if kv.is_tombstone() { self.filters.no_delete } else { self.filters.no_put })
     }
 }

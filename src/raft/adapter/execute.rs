@@ -24,7 +24,7 @@ use crate::wal::Wal;
 const REPAIR_PAUSE: Duration = Duration::from_millis(200);
 
 /// The steps of applied entries after which other tasks run.
-pub(super) const TURN_STEPS: usize = 16_384;
+pub(super) const TURN_STEPS: usize = 4096;
 
 /// What has been made of an entry.
 pub(super) enum Stage {

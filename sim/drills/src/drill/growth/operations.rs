@@ -7,7 +7,7 @@ use pb::request_op::Request as Op;
 use pb::watch_request::RequestUnion;
 use sim_workloads::clients::transport::plain;
 
-use super::super::examiner::{DELETE, KEEP_ALIVE, RANGE, STATUS, TXN, delete, pause, put, range, txn};
+use super::super::examiner::{DELETE, KEEP_ALIVE, RANGE, STATUS, TXN, delete, put, range, txn};
 use super::Action;
 use super::client::{Done, TXN_OPS};
 use super::dimensions::{BUSY, HOT, watch, watcher};
@@ -50,8 +50,6 @@ pub const SMALL: Operations = operations! {
     "a new lease": |it| grant_and_revoke(it);
     "a free lock": |it| lock_and_unlock(it);
     "a login": |it| async { log_in(&it.user, USER).await.map(drop) };
-    "a new permission": |it| grant_and_revoke_permission(it);
-    "a new user and role": |it| add_and_delete_user(it);
     "a status": |it| it.root.send(STATUS, ());
     "a member list": |it| it.root.send("/etcdserverpb.Cluster/MemberList", ());
     "a v2 set": |it| fetch(it, "PUT", "/v2/keys/data/one");
@@ -59,9 +57,8 @@ pub const SMALL: Operations = operations! {
     "a health check": |it| fetch(it, "GET", "/health");
 };
 
-/// Those that may touch everything once.
+/// Those that may touch everything once. A change of users or roles does, because it may end any stream.
 pub const LARGE: Operations = operations! {
-    "an idle second": |_it| async { pause(1000).await; Ok(()) };
     "a list": |it| it.user.send(RANGE, prefix_range(DATA));
     "a streamed list": |it| it.user.send("/etcdserverpb.KV/RangeStream", prefix_range(DATA));
     "a page": |it| it.user.send(RANGE, pb::RangeRequest { limit: 10, ..prefix_range(DATA) });
@@ -81,6 +78,8 @@ pub const LARGE: Operations = operations! {
     "a lease's keys": |it| it.user.send(TIME_TO_LIVE, pb::LeaseTimeToLiveRequest { id: LEASE, keys: true });
     "a list of leases": |it| it.root.send("/etcdserverpb.Lease/LeaseLeases", ());
     "an election": |it| campaign(it);
+    "a change of permissions": |it| grant_and_revoke_permission(it);
+    "a change of users": |it| add_and_delete_user(it);
     "a list of users": |it| it.root.send("/etcdserverpb.Auth/UserList", ());
     "a list of roles": |it| it.root.send("/etcdserverpb.Auth/RoleList", ());
     "a user's roles": |it| it.root.send("/etcdserverpb.Auth/UserGet", pb::AuthUserGetRequest { name: USER.into() });
@@ -102,7 +101,7 @@ pub const LAST: Operations = operations! {
 /// Those that start from recovered data, and in the end remove it.
 pub const AFTER_RESTART: Operations = operations! {
     "an old list after a restart": |it| it.user.send(RANGE, old_list());
-    "a defragmentation": |it| it.root.send("/etcdserverpb.Maintenance/Defragment", ());
+    "a defragmentation": |it| defragment(it);
     "a learner's catch-up": |it| it.catch_up_learner();
     "the revocation of a lease": |it| it.user.send(REVOKE_LEASE, pb::LeaseRevokeRequest { id: LEASE });
     "a delete of a prefix": |it| it.user.send(DELETE, prefix_delete(DATA));
@@ -151,6 +150,11 @@ fn nested_compares() -> pb::TxnRequest {
     range_compares()
         .into_iter()
         .fold(innermost, |inner, compare| guarded(vec![compare], Op::RequestTxn(inner)))
+}
+
+/// Also saves a checkpoint.
+pub async fn defragment(it: &Subject) -> Done {
+    it.root.send("/etcdserverpb.Maintenance/Defragment", ()).await
 }
 
 async fn fetch(it: &Subject, method: &str, target: &str) -> Done {

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use super::History;
-use super::allowance::{Allowance, steps_for};
-use super::large_revision::{LARGE_BYTES, TakeMemory, memory_for};
-use super::shared_event::{Parcel, SharedEvent, queued_bytes};
-use super::watcher::WatcherSpec;
+use super::Allowance;
 use crate::types::{Event, KeyRange, KeyValue};
+use crate::watch::{
+    History, LARGE_BYTES, Parcel, Share, SharedEvent, TakeMemory, WatcherSpec, memory_for, queued_bytes,
+    steps_for,
+};
 
 /// Revisions in one message (etcd:W22).
 const STEP_REVISIONS: usize = 1000;
@@ -88,14 +88,6 @@ pub(super) struct Found {
     min_events: usize,
     /// The first revision that is not covered.
     pub next: i64,
-}
-
-/// What one watcher gets of a search.
-pub(super) enum Share {
-    /// All its events before the revision `next`.
-    Events { parcel: Option<Parcel>, next: i64 },
-    /// Its events of this revision do not fit into memory.
-    TooLarge(i64),
 }
 
 impl Found {

@@ -7,10 +7,10 @@
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
-use super::History;
-use super::allowance::{Allowance, steps_for};
+use super::Allowance;
 use super::found::Found;
 use crate::types::{KeyRange, KeyValue, Revision};
+use crate::watch::{History, steps_for};
 
 /// A scan ends with the revision of this many records, so that other watchers get their turn.
 const SCANNED_RECORDS: usize = 256 * 1024;
