@@ -114,3 +114,23 @@ fn a_sweep_takes_each_role_once_and_only_if_needed() {
     assert_eq!(taken.take(), 1);
     assert!(!sweep().covers(b"0000", RangeEnd::Open));
 }
+
+#[test]
+fn a_user_with_many_roles_has_only_their_present_permissions() {
+    let mut auth = enabled();
+    let prefix = |n: usize| KeyRange::new(format!("{n:02}/"), format!("{n:02}0"));
+    for n in 0..40 {
+        auth.add_role(&n.to_string(), Permissions::default());
+        auth.set_permission(&n.to_string(), &prefix(n), Some(Access::Read));
+    }
+    (0..40).step_by(2).for_each(|n| auth.grant_role(ANN, &n.to_string()));
+    auth.set_permission("4", &prefix(4), None);
+    auth.remove_role("6");
+    for auth in [Auth::restore(auth.record()).unwrap(), auth] {
+        let caller = Some(Caller { user: ANN, auth_revision: auth.revision() });
+        let permitted =
+            |access| Vec::from_iter((0..10).filter(|n| auth.permit(caller, &prefix(*n), access).is_ok()));
+        assert_eq!((permitted(Access::Read), permitted(Access::Write)), (vec![0, 2, 8], vec![]));
+        assert_eq!(auth.granted.len(), 38);
+    }
+}

@@ -11,7 +11,7 @@ thread_local! {
     static STEPS: Cell<u64> = const { Cell::new(0) };
 }
 
-/// How many blocks this thread has executed.
+/// How many blocks this thread has executed, without those of the accessors of records.
 pub fn steps() -> u64 {
     STEPS.get()
 }
@@ -39,6 +39,12 @@ impl Counter {
     #[inline(always)]
     pub(crate) fn hit(&self) {
         self.0.store(self.get().wrapping_add(1), Ordering::Relaxed);
+    }
+
+    /// The same for a block that counts as a step.
+    #[inline(always)]
+    pub(crate) fn step(&self) {
+        self.hit();
         step();
     }
 
@@ -50,6 +56,7 @@ impl Counter {
 
 struct File {
     path: &'static str,
+    has_steps: bool,
     counters: &'static [Counter],
     /// A line for each counter: its function, first line and last line.
     table: &'static str,
@@ -64,6 +71,8 @@ pub struct Block {
     pub number: u32,
     pub lines: RangeInclusive<u32>,
     pub counter: &'static Counter,
+    /// Whether it counts towards [`steps`].
+    pub is_step: bool,
 }
 
 impl Block {
@@ -81,7 +90,14 @@ impl File {
             let function = words.next().expect("a function");
             let mut line = || words.next().and_then(|word| word.parse().ok()).expect("a line");
             let number = *numbers.entry(function).and_modify(|number| *number += 1).or_insert(0);
-            Block { file: self.path, function, number, lines: line()..=line(), counter }
+            Block {
+                file: self.path,
+                function,
+                number,
+                lines: line()..=line(),
+                counter,
+                is_step: self.has_steps,
+            }
         })
     }
 }

@@ -1,7 +1,7 @@
 //! The decision about each `buggify!` site and each `knob!`. The simulator provides it.
 
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 static BUGGIFY: OnceLock<fn(&'static str) -> bool> = OnceLock::new();
 
@@ -24,4 +24,15 @@ pub fn lower_knobs(bits: u64) {
 
 pub(crate) fn is_lowered(knob: &str) -> bool {
     KNOBS.load(Ordering::Relaxed) >> (crc32c::crc32c(knob.as_bytes()) % u64::BITS) & 1 == 1
+}
+
+static HAS_USUAL_SIZES: AtomicBool = AtomicBool::new(false);
+
+/// Gives each `scaled!` size the value that it has in the product.
+pub fn use_usual_sizes() {
+    HAS_USUAL_SIZES.store(true, Ordering::Relaxed);
+}
+
+pub(crate) fn has_usual_sizes() -> bool {
+    HAS_USUAL_SIZES.load(Ordering::Relaxed)
 }

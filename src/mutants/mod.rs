@@ -27,9 +27,9 @@ pub mod marks;
 #[cfg(mutants)]
 pub(crate) mod registry;
 #[cfg(mutants)]
-pub(crate) use buggify::is_lowered;
+pub use buggify::{buggify, lower_knobs, set_buggify, use_usual_sizes};
 #[cfg(mutants)]
-pub use buggify::{buggify, lower_knobs, set_buggify};
+pub(crate) use buggify::{has_usual_sizes, is_lowered};
 #[cfg(mutants)]
 pub use registry::{Mutant, activate, in_simulator};
 
@@ -113,6 +113,22 @@ macro_rules! knob {
             true => $low,
             false => $usual,
         }
+    };
+}
+
+/// The size of a part of a structure. Always `$usual` in the product.
+#[cfg(not(mutants))]
+macro_rules! scaled {
+    ($usual:ident, $small:literal) => {
+        $usual
+    };
+}
+
+/// The size of a part of a structure. It is `$small`, so that small stores have many parts, unless a run measures costs.
+#[cfg(mutants)]
+macro_rules! scaled {
+    ($usual:ident, $small:literal) => {
+        if $crate::mutants::has_usual_sizes() { $usual } else { $small }
     };
 }
 

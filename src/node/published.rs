@@ -7,7 +7,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::catch_up::SharedHub;
 use super::pending::PendingProposals;
 use crate::runtime::channel::Notify;
 use crate::runtime::lock;
@@ -15,7 +14,7 @@ use crate::runtime::sync::atomic::{AtomicBool, Ordering};
 use crate::runtime::sync::{Mutex, MutexGuard};
 use crate::state::View;
 use crate::types::{Event, Gauges, Hold, KeyRange, KeyValue, Revision};
-use crate::watch::{History, Hub, SessionId};
+use crate::watch::{History, Hub, SessionId, SharedHub};
 
 impl History for View {
     fn revision(&self) -> i64 {

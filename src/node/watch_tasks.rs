@@ -4,11 +4,11 @@
 use std::sync::Arc;
 
 use super::Node;
-use super::catch_up::{self, Allowance, SharedHub};
+use super::catch_up::{self, Allowance};
 use super::published::Published;
 use super::space::Space;
 use crate::runtime::{Runtime, select, yield_to_io};
-use crate::watch::Hub;
+use crate::watch::{Hub, SharedHub};
 
 /// Starts the tasks. They end with the watch streams.
 pub(super) fn start<R: Runtime>(node: &Node<R>) {

@@ -48,6 +48,13 @@ impl State {
         Cost { compares: compares.used(), changes: changes.used() }
     }
 
+    /// The steps of a v2 command that is applied next. Exact only below [`Steps::LONG`].
+    pub(crate) fn steps_of_v2(&self, command: &crate::v2::Command) -> usize {
+        let mut steps = Steps::new(Steps::LONG);
+        steps.spend_each(self.v2.costs(command));
+        steps.used()
+    }
+
     /// [`Cost::changes_many`] alone.
     pub(crate) fn may_change_many(&self, command: &Command) -> bool {
         Steps::within(Steps::LONG, |steps| self.weigh_changes(command, steps)).is_none()

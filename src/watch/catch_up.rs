@@ -2,12 +2,26 @@
 //!
 //! Each *pass* gives every due watcher one message. It takes them in batches, in the order of their next revisions.
 
+use std::sync::Mutex;
+
 use super::History;
 use super::allowance::Steps;
 use super::hub::Hub;
 use super::lag::BATCH_WATCHERS;
 use super::shared_event::Parcel;
 use super::watcher::{Place, WatcherSpec};
+
+/// A hub that others use between the calls.
+pub(crate) trait SharedHub<H>: Sync {
+    /// Calls `change` under the hub's lock.
+    fn change<T>(&self, change: impl FnOnce(&mut Hub<H>) -> T) -> T;
+}
+
+impl<H: History> SharedHub<H> for Mutex<&mut Hub<H>> {
+    fn change<T>(&self, change: impl FnOnce(&mut Hub<H>) -> T) -> T {
+        change(&mut self.lock().expect("no user has panicked"))
+    }
+}
 
 /// What one watcher gets of a search.
 pub(crate) enum Share {

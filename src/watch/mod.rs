@@ -41,7 +41,7 @@ mod watcher;
 mod watcher_index;
 
 pub(crate) use allowance::{Steps, WATCHER_STEPS, steps_for};
-pub(crate) use catch_up::{Planned, Share};
+pub(crate) use catch_up::{Planned, Share, SharedHub};
 pub use hub::{Hub, SessionId};
 pub(crate) use large_revision::{LARGE_BYTES, TakeMemory, memory_for};
 pub use output::WatchOutput;

@@ -23,6 +23,7 @@ impl<H: History> Hub<H> {
     }
 
     /// Begins to cancel the watchers of a stream that `objection` has a reason against, and to drop their queued events.
+    /// A reason against a range must also be one against every range that contains it.
     pub(crate) fn recheck(&mut self, id: SessionId, objection: Objection<H>) {
         assert!(!self.is_rechecking(id), "a stream has one check at a time");
         let session = &mut self.sessions[id.0];

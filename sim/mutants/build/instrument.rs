@@ -5,9 +5,10 @@ use proc_macro2::Span;
 use syn::spanned::Spanned;
 use syn::visit::{self, Visit};
 
-/// `source` with increments of the array `counters`, and for each of them `FUNCTION FIRST_LINE LAST_LINE`.
-pub fn add_counters(source: &str, counters: &str) -> (String, Vec<String>) {
-    let mut found = Blocks { counters, function: None, awaits: 0, table: Vec::new(), insertions: Vec::new() };
+/// `source` with calls of `method` on the elements of the array `counters`, and for each of them `FUNCTION FIRST_LINE LAST_LINE`.
+pub fn add_counters(source: &str, counters: &str, method: &str) -> (String, Vec<String>) {
+    let mut found =
+        Blocks { counters, method, function: None, awaits: 0, table: Vec::new(), insertions: Vec::new() };
     // The compiler reports syntax errors better.
     if let Ok(file) = syn::parse_str(source) {
         found.visit_file(&file);
@@ -23,6 +24,7 @@ pub fn add_counters(source: &str, counters: &str) -> (String, Vec<String>) {
 
 struct Blocks<'a> {
     counters: &'a str,
+    method: &'a str,
     /// `None` in code that the compiler evaluates.
     function: Option<String>,
     awaits: usize,
@@ -39,7 +41,8 @@ impl Blocks<'_> {
     /// Inserts the counter of the code from `first` to `last`.
     fn count(&mut self, offset: usize, first: Span, last: Span) {
         let Some(function) = &self.function else { return };
-        self.insertions.push((offset, format!(" {}[{}].hit(); ", self.counters, self.table.len())));
+        self.insertions
+            .push((offset, format!(" {}[{}].{}(); ", self.counters, self.table.len(), self.method)));
         self.table.push(format!("{function} {} {}", first.start().line, last.end().line));
     }
 

@@ -13,6 +13,9 @@ use std::path::{Path, PathBuf};
 const NOT_COUNTED: [&str; 5] =
     ["src/os/", "src/mutants/", "src/deprecated/", "src/runtime/memory/", "src/main.rs"];
 
+/// The accessors of records. The compiler inlines them to a few instructions, so their blocks are no steps.
+const ACCESSORS: &str = "src/types/key_value";
+
 fn main() -> io::Result<()> {
     println!("cargo:rustc-cfg=mutants");
     let out = PathBuf::from(std::env::var_os("OUT_DIR").expect("set by cargo"));
@@ -29,12 +32,19 @@ fn main() -> io::Result<()> {
             // One array for each file, so that an incremental build recompiles only what has changed.
             let name = path.replace('/', "__").replace(['.', '-'], "_").to_uppercase();
             let blocks;
-            (text, blocks) = instrument::add_counters(&text, &format!("crate::mutants::blocks::{name}"));
+            let has_steps = !path.starts_with(ACCESSORS);
+            (text, blocks) = instrument::add_counters(
+                &text,
+                &format!("crate::mutants::blocks::{name}"),
+                if has_steps { "step" } else { "hit" },
+            );
             let count = blocks.len();
             statics +=
                 &format!("pub(crate) static {name}: [Counter; {count}] = [const {{ Counter::new() }}; _];\n");
-            files +=
-                &format!("File {{ path: {path:?}, counters: &{name}, table: {:?} }},\n", blocks.join("\n"));
+            let table = blocks.join("\n");
+            files += &format!(
+                "File {{ path: {path:?}, has_steps: {has_steps}, counters: &{name}, table: {table:?} }},\n"
+            );
         }
         write_if_changed(&out.join(path), &text)?;
     }

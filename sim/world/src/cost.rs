@@ -11,7 +11,7 @@ use etched::types::allocations::unowned;
 
 use super::{NodeId, World, WorldState, lock};
 
-/// About how long a step takes in an optimised build.
+/// How long a step is taken to last. In an optimised build, one that misses the cache takes longer, and most take less.
 pub const STEP_NS: u64 = 5;
 /// The most that a turn of a member may take: 10 ms.
 pub const MAX_TURN_STEPS: u64 = 10_000_000 / STEP_NS;
@@ -90,7 +90,8 @@ impl Drop for Unmetered {
 
 /// Names the block with the highest of `counts`, which are in the order of [`blocks::all`].
 pub fn busiest_block(counts: impl Iterator<Item = u64>) -> String {
-    let busiest = counts.zip(blocks::all()).max_by_key(|(count, _)| *count);
+    let busiest =
+        counts.zip(blocks::all()).filter(|(_, block)| block.is_step).max_by_key(|(count, _)| *count);
     busiest.map_or_else(String::new, |(_, it)| format!("{}:{} in {}", it.file, it.lines.start(), it.function))
 }
 

@@ -10,11 +10,18 @@ use crate::mvcc::index::Index;
 use crate::types::{KeyRange, KeyValue, Steps};
 
 /// A bucket with more keys is split. Deleted keys count too, because a walk has to pass them.
-pub(super) const MAX_KEYS: usize = if cfg!(any(test, mutants)) { 4 } else { 512 };
-/// The most keys in a bucket that was just split or joined, which leaves room to grow.
-const NEW_KEYS: usize = MAX_KEYS / 4 * 3;
+pub(super) const MAX_KEYS: usize = if cfg!(test) { 4 } else { 512 };
 /// The steps for splits after a block, and for joins after a compaction. The other buckets wait for the next one.
 const UPKEEP_STEPS: usize = 16_384;
+
+fn max_keys() -> usize {
+    scaled!(MAX_KEYS, 4)
+}
+
+/// The most keys in a bucket that was just split or joined, which leaves room to grow.
+fn new_keys() -> usize {
+    max_keys() / 4 * 3
+}
 
 /// The keys from `start` to the start of the next bucket.
 #[derive(Clone, Debug, Default)]
@@ -78,7 +85,7 @@ impl Buckets {
         let (mut buckets, mut steps) =
             (Vec::with_capacity(changed.len()), Steps::new(knob!(UPKEEP_STEPS, 8)));
         for (at, bucket) in changed.into_iter().enumerate() {
-            if bucket.keys <= if steps.is_spent() { 2 * MAX_KEYS } else { MAX_KEYS } {
+            if bucket.keys <= if steps.is_spent() { 2 * max_keys() } else { max_keys() } {
                 buckets.push(bucket);
                 continue;
             }
@@ -97,11 +104,11 @@ impl Buckets {
             if steps.is_spent() {
                 unjoined.get_or_insert(buckets.len());
             } else if let Some(last) = buckets.last_mut().filter(|_| at >= self.unjoined)
-                && last.live + bucket.live <= (MAX_KEYS / 4) as i64
+                && last.live + bucket.live <= (max_keys() / 4) as i64
             {
-                let keys = index.range(&self.keys_up_to(&last.start, at + 1)).take(MAX_KEYS).count();
+                let keys = index.range(&self.keys_up_to(&last.start, at + 1)).take(max_keys()).count();
                 steps.spend(Steps::SEARCH + keys);
-                if keys <= NEW_KEYS {
+                if keys <= new_keys() {
                     (last.live, last.keys) = (last.live + bucket.live, keys);
                     continue;
                 }
@@ -156,7 +163,7 @@ fn split(start: Bytes, records: &[&KeyValue]) -> Vec<Bucket> {
         let live = part.iter().filter(|record| !record.is_tombstone()).count() as i64;
         Bucket { start, live, live_before: 0, keys: part.len() }
     };
-    let count = records.len().div_ceil(NEW_KEYS).max(1);
+    let count = records.len().div_ceil(new_keys()).max(1);
     let mut parts = records.chunks(records.len().div_ceil(count).max(1));
     let first = bucket(start, parts.next().unwrap_or_default());
     std::iter::once(first)

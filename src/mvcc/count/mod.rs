@@ -23,7 +23,7 @@ use buckets::{Buckets, Counted};
 use turnover::Turnover;
 
 /// Records in a block. Few in tests and simulations, whose stores are small.
-const BLOCK_RECORDS: usize = if cfg!(any(test, mutants)) { 7 } else { 2048 };
+const BLOCK_RECORDS: usize = if cfg!(test) { 7 } else { 2048 };
 /// The searches of one block.
 const BLOCK_STEPS: usize = 8 * Steps::SEARCH;
 
@@ -54,7 +54,7 @@ impl Counts {
         let mut records = history.from(first_after(compact_revision)).peekable();
         let mut blocks = OrdMap::new();
         while let Some(start) = records.peek().map(|record| record.revision()) {
-            blocks.insert(start, Arc::new(Turnover::of(records.by_ref().take(BLOCK_RECORDS))));
+            blocks.insert(start, Arc::new(Turnover::of(records.by_ref().take(scaled!(BLOCK_RECORDS, 7)))));
         }
         Counts { buckets: Buckets::of(index), blocks, open_start: first_after(revision), open_records: 0 }
     }
@@ -62,7 +62,7 @@ impl Counts {
     /// Notes that a record was added to `index` and `history`.
     pub fn add(&mut self, index: &Index, history: &History) {
         self.open_records += 1;
-        if self.open_records == BLOCK_RECORDS {
+        if self.open_records >= scaled!(BLOCK_RECORDS, 7) {
             self.close_block(index, history);
         }
     }

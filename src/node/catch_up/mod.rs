@@ -12,21 +12,9 @@ use std::pin::pin;
 use std::sync::Mutex;
 use std::task::{Context, Poll, Waker};
 
-use crate::watch::{History, Hub, Planned, Share, TakeMemory, WATCHER_STEPS, steps_for};
+use crate::watch::{History, Hub, Planned, Share, SharedHub, TakeMemory, WATCHER_STEPS, steps_for};
 use found::Found;
 use search::{Ranges, search};
-
-/// A hub that others use between the calls.
-pub(crate) trait SharedHub<H>: Sync {
-    /// Calls `change` under the hub's lock.
-    fn change<T>(&self, change: impl FnOnce(&mut Hub<H>) -> T) -> T;
-}
-
-impl<H: History> SharedHub<H> for Mutex<&mut Hub<H>> {
-    fn change<T>(&self, change: impl FnOnce(&mut Hub<H>) -> T) -> T {
-        change(&mut self.lock().expect("no user has panicked"))
-    }
-}
 
 /// Serves one batch. Returns whether it had watchers. A watcher of a large revision is cancelled unless `take_memory` has the
 /// bytes for its events.

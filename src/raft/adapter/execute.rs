@@ -28,7 +28,8 @@ pub(super) const TURN_STEPS: usize = 4096;
 
 /// What has been made of an entry.
 pub(super) enum Stage {
-    Encoded,
+    /// With its steps.
+    Encoded(usize),
     Decoded(Envelope, Cost),
     Prepared(Box<Prepared>),
 }
@@ -41,7 +42,8 @@ impl Stage {
                 let cost = state.cost(&envelope.command);
                 Stage::Decoded(envelope, cost)
             }
-            _ => Stage::Encoded,
+            Some(Ok(Logged::V2(_, command))) => Stage::Encoded(state.steps_of_v2(&command)),
+            _ => Stage::Encoded(Steps::CHANGE),
         }
     }
 
@@ -52,7 +54,7 @@ impl Stage {
     /// One that was prepared on another thread ends its turn.
     pub fn steps(&self) -> usize {
         match self {
-            Stage::Encoded => Steps::CHANGE,
+            Stage::Encoded(steps) => *steps,
             Stage::Decoded(_, cost) => cost.steps(),
             Stage::Prepared(prepared) => match &**prepared {
                 Prepared::V3(PreparedV3 { executed: None, .. }) => TURN_STEPS,
@@ -112,7 +114,7 @@ pub(super) fn prepare<R: Runtime>(
     let Some(encoded) = command_of(entry) else { return Ok(None) };
     let position = type_config::position(&entry.log_id);
     let (envelope, cost) = match stage {
-        Stage::Encoded => return prepare_v2::<R>(&replica.state, position, encoded).map(Some),
+        Stage::Encoded(_) => return prepare_v2::<R>(&replica.state, position, encoded).map(Some),
         Stage::Decoded(envelope, cost) => (envelope, cost),
         Stage::Prepared(prepared) => return Ok(Some(*prepared)),
     };

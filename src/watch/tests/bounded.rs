@@ -255,7 +255,7 @@ fn permissions_of_many_watchers_are_checked_in_turns_before_their_events_are_sen
         let (last, checks) = (last.clone(), checks.clone());
         let objection = move |_: &Log, range: &KeyRange| {
             checks.fetch_add(1, Ordering::Relaxed);
-            (range.key == last).then_some("denied")
+            range.contains(last.as_bytes()).then_some("denied")
         };
         world.hub.recheck(id, Box::new(objection));
     };
@@ -281,6 +281,20 @@ fn permissions_of_many_watchers_are_checked_in_turns_before_their_events_are_sen
         reason: "denied",
     };
     assert_eq!(rest[1..], [canceled, WatchOutput::Progress { watch_id: -1, revision: 3 }]);
+}
+
+#[test]
+fn one_check_covers_all_watchers_of_a_stream_within_one_permission() {
+    let mut world = World::new();
+    let id = world.stream((0..1000).map(|n| spec(&format!("k{n}"), "", 0)));
+    let checks = Arc::new(AtomicUsize::new(0));
+    let counted = checks.clone();
+    let objection = move |_: &Log, _: &KeyRange| {
+        counted.fetch_add(1, Ordering::Relaxed);
+        None
+    };
+    world.hub.recheck(id, Box::new(objection));
+    assert_eq!((checks.load(Ordering::Relaxed), world.hub.is_rechecking(id)), (1, false));
 }
 
 #[test]

@@ -12,7 +12,7 @@ use std::task::{Context, Waker};
 
 use super::watcher::Place;
 use super::*;
-use crate::node::catch_up::{Allowance, SharedHub, catch_up};
+use crate::node::catch_up::{Allowance, catch_up};
 use crate::types::{Event, KeyRange, KeyValueFields, Revision};
 
 #[derive(Clone, Default)]

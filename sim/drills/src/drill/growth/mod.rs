@@ -74,6 +74,7 @@ pub async fn compare(it: &mut Examiner) -> Checked {
     let case = cases.swap_remove((it.run.world.seed() % cases.len() as u64) as usize);
     let names = case.iter().map(|dimension| dimension.name).collect::<Vec<_>>().join(" and ");
     it.run.world.let_turns_take_time();
+    etched::mutants::use_usual_sizes();
     let ((small, _), (large, idle_steps)) = (measure(it, &case, 1).await?, measure(it, &case, 10).await?);
     let mut excesses = Vec::new();
     for (small, large) in small.iter().zip(&large) {
