@@ -11,6 +11,7 @@ use std::sync::{Arc, Mutex};
 use etched::runtime::{Observation, Role};
 use etched::types::LogPosition;
 use serde::{Deserialize, Serialize};
+use sim_world::cost::Turn;
 use sim_world::trace::Hash128;
 use sim_world::{Activity, NodeId, World, lock};
 
@@ -42,9 +43,20 @@ impl Features {
     }
 
     pub fn reached(&self, world: &World) -> Vec<Feature> {
-        let turns = super::turns::features(&world.longest_turns());
+        let turns = of_turns(&world.longest_turns());
         lock(&self.0).reached.iter().map(|(id, at_ms)| Feature(*id, *at_ms)).chain(turns).collect()
     }
+}
+
+/// A feature for each level that a task's longest turn reaches, so that only a record is new. As in PerfFuzz (Lemieux
+/// et al., ISSTA 2018), a search thus keeps the runs that set a record anywhere, and not only the slowest one.
+fn of_turns(turns: &[Turn]) -> Vec<Feature> {
+    let features = turns.iter().flat_map(|turn| {
+        // Two levels for each doubling.
+        let levels = 0..=turn.steps.saturating_pow(2).ilog2();
+        levels.map(|level| Feature(feature_id(("turn", turn.task, level)), (turn.time_ns / 1_000_000) as u32))
+    });
+    features.collect()
 }
 
 /// How a member's log relates to the leader's.
@@ -219,6 +231,17 @@ mod tests {
         see(leader, appended(&[(term, 1), (term, 2)]));
         see(leader % 3 + 1, appended(follower_log));
         tracker.reached.into_keys().collect()
+    }
+
+    #[test]
+    fn only_a_record_for_the_turns_of_a_task_is_new() {
+        let reached = |task, steps| -> BTreeSet<u32> {
+            of_turns(&[Turn { node: NodeId(1), task, time_ns: 0, steps }]).iter().map(|it| it.0).collect()
+        };
+        let known = reached("apply", 10_000);
+        assert!(reached("apply", 6000).is_subset(&known));
+        assert!(!reached("apply", 15_000).is_subset(&known));
+        assert!(!reached("watch", 6000).is_subset(&known));
     }
 
     #[test]

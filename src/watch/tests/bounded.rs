@@ -303,7 +303,7 @@ fn a_watcher_that_is_compacted_before_its_check_leaves_no_unchecked_event() {
     let id = world.stream((0..1000).map(|n| spec(&format!("k{n}"), "", 0)));
     world.commit(&["k999"]);
     world.hub.park(999, 3);
-    world.hub.recheck(id, Box::new(|_, range| (range.key == "k999").then_some("denied")));
+    world.hub.recheck(id, Box::new(|_, range| range.contains(b"k999").then_some("denied")));
     world.hub.take(id, usize::MAX, &mut Vec::new());
     world.commit_all((0..2).map(|_| "x".to_string()), 1);
     world.log.compact_revision = 4;

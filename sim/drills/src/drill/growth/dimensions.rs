@@ -10,12 +10,15 @@ use sim_world::SimRuntime;
 use super::super::examiner::{RANGE, WATCH, delete, pause, put};
 use super::Action;
 use super::client::{CONCURRENCY, Client, Done, Duplex};
-use super::operations::{DATA, PUT, REVOKE_LEASE, REVOKE_PERMISSION, ROLE_DELETE, USER_DELETE, prefix_range};
-use super::subject::{
-    GRANT_LEASE, GRANT_PERMISSION, GRANT_ROLE, LEASE, ROLE_ADD, Subject, TTL, USER, USER_ADD, end_of,
-    membership, permission, revocation, role, user_without_password,
+use super::requests::{
+    GRANT_LEASE, GRANT_PERMISSION, GRANT_ROLE, PUT, REVOKE_LEASE, REVOKE_PERMISSION, ROLE_ADD, ROLE_DELETE,
+    USER_ADD, USER_DELETE, end_of, membership, permission, prefix_range, revocation, role,
+    user_without_password,
 };
+use super::subject::{LEASE, Subject, TTL, USER};
 
+/// The prefix of the keys that the dimensions add.
+pub const DATA: &str = "/data/";
 /// The key with many versions.
 pub const HOT: &str = "/data/hot";
 /// The only watched keys that change.

@@ -4,6 +4,7 @@
 mod client;
 mod dimensions;
 mod operations;
+mod requests;
 mod subject;
 
 use std::sync::Arc;

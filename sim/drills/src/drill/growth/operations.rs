@@ -10,24 +10,19 @@ use sim_workloads::clients::transport::plain;
 use super::super::examiner::{DELETE, KEEP_ALIVE, RANGE, STATUS, TXN, delete, put, range, txn};
 use super::Action;
 use super::client::{Done, TXN_OPS};
-use super::dimensions::{BUSY, HOT, watch, watcher};
-use super::subject::{
-    GRANT_LEASE, GRANT_PERMISSION, GRANT_ROLE, LEASE, ROLE_ADD, Subject, TTL, USER, USER_ADD, end_of, log_in,
-    membership, permission, revocation, role, user_without_password,
+use super::dimensions::{BUSY, DATA, HOT, watch, watcher};
+use super::requests::{
+    GRANT_LEASE, GRANT_PERMISSION, GRANT_ROLE, PUT, REVOKE_LEASE, REVOKE_PERMISSION, ROLE_ADD, ROLE_DELETE,
+    USER_ADD, USER_DELETE, end_of, membership, permission, prefix_range, revocation, role,
+    user_without_password,
 };
+use super::subject::{LEASE, Subject, TTL, USER, log_in};
 
-/// The prefix of the keys that the dimensions add.
-pub const DATA: &str = "/data/";
-/// Before nearly all of them.
+/// Before nearly all keys.
 const EARLY_REVISION: i64 = 2;
 /// Enough for a transaction that scans the data once for each to take many turns.
 const SCANS: usize = 16;
 
-pub const PUT: &str = "/etcdserverpb.KV/Put";
-pub const REVOKE_LEASE: &str = "/etcdserverpb.Lease/LeaseRevoke";
-pub const REVOKE_PERMISSION: &str = "/etcdserverpb.Auth/RoleRevokePermission";
-pub const ROLE_DELETE: &str = "/etcdserverpb.Auth/RoleDelete";
-pub const USER_DELETE: &str = "/etcdserverpb.Auth/UserDelete";
 const TIME_TO_LIVE: &str = "/etcdserverpb.Lease/LeaseTimeToLive";
 
 type Operations = &'static [(&'static str, Action)];
@@ -108,10 +103,6 @@ pub const AFTER_RESTART: Operations = operations! {
     "a v2 delete of a directory": |it| fetch(it, "DELETE", "/v2/keys/data?recursive=true");
     "a compaction": |it| compact(it);
 };
-
-pub fn prefix_range(prefix: &str) -> pb::RangeRequest {
-    pb::RangeRequest { range_end: end_of(prefix).into(), ..range(prefix) }
-}
 
 fn prefix_delete(prefix: &str) -> pb::DeleteRangeRequest {
     pb::DeleteRangeRequest { range_end: end_of(prefix).into(), prev_kv: true, ..delete(prefix) }

@@ -1,7 +1,7 @@
 //! The member whose cost is measured, with its clients. It has authentication and the v2 API enabled.
 
 use etched::runtime::{Machine, Task};
-use etched_proto::{authpb, etcdserverpb as pb};
+use etched_proto::etcdserverpb as pb;
 use http::Version;
 use sim_member::client::plain;
 use sim_member::host::SimHost;
@@ -11,6 +11,9 @@ use sim_workloads::clients::transport::plain::{HttpClient, request, whole};
 use super::super::examiner::Examiner;
 use super::super::startup::program::{Program, READY};
 use super::client::{Client, Done, Duplex};
+use super::requests::{
+    GRANT_LEASE, GRANT_PERMISSION, GRANT_ROLE, ROLE_ADD, USER_ADD, membership, permission, role,
+};
 
 /// The ordinary user, and its role. It may read and write all keys that begin with a slash.
 pub const USER: &str = "app";
@@ -18,12 +21,6 @@ pub const USER: &str = "app";
 pub const LEASE: i64 = 1;
 /// Longer than any run.
 pub const TTL: i64 = 100_000;
-
-pub const USER_ADD: &str = "/etcdserverpb.Auth/UserAdd";
-pub const ROLE_ADD: &str = "/etcdserverpb.Auth/RoleAdd";
-pub const GRANT_ROLE: &str = "/etcdserverpb.Auth/UserGrantRole";
-pub const GRANT_PERMISSION: &str = "/etcdserverpb.Auth/RoleGrantPermission";
-pub const GRANT_LEASE: &str = "/etcdserverpb.Lease/LeaseGrant";
 
 pub struct Subject {
     member: Program,
@@ -131,33 +128,4 @@ async fn log_in_all(host: &SimHost, member: &Program) -> Done<[Client; 3]> {
         Done::Ok(Client { token: Some(log_in(&client, name).await?), ..client })
     };
     Ok([client("root").await?, client(USER).await?, client(USER).await?])
-}
-
-/// The first key after those with `prefix`, which ends with a slash.
-pub fn end_of(prefix: &str) -> String {
-    format!("{}0", prefix.strip_suffix('/').expect("a prefix ends with a slash"))
-}
-
-pub fn role(name: &str) -> pb::AuthRoleAddRequest {
-    pb::AuthRoleAddRequest { name: name.into() }
-}
-
-pub fn user_without_password(name: &str) -> pb::AuthUserAddRequest {
-    let options = Some(authpb::UserAddOptions { no_password: true });
-    pb::AuthUserAddRequest { name: name.into(), options, ..Default::default() }
-}
-
-pub fn membership(user: &str, role: &str) -> pb::AuthUserGrantRoleRequest {
-    pb::AuthUserGrantRoleRequest { user: user.into(), role: role.into() }
-}
-
-pub fn permission(role: &str, prefix: &str) -> pb::AuthRoleGrantPermissionRequest {
-    let (key, range_end) = (prefix.to_owned().into(), end_of(prefix).into());
-    let perm = authpb::Permission { perm_type: authpb::permission::Type::Readwrite.into(), key, range_end };
-    pb::AuthRoleGrantPermissionRequest { name: role.into(), perm: Some(perm) }
-}
-
-pub fn revocation(role: &str, prefix: &str) -> pb::AuthRoleRevokePermissionRequest {
-    let (key, range_end) = (prefix.to_owned().into(), end_of(prefix).into());
-    pb::AuthRoleRevokePermissionRequest { role: role.into(), key, range_end }
 }
