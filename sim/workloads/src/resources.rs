@@ -31,7 +31,7 @@ const SAMPLE_PAUSES_MS: [u64; 8] = [61, 173, 107, 229, 83, 197, 131, 113];
 /// Connections between two members: one in each direction for every purpose of a link.
 const PEER_CONNECTIONS: usize = 8;
 /// Tasks of an idle member with TLS, signed tokens and a backup, besides one for each link and for each connection.
-const TASKS: usize = 50;
+const TASKS: usize = 53;
 /// Timers of an idle member, besides those of requests to other members.
 const TIMERS: usize = 26;
 /// Further tasks, and timers, of a leader for each other member.
