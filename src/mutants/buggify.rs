@@ -28,7 +28,7 @@ pub(crate) fn is_lowered(knob: &str) -> bool {
 
 static HAS_USUAL_SIZES: AtomicBool = AtomicBool::new(false);
 
-/// Gives each `scaled!` size the value that it has in the product.
+/// Gives each `scaled!` size or interval the value that it has in the product.
 pub fn use_usual_sizes() {
     HAS_USUAL_SIZES.store(true, Ordering::Relaxed);
 }

@@ -116,18 +116,18 @@ macro_rules! knob {
     };
 }
 
-/// The size of a part of a structure. Always `$usual` in the product.
+/// A size or an interval. Always `$usual` in the product.
 #[cfg(not(mutants))]
 macro_rules! scaled {
-    ($usual:ident, $small:literal) => {
+    ($usual:ident, $small:expr) => {
         $usual
     };
 }
 
-/// The size of a part of a structure. It is `$small`, so that small stores have many parts, unless a run measures costs.
+/// A size or an interval. It is `$small`, which suits small stores and short runs, unless a run measures costs.
 #[cfg(mutants)]
 macro_rules! scaled {
-    ($usual:ident, $small:literal) => {
+    ($usual:ident, $small:expr) => {
         if $crate::mutants::has_usual_sizes() { $usual } else { $small }
     };
 }

@@ -103,7 +103,8 @@ pub const SAFEGUARDS_LEVEL: u32 = 5;
 /// Newest version of the replicated state machine that this build can run.
 pub const MAX_LEVEL: u32 = SAFEGUARDS_LEVEL;
 /// Pause between two passes in which a member verifies its data in memory and on the disk. Short in the simulator.
-pub const SCRUB_INTERVAL_MS: u64 = if cfg!(mutants) { 3000 } else { 600_000 };
+pub const SCRUB_INTERVAL_MS: u64 = if cfg!(mutants) { 3000 } else { USUAL_SCRUB_INTERVAL_MS };
+pub(crate) const USUAL_SCRUB_INTERVAL_MS: u64 = 600_000;
 /// Version reported to clients (etcd:CC1).
 pub const ETCD_VERSION: &str = "3.7.1";
 /// Default interval between checks whether a downgrade is complete (`--downgrade-check-time`).

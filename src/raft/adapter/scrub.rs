@@ -11,7 +11,7 @@ use super::replica::Replica;
 use crate::checkpoint::TableScrub;
 use crate::raft::values::Caching;
 use crate::runtime::{Runtime, timeout};
-use crate::types::limits::SCRUB_INTERVAL_MS;
+use crate::types::limits::USUAL_SCRUB_INTERVAL_MS;
 use crate::types::{Reads, Revision};
 
 /// Records verified in one step.
@@ -25,8 +25,8 @@ impl<R: Runtime> Replica<R> {
     /// Runs until its task is dropped.
     pub async fn scrub(self: Arc<Self>) {
         loop {
-            timeout::<R, _>(Duration::from_millis(SCRUB_INTERVAL_MS), self.activity.scrub_due.notified())
-                .await;
+            let interval_ms = scaled!(USUAL_SCRUB_INTERVAL_MS, crate::types::limits::SCRUB_INTERVAL_MS);
+            timeout::<R, _>(Duration::from_millis(interval_ms), self.activity.scrub_due.notified()).await;
             mutant!(NothingScrubbed => continue);
             self.verify_records().await;
             self.verify_checkpoint().await;

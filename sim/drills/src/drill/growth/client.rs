@@ -18,8 +18,9 @@ use pb::request_op::Request as Op;
 
 /// Calls in flight.
 pub const CONCURRENCY: usize = 32;
-/// The default of `--max-txn-ops`.
-pub const TXN_OPS: u64 = 128;
+/// Few enough to be applied on Raft's thread, as the default maximum is in the product. The simulator's build applies 64 on
+/// another one.
+pub const TXN_OPS: u64 = 50;
 const PREFIX_BYTES: usize = 5;
 
 pub type Done<T = ()> = Result<T, String>;
@@ -68,7 +69,7 @@ impl Client {
         self.fetch_all(requests.collect()).await
     }
 
-    /// Runs `operation(0)` to `operation(n - 1)` in transactions of the largest size.
+    /// Runs `operation(0)` to `operation(n - 1)` in transactions.
     pub async fn write_each(&self, n: u64, operation: impl Fn(u64) -> Op) -> Done {
         let numbers = |batch: u64| batch * TXN_OPS..n.min((batch + 1) * TXN_OPS);
         let request = |batch| txn(numbers(batch).map(&operation).collect(), Vec::new());

@@ -12,7 +12,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use etched::mutants::blocks;
 use etched::runtime::{Runtime, Task};
-use etched::types::limits::SCRUB_INTERVAL_MS;
 use etched_proto::etcdserverpb as pb;
 use futures_util::future::BoxFuture;
 use sim_check::Checked;
@@ -43,11 +42,11 @@ enum Order {
 
 impl Order {
     /// The most steps at 10 n, given those at n. The logarithm grows by a half from n = 100 on, and by less later. The
-    /// rest covers background work that only the larger member happens to do meanwhile.
-    fn limit(self, steps: u64, idle_steps: u64) -> u64 {
+    /// constants cover background work that only the larger member happens to do meanwhile.
+    fn limit(self, steps: u64) -> u64 {
         match self {
             Order::LogN => steps * 3 / 2 + 500,
-            Order::NLogN => steps * 15 + idle_steps + 200_000,
+            Order::NLogN => steps * 15 + 200_000,
         }
     }
 }
@@ -76,12 +75,12 @@ pub async fn compare(it: &mut Examiner) -> Checked {
     let names = case.iter().map(|dimension| dimension.name).collect::<Vec<_>>().join(" and ");
     it.run.world.let_turns_take_time();
     etched::mutants::use_usual_sizes();
-    let ((small, _), (large, idle_steps)) = (measure(it, &case, 1).await?, measure(it, &case, 10).await?);
+    let (small, large) = (measure(it, &case, 1).await?, measure(it, &case, 10).await?);
     let mut excesses = Vec::new();
     for (small, large) in small.iter().zip(&large) {
         let line = format!("{} takes {} steps instead of {}", large.name, large.steps, small.steps);
         it.run.world.note(it.node, &line);
-        if large.steps > small.order.limit(small.steps, idle_steps) {
+        if large.steps > small.order.limit(small.steps) {
             let factor = if small.order == Order::LogN { 1 } else { 10 };
             let counts = large.counts.iter().zip(&small.counts);
             let block = busiest_block(counts.map(|(large, small)| large.saturating_sub(factor * small)));
@@ -94,9 +93,8 @@ pub async fn compare(it: &mut Examiner) -> Checked {
     Err(it.failure(format!("with ten times the {names}, {}", excesses.join("; "))))
 }
 
-/// Runs a new member through all operations, with `scale` times the usual size of each dimension of `case`. Also returns
-/// the steps that it takes while idle, from one scrub to the next.
-async fn measure(it: &Examiner, case: &[&Dimension], scale: u64) -> Examined<(Vec<Cost>, u64)> {
+/// Runs a new member through all operations, with `scale` times the usual size of each dimension of `case`.
+async fn measure(it: &Examiner, case: &[&Dimension], scale: u64) -> Examined<Vec<Cost>> {
     let mut subject = Subject::start(it, scale).await.map_err(|error| it.failure(error))?;
     let divisor = if case.len() == 1 { 1 } else { PAIR_DIVISOR };
     let size = |dimension: &Dimension| scale * (dimension.size / divisor);
@@ -108,9 +106,6 @@ async fn measure(it: &Examiner, case: &[&Dimension], scale: u64) -> Examined<(Ve
     costs.push(
         bulk(it, &mut subject, "a checkpoint".to_owned(), |it| Box::pin(operations::defragment(it))).await?,
     );
-    let busy_steps = subject.steps();
-    pause(SCRUB_INTERVAL_MS + QUIET_MS).await;
-    let idle_steps = subject.steps() - busy_steps;
     for (name, action) in operations::SMALL {
         costs.push(small(it, &mut subject, name, *action).await?);
     }
@@ -131,7 +126,7 @@ async fn measure(it: &Examiner, case: &[&Dimension], scale: u64) -> Examined<(Ve
     for (name, action) in operations::AFTER_RESTART {
         costs.push(bulk(it, &mut subject, (*name).to_owned(), *action).await?);
     }
-    Ok((costs, idle_steps))
+    Ok(costs)
 }
 
 /// The least cost of a few attempts, which leaves out background work.

@@ -182,7 +182,7 @@ async fn watch_history(it: &Subject) -> Done {
 }
 
 async fn change_busy_keys(it: &Subject) -> Done {
-    it.user.write_each(4 * TXN_OPS, |n| Op::RequestPut(put(&format!("{BUSY}{n}"), 8))).await?;
+    it.user.write_each(10 * TXN_OPS, |n| Op::RequestPut(put(&format!("{BUSY}{n}"), 8))).await?;
     it.user.send(DELETE, prefix_delete(BUSY)).await
 }
 
