@@ -84,8 +84,9 @@ func leasedKeyRows() []row {
 			request := &pb.LeaseTimeToLiveRequest{ID: c.leases(1)[0], Keys: true}
 			c.putAll(c.prefix, keys, len(smallValue), request.ID)
 			return func(int) { expect("keys", len(must(c.LeaseTimeToLive(c.ctx, request)).Keys), keys) }
-		}).also(withToken)
+		})
 	}
+	listingWithToken := func(name string, count, keys int) row { return listing(name, count, keys).only(withToken) }
 	revoking := func(name string, count, keys int) row {
 		return prepared(name, count, func(c *client) operation {
 			leases := make([]int64, c.count)
@@ -98,6 +99,8 @@ func leasedKeyRows() []row {
 	}
 	return slices.Concat(
 		atSizes("List the keys of a lease with %s", "key", listing, size{10, 600}, size{10_000, 30}),
+		// For each of a user's puts, etcd checks all keys of the lease. It times out before it has 10,000.
+		atSizes("List the keys of a lease with %s", "key", listingWithToken, size{10, 600}, size{2000, 60}),
 		atSizes("Revoke a lease with %s", "key", revoking, size{10, 200}, size{10_000, 1}),
 	)
 }
