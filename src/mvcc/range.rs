@@ -95,7 +95,7 @@ pub fn is_cut(limit: i64, found: usize) -> bool {
     limit > 0 && found + usize::from(mutant!(MoreOffByOne)) > limit
 }
 
-/// etcd:R13, etcd:R14. The records are in key order, and ties remain in key order.
+/// etcd:R13, etcd:R14. The records are in key order, and ties remain in key order. Those beyond the limit may be dropped.
 fn sort(kvs: &mut Vec<KeyValue>, request: &RangeRequest, reads: Reads) -> Result<(), Unread> {
     let is_descending = request.sort_order == SortOrder::Descend;
     let is_reversed =
@@ -114,7 +114,10 @@ fn sort(kvs: &mut Vec<KeyValue>, request: &RangeRequest, reads: Reads) -> Result
         SortTarget::Create if mutant!(CreateOrderByMod) => by(|fields| fields.mod_revision),
         SortTarget::Create => by(|fields| fields.create_revision),
         SortTarget::Mod => by(|fields| fields.mod_revision),
-        SortTarget::Value => *kvs = value_order::sorted(std::mem::take(kvs), &direct, reads)?,
+        SortTarget::Value => {
+            let count = usize::try_from(request.limit).ok().filter(|limit| *limit > 0).unwrap_or(usize::MAX);
+            *kvs = value_order::first(std::mem::take(kvs), count, &direct, reads)?;
+        }
     }
     if is_reversed {
         kvs.reverse();

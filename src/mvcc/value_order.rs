@@ -11,16 +11,19 @@ const HELD_BYTES: usize = if cfg!(any(test, mutants)) { 2048 } else { 8 << 20 };
 /// Turns the ascending order of two values into the wanted one.
 type Direction<'a> = &'a dyn Fn(Ordering) -> Ordering;
 
-/// Sorts verified records. Those with equal values keep their order.
-pub(super) fn sorted(
+/// The first `count` of the verified `records` in the order of their values. Those with equal values keep their order.
+pub(super) fn first(
     records: Vec<KeyValue>,
+    count: usize,
     direction: Direction<'_>,
     reads: Reads,
 ) -> Result<Vec<KeyValue>, Unread> {
-    let mut done = Vec::with_capacity(records.len());
+    let mut done = Vec::with_capacity(records.len().min(count));
     // Runs that follow `done`, the first one last, and whether each is sorted.
     let mut runs = vec![(records, false)];
-    while let Some((mut run, is_sorted)) = runs.pop() {
+    while done.len() < count
+        && let Some((mut run, is_sorted)) = runs.pop()
+    {
         let large_bytes: usize = run.iter().filter_map(KeyValue::summary).map(|it| it.length as usize).sum();
         // Apply reads a single key at once, so its value must not be needed.
         if is_sorted || run.len() < 2 {
@@ -39,6 +42,7 @@ pub(super) fn sorted(
             runs.extend(parts.into_iter().enumerate().rev().map(|(at, part)| (part, at % 2 == 1)));
         }
     }
+    done.truncate(count);
     Ok(done)
 }
 
@@ -81,14 +85,16 @@ mod tests {
         fn equals_a_stable_sort_in_memory(
             values in prop::collection::vec((0_u8..6, prop_oneof![0_usize..3, 600_usize..603, Just(3000)]), 0..60),
             is_descending: bool,
+            count in 1_usize..80,
         ) {
             let record = |(at, (byte, length)): (usize, &(u8, usize))| {
                 KeyValue::new(KeyValueFields::default(), &[at as u8], &vec![*byte; *length])
             };
             let mut records: Vec<KeyValue> = values.iter().enumerate().map(record).collect();
             let direction = |order: Ordering| if is_descending { order.reverse() } else { order };
-            let found = sorted(records.clone(), &direction, Reads::Cached).expect("all are in memory");
+            let found = first(records.clone(), count, &direction, Reads::Cached).expect("all are in memory");
             records.sort_by(|left, right| direction(left.value().cmp(right.value())));
+            records.truncate(count);
             prop_assert_eq!(found, records);
         }
     }
