@@ -31,7 +31,7 @@ pub struct DelayedAck<R: Runtime> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
     Idle,
-    /// A request has arrived since the last write, so the next write is likely to come soon.
+    /// A request or a message of a stream has arrived since the last write, so the next write is likely to come soon.
     ExpectingResponse,
     /// `frame` waits for another write or for the timer.
     Delayed,

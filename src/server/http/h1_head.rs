@@ -55,6 +55,12 @@ impl Heads {
                 *received = &received[arriving.extend(received, &self.memory)..];
                 self.long_query = self.arriving.take_if(|_| !received.is_empty()).map(Arriving::finish);
             }
+            if self.stage == Stage::Header {
+                let (text, rest) =
+                    received.split_at(memchr::memchr2(b'\r', b'\n', received).unwrap_or(received.len()));
+                output.extend_from_slice(text);
+                *received = rest;
+            }
             let Some(&byte) = received.split_off_first() else { return false };
             let before = self.stage;
             self.stage = before.next(byte, output);

@@ -97,7 +97,7 @@ impl<R: Runtime, S> PingEnforcer<R, S> {
                     self.turn.count_stray();
                 }
             }
-            if frame.kind == FrameKind::Headers {
+            if matches!(frame.kind, FrameKind::Headers | FrameKind::Data) {
                 self.ack.on_request();
             }
         });
@@ -420,6 +420,28 @@ mod tests {
             assert_eq!(frames_after_ping(Some(3), socket_bytes), [(1, 3), (6, 3)]);
             assert_eq!(frames_after_ping(Some(50), socket_bytes), [(6, 10), (1, 50)]);
         }
+    }
+
+    #[test]
+    fn a_ping_with_a_message_of_a_stream_is_acknowledged_behind_the_response() {
+        const MESSAGE: &[u8] = b"\0\0\x01\0\0\0\0\0\x01m";
+        const ACK: &[u8] = b"\0\0\x08\x06\x01\0\0\0\x0012345678";
+        block_on(async {
+            let (near, mut far) = tokio::io::duplex(4096);
+            let policy = PingPolicy::new(None, TestRuntime::now());
+            let mut stream =
+                PingEnforcer::<TestRuntime, _>::new(near, policy, LastReceived::new(), streams());
+            let mut sent = [b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", MESSAGE].concat();
+            far.write_all(&sent).await.expect("a message");
+            stream.read_exact(&mut sent).await.expect("the message");
+            for frame in [ACK, MESSAGE] {
+                stream.write_all(frame).await.expect("written");
+                stream.flush().await.expect("flushed");
+            }
+            let mut received = vec![0; MESSAGE.len() + ACK.len()];
+            far.read_exact(&mut received).await.expect("both frames");
+            assert_eq!(received, [MESSAGE, ACK].concat());
+        });
     }
 
     #[test]
