@@ -173,6 +173,8 @@ impl Preview {
             _ => {}
         }
         let applied = self.state.apply_resolved(&envelope, resolved);
+        // The estimate of a long command has ended early.
+        self.steps += steps.used() + applied.events.len() * Steps::CHANGE;
         self.state.take_touched_leases();
         let is_deleted = |skipped: &Skipped| {
             applied.response.is_ok()
