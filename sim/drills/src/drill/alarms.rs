@@ -319,14 +319,16 @@ pub async fn lost_member(it: &mut Examiner) -> Checked {
     disarm(it, 0).await
 }
 
-/// There are 1,000 alarms at most, and one of each kind. Expensive, so in few seeds.
+/// There are 1,000 alarms at most, and always room for a first NOSPACE. Expensive, so in few seeds.
 pub async fn most(it: &mut Examiner) -> Checked {
     if it.random.below(10) != 0 {
         return Ok(());
     }
     change_all(it, Activate, (1..=1000).map(|member| (7, member)).collect()).await?;
-    let reply = it.grpc(ALARM, &[], request(Activate, (7, 1001))).await?;
-    it.expect_status("one alarm too many", &reply, Code::Unknown, TOO_MANY)?;
-    change_all(it, Activate, [(7, 1000), (8, 1)].into()).await?;
+    for excess in [(7, 1001), (8, 1)] {
+        let reply = it.grpc(ALARM, &[], request(Activate, excess)).await?;
+        it.expect_status("one alarm too many", &reply, Code::Unknown, TOO_MANY)?;
+    }
+    change_all(it, Activate, [(7, 1000), (NOSPACE, 1)].into()).await?;
     disarm(it, 0).await
 }

@@ -100,6 +100,7 @@ pub async fn split<R: Runtime>(
         let mut fragments = fragments::<R>(events, prev_kv, limit).await.into_iter();
         while let Some(runs) = fragments.next() {
             response.fragment = fragments.len() > 0;
+            sometimes!("a watch response is split into fragments", response.fragment);
             parts.extend(of_response(&response, runs, prev_kv, memory));
         }
     }
