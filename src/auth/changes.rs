@@ -56,14 +56,18 @@ impl Auth {
         self.tally += Tally::of_role(name, &permissions);
         self.rehash(|| whole_role(name, &permissions));
         let name = Name::from(name);
-        self.granted.extend(permissions.ranges().map(|range| (range.clone(), name.clone())));
+        permissions
+            .ordered()
+            .for_each(|(range, access)| self.grants.change(&name, range, None, Some(access)));
         assert!(self.roles.insert(name, permissions).is_none(), "a role is added once");
     }
 
     /// Removes a role, also from its users (etcd:A11).
     pub(crate) fn remove_role(&mut self, name: &str) {
         let (role, permissions) = self.roles.remove_with_key(name).expect("the role exists");
-        permissions.ranges().for_each(|range| _ = self.granted.remove(&(range.clone(), role.clone())));
+        permissions
+            .ordered()
+            .for_each(|(range, access)| self.grants.change(&role, range, Some(access), None));
         self.tally -= Tally::of_role(name, &permissions);
         self.rehash(|| whole_role(name, &permissions).wrapping_neg());
         let holders: Vec<UserId> = self.holders_of(name).collect();
@@ -77,11 +81,7 @@ impl Auth {
         self.rehash(|| whole_role(role, &permissions).wrapping_neg());
         let before = permissions.set(range, access);
         self.rehash(|| whole_role(role, &permissions));
-        match (before, access) {
-            (None, Some(_)) => _ = self.granted.insert((range.clone(), name.clone())),
-            (Some(_), None) => _ = self.granted.remove(&(range.clone(), name.clone())),
-            _ => {}
-        }
+        self.grants.change(&name, range, before, access);
         self.roles.insert(name, permissions);
         let tally = |access: Option<Access>| access.map(|it| Tally::of_permission(role, range, it));
         self.tally -= tally(before).unwrap_or_default();

@@ -7,6 +7,7 @@ mod deprecated;
 mod account;
 mod changes;
 mod coverage;
+mod grants;
 #[cfg(mutants)]
 #[path = "../mutants/auth.rs"]
 mod mutants;
@@ -24,11 +25,12 @@ pub use permissions::Permissions;
 use std::sync::Arc;
 
 use account::Name;
+use grants::Grants;
 use im::{OrdMap, OrdSet};
 use tally::Tally;
 
 use crate::types::limits::ESSENTIAL_AUTH_BYTES;
-use crate::types::{AuthCommand, AuthRecord, Digest, Error, KeyRange, Role, UserId};
+use crate::types::{AuthCommand, AuthRecord, Digest, Error, Role, UserId};
 
 /// The most copies of their names and keys that exist while users and roles are saved, and the memory of an entry then.
 const SAVE_COPIES: u64 = 3;
@@ -53,8 +55,7 @@ pub struct Auth {
     roles: OrdMap<Name, Permissions>,
     /// Each role of each user.
     holders: OrdSet<(Name, UserId)>,
-    /// Each permission of each role.
-    granted: OrdSet<(KeyRange, Name)>,
+    grants: Grants,
     tally: Tally,
     /// See [`Auth::hash_as_wholes`].
     whole_hash: Option<Digest>,
@@ -70,7 +71,7 @@ impl Default for Auth {
             roles: OrdMap::new(),
             by_id: OrdMap::new(),
             holders: OrdSet::new(),
-            granted: OrdSet::new(),
+            grants: Grants::default(),
             tally: Tally::default(),
             whole_hash: Some(0),
         }

@@ -1,15 +1,15 @@
 //! The keys that a request accesses, and whether its caller may.
 
-use super::account::{Account, Name};
+use std::ops::ControlFlow;
+
+use super::account::Account;
 use super::coverage::{Coverage, Position};
-use super::sweep::Sweep;
+use super::sweep::{Lookup, Sweep};
 use super::{Auth, ROOT};
 use crate::types::{Access, Caller, Error, KeyRange, RangeEnd};
 
-/// Visiting this many roles is cheaper than a guess.
+/// Visiting this many roles is cheaper than a lookup among all permissions.
 const FEW_ROLES: usize = 8;
-/// The permissions that a guess tries.
-const GUESSES: usize = 16;
 
 /// The keys that a request reads and writes. They are checked together, so that each role is looked at once.
 #[derive(Default)]
@@ -93,30 +93,34 @@ impl Auth {
         &'a self,
         user: &'a Account,
         access: Access,
-    ) -> Sweep<'a, impl Iterator<Item = &'a Coverage>, impl Fn(&[u8]) -> Option<RangeEnd<'a>>> {
+    ) -> Sweep<'a, impl Iterator<Item = &'a Coverage>, impl FnMut(&[u8]) -> Lookup<'a>> {
         assert_ne!(access, Access::ReadWrite, "reads and writes are checked apart");
         let considered = user.roles.len();
         mutant!(OnlyFirstRoleCounts if considered > 1 => let considered = 1);
         // An iterator over a tree allocates, and most requests need only one of the two sweeps.
         let names = std::iter::once(user).flat_map(Account::roles).take(considered);
         let roles = names.filter_map(|name| self.roles.get(name));
+        // The lookups of one sweep may waste as many steps as visiting the user's roles would take.
+        let mut misses_left = if user.roles.len() > knob!(FEW_ROLES, 1) { user.roles.len() } else { 0 };
         Sweep::new(roles.map(move |role| role.coverage(access)), move |key: &[u8]| {
-            self.guess(user, access, key)
+            self.look_up(user, access, key, &mut misses_left)
         })
     }
 
-    /// Tries the roles whose permissions begin last before `key`. That spares a user with many roles a visit to each.
-    fn guess(&self, user: &Account, access: Access, key: &[u8]) -> Option<RangeEnd<'_>> {
-        if user.roles.len() <= knob!(FEW_ROLES, 1) {
-            return None;
+    /// Searches the roles that permit `key` for one of `user`. That spares a user with many roles a visit to each.
+    fn look_up(&self, user: &Account, access: Access, key: &[u8], misses_left: &mut usize) -> Lookup<'_> {
+        if *misses_left == 0 {
+            return Lookup::Unknown;
         }
-        let after = (KeyRange::single([key, &[0]].concat()), Name::from(""));
-        let nearest = self.granted.range(..after).rev().take(GUESSES);
-        nearest.filter(|(_, role)| user.has_role(role)).find_map(|(_, role)| {
-            match self.roles[role].coverage(access).locate(key) {
-                Position::Inside(end) => Some(end),
-                Position::Before(_) | Position::Behind => None,
+        let found = self.grants.visit(key, access, |role| {
+            if user.has_role(role)
+                && let Position::Inside(end) = self.roles[role].coverage(access).locate(key)
+            {
+                return ControlFlow::Break(Lookup::Permitted(end));
             }
-        })
+            *misses_left -= 1;
+            if *misses_left == 0 { ControlFlow::Break(Lookup::Unknown) } else { ControlFlow::Continue(()) }
+        });
+        found.break_value().unwrap_or(Lookup::Denied)
     }
 }

@@ -9,27 +9,32 @@ use std::collections::BinaryHeap;
 use super::coverage::{Coverage, Position};
 use crate::types::RangeEnd;
 
-pub(super) struct Sweep<'a, Roles, Guess> {
-    /// Finds an end up to which the keys from a key on are permitted, if that is easy.
-    guess: Guess,
+/// What a search without a visit to each role has found out about a key.
+pub(super) enum Lookup<'a> {
+    /// All keys from it up to this end are permitted.
+    Permitted(RangeEnd<'a>),
+    Denied,
+    Unknown,
+}
+
+pub(super) struct Sweep<'a, Roles, LookUp> {
+    look_up: LookUp,
     /// The roles that no key has needed so far.
     unseen: Roles,
     /// The role that has permitted the last key, and up to where.
     current: Option<(&'a Coverage, RangeEnd<'a>)>,
-    /// The end that the last guess has found.
-    guessed: Option<RangeEnd<'a>>,
+    /// The end that the last lookup has found.
+    looked_up: Option<RangeEnd<'a>>,
     /// The other roles that permit later keys: the first such key, and the place in `waiting_roles`.
     waiting: BinaryHeap<Reverse<(&'a [u8], usize)>>,
     waiting_roles: Vec<&'a Coverage>,
 }
 
-impl<'a, Roles: Iterator<Item = &'a Coverage>, Guess: Fn(&[u8]) -> Option<RangeEnd<'a>>>
-    Sweep<'a, Roles, Guess>
-{
-    pub fn new(unseen: Roles, guess: Guess) -> Self {
+impl<'a, Roles: Iterator<Item = &'a Coverage>, LookUp: FnMut(&[u8]) -> Lookup<'a>> Sweep<'a, Roles, LookUp> {
+    pub fn new(unseen: Roles, look_up: LookUp) -> Self {
         Sweep {
-            guess,
-            guessed: None,
+            look_up,
+            looked_up: None,
             unseen,
             current: None,
             waiting: BinaryHeap::new(),
@@ -39,12 +44,14 @@ impl<'a, Roles: Iterator<Item = &'a Coverage>, Guess: Fn(&[u8]) -> Option<RangeE
 
     /// An end up to which the keys from `key` on are permitted. `None` if `key` is not, which ends the sweep.
     pub fn reach(&mut self, key: &[u8]) -> Option<RangeEnd<'a>> {
-        if let Some((_, end)) = self.current.filter(|(_, end)| *end > RangeEnd::Before(key)) {
-            return Some(end);
+        let known = self.current.map(|(_, end)| end).max(self.looked_up);
+        if known > Some(RangeEnd::Before(key)) {
+            return known;
         }
-        self.guessed = self.guessed.filter(|end| *end > RangeEnd::Before(key)).or_else(|| (self.guess)(key));
-        if self.guessed.is_some() {
-            return self.guessed;
+        match (self.look_up)(key) {
+            Lookup::Permitted(end) => return Some(*self.looked_up.insert(end)),
+            Lookup::Denied => return None,
+            Lookup::Unknown => {}
         }
         loop {
             let current = self.current.take().map(|(role, _)| role);

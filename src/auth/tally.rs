@@ -13,7 +13,7 @@ use crate::types::{Access, AuthCommand, Digest, Hasher, KeyRange, Subject, UserI
 const USER_BYTES: u64 = 576;
 const ROLE_BYTES: u64 = 1536;
 const MEMBERSHIP_BYTES: u64 = 96;
-const PERMISSION_BYTES: u64 = 736;
+const PERMISSION_BYTES: u64 = 928;
 /// The length of a bcrypt hash, which [`USER_BYTES`] includes.
 const HASH_BYTES: usize = 60;
 

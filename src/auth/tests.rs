@@ -5,7 +5,7 @@ use std::cell::Cell;
 use proptest::prelude::*;
 
 use super::coverage::Coverage;
-use super::sweep::Sweep;
+use super::sweep::{Lookup, Sweep};
 use super::*;
 use crate::types::{Access, Caller, KeyRange, KeySet, Permission, RangeEnd, User};
 
@@ -48,8 +48,14 @@ proptest! {
         changes in prop::collection::vec((0..3usize, some_range(), prop::option::of(some_access())), 0..40),
         wanted in prop::collection::vec((some_range(), some_access()), 1..4),
         as_wholes: bool,
+        further_roles in prop_oneof![Just(0), Just(10)],
     ) {
         let (mut auth, mut model) = (enabled(), [const { Vec::<Permission>::new() }; 3]);
+        for name in (0..further_roles).map(|n: u8| n.to_string()) {
+            auth.add_role(&name, Permissions::default());
+            auth.grant_role(ANN, &name);
+        }
+        let tally = auth.tally;
         auth.hash_as_wholes(as_wholes);
         let caller = Some(Caller { user: ANN, auth_revision: auth.revision() });
         let revokes: Vec<_> = changes.iter().map(|(role, range, _)| (*role, range.clone(), None)).collect();
@@ -75,7 +81,7 @@ proptest! {
             prop_assert_eq!(auth.permit_all(caller, needs).is_ok(), all);
             prop_assert_eq!(auth.hash(), auth.recompute_hash());
         }
-        prop_assert_eq!(auth.tally, enabled().tally);
+        prop_assert_eq!(auth.tally, tally);
     }
 }
 
@@ -107,7 +113,8 @@ fn a_sweep_takes_each_role_once_and_only_if_needed() {
         coverage
     };
     let (roles, taken) = ((0..1000).rev().map(role).collect::<Vec<_>>(), Cell::new(0));
-    let sweep = || Sweep::new(roles.iter().inspect(|_| taken.set(taken.get() + 1)), |_: &[u8]| None);
+    let sweep =
+        || Sweep::new(roles.iter().inspect(|_| taken.set(taken.get() + 1)), |_: &[u8]| Lookup::Unknown);
     assert!(sweep().covers(b"0000", RangeEnd::Before(b"1000")));
     assert_eq!(taken.take(), 1000);
     assert!(sweep().covers(b"0999", RangeEnd::Before(b"1000")));
@@ -131,6 +138,22 @@ fn a_user_with_many_roles_has_only_their_present_permissions() {
         let permitted =
             |access| Vec::from_iter((0..10).filter(|n| auth.permit(caller, &prefix(*n), access).is_ok()));
         assert_eq!((permitted(Access::Read), permitted(Access::Write)), (vec![0, 2, 8], vec![]));
-        assert_eq!(auth.granted.len(), 38);
     }
+}
+
+#[test]
+fn a_user_with_many_roles_is_checked_however_many_others_permit_the_key() {
+    let mut auth = enabled();
+    for n in 0..40 {
+        auth.add_role(&format!("{n:02}"), Permissions::default());
+        auth.set_permission(&format!("{n:02}"), &KeyRange::new("a", "z"), Some(Access::Write));
+    }
+    for n in 0..10 {
+        auth.add_role(&format!("own {n}"), Permissions::default());
+        auth.grant_role(ANN, &format!("own {n}"));
+    }
+    auth.set_permission("own 9", &KeyRange::single("k"), Some(Access::Write));
+    let caller = Some(Caller { user: ANN, auth_revision: auth.revision() });
+    let is_permitted = |key| auth.permit(caller, &KeyRange::single(key), Access::Write).is_ok();
+    assert_eq!(["j", "k", "z"].map(is_permitted), [false, true, false]);
 }

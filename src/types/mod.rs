@@ -24,6 +24,7 @@ pub mod limits;
 mod log;
 mod member;
 mod raise;
+mod range_tree;
 mod records;
 mod request;
 mod response;
@@ -55,6 +56,7 @@ pub(crate) use key_value::{
 pub use log::{LogEntry, LogPosition, Payload, Vote};
 pub use member::{ClusterVersion, Downgrade, DowngradeStep, Member, MemberChange};
 pub use raise::Raise;
+pub(crate) use range_tree::RangeTree;
 pub use records::{Alarm, AlarmCause, AlarmChange, AlarmKind, LeaseRecord, Outcome, RetryRecord};
 pub use request::{
     CompactionRequest, Compare, CompareResult, CompareTarget, DeleteRangeRequest, PutRequest, RangeRequest,

@@ -26,7 +26,6 @@ mod mutants;
 mod output;
 mod progress;
 mod publish;
-mod range_tree;
 mod recheck;
 mod requests;
 mod session;

@@ -5,15 +5,15 @@ use std::ops::ControlFlow;
 
 use bytes::Bytes;
 
-use super::range_tree::RangeTree;
-use crate::types::{Gauges, KeyRange};
+use crate::types::{Gauges, KeyRange, RangeTree};
 
 /// The numbers of watchers, by key range.
 #[derive(Debug, Default)]
 pub(super) struct WatcherIndex {
     /// Watchers of single keys. No set is empty.
     single: BTreeMap<Bytes, BTreeSet<usize>>,
-    ranges: RangeTree,
+    /// The other watchers. No set is empty.
+    ranges: RangeTree<KeyRange, BTreeSet<usize>>,
     /// Invariant: the number of ranges in `ranges`.
     range_count: usize,
 }
@@ -31,32 +31,41 @@ impl WatcherIndex {
 
     /// Any watcher.
     pub fn any(&self) -> Option<usize> {
-        self.single.values().flatten().next().copied().or_else(|| self.ranges.any())
+        self.single.values().next().or_else(|| self.ranges.any())?.first().copied()
     }
 
     pub fn insert(&mut self, range: &KeyRange, watcher: usize) {
-        if range.is_single() {
-            assert!(self.single.entry(range.key.clone()).or_default().insert(watcher), "it is indexed once");
+        let watchers = match range.is_single() {
+            true => Some(self.single.entry(range.key.clone()).or_default()),
+            false => self.ranges.get_mut(range),
+        };
+        if let Some(watchers) = watchers {
+            assert!(watchers.insert(watcher), "a watcher is indexed once");
         } else {
-            self.range_count += usize::from(self.ranges.insert(range, watcher));
+            self.ranges.insert(range.clone(), BTreeSet::from([watcher]));
+            self.range_count += 1;
         }
     }
 
     pub fn remove(&mut self, range: &KeyRange, watcher: usize) {
-        if !range.is_single() {
-            self.range_count -= usize::from(self.ranges.remove(range, watcher));
+        let watchers =
+            if range.is_single() { self.single.get_mut(&range.key) } else { self.ranges.get_mut(range) };
+        let watchers = watchers.expect("the range is indexed");
+        assert!(watchers.remove(&watcher), "the watcher is indexed");
+        if !watchers.is_empty() {
             return;
         }
-        let watchers = self.single.get_mut(&range.key).expect("the key is indexed");
-        assert!(watchers.remove(&watcher), "the watcher is indexed");
-        if watchers.is_empty() {
+        if range.is_single() {
             self.single.remove(&range.key);
+        } else {
+            self.ranges.remove(range);
+            self.range_count -= 1;
         }
     }
 
     /// Calls `visit` with each watcher whose range contains `key`, until it breaks.
     pub fn visit(&self, key: &[u8], mut visit: impl FnMut(usize) -> ControlFlow<()>) -> ControlFlow<()> {
         self.single.get(key).into_iter().flatten().copied().try_for_each(&mut visit)?;
-        self.ranges.visit(key, &mut visit)
+        self.ranges.visit(key, &mut |_, watchers| watchers.iter().copied().try_for_each(&mut visit))
     }
 }

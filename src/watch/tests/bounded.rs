@@ -5,7 +5,6 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::watch::allowance::{TURN_STEPS, WATCHER_STEPS};
-use crate::watch::range_tree::RangeTree;
 use crate::watch::watcher_index::WatcherIndex;
 
 const MANY: usize = 2 * TURN_STEPS;
@@ -71,19 +70,6 @@ fn settle(world: World, streams: &[SessionId]) -> (Vec<Seen>, usize) {
 
 fn prefix(name: &str, start: i64) -> WatcherSpec {
     spec(&format!("{name}/"), &format!("{name}0"), start)
-}
-
-#[test]
-fn the_tree_stays_balanced_whatever_the_order_of_ranges() {
-    let orders: [fn(usize) -> usize; 3] =
-        [|n| n, |n| 4095 - n, |n| if n % 2 == 0 { n / 2 } else { 4095 - n / 2 }];
-    for order in orders {
-        let (mut tree, range) = (RangeTree::default(), |n| prefix(&format!("{:04}", order(n)), 0).range);
-        (0..4096).for_each(|n| assert!(tree.insert(&range(n), n)));
-        assert!(tree.height() <= 17, "{}", tree.height());
-        (0..4096).filter(|n| n % 256 != 0).for_each(|n| assert!(tree.remove(&range(n), n)));
-        assert!(tree.height() <= 6, "{}", tree.height());
-    }
 }
 
 proptest! {

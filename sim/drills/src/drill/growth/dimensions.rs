@@ -143,7 +143,7 @@ async fn delete_v2_keys(it: &mut Subject) -> Done {
 
 async fn add_roles_named(it: &Subject, name: fn(u64) -> String) -> Done {
     it.root.send_each(ROLE_ADD, it.n, |n| role(&name(n))).await?;
-    it.root.send_each(GRANT_PERMISSION, it.n, |n| permission(&name(n), &format!("{}/", name(n)))).await
+    it.root.send_each(GRANT_PERMISSION, it.n, |n| permission(&name(n), &format!("/{}/", name(n)))).await
 }
 
 fn tenant(n: u64) -> String {

@@ -37,6 +37,7 @@ pub const SMALL: Operations = operations! {
     "a put with a lease": |it| it.user.send(PUT, pb::PutRequest { lease: LEASE, ..put("/data/leased", 8) });
     "a get": |it| it.user.send(RANGE, range(HOT));
     "a get at an old revision": |it| it.user.send(RANGE, pb::RangeRequest { revision: EARLY_REVISION, ..range(HOT) });
+    "a denied get": |it| get_denied(it);
     "a delete": |it| put_and_delete(it);
     "a conditional put": |it| it.user.send(TXN, guarded(vec![exists(HOT, "")], Op::RequestPut(put(HOT, 8))));
     "a watcher": |it| watch_one_put(it);
@@ -157,6 +158,13 @@ async fn list_in_json(it: &Subject) -> Done {
     // From "/data/" to "/data0".
     let body = plain::whole(r#"{"key":"L2RhdGEv","range_end":"L2RhdGEw"}"#);
     it.user.fetch_all(vec![plain::request("POST", "/v3/kv/range", &headers, body)]).await
+}
+
+async fn get_denied(it: &Subject) -> Done {
+    match it.user.send(RANGE, range("secret")).await {
+        Err(error) if error.ends_with("permission denied") => Ok(()),
+        other => Err(format!("the outcome is {other:?}")),
+    }
 }
 
 async fn put_and_delete(it: &Subject) -> Done {
