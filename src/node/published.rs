@@ -5,6 +5,7 @@
 //! write that a preview answers: it raises the shown revision instead, for which reads and new watches wait.
 
 use std::collections::BTreeMap;
+use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 
 use super::pending::PendingProposals;
@@ -49,6 +50,8 @@ pub struct Published {
     pub upkeep: Notify,
     /// The same for the catch-up.
     pub catch_up: Notify,
+    /// Notified when users or roles change, because any watcher may have lost its permission, or when the member stops.
+    pub users_changed: Notify,
 }
 
 /// Wakes the streams and tasks that a change gives work.
@@ -79,6 +82,7 @@ impl Published {
             have_watches_ended: AtomicBool::new(false),
             upkeep: Notify::new(),
             catch_up: Notify::new(),
+            users_changed: Notify::new(),
         }
     }
 
@@ -129,24 +133,32 @@ impl Published {
         self.have_watches_ended.store(true, Ordering::Release);
         self.upkeep.notify_one();
         self.catch_up.notify_one();
+        self.users_changed.notify_one();
         mutant!(StopWakesNoWatch if !lock(&self.notifiers).is_empty() => return);
-        self.notify_all();
+        self.notify_after(None, usize::MAX);
     }
 
-    /// Changes the hub's history by `publish`, which returns the streams to wake. Wakes all streams if users or roles
-    /// have changed, because any watcher may have lost its permission.
+    /// Changes the hub's history by `publish`, which returns the streams to wake.
     pub fn advance(&self, publish: impl FnOnce(&mut Hub<View>) -> Vec<SessionId>) {
         let (touched, has_other_users) = self.change(|hub| {
             let version = hub.history().auth().version();
             (publish(hub), hub.history().auth().version() != version)
         });
-        if has_other_users { self.notify_all() } else { self.notify(&touched) }
+        self.notify(&touched);
+        if has_other_users {
+            self.users_changed.notify_one();
+        }
     }
 
-    fn notify_all(&self) {
-        for notifier in lock(&self.notifiers).values() {
+    /// Wakes the first `count` streams, or those after `last`. Returns the last one, if there are more.
+    pub fn notify_after(&self, last: Option<SessionId>, count: usize) -> Option<SessionId> {
+        let (notifiers, mut woken) = (lock(&self.notifiers), None);
+        let mut streams = notifiers.range((last.map_or(Unbounded, Excluded), Unbounded));
+        for (id, notifier) in streams.by_ref().take(count) {
             notifier.notify_one();
+            woken = Some(*id);
         }
+        streams.next().and(woken)
     }
 
     /// Whether [`Published::stop`] was called.

@@ -8,7 +8,7 @@ use super::allowance::Steps;
 use super::hub::{Hub, Objection, Recheck, SessionId};
 use crate::types::KeyRange;
 
-/// What a stream checks by itself. A change wakes all streams at once.
+/// What a stream checks by itself. A change wakes many streams at once.
 const RECHECK_STEPS: usize = 128;
 
 impl<H: History> Hub<H> {

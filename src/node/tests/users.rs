@@ -1,7 +1,8 @@
-//! Users and roles that take much space.
+//! Users and roles that take much space, or that many streams depend on.
 
 use super::members::{NONE, wait_until};
 use super::*;
+use crate::runtime::timeout;
 use crate::types::limits::{ESSENTIAL_AUTH_BYTES, MAX_AUTH_NAME_BYTES, SAFEGUARDS_LEVEL};
 use crate::types::{Access, AuthCommand, Error, Permission};
 
@@ -54,5 +55,39 @@ fn many_permissions_reach_a_member_in_short_chunks() {
         assert_eq!(receiver.read_meta(&chunks[..2].concat()), Ok(None));
         let meta = receiver.read_meta(&chunks[2..].concat()).expect("intact").expect("complete");
         assert_eq!(meta.state, state.view.meta());
+    });
+}
+
+#[test]
+fn every_idle_stream_learns_that_it_has_lost_its_permission() {
+    block_on(async {
+        let cluster = Cluster::new("users-streams", 1);
+        let (node, mut streams) = (cluster.start(0).await, Vec::new());
+        for _ in 0..1000 {
+            let mut session = node.watch_session(NONE, None);
+            let create = WatchCreate {
+                range: KeyRange::single("k"),
+                start_revision: 0,
+                progress_notify: false,
+                filters: Vec::new(),
+                prev_kv: false,
+                watch_id: 0,
+                fragment: false,
+            };
+            session.create(create).await;
+            session.next(1).await.expect("it is created");
+            streams.push(TestRuntime::spawn("stream", async move { session.next(1).await }));
+        }
+        for command in [
+            AuthCommand::UserAdd { name: "root".into(), password_hash: Vec::new(), no_password: true },
+            AuthCommand::UserGrantRole { user: "root".into(), role: "root".into() },
+            AuthCommand::Enable,
+        ] {
+            node.auth_change(command, NONE).await.expect("a change");
+        }
+        let all = futures_util::future::join_all(streams);
+        for outputs in timeout::<TestRuntime, _>(Duration::from_millis(200), all).await.expect("in time") {
+            assert!(matches!(outputs.expect("no panic").as_deref(), Some([WatchOutput::Canceled { .. }])));
+        }
     });
 }
