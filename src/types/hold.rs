@@ -38,6 +38,11 @@ impl Hold {
         self.0.is_some().then(|| self.clone())
     }
 
+    /// Whether one is a clone of the other.
+    pub(crate) fn is_same(&self, other: &Hold) -> bool {
+        self.0.as_ref().map(Arc::as_ptr) == other.0.as_ref().map(Arc::as_ptr)
+    }
+
     /// Declares that the holder needs no record after main revision `revision`.
     pub(crate) fn limit_to(&self, revision: i64) {
         self.0.iter().for_each(|terms| terms.revision.store(revision, Ordering::Relaxed));

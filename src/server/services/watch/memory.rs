@@ -9,9 +9,10 @@ use etched_proto::etcdserverpb as pb;
 use crate::node::api::{SharedEvent, WatchOutput};
 use crate::node::sharing::account::Charge;
 use crate::node::sharing::budgets::ClientMemory;
-use crate::runtime::Runtime;
+use crate::runtime::{Runtime, Task};
 use crate::server::http::door::{FRAME_OVERHEAD_BYTES, PrepaidJson};
 use crate::server::http::paid::wait_for_charge;
+use crate::types::Hold;
 
 /// Approximate memory of a watcher in the hub and its index, besides its keys.
 const WATCHER_BYTES: usize = 512;
@@ -72,6 +73,18 @@ impl StreamMemory {
             FRAME_OVERHEAD_BYTES
                 + outputs.iter().map(|output| RESPONSE_BYTES + output.bytes()).sum::<usize>(),
         )
+    }
+
+    /// Until the task is dropped: closes the connection after `timeout`, once one of `holds` keeps a compacted table.
+    pub fn limit_stall<R: Runtime>(&self, holds: Vec<Hold>, timeout: Duration) -> Task<()> {
+        let client = self.client.clone();
+        R::spawn("stalled watch response", async move {
+            R::sleep(timeout).await;
+            while !holds.iter().any(Hold::keeps_tables) {
+                R::sleep(timeout).await;
+            }
+            client.evict();
+        })
     }
 
     /// Waits for `bytes`, with which `outputs` will be encoded. The stream's watchers lag meanwhile.

@@ -31,7 +31,7 @@ use tonic::metadata::MetadataMap;
 use crate::node::api::{Header, WatchOutput};
 use crate::node::sharing::account::Charge;
 use crate::node::{Node, WatchSession};
-use crate::runtime::{Either, Runtime, select, yield_to_io};
+use crate::runtime::{Either, Runtime, Task, select, yield_to_io};
 use crate::server::convert;
 use crate::server::grpc::message_stream::MessageStream;
 use crate::server::grpc::metadata::{anonymous_context, is_from_gateway, requires_leader, token};
@@ -41,7 +41,7 @@ use crate::server::grpc::stream_deadline::StreamDeadline;
 use crate::server::http::door::PrepaidJson;
 use crate::server::http::paid::{Paid, paid};
 use crate::server::http::request_body::RequestBody;
-use crate::types::{Error, KeyRange};
+use crate::types::{Error, Hold, KeyRange};
 use memory::StreamMemory;
 use parts::Part;
 use response_writer::ResponseWriter;
@@ -69,6 +69,8 @@ pub fn call<R: Runtime>(node: &Node<R>, request: Request<RequestBody>) -> Result
         outputs_first: false,
         served: 0,
         parts: VecDeque::new(),
+        holds: Vec::new(),
+        stall_limit: None,
         is_loading: Arc::default(),
         stream_deadline: StreamDeadline::new(node, deadline, requires_leader(&metadata)),
         is_half_closed: false,
@@ -178,6 +180,10 @@ struct WatchStream<R: Runtime> {
     memory: StreamMemory,
     /// The unsent rest of outputs that are too large to be encoded at once.
     parts: VecDeque<Part>,
+    /// Those of `parts`. The hub cannot take them back from a client that stops reading.
+    holds: Vec<Hold>,
+    /// Runs while the next part waits for the client.
+    stall_limit: Option<Task<()>>,
     requests: MessageStream<pb::WatchRequest>,
     /// Whether outputs come before requests in the next step. They take turns, so that neither direction
     /// starves the other.
@@ -239,9 +245,16 @@ impl<R: Runtime> WatchStream<R> {
 
     /// Encodes the first part.
     async fn encode_part(&mut self, charge_bytes: usize) -> Result<Vec<Paid>, Status> {
+        self.stall_limit = None;
         let charge = self.charge(charge_bytes, &[]).await.map_err(status)?;
         let frames = self.parts[0].encode(&self.node, charge).await;
         self.parts.pop_front();
+        if self.parts.is_empty() {
+            self.holds.clear();
+        } else if !self.holds.is_empty() {
+            let timeout = Duration::from_millis(self.node.config().transfer_timeout_ms);
+            self.stall_limit = Some(self.memory.limit_stall::<R>(self.holds.clone(), timeout));
+        }
         frames.map_err(value_status)
     }
 
@@ -252,7 +265,8 @@ impl<R: Runtime> WatchStream<R> {
         let bytes = if parts::are_many(&outputs) { None } else { self.memory.charge_for(&outputs) };
         let Some(bytes) = bytes else {
             let (header, max_bytes) = (self.node.header(0), fragment_bytes(&self.node));
-            self.parts = Box::pin(parts::split::<R>(outputs, header, max_bytes, &self.memory)).await;
+            (self.parts, self.holds) =
+                Box::pin(parts::split::<R>(outputs, header, max_bytes, &self.memory)).await;
             return Ok(None);
         };
         let charge = self.charge(bytes, &outputs).await.map_err(status)?;

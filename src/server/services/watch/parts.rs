@@ -16,7 +16,7 @@ use crate::server::convert::response_encoder::{event_field_len, put_event_field}
 use crate::server::convert::{response_header, watch_response};
 use crate::server::grpc::framing::{PREFIX_BYTES, message_prefix};
 use crate::server::http::paid::Paid;
-use crate::types::KeyValue;
+use crate::types::{Hold, KeyValue};
 
 /// The events of a run, unless it has only one.
 const PART_BYTES: usize = 128 * 1024;
@@ -53,8 +53,13 @@ pub fn free<R: Runtime>(parts: VecDeque<Part>) {
     }
 }
 
-/// Divides `events` into fragments of less than `max_bytes`, or of one event.
-async fn fragments<R: Runtime>(events: WatchEvents, prev_kv: bool, max_bytes: usize) -> Vec<VecDeque<Run>> {
+/// Divides `events` into fragments of less than `max_bytes`, or of one event. Adds their holds to `holds`.
+async fn fragments<R: Runtime>(
+    events: WatchEvents,
+    prev_kv: bool,
+    max_bytes: usize,
+    holds: &mut Vec<Hold>,
+) -> Vec<VecDeque<Run>> {
     let events = match events {
         WatchEvents::One(event) => vec![event],
         WatchEvents::Many(events) => events,
@@ -62,6 +67,9 @@ async fn fragments<R: Runtime>(events: WatchEvents, prev_kv: bool, max_bytes: us
     let (mut fragments, mut fragment_bytes) = (Vec::<VecDeque<Run>>::new(), 0);
     for (count, event) in (1usize..).zip(events) {
         let bytes = event_field_len(event.kv(), event.previous().filter(|_| prev_kv));
+        if !holds.last().is_some_and(|last| last.is_same(&event.hold)) {
+            holds.extend(event.hold.if_any());
+        }
         if fragments.is_empty() || fragment_bytes + bytes >= max_bytes {
             fragments.push(VecDeque::new());
             fragment_bytes = 0;
@@ -81,14 +89,15 @@ async fn fragments<R: Runtime>(events: WatchEvents, prev_kv: bool, max_bytes: us
     fragments
 }
 
-/// A response of `max_bytes` or more becomes several if its watcher has asked for fragments (etcd:W15).
+/// A response of `max_bytes` or more becomes several if its watcher has asked for fragments (etcd:W15). Also returns the
+/// holds of the events.
 pub async fn split<R: Runtime>(
     outputs: Vec<WatchOutput>,
     base: Header,
     max_bytes: usize,
     memory: &StreamMemory,
-) -> VecDeque<Part> {
-    let mut parts = VecDeque::new();
+) -> (VecDeque<Part>, Vec<Hold>) {
+    let (mut parts, mut holds) = (VecDeque::new(), Vec::new());
     for output in outputs {
         let WatchOutput::Events { watch_id, revision, events, prev_kv, fragment } = output else {
             parts.extend(of_response(&watch_response(&output, &base), VecDeque::new(), false, memory));
@@ -97,14 +106,14 @@ pub async fn split<R: Runtime>(
         let header = Some(response_header(&Header { revision, ..base }));
         let mut response = pb::WatchResponse { header, watch_id, fragment: true, ..Default::default() };
         let limit = if fragment { max_bytes.saturating_sub(response.encoded_len()) } else { usize::MAX };
-        let mut fragments = fragments::<R>(events, prev_kv, limit).await.into_iter();
+        let mut fragments = fragments::<R>(events, prev_kv, limit, &mut holds).await.into_iter();
         while let Some(runs) = fragments.next() {
             response.fragment = fragments.len() > 0;
             sometimes!("a watch response is split into fragments", response.fragment);
             parts.extend(of_response(&response, runs, prev_kv, memory));
         }
     }
-    parts
+    (parts, holds)
 }
 
 /// `response` lacks its events.

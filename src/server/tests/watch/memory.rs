@@ -80,3 +80,27 @@ fn a_revision_beyond_the_budget_arrives_whole() {
         member.stop().await;
     });
 }
+
+#[test]
+fn a_client_that_stalls_within_a_revision_keeps_no_compacted_tables() {
+    block_on(async {
+        let member = small_member("watch-stalled-parts").await;
+        let held = || member.node.gauges().get("checkpoint.held_table_bytes").expect("a gauge");
+        let mut kv = member.kv().await;
+        for number in 0..200 {
+            kv.put(put(&format!("k{number}"), &"v".repeat(60_000))).await.expect("a put");
+        }
+        member.node.defragment_files(Default::default()).await.expect("a checkpoint");
+        let mut stream = Stream::open(&member).await;
+        stream.create(pb::WatchCreateRequest { prev_kv: true, ..on("k", "l") }).await;
+        kv.delete_range(delete("k", "l")).await.expect("a delete");
+        let revision = kv.put(put("z", "")).await.expect("a put").into_inner().header.expect("one").revision;
+        kv.compact(pb::CompactionRequest { revision, physical: true }).await.expect("a compaction");
+        TestRuntime::sleep(Duration::from_secs(50)).await;
+        assert!(held() > 0, "a slow client may still get the values");
+        TestRuntime::sleep(Duration::from_secs(25)).await;
+        assert_eq!(held(), 0);
+        drop((stream, kv));
+        member.stop().await;
+    });
+}
