@@ -6,11 +6,6 @@ mod on_madsim;
 mod on_turmoil;
 mod service;
 
-use std::time::Duration;
-
-/// The time for which one worker is delayed: longer than the lease of its lock.
-const DELAY: Duration = Duration::from_secs(3);
-
 /// Tries seeds until one fails, and then that seed once more.
 fn expect_lost_update(failure: impl Fn(u64) -> Option<String>) {
     let (seed, error) = (0..20).find_map(|seed| Some((seed, failure(seed)?))).expect("a seed shows the bug");

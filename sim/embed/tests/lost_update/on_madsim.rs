@@ -7,8 +7,12 @@ use etched_embed::etcd_client::Error;
 use madsim::runtime::{Handle, Runtime};
 use madsim::time::sleep;
 
+use super::expect_lost_update;
 use super::service::{Write, check, increment, read};
-use super::{DELAY, expect_lost_update};
+
+/// The pause of one worker. It outlasts the lease of its lock and most writes of the other worker, which would cover up the
+/// late one, but not its connection.
+const DELAY: Duration = Duration::from_millis(4500);
 
 /// Increments the counter five times. Returns the number of increments that succeeded.
 async fn work(etcd: Cluster, write: Write) -> Result<u64, Error> {
@@ -28,7 +32,7 @@ async fn run(seed: u64, write: Write, delay: Duration) -> Result<(), String> {
     let node = |number: u8| madsim.create_node().ip([10, 0, 0, number].into()).build();
     let nodes = [node(1), node(2)];
     let workers = [0, 1].map(|worker| nodes[worker].spawn(work(etcd.clone(), write)));
-    sleep(Duration::from_millis(2000 + seed * 100)).await;
+    sleep(Duration::from_millis(1000 + seed * 100)).await;
     madsim.pause(nodes[0].id());
     sleep(delay).await;
     madsim.resume(nodes[0].id());

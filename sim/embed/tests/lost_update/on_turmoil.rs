@@ -7,8 +7,11 @@ use std::time::Duration;
 use etched_embed::Cluster;
 use tokio::time::sleep;
 
+use super::expect_lost_update;
 use super::service::{Write, check, increment, read};
-use super::{DELAY, expect_lost_update};
+
+/// The delay of one worker's messages. It outlasts the lease of its lock, but not its connection.
+const DELAY: Duration = Duration::from_secs(3);
 
 /// Two workers increment the counter, while the network delays the messages of one. Fails if the counter has lost an
 /// increment.
@@ -32,7 +35,7 @@ fn simulate(seed: u64, write: Write, delay: Duration) -> turmoil::Result {
     }
     let members = etcd.clone();
     sim.client("faults", async move {
-        sleep(Duration::from_millis(2000 + seed * 100)).await;
+        sleep(Duration::from_millis(500 + seed * 100)).await;
         members.hosts().into_iter().for_each(|member| turmoil::hold("worker-1", member));
         sleep(delay).await;
         members.hosts().into_iter().for_each(|member| turmoil::release("worker-1", member));
