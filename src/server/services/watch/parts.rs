@@ -8,6 +8,7 @@ use etched_proto::etcdserverpb as pb;
 use prost::Message;
 
 use super::memory::StreamMemory;
+use super::response_writer::overfills_fragment;
 use crate::node::api::{Header, RequestContext, SharedEvent, WatchEvents, WatchOutput};
 use crate::node::sharing::account::Charge;
 use crate::node::{Caching, Node, ValueError};
@@ -70,7 +71,7 @@ async fn fragments<R: Runtime>(
         if !holds.last().is_some_and(|last| last.is_same(&event.hold)) {
             holds.extend(event.hold.if_any());
         }
-        if fragments.is_empty() || fragment_bytes + bytes >= max_bytes {
+        if fragments.is_empty() || overfills_fragment(fragment_bytes + bytes, max_bytes) {
             fragments.push(VecDeque::new());
             fragment_bytes = 0;
         }
@@ -109,7 +110,6 @@ pub async fn split<R: Runtime>(
         let mut fragments = fragments::<R>(events, prev_kv, limit, &mut holds).await.into_iter();
         while let Some(runs) = fragments.next() {
             response.fragment = fragments.len() > 0;
-            sometimes!("a watch response is split into fragments", response.fragment);
             parts.extend(of_response(&response, runs, prev_kv, memory));
         }
     }

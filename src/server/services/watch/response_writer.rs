@@ -44,6 +44,12 @@ pub struct ResponseWriter {
     header_revision: Option<i64>,
 }
 
+/// Whether an event must go into the next fragment, because this one would have `bytes` with it (etcd:W15).
+pub fn overfills_fragment(bytes: usize, max_bytes: usize) -> bool {
+    sometimes!("a watch response is split into fragments", bytes >= max_bytes);
+    bytes >= max_bytes
+}
+
 impl ResponseWriter {
     pub fn new(max_bytes: usize) -> Self {
         ResponseWriter {
@@ -111,8 +117,7 @@ impl ResponseWriter {
         let mut piece: Vec<&Bytes> = Vec::new();
         let mut bytes = base + FRAGMENT_BYTES;
         for field in fields {
-            if !piece.is_empty() && bytes + field.len() >= self.max_bytes {
-                sometimes!("a watch response is split into fragments");
+            if !piece.is_empty() && overfills_fragment(bytes + field.len(), self.max_bytes) {
                 self.write_events(watch_id, true, &piece);
                 piece.clear();
                 bytes = base + FRAGMENT_BYTES;
