@@ -145,7 +145,6 @@ impl Archive {
         if let Some(key) = self.key.clone() {
             let mut salt = [0; key::SALT_BYTES];
             lock(&self.salts).fill_bytes(&mut salt);
-            mutant!(BackupSaltRepeats => salt.fill(7));
             let named = name.clone();
             let encrypted = R::spawn_blocking("encrypt", move || key.encrypt(&named, salt, &content));
             content = encrypted.await.map_err(io::Error::other)??;

@@ -182,9 +182,6 @@ impl Replay {
             if let Some(mark) = marks.next_if(|mark| mark.index == entry.position.index) {
                 (self.confirmed, self.mark) = (self.check(mark), *mark);
                 self.is_done |= self.found.is_some() && self.confirm().is_ok();
-                mutant!(RestoreOvershootsTime if self.is_done && matches!(self.goal, Goal::Moment(_)) => {
-                    self.found = None;
-                });
             }
             self.note_goal();
             if self.is_done {

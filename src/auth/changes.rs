@@ -71,7 +71,6 @@ impl Auth {
         self.tally -= Tally::of_role(name, &permissions);
         self.rehash(|| whole_role(name, &permissions).wrapping_neg());
         let holders: Vec<UserId> = self.holders_of(name).collect();
-        mutant!(DeletedRoleStaysOnUsers if !holders.is_empty() => return);
         holders.into_iter().for_each(|id| self.revoke_role(id, name));
     }
 

@@ -93,7 +93,6 @@ impl Auth {
 
     /// Whether the request came with a valid token. Errors: UserEmpty.
     pub fn permit_any(&self, user: Option<UserId>) -> Result<(), Error> {
-        mutant!(TokenNotNeeded if self.enabled && user.is_none() => return Ok(()));
         if self.enabled && user.is_none() { Err(Error::UserEmpty) } else { Ok(()) }
     }
 
@@ -117,12 +116,8 @@ impl Auth {
     pub fn is_valid_token(&self, id: UserId, since: u64) -> bool {
         let user = self.user_by_id(id);
         mutant!(VoidedTokensCount => return self.enabled && user.is_some());
-        mutant!(TokenOutlivesUser =>
-            return self.enabled
-                && since >= self.enabled_revision
-                && user.is_none_or(|user| since >= user.password_revision));
         self.enabled
-            && (since >= self.enabled_revision || mutant!(TokenSurvivesDisable))
+            && (since >= self.enabled_revision)
             && user.is_some_and(|user| since >= user.password_revision)
     }
 }

@@ -28,8 +28,8 @@ impl<'a> Needs<'a> {
 
 fn end_of(range: &KeyRange) -> RangeEnd<'_> {
     match range.is_from_key() {
-        true if !mutant!(OpenRangeIsOneKey) => RangeEnd::Open,
-        _ => RangeEnd::Before(&range.range_end),
+        true => RangeEnd::Open,
+        false => RangeEnd::Before(&range.range_end),
     }
 }
 
@@ -71,7 +71,7 @@ impl Auth {
             return Ok(None);
         }
         let caller = caller.ok_or(Error::UserEmpty)?;
-        if caller.auth_revision < self.revision && !mutant!(OldRevisionPermitted) {
+        if caller.auth_revision < self.revision {
             sometimes!("users change between a write and its place in the log");
             return Err(Error::AuthOldRevision);
         }
@@ -96,7 +96,6 @@ impl Auth {
     ) -> Sweep<'a, impl Iterator<Item = &'a Coverage>, impl FnMut(&[u8]) -> Lookup<'a>> {
         assert_ne!(access, Access::ReadWrite, "reads and writes are checked apart");
         let considered = user.roles.len();
-        mutant!(OnlyFirstRoleCounts if considered > 1 => let considered = 1);
         // An iterator over a tree allocates, and most requests need only one of the two sweeps.
         let names = std::iter::once(user).flat_map(Account::roles).take(considered);
         let roles = names.filter_map(|name| self.roles.get(name));

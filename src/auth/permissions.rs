@@ -69,7 +69,7 @@ impl Permissions {
             [(&mut self.reads, Access::reads as fn(Access) -> bool), (&mut self.writes, Access::writes)];
         for (coverage, allows) in kinds {
             let count = i32::from(access.is_some_and(allows)) - i32::from(had.is_some_and(allows));
-            if count != 0 && !mutant!(RevokedPermissionStays if access.is_none()) {
+            if count != 0 {
                 coverage.add(&range, count);
             }
         }

@@ -76,7 +76,6 @@ impl<'a, Roles: Iterator<Item = &'a Coverage>, LookUp: FnMut(&[u8]) -> Lookup<'a
     pub fn covers(&mut self, key: &[u8], end: RangeEnd<'_>) -> bool {
         let mut reached = self.reach(key);
         while let Some(RangeEnd::Before(next)) = reached.filter(|reached| *reached < end) {
-            mutant!(TouchingRangesNotMerged => return false);
             reached = self.reach(next);
         }
         reached.is_some()

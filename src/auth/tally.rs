@@ -163,6 +163,5 @@ fn role_hasher(name: &str) -> Hasher {
 fn hash_permission(hasher: &mut Hasher, range: &KeyRange, access: Access) {
     hasher.word(u64::from(access.reads()) | u64::from(access.writes()) << 1);
     hasher.bytes(&range.key);
-    mutant!(DigestIgnoresRangeEnds => return);
     hasher.bytes(&range.range_end);
 }

@@ -13,7 +13,7 @@ use crate::types::{Access, AuthRecord, KeyRange, Permission, Role, User};
 /// Records of the bucket `auth`.
 pub(super) fn scalars(auth: &AuthRecord) -> Records {
     vec![
-        (AUTH_ENABLED.into(), vec![u8::from(auth.enabled && !mutant!(SnapshotDisablesAuth))]),
+        (AUTH_ENABLED.into(), vec![u8::from(auth.enabled)]),
         (AUTH_REVISION.into(), auth.revision.to_be_bytes().to_vec()),
     ]
 }

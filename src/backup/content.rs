@@ -95,11 +95,7 @@ impl Content {
         // The lease clock of the new cluster begins at 0, where no deadline may be.
         let remaining = |deadline: u64| deadline.saturating_sub(lease_clock).max(1);
         let lease = |lease: LeaseRecord| LeaseRecord {
-            deadline: lease
-                .deadline
-                .filter(|at| *at != LeaseRecord::DELEGATED)
-                .map(remaining)
-                .filter(|_| !mutant!(RestoreRenewsLeases)),
+            deadline: lease.deadline.filter(|at| *at != LeaseRecord::DELEGATED).map(remaining),
             ..lease
         };
         Content {

@@ -60,7 +60,7 @@ impl<'s, S: Source + ?Sized> Data<'s, S> {
         }
         let mut stored = [0; HASH_BYTES as usize];
         self.file.read(length, &mut stored)?;
-        if hash.finish().as_ref() != stored && !mutant!(SnapshotHashIgnored) {
+        if hash.finish().as_ref() != stored {
             return Err(FileError::Damaged("its data does not match its trailing hash".to_owned()));
         }
         Ok(())

@@ -6,8 +6,6 @@ use prost::Message;
 use prost::encoding::{encode_varint, encoded_len_varint};
 
 use crate::bbolt::FileError;
-#[cfg(mutants)]
-use crate::types::KeyValueFields;
 use crate::types::{KeyValue, Revision};
 
 const TOMBSTONE: u8 = b't';
@@ -61,7 +59,6 @@ impl Fields<'_> {
     fn of(record: &KeyValue) -> Fields<'_> {
         let fields = record.fields();
         let modified = if record.is_tombstone() { 0 } else { fields.mod_revision };
-        mutant!(SnapshotDetachesLeases => let fields = KeyValueFields { lease: 0, ..fields });
         let numbers = [(2, fields.create_revision), (3, modified), (4, fields.version)];
         Fields { key: record.key(), numbers, value_len: record.value_len(), lease: fields.lease }
     }

@@ -106,7 +106,6 @@ impl<'s, S: Source + ?Sized> Reader<'s, S> {
             let found = found.filter(|meta| offset == 0 || meta.page_bytes == offset);
             if found.is_some_and(|meta| newest.is_none_or(|newest| newest.transaction < meta.transaction)) {
                 newest = found;
-                mutant!(FirstMetaPageWins => break);
             }
         }
         let meta = newest.ok_or_else(|| damaged("it has no valid meta page".to_owned()))?;

@@ -51,7 +51,6 @@ impl SavedLeases {
     ) -> Result<SavedLeases, CheckpointError> {
         for id in touched {
             match view.leases().get(*id).map(|lease| lease.record(*id)) {
-                None if mutant!(EndedLeaseSaved) => None,
                 None if self.file.is_none() => self.changed.remove(id),
                 lease => self.changed.insert(*id, lease),
             };

@@ -114,7 +114,6 @@ impl Changes {
     /// Adds the changes of a save that has failed.
     pub(crate) fn put_back(&mut self, earlier: Changes) {
         self.note_removed(&earlier.removed);
-        mutant!(UnsavedLeasesForgotten => return);
         self.leases.extend(earlier.leases);
         self.leases.sort_unstable();
         self.leases.dedup();

@@ -137,7 +137,7 @@ impl<R: Runtime> Tables<R> {
         is_busy: bool,
     ) -> Result<(), CheckpointError> {
         let is_forward = view.revision() >= self.layout.revision;
-        assert!(is_forward || mutant!(RevisionBackAfterCompaction), "a save does not go back in time");
+        assert!(is_forward, "a save does not go back in time");
         mutant!(AppliedIndexApart => self.save_applied_first(applied).await?);
         let (mut layout, leases, rewritten) =
             (self.layout.clone(), self.leases.clone(), self.rewritten.clone());
@@ -399,7 +399,6 @@ impl<R: Runtime> Tables<R> {
         disk.rename(&temporary(MANIFEST), MANIFEST)
             .await
             .map_err(|error| CheckpointError::io(MANIFEST, error))?;
-        mutant!(ReplacedCheckpointNotDurable => return Ok(()));
         sync().await
     }
 

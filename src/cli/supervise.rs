@@ -13,7 +13,7 @@ pub async fn supervise<R: Runtime>(
     notify: impl Fn(&str),
 ) -> Result<Exit, String> {
     let running = async {
-        if mutant!(ReadyBeforeJoining) || member.has_started().await {
+        if member.has_started().await {
             notify(READY);
         }
         member.stopping().await

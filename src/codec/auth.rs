@@ -85,7 +85,6 @@ impl<'a> PermissionV1<'a> {
     fn restore(&self) -> Permission {
         let access = match self.access {
             AccessV1::Read => Access::Read,
-            AccessV1::Write if mutant!(WritePermissionAlsoReads) => Access::ReadWrite,
             AccessV1::Write => Access::Write,
             AccessV1::ReadWrite => Access::ReadWrite,
         };

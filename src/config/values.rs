@@ -135,7 +135,7 @@ impl FlagValues {
                 && flags::find(name).is_some_and(|flag| flag.default != value.as_str())
         };
         let setting = |(name, value): (&&'static str, &String)| {
-            let is_secret = flags::find(name).is_some_and(Flag::is_secret) && !mutant!(PasswordInSettings);
+            let is_secret = flags::find(name).is_some_and(Flag::is_secret);
             format!("--{name}={}", if is_secret { "..." } else { value })
         };
         self.given.iter().filter(differs).map(setting).collect::<Vec<_>>().join(" ")

@@ -129,7 +129,7 @@ pub(super) async fn run<H: Host>(
     let end = serve(&node, &mut listeners, &control).await;
     control.enter(Phase::Stopping(end.clone()));
     node.stop().await;
-    if matches!(end, Err(Error::Refused(_))) && !node.needs_its_files().await && !mutant!(RefusedMemberKept) {
+    if matches!(end, Err(Error::Refused(_))) && !node.needs_its_files().await {
         directory.give_up();
     }
     listeners.closed().await;

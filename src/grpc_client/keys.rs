@@ -59,7 +59,6 @@ impl From<Status> for KeysError {
         let reason = status.message().to_owned();
         // A lost connection has the code Unknown.
         match status.code() {
-            Code::Unknown if mutant!(LostRegistryRefuses) => KeysError::Refused(reason),
             Code::Unavailable | Code::DeadlineExceeded | Code::Unknown => KeysError::Unavailable(reason),
             _ => KeysError::Refused(reason),
         }

@@ -326,7 +326,6 @@ impl EtcdMember {
         let write = if self.database.term == 0 { ", write or delete any key," } else { "" };
         let mut replay = Replay::new(state, config, release, self.member_id);
         for (at, entry) in self.tail.iter().enumerate() {
-            mutant!(EtcdTailDropped if entry.index > self.commit => break);
             replay.apply(entry, &self.tail[at + 1..]).map_err(|reason| {
                 let index = entry.index;
                 format!("entry {index} of etcd's log cannot be replayed: {reason}; restart etcd{write} and stop it with SIGTERM")

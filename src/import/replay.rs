@@ -302,7 +302,6 @@ fn caller(state: &State, header: &RequestHeader, command: &Command) -> Option<Ca
     let view = state.view();
     let (auth, user) = (view.auth(), view.auth().user(&header.user));
     let id = user.map_or(UNKNOWN_USER, |user| user.id);
-    mutant!(EtcdPermissionsIgnored => return root(state));
     let has_keys = |id| state.leases().get(id).is_some_and(|lease| lease.keys().next().is_some());
     match command {
         Command::Compaction(_) | Command::Alarm(_) => None,

@@ -54,7 +54,6 @@ pub(super) fn command(
         7 => Command::Compaction(convert::compaction(body(request)?)),
         8 => {
             let pb::LeaseGrantRequest { id, ttl } = body(request)?;
-            mutant!(EtcdTtlNotRaised => return Ok(Command::LeaseGrant { id, ttl }));
             Command::LeaseGrant { id, ttl: ttl.max(min_lease_ttl_s(config.election_timeout_ms)) }
         }
         9 => Command::LeaseRevoke { id: body::<pb::LeaseRevokeRequest>(request)?.id },

@@ -58,7 +58,6 @@ impl Keys {
 
     pub fn remove(&mut self, key: &[u8]) {
         match self {
-            Keys::One(one) if mutant!(DeletedKeyStaysOnLease if one.key() == key) => {}
             Keys::One(one) if one.key() == key => *self = Keys::None,
             Keys::Many(many) => Arc::make_mut(many).remove(key),
             _ => {}

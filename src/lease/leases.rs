@@ -346,7 +346,7 @@ impl Leases {
         while let Some(&(at, id)) = self.queue.get_min().filter(|(at, _)| *at <= self.clock) {
             let Some(lease) = self.by_id.get_mut(&id) else { unreachable!("lease {id} is due and gone") };
             match lease.deadline() {
-                Some(deadline) if deadline > at && !mutant!(LateRenewalIgnored if deadline - at < 2000) => {
+                Some(deadline) if deadline > at => {
                     sometimes!("a renewed lease outlives its first deadline");
                     lease.queued_at = deadline;
                     self.queue.remove(&(at, id));
@@ -374,7 +374,6 @@ impl Leases {
     ) -> Result<Leases, LeaseId> {
         let mut leases = Leases { clock, term, ..Leases::default() };
         for LeaseRecord { id, ttl, deadline } in records {
-            mutant!(NegativeLeaseLost => if id < 0 { continue });
             leases.grant(id, ttl).map_err(|_| id)?;
             if let Some(deadline) = deadline {
                 leases.pending.remove(&id);

@@ -103,7 +103,6 @@ impl Members {
             }
             MemberChange::Add(member) => drop(self.members.insert(member.id, member.clone())),
             MemberChange::Remove(id) => self.remove(*id),
-            MemberChange::Promote(_) if mutant!(PromotionForgotten) => {}
             MemberChange::Promote(id) => self.update(*id, |member| member.is_learner = false),
             MemberChange::Update { id, peer_urls } => {
                 self.update(*id, |member| member.peer_urls.clone_from(peer_urls));
@@ -124,7 +123,6 @@ impl Members {
     /// A member has started with the name, client URLs and data directory of `published` (etcd:CL11). A removed or
     /// unknown member has no effect.
     pub fn publish(&mut self, published: &Member) {
-        mutant!(RepublishIgnored if self.get(published.id).is_some_and(Member::is_started) => return);
         self.update(published.id, |member| {
             member.name.clone_from(&published.name);
             member.client_urls.clone_from(&published.client_urls);

@@ -2,22 +2,7 @@
 
 use crate::types::KeyValue;
 
-use super::hash::{HashKv, append};
 use super::{Store, Write};
-
-/// `RevisionBackAfterCompaction`: after a compaction, a restored store has the revision of its newest live
-/// record.
-pub(super) fn lose_revision(store: &mut Store) {
-    if store.compact_revision > 0 {
-        let newest_live = store.all_live().map(|record| record.revision().main).max();
-        store.revision = newest_live.unwrap_or(1);
-    }
-}
-
-/// `OverwriteKeepsLease`: the lease of a put, or that of the replaced record if the put has none.
-pub(super) fn kept_lease(replaced: Option<&KeyValue>, lease: i64) -> i64 {
-    replaced.filter(|_| lease == 0).map_or(lease, |record| record.fields().lease)
-}
 
 impl Store {
     /// Flips a bit in the value or the key of a live record, as a fault of the memory would.
@@ -39,13 +24,6 @@ impl Store {
         self.history.remove(record.revision());
         self.history.push(damaged.clone());
         self.index.put(damaged);
-    }
-
-    /// `HashHasCompactedRecords`: hashes all records in memory.
-    pub fn hash_with_compacted(&self, hash_revision: i64) -> HashKv {
-        let records = self.physical_records(0).take_while(|record| record.revision().main <= hash_revision);
-        let hash = records.fold(0, append);
-        HashKv { hash, compact_revision: self.compact_revision, hash_revision }
     }
 
     /// `EmptyDeleteTakesRevision`: advances the revision if nothing was deleted and nothing else was written.

@@ -4,7 +4,7 @@ use std::cell::RefCell;
 
 use crate::mvcc::Write;
 use crate::types::{
-    Command, Digest, Envelope, Error, Event, KeyValue, LeaseId, LeaseTick, LeaseTickResponse, Response,
+    Digest, Envelope, Error, Event, KeyValue, LeaseId, LeaseTick, LeaseTickResponse, Response,
 };
 
 use super::{State, View};
@@ -68,15 +68,4 @@ fn delete_keys_of_first_due(state: &mut State, events: &mut Vec<Event>) -> Optio
 pub(super) fn without_pending(ttls: Vec<i64>, tick: &LeaseTick, pending: &[LeaseId]) -> Vec<i64> {
     let ttl = |(ttl, id)| if pending.contains(id) { 0 } else { ttl };
     ttls.into_iter().zip(&tick.renewed).map(ttl).collect()
-}
-
-/// `WriteNotPermittedAtApply`: these commands are applied without a permission check.
-pub(super) fn is_write(command: &Command) -> bool {
-    matches!(command, Command::Put(_) | Command::DeleteRange(_) | Command::Txn(_))
-}
-
-/// `KeyStaysOnOldLease`: whether a put moves its key from one lease to another.
-pub(super) fn changes_lease(replaced: &KeyValue, record: &KeyValue) -> bool {
-    let (old, new) = (replaced.fields().lease, record.fields().lease);
-    old != 0 && new != 0 && old != new
 }

@@ -6,7 +6,6 @@ use crate::runtime::{Observation, Runtime};
 use crate::types::Vote;
 
 use super::Wal;
-use super::shared::Operation;
 use super::write_batch::WriteBatch;
 use super::writer::Writer;
 
@@ -22,16 +21,4 @@ pub(super) fn acknowledge_early<R: Runtime>(writer: &Writer<R>, mut batch: Write
     writer.observe(&batch);
     batch.callbacks.drain(..).for_each(|done| done(Ok(())));
     batch
-}
-
-/// `FullDiskAcknowledges`: what waits for space is reported as durable.
-pub(super) fn acknowledge_waiting<R: Runtime>(writer: &mut Writer<R>) {
-    let (waiting, rest): (Vec<_>, Vec<_>) =
-        writer.pending.drain(..).partition(|operation| matches!(operation, Operation::Notify(_)));
-    writer.pending.extend(rest);
-    for operation in waiting {
-        if let Operation::Notify(done) = operation {
-            done(Ok(()));
-        }
-    }
 }

@@ -1,7 +1,7 @@
 //! Mutants of the watch hub.
 
 use super::shared_event::Parcel;
-use super::watcher::{Place, Watcher};
+use super::watcher::Place;
 use super::{History, Hub};
 
 /// `SnapshotLowersFutureStart`: a watcher with a start revision in the future starts at once.
@@ -31,17 +31,4 @@ pub(super) fn duplicate(mut parcel: Parcel, revision: i64) -> Parcel {
         parcel.events.append(copy.as_slice());
     }
     parcel
-}
-
-/// `CaughtUpStaysLagging`: published events pass the watcher by.
-pub(super) fn deafen<H: History>(hub: &mut Hub<H>, number: usize) {
-    hub.advance(number, i64::MAX, Place::Synced);
-}
-
-/// `CancelledWatchStays`: the watcher leaves its stream but stays registered, and gets no more events.
-pub(super) fn silence<H: History>(hub: &mut Hub<H>, number: usize) {
-    let watcher = &hub.watchers[number];
-    let leaked = Watcher { spec: watcher.spec.clone(), place: Place::Parked, ticket: 0, ..*watcher };
-    hub.end_watcher(number, 0, "");
-    hub.watchers.insert(leaked);
 }

@@ -22,7 +22,6 @@ impl Store {
     /// so members can be compared that have compacted at different times.
     pub fn hash_kv(&self, revision: i64) -> Result<HashKv, Error> {
         let hash_revision = self.readable_revision(revision, self.revision)?;
-        mutant!(HashHasCompactedRecords => return Ok(self.hash_with_compacted(hash_revision)));
         let upto = hash_revision;
         mutant!(HashIgnoresRevision => let upto = self.revision);
         let mut past = self.at(upto);

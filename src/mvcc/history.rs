@@ -144,7 +144,6 @@ impl History {
     /// Moves the records of `chunk` to the sparse map.
     fn dissolve(&mut self, chunk: &Chunk) {
         let kept = chunk.iter().flatten().count();
-        mutant!(HistoryChunkLosesRecord if kept > 1 => let kept = kept - 1);
         for record in chunk.iter().flatten().take(kept) {
             self.sparse.insert(record.revision(), record.clone());
         }

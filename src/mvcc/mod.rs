@@ -50,5 +50,5 @@ pub use store::{Change, DeferredRange, Store, Write};
 /// Whether a mutant breaks the invariants of the history. Checks of them are skipped then, so that the
 /// simulation finds the mutant by its effects.
 fn mutant_breaks_history() -> bool {
-    mutant!(TombstoneLostByCompaction | RevisionBackAfterCompaction | EmptyDeleteTakesRevision)
+    mutant!(TombstoneLostByCompaction | EmptyDeleteTakesRevision)
 }

@@ -78,8 +78,6 @@ impl Store {
 
     /// The revision at which to read (etcd:R5–R7).
     pub(super) fn readable_revision(&self, revision: i64, newest: i64) -> Result<i64, Error> {
-        mutant!(CompactRevisionUnreadable if revision > 0 && revision == self.compact_revision =>
-            return Err(Error::Compacted));
         match revision {
             ..=0 => Ok(newest),
             revision if revision > newest => Err(Error::FutureRevision),
@@ -98,8 +96,7 @@ pub fn is_cut(limit: i64, found: usize) -> bool {
 /// etcd:R13, etcd:R14. The records are in key order, and ties remain in key order. Those beyond the limit may be dropped.
 fn sort(kvs: &mut Vec<KeyValue>, request: &RangeRequest, reads: Reads) -> Result<(), Unread> {
     let is_descending = request.sort_order == SortOrder::Descend;
-    let is_reversed =
-        is_descending && (request.sort_target == SortTarget::Key || mutant!(EqualValuesReversed));
+    let is_reversed = is_descending && (request.sort_target == SortTarget::Key);
     let direct = |order: Ordering| if is_descending && !is_reversed { order.reverse() } else { order };
     if request.sort_target != SortTarget::Key {
         // A corrupt record may be sorted beyond the limit, where no response would verify it.
@@ -111,7 +108,6 @@ fn sort(kvs: &mut Vec<KeyValue>, request: &RangeRequest, reads: Reads) -> Result
     match request.sort_target {
         SortTarget::Key => {}
         SortTarget::Version => by(|fields| fields.version),
-        SortTarget::Create if mutant!(CreateOrderByMod) => by(|fields| fields.mod_revision),
         SortTarget::Create => by(|fields| fields.create_revision),
         SortTarget::Mod => by(|fields| fields.mod_revision),
         SortTarget::Value => {

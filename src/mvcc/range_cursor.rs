@@ -40,8 +40,6 @@ impl RangeCursor {
         let in_key_order = request.sort_target == SortTarget::Key && request.sort_order != SortOrder::Descend;
         let is_unsorted = request.sort_order == SortOrder::None && !has_filter(request);
         let stops_at_limit = limit > 0 && (in_key_order || is_unsorted);
-        mutant!(SortedReadStopsAtLimit if request.sort_order != SortOrder::None =>
-            let stops_at_limit = limit > 0 && !has_filter(request));
         let max_records = match (request.count_only, stops_at_limit) {
             (true, _) => 0,
             (false, true) => limit.saturating_add(1),
@@ -151,8 +149,6 @@ fn has_filter(request: &RangeRequest) -> bool {
 fn passes_filters(request: &RangeRequest, record: &KeyValue) -> bool {
     let fields = record.fields();
     let within = |at: i64, min: i64, max: i64| (min == 0 || at >= min) && (max == 0 || at <= max);
-    mutant!(MaxRevisionExclusive if fields.mod_revision == request.max_mod_revision => return false);
-    mutant!(MinModExclusive if fields.mod_revision == request.min_mod_revision => return false);
     let passes = within(fields.mod_revision, request.min_mod_revision, request.max_mod_revision)
         && within(fields.create_revision, request.min_create_revision, request.max_create_revision);
     if !passes {

@@ -80,7 +80,6 @@ impl Store {
             return Err(BadHistory::Gap(Revision { main: first_missing, sub: 0 }));
         }
         store.build_index(candidates, live);
-        mutant!(RevisionBackAfterCompaction => super::mutants::lose_revision(&mut store));
         store.counts = Counts::of(&store.index, &store.history, compact_revision, store.revision);
         Ok(store)
     }
@@ -149,7 +148,6 @@ impl Store {
         let candidates = candidates.into_iter().map(sort::with_prefix).collect();
         let mut index = Index::default();
         for record in sort::newest_by_key(candidates) {
-            mutant!(TombstoneNotRestored => if record.is_tombstone() { continue });
             if !record.is_tombstone() {
                 live(&record);
             }

@@ -100,7 +100,6 @@ impl Store {
             None => (revision.main, 1),
         };
         mutant!(VersionSurvivesDelete if version == 1 && newest.is_some() => let version = 2);
-        mutant!(OverwriteKeepsLease => let lease = super::mutants::kept_lease(replaced.as_ref(), lease));
         let fields = KeyValueFields {
             create_revision,
             mod_revision: revision.main,
@@ -254,8 +253,6 @@ impl Store {
     pub fn event(&self, record: &KeyValue) -> Event {
         let revision_before = record.revision().main - 1;
         let has_previous = !record.is_create() && revision_before >= self.compact_revision;
-        mutant!(PrevKvLostAfterCompaction if has_previous && revision_before == self.compact_revision =>
-            let has_previous = false);
         let previous = record.previous().filter(|_| has_previous);
         let prev_kv = previous
             .and_then(|previous| self.history.get(previous))

@@ -108,7 +108,6 @@ impl Periodic {
     /// The number of samples that span the retention.
     fn max_samples(&self) -> usize {
         let nanos = self.pause().as_nanos().max(1);
-        mutant!(HalfPeriodRetained => let nanos = 2 * nanos);
         usize::try_from(self.retention.as_nanos() / nanos).unwrap_or(usize::MAX) + 1
     }
 }
@@ -137,7 +136,6 @@ impl Schedule {
             Schedule::Periodic(periodic) => {
                 let revision = *periodic.samples.front()?;
                 let is_old = is_low && periodic.samples.len() >= periodic.max_samples();
-                mutant!(LowSpaceShortensRetention if is_low && !is_old => let is_old = true);
                 let is_due = now - periodic.since >= periodic.wait || is_old;
                 (is_due && revision != periodic.last).then_some(revision)
             }

@@ -219,7 +219,6 @@ impl<R: Runtime> Node<R> {
     /// The header of a response at `revision` (etcd:M4, etcd:M5).
     pub fn header(&self, revision: i64) -> Header {
         mutant!(HeaderNamesLeader => return mutants::header_of_leader(self, revision));
-        mutant!(HeaderTermBehind => return mutants::header_of_old_term(self, revision));
         Header {
             cluster_id: self.cluster_id(),
             member_id: self.inner.member_id,

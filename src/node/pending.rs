@@ -99,7 +99,6 @@ impl PendingProposals {
 
     /// Fails pending and later proposals, because this member applies nothing more.
     pub fn close(&mut self) {
-        mutant!(LateWriteOutlastsStop => return);
         self.by_sequence.clear();
         (self.bytes, self.is_closed) = (0, true);
     }

@@ -190,8 +190,6 @@ impl<R: Runtime> Node<R> {
         let completed = async {
             mutant!(AnswerBeforeApply =>
                 return super::mutants::respond_early(self, outcome, bytes, context).await);
-            mutant!(ProposalSentAgain =>
-                return super::mutants::propose_again(self, outcome, bytes, context).await);
             let accepted = self.inner.consensus.propose_pending(bytes, deadline, || pending.is_open());
             // The entry can be applied before `accepted` completes, so both are awaited.
             let applied = match select(&mut outcome, accepted).await {
@@ -271,7 +269,6 @@ impl<R: Runtime> Node<R> {
         command: Command,
         context: RequestContext,
     ) -> Result<Registered<'_, R>, Error> {
-        mutant!(RequestMistranslated => let command = super::mutants::mistranslate(command));
         // The state copies keys and values, but may keep a slice of another command for good.
         let is_freed = matches!(command, Command::Put(_) | Command::DeleteRange(_) | Command::Txn(_));
         self.register_encoded(is_freed, context, |request_id| {
@@ -388,7 +385,6 @@ impl<R: Runtime> PendingRequest<'_, R> {
 
 impl<R: Runtime> Drop for PendingRequest<'_, R> {
     fn drop(&mut self) {
-        mutant!(AbandonedProposalStays => return);
         let is_failed = self.node.inner.published.pending().forget(self.request_id);
         if is_failed && self.is_proposal {
             self.node.inner.metrics.failed_proposals.increment();

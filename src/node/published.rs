@@ -109,9 +109,7 @@ impl Published {
     }
 
     pub fn close_session(&self, id: SessionId) {
-        if !mutant!(WatchNotifierStays) {
-            lock(&self.notifiers).remove(&id);
-        }
+        lock(&self.notifiers).remove(&id);
         self.change(|hub| hub.close(id));
     }
 
@@ -134,7 +132,6 @@ impl Published {
         self.upkeep.notify_one();
         self.catch_up.notify_one();
         self.users_changed.notify_one();
-        mutant!(StopWakesNoWatch if !lock(&self.notifiers).is_empty() => return);
         self.notify_after(None, usize::MAX);
     }
 

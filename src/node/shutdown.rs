@@ -58,8 +58,6 @@ impl<R: Runtime> Node<R> {
         let deadline = R::now() + DRAIN_TIMEOUT;
         wait_until::<R>(deadline, || self.is_drained()).await;
         self.inner.published.end_watches();
-        mutant!(LateWriteFails => return);
-        mutant!(LateWriteOutlastsStop => return);
         let is_disconnected = || Arc::strong_count(&self.inner.servers) == 1;
         wait_until::<R>(deadline.min(R::now() + DISCONNECT_TIMEOUT), is_disconnected).await;
         wait_until::<R>(deadline, || self.is_drained()).await;
@@ -71,9 +69,7 @@ impl<R: Runtime> Node<R> {
             let has_led = self.inner.consensus.leadership().is_leader();
             backup::finish_first_base(self).await;
             let _ = timeout::<R, _>(TRANSFER_TIMEOUT, self.hand_over()).await;
-            if !mutant!(StopSkipsDrain) {
-                self.drain().await;
-            }
+            self.drain().await;
             self.inner.published.stop();
             Box::pin(backup::finish(self, has_led)).await;
             self.inner.consensus.stop().await;

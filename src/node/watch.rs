@@ -90,7 +90,6 @@ impl<R: Runtime> WatchSession<R> {
         let mut hub = self.node.inner.published.hub();
         // A negative start revision is reported first, as in etcd (etcd:W9, etcd:W12).
         let range = create.range.clone();
-        mutant!(WatchFromKeyNotPermitted => let range = super::mutants::first_key(range));
         let permitted = identified.and_then(|()| self.permit()(hub.history(), &range));
         let objection = permitted.err().map(Error::text).or_else(|| hub.objection(self.id, &create));
         match permitted {

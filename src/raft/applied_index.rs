@@ -86,8 +86,6 @@ impl AppliedIndex {
             state.index = Some(index);
             self.next.store(index.saturating_add(1), Ordering::Release);
             let first_later = index.saturating_add(1);
-            mutant!(ReadWakesOneEntryEarly if state.waiters.keys().any(|(index, _)| *index == first_later) =>
-                let first_later = first_later.saturating_add(1));
             let later = state.waiters.split_off(&(first_later, 0));
             std::mem::replace(&mut state.waiters, later)
         };
@@ -121,7 +119,6 @@ impl AppliedIndex {
         }
         let number = state.next_waiter;
         state.next_waiter += 1;
-        mutant!(WaitingReadReplaced => let number = 0);
         state.waiters.insert((index, number), sender);
         Some(Waiter { applied: self, key: Some((index, number)), receiver })
     }

@@ -53,7 +53,6 @@ impl<R: Runtime> RaftMember<R> {
     /// entry that is going to be purged, or `None` if openraft has ended.
     pub(super) async fn purge_log(&self, catchup_entries: u64) -> Option<u64> {
         let purged = self.wal.purged().map_or(0, |at| at.index);
-        mutant!(LogPurgedOnce => if purged > 0 { return Some(purged) });
         let durable = self.replica.durable.borrow().map_or(0, |at| at.index);
         // openraft purges no further than its last snapshot.
         let known = self.leadership.data.borrow_watched().snapshot.map_or(0, |at| at.index);
@@ -114,7 +113,6 @@ impl<R: Runtime> RaftMember<R> {
             }
             began.into_iter().for_each(|began| self.replica.count_compaction(R::now() - began));
             self.replica.removal_due.notified().await;
-            mutant!(RemovalStops => return);
         }
     }
 

@@ -59,7 +59,6 @@ impl<R: Runtime> RaftMember<R> {
         });
         let (confirmed, membership) = state.await.map_err(|_| Refusal::Stopped)?.ok_or(Refusal::NotLeader)?;
         let leader = Leader { id: self.local.member_id, term: confirmed.term };
-        mutant!(LeaseRead if self.leadership.active_leader() == Some(leader.id) => return Ok(confirmed));
         let others = membership.voter_ids().filter(|id| *id != leader.id);
         let mut answers: FuturesUnordered<_> =
             others.map(|voter| self.ask_voter(voter, leader.vote())).collect();

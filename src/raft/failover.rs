@@ -133,8 +133,7 @@ impl<R: Runtime> RaftMember<R> {
     async fn replace_when_gone(&self, leader: Leader) {
         loop {
             self.peers.hangs_up(leader.id).await;
-            mutant!(DeadLeaderUnnoticed => continue);
-            let is_gone = mutant!(ResetMeansGone) || self.refuses(leader).await;
+            let is_gone = self.refuses(leader).await;
             if !is_gone {
                 continue;
             }

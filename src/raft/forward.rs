@@ -54,12 +54,8 @@ impl<R: Runtime> RaftMember<R> {
         };
         let (reply, sent) = self.forward(leader, message).await;
         sometimes!("a link breaks while it forwards proposals", reply == Err(Refusal::Unknown));
-        mutant!(ForwardingEnds if reply.is_err() => self.forwarded_proposals.close());
         let (mut outcomes, otherwise) = match reply {
             Ok(Reply::Forwarded(outcomes)) => (outcomes.into_iter(), Refusal::Unknown),
-            Err(Refusal::Unknown) if mutant!(LostProposalRetried) => {
-                (Vec::new().into_iter(), Refusal::NotLeader)
-            }
             other => (Vec::new().into_iter(), other.err().unwrap_or(Refusal::Unknown)),
         };
         let mut unknown = Vec::new();

@@ -215,7 +215,6 @@ impl<R: Runtime> RaftMember<R> {
             if R::now() >= deadline {
                 return Err(ProposalError::Call(CallError::NoLeader));
             }
-            mutant!(RefusedCallWaits => R::sleep_until(deadline.min(R::now() + Duration::from_secs(6))).await);
             R::sleep_until(deadline.min(R::now() + RETRY)).await;
         }
     }

@@ -262,7 +262,6 @@ impl<R: Runtime> Consensus<R> {
         member.replica.applied.close();
         member.forwarded_proposals.close();
         member.peers.close();
-        mutant!(StopSkipsSync => return);
         let _ = member.wal.flush().await;
     }
 }

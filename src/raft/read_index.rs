@@ -124,10 +124,7 @@ impl<R: Runtime> Consensus<R> {
         match timeout::<R, _>(deadline - R::now(), applied).await {
             Some(Ok(())) => {
                 R::observe(Observation::WaitEnded { index });
-                assert!(
-                    self.has_applied(index) || mutant!(ReadWakesOneEntryEarly),
-                    "a wait for an entry succeeds only once it is applied"
-                );
+                assert!(self.has_applied(index), "a wait for an entry succeeds only once it is applied");
                 Ok(())
             }
             Some(Err(_)) => Err(CallError::Stopped),
@@ -148,8 +145,6 @@ impl<R: Runtime> RaftMember<R> {
     async fn serve_batch(&self, reads: Vec<Queued<(), Outcome>>) {
         let outcome = self.confirm().await.map(|confirmed| Some(confirmed.index));
         sometimes!("a read arrives during a quorum round", !self.reads.local.is_empty());
-        mutant!(ReadJoinsRunningRound if !self.reads.local.is_empty() =>
-            respond_to_all(self.reads.local.take_queued(usize::MAX), &outcome));
         respond_to_all(reads, &outcome);
     }
 

@@ -127,7 +127,7 @@ impl Pieces {
         let state = State::restore(snapshot.meta.state, snapshot.leases, records.into_iter())
             .map_err(|error| Failure::Differs(error.to_string()))?
             .with_v2(self.receiver.take_v2().map_err(|error| error.to_string())?);
-        if state.digest() != digest && !mutant!(SnapshotDigestIgnored) {
+        if state.digest() != digest {
             return Err(Failure::Differs(format!(
                 "the snapshot has digest {:032x}, not {digest:032x}",
                 state.digest()

@@ -44,7 +44,7 @@ impl<R: Runtime> RaftMember<R> {
             }
             let Some(since) = pending else { continue };
             looks += 1;
-            if looks < LOOKS || mutant!(HungDiskUnnoticed) {
+            if looks < LOOKS {
                 continue;
             }
             *lock(&self.stalled_since) = pending;

@@ -21,7 +21,7 @@ impl<R: Runtime> Consensus<R> {
     /// Transfers leadership to the best other voter, and waits until another member leads.
     /// Does nothing on a member that does not lead.
     pub async fn transfer_leadership(&self) {
-        if !mutant!(StopKeepsLeadership) && self.member.begin_transfer().await {
+        if self.member.begin_transfer().await {
             self.member.successor_elected().await;
         }
     }
@@ -44,7 +44,7 @@ impl<R: Runtime> RaftMember<R> {
         let leadership = &self.leadership;
         let membership = leadership.server.borrow_watched().membership_config.clone();
         let others = membership.voter_ids().filter(|id| *id != leadership.member_id);
-        let is_connected = |id| self.peers.connected_since(id).is_some() || mutant!(LostMemberSucceeds);
+        let is_connected = |id| self.peers.connected_since(id).is_some();
         let survey = self.survey();
         let rank = |id| {
             let is_slow = survey.voters.iter().any(|other| survey.is_slower(id, *other));

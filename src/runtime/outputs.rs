@@ -73,8 +73,8 @@ impl LineBatch {
     /// counts the dropped lines of all batches.
     pub fn add(&mut self, line: &[u8], urgency: Urgency, drops: &AtomicU64) {
         let limit = match urgency {
-            Urgency::Urgent if !mutant!(ErrorLineDropped) => QUEUE_BYTES + RESERVE_BYTES,
-            Urgency::Normal | Urgency::Urgent => QUEUE_BYTES,
+            Urgency::Urgent => QUEUE_BYTES + RESERVE_BYTES,
+            Urgency::Normal => QUEUE_BYTES,
         };
         if self.bytes < limit {
             self.bytes += line.len();

@@ -181,7 +181,6 @@ impl<R: Runtime> ObjectStore for Bucket<R> {
     fn list<'a>(&'a self, folder: &'a str) -> BoxFuture<'a, io::Result<Vec<String>>> {
         Box::pin(async move {
             let names = self.list_pages(folder).await?;
-            mutant!(BucketListsOnePage => return Ok(names.into_iter().take(2).collect()));
             Ok(names)
         })
     }

@@ -205,7 +205,7 @@ fn s3(bucket: &str, variable: impl Fn(&str) -> Option<String>) -> Result<AmazonS
     let is = |name: &str, value: &str| {
         variable(name).is_some_and(|given| given.trim().eq_ignore_ascii_case(value))
     };
-    if !is("AWS_REQUEST_CHECKSUM_CALCULATION", "when_required") && !mutant!(BucketChecksumOmitted) {
+    if !is("AWS_REQUEST_CHECKSUM_CALCULATION", "when_required") {
         builder = builder.with_checksum_algorithm(Checksum::SHA256);
     }
     if let Some(endpoint) = variable("AWS_EC2_METADATA_SERVICE_ENDPOINT") {

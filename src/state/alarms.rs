@@ -52,7 +52,6 @@ impl State {
         }
         let voters: Vec<u64> = self.members.iter().filter(|it| !it.is_learner).map(|it| it.id).collect();
         let full_disks = voters.iter().filter(|id| cause(**id) == Some(AlarmCause::Disk)).count();
-        mutant!(OneFullDiskStopsWrites if full_disks > 0 => return true);
         full_disks > 0 && 2 * (voters.len() - full_disks) <= voters.len()
     }
 

@@ -71,7 +71,6 @@ impl State {
             true => super::format_1::ANY_USER,
             false => envelope.caller.map_or(0, |caller| caller.user),
         };
-        mutant!(RetryIgnoresUser => let user = 0);
         Some(((user, client), sequence))
     }
 
@@ -144,9 +143,7 @@ impl State {
     fn track_change(&mut self, change: &Change) {
         if let Some(replaced) = &change.replaced {
             replaced.verify_head();
-            if !mutant!(KeyStaysOnOldLease if super::mutants::changes_lease(replaced, &change.record)) {
-                self.leases.detach(replaced);
-            }
+            self.leases.detach(replaced);
             self.accumulators.remove(digest::record(replaced));
         }
         let hash = digest::record(&change.record);
@@ -200,7 +197,6 @@ impl State {
         let value = kept.as_deref().unwrap_or(&request.value);
         let kept_lease =
             current.as_ref().filter(|_| request.ignore_lease).map(|record| record.fields().lease);
-        mutant!(IgnoreLeaseDetaches if kept_lease.is_some() => let kept_lease = Some(0));
         self.store.put(write, &request.key, value, kept_lease.unwrap_or(request.lease));
         Ok(PutResponse { prev_kv: current.filter(|_| request.prev_kv) })
     }
@@ -216,7 +212,6 @@ impl State {
             self.store.delete_live(write, record.clone());
         }
         mutant!(EmptyDeleteTakesRevision => self.store.advance_if_empty(&records, write));
-        mutant!(DeletedRecordsReversed => let records = records.into_iter().rev().collect::<Vec<_>>());
         let deleted = i64::try_from(records.len()).unwrap_or(i64::MAX);
         DeleteRangeResponse { deleted, prev_kvs: if request.prev_kv { records } else { Vec::new() } }
     }

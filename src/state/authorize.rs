@@ -26,9 +26,9 @@ impl<'a> Accessed<'a> {
     /// A put on a lease needs write access to all keys of the lease, like a revoke (etcd:A8). A put that
     /// returns the previous record also needs read access (etcd:A9).
     fn put(mut self, put: &'a PutRequest) -> Self {
-        let reads = put.prev_kv && !mutant!(PrevKvNotPermitted);
+        let reads = put.prev_kv;
         self.needs.add_key(&put.key, if reads { Access::ReadWrite } else { Access::Write });
-        if put.lease != 0 && !mutant!(LeaseKeysNotPermitted) {
+        if put.lease != 0 {
             self.leases.insert(put.lease);
         }
         self
@@ -36,7 +36,7 @@ impl<'a> Accessed<'a> {
 
     /// etcd:A9.
     fn delete(mut self, delete: &'a DeleteRangeRequest) -> Self {
-        let reads = delete.prev_kv && !mutant!(DeletedRecordsNotPermitted);
+        let reads = delete.prev_kv;
         self.needs.add_range(&delete.range, if reads { Access::ReadWrite } else { Access::Write });
         self
     }
@@ -44,7 +44,6 @@ impl<'a> Accessed<'a> {
     /// etcd:T14.
     fn txn(mut self, txn: &'a TxnRequest) -> Self {
         for compare in &txn.compare {
-            mutant!(CompareNotPermitted => continue);
             self.needs.add_range(&compare.range, Access::Read);
         }
         for op in txn.ops() {
@@ -52,7 +51,6 @@ impl<'a> Accessed<'a> {
                 RequestOp::Range(range) => self.needs.add_range(&range.range, Access::Read),
                 RequestOp::Put(put) => self = self.put(put),
                 RequestOp::DeleteRange(delete) => self = self.delete(delete),
-                RequestOp::Txn(_) if mutant!(NestedTxnNotPermitted) => {}
                 RequestOp::Txn(nested) => self = self.txn(nested),
             }
         }
@@ -71,14 +69,12 @@ impl State {
         if !self.auth.is_enabled() {
             return Ok(());
         }
-        mutant!(WriteNotPermittedAtApply => if super::mutants::is_write(command) { return Ok(()) });
         match command {
             Command::Put(put) => self.permit_keys(caller, Accessed::default().put(put)),
             Command::DeleteRange(delete) => self.permit_keys(caller, Accessed::default().delete(delete)),
             Command::Txn(txn) => self.permit_keys(caller, Accessed::default().txn(txn)),
             Command::LeaseRevoke { id } => {
                 self.auth.permit_any(caller.map(|caller| caller.user))?;
-                mutant!(RevokeIgnoresKeys => return Ok(()));
                 self.permit_lease(caller, *id, Access::Write)
             }
             Command::Auth(AuthCommand::Authenticate { .. }) => Ok(()),

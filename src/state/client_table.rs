@@ -75,7 +75,6 @@ impl ClientTable {
     fn evictable(&self, writer: UserId) -> Option<(UserId, u64, u64)> {
         let oldest = |(user, clients): (&UserId, &OrdMap<u64, u64>)| {
             let oldest = clients.get_min();
-            mutant!(NewestRetryClientForgotten => let oldest = clients.get_max());
             oldest.map(|(used, client)| (*user, *used, *client))
         };
         let own = self.by_use.get(&writer).filter(|clients| clients.len() > MAX_RETRY_CLIENTS / 2);
@@ -181,7 +180,6 @@ fn response(command: &Command, record: &RetryRecord) -> Option<Response> {
 }
 
 fn delete_response(deleted: i64) -> DeleteRangeResponse {
-    mutant!(RetriedDeleteReportsNothing if deleted > 0 => let deleted = 0);
     DeleteRangeResponse { deleted, ..DeleteRangeResponse::default() }
 }
 

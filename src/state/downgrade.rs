@@ -19,7 +19,7 @@ impl State {
 
     /// All members support `level`. Without an effect during a downgrade.
     pub(crate) fn raise_level(&mut self, level: u32) {
-        if self.downgrade.is_none() || mutant!(LevelRaisedInDowngrade) {
+        if self.downgrade.is_none() {
             if self.level < SAFEGUARDS_LEVEL && level >= SAFEGUARDS_LEVEL {
                 self.change_auth(revoke_empty_keys);
             }

@@ -85,8 +85,6 @@ impl State {
             return Ok(order_by_fields(&compare.target, KeyValueFields::default())
                 .is_some_and(|order| is_wanted(compare.result, order)));
         }
-        mutant!(RangeCompareChecksOneKey if self.store.live(&compare.range).count() > 1 =>
-            return all(records.next(), |record| satisfies(compare, record, reads)));
         all(records, |record| satisfies(compare, record, reads))
     }
 }

@@ -81,7 +81,7 @@ impl State {
     ) -> Result<State, RestoreError> {
         let (stored, chain) = (meta.sum, meta.chain);
         let (mut state, restored) = State::assemble(meta, leases, records)?;
-        if restored != stored && !mutant!(RevisionBackAfterCompaction) {
+        if restored != stored {
             return Err(RestoreError::Sum { stored, restored });
         }
         state.accumulators = Accumulators { sum: stored, chain };

@@ -19,7 +19,7 @@ pub async fn check<N: Net>(net: &N, certificate: &Certificate, address: &str) ->
         return Ok(());
     }
     let ip = address.parse::<SocketAddr>().map_err(|_| denied())?.ip().to_canonical();
-    if names.has_address(ip) || mutant!(PeerAddressIgnored) {
+    if names.has_address(ip) {
         return Ok(());
     }
     let own_names = if dns_names.is_empty() { Vec::new() } else { net.names(ip).await.unwrap_or_default() };

@@ -33,7 +33,6 @@ impl<R: Runtime> ServerCertVerifier for AnyHost<R> {
         ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        mutant!(ObjectStoreNotVerified => return Ok(ServerCertVerified::assertion()));
         let verifier = self.endpoint.server_verifier(name.to_str().into_owned());
         let verifier = verifier.map_err(|error| Error::General(error.to_string()))?;
         let verified = verifier.verify_server_cert(certificate, intermediates, name, ocsp_response, now);

@@ -28,7 +28,7 @@ async fn report<R: Runtime>(files: Vec<FileFlag>, nets: Vec<SecureNet<R>>) {
     let mut reported = i64::MIN;
     loop {
         let (files, nets, now) = (files.clone(), nets.clone(), now::<R>());
-        if now.saturating_sub(reported) >= DAY || mutant!(ExpiryReportedHourly) {
+        if now.saturating_sub(reported) >= DAY {
             let check = move || files.iter().filter(|file| is_reported(file, &nets, now)).count();
             if R::spawn_blocking("certificate expiry", check).await.is_ok_and(|count| count > 0) {
                 reported = now;

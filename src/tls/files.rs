@@ -59,7 +59,6 @@ impl<T, C: PartialEq> Reloaded<T, C> {
         let previous = loaded.take().and_then(|loaded| loaded.value.ok());
         let decoded =
             seen.as_ref().map_err(TlsError::clone).and_then(|seen| decode(seen, previous.is_some()));
-        mutant!(DamagedRevocationsIgnored => let unusable = Unusable::KeepPrevious);
         let value = match (decoded.map(Arc::new), previous, unusable) {
             (first, None, _) => first,
             (Ok(value), Some(_), _) => {

@@ -82,7 +82,6 @@ impl Revocations {
             open.iter().filter_map(Weak::upgrade).collect()
         };
         for standing in open {
-            mutant!(RevokedClientStaysConnected if matches!(standing.purpose, Purpose::Client) => continue);
             let old = lock(&standing.trust).clone();
             let new = Trust {
                 trusted: trusted.as_ref().unwrap_or(&old.trusted).clone(),

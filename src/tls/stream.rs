@@ -154,7 +154,6 @@ impl<R: Runtime> Accepted<R> {
                 address::check(&net, &parsed, &stream.peer_address()).await?;
             }
             let is_user = endpoint.settings.client_cert_auth && !parsed.subject.common_name.is_empty();
-            mutant!(CertificateAlwaysNamesUser => let is_user = !parsed.subject.common_name.is_empty());
             user_name = is_user.then(|| parsed.subject.common_name.into());
         }
         let standing = endpoint.standing(session.peer_certificates(), Purpose::Client, &verifier);

@@ -37,7 +37,7 @@ pub fn verify_certificates(
     }
     verify_chain(&leaf, &intermediates, trusted, purpose, now, algorithms.all)?;
     for one in std::iter::once(&leaf).chain(intermediates.certificates()) {
-        if revoked.contains(one) && !mutant!(RevokedCertificateAccepted) {
+        if revoked.contains(one) {
             return Err(one.refusal(CertificateError::Revoked, "is revoked"));
         }
     }
@@ -67,7 +67,7 @@ impl Conditions {
             ([], hosts) => (hosts.iter().any(|host| leaf.alt_names().covers(host)), "host", hosts),
             (names, _) => (names.contains(&leaf.subject.common_name), "common", names),
         };
-        if is_allowed || mutant!(CertificateNameIgnored) {
+        if is_allowed {
             return Ok(());
         }
         let fault = format!("has none of the allowed {kind} names: {}", allowed.join(", "));
@@ -143,7 +143,7 @@ impl Verifier {
                 verify_tls13_signature_with_raw_key(message, &key, signed, &self.algorithms).is_ok()
             }
         };
-        if !is_signed && !mutant!(KeyPossessionIgnored) {
+        if !is_signed {
             let fault = "has a key that is too weak or did not sign the handshake";
             return Err(self.refuse(leaf.refusal(CertificateError::BadSignature, fault)));
         }
@@ -177,7 +177,6 @@ impl ClientCertVerifier for Verifier {
     ) -> Result<HandshakeSignatureValid, Error> {
         // A client signs the whole transcript.
         let restored = self.conditions.hides_name.then(|| server_name::restored(message));
-        mutant!(HiddenNameNotSigned if restored.is_some() => let restored = None);
         self.check_possession(
             TlsVersion::Tls12,
             restored.as_deref().unwrap_or(message),
@@ -212,7 +211,7 @@ impl ServerCertVerifier for Verifier {
         if !self.conditions.accepts_any_server {
             let checked = self.check(certificate, intermediates, Purpose::Server, now);
             let (leaf, host) = (checked.map_err(|refusal| self.refuse(refusal))?, &self.conditions.host);
-            if !leaf.alt_names().covers(host) && !mutant!(ServerNameIgnored) {
+            if !leaf.alt_names().covers(host) {
                 let fault = format!("is not valid for name {host}; it is for {}", leaf.alt_names().hosts());
                 return Err(self.refuse(leaf.refusal(CertificateError::NotValidForName, fault)));
             }

@@ -167,8 +167,6 @@ impl<K: AsRef<KeyRange> + Ord + Clone, V: Clone> RangeTree<K, V> {
             |node: &&Node<K, V>| node.reach.map(|end| &end[..]) >= End::At { key, is_included: true };
         let Some(node) = self.0.as_deref().filter(reaches) else { return ControlFlow::Continue(()) };
         let range = node.range.as_ref();
-        mutant!(IntervalTreePrunedEarly if range.key.as_ref() <= key && !range.contains(key) =>
-            return ControlFlow::Continue(()));
         node.children[0].visit(key, visit)?;
         if range.key.as_ref() > key {
             return ControlFlow::Continue(());

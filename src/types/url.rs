@@ -41,7 +41,7 @@ impl<'a> Url<'a> {
             Some(rest) => rest.ends_with(']') && url.ip().is_some_and(|ip| ip.is_ipv6()),
             None => !host.contains(|it: char| " :[]\\^`{|}%".contains(it)),
         };
-        let has_path = url.place.contains('/') && !mutant!(PathInPeerUrl);
+        let has_path = url.place.contains('/');
         let has_port = port.is_some_and(|port| port.bytes().all(|byte| byte.is_ascii_digit()));
         let is_valid = url.is_unix || is_host && has_port && !has_path;
         (is_valid && !url.place.is_empty() && !url.place.contains(char::is_control)).then_some(url)

@@ -33,7 +33,6 @@ pub(super) async fn open<R: Runtime>(
     let SegmentRun { current, obsolete } = newest_run::<R>(&disk, segments).await?;
     let found = current.last().copied().unwrap_or(0);
     newest.check(found)?;
-    mutant!(SegmentMarkedBeforeSync if found > 0 => newest.set(found).await.map_err(failed)?);
     let (mut replay, mut files) = (Replay::default(), BTreeMap::<u64, FileOf<R>>::new());
     let mut newest_image = SegmentImage::default();
     for generation in &current {
@@ -196,7 +195,6 @@ async fn rewrite_tail<R: Runtime>(
     let mut sectors = stamped(tail.generation, &image.bytes[start..tail.end as usize]);
     let torn_sectors = image.written_sectors(tail.generation, tail.end) * SECTOR_BYTES;
     sometimes!("a start finds a torn batch at the end of the log", replay.is_torn);
-    mutant!(TornSectorsStay if replay.is_torn => let torn_sectors = 0);
     let range = file_range(tail.durable..tail.end);
     let end = range.end.max(file_range(tail.end..tail.end).start + torn_sectors as u64);
     sectors.resize((end - range.start) as usize, 0);

@@ -140,7 +140,6 @@ impl<R: Runtime> Writer<R> {
                 }
                 Ok(false) if self.advance_purge() => {}
                 Ok(false) => {
-                    mutant!(FullDiskAcknowledges => super::mutants::acknowledge_waiting(&mut self));
                     if !wait_for_space::<R>(&self.shared, &self.disk).await {
                         self.refuse_all().await;
                     }
@@ -416,11 +415,9 @@ impl<R: Runtime> Writer<R> {
         };
         self.write(&file, active.append(first)).await.1?;
         self.shared.note_progress();
-        if !mutant!(NewestSegmentNotMarked if generation > 1) {
-            let newest = self.newest.clone();
-            self.with_space(|| newest.set(generation)).await?;
-            self.shared.note_progress();
-        }
+        let newest = self.newest.clone();
+        self.with_space(|| newest.set(generation)).await?;
+        self.shared.note_progress();
         if let Some(full) = full {
             let Tail { generation, end, .. } = full.tail;
             assert!(self.full.back().is_none_or(|last| last.generation + 1 == generation));
@@ -437,7 +434,6 @@ impl<R: Runtime> Writer<R> {
         let mut builder = BatchBuilder::new(generation, 0, 0, previous.map_or(0, |tail| tail.crc));
         let end = previous.map(|tail| SegmentEnd { generation: tail.generation, end: tail.end });
         let LogState { vote, purged, committed, last, incarnation } = self.durable;
-        mutant!(SegmentForgetsVote if previous.is_some() => let vote = None);
         builder.push(&Record::SegmentStart(SegmentStart { previous: end, last, file_bytes }));
         builder.push(&Record::Incarnation(incarnation));
         if let Some(vote) = vote {
@@ -453,11 +449,7 @@ impl<R: Runtime> Writer<R> {
     /// Turns the segments whose entries are all purged into spares.
     /// The renames need no sync: a spare is written only after its next name is durable.
     pub(super) async fn release_purged_segments(&mut self) -> io::Result<()> {
-        mutant!(PurgedSegmentsStay => return Ok(()));
         let purged = self.durable.purged.map(|purged| purged.index);
-        mutant!(PurgeReleasesOneTooMany
-            if self.full.front().is_some_and(|oldest| oldest.max_index == purged.map(|index| index + 1)) =>
-            let purged = purged.map(|index| index + 1));
         while let Some(oldest) = self.full.pop_front_if(|oldest| oldest.max_index <= purged) {
             let next = self.full.front().map(|next| next.generation);
             assert!(next.is_none_or(|next| next == oldest.generation + 1), "segments are released in order");
@@ -498,7 +490,6 @@ async fn wait_for_space<R: Runtime>(shared: &Shared<R>, disk: &R::Disk) -> bool 
         tracing::error!(disk, "the disk is full, so this member cannot write; free some space on it");
     }
     sometimes!("the log waits for space on its disk");
-    mutant!(FullDiskForever => std::future::pending::<()>().await);
     let ended =
         select(shared.closing.notified(), timeout::<R, _>(FULL_DISK_PAUSE, shared.space_freed.notified()))
             .await;

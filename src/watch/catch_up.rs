@@ -58,9 +58,7 @@ impl<H: History> Hub<H> {
                 break;
             }
             mutant!(LaggingWatcherSkipsCompaction => let next = next.max(compact_revision));
-            if next < compact_revision
-                || mutant!(WatcherAtCompactRevisionCancelled if next == compact_revision)
-            {
+            if next < compact_revision {
                 sometimes!("a compaction overtakes a lagging watcher");
                 overtaken.push(number);
             } else {
@@ -119,12 +117,11 @@ impl<H: History> Hub<H> {
         let session = &mut self.sessions[self.watchers[number].session];
         session.window = BATCH_WATCHERS.min(session.window + 1);
         let place = match parcel {
-            _ if next > revision || mutant!(CatchUpDropsNewest if next == revision) => Place::Synced,
+            _ if next > revision => Place::Synced,
             Some(_) => Place::Parked,
             None => Place::Due(self.pass + 1),
         };
         self.advance(number, next, place);
-        mutant!(CaughtUpStaysLagging if place == Place::Synced => super::mutants::deafen(self, number));
         if let Some(parcel) = parcel {
             self.queue(number, revision, parcel);
         }

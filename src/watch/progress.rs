@@ -12,11 +12,6 @@ impl<H: History> Hub<H> {
     /// Queues one progress notification for the whole stream, if it has watchers and all of them are
     /// current (etcd:W19). All events that it covers are before it in the queue (etcd:W20).
     pub fn request_progress(&mut self, id: SessionId) {
-        mutant!(IdleProgressIgnored => {
-            if !self.sessions[id.0].watchers.values().any(|number| self.watchers[*number].active) {
-                return;
-            }
-        });
         self.sessions[id.0].owes_progress = true;
         self.queue_progress(id.0);
     }
@@ -46,7 +41,7 @@ impl<H: History> Hub<H> {
         }
         self.notify_watchers(stream);
         let (revision, session) = (self.history.revision(), &mut self.sessions[stream]);
-        let is_current = (session.lagging() == 0 || mutant!(ProgressAheadOfEvents))
+        let is_current = (session.lagging() == 0)
             && session.future_starts.last().is_none_or(|(start, _)| *start <= revision);
         if std::mem::take(&mut session.owes_progress) && is_current && !session.watchers.is_empty() {
             session.push(WatchOutput::Progress { watch_id: -1, revision });

@@ -57,7 +57,6 @@ impl<H: History> Hub<H> {
             self.shed_queues();
         }
         let touched = self.take_touched();
-        mutant!(StreamNotWoken => if self.history.revision() % 3 == 0 { return Vec::new() });
         touched
     }
 
@@ -83,7 +82,6 @@ impl<H: History> Hub<H> {
         self.continue_sweep(&mut Steps::of_turn());
         let touched = self.take_touched();
         sometimes!("a snapshot makes a watcher lag", is_newer && !touched.is_empty());
-        mutant!(SnapshotWakesNobody if is_newer => return Vec::new());
         touched
     }
 

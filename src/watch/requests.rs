@@ -80,7 +80,6 @@ impl<H: History> Hub<H> {
         let Some(&number) = self.sessions[id.0].watchers.get(&watch_id) else { return };
         sometimes!("a client cancels a watch that lags", self.is_lagging(number));
         self.with_queue(id.0, |session, trash| session.forget(&[watch_id], trash));
-        mutant!(CancelledWatchStays => return super::mutants::silence(self, number));
         self.end_watcher(number, 0, "");
     }
 

@@ -147,9 +147,7 @@ impl Session {
                 &mut message.output
             && *watch_id == watcher.watch_id
         {
-            if !mutant!(MergedMessageKeepsHeader) {
-                *header = revision;
-            }
+            *header = revision;
             queued.append(events.as_slice());
             message.holds.extend(hold);
             message.size += size;
@@ -208,7 +206,7 @@ impl Session {
                 first.entry(*watch_id).or_insert(events.first_revision());
                 false
             }
-            WatchOutput::Progress { .. } => first.is_empty() || mutant!(ProgressSurvivesShedding),
+            WatchOutput::Progress { .. } => first.is_empty(),
             WatchOutput::Canceled { watch_id, .. } => {
                 first.remove(watch_id);
                 true

@@ -58,11 +58,7 @@ impl SharedEvent {
     ) -> &Bytes {
         match self.previous().filter(|_| prev_kv) {
             None => self.plain.get_or_init(|| encode(self.kv(), None)),
-            previous => {
-                mutant!(PrevKvFromSharedEncoding if self.plain.get().is_some() =>
-                    return self.plain.get_or_init(Bytes::new));
-                self.with_previous.get_or_init(|| encode(self.kv(), previous))
-            }
+            previous => self.with_previous.get_or_init(|| encode(self.kv(), previous)),
         }
     }
 

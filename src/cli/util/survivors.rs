@@ -154,7 +154,6 @@ fn check_one_history(found: &[(String, Survivor)]) -> Result<(), String> {
 fn ranked(mut found: Vec<(String, Survivor)>) -> Result<Survivors, String> {
     // As in an election: the higher last term wins, then the longer log.
     found.sort_by_key(|(_, survivor)| std::cmp::Reverse(survivor.last.map(|last| (last.term, last.index))));
-    mutant!(RecoverTakesOldestLog => found.reverse());
     let mut clusters = found.iter().map(|(path, it)| (path, it.cluster_id)).filter(|(_, id)| *id != 0);
     if let Some((first, cluster)) = clusters.next()
         && let Some((path, other)) = clusters.find(|(_, other)| *other != cluster)

@@ -82,7 +82,7 @@ impl<'a> PutV1<'a> {
             value: self.value.restore(input),
             lease: self.lease,
             prev_kv: self.prev_kv,
-            ignore_value: self.ignore_value && !mutant!(LoggedPutDropsValue),
+            ignore_value: self.ignore_value,
             ignore_lease: self.ignore_lease,
         }
     }
@@ -94,7 +94,7 @@ impl<'a> DeleteRangeV1<'a> {
     }
 
     pub(super) fn restore(&self, input: &Bytes) -> DeleteRangeRequest {
-        let prev_kv = self.prev_kv && !mutant!(LoggedDeleteWithoutPrevKv);
+        let prev_kv = self.prev_kv;
         DeleteRangeRequest { range: self.range.restore(input), prev_kv }
     }
 }

@@ -82,9 +82,6 @@ impl<'a> CompareV1<'a> {
     fn restore(&self, input: &Bytes) -> Compare {
         let target = match &self.target {
             CompareTargetV1::Version(version) => CompareTarget::Version(*version),
-            CompareTargetV1::CreateRevision(revision) if mutant!(LoggedCompareOfOtherRevision) => {
-                CompareTarget::ModRevision(*revision)
-            }
             CompareTargetV1::CreateRevision(revision) => CompareTarget::CreateRevision(*revision),
             CompareTargetV1::ModRevision(revision) => CompareTarget::ModRevision(*revision),
             CompareTargetV1::Value(value) => CompareTarget::Value(value.restore(input)),

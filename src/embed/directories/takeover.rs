@@ -88,7 +88,6 @@ impl<H: FileSystem> EtcdFiles<H> {
 
     /// Keeps etcd from starting. Syncs its log, which a killed etcd may have left in the page cache.
     pub fn bar(&self) -> io::Result<()> {
-        mutant!(EtcdNotBarred => return Ok(()));
         for bar in [&self.member, &self.top].map(|folder| folder.join(BAR)) {
             if !self.files.is_dir(&bar) {
                 self.files.remove(&bar).and_then(|()| self.files.create_folder(&bar))?;
@@ -103,7 +102,6 @@ impl<H: FileSystem> EtcdFiles<H> {
     /// Leaves the directory to etcd again.
     pub fn lift_bar(&self) -> io::Result<()> {
         self.remove(&self.member.join(RECORD))?;
-        mutant!(AbortKeepsCheckpoint => return self.remove_bars());
         self.remove_checkpoint()?;
         self.remove_bars()
     }

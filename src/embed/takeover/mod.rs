@@ -138,7 +138,7 @@ async fn examine<H: FileSystem>(
         voters,
         peer_urls,
     };
-    match record.filter(|_| !mutant!(EndorsementForgotten)) {
+    match record {
         None => Ok((etcd, own)),
         Some(record) if record.log == own.log => Ok((etcd, record)),
         Some(_) => Err(format!(

@@ -92,7 +92,6 @@ fn is_majority(ids: &BTreeSet<u64>, voters: &BTreeSet<u64>) -> bool {
 /// Whether `own` and `others` are a majority of each membership that etcd may be using.
 fn is_quorum<'a>(own: &Status, others: impl Iterator<Item = &'a Status>) -> bool {
     let ids: BTreeSet<u64> = others.map(|other| other.member_id).chain([own.member_id]).collect();
-    mutant!(PendingVotersIgnored => return own.voters.first().is_some_and(|it| is_majority(&ids, it)));
     own.voters.iter().all(|voters| is_majority(&ids, voters))
 }
 
@@ -104,7 +103,7 @@ fn may_endorse(own: &Status, proposer: &Status) -> bool {
 /// Errors: why `own` must not go on with data that was or was not `restored`.
 fn check_origin(own: &Status, restored: Option<u64>, mode: TakeoverMode) -> Result<(), String> {
     match (own.restored, restored) {
-        (Some(own), Some(other)) if own != other && !mutant!(OtherRestoreJoined) => {
+        (Some(own), Some(other)) if own != other => {
             Err("were restored from a different snapshot; restore all members from the same one".to_owned())
         }
         (Some(_), None) if mode == TakeoverMode::Unasked => Err(format!(
@@ -153,8 +152,6 @@ pub fn next(own: &Status, heard: &Heard, mode: TakeoverMode) -> Step {
         Stage::Endorsing { .. } if own.is_provisional && mode == TakeoverMode::Abort => Step::Withdraw,
         Stage::Endorsing { proposer, attempt } => {
             let answers = peers.filter(|peer| peer.status.member_id == proposer);
-            mutant!(SilentProposerReleases if !own.is_provisional && answers.clone().next().is_none() =>
-                return Step::Withdraw);
             let mut answers = answers.filter(|peer| peer.is_fresh).map(|peer| &peer.status);
             // etcd starts only once the proposer has lifted its bar, which it never does after a decision.
             if heard.on_etcd.contains(&proposer)
@@ -189,7 +186,7 @@ fn is_own(own: &Status, decision: &Decision, heard: &Heard, mode: TakeoverMode) 
     check_origin(own, decision.restored, mode)?;
     mutant!(EarlierDecisionAdopted => return Ok(true));
     let agrees = own.sample.agrees_with(&decision.sample);
-    let lacks_commits = own.commit > decision.log.index && !mutant!(OlderLogEndorsed | EtcdNotBarred);
+    let lacks_commits = own.commit > decision.log.index && !mutant!(OlderLogEndorsed);
     // A proposer has its decision before anybody else.
     if agrees == Some(false) || lacks_commits || proposer == own.member_id {
         return Err(format!(

@@ -16,16 +16,7 @@ mutants! {
     DamagedHeaderIsIoError => "damaged-header-is-io-error", "rotten-checkpoint-header", [
         "cluster:liveness", "watch:progress",
     ];
-    /// A checkpoint keeps leases that have ended. Known to break `raft:crash-recovery`.
-    EndedLeaseSaved => "ended-lease-saved", "everything", [];
-    /// The new name of a complete checkpoint is not synced before the log is purged.
-    /// Known to break `raft:recovery-keeps-acknowledged`.
-    ReplacedCheckpointNotDurable => "replaced-checkpoint-not-durable", "power-cut", [];
     /// A member keeps all values of a snapshot in memory until it is complete, and does not count them. Etched had this
     /// bug.
     SnapshotHeldInMemory => "snapshot-held-in-memory", "memory", ["cluster:memory-limit"];
-    /// The save after one that found the disk full leaves out the leases that changed before that one.
-    UnsavedLeasesForgotten => "unsaved-leases-forgotten", "replicas", [
-        "raft:crash-recovery", "raft:state-machine-safety",
-    ];
 }

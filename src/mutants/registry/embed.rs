@@ -7,12 +7,6 @@ mutants! {
     OwnerRecordCompared => "owner-record-compared", "copied-log-interrupted", ["cluster:runbook"];
     /// A field of a log event that is called `level` repeats that key of its line.
     FieldHidesLevel => "field-hides-level", "users", ["cluster:log"];
-    /// The service manager is told that a member is ready before it has joined its cluster.
-    ReadyBeforeJoining => "ready-before-joining", "bootstrap", ["cluster:health"];
-    /// An error that explains an exit is dropped from a full log queue like any other line.
-    ErrorLineDropped => "error-line-dropped", "startup", ["cluster:log"];
-    /// A member that its cluster has never admitted leaves its files behind.
-    RefusedMemberKept => "refused-member-kept", "startup", ["cluster:mistake-refused"];
     /// A refused member removes its log first, so a crash meanwhile leaves a damaged directory. Etched had this bug.
     RefusedMemberRemovedUnordered => "refused-member-removed-unordered", "power-cut-in-a-refusal", ["watch:progress", "cluster:liveness"];
 }

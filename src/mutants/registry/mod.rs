@@ -29,7 +29,6 @@ macro_rules! mutants {
 mod auth;
 mod backup;
 mod checkpoint;
-mod codec;
 mod config;
 mod embed;
 mod lease;
@@ -46,8 +45,8 @@ mod wal;
 mod watch;
 
 pub(crate) use {
-    auth::*, backup::*, checkpoint::*, codec::*, config::*, embed::*, lease::*, members::*, mvcc::*, node::*,
-    raft::*, server::*, state::*, takeover::*, tls::*, wal::*, watch::*,
+    auth::*, backup::*, checkpoint::*, config::*, embed::*, lease::*, members::*, mvcc::*, node::*, raft::*,
+    server::*, state::*, takeover::*, tls::*, wal::*, watch::*,
 };
 
 /// All mutants by module.
@@ -55,7 +54,6 @@ const MODULES: &[&[Mutant]] = &[
     auth::ALL,
     backup::ALL,
     checkpoint::ALL,
-    codec::ALL,
     config::ALL,
     embed::ALL,
     lease::ALL,

@@ -1,13 +1,6 @@
 //! The mutants of the consensus.
 
 mutants! {
-    /// A received snapshot is not compared with its digest.
-    SnapshotDigestIgnored => "snapshot-digest-ignored", "replicas", ["raft:peer-protocol"];
-    /// A follower acknowledges an append before its own sync.
-    AppendAckBeforeFollowerSync => "append-ack-before-follower-sync", "power-cut", [
-        "raft:committed-durable-on-quorum", "raft:durable-before-reply",
-        "raft:recovery-keeps-acknowledged",
-    ];
     /// A read index is returned without a quorum round (etcd #20418).
     ReadIndexWithoutRound => "read-index-without-round", "partitions", [
         "kv:no-stale-read", "raft:linearizable-read",
@@ -21,10 +14,6 @@ mutants! {
     ];
     /// A leader without a quorum keeps sending heartbeats, so the members that it reaches report a leader.
     HeartbeatsWithoutQuorum => "heartbeats-without-quorum", "leader-without-replies", ["cluster:no-leader"];
-    /// Every pre-vote is granted.
-    GrantingPreVote => "granting-pre-vote", "partitions", ["raft:pre-vote"];
-    /// Reads rely on the leader's lease, although clocks may differ in speed.
-    LeaseRead => "lease-read", "deposed-leaders", ["kv:no-stale-read", "raft:linearizable-read"];
     /// The log is purged before the checkpoint is durable.
     PurgeBeforeCheckpoint => "purge-before-checkpoint", "power-cut", [
         "raft:purged-is-checkpointed", "raft:recovery-keeps-acknowledged", "raft:crash-recovery",
@@ -34,63 +23,23 @@ mutants! {
     /// A proposal whose entry was replaced by that of another leader counts as refused and is proposed
     /// again.
     DiscardedEntryRetried => "discarded-entry-retried", "deposed-write-committed", ["kv:at-most-once"];
-    /// A read that arrives during a quorum round gets the outcome of that round.
-    /// Known to break `raft:linearizable-read`.
-    ReadJoinsRunningRound => "read-joins-running-round", "everything", [];
-    /// A read continues when the entry before its read index is applied.
-    ReadWakesOneEntryEarly => "read-wakes-one-entry-early", "everything", [
-        "raft:linearizable-read", "kv:no-stale-read",
-    ];
     /// A follower whose request for a read index gets no reply reads its own state at once.
     /// Known to break `raft:linearizable-read`.
     FailedReadIndexCountsAsEmptyLog => "failed-read-index-counts-as-empty-log", "everything", [];
-    /// A proposal is made again if the leader stops before it knows the outcome (etcd #14890).
-    /// Known to break `kv:at-most-once`.
-    LostProposalRetried => "lost-proposal-retried", "everything", [];
     /// A read of the log that takes several steps leaves out an entry between them.
     LogReadSkipsEntry => "log-read-skips-entry", "everything", [
         "cluster:no-panic", "cluster:liveness", "raft:log-matching", "raft:state-machine-safety",
     ];
-    /// After a refusal by a former leader, a request waits for seconds before it is sent to the next one.
-    RefusedCallWaits => "refused-call-waits", "partitions", [
-        "cluster:availability", "cluster:response-time", "cluster:definite-answer",
-    ];
-    /// A member that could not be reached is not dialled again for ten seconds.
-    SlowRedial => "slow-redial", "silence", [
-        "cluster:availability", "cluster:response-time", "raft:pre-vote",
-    ];
-    /// A member forwards no proposals any more once a leader has failed it. The others serve.
-    ForwardingEnds => "forwarding-ends", "idle", ["cluster:availability", "cluster:response-time"];
-    /// A stopping leader leaves it to an election to find its successor.
-    StopKeepsLeadership => "stop-keeps-leadership", "graceful-stops", ["cluster:graceful-stop"];
-    /// A stopping member does not sync its log.
-    StopSkipsSync => "stop-skips-sync", "graceful-stops", ["cluster:graceful-stop"];
     /// A snapshot is installed in a checkpoint whose save a stop has cancelled, and the member exits with an error.
     CommitAfterCancelledSave => "commit-after-cancelled-save", "stop-while-a-snapshot-waits", ["cluster:repair-cause"];
     /// A connection of a member that has restarted stays open.
     PeerConnectionStays => "peer-connection-stays", "connections-of-a-lost-machine", ["cluster:no-leak"];
-    /// The log is purged after the first checkpoint only.
-    LogPurgedOnce => "log-purged-once", "calm", ["cluster:bounded-log"];
-    /// Compacted records are removed after the first compaction only.
-    RemovalStops => "removal-stops", "everything", ["cluster:no-leak", "cluster:bounded-log"];
-    /// Members look for changed data neither in memory nor on the disk.
-    NothingScrubbed => "nothing-scrubbed", "bit-rot", ["cluster:damage-found", "raft:crash-recovery"];
     /// A proposal that was lost with its leader is not sent to the next one.
     LostProposalWaits => "lost-proposal-waits", "write-lost-with-the-leader", ["cluster:definite-answer"];
     /// A proposal that was lost with a connection is not sent again.
     ResetProposalWaits => "reset-proposal-waits", "write-lost-with-the-connection", ["cluster:definite-answer"];
     /// A proposal is sent again although a snapshot may hold it.
     SkippedProposalSentAgain => "skipped-proposal-sent-again", "write-inside-a-snapshot", ["kv:at-most-once"];
-    /// Followers wait for the election timeout although the leader's process has ended.
-    DeadLeaderUnnoticed => "dead-leader-unnoticed", "failover", ["cluster:failover"];
-    /// A reset connection counts as the end of the leader.
-    ResetMeansGone => "reset-means-gone", "failover", ["raft:pre-vote"];
-    /// A member does not dial for one that cannot dial it.
-    NoCallbacks => "no-callbacks", "half-failed", ["cluster:availability", "cluster:no-leader", "raft:pre-vote"];
-    /// A member whose disk hangs stays ready, and goes on leading.
-    HungDiskUnnoticed => "hung-disk-unnoticed", "half-failed", ["cluster:hung-disk"];
-    /// A read replaces an earlier one that waits for the same index.
-    WaitingReadReplaced => "waiting-read-replaced", "late-answers", ["cluster:availability"];
     /// A leader appends a forwarded proposal whose ticket is void.
     VoidTicketAdmitted => "void-ticket-admitted", "replicas", ["raft:peer-protocol"];
     /// A link waits for the handshake of a process that has been replaced. Etched had this bug.
@@ -109,8 +58,6 @@ mutants! {
     RemovedLeaderStillLeads => "removed-leader-still-leads", "reconfiguration", ["raft:election-safety"];
     /// Large writes enter the log as fast as clients send them.
     WritesUnbounded => "writes-unbounded", "conditions", ["cluster:pace"];
-    /// A stopping leader hands over to a member that is down.
-    LostMemberSucceeds => "lost-member-succeeds", "startup", ["cluster:graceful-stop"];
     /// A member that restarts right after a rebuild from a peer campaigns without a pre-vote. Etched had this bug.
     RebuiltMemberCampaigns => "rebuilt-member-campaigns", "storage", ["raft:pre-vote"];
     /// A peer that has failed to send a value is asked again only when a silent one has timed out. Etched had this bug.

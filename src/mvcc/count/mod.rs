@@ -121,7 +121,6 @@ impl Counts {
             steps.spend(BLOCK_STEPS);
             let growth = turnover.growth(&middle.keys);
             sometimes!("a count at an older revision undoes whole blocks of records", growth != 0);
-            mutant!(CountHasLaterKeys if growth != 0 => let growth = 0);
             middle.live -= growth;
         }
         Some(middle.live)

@@ -129,7 +129,6 @@ impl<R: Runtime> Logins<R> {
         }
         let user = view.auth().user(&claims.user).ok_or(Error::InvalidAuthToken)?.id;
         let login = Login { user, since: claims.auth_revision };
-        mutant!(SignedRevisionIgnored => let login = Login { since: u64::MAX, ..login });
         Ok(view.user_of(Some(login))?.map(|_| login))
     }
 

@@ -15,7 +15,7 @@ pub(super) fn cost(hash: &[u8]) -> Option<u32> {
 
 /// Hashes `password` in 2 to the power of `cost` rounds. Errors: PasswordTooLong.
 pub(crate) fn hash(password: &str, cost: u32, salt: [u8; 16]) -> Result<Vec<u8>, Error> {
-    if password.len() > MAX_PASSWORD_BYTES && !mutant!(LongPasswordTruncated) {
+    if password.len() > MAX_PASSWORD_BYTES {
         return Err(Error::PasswordTooLong);
     }
     // Only an invalid cost can fail here, and the configuration is checked for that.

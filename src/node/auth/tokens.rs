@@ -81,12 +81,11 @@ impl Tokens {
     /// The token with `letters`, unless it has expired. Its time begins anew.
     pub(super) fn touch(&mut self, letters: &str, now: Instant) -> Option<IssuedToken> {
         let token = self.issued.get_mut(letters)?;
-        if token.expires <= now && !mutant!(ExpiredTokenCounts) {
+        if token.expires <= now {
             sometimes!("a client uses a token that has expired");
             self.issued.remove(letters);
             return None;
         }
-        mutant!(TokenExpiresInUse => return Some(*token));
         token.expires = now + self.ttl;
         Some(*token)
     }

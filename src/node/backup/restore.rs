@@ -64,7 +64,6 @@ pub(crate) async fn restore_from<R: Runtime>(
     state.raise_level(SAFEGUARDS_LEVEL);
     let ids: Vec<u64> = identity.members.iter().map(|member| member.id).collect();
     identity.cluster_id = id::restored_cluster_id(&ids, state.digest());
-    mutant!(RestoredIdIgnoresData => identity.cluster_id = id::restored_cluster_id(&ids, 0));
     let first = LogPosition::default();
     let membership =
         Membership { log: Some(first), configs: vec![ids.into_iter().collect()], ..Membership::default() };

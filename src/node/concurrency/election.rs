@@ -52,7 +52,7 @@ impl<R: Runtime> Node<R> {
             key: leader.key.clone(),
             value,
             lease: leader.lease,
-            ignore_lease: leader.lease == 0 && !mutant!(ProclaimDetachesLease),
+            ignore_lease: leader.lease == 0,
             ..PutRequest::default()
         };
         let (succeeded, header) = self.as_leader(&leader, RequestOp::Put(put), context).await?;
@@ -62,7 +62,6 @@ impl<R: Runtime> Node<R> {
     /// Election.Resign. Does nothing if the client no longer leads.
     pub async fn resign(&self, leader: LeaderKey, context: RequestContext) -> Result<Header, Error> {
         let delete = DeleteRangeRequest { range: KeyRange::single(leader.key.clone()), prev_kv: false };
-        mutant!(ResignWithoutGuard => return Ok(self.delete_range(delete, context).await?.1));
         let (_, header) = self.as_leader(&leader, RequestOp::DeleteRange(delete), context).await?;
         Ok(header)
     }

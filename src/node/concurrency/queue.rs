@@ -144,7 +144,6 @@ impl<R: Runtime> Node<R> {
             Either::Second(deleted) => deleted.map(|()| false)?,
         };
         sometimes!("the key of a client is deleted while the client waits for a lock", !exists);
-        mutant!(LockGrantedAfterExpiry if !exists => return Ok(()));
         if exists { Ok(()) } else { Err(Error::SessionExpired) }
     }
 
@@ -213,15 +212,11 @@ async fn acquire<R: Runtime>(
             sometimes!("a member stops while a client waits for a lock");
             Err(Error::Stopped)
         }
-        Either::Second(Either::First(())) => {
-            mutant!(LockClientStays => std::mem::forget(node.inner.queued_clients.clone()));
-            Err(Error::RequestCanceled)
-        }
+        Either::Second(Either::First(())) => Err(Error::RequestCanceled),
     };
     let is_acquired = outcome.is_ok();
     if response.send(outcome).is_err() || !is_acquired {
         sometimes!("a client stops waiting for a lock");
-        mutant!(StopLeavesQueueKeys if node.is_stopping() => return);
         if !mutant!(QueueKeyLeftBehind) {
             node.leave(&own, context).await;
         }
@@ -242,7 +237,6 @@ async fn end_session<R: Runtime>(
     context: RequestContext,
 ) {
     if has_own_lease && lease != 0 {
-        mutant!(SessionLeaseLeftBehind => return);
         // If this fails, the lease expires.
         let _ = node.lease_revoke(lease, without_deadline(context)).await;
     }

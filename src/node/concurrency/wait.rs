@@ -95,7 +95,6 @@ impl<R: Runtime> Node<R> {
     ) -> Result<(), Error> {
         let mut events = Events::watch(self, KeyRange::single(key), from, login).await;
         while let Some(event) = events.next().await? {
-            mutant!(LockClientNotWoken => if event.kv().fields().mod_revision % 4 == 0 { continue });
             if event.kv().is_tombstone() {
                 break;
             }

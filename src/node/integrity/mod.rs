@@ -103,7 +103,6 @@ impl<R: Runtime> Node<R> {
     /// Waits until the other members have confirmed this member's data. Gives up after [`CONFIRM_TIMEOUT`], unless the
     /// data is known to be wrong.
     pub(super) async fn confirm_data(&self) {
-        mutant!(InitialCheckSkipped => return);
         let deadline = R::now() + CONFIRM_TIMEOUT;
         while !self.inner.integrity.is_confirmed.load(Ordering::Relaxed) {
             if self.has_diverged() {
@@ -142,16 +141,12 @@ impl<R: Runtime> Node<R> {
              \"Replace a member\")"
         );
         // The others refuse another directory, so a restart cannot bring the data back into the cluster.
-        if !mutant!(WrongDataReturns)
-            && let Err(error) = identity::disown::<R>(&inner.disk).await
-        {
+        if let Err(error) = identity::disown::<R>(&inner.disk).await {
             tracing::error!(%error, "the data directory could not be marked as unusable; do not restart this member");
         }
         let _ = timeout::<R, _>(TRANSFER_TIMEOUT, inner.consensus.transfer_leadership()).await;
         inner.published.stop();
-        if !mutant!(DivergedMemberVotes) {
-            inner.consensus.stop().await;
-        }
+        inner.consensus.stop().await;
         R::observe(Observation::Diverged { index });
     }
 }

@@ -61,7 +61,6 @@ impl Delegated {
     pub fn renew(&mut self, id: LeaseId, ttl: i64, at_ms: u64, is_keep_alive: bool) {
         self.returning.remove(&id);
         let renewal = self.active.entry(id).or_insert(Renewal { queued_ms: u64::MAX, ..Renewal::default() });
-        mutant!(LateRenewalIgnored if renewal.is_kept_alive && at_ms < renewal.at_ms + 2000 => return);
         (renewal.at_ms, renewal.ttl_ms) = (renewal.at_ms.max(at_ms), ttl.max(0).cast_unsigned() * 1000);
         renewal.is_kept_alive |= is_keep_alive;
         let due_ms = renewal.return_ms(self.delay_ms).min(at_ms + RECHECK_MS);

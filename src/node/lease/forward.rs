@@ -57,8 +57,6 @@ impl<R: Runtime> Forwarder<'_, R> {
             Some(Reply::LeaseKeepAlive(ttls)) => ttls.ok(),
             _ => None,
         };
-        mutant!(KeepAliveTtlsReversed if ttls.as_ref().is_some_and(|it| it.first() != it.last()) =>
-            let ttls = ttls.map(|it| it.into_iter().rev().collect()));
         respond(batch, ttls);
     }
 

@@ -34,8 +34,6 @@ struct Term {
     /// Set by a downgrade. The entry that lowers the version may be in the log even after the downgrade is canceled, so
     /// delegation resumes only after a tick that has followed it.
     needs_plain_tick: bool,
-    #[cfg(mutants)]
-    wall_start: crate::runtime::WallTime,
 }
 
 /// The lease keeper of one member.
@@ -87,8 +85,6 @@ impl<R: Runtime> Keeper<'_, R> {
         let mut term = Term {
             schedule: Schedule::new(self.continue_clock(term).await, R::now()),
             needs_plain_tick: false,
-            #[cfg(mutants)]
-            wall_start: R::wall_time(),
         };
         self.lessor.set_clock(Some(term.schedule.clock));
         // A step can be due since long before this, when what makes it urgent has only just happened.
@@ -195,9 +191,7 @@ impl<R: Runtime> Keeper<'_, R> {
         mutant!(NewLeaderRenewsAll =>
             let renewed = super::super::mutants::renew_all(&self.state.view(), renewed, schedule.committed));
         let clock_ms = schedule.clock.at(R::now());
-        assert!(clock_ms >= schedule.ticked_ms || mutant!(LeaseWallClock), "ticks never turn the clock back");
-        mutant!(LeaseWallClock =>
-            let clock_ms = schedule.clock.clock_ms + super::super::mutants::elapsed_ms::<R>(term.wall_start));
+        assert!(clock_ms >= schedule.ticked_ms, "ticks never turn the clock back");
         let mut tick = LeaseTick { term: schedule.clock.term, clock_ms, renewed };
         self.delegate(&mut tick, schedule);
         let ids = tick.renewed.clone();

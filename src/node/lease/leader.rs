@@ -64,7 +64,7 @@ impl Lessor {
 
     /// Notes a published state.
     pub fn published(&self, view: &View) {
-        if has_unsettled(view) && !mutant!(GrantWakesNobody) {
+        if has_unsettled(view) {
             self.granted.notify_one();
         }
     }
@@ -210,12 +210,8 @@ impl<R: Runtime> LeaseLeader<'_, R> {
         let index = consensus.read_index_here().await?;
         let term = consensus.leadership().term();
         let clock = self.lessor.clock().filter(|clock| clock.term == term);
-        mutant!(TtlWithoutClock => if clock.is_none() {
-            return Ok(vec![Reading { index, clock_ms: 0, idle_ms: 0 }; ids.len()]);
-        });
         let clock = clock.ok_or(Refusal::NotLeader)?;
         let clock_ms = clock.at(R::now());
-        mutant!(TtlElapsedTwice => let clock_ms = clock_ms + (clock_ms - clock.clock_ms));
         let delegated = lock(&self.lessor.delegated);
         // A lease may have been returned during the round.
         let index = index.max(consensus.committed_index());

@@ -70,7 +70,6 @@ pub(super) fn start<R: Runtime>(node: &Node<R>) {
 /// reading, a lease renewed since then would have more than its TTL left.
 fn clock_for(clock_ms: u64, view: &View) -> u64 {
     mutant!(TtlFromOlderMoment => return clock_ms);
-    mutant!(TtlWithoutClock => if clock_ms == 0 { return 0 });
     clock_ms.max(view.leases().clock())
 }
 
@@ -114,9 +113,7 @@ impl<R: Runtime> Node<R> {
         context: RequestContext,
     ) -> Result<(i64, Header), Error> {
         let view = self.view();
-        if !mutant!(KeepAliveNotPermitted if view.permit_lease(context.login, id, Access::Write).is_err()) {
-            view.permit_lease(context.login, id, Access::Write)?;
-        }
+        view.permit_lease(context.login, id, Access::Write)?;
         let header = self.newest_header(view.revision());
         drop(view);
         let renewed = self.lease_leader().keep_alive_by_leader(id, self.deadline(context)).await;
@@ -164,7 +161,7 @@ impl<R: Runtime> Node<R> {
             R::sleep(LATE_LOOK).await;
         }
         let view = self.view();
-        if keys && !mutant!(TtlShowsKeysToAll) {
+        if keys {
             view.permit_lease(context.login, id, Access::Read)?;
         }
         let listed = view.leases().get(id).filter(|_| keys).map(Lease::attached).unwrap_or_default();

@@ -75,7 +75,6 @@ async fn record_acknowledged<R: Runtime>(node: Node<R>) {
         if committed <= recorded + 1 && !indexes.iter().any(is_first) {
             continue;
         }
-        mutant!(AcknowledgedNotRecorded => continue);
         recorded = committed;
         // After an error another member may lead, which goes on.
         let _ = node.propose_as_leader(Command::Acknowledged(indexes)).await;

@@ -121,7 +121,6 @@ pub async fn end_when_complete<R: Runtime>(node: Node<R>) {
         let Some(downgrade) = node.view().downgrade() else { continue };
         let newest = node.inner.consensus.newest_levels();
         let is_complete = newest.is_some_and(|(_, highest)| highest < downgrade.newer_level);
-        mutant!(DowngradeNeverEnds if is_complete => continue);
         if is_complete
             && node.leads()
             && node.propose_as_leader(Command::Downgrade(DowngradeStep::End)).await.is_ok()

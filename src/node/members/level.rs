@@ -31,7 +31,6 @@ pub async fn follow_members<R: Runtime>(node: Node<R>) {
         if R::now() - since >= pause {
             lower(&node, downgrade).await;
         }
-        mutant!(LevelRaisedInDowngrade => { raise(&node).await; });
     }
 }
 
@@ -59,7 +58,6 @@ async fn raise<R: Runtime>(node: &Node<R>) -> bool {
     let next = next_level(node);
     let is_supported = next <= COMMON_LEVEL
         || node.inner.consensus.newest_levels().is_some_and(|(lowest, _)| lowest >= next);
-    mutant!(LevelRaisedEarly => let is_supported = next <= crate::types::limits::MAX_LEVEL);
     if is_supported && node.leads() && node.propose_as_leader(Command::RaiseLevel(next)).await.is_ok() {
         sometimes!("the level of the state machine is raised");
         tracing::info!(level = next, "all members support a newer state machine version");

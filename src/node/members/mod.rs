@@ -89,9 +89,7 @@ impl<R: Runtime> Node<R> {
         id: u64,
         context: RequestContext,
     ) -> Result<(Vec<Member>, Header), Error> {
-        if !mutant!(AnyUserPromotes) {
-            self.permit_admin(context)?;
-        }
+        self.permit_admin(context)?;
         let promoted = self.change_members(MemberChange::Promote(id), context).await;
         match &promoted {
             Ok(_) => self.inner.metrics.promotions.increment(),
@@ -165,7 +163,7 @@ impl<R: Runtime> Node<R> {
         let limit = Duration::from_millis(request_timeout_ms(self.inner.config.election_timeout_ms));
         let moved = timeout::<R, _>(limit, self.inner.consensus.transfer_leadership_to(target)).await;
         // If the target fails during the transfer, another member wins the election.
-        let has_moved = self.inner.consensus.status().leader == Some(target) || mutant!(AnySuccessorCounts);
+        let has_moved = self.inner.consensus.status().leader == Some(target);
         moved.filter(|()| has_moved).ok_or(Error::LeaderTransferTimeout)
     }
 

@@ -106,7 +106,7 @@ impl<R: Runtime> Node<R> {
     /// Whether this member has shown its clients a revision that it has not applied.
     pub(in crate::node) fn is_behind_shown(&self) -> bool {
         let shown = self.inner.shown.get();
-        shown > 0 && self.view().revision() < shown && !mutant!(ShownRevisionForgotten)
+        shown > 0 && self.view().revision() < shown
     }
 
     /// Notes the revision of a response that may have come from a preview.
@@ -215,7 +215,6 @@ fn as_txn(read: ReadSet<'_>) -> TxnRequest {
         ReadSet::Range(request) => {
             // A negative revision means the current one here, but a compacted one in a transaction (etcd:T12).
             let revision = request.revision.max(0);
-            mutant!(NegativeRevisionForwarded => let revision = request.revision);
             let range = RangeRequest { revision, ..request.clone() };
             TxnRequest { success: vec![RequestOp::Range(range)], ..Default::default() }
         }

@@ -26,8 +26,6 @@ use crate::types::{
 /// Whether a read-only transaction needs no read index: all its ranges are serializable (etcd:T9).
 fn is_serializable(request: &TxnRequest) -> bool {
     let mut ops = request.ops();
-    mutant!(MixedTxnReadsStale =>
-        return ops.any(|op| matches!(op, RequestOp::Range(range) if range.serializable)));
     ops.all(|op| matches!(op, RequestOp::Range(range) if range.serializable))
 }
 
@@ -263,7 +261,7 @@ impl<R: Runtime> Node<R> {
         };
         let is_applied = read_index.is_none_or(|index| consensus.has_applied(index));
         assert!(
-            is_applied || preview.is_some() || mutant!(ReadWakesOneEntryEarly),
+            is_applied || preview.is_some(),
             "a linearizable read waits until its read index is applied or previewed"
         );
         match preview {

@@ -104,7 +104,6 @@ impl<R: Runtime> Node<R> {
         context: RequestContext,
         measure: impl Fn(&KeyValue) -> usize,
     ) -> Result<Served<(MeasuredRange, Header)>, Error> {
-        mutant!(PermissionFromOldView => self.view().permit_range(context.login, &request.range)?);
         let begin = R::now();
         Ok(match self.view_or_response(ReadSet::Range(request), request.serializable, context).await? {
             Served::Here(view) => {
@@ -123,9 +122,7 @@ impl<R: Runtime> Node<R> {
         measure: impl Fn(&KeyValue) -> usize,
     ) -> Result<(MeasuredRange, Header), Error> {
         let confirmed = R::now();
-        if !mutant!(PermissionFromOldView) {
-            view.permit_range(context.login, &request.range)?;
-        }
+        view.permit_range(context.login, &request.range)?;
         let header = self.header(view.revision());
         let in_key_order = request.sort_target == SortTarget::Key && request.sort_order != SortOrder::Descend;
         let range = if in_key_order {
@@ -223,7 +220,7 @@ async fn measured<R: Runtime>(
         let _ = node.turn().await;
     }
     assert!(
-        found <= limit.saturating_add(1) || mutant!(SortedReadStopsAtLimit),
+        found <= limit.saturating_add(1),
         "a read in key order takes at most one record beyond its limit"
     );
     node.note_scan(walk.examined(), walk.count());

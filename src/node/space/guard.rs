@@ -35,7 +35,7 @@ impl<'a, R: Runtime> SpaceGuard<'a, R> {
                     "a member learns that writes are allowed again",
                     had_alarm && !view.is_out_of_space()
                 );
-                if view.alarms().has(AlarmKind::CORRUPT) && !mutant!(NoSpaceHidesCorrupt) {
+                if view.alarms().has(AlarmKind::CORRUPT) {
                     return Err(Error::Corrupt);
                 }
                 if view.is_out_of_space() {

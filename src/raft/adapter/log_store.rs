@@ -168,8 +168,6 @@ impl<R: Runtime> RaftLogStorage<TypeConfig<R>> for LogStore<R> {
         };
         let entries: Vec<LogEntry> = entries.into_iter().map(convert).collect();
         let done = move |result| callback.io_completed(result);
-        mutant!(AppendAckBeforeFollowerSync =>
-            return crate::raft::mutants::append_early(&self.wal, self.member_id, entries, done));
         self.wal.append(entries, done);
         Ok(())
     }

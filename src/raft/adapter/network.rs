@@ -370,7 +370,6 @@ impl<R: Runtime> RaftNetworkV2<TypeConfig<R>> for PeerClient<R> {
         rpc: VoteRequest<TypeConfig<R>>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig<R>>, RpcError<R>> {
-        mutant!(GrantingPreVote => return Ok(VoteResponse::new(rpc.vote, None, true)));
         self.election_pause.check::<R>().map_err(|reason| unexpected(&Reply::Failed(reason)))?;
         let (term, began) = (type_config::vote(&rpc.vote).term, R::now());
         let response = self.request_vote(rpc, true, option.hard_ttl().max(self.heartbeat_timeout)).await?;

@@ -308,7 +308,7 @@ impl<R: Runtime> Replica<R> {
 
     /// Whether the last checkpoint is from after the last time that the level was lowered.
     pub fn has_saved_level(&self, replica: &ReplicaState) -> bool {
-        replica.lowered_at <= self.durable.borrow().map(|at| at.index) || mutant!(LoweredLevelNotSaved)
+        replica.lowered_at <= self.durable.borrow().map(|at| at.index)
     }
 
     /// Locks the state for a change that the sink must receive.

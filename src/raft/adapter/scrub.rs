@@ -27,7 +27,6 @@ impl<R: Runtime> Replica<R> {
         loop {
             let interval_ms = scaled!(USUAL_SCRUB_INTERVAL_MS, crate::types::limits::SCRUB_INTERVAL_MS);
             timeout::<R, _>(Duration::from_millis(interval_ms), self.activity.scrub_due.notified()).await;
-            mutant!(NothingScrubbed => continue);
             self.verify_records().await;
             self.verify_checkpoint().await;
         }

@@ -240,7 +240,6 @@ impl<R: Runtime> RaftMember<R> {
         match change {
             MemberChange::Add(member) if member.is_learner => {
                 let learners = members.iter().filter(|member| member.is_learner).count();
-                mutant!(OneLearnerTooMany => let learners = learners.saturating_sub(1));
                 if learners >= rules.max_learners {
                     Err(Error::TooManyLearners)
                 } else {
@@ -250,7 +249,6 @@ impl<R: Runtime> RaftMember<R> {
             MemberChange::Add(_) => {
                 let started = voters.iter().filter(|(_, started)| *started).count();
                 let is_safe = started >= needed_to_grow(voters.len());
-                mutant!(NewVoterNotInQuorum => let is_safe = started > voters.len() / 2);
                 if rules.strict && !is_safe {
                     return Err(Error::NotEnoughStartedMembers);
                 }
@@ -278,7 +276,6 @@ impl<R: Runtime> RaftMember<R> {
     fn check_health(&self, voters: &[(u64, bool)]) -> Result<(), Error> {
         let connected = voters.iter().filter(|(id, _)| self.is_connected(*id)).count();
         let is_healthy = connected >= needed_to_grow(voters.len());
-        mutant!(AdditionNeedsAllVoters => let is_healthy = connected == voters.len());
         if is_healthy || !self.change_rules().strict { Ok(()) } else { Err(Error::Unhealthy) }
     }
 
@@ -303,7 +300,6 @@ impl<R: Runtime> RaftMember<R> {
     /// Whether a learner has 90 % of the leader's log (etcd:CL4).
     fn check_progress(&self, learner: u64) -> Result<(), Error> {
         let (matched, last) = self.progress(learner);
-        mutant!(LaggingLearnerPromoted if matched.is_some() => return Ok(()));
         if matched.is_some_and(|matched| matched >= last / 10 * 9) {
             Ok(())
         } else {
@@ -335,7 +331,6 @@ impl<R: Runtime> RaftMember<R> {
             };
             let voters = members.iter().filter(|member| !member.is_learner).map(|member| member.id);
             let Some(id) = voters.into_iter().find(is_waiting) else { continue };
-            mutant!(NewVoterStaysLearner => continue);
             let Some(next) = next_membership(current.membership(), &MemberChange::Promote(id)) else {
                 continue;
             };

@@ -216,7 +216,6 @@ impl<R: Runtime> Dialer<R> {
             tracing::warn!(to = to(), address, error = %error, "cannot reach peer");
         }
         self.retry_at = R::now() + BACKOFF;
-        mutant!(SlowRedial => self.retry_at = R::now() + SILENCE_TIMEOUT);
         None
     }
 

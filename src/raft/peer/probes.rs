@@ -43,7 +43,7 @@ impl<R: Runtime> Peers<R> {
     /// Completes when the callbacks that it has opened end.
     async fn probe(&self, member: u64, handler: &Arc<dyn RequestHandler>) {
         let reply = self.call(member, Purpose::Control, Message::Probe, HANDSHAKE_TIMEOUT).await;
-        if matches!(reply, Ok(Reply::Failed(_))) && !mutant!(NoCallbacks) {
+        if matches!(reply, Ok(Reply::Failed(_))) {
             join_all((0..LINKS_PER_MEMBER).map(|_| Box::pin(self.call_back(member, handler.clone())))).await;
         }
     }

@@ -139,7 +139,6 @@ impl<R: Runtime> Roster<R> {
 
     /// Notes the addresses in a command that was appended to the log, or read from it, together with a membership.
     pub fn appended(&self, index: u64, command: &Bytes) {
-        mutant!(AddressesKnownLate => return);
         let Ok(envelope) = envelope::decode(command) else { return };
         let Command::Members(change) = envelope.command else { return };
         let mut known = self.known();
@@ -286,7 +285,7 @@ impl<R: Runtime> Roster<R> {
             sometimes!("a member returns with an emptied data directory");
             return lost("the member has already been bootstrapped with another data directory");
         }
-        if directory.held < acknowledged && !mutant!(OldDirectoryAccepted) {
+        if directory.held < acknowledged {
             sometimes!("a member returns with an old copy of its data directory");
             return lost(OLD_COPY);
         }

@@ -29,8 +29,6 @@ pub fn range(request: pb::RangeRequest) -> Result<RangeRequest, Error> {
         4 => SortTarget::Value,
         _ => return Err(Error::InvalidSortOption),
     };
-    mutant!(MaxCreateRevisionIgnored if request.max_create_revision != 0 =>
-        let request = pb::RangeRequest { max_create_revision: 0, ..request });
     Ok(RangeRequest {
         range: KeyRange { key: request.key, range_end: request.range_end },
         limit: request.limit,
@@ -58,8 +56,6 @@ pub fn put(request: pb::PutRequest) -> Result<PutRequest, Error> {
     if request.ignore_lease && request.lease != 0 {
         return Err(Error::LeaseProvided);
     }
-    mutant!(LongValueCut if request.value.len() > 32_768 =>
-        let request = pb::PutRequest { value: request.value.slice(..32_768), ..request });
     Ok(PutRequest {
         key: request.key,
         value: request.value,
@@ -76,8 +72,6 @@ pub fn delete_range(request: pb::DeleteRangeRequest) -> Result<DeleteRangeReques
         return Err(Error::EmptyKey);
     }
     let range = KeyRange { key: request.key, range_end: request.range_end };
-    mutant!(RangeDeleteWithoutPrevKv if request.prev_kv && !range.is_single() =>
-        return Ok(DeleteRangeRequest { range, prev_kv: false }));
     Ok(DeleteRangeRequest { range, prev_kv: request.prev_kv })
 }
 
@@ -92,15 +86,12 @@ pub fn compaction(request: pb::CompactionRequest) -> CompactionRequest {
 pub fn txn(request: pb::TxnRequest, max_ops: usize) -> Result<TxnRequest, Error> {
     let txn = txn_at_depth(request, max_ops, 0)?;
     duplicate_keys::check(&txn.success)?;
-    if !mutant!(DuplicateKeysInFailureBranch if duplicate_keys::check(&txn.failure).is_err()) {
-        duplicate_keys::check(&txn.failure)?;
-    }
+    duplicate_keys::check(&txn.failure)?;
     Ok(txn)
 }
 
 fn txn_at_depth(request: pb::TxnRequest, max_ops: usize, depth: usize) -> Result<TxnRequest, Error> {
     let widest = request.compare.len().max(request.success.len()).max(request.failure.len());
-    mutant!(TxnLimitOffByOne if widest == max_ops + 1 => let widest = max_ops);
     if widest > max_ops || depth >= MAX_TXN_DEPTH {
         return Err(Error::TooManyOps);
     }

@@ -20,7 +20,7 @@ const REQUEST_TXN: u32 = 4;
 pub fn decoded_bytes(message: &[u8], max_ops: usize) -> Result<usize, Error> {
     let mut lists = [0; FAILURE as usize + 1];
     let elements = count(message, 0, &mut lists);
-    match lists.iter().any(|length| *length > max_ops) && !mutant!(TxnLimitOffByOne) {
+    match lists.iter().any(|length| *length > max_ops) {
         true => Err(Error::TooManyOps),
         false => Ok(elements.saturating_sub(FREE_ELEMENTS) * ELEMENT_BYTES),
     }

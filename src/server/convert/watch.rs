@@ -15,7 +15,6 @@ pub fn watch_create(request: pb::WatchCreateRequest) -> WatchCreate {
     let filter = |filter: i32| match FilterType::try_from(filter) {
         Ok(FilterType::Noput) => Some(WatchFilter::NoPut),
         Ok(FilterType::Nodelete) => Some(WatchFilter::NoDelete),
-        Err(_) if mutant!(UnknownFilterDropsPuts) => Some(WatchFilter::NoPut),
         Err(_) => None,
     };
     WatchCreate {
@@ -44,7 +43,7 @@ pub fn watch_response(output: &WatchOutput, of: &Header) -> pb::WatchResponse {
             created: true,
             canceled: true,
             cancel_reason: reason.to_string(),
-            ..empty(if mutant!(RefusalNamesWatchZero) { 0 } else { -1 }, revision)
+            ..empty(-1, revision)
         },
         WatchOutput::Events { watch_id, revision, ref events, prev_kv, .. } => {
             let converted = |shared: &Arc<SharedEvent>| {

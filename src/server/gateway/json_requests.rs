@@ -172,9 +172,7 @@ impl Body for ConvertedBody {
         let end = match ready!(rest.poll_next(cx)) {
             Ok(Some(message)) => return Poll::Ready(Some(Ok(Frame::data(message)))),
             // Over HTTP/1.1 nothing else tells a watch that its client is gone.
-            Err(gone) if gone.code() == Code::Cancelled && !mutant!(GatewayWatchOutlivesClient) => {
-                Some(Err(gone.into()))
-            }
+            Err(gone) if gone.code() == Code::Cancelled => Some(Err(gone.into())),
             Ok(None) | Err(_) => None,
         };
         this.rest = None;

@@ -64,7 +64,7 @@ pub async fn json_response(
         Err(refused) => return error_response(&refused, is_stream),
     };
     let is_complete = !is_stream && messages.writer.is_none();
-    if is_complete && !mutant!(GatewayCallsCountAsCanceled) {
+    if is_complete {
         // The metrics count a call whose status is not read as canceled.
         let _ = poll_fn(|cx| messages.poll_next(cx)).await;
     }

@@ -56,7 +56,6 @@ pub fn accept<F: Future<Output = Response<Body>> + Send>(
     // Scripts cannot set headers, so they offer the protocols `Bearer` and their token.
     let protocols = parts.headers.get(header::SEC_WEBSOCKET_PROTOCOL).map(HeaderValue::as_bytes);
     let token = protocols.and_then(|it| it.strip_prefix(b"Bearer,")).map(<[u8]>::trim_ascii);
-    mutant!(WebSocketTokenIgnored if token.is_some() => let token = Some(&b""[..]));
     if let Some(Ok(token)) = token.map(HeaderValue::from_bytes) {
         parts.headers.insert(header::AUTHORIZATION, token);
         response.headers_mut().insert(header::SEC_WEBSOCKET_PROTOCOL, HeaderValue::from_static("Bearer"));

@@ -386,7 +386,6 @@ impl<R: Runtime, M: MessageSource> http_body::Body for ChunkedBody<R, M> {
                     // The connection has accepted the chunk before this one.
                     permit.touch();
                     self.must_yield = self.encoder.has_more();
-                    mutant!(ReadBudgetLost => std::mem::forget(permit.clone()));
                     return Poll::Ready(Some(Ok(Frame::data(Paid::by_permit(bytes, permit)))));
                 }
                 Ok(Next::Yield) => self.must_yield = true,

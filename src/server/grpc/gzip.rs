@@ -60,7 +60,7 @@ fn inflate(message: &[u8], max_bytes: usize, memory: &ClientMemory) -> Result<Op
     let failed = |error| Status::internal(format!("grpc: failed to decompress the message: {error}"));
     while let length @ 1.. = decoder.read(&mut piece).map_err(failed)? {
         let total = plain.bytes().len() + length;
-        if total > end || mutant!(LargestGzipMessageRefused if total == end) {
+        if total > end {
             return Ok(None);
         }
         plain.extend(&piece[..length], end)?;

@@ -109,7 +109,6 @@ impl<R: Runtime, S> PingEnforcer<R, S> {
         if !is_allowed && matches!(self.state, State::Open) {
             self.state = match self.outbound.is_between_frames() {
                 true => State::SendingGoAway(GO_AWAY),
-                false if mutant!(GoAwayInsideFrame) => State::SendingGoAway(GO_AWAY),
                 false => State::FinishingFrame,
             };
         }

@@ -69,7 +69,7 @@ impl PingPolicy {
         if since_last < if self.open_streams.is_empty() { IDLE_MIN_TIME } else { min_time } {
             self.strikes += 1;
         }
-        self.strikes <= MAX_STRIKES || mutant!(ThirdStrikeTolerated if self.strikes == 3)
+        self.strikes <= MAX_STRIKES
     }
 
     /// Records a frame from the client that is not a ping.

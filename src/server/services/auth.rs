@@ -144,7 +144,6 @@ impl<R: Runtime> Call<'_, R> {
 
     async fn role_grant_permission(&self) -> Result<Response<Body>, Status> {
         let pb::AuthRoleGrantPermissionRequest { name: role, perm } = self.decode()?;
-        mutant!(PermissionBeforeMetadata => convert::permission(perm.as_ref()).map_err(status)?;);
         let context = self.context().await?;
         let permission = convert::permission(perm.as_ref()).map_err(status)?;
         let command = AuthCommand::RoleGrantPermission { role, permission };

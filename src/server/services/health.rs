@@ -51,12 +51,10 @@ impl<R: Runtime> pb::health_server::Health for Health<R> {
         &self,
         request: Request<pb::HealthCheckRequest>,
     ) -> Result<Response<pb::HealthCheckResponse>, Status> {
-        if !mutant!(HealthIgnoresRequiredLeader) {
-            anonymous_context(&self.0, request.metadata())?;
-            // Other requests are admitted during a failover, but a health check reports the current state.
-            if requires_leader(request.metadata()) && !self.0.has_leader() {
-                return Err(status(Error::NoLeader));
-            }
+        anonymous_context(&self.0, request.metadata())?;
+        // Other requests are admitted during a failover, but a health check reports the current state.
+        if requires_leader(request.metadata()) && !self.0.has_leader() {
+            return Err(status(Error::NoLeader));
         }
         if !request.into_inner().service.is_empty() {
             return Err(Status::not_found("unknown service"));
@@ -80,7 +78,7 @@ impl<R: Runtime> pb::health_server::Health for Health<R> {
         request: Request<pb::HealthCheckRequest>,
     ) -> Result<Response<Self::WatchStream>, Status> {
         let context = anonymous_context(&self.0, request.metadata())?;
-        let needs_leader = requires_leader(request.metadata()) && !mutant!(HealthWatchOutlivesLeader);
+        let needs_leader = requires_leader(request.metadata());
         let deadline = StreamDeadline::new(&self.0, context.deadline, needs_leader);
         let is_known = request.into_inner().service.is_empty();
         let stream = unfold(Some((self.0.clone(), deadline, None)), move |state| async move {

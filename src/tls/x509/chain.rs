@@ -134,7 +134,6 @@ fn check_authority(issuer: &Certificate, is_anchor: bool, intermediates: usize) 
 
 /// `chain` ends below the trust anchor.
 fn check_policies(chain: &[&Certificate]) -> Result<(), Refusal> {
-    mutant!(PoliciesIgnored => return Ok(()));
     let mut path = PolicyPath::at_anchor();
     for ca in chain[1..].iter().rev() {
         let next = path.through(&ca.extensions.policies, ca.is_self_issued());

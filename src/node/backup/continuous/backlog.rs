@@ -108,7 +108,6 @@ impl Backlog {
 
     /// Notes the start of the member. A new one has nothing to sample yet, but the lag of its first writes counts from here.
     pub fn begin<R: Runtime>(&self) {
-        mutant!(FirstBackupLagTooShort => return);
         self.lock().sampled = Some(R::now());
     }
 

@@ -29,8 +29,6 @@ impl<R: Runtime> Uploader<'_, R> {
         // One member's word does not do, neither on the time nor on the retention.
         let Some(lead_ms) = self.shared.clock_lead_ms() else { return Ok(()) };
         let expired_ms = expired_ms.min(lock(self.clock).by_majority_ms(Reading::take::<R>(), lead_ms));
-        mutant!(RetentionIgnored => let expired_ms = i64::MAX);
-        mutant!(OldBasesStay => return Ok(()));
         let mut histories = self.archive.histories().await?;
         histories.retain(|history| history.cluster_id == self.cluster_id);
         let Some((needed, base)) = self.oldest_needed(&histories, expired_ms).await? else {

@@ -121,7 +121,6 @@ impl<'a, R: Runtime> Uploader<'a, R> {
             self.backlog.verification.set_saved(self.saved(), self.backlog.complete_until::<R>());
             self.backlog.sampled.notified().await;
             self.give_up_lost().await;
-            mutant!(BackupLags => R::sleep(Duration::from_millis(4 * self.settings.interval_ms)).await);
             self.upload_log(None).await;
         }
     }
@@ -170,7 +169,6 @@ impl<'a, R: Runtime> Uploader<'a, R> {
 
     /// Makes a new base due if the current one or its log was found lost, or hidden.
     async fn give_up_lost(&mut self) {
-        mutant!(BackupNotRepaired => return);
         let Some((lost, loss)) = self.backlog.verification.take_lost() else { return };
         let Some(place) = self.place.as_mut().filter(|place| place.section == lost.section) else { return };
         match loss {
@@ -273,7 +271,6 @@ impl<'a, R: Runtime> Uploader<'a, R> {
         let has_earlier_base = self.shared.health.end().is_some_and(is_known);
         match position.filter(|last| self.consensus.has_position(*last)) {
             Some(last) => {
-                mutant!(BackupSkipsEntries => let last = self.consensus.applied_state().map_or(last, |it| it.position));
                 sometimes!("a new leader continues the backup");
                 // A stopping leader may have saved this term's first entry too, and no other may follow.
                 let mark =
@@ -454,9 +451,6 @@ impl<'a, R: Runtime> Uploader<'a, R> {
         if let Some(place) = &mut self.place {
             assert!(part > 0 && content.is_empty(), "a base counts only once all of it is stored");
             place.has_base = true;
-            mutant!(BackupLogAfterBase => if let Some(applied) = self.consensus.applied_state() {
-                place.last = applied.position;
-            });
         }
         self.report_end();
         tracing::info!(revision = section.revision, "saved the full state to the backup");

@@ -34,7 +34,6 @@ impl RecordFields {
     }
 
     fn lease_of(self, record: &KeyValue) -> i64 {
-        mutant!(KeysOnlyDropsLease if !self.value => return 0);
         record.fields().lease
     }
 }

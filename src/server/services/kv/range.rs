@@ -27,7 +27,6 @@ pub async fn range<R: Runtime>(
     request: RangeRequest,
     context: RequestContext,
 ) -> Result<Response<Body>, Status> {
-    mutant!(SerializableReadLags if request.serializable => let request = node.lagging_read(request));
     let fields = RecordFields::of_request(&request);
     let served = node.serve_range(&request, context, |record| record_len(record, fields)).await;
     let (range, header) = match served.map_err(status)? {
@@ -40,7 +39,6 @@ pub async fn range<R: Runtime>(
             return sized_response(node, context, &range_response(response_header(&header), range));
         }
     };
-    mutant!(SerializableReadLags if request.revision > 0 => let header = of_read_revision(header, &request));
     mutant!(HeaderOfReadRevision if request.revision > 0 => let header = of_read_revision(header, &request));
     if let Some(bytes) = response_encoder::small_range(&header, fields, &range, SMALL_BYTES, message_prefix) {
         return Ok(encoded_response(bytes));
@@ -145,10 +143,6 @@ impl<R: Runtime> MessageSource for Chunks<R> {
         }
         let (chunk, fields, target_bytes) = (&mut self.chunk, self.fields, self.target_bytes);
         scan.step(|record| {
-            mutant!(StreamSkipsTenthRecord if chunk.max_records == chunk.records.len() + 1 => {
-                chunk.max_records += 1;
-                return true;
-            });
             chunk.bytes += record_len(record, fields);
             chunk.records.push(record.clone());
             !chunk.is_full(target_bytes)

@@ -109,10 +109,10 @@ impl<R: Runtime> http_body::Body for KeepAliveBody<R> {
         let wakes_on_request = this.read(cx);
         let responses = this.take_responses(cx);
         this.charge.require(this.session.len() / KEEP_ALIVES_PER_CHARGE * REQUEST_BYTES);
-        if this.stop.poll_next_unpin(cx) == Poll::Ready(Some(())) && !mutant!(KeepAlivesDelayStop) {
+        if this.stop.poll_next_unpin(cx) == Poll::Ready(Some(())) {
             this.last.get_or_insert_with(|| status(Error::Stopped));
         }
-        if this.end.is_none() && (this.session.is_empty() || mutant!(HalfCloseDropsKeepAlives)) {
+        if this.end.is_none() && (this.session.is_empty()) {
             this.end = this.last.take();
         }
         if this.end.is_none()
@@ -185,7 +185,7 @@ struct ResponseWriter {
 
 impl ResponseWriter {
     fn write(&mut self, KeepAliveResponse { id, ttl, header }: KeepAliveResponse, into: &mut Vec<u8>) {
-        if self.header != Some(header) && !mutant!(KeepAliveHeaderStale if self.header.is_some()) {
+        if self.header != Some(header) {
             self.header = Some(header);
             self.header_field.clear();
             put_header(&header, &mut self.header_field);

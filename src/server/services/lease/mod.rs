@@ -107,9 +107,6 @@ fn time_to_live_response(
             granted_ttl: lease.granted_ttl,
             keys: lease.keys,
         },
-        None if mutant!(MissingLeaseHasNoTtl) => {
-            pb::LeaseTimeToLiveResponse { header, id, ..pb::LeaseTimeToLiveResponse::default() }
-        }
         None => pb::LeaseTimeToLiveResponse { header, id, ttl: -1, granted_ttl: 0, keys: Vec::new() },
     }
 }

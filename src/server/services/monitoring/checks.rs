@@ -99,7 +99,7 @@ pub async fn serve<R: Runtime>(
     query: &str,
 ) -> Response<Full<Bytes>> {
     // The path of a single check ignores `exclude`.
-    let is_group = path.ends_with(checks.kind) && !mutant!(LivezIgnoresExclude if checks.kind == "livez");
+    let is_group = path.ends_with(checks.kind);
     let is_excluded =
         |check: &Check| is_group && parameters(query).any(|parameter| parameter == ("exclude", check.name()));
     let (mut report, mut has_failed) = (String::new(), false);

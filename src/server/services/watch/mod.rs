@@ -226,7 +226,6 @@ impl<R: Runtime> WatchStream<R> {
                     Ok(None) => continue,
                     Err(error) => error,
                 },
-                Step::Request(Ok(None)) if mutant!(HalfCloseEndsWatches) => Status::ok(""),
                 Step::Request(Ok(None)) => {
                     sometimes!("a client closes its side of a watch stream");
                     self.is_half_closed = true;
