@@ -11,8 +11,6 @@ use crate::build_info;
 /// The subject of the regressions.
 const CORPUS: &str = "corpus";
 const LONG: &str = "long";
-/// Released scenarios that others cover. They run only by name.
-const MERGED: &str = "merged";
 
 /// The file of a scenario or of a plan.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -64,11 +62,11 @@ fn built_in() -> Result<Vec<ScenarioFile>, String> {
     Ok(files)
 }
 
-/// All built-in scenarios except the corpus, the merged ones, and the long ones, of which one seed takes minutes.
+/// All built-in scenarios except the corpus and the long ones, of which one seed takes minutes.
 pub fn all() -> Result<Vec<ScenarioFile>, String> {
     Ok(built_in()?
         .into_iter()
-        .filter(|file| ![CORPUS, LONG, MERGED].contains(&file.subject.as_str()) && !file.is_plan())
+        .filter(|file| ![CORPUS, LONG].contains(&file.subject.as_str()) && !file.is_plan())
         .collect())
 }
 
