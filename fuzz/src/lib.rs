@@ -28,7 +28,7 @@ pub fn begin(name: &str) {
             }
         }
     }
-    if let Ok(mutant) = std::env::var("ETCHED_FUZZ_MUTANT").or_else(|_| std::env::var("ETCHED_FUZZ_PLANT"))
+    if let Ok(mutant) = std::env::var("ETCHED_FUZZ_MUTANT")
         && let Err(error) = etched_sim::fuzz::mutant(&mutant)
     {
         eprintln!("{error}");

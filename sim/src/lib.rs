@@ -10,7 +10,6 @@ mod stdout;
 mod build_info;
 mod chaos;
 pub mod cli;
-mod deprecated;
 mod files;
 pub mod fuzz;
 mod git;
@@ -21,6 +20,3 @@ mod report;
 mod runner;
 mod scenario_files;
 mod script;
-
-#[doc(hidden)]
-pub use deprecated::{check, world};

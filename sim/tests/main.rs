@@ -2,7 +2,6 @@
 
 mod careless;
 mod command_line;
-mod deprecated;
 mod failures;
 mod fuzz_targets;
 mod installation;

@@ -1,9 +1,6 @@
 //! The replicated users and roles, and the permission checks (etcd:A1–A18). Passwords arrive here as
 //! hashes, and tokens as the user that they name.
 
-#[path = "../deprecated/auth.rs"]
-mod deprecated;
-
 mod account;
 mod changes;
 mod coverage;

@@ -15,9 +15,6 @@
 //! - `reserve`: the space that freeing a full disk takes
 //! - `format_1`, `format_2`, `convert`, `released`: the redb files of earlier releases, and their API
 
-#[path = "../deprecated/checkpoint.rs"]
-mod deprecated;
-
 mod activity;
 mod cache;
 mod convert;

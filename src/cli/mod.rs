@@ -1,9 +1,5 @@
 //! The `etched` program: its log, signals and exit codes, and the `util` commands.
 
-#[path = "../deprecated/cli.rs"]
-mod deprecated;
-pub use deprecated::*;
-
 mod command_line;
 mod logging;
 mod notify;

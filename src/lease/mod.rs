@@ -7,9 +7,6 @@
 //! A new lease is *pending* until a tick starts its TTL or delegates it. A *delegated* lease has no deadline
 //! here: the leader renews it in memory, and returns it once renewals cease.
 
-#[path = "../deprecated/lease.rs"]
-mod deprecated;
-
 mod keys;
 mod leases;
 #[cfg(test)]

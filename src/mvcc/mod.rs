@@ -14,10 +14,6 @@
 //!
 //! Cloning a [`Store`] copies a few pointers. While no clone exists, changes are made in place.
 
-#[path = "../deprecated/mvcc.rs"]
-mod deprecated;
-pub use deprecated::*;
-
 mod compaction;
 mod count;
 mod deferred_range;

@@ -97,10 +97,6 @@ pub struct WatchCreate {
     pub fragment: bool,
 }
 
-#[doc(hidden)]
-#[deprecated(note = "use `SharedEvent`")]
-pub type Announced = SharedEvent;
-
 /// Panics, because a command and its response always match.
 pub(super) fn unexpected<T>(response: &Response) -> T {
     let kind = std::mem::discriminant(response);

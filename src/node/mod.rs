@@ -1,10 +1,6 @@
 //! One member of a cluster: the operations of the API, on top of consensus and the replicated state. Generic
 //! over the runtime, so that production and the simulator run the same code.
 
-#[path = "../deprecated/node.rs"]
-mod deprecated;
-pub use deprecated::*;
-
 mod advice;
 pub mod api;
 mod apply_sink;

@@ -3,10 +3,6 @@
 //!
 //! The version of openraft is pinned. docs/internals/openraft.md lists what this module does around it, and why.
 
-#[path = "../deprecated/raft.rs"]
-mod deprecated;
-pub use deprecated::*;
-
 mod adapter;
 mod applied_index;
 mod background;

@@ -179,7 +179,7 @@ impl<R: Runtime> Consensus<R> {
         let replica = Replica::new(state, sinks, (tables, incoming), Some(peers.clone()), limits);
         // The replay of a long log needs it.
         let saver = R::spawn("checkpoints", replica.clone().save_checkpoints());
-        let log = LogStore::new(wal.clone(), config.member_id, replica.durable.subscribe(), roster.clone());
+        let log = LogStore::new(wal.clone(), replica.durable.subscribe(), roster.clone());
         let election_pause = log.election_pause.clone();
         let machine =
             StateMachine::new(replica.clone(), roster, log.clone(), config.newest_level, config.slow_apply);

@@ -12,10 +12,6 @@
 //! tokio's `sync` primitives and I/O traits are allowed. They need no runtime and are deterministic, except
 //! for `tokio::sync::watch`.
 
-#[path = "../deprecated/runtime.rs"]
-mod deprecated;
-pub use deprecated::*;
-
 mod catch;
 pub mod channel;
 mod clock;
@@ -144,18 +140,6 @@ pub trait Runtime:
     /// Long work with low priority calls this between its steps.
     fn yield_to_io(cx: &mut Context<'_>) {
         cx.waker().wake_by_ref();
-    }
-
-    #[doc(hidden)]
-    #[deprecated(note = "use `wall_time`")]
-    fn wall() -> WallTime {
-        Self::wall_time()
-    }
-
-    #[doc(hidden)]
-    #[deprecated(note = "use `yield_to_io`")]
-    fn step_aside(cx: &mut Context<'_>) {
-        Self::yield_to_io(cx);
     }
 
     /// A new random number generator for the purpose `label`. In the simulator its seed derives from the

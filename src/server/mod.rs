@@ -16,10 +16,6 @@
 //! - `monitoring_port`: the same for a port with only metrics and health checks.
 //! - `listener`: accepts connections.
 
-#[path = "../deprecated/server.rs"]
-mod deprecated;
-pub use deprecated::*;
-
 pub mod convert;
 mod gateway;
 mod grpc;

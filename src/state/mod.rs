@@ -4,10 +4,6 @@
 //! same log have the same state. No time, I/O or randomness: the stored values that a command
 //! depends on are read beforehand (`resolve`). Each command that can be decoded gives a response or an error.
 
-#[path = "../deprecated/state.rs"]
-mod deprecated;
-pub use deprecated::*;
-
 mod alarms;
 mod apply;
 mod auth_commands;

@@ -40,10 +40,6 @@ macro_rules! errors {
         pub enum Error { $($(#[$doc])* $name,)* }
 
         impl Error {
-            #[doc(hidden)]
-            #[deprecated(note = "use `from_text`")]
-            pub const ALL: &'static [Error] = &[$(Error::$name,)*];
-
             /// The gRPC status code.
             pub const fn code(self) -> Code {
                 match self { $(Error::$name => Code::$code,)* }

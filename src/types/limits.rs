@@ -1,9 +1,5 @@
 //! Limits and defaults (docs/reference/limits.md). Relations between them are checked at compile time.
 
-#[doc(hidden)]
-#[deprecated(note = "the quota no longer uses it")]
-pub const PUT_COST_BYTES: i64 = 256;
-
 /// Default size limit of a request (`--max-request-bytes`).
 pub const MAX_REQUEST_BYTES: usize = 1_572_864;
 /// Bytes that a gRPC message may have in addition to the request limit (etcd:M7).

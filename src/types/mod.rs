@@ -3,10 +3,6 @@
 //! Names are etcd's for etcd's concepts and Raft's for Raft's. No serde here: `codec/` has its own
 //! structs for the bytes on disk and wire, so these types can change without changing a format.
 
-#[path = "../deprecated/types.rs"]
-mod deprecated;
-pub use deprecated::*;
-
 #[cfg(mutants)]
 #[doc(hidden)]
 pub mod allocations;

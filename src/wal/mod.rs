@@ -5,10 +5,6 @@
 //! disk is the order of the calls, except that a purge may overtake entries on a full disk.
 //! Format and recovery rules: docs/internals/format.md.
 
-#[path = "../deprecated/wal.rs"]
-mod deprecated;
-pub use deprecated::*;
-
 mod error;
 mod index;
 mod log_state;

@@ -11,10 +11,6 @@
 //!
 //! If compaction passes a lagging watcher, the watcher is cancelled with the compact revision (etcd:W11).
 
-#[path = "../deprecated/watch.rs"]
-mod deprecated;
-pub use deprecated::*;
-
 mod allowance;
 mod catch_up;
 mod hub;

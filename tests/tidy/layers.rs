@@ -57,7 +57,6 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ),
     ("grpc_client", &["types", "runtime", "server"]),
     ("s3", &["types", "runtime", "tls", "archive", "server"]),
-    ("deprecated", &["types", "runtime", "codec", "mvcc", "node", "grpc_client", "config"]),
     ("os", &["types", "runtime"]),
     (
         "config",

@@ -10,8 +10,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 /// Code that no simulated member runs.
-const NOT_COUNTED: [&str; 5] =
-    ["src/os/", "src/mutants/", "src/deprecated/", "src/runtime/memory/", "src/main.rs"];
+const NOT_COUNTED: [&str; 4] = ["src/os/", "src/mutants/", "src/runtime/memory/", "src/main.rs"];
 
 /// The accessors of records. The compiler inlines them to a few instructions, so their blocks are no steps.
 const ACCESSORS: &str = "src/types/key_value";

@@ -121,10 +121,7 @@ impl Words {
                 "--help" | "-h" | "help" => words.wants_help = true,
                 option if option.starts_with('-') => {
                     let (name, value) = option.split_once('=').unzip();
-                    let name = match name.unwrap_or(option) {
-                        "--plant" => "--mutant",
-                        name => name,
-                    };
+                    let name = name.unwrap_or(option);
                     let takes_value = value_name(name).is_some_and(|value| !value.is_empty());
                     let is_value = |next: &String| {
                         takes_value && value_name(next).is_none() && !["--help", "-h"].contains(&&**next)
@@ -230,7 +227,7 @@ mod tests {
     #[test]
     fn options_stand_anywhere_and_some_add_up() {
         let line =
-            "--focus a fuzz --plant rename-trusted dir --focus=b:1-2 --since HEAD --cold --require-probes";
+            "--focus a fuzz --mutant rename-trusted dir --focus=b:1-2 --since HEAD --cold --require-probes";
         let parsed = parse(line).expect("valid");
         assert_eq!((parsed.focus.join(" "), parsed.operands.concat()), ("a b:1-2".into(), "dir".into()));
         assert!(

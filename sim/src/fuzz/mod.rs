@@ -66,9 +66,3 @@ pub fn mutant(id: &str) -> Result<(), String> {
     mutants::activate(Some(mutant.ok_or_else(|| names::unknown("mutant", id, known))?));
     Ok(())
 }
-
-#[doc(hidden)]
-#[deprecated(note = "use `mutant`")]
-pub fn plant(id: &str) -> Result<(), String> {
-    mutant(id)
-}

@@ -10,11 +10,3 @@ pub use batch::{Batch, BatchBuilder, BatchError, HEAD_BYTES, batch_at, next_batc
 pub use record::{EntryRef, Extent, PayloadKind, Record, SegmentEnd, SegmentStart, entry_at, fingerprint};
 pub use remainder::{Remainder, remainder};
 pub use sector::SegmentImage;
-
-#[doc(hidden)]
-#[deprecated(note = "use `SegmentStart`")]
-pub type Opened = SegmentStart;
-
-#[doc(hidden)]
-#[deprecated(note = "use `Extent`")]
-pub type Place = Extent;

@@ -25,7 +25,6 @@ const READ_BYTES: usize = 1024 * 1024;
 pub struct LogStore<R: Runtime> {
     pub(super) wal: Wal<R>,
     #[cfg_attr(not(mutants), expect(dead_code, reason = "only a mutant reads it"))]
-    member_id: u64,
     /// The last position in a durable checkpoint.
     durable: watch::Receiver<Option<LogPosition>>,
     /// Learns the addresses of members when their entries are appended or read, before they are applied.
@@ -35,13 +34,8 @@ pub struct LogStore<R: Runtime> {
 }
 
 impl<R: Runtime> LogStore<R> {
-    pub fn new(
-        wal: Wal<R>,
-        member_id: u64,
-        durable: watch::Receiver<Option<LogPosition>>,
-        roster: Arc<Roster<R>>,
-    ) -> Self {
-        LogStore { wal, member_id, durable, roster, election_pause: Arc::default() }
+    pub fn new(wal: Wal<R>, durable: watch::Receiver<Option<LogPosition>>, roster: Arc<Roster<R>>) -> Self {
+        LogStore { wal, durable, roster, election_pause: Arc::default() }
     }
 
     async fn entries(&self, start: u64, end: u64, max_bytes: usize) -> io::Result<Vec<Entry>> {

@@ -139,7 +139,7 @@ impl StoreBuilder<TypeConfig<TestRuntime>, LogStore<TestRuntime>, WithoutGaps> f
         // The suite purges entries without a checkpoint.
         replica.set_durable(LogPosition { term: 0, leader: 0, index: u64::MAX });
         replica.set_started();
-        let store = LogStore::new(wal, 1, replica.durable.subscribe(), roster.clone());
+        let store = LogStore::new(wal, replica.durable.subscribe(), roster.clone());
         let machine = StateMachine::new(
             replica,
             roster,

@@ -10,8 +10,4 @@ pub mod watch;
 pub use batch_queue::BatchQueue;
 pub use tokio::sync::{Notify, mpsc, oneshot};
 
-#[doc(hidden)]
-#[deprecated(note = "use `tokio::sync::Semaphore`")]
-pub type Semaphore = tokio::sync::Semaphore;
-
 pub(crate) use pace::Pace;

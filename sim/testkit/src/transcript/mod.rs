@@ -21,13 +21,11 @@
 //! A request begins at the start of a line and continues on indented lines. Its response follows, in
 //! lines that begin with `=` or `!`. sim/data/requests.md describes the requests.
 
-mod deprecated;
 mod parse;
 mod render;
 mod verbs;
 mod words;
 
-pub use deprecated::*;
 pub use parse::{StepRequest, parse_request, parse_step_request};
 pub use render::{record, render};
 

@@ -1,7 +1,6 @@
 //! A deliberately simple model of users, roles and permissions (etcd:A1–A3, etcd:A6, etcd:A11).
 
 mod cover;
-mod deprecated;
 mod needs;
 mod queries;
 mod restore;
