@@ -15,90 +15,39 @@
 //!
 //! The other modules are the server's internals and are hidden here. They change without notice.
 
-// The modules, lowest layer first (docs/internals/architecture.md):
-//
-// - `types`: plain values, errors and limits
-// - `metrics`: counters, histograms and Prometheus' text format
-// - `runtime`: traits for time, network, disk and tasks; production and the simulator implement them
-// - `tls`: encrypted connections on any network
-// - `pages`: HTTP outside the client API
-// - `codec`: encodings of the log, the checkpoint and messages between members
-// - `mvcc`, `lease`, `members`, `auth`, `v2`, `state`: the replicated state, without I/O or time
-// - `bbolt`: the file format of etcd's storage
-// - `archive`: continuous backups
-// - `backup`: snapshot files that etcd's tools read and write
-// - `watch`: queues of watch events
-// - `wal`, `checkpoint`: durable storage
-// - `raft`: consensus
-// - `node`: one member; the operations of the API
-// - `server`: gRPC and HTTP
-// - `import`: the data directory of etcd
-// - `s3`: backups in a bucket
-// - `os`: the production runtime
-// - `config`: flags, variables and the configuration file
-// - `embed`: a member from its start to its end
-// - `cli`: the `etched` program
-// - `grpc_client`: a client for discovery, tests, benches and the simulator
-// - `mutants`: deliberate bugs that the simulator must find; not part of the program
+// docs/internals/architecture.md describes the modules and their layers.
 
 #[macro_use]
 #[doc(hidden)]
 pub mod mutants;
 
 #[doc(hidden)]
-pub mod archive;
-#[doc(hidden)]
-pub mod auth;
+pub mod api;
 #[doc(hidden)]
 pub mod backup;
 #[doc(hidden)]
-pub mod bbolt;
-#[doc(hidden)]
-pub mod checkpoint;
-#[doc(hidden)]
 pub mod cli;
-#[doc(hidden)]
-pub mod codec;
 mod config;
 pub mod embed;
-#[doc(hidden)]
-pub mod grpc_client;
-mod import;
-mod insight;
-#[doc(hidden)]
-pub mod jwt;
-#[doc(hidden)]
-pub mod lease;
-#[doc(hidden)]
-pub mod members;
+mod etcd;
 #[doc(hidden)]
 pub mod metrics;
 #[doc(hidden)]
-pub mod mvcc;
-#[doc(hidden)]
 pub mod node;
 pub mod os;
-mod pages;
 #[doc(hidden)]
 pub mod raft;
 pub mod runtime;
 #[doc(hidden)]
-pub mod s3;
-#[doc(hidden)]
-pub mod server;
-#[doc(hidden)]
 pub mod state;
+#[doc(hidden)]
+pub mod store;
 #[cfg(test)]
 mod tests;
 #[doc(hidden)]
-pub mod tls;
+pub mod transport;
 #[doc(hidden)]
 pub mod types;
-mod v2;
-#[doc(hidden)]
-pub mod wal;
-#[doc(hidden)]
-pub mod watch;
 
 #[doc(inline)]
 pub use embed::{Config, Member};

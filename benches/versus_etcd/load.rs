@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use etched::os::{OsNet, OsRuntime};
 use etched::runtime::{Instant, Net, Runtime, Task};
-use etched::tls::{SecureNet, TlsSettings, TlsVersion};
+use etched::transport::tls::{SecureNet, TlsSettings, TlsVersion};
 use etched_proto::etcdserverpb as pb;
 use prost::Message;
 

@@ -9,15 +9,15 @@ fn a_search_reports_what_it_has_missed_in_its_focus() {
     let sim = Installation::new("focus");
     sim.write("small.toml", SMALL);
     let search = |focus| format!("fuzz results small.toml --seeds 0 --jobs 1 --cpu-seconds 1 {focus}");
-    let torn = "probe not hit: src/wal/open.rs: a start finds a torn batch";
+    let torn = "probe not hit: src/store/wal/open.rs: a start finds a torn batch";
     sim.expect(
-        &search("--focus src/wal/open.rs"),
+        &search("--focus src/store/wal/open.rs"),
         0,
-        &[torn, "not executed: src/wal/open.rs:", "did not apply"],
+        &[torn, "not executed: src/store/wal/open.rs:", "did not apply"],
     );
-    sim.expect(&search("--focus src/wal/open.rs --require-probes"), 14, &[torn]);
+    sim.expect(&search("--focus src/store/wal/open.rs --require-probes"), 14, &[torn]);
     sim.expect(&search("--focus src/embed/takeover/agreement.rs"), 14, &["executed 0 of"]);
-    sim.expect(&search("--focus src/wal/opne.rs"), 2, &["src/wal/open.rs"]);
+    sim.expect(&search("--focus src/store/wal/opne.rs"), 2, &["src/store/wal/open.rs"]);
 }
 
 #[test]
@@ -32,7 +32,7 @@ fn an_ambush_strikes_each_time_that_its_code_runs() {
     };
     run("src/raft/adapter/saver.rs:save", 0, &["power_cut", " 3 times"]);
     assert!(!run("src/embed/takeover/agreement.rs:decide", 0, &[]).contains("power_cut"));
-    run("src/wal/open.rs:nothing", 2, &["line 5", "there is no code"]);
+    run("src/store/wal/open.rs:nothing", 2, &["line 5", "there is no code"]);
 }
 
 #[test]

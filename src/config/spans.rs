@@ -1,7 +1,7 @@
 //! The flags for distributed tracing.
 
 use super::values::{FlagValues, Problems};
-use crate::server::SpanSettings;
+use crate::api::SpanSettings;
 use crate::types::Url;
 
 const RATE: &str = "distributed-tracing-sampling-rate";

@@ -7,7 +7,7 @@ use super::urls;
 use super::values::{FlagValues, Problems};
 use crate::node::NodeConfig;
 use crate::runtime::{Machine, Runtime};
-use crate::tls::{
+use crate::transport::tls::{
     CertificateFiles, FileFlag, TlsSettings, TlsVersion, check_cipher_suite, is_insecure_suite, self_signed,
     server_name, version_of_suite,
 };

@@ -1,18 +1,18 @@
 //! The configuration of one start of a member.
 
 use super::{Error, Host};
+use crate::api::SpanSettings;
 use crate::config::discovery::Discovery;
 use crate::config::options::{self, Options};
 use crate::config::takeover::{self, TakeoverMode};
 use crate::config::v2::V2Options;
 use crate::config::values::{FlagValues, Problems};
 use crate::config::{arguments, config_file, member_list, spans, tls};
-use crate::jwt::Jwt;
 use crate::node::InitialMember;
+use crate::node::jwt::Jwt;
 use crate::os::OsHost;
 use crate::runtime::Runtime;
-use crate::server::SpanSettings;
-use crate::tls::{SecureNet, TlsSettings};
+use crate::transport::tls::{SecureNet, TlsSettings};
 
 /// The configuration of one start. What the flags mean depends on the data directory, so read them for each start.
 #[derive(Debug)]

@@ -9,12 +9,13 @@ use futures_util::future::BoxFuture;
 use crate::config::options::Options;
 use crate::config::takeover::TakeoverMode;
 use crate::config::v2::V2Options;
+use crate::node;
 use crate::node::{Imported, InitialMember};
-use crate::pages::Pages;
 use crate::runtime::channel::watch;
 use crate::runtime::{Disk, DiskOf, Machine, Runtime, Task};
-use crate::tls::SecureListener;
-use crate::{node, wal};
+use crate::store::wal;
+use crate::transport::pages::Pages;
+use crate::transport::tls::SecureListener;
 
 /// A machine that runs members: [`super::OsHost`] in production, others in simulators.
 pub trait Host: Machine {

@@ -7,8 +7,8 @@ use super::{Config, DataDirectory, Error, Exit, Host, Imported, Takeover, advert
 use crate::node::{EndReason, Node, NodeConfig, Preflight, Verdict, forced};
 use crate::runtime::channel::watch;
 use crate::runtime::{Disk, Either, Listener, Runtime, select};
-use crate::tls::report_expiry_in_use;
-use crate::wal;
+use crate::store::wal;
+use crate::transport::tls::report_expiry_in_use;
 
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// The commit, which packages name at the build (docs/operate/install.md).

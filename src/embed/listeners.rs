@@ -1,14 +1,14 @@
 //! A member's ports for clients and for metrics, and their servers.
 
 use super::host::{Host, Workers};
+use crate::api::{Offer, ServerOptions, SpanSettings, Spans, serve_monitoring_with, serve_traced};
 use crate::config::options::Options;
 use crate::config::tls;
 use crate::node::Node;
-use crate::pages::Pages;
 use crate::runtime::channel::watch;
 use crate::runtime::{Listener, Runtime, Task};
-use crate::server::{Offer, ServerOptions, SpanSettings, Spans, serve_monitoring_with, serve_traced};
-use crate::tls::{SecureListener, SecureNet};
+use crate::transport::pages::Pages;
+use crate::transport::tls::{SecureListener, SecureNet};
 use crate::types::{Security, Url};
 
 /// Bounds of the number of open files that client connections leave to the member. A quarter of the limit is

@@ -12,7 +12,7 @@ use super::{Imported, Takeover, outputs};
 use crate::config::options::Options;
 use crate::os::{self, ConnectionThreads, OsHost, OsRuntime};
 use crate::runtime::Task;
-use crate::tls::SecureListener;
+use crate::transport::tls::SecureListener;
 
 impl Host for OsHost {
     type Directory = Claim<OsHost>;

@@ -2,7 +2,7 @@
 
 use std::cell::RefCell;
 
-use crate::mvcc::Write;
+use crate::state::mvcc::Write;
 use crate::types::{
     Digest, Envelope, Error, Event, KeyValue, LeaseId, LeaseTick, LeaseTickResponse, Response,
 };

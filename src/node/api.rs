@@ -2,8 +2,8 @@
 
 use super::sharing::Origin;
 use crate::runtime::Instant;
+pub use crate::state::watch::{SharedEvent, WatchEvents, WatchOutput};
 use crate::types::{KeyRange, Login, Response};
-pub use crate::watch::{SharedEvent, WatchEvents, WatchOutput};
 
 /// Properties of a request besides its content.
 #[derive(Clone, Copy, Debug, Default)]

@@ -1,9 +1,9 @@
 //! The configuration of a node.
 
 use super::AutoCompaction;
-use crate::archive::BackupSettings;
-use crate::jwt::JwtSettings;
-use crate::tls::{FileFlag, TlsSettings};
+use crate::backup::archive::BackupSettings;
+use crate::node::jwt::JwtSettings;
+use crate::transport::tls::{FileFlag, TlsSettings};
 use crate::types::limits;
 
 /// A member of `--initial-cluster`.

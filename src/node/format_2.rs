@@ -1,11 +1,11 @@
 //! Converts the data directory of a stopped member back to format 2.
 
-use crate::checkpoint;
 use crate::node::advice::Damage;
 use crate::node::members::identity;
 use crate::node::storage::has_any;
 use crate::node::{OpenError, migration};
 use crate::runtime::{Disk, Runtime};
+use crate::store::checkpoint;
 
 /// Can be repeated, also after an interruption. Fails if the member runs.
 pub(crate) async fn downgrade<R: Runtime>(disk: &R::Disk) -> Result<(), OpenError> {

@@ -92,7 +92,7 @@ impl<R: Runtime> Proposer<'_, R> {
     /// See [`Node::propose_v2_as_leader`].
     pub fn propose_v2_as_leader(
         self,
-        command: crate::v2::Command,
+        command: crate::state::v2::Command,
     ) -> impl Future<Output = Result<(), Error>> {
         self.0.propose_v2_as_leader(command)
     }

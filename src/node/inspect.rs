@@ -73,11 +73,11 @@ impl<R: Runtime> Node<R> {
     #[cfg(mutants)]
     pub fn inspect_membership(
         &self,
-    ) -> Option<(crate::codec::membership::Membership, Vec<crate::types::Member>)> {
+    ) -> Option<(crate::store::codec::membership::Membership, Vec<crate::types::Member>)> {
         let applied = self.inner.consensus.applied_state()?;
         let mut members = applied.view.members();
         members.sort_by_key(|member| member.id);
-        Some((crate::codec::membership::decode(&applied.membership).unwrap_or_default(), members))
+        Some((crate::store::codec::membership::decode(&applied.membership).unwrap_or_default(), members))
     }
 
     /// Whether the member votes in Raft.

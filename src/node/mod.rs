@@ -15,6 +15,7 @@ mod handles;
 #[cfg(any(test, mutants))]
 mod inspect;
 mod integrity;
+pub mod jwt;
 mod lease;
 mod lists;
 mod members;
@@ -90,7 +91,7 @@ use crate::raft::Consensus;
 use crate::runtime::channel::watch as follow;
 use crate::runtime::sync::atomic::{AtomicU64, Ordering};
 use crate::runtime::{Runtime, SlowLog};
-use crate::tls::SecureNet;
+use crate::transport::tls::SecureNet;
 pub use crate::types::AutoCompaction;
 use crate::types::UserId;
 

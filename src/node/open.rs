@@ -20,15 +20,15 @@ use super::sharing::slots::WorkSlots;
 use super::space::{self, Space};
 use super::storage::{Imported, Storage, check_volumes};
 use super::{Inner, Node, NodeConfig, auto_compaction, backup, concurrency, peer_requests, settings, v2};
-use crate::codec::identity::Identity;
-use crate::codec::peer::DataDirectory;
-use crate::jwt::Jwt;
+use crate::node::jwt::Jwt;
 use crate::raft::{ChangeRules, Consensus, ConsensusConfig, RemovalPace, Start};
 use crate::runtime::channel::watch as follow;
 use crate::runtime::sync::atomic::AtomicU64;
 use crate::runtime::{Listener, Observation, Runtime, SideJob, SlowLog};
 use crate::state::State;
-use crate::tls::{SecureListener, SecureNet};
+use crate::store::codec::identity::Identity;
+use crate::store::codec::peer::DataDirectory;
+use crate::transport::tls::{SecureListener, SecureNet};
 use crate::types::limits::GRPC_OVERHEAD_BYTES;
 
 /// Slow reads that may wait.

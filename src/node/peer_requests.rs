@@ -9,11 +9,11 @@ use futures_util::future::BoxFuture;
 use super::requests::Scope;
 use super::sharing::budget::Urgency;
 use super::{Inner, Node};
-use crate::backup::json_of;
-use crate::codec::peer::{Refusal, Reply, Request};
-use crate::codec::{lease_reading, memory, settings};
+use crate::backup::snapshot::json_of;
 use crate::raft::{NodeRequestHandler, PeerLimits};
 use crate::runtime::{Runtime, timeout};
+use crate::store::codec::peer::{Refusal, Reply, Request};
+use crate::store::codec::{lease_reading, memory, settings};
 use crate::types::limits::MAX_TICK_RENEWALS;
 
 /// The largest frame of another member, as a multiple of the budget for all of them.

@@ -12,16 +12,16 @@ use super::pending::SMALL_PROPOSAL_BYTES;
 use super::sharing::abandoned::TrackedWrite;
 use super::space::Promise;
 use super::v2::Hub;
-use crate::codec::{self, envelope};
 use crate::raft::{CallError, ProposalError};
 use crate::runtime::channel::oneshot;
 use crate::runtime::{Either, Instant, Observation, Runtime, select, timeout};
+use crate::state::v2;
 use crate::state::{Applied, reads_values};
+use crate::store::codec::{self, envelope};
 use crate::types::{
     AuthCommand, Caller, Command, CompactionRequest, DeleteRangeRequest, DeleteRangeResponse, Envelope,
     Error, LogPosition, PutRequest, PutResponse, RequestId, Response, TxnRequest, TxnResponse,
 };
-use crate::v2;
 
 impl<R: Runtime> Node<R> {
     /// KV.Put through the log.

@@ -14,8 +14,8 @@ use crate::runtime::lock;
 use crate::runtime::sync::atomic::{AtomicBool, Ordering};
 use crate::runtime::sync::{Mutex, MutexGuard};
 use crate::state::View;
+use crate::state::watch::{History, Hub, SessionId, SharedHub};
 use crate::types::{Event, Gauges, Hold, KeyRange, KeyValue, Revision};
-use crate::watch::{History, Hub, SessionId, SharedHub};
 
 impl History for View {
     fn revision(&self) -> i64 {

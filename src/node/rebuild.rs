@@ -5,11 +5,11 @@ use std::io;
 use super::advice::Damage;
 use super::storage::open_log;
 use super::{NodeConfig, OpenError, open};
-use crate::checkpoint::{LocalRepair, discard_manifest};
-use crate::codec::peer::Hello;
 use crate::raft;
 use crate::runtime::{Disk, Runtime};
-use crate::wal::remains::Mended;
+use crate::store::checkpoint::{LocalRepair, discard_manifest};
+use crate::store::codec::peer::Hello;
+use crate::store::wal::remains::Mended;
 
 /// What the preflight has found.
 #[derive(Debug)]

@@ -5,12 +5,12 @@ use std::io::{self, ErrorKind};
 
 use super::advice::Damage;
 use super::{NodeConfig, OpenError};
-use crate::codec::identity::Identity;
 use crate::raft::{Start, begin_restored};
 use crate::runtime::{Disk, File, OpenMode, Runtime, names_in, replace_file};
+use crate::store::codec::identity::Identity;
+use crate::store::wal::{self, Wal};
 use crate::types::limits::SAFEGUARDS_LEVEL;
 use crate::types::{Command, DowngradeStep, Raise};
-use crate::wal::{self, Wal};
 
 /// In the log's folder, so that it moves with the log.
 const FILE: &str = "recovery.due";

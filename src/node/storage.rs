@@ -5,14 +5,14 @@ use super::advice::Damage;
 use super::members::identity;
 use super::open_error::OpenError;
 use super::recovery::{self, Recovery};
-use crate::checkpoint::{self, Loaded, Opened, Tables};
-use crate::codec::identity::Identity;
 use crate::raft::{OpenStorage, Start};
 use crate::runtime::{Disk, MIN_VOLUME_BYTES, Runtime, is_disk_full, names_in};
+use crate::store::checkpoint::{self, Loaded, Opened, Tables};
+use crate::store::codec::identity::Identity;
+use crate::store::wal::remains::Mended;
+use crate::store::wal::scan::Scan;
+use crate::store::wal::{self, Recovered, Wal, WalError, WalOptions};
 use crate::types::{LogPosition, Payload};
-use crate::wal::remains::Mended;
-use crate::wal::scan::Scan;
-use crate::wal::{self, Recovered, Wal, WalError, WalOptions};
 
 /// The checkpoint that a takeover from etcd has written, with its content. Clients wait, so the member opens
 /// without reading it again.

@@ -13,9 +13,9 @@ use super::requests::Listed;
 use crate::runtime::channel::Notify;
 use crate::runtime::{Instant, Runtime, select, yield_to_io};
 use crate::state::View;
+use crate::state::watch::{Filters, Hub, SessionId, SharedHub, WatcherSpec};
 use crate::types::limits::MIN_PROGRESS_INTERVAL_MS;
 use crate::types::{Error, KeyRange, Login};
-use crate::watch::{Filters, Hub, SessionId, SharedHub, WatcherSpec};
 
 /// A watch stream of this member. Dropping it ends all its watchers.
 pub struct WatchSession<R: Runtime> {

@@ -11,7 +11,7 @@ use super::catch_up::{self, Allowance};
 use super::published::Published;
 use super::space::Space;
 use crate::runtime::{Runtime, select, yield_to_io};
-use crate::watch::{Hub, SharedHub};
+use crate::state::watch::{Hub, SharedHub};
 
 /// After a change of users or roles, so many streams are woken between two pauses.
 const RECHECKED_STREAMS: usize = 128;

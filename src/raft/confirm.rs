@@ -14,8 +14,8 @@ use openraft::ServerState;
 use super::RaftMember;
 use super::leadership::Leader;
 use super::peer::reply_of;
-use crate::codec::peer::{Message, Purpose, Refusal, Reply};
 use crate::runtime::{Either, Runtime, select, timeout};
+use crate::store::codec::peer::{Message, Purpose, Refusal, Reply};
 use crate::types::Vote;
 
 /// Unanswered requests beyond which a voter is not asked. Rounds go on without a slow one, and must not bury its

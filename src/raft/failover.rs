@@ -22,8 +22,8 @@ use openraft::raft::TransferLeaderRequest;
 use super::RaftMember;
 use super::adapter::type_config;
 use super::leadership::Leader;
-use crate::codec::peer::{Purpose, Reply, Request};
 use crate::runtime::{Instant, Runtime, lock, select, timeout};
+use crate::store::codec::peer::{Purpose, Reply, Request};
 use crate::types::Vote;
 
 /// Turns of followers in one heartbeat interval.

@@ -11,10 +11,10 @@ use super::leader_call::Miss;
 use super::leadership::Leader;
 use super::peer::LinkError;
 use super::tickets::Sent;
-use crate::codec::peer::{ALL_MESSAGES, Message, Purpose, Refusal, Reply, Request, Ticket};
 use crate::runtime::channel::batch_queue::Queued;
 use crate::runtime::channel::{BatchQueue, Pace};
 use crate::runtime::{Either, Runtime, select};
+use crate::store::codec::peer::{ALL_MESSAGES, Message, Purpose, Refusal, Reply, Request, Ticket};
 use crate::types::LogPosition;
 
 /// Size of a message after which no more proposals are added to it.

@@ -8,8 +8,8 @@ use bytes::Bytes;
 
 use super::leadership::Leader;
 use super::{Consensus, RaftMember};
-use crate::codec::peer::{Answer, Message, Purpose, Refusal, Reply, Request};
 use crate::runtime::{Either, Instant, Runtime, select, timeout};
+use crate::store::codec::peer::{Answer, Message, Purpose, Refusal, Reply, Request};
 use crate::types::limits::request_timeout_ms;
 
 /// Pause after a refusal.

@@ -66,7 +66,7 @@ pub(crate) use values::{Caching, LoadError, Values};
 
 use crate::runtime::channel::watch;
 use crate::runtime::{Instant, Runtime, Task};
-use crate::wal::Wal;
+use crate::store::wal::Wal;
 
 /// A running Raft member. Dropping it ends its tasks.
 pub struct Consensus<R: Runtime> {

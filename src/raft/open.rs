@@ -25,14 +25,14 @@ use super::read_index::ReadQueues;
 use super::replay::replay;
 use super::tickets::Tickets;
 use super::{Consensus, RaftMember};
-use crate::checkpoint::{Changes, Checkpoint, Loaded, Opened};
-use crate::codec::peer::{ALL_MESSAGES, DataDirectory};
 use crate::runtime::channel::watch;
 use crate::runtime::{Runtime, Task, fit_to_volume, lock, timeout};
 use crate::state::State;
-use crate::tls::{SecureListener, SecureNet};
+use crate::store::checkpoint::{Changes, Checkpoint, Loaded, Opened};
+use crate::store::codec::peer::{ALL_MESSAGES, DataDirectory};
+use crate::store::wal::Wal;
+use crate::transport::tls::{SecureListener, SecureNet};
 use crate::types::limits;
-use crate::wal::Wal;
 
 /// Minimum election timeout, in syncs of the disk.
 const SYNCS_PER_ELECTION: u64 = 6;

@@ -13,9 +13,9 @@ use super::leader_call::LeaderRequest;
 use super::peer::{PeerLimits, RequestHandler, SharedLimits, SnapshotHandler};
 use super::snapshot_receiver::SnapshotReceiver;
 use super::{Consensus, RaftMember};
-use crate::codec::peer::{Message, Reply, Request, Ticket};
-use crate::codec::{decode_logged, join, log_end, repair, vitals};
 use crate::runtime::{Instant, Observation, Runtime};
+use crate::store::codec::peer::{Message, Reply, Request, Ticket};
+use crate::store::codec::{decode_logged, join, log_end, repair, vitals};
 use crate::types::{LogEntry, LogPosition, Vote};
 
 /// Serves requests of other members that the consensus does not know. Implemented by the node.

@@ -16,9 +16,9 @@ use super::leader_call::{Call, CallError, Miss, ProposalError};
 use super::leadership::Leader;
 use super::write_window::{Permit, SMALL_BYTES};
 use super::{Consensus, RaftMember};
-use crate::codec::peer::{Refusal, Ticket};
 use crate::runtime::channel::oneshot;
 use crate::runtime::{Either, Instant, Runtime, lock, select, timeout};
+use crate::store::codec::peer::{Refusal, Ticket};
 use crate::types::LogPosition;
 
 /// Time for which a proposal keeps its permit although its client does not wait for the commit any more.

@@ -10,11 +10,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use super::confirm::Confirmed;
 use super::leader_call::{CallError, LeaderRequest};
 use super::{Consensus, RaftMember};
-use crate::codec::peer::{Purpose, Refusal, Reply, Request};
 use crate::runtime::channel::batch_queue::{Queued, respond_to_all};
 use crate::runtime::channel::{BatchQueue, Pace};
 use crate::runtime::{Either, Instant, Observation, Runtime, select, timeout};
 use crate::state::{ReadSet, View};
+use crate::store::codec::peer::{Purpose, Refusal, Reply, Request};
 use crate::types::Gauges;
 
 /// A read index; `None` for an empty log.

@@ -7,14 +7,14 @@ use bytes::Bytes;
 
 use super::peer::Pull;
 use super::snapshot_pieces::{Failure, Pieces};
-use crate::checkpoint::{CheckpointError, Incoming, Staged, Tables};
-use crate::codec::meta::Meta;
-use crate::codec::peer::Hello;
 use crate::runtime::{Observation, Runtime};
 use crate::state::State;
-use crate::tls::SecureNet;
+use crate::store::checkpoint::{CheckpointError, Incoming, Staged, Tables};
+use crate::store::codec::meta::Meta;
+use crate::store::codec::peer::Hello;
+use crate::store::wal::Wal;
+use crate::transport::tls::SecureNet;
 use crate::types::{KeyValue, LogPosition, Vote};
-use crate::wal::Wal;
 
 /// Rebuilds the checkpoint of the data directory `disk` from the member at `address`. The next attempt continues the
 /// transfer. The inner error is why that member has not helped.
@@ -128,7 +128,7 @@ async fn prepare_log<R: Runtime>(
     applied: LogPosition,
     member_id: u64,
 ) -> Result<(), CheckpointError> {
-    let failed = |error| CheckpointError::Io { file: crate::wal::DIRECTORY.to_owned(), error };
+    let failed = |error| CheckpointError::Io { file: crate::store::wal::DIRECTORY.to_owned(), error };
     if wal.vote().is_none_or(|vote| vote.term < applied.term) {
         // A vote needs a candidate. That term has had its leader, so this one cannot win.
         let vote = Vote { term: applied.term, voted_for: Some(member_id), committed: false };

@@ -11,10 +11,10 @@ use futures_util::future::{BoxFuture, join_all};
 use super::adapter::replica::Replica;
 use super::adapter::state_machine::StateMachine;
 use super::peer::{self, LocalMember, RequestHandler, Roster, SharedLimits, SnapshotHandler};
-use crate::codec::peer::{Answer, Message, Reply, Request};
-use crate::codec::{join, repair};
 use crate::runtime::{Either, Runtime, select};
-use crate::tls::SecureListener;
+use crate::store::codec::peer::{Answer, Message, Reply, Request};
+use crate::store::codec::{join, repair};
+use crate::transport::tls::SecureListener;
 
 const POLL: Duration = Duration::from_millis(200);
 const STARTING: &str = "the member is starting";

@@ -1,12 +1,12 @@
 //! Collects the records of one snapshot: new ones go to tables, and the others are found among those that the member has.
 
-use crate::checkpoint::{CheckpointError, Incoming, Staged};
-use crate::codec::CodecError;
-use crate::codec::meta::Meta;
-use crate::codec::resume::{self, Kept};
-use crate::codec::snapshot::{Receiver, Snapshot};
 use crate::runtime::Runtime;
 use crate::state::{State, View, resident_bytes};
+use crate::store::checkpoint::{CheckpointError, Incoming, Staged};
+use crate::store::codec::CodecError;
+use crate::store::codec::meta::Meta;
+use crate::store::codec::resume::{self, Kept};
+use crate::store::codec::snapshot::{Receiver, Snapshot};
 use crate::types::{KeyValue, LogPosition};
 
 /// Why a transfer ends.

@@ -19,9 +19,9 @@ use super::peer::SnapshotHandler;
 use super::snapshot_donor::Donor;
 use super::snapshot_memory::SnapshotMemory;
 use super::snapshot_pieces::{Failure, Pieces};
-use crate::codec::peer::{Answer, Reply, Request};
-use crate::codec::{resume, snapshot};
 use crate::runtime::{Runtime, Task, timeout};
+use crate::store::codec::peer::{Answer, Reply, Request};
+use crate::store::codec::{resume, snapshot};
 use crate::types::{KeyValue, LogPosition, Vote};
 
 /// Delay of the refusal of a member whose disk is full. The leader tries again at once.

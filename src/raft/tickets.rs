@@ -21,8 +21,8 @@ use super::RaftMember;
 use super::adapter::type_config::CommittedLeaderId;
 use super::leader_call::Miss;
 use super::leadership::Leader;
-use crate::codec::peer::{Message, Purpose, Refusal, Reply, Ticket};
 use crate::runtime::{Runtime, select};
+use crate::store::codec::peer::{Message, Purpose, Refusal, Reply, Ticket};
 
 /// Timeout of a request to void a ticket.
 const VOID_TIMEOUT: Duration = Duration::from_secs(10);

@@ -7,8 +7,8 @@ use openraft::async_runtime::watch::WatchReceiver;
 
 use super::leadership::Leader;
 use super::{Consensus, RaftMember};
-use crate::codec::peer::{Purpose, Request};
 use crate::runtime::Runtime;
+use crate::store::codec::peer::{Purpose, Request};
 
 /// Pause between checks for a new leader.
 const TRANSFER_POLL: Duration = Duration::from_millis(1);

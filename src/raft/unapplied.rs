@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use super::Consensus;
-use crate::codec::envelope;
 use crate::runtime::Runtime;
+use crate::store::codec::envelope;
 use crate::types::{Command, Envelope, LeaseId, Payload};
 
 const READ_BYTES: usize = 1024 * 1024;

@@ -12,12 +12,12 @@ use futures_util::stream::FuturesUnordered;
 use tokio::sync::Semaphore;
 
 use super::peer::Peers;
-use crate::checkpoint::{Activity, Cache, Garbage};
-use crate::codec::peer::{Answer, Message, Purpose};
-use crate::codec::repair::{self, Found};
 use crate::metrics::Page;
 use crate::runtime::{Instant, Runtime, lock, timeout, yield_to_io};
 use crate::state::View;
+use crate::store::checkpoint::{Activity, Cache, Garbage};
+use crate::store::codec::peer::{Answer, Message, Purpose};
+use crate::store::codec::repair::{self, Found};
 use crate::types::{KeyValue, Reads, Revision, Unread, Value, ValueBatch};
 
 /// Batches that are read at the same time. Each takes a thread.

@@ -4,8 +4,8 @@ use super::client_table::ClientKey;
 use super::digest;
 use super::resolve::Resolved;
 use super::{Applied, State};
-use crate::members::Members;
-use crate::mvcc::{Change, Write};
+use crate::state::members::Members;
+use crate::state::mvcc::{Change, Write};
 use crate::types::{
     Command, DeleteRangeRequest, DeleteRangeResponse, Envelope, Error, Event, KeyValue, PutRequest,
     PutResponse, Reads, Response, Unread,

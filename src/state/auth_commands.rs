@@ -1,7 +1,7 @@
 //! Changes of users and roles (etcd:A1, etcd:A2, etcd:A7, etcd:A11, etcd:A12).
 
 use super::State;
-use crate::auth::{Auth, Permissions, ROOT};
+use crate::state::auth::{Auth, Permissions, ROOT};
 use crate::types::limits::MAX_AUTH_NAME_BYTES;
 use crate::types::{AuthCommand, Error, KeyRange, Permission, Response, User};
 

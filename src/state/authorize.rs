@@ -7,8 +7,8 @@
 use std::collections::BTreeSet;
 
 use super::{State, View};
-use crate::auth::Needs;
-use crate::lease::Question;
+use crate::state::auth::Needs;
+use crate::state::lease::Question;
 use crate::types::{
     Access, AuthCommand, Caller, Command, DeleteRangeRequest, Envelope, Error, KeyRange, LeaseId, Login,
     PutRequest, RequestOp, TxnRequest, UNKNOWN_USER, UserId,

@@ -49,7 +49,7 @@ impl State {
     }
 
     /// The steps of a v2 command that is applied next. Exact only below [`Steps::LONG`].
-    pub(crate) fn steps_of_v2(&self, command: &crate::v2::Command) -> usize {
+    pub(crate) fn steps_of_v2(&self, command: &crate::state::v2::Command) -> usize {
         let mut steps = Steps::new(Steps::LONG);
         steps.spend_each(self.v2.costs(command));
         steps.used()

@@ -1,7 +1,7 @@
 //! The ranges of an applied transaction, which only the member that responds to the client reads.
 
 use super::Applied;
-use crate::mvcc::DeferredRange;
+use crate::state::mvcc::DeferredRange;
 use crate::types::{
     Error, KeyValue, RangeResponse, Reads, Response, ResponseOp, Steps, TxnResponse, Unread, limits,
 };

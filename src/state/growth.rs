@@ -3,8 +3,8 @@
 //! A small command can take much: a delete adds a tombstone for each key, and frees nothing until a compaction.
 
 use super::{State, View};
-use crate::auth::Auth;
-use crate::lease::Lease;
+use crate::state::auth::Auth;
+use crate::state::lease::Lease;
 use crate::types::limits::RECORD_OVERHEAD_BYTES;
 use crate::types::{
     Caller, Command, Envelope, KeyRange, KeySet, KeyValue, LeaseId, Login, PutRequest, Reads, RequestOp,
@@ -48,7 +48,7 @@ impl Growth {
     }
 
     /// The most that a command of the v2 API can take. Its deletes leave no tombstones.
-    pub fn of_v2(command: &crate::v2::Command) -> Growth {
+    pub fn of_v2(command: &crate::state::v2::Command) -> Growth {
         let bytes = command.space_bytes() as u64;
         Growth { puts: records_bytes(bytes.min(1), bytes), ..Growth::default() }
     }

@@ -2,8 +2,8 @@
 
 use super::digest;
 use super::{State, View};
-use crate::lease::Leases;
-use crate::mvcc::Write;
+use crate::state::lease::Leases;
+use crate::state::mvcc::Write;
 use crate::types::limits::{MAX_TICK_EXPIRED_KEYS, MAX_TICK_EXPIRIES};
 use crate::types::{Error, Event, LeaseId, LeaseRecord, LeaseTick, LeaseTickResponse, Response};
 

@@ -6,6 +6,7 @@
 
 mod alarms;
 mod apply;
+pub mod auth;
 mod auth_commands;
 mod authorize;
 mod client_table;
@@ -16,10 +17,14 @@ mod downgrade;
 mod fingerprint;
 pub(crate) mod format_1;
 mod growth;
+pub(crate) mod insight;
+pub mod lease;
 mod lease_commands;
+pub mod members;
 #[cfg(mutants)]
 #[path = "../mutants/state.rs"]
 mod mutants;
+pub mod mvcc;
 mod preview;
 mod raise;
 mod range_walk;
@@ -28,20 +33,22 @@ mod restore;
 mod safeguards;
 mod slow_changes;
 mod txn;
+pub(crate) mod v2;
 mod v2_commands;
 mod view;
+pub mod watch;
 
 #[cfg(test)]
 mod tests;
 
-pub use crate::members::Members;
-pub(crate) use crate::mvcc::resident_bytes;
-pub use crate::mvcc::{CompactionStep, HashKv, is_cut};
 pub use alarms::Alarms;
 pub(crate) use cost::{Cost, MANY_KEYS};
 pub(crate) use growth::Growth;
+pub use members::Members;
 #[cfg(mutants)]
 pub use mutants::{Tamper, state_behind};
+pub(crate) use mvcc::resident_bytes;
+pub use mvcc::{CompactionStep, HashKv, is_cut};
 pub(crate) use preview::{Preview, ReadSet};
 pub use range_walk::RangeWalk;
 pub(crate) use resolve::{Resolved, reads_values};
@@ -54,14 +61,13 @@ use std::sync::Arc;
 use client_table::ClientTable;
 use digest::Accumulators;
 
-use crate::auth::Auth;
-use crate::lease::Leases;
-use crate::mvcc::{DeferredRange, Store};
 use crate::types::{
     Alarm, AuthRecord, Digest, Disposal, Downgrade, Error, Event, Hold, KeyValue, LeaseId, Member, Response,
     RetryRecord, Safeguards, limits,
 };
-use crate::v2;
+use auth::Auth;
+use lease::Leases;
+use mvcc::{DeferredRange, Store};
 
 /// The whole replicated state. A clone copies a few pointers. While no clone exists, `apply` changes
 /// the state in place.

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use super::cost::MANY_KEYS;
 use super::resolve::Resolved;
 use super::{Applied, State, View};
-use crate::mvcc::Store;
+use crate::state::mvcc::Store;
 use crate::types::limits::MAX_TICK_EXPIRED_KEYS;
 use crate::types::{
     Command, Envelope, KeyRange, KeyValue, LeaseId, PutRequest, RangeRequest, Reads, RequestOp, Steps,

@@ -1,7 +1,7 @@
 //! Reading a range of a view in bounded steps.
 
 use super::view::View;
-use crate::mvcc::RangeCursor;
+use crate::state::mvcc::RangeCursor;
 use crate::types::{Error, KeyValue, RangeRequest, Steps};
 
 /// A range read in progress, in key order.

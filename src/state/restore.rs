@@ -5,10 +5,10 @@ use std::fmt;
 use super::client_table::ClientTable;
 use super::digest::{self, Accumulators};
 use super::{Alarms, State, StateMeta};
-use crate::auth::Auth;
-use crate::lease::Leases;
-use crate::members::Members;
-use crate::mvcc::{BadHistory, Store};
+use crate::state::auth::Auth;
+use crate::state::lease::Leases;
+use crate::state::members::Members;
+use crate::state::mvcc::{BadHistory, Store};
 use crate::types::{Digest, KeyValue, LeaseId, LeaseRecord, Revision, limits};
 
 /// An error in a restored state.

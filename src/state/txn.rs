@@ -5,7 +5,7 @@
 
 use super::State;
 use super::resolve::{Resolved, branch};
-use crate::mvcc::Write;
+use crate::state::mvcc::Write;
 use crate::types::{Error, RangeRequest, RequestOp, ResponseOp, TxnRequest, TxnResponse};
 
 /// For the transaction and its nested ones, in the order of execution: whether the compares held.

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use super::cost::MANY_KEYS;
 use super::{State, View};
+use crate::state::v2::{Change, Command, Outcome, Refusal, Store};
 use crate::types::limits::V2_LEVEL;
 use crate::types::{AlarmKind, Envelope, Error, RequestId};
-use crate::v2::{Change, Command, Outcome, Refusal, Store};
 
 /// A command in the log. The types of the v3 API are public and closed, so those of the v2 API stand beside them.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use super::deferred::read_into;
 use super::{Alarms, State, StateMeta};
-use crate::auth::Auth;
-use crate::lease::Leases;
-use crate::mvcc::{HashKv, Write};
+use crate::state::auth::Auth;
+use crate::state::lease::Leases;
+use crate::state::mvcc::{HashKv, Write};
 use crate::types::limits::RECORD_OVERHEAD_BYTES;
 use crate::types::{
     Digest, Disposal, Downgrade, Error, Event, Hold, KeyValue, LeaseRecord, Member, RangeRequest,
@@ -173,7 +173,7 @@ impl View {
         self.0.store.changes(from).cloned()
     }
 
-    /// See [`crate::mvcc::Store::range_versions`].
+    /// See [`crate::state::mvcc::Store::range_versions`].
     pub(crate) fn range_versions<'a>(
         &'a self,
         range: &crate::types::KeyRange,

@@ -1,4 +1,4 @@
-// Prints certificate chains with the verdicts of crypto/x509, for src/tls/tests/chains.rs.
+// Prints certificate chains with the verdicts of crypto/x509, for src/transport/tls/tests/chains.rs.
 package main
 
 import (

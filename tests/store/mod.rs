@@ -1,7 +1,7 @@
 //! The state machine behind the conversion of the API layer, without Raft. Tests and the fuzzer compare
 //! it with the simple model.
 
-use etched::server::convert;
+use etched::api::convert;
 use etched::state::{Applied, State};
 use etched::types::{Command, Envelope, Error, RequestId, Response as StateResponse, limits};
 use etched_proto::etcdserverpb as pb;

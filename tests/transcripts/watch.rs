@@ -16,11 +16,11 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use bytes::Bytes;
+use etched::api::convert;
 use etched::node::api::Header;
-use etched::server::convert;
 use etched::state::View;
+use etched::state::watch::{Filters, Hub, SessionId, WatchOutput, WatcherSpec};
 use etched::types::{Command, KeyRange, PutRequest};
-use etched::watch::{Filters, Hub, SessionId, WatchOutput, WatcherSpec};
 use etched_proto::mvccpb::{KeyValue, event::EventType};
 use etched_testkit::transcript::{parse_request, record, render, replay};
 

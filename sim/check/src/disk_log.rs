@@ -1,5 +1,5 @@
 //! A small reader of the write-ahead log, for the checks of durability. It follows the description in
-//! src/codec/log/ and shares no code with the product, so a bug in the product's log cannot hide itself.
+//! src/store/codec/log/ and shares no code with the product, so a bug in the product's log cannot hide itself.
 //!
 //! ```text
 //! sector: 504 bytes of the log, then a stamp of 8 bytes

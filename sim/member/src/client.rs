@@ -1,7 +1,7 @@
 //! The product's gRPC client. Every request of a run passes through its HTTP/2 stack, which is optimised here.
 
-use etched::grpc_client::{GrpcChannel, GrpcChannelError, KeysClient, KeysError};
-use etched::tls::{SecureNet, TlsSettings};
+use etched::api::client::{GrpcChannel, GrpcChannelError, KeysClient, KeysError};
+use etched::transport::tls::{SecureNet, TlsSettings};
 use futures_util::future::BoxFuture;
 use sim_world::{SimNet, SimRuntime};
 

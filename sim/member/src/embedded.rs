@@ -2,13 +2,13 @@
 
 use std::path::Path;
 
+use etched::api::{self, ServerOptions};
 use etched::cli::{Options, UtilHost};
 use etched::embed::{Config, Error, Host, Member, PlainDirectory};
 use etched::node::Node;
 use etched::node::api::RequestContext;
 use etched::runtime::channel::watch;
 use etched::runtime::{Machine, Net};
-use etched::server::{self, ServerOptions};
 use futures_util::future::BoxFuture;
 use sim_world::{SimDisk, SimNet, SimRuntime};
 
@@ -36,7 +36,7 @@ pub fn start_on_plain_host(host: &SimHost, flags: Vec<String>) -> Result<Member<
 }
 
 pub fn serve(node: Node<SimRuntime>, listener: Listener, options: ServerOptions) -> BoxFuture<'static, ()> {
-    Box::pin(server::serve(node, listener, options))
+    Box::pin(api::serve(node, listener, options))
 }
 
 pub fn serve_monitoring(
@@ -44,7 +44,7 @@ pub fn serve_monitoring(
     listener: Listener,
     options: ServerOptions,
 ) -> BoxFuture<'static, ()> {
-    Box::pin(server::serve_monitoring(node, listener, options))
+    Box::pin(api::serve_monitoring(node, listener, options))
 }
 
 pub fn enable_downgrade<'a>(

@@ -4,10 +4,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use etched::grpc_client::GrpcChannel;
+use etched::api::client::GrpcChannel;
 use etched::os::OsRuntime;
 use etched::runtime::{Instant, Runtime, lock, timeout};
-use etched::tls::SecureNet;
+use etched::transport::tls::SecureNet;
 use etched_proto::etcdserverpb as pb;
 use etched_proto::etcdserverpb::kv_client::KvClient;
 use etched_proto::etcdserverpb::maintenance_client::MaintenanceClient;

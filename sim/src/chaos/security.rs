@@ -2,9 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-use etched::grpc_client::GrpcChannel;
+use etched::api::client::GrpcChannel;
 use etched::os::{OsNet, OsRuntime};
-use etched::tls::{CertificateFiles, FileFlag, SecureNet, TlsSettings};
+use etched::transport::tls::{CertificateFiles, FileFlag, SecureNet, TlsSettings};
 use etched_proto::etcdserverpb as pb;
 use etched_proto::etcdserverpb::auth_client::AuthClient;
 use etched_testkit::certificates::Authority;

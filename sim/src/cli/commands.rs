@@ -139,7 +139,7 @@ pub(super) const ALL: &[Command] = &[
             ALL_SCENARIOS,
             MUTANT,
         ],
-        example: "fuzz results --focus src/lease --for 5m",
+        example: "fuzz results --focus src/state/lease --for 5m",
         run: actions::fuzz,
     },
     Command {

@@ -1,6 +1,6 @@
 //! The rewriter of HTTP/2's frames: h2 gets the same requests, however they are compressed, framed and split.
 
-use etched::server::AuthorityRewriter;
+use etched::api::AuthorityRewriter;
 use loona_hpack::{Decoder, Encoder};
 
 use super::Input;

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use etched::checkpoint::{Changes, Checkpoint, CheckpointError, DIRECTORY, FILE, Loaded, read_rows};
 use etched::runtime::memory::{Memory, MemoryDisk};
 use etched::runtime::{Disk, OpenMode};
+use etched::store::checkpoint::{Changes, Checkpoint, CheckpointError, DIRECTORY, FILE, Loaded, read_rows};
 use etched::types::{Digest, LogPosition, Revision};
 use etched_testkit::generate::{Generator, Hint, Weights};
 

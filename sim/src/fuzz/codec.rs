@@ -5,16 +5,16 @@
 use std::fmt::Debug;
 
 use bytes::Bytes;
-use etched::codec::envelope;
-use etched::codec::frame::{self, Kind};
-use etched::codec::log::sector::stamped;
-use etched::codec::log::{
+use etched::state::State;
+use etched::store::codec::envelope;
+use etched::store::codec::frame::{self, Kind};
+use etched::store::codec::log::sector::stamped;
+use etched::store::codec::log::{
     BatchBuilder, EntryRef, Record, SegmentImage, SegmentStart, batch_at, entry_at, next_batch,
 };
-use etched::codec::{CodecError, identity, membership, meta, peer, row, snapshot};
-use etched::state::State;
+use etched::store::codec::{CodecError, identity, membership, meta, peer, row, snapshot};
+use etched::store::wal::{Replay, is_started};
 use etched::types::{Command, Envelope, LogEntry, LogPosition, Payload, PutRequest, RequestId, Vote};
-use etched::wal::{Replay, is_started};
 
 use super::Input;
 
@@ -210,7 +210,7 @@ fn replay(mut input: Input<'_>) {
     drop(replay.finish("segment"));
 }
 
-/// A batch by its layout in src/codec/log/, whatever its body.
+/// A batch by its layout in src/store/codec/log/, whatever its body.
 fn batch(generation: u64, offset: u32, durable: u32, previous: u32, body: &[u8]) -> Vec<u8> {
     let (mut batch, _) = BatchBuilder::new(generation, offset, 0, previous).finish();
     batch.truncate(BATCH_HEAD_BYTES);

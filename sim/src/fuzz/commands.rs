@@ -4,10 +4,10 @@
 //! computed anew, whatever compaction, snapshots and readers do in between.
 
 use bytes::Bytes;
-use etched::codec::envelope;
-use etched::codec::{meta, snapshot};
-use etched::server::convert;
+use etched::api::convert;
 use etched::state::{Applied, State, View};
+use etched::store::codec::envelope;
+use etched::store::codec::{meta, snapshot};
 use etched::types::{
     Alarm, AlarmCause, AlarmChange, AlarmKind, Command, Digest, Envelope, LogPosition, Member, RequestId,
 };

@@ -4,8 +4,8 @@
 
 use etched::runtime::channel::oneshot;
 use etched::runtime::memory::{Memory, MemoryDisk};
+use etched::store::wal::{DIRECTORY, Recovered, Wal, WalError, WalOptions};
 use etched::types::{LogEntry, LogPosition, Payload, Vote};
-use etched::wal::{DIRECTORY, Recovered, Wal, WalError, WalOptions};
 
 use super::Input;
 use super::damage::damage;

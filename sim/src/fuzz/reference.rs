@@ -1,10 +1,10 @@
 //! The content of a log after each batch, from a simple reader of undamaged files. It shares only the decoders
 //! with the recovery.
 
-use etched::codec::log::sector::file_offset;
-use etched::codec::log::{Record, SegmentImage, batch_at};
+use etched::store::codec::log::sector::file_offset;
+use etched::store::codec::log::{Record, SegmentImage, batch_at};
+use etched::store::wal::parse_segment_name;
 use etched::types::{LogEntry, LogPosition, Vote};
-use etched::wal::parse_segment_name;
 
 use super::image::Image;
 

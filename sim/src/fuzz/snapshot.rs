@@ -1,6 +1,6 @@
 //! Snapshot files of unknown origin: a file gives a state whose own file has the same content, or an error of one line.
 
-use etched::backup::{Content, Data, Origin, SnapshotStream, StreamStep, status};
+use etched::backup::snapshot::{Content, Data, Origin, SnapshotStream, StreamStep, status};
 use etched::state::View;
 use etched_testkit::generate::{Generator, Hint, Weights};
 

@@ -1,8 +1,8 @@
 //! Opening a checkpoint of format 3 with damaged files: a saved state, or an error.
 
 use bytes::Bytes;
-use etched::checkpoint::{Changes, Checkpoint, DIRECTORY, write_tables};
 use etched::runtime::memory::{Memory, MemoryDisk};
+use etched::store::checkpoint::{Changes, Checkpoint, DIRECTORY, write_tables};
 use etched::types::{Digest, LogPosition, set_inline_bytes};
 use etched_testkit::generate::{Generator, Hint, Weights};
 

@@ -1,6 +1,6 @@
 //! Converts commands back to the requests from which the API layer produces them.
 
-use etched::codec::envelope;
+use etched::store::codec::envelope;
 use etched::types::{
     Command, Compare, CompareResult, CompareTarget, DeleteRangeRequest, Envelope, KeyRange, PutRequest,
     RangeRequest, RequestId, RequestOp, TxnRequest,

@@ -6,11 +6,11 @@
 //! |---|---|
 //! | `runtime/channel/watch`, `runtime/channel/batch_queue` | all tasks |
 //! | `runtime/wake_queue` | the main thread and the threads of client connections |
-//! | `wal` | the log's writer, the consensus, replication |
+//! | `store/wal` | the log's writer, the consensus, replication |
 //! | `raft/applied_index` | apply and reads |
 //! | `node/published`, `node/pending` | apply, watch streams, proposals, the stop of a member |
 //! | `node/sharing` | all requests and responses, and the threads for slow work |
-//! | `server/http/write_batcher` | all client connections |
+//! | `api/http/write_batcher` | all client connections |
 //!
 //! The other shared structures hold a single lock for each operation (leadership, links between members), or
 //! have one user at a time (the checkpoint, behind an asynchronous lock; the files of `os/disk`, on their
@@ -26,30 +26,14 @@
 #[path = "../product/mutants/mod.rs"]
 pub mod mutants;
 
-#[path = "../product/auth/mod.rs"]
-pub mod auth;
-#[path = "../product/codec/mod.rs"]
-pub mod codec;
-#[path = "../product/lease/mod.rs"]
-pub mod lease;
-#[path = "../product/members/mod.rs"]
-pub mod members;
 #[path = "../product/metrics/mod.rs"]
 pub mod metrics;
-#[path = "../product/mvcc/mod.rs"]
-pub mod mvcc;
 #[path = "../product/runtime/mod.rs"]
 pub mod runtime;
 #[path = "../product/state/mod.rs"]
 pub mod state;
 #[path = "../product/types/mod.rs"]
 pub mod types;
-#[path = "../product/v2/mod.rs"]
-mod v2;
-#[path = "../product/wal/mod.rs"]
-pub mod wal;
-#[path = "../product/watch/mod.rs"]
-pub mod watch;
 
 #[path = "../product/node"]
 pub mod node {
@@ -63,8 +47,14 @@ pub mod raft {
     pub mod applied_index;
 }
 
-#[path = "../product/server"]
-pub mod server {
+#[path = "../product/store"]
+pub mod store {
+    pub mod codec;
+    pub mod wal;
+}
+
+#[path = "../product/api"]
+pub mod api {
     pub mod http {
         pub mod write_batcher;
     }

@@ -3,8 +3,8 @@
 use etched_threads::runtime::Runtime;
 use etched_threads::runtime::channel::oneshot;
 use etched_threads::runtime::memory::MemoryDisk;
+use etched_threads::store::wal::{Wal, WalOptions};
 use etched_threads::types::{LogEntry, LogPosition, Payload, Vote};
-use etched_threads::wal::{Wal, WalOptions};
 use etched_threads::{ShuttleRuntime, explore};
 
 const ENTRIES: u64 = 4;

@@ -6,6 +6,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
+use etched_threads::api::http::write_batcher::WriteBatcher;
 use etched_threads::node::pending::PendingProposals;
 use etched_threads::node::published::Published;
 use etched_threads::node::sharing::budget::{Budget, Limits};
@@ -14,7 +15,6 @@ use etched_threads::node::sharing::{Origin, Requester};
 use etched_threads::runtime::sync::Mutex;
 use etched_threads::runtime::sync::atomic::{AtomicUsize, Ordering};
 use etched_threads::runtime::{Runtime, lock};
-use etched_threads::server::http::write_batcher::WriteBatcher;
 use etched_threads::state::State;
 use etched_threads::types::Error;
 use etched_threads::{ShuttleRuntime, explore};

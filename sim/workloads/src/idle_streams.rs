@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use etched::grpc_client::GrpcChannel;
+use etched::api::client::GrpcChannel;
 use etched::runtime::timeout;
 use etched_proto::etcdserverpb::lease_client::LeaseClient;
 use etched_proto::etcdserverpb::watch_client::WatchClient;

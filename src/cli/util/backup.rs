@@ -4,10 +4,10 @@
 use super::flags::Given;
 use super::host::UtilHost;
 use super::new_directory;
-use crate::archive::{
+use crate::backup::archive::{
     Archive, Audit, RESIDENT_BYTES, Span, Target, audit, restore_with_doubts, status, unreadable_sections,
 };
-use crate::backup::{Content, v2_of};
+use crate::backup::snapshot::{Content, v2_of};
 use crate::config::backup::{BackupUrl, read_keys, without_secrets};
 use crate::runtime::WallTime;
 

@@ -6,8 +6,10 @@ use super::backup::{cluster_id, open};
 use super::client::{Client, add_variables, explain_all};
 use super::flags::Given;
 use super::host::UtilHost;
-use crate::archive::{Archive, RESIDENT_BYTES, SKEW_MS, Span, Target, is_id_of, restore_with_doubts, status};
-use crate::grpc_client::{CallError, OperatorClient};
+use crate::api::client::{CallError, OperatorClient};
+use crate::backup::archive::{
+    Archive, RESIDENT_BYTES, SKEW_MS, Span, Target, is_id_of, restore_with_doubts, status,
+};
 use crate::runtime::{Runtime, WallTime};
 use crate::types::Error;
 

@@ -8,10 +8,12 @@ use serde_json::{Value, json};
 use super::host::UtilHost;
 use super::to_json::{alarm, auth, bytes, member, membership, position};
 use super::{DumpError, Lines, folder};
-use crate::checkpoint::{CheckpointError, DIRECTORY, FILE, MANIFEST, Row, read_manifest_rows, read_rows};
-use crate::codec::membership as memberships;
-use crate::codec::meta::Meta;
 use crate::runtime::Overlay;
+use crate::store::checkpoint::{
+    CheckpointError, DIRECTORY, FILE, MANIFEST, Row, read_manifest_rows, read_rows,
+};
+use crate::store::codec::membership as memberships;
+use crate::store::codec::meta::Meta;
 use crate::types::{KeyValue, LeaseRecord};
 
 /// Writes one line for each row. `directory` is a data directory or its `checkpoint` folder.

@@ -5,11 +5,11 @@ use std::time::Duration;
 use super::commands::CLIENT;
 use super::flags::Given;
 use super::host::UtilHost;
-use crate::grpc_client::{CallError, GrpcChannel, OperatorClient, Token};
-use crate::insight::Escaped;
+use crate::api::client::{CallError, GrpcChannel, OperatorClient, Token};
 use crate::runtime::sync::Mutex;
 use crate::runtime::{Runtime, lock, timeout};
-use crate::tls::{CertificateFiles, FileFlag, SecureNet, TlsSettings};
+use crate::state::insight::Escaped;
+use crate::transport::tls::{CertificateFiles, FileFlag, SecureNet, TlsSettings};
 use crate::types::{Error, Url};
 
 const DEFAULT_ENDPOINT: &str = "127.0.0.1:2379";

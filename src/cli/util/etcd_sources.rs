@@ -8,7 +8,7 @@ use super::flags::Given;
 use super::host::UtilHost;
 use super::survivors;
 use crate::embed::directories::{KEPT, MEMBER};
-use crate::import::{DATABASE, EtcdMember, ImportError};
+use crate::etcd::import::{DATABASE, EtcdMember, ImportError};
 use crate::node::Survivor;
 
 pub(super) const ETCD_WAL_DIR: &str = "etcd-wal-dir";

@@ -6,7 +6,7 @@ use std::path::Path;
 use super::flags::Given;
 use super::host::UtilHost;
 use super::survivors::read_all;
-use crate::backup::{SnapshotStream, StreamStep};
+use crate::backup::snapshot::{SnapshotStream, StreamStep};
 use crate::config::v2::DISCARD_FLAG;
 use crate::types::Reads;
 

@@ -11,12 +11,12 @@ use super::host::UtilHost;
 use super::to_json::command::envelope;
 use super::to_json::{self, bytes, position, vote};
 use super::{DumpError, Lines, folder};
-use crate::codec::log::sector::file_offset;
-use crate::codec::log::{EntryRef, PayloadKind, Record, SegmentImage};
-use crate::codec::{CodecError, membership};
-use crate::codec::{decode_logged, envelope as envelopes};
 use crate::state::Logged;
-use crate::wal::{DIRECTORY, Replay, WalError, is_started, parse_segment_name, segment_name};
+use crate::store::codec::log::sector::file_offset;
+use crate::store::codec::log::{EntryRef, PayloadKind, Record, SegmentImage};
+use crate::store::codec::{CodecError, membership};
+use crate::store::codec::{decode_logged, envelope as envelopes};
+use crate::store::wal::{DIRECTORY, Replay, WalError, is_started, parse_segment_name, segment_name};
 
 /// Writes one line for each record, and lines for gaps, torn batches and damage. `directory` is a data directory or
 /// its `wal` folder. Only damage makes the exit status non-zero: gaps and torn batches are what a crash leaves.

@@ -2,15 +2,15 @@
 
 use super::flags::Given;
 use super::host::UtilHost;
-use crate::archive::{Archive, ArchivedValues};
-use crate::backup::Content;
+use crate::backup::archive::{Archive, ArchivedValues};
+use crate::backup::snapshot::Content;
 use crate::config::options::{self, Options};
 use crate::config::v2::ENABLE_FLAG;
 use crate::config::{arguments, member_list};
 use crate::embed::{DataDirectory, directories};
 use crate::node::{Restored, restore_from};
+use crate::state::v2;
 use crate::types::Raise;
-use crate::v2;
 
 /// The flag that names the directory.
 pub(super) const DATA_DIR: &str = "data-dir";

@@ -12,10 +12,10 @@ use crate::embed::takeover::rehearsal::{Passed, describe_pause, rehearse};
 use crate::embed::takeover::resources::{MB, Needs};
 use crate::embed::takeover::route::targets;
 use crate::embed::takeover::{choose_v2, peer_tls};
-use crate::import::EtcdMember;
-use crate::pages;
+use crate::etcd::import::EtcdMember;
 use crate::runtime::{Runtime, timeout};
-use crate::tls::{CertificateFiles, FileFlag, SecureNet, TlsSettings};
+use crate::transport::pages;
+use crate::transport::tls::{CertificateFiles, FileFlag, SecureNet, TlsSettings};
 use crate::types::{ClusterVersion, Member, Url};
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);

@@ -3,7 +3,7 @@
 use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 
 use super::flags::Given;
-use crate::insight::{Escaped, Grouping, pb, unescaped};
+use crate::state::insight::{Escaped, Grouping, pb, unescaped};
 
 /// The grouping as it is sent, and as a member will read it.
 pub(super) fn grouping(given: &Given) -> Result<(pb::Grouping, Grouping), String> {

@@ -5,9 +5,9 @@ use std::path::Path;
 use super::flags::Given;
 use super::host::UtilHost;
 use super::new_directory;
-use crate::backup::{Content, Data, read_v2};
-use crate::bbolt::Source;
-use crate::import::InputFile;
+use crate::backup::bbolt::Source;
+use crate::backup::snapshot::{Content, Data, read_v2};
+use crate::etcd::import::InputFile;
 
 const SKIP_HASH_CHECK: &str = "skip-hash-check";
 

@@ -6,10 +6,10 @@ use serde_json::json;
 
 use super::flags::Given;
 use super::host::UtilHost;
-use crate::backup::{self, Data, Status};
-use crate::bbolt::Source;
-use crate::import::InputFile;
-use crate::insight::size;
+use crate::backup::bbolt::Source;
+use crate::backup::snapshot::{self, Data, Status};
+use crate::etcd::import::InputFile;
+use crate::state::insight::size;
 
 /// The text to print. Errors: one line.
 pub(super) fn run(host: &impl UtilHost, given: Given) -> Result<String, String> {
@@ -26,7 +26,7 @@ pub(super) fn run(host: &impl UtilHost, given: Given) -> Result<String, String> 
     };
     let file = InputFile::open(host, Path::new(path))?;
     let _progress = host.progress("reading the snapshot", Some(file.file_bytes()));
-    let status = backup::status(&Data::of(&file));
+    let status = snapshot::status(&Data::of(&file));
     let status = status.map_err(|error| format!("{path} is not an etcd snapshot: {error}"))?;
     Ok(show(&status) + "\n")
 }

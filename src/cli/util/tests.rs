@@ -5,17 +5,17 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 
 use super::*;
-use crate::checkpoint::{Changes, Checkpoint};
-use crate::codec::envelope;
-use crate::codec::log::sector::stamped;
-use crate::codec::membership;
 use crate::os::{OsDisk, OsRuntime};
 use crate::state::State;
+use crate::store::checkpoint::{Changes, Checkpoint};
+use crate::store::codec::envelope;
+use crate::store::codec::log::sector::stamped;
+use crate::store::codec::membership;
+use crate::store::wal::{Wal, WalOptions, segment_name};
 use crate::types::{
     Command, CompareTarget, Envelope, LogEntry, LogPosition, Payload, PutRequest, RequestId, RequestOp,
     TxnRequest, Vote,
 };
-use crate::wal::{Wal, WalOptions, segment_name};
 
 fn block_on<T>(future: impl Future<Output = T>) -> T {
     tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime").block_on(future)
@@ -158,7 +158,7 @@ fn checkpoint_dump_prints_each_row_and_changes_nothing() {
             .await
             .expect("saved");
     });
-    let file = root.join("checkpoint").join(crate::checkpoint::FILE);
+    let file = root.join("checkpoint").join(crate::store::checkpoint::FILE);
     let before = std::fs::read(&file).expect("the file");
     let (lines, damaged) = dumped(checkpoint::dump, &root);
     assert!(!damaged);

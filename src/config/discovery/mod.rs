@@ -9,7 +9,7 @@ use super::values::{FlagValues, Problems};
 use crate::node::NodeConfig;
 use crate::os::OsHost;
 use crate::runtime::Machine;
-use crate::tls::TlsSettings;
+use crate::transport::tls::TlsSettings;
 use dns::DnsNames;
 use registry::Registry;
 

@@ -8,12 +8,12 @@ use std::time::Duration;
 
 use super::super::values::{FlagValues, Problems};
 use super::super::{member_list, tls};
-use crate::grpc_client::{FoundKey, KeysClient, KeysError};
-use crate::members::id::member_id;
+use crate::api::client::{FoundKey, KeysClient, KeysError};
 use crate::node::InitialMember;
 use crate::os::OsHost;
 use crate::runtime::{Machine, Runtime, timeout};
-use crate::tls::{SecureNet, TlsSettings};
+use crate::state::members::id::member_id;
+use crate::transport::tls::{SecureNet, TlsSettings};
 use crate::types::{Url, shell_word};
 
 /// Time limits of etcd, which a value of 0 stands for.

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use super::super::duration;
 use super::super::values::{FlagValues, Problems};
-use crate::jwt::{JwtSettings, SignMethod};
 use crate::node::NodeConfig;
+use crate::node::jwt::{JwtSettings, SignMethod};
 use crate::types::limits::{MAX_BCRYPT_COST, MIN_BCRYPT_COST};
 
 /// As in etcd.

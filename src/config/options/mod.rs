@@ -16,11 +16,11 @@ use super::discovery::{self, Discovery};
 use super::log::{self, LogSettings};
 use super::values::{FlagValues, Problems};
 use super::{duration, feature_gates, spans, takeover, tls, urls};
+use crate::api::ServerOptions;
 use crate::node::{AutoCompaction, InitialMember, NodeConfig};
 use crate::os::OsHost;
 use crate::runtime::Machine;
-use crate::server::ServerOptions;
-use crate::tls::TlsSettings;
+use crate::transport::tls::TlsSettings;
 use crate::types::{Url, limits};
 
 /// The program's configuration.

@@ -10,7 +10,7 @@ use super::{EtcdFiles, etcd, find_etcd, inspect, log, owner, unusable};
 use crate::config::options::Options;
 use crate::embed::DataDirectory;
 use crate::runtime::{Disk, DiskOf, FileSystem, Runtime};
-use crate::{checkpoint, wal};
+use crate::store::{checkpoint, wal};
 
 /// Time for a member that is just ending.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(3);

@@ -8,7 +8,7 @@ use super::layout::Layout;
 use super::owner;
 use crate::node::shell_word;
 use crate::runtime::FileSystem;
-use crate::wal;
+use crate::store::wal;
 
 /// etcd 3.4 to 3.7 need a folder of this name in `member/` before they touch anything else, whatever their flags are.
 /// A file in its place makes them exit.

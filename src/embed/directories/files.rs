@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
 use crate::runtime::{BlockFile, FileKind, FileStatus, FileSystem};
+use crate::store::wal;
 use crate::types::shell_path;
-use crate::wal;
 
 /// Links that are followed before a path counts as a loop.
 const MAX_LINKS: u32 = 40;

@@ -6,9 +6,9 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use super::files::Files;
-use crate::codec::{contacts, identity};
 use crate::runtime::FileSystem;
-use crate::{checkpoint, wal};
+use crate::store::codec::{contacts, identity};
+use crate::store::{checkpoint, wal};
 
 pub const MEMBER: &str = "member";
 pub const IDENTITY: &str = "identity";

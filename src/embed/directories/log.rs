@@ -8,7 +8,7 @@ use super::files::{Files, word};
 use super::layout::Layout;
 use super::owner::{self, Relation};
 use crate::runtime::FileSystem;
-use crate::wal;
+use crate::store::wal;
 
 /// The log's folder if it is outside the data directory. Errors: the log is missing or ambiguous, or is not this
 /// member's alone.

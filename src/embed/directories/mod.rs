@@ -16,11 +16,11 @@ pub use takeover::{EtcdFiles, KEPT};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
-use crate::codec::format_1::identity::{Format, decode};
 use crate::config::options::Options;
-use crate::import::DATABASE;
+use crate::etcd::import::DATABASE;
 use crate::runtime::FileSystem;
-use crate::wal;
+use crate::store::codec::format_1::identity::{Format, decode};
+use crate::store::wal;
 use files::Files;
 use layout::{IDENTITY, Layout};
 

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::files::Files;
 use super::layout::{IDENTITY, LOCK, Layout};
 use crate::runtime::{FileSystem, Runtime};
-use crate::wal;
+use crate::store::wal;
 
 /// The record in the log's folder. etcd deletes a `--wal-dir` in which no name ends like this one.
 pub const FILE: &str = "owner.wal";

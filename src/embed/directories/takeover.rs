@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 use super::etcd;
 use super::files::Files;
 use super::layout::{IDENTITY, Layout, MEMBER, NAMES};
-use crate::codec::takeover::{RECORD, Stage, Status};
-use crate::import::{self, DATABASE};
+use crate::etcd::import::{self, DATABASE};
 use crate::runtime::FileSystem;
-use crate::{checkpoint, wal};
+use crate::store::codec::takeover::{RECORD, Stage, Status};
+use crate::store::{checkpoint, wal};
 
 /// etcd 3.4 to 3.7 create a file of this name to see whether they can write to the data directory and to `member/`. A
 /// folder in its place makes them exit, and takes one atomic step.

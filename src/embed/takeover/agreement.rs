@@ -13,15 +13,15 @@ use super::rules::{self, Heard, Step};
 use super::staging::Staging;
 use super::status_pages::{Readiness, Shown, pages_of, serve_peers};
 use super::{advice, forwarding};
-use crate::backup::RecordSink;
-use crate::codec::takeover::{Decision, Stage, Status};
+use crate::backup::snapshot::RecordSink;
 use crate::config::takeover::{FLAG, TakeoverMode};
 use crate::embed::directories::EtcdFiles;
 use crate::embed::host::Takeover;
-use crate::import::EtcdMember;
+use crate::etcd::import::EtcdMember;
 use crate::node::{Imported, NodeConfig, listen_for_peers, peer_net, takeover};
 use crate::runtime::channel::watch;
 use crate::runtime::{Either, FileSystem, Instant, Runtime, select};
+use crate::store::codec::takeover::{Decision, Stage, Status};
 use crate::types::Raise;
 
 /// Time for a majority to endorse a proposal, both before and after the import.

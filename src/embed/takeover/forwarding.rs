@@ -11,11 +11,11 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional};
 
 use super::route::Route;
 use super::status_pages::{Readiness, Shown, is_monitoring};
-use crate::pages::{self, Pages};
 use crate::runtime::channel::watch;
 use crate::runtime::connections::{Connections, Usage};
 use crate::runtime::{Either, Net, Runtime, select, timeout};
-use crate::tls::SecureListener;
+use crate::transport::pages::{self, Pages};
+use crate::transport::tls::SecureListener;
 use crate::types::Url;
 
 /// The first byte of a TLS handshake.

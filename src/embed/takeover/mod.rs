@@ -31,14 +31,14 @@ use std::io;
 use self::staging::Staging;
 use super::directories::{Claim, EtcdFiles};
 use super::host::{DataDirectory, Takeover};
-use crate::backup::EtcdDatabase;
-use crate::codec::takeover::{Decision, RECORD, Stage, Status};
+use crate::backup::snapshot::EtcdDatabase;
 use crate::config::options::Options;
 use crate::config::takeover::{ABORT_FLAG, FLAG, TakeoverMode};
-use crate::import::{EtcdMember, ImportError, with_database};
-use crate::jwt::Jwt;
+use crate::etcd::import::{EtcdMember, ImportError, with_database};
+use crate::node::jwt::Jwt;
 use crate::node::{Imported, Node, takeover};
 use crate::runtime::{Disk, File, FileSystem, OpenMode, Runtime};
+use crate::store::codec::takeover::{Decision, RECORD, Stage, Status};
 use crate::types::Member;
 
 impl<H: FileSystem> Claim<H> {

@@ -6,9 +6,9 @@ use std::time::Duration;
 use futures_util::future::try_join;
 
 use crate::node::NodeConfig;
-use crate::pages;
 use crate::runtime::{Listener, Net, Runtime, Stream, timeout};
-use crate::tls::{SecureNet, TlsSettings};
+use crate::transport::pages;
+use crate::transport::tls::{SecureNet, TlsSettings};
 use crate::types::Url;
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
@@ -75,7 +75,7 @@ mod tests {
 
     use super::*;
     use crate::os::{OsNet, OsRuntime};
-    use crate::tls::{CertificateFiles, FileFlag};
+    use crate::transport::tls::{CertificateFiles, FileFlag};
 
     #[tokio::test]
     async fn settings_that_keep_members_apart_are_found() {

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use super::route::{Route, targets};
 use super::rules::{Peer, is_stranger};
-use crate::backup::parse_list;
-use crate::codec::takeover::Status;
-use crate::pages;
+use crate::backup::snapshot::parse_list;
 use crate::runtime::channel::watch;
 use crate::runtime::{Instant, Net, Runtime, Task, timeout};
-use crate::tls::SecureNet;
+use crate::store::codec::takeover::Status;
+use crate::transport::pages;
+use crate::transport::tls::SecureNet;
 use crate::types::Member;
 
 /// Clients wait from the stop of a majority's last etcd until the members have found each other.

@@ -13,12 +13,12 @@ use super::staging::Staging;
 use super::status_pages::{EtcdHealth, Readiness, Shown};
 use crate::config::options::Options;
 use crate::config::takeover::TakeoverMode;
-use crate::import::EtcdMember;
+use crate::etcd::import::EtcdMember;
 use crate::node::peer_net;
-use crate::pages;
 use crate::runtime::channel::watch;
 use crate::runtime::{FileSystem, Runtime, timeout};
-use crate::tls::{SecureNet, TlsSettings};
+use crate::transport::pages;
+use crate::transport::tls::{SecureNet, TlsSettings};
 
 const HEALTH_INTERVAL: Duration = Duration::from_secs(1);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);

@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::backup::RecordSink;
-use crate::checkpoint::Draft;
-use crate::import::{EtcdMember, Trial};
+use crate::backup::snapshot::RecordSink;
+use crate::etcd::import::{EtcdMember, Trial};
 use crate::node::NodeConfig;
-use crate::pages::{self, Response};
 use crate::runtime::{FileSystem, Runtime, timeout};
-use crate::tls::SecureNet;
+use crate::store::checkpoint::Draft;
+use crate::transport::pages::{self, Response};
+use crate::transport::tls::SecureNet;
 
 /// etcd's members compare their data here, so it needs no user.
 const HASH_PATH: &str = "/members/hashkv";

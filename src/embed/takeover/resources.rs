@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use crate::backup::EtcdDatabase;
+use crate::backup::snapshot::EtcdDatabase;
 use crate::embed::directories::EtcdFiles;
-use crate::import::{EtcdMember, with_database};
+use crate::etcd::import::{EtcdMember, with_database};
 use crate::node::NodeConfig;
 use crate::runtime::{BlockFile, Disk, FileSystem, Runtime, fit_to_volume};
 

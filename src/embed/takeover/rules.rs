@@ -32,8 +32,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::codec::takeover::{Decision, LogEnd, Stage, Status};
 use crate::config::takeover::{ABORT_FLAG, FLAG, TakeoverMode};
+use crate::store::codec::takeover::{Decision, LogEnd, Stage, Status};
 
 /// The status of another member of the same cluster.
 #[derive(Clone, Debug)]
@@ -222,7 +222,7 @@ fn join(own: &Status, decision: &Decision, heard: &Heard, mode: TakeoverMode) ->
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::codec::takeover::Sample;
+    use crate::store::codec::takeover::Sample;
 
     const ASKED: TakeoverMode = TakeoverMode::Asked;
     const ABORT: TakeoverMode = TakeoverMode::Abort;

@@ -5,10 +5,10 @@
 
 use std::fmt::Display;
 
-use crate::checkpoint::{Draft, Tables};
 use crate::embed::directories::EtcdFiles;
 use crate::node::NodeConfig;
 use crate::runtime::FileSystem;
+use crate::store::checkpoint::{Draft, Tables};
 
 /// Owns the staged tables. It removes them when it is dropped, because etcd may get the directory back.
 pub(super) struct Staging<'a, H: FileSystem>(&'a EtcdFiles<H>);

@@ -4,13 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::route::Route;
-use crate::codec::takeover::{Stage, Status};
 use crate::metrics::Page as Metrics;
-use crate::pages::{self, Page, Pages};
 use crate::runtime::channel::watch;
 use crate::runtime::connections::{Connections, Usage};
 use crate::runtime::{Listener, Runtime, Stream, timeout};
-use crate::tls::SecureListener;
+use crate::store::codec::takeover::{Stage, Status};
+use crate::transport::pages::{self, Page, Pages};
+use crate::transport::tls::SecureListener;
 
 const STATUS: &str = "/takeover";
 const PATHS: [&str; 5] = [STATUS, "/metrics", "/health", "/livez", "/readyz"];

@@ -1,7 +1,7 @@
 //! Decides on the v2 data of an etcd member. Its clients must not find their keys gone without the operator's word.
 
 use crate::config::v2::{DISCARD_FLAG, ENABLE_FLAG, V2Options};
-use crate::import::EtcdMember;
+use crate::etcd::import::EtcdMember;
 
 /// Leaves in `etcd` what is to be imported, and says what becomes of the data. Errors: it would be lost or not served.
 pub(crate) fn choose_v2(etcd: &mut EtcdMember, options: V2Options) -> Result<Option<String>, String> {

@@ -4,12 +4,12 @@
 use std::fmt::Display;
 
 use super::{recover, replace, shell_path, truncate_log};
-use crate::checkpoint::{self, CheckpointError};
-use crate::codec::CodecError;
 use crate::node::OpenError;
 use crate::raft::ConsensusError;
+use crate::store::checkpoint::{self, CheckpointError};
+use crate::store::codec::CodecError;
+use crate::store::wal::{Recovered, WalError};
 use crate::types::Member;
-use crate::wal::{Recovered, WalError};
 
 const RESTORE: &str =
     "keep the directory and restore a backup (docs/operate/backup.md, \"Restore a cluster\")";

@@ -2,11 +2,11 @@
 //! answers them.
 
 use super::Password;
-use crate::auth::Auth;
 use crate::node::Node;
 use crate::node::api::{Header, RequestContext};
 use crate::node::lists::are_many;
 use crate::runtime::Runtime;
+use crate::state::auth::Auth;
 use crate::types::{AuthCommand, Command, Error, Permission};
 
 impl<R: Runtime> Node<R> {
@@ -84,7 +84,7 @@ impl<R: Runtime> Node<R> {
         view.auth().permit_role_get(view.user_of(context.login)?, name)?;
         let role = view.auth().role(name).cloned().ok_or(Error::RoleNotFound)?;
         let is_long = are_many(role.ranges().map(|range| range.key.len() + range.range_end.len()));
-        let (is_listed, header) = (name != crate::auth::ROOT, self.header({ view }.revision()));
+        let (is_listed, header) = (name != crate::state::auth::ROOT, self.header({ view }.revision()));
         self.make_list(is_long, context, move || finish(is_listed.then(|| role.list()), header)).await
     }
 

@@ -6,7 +6,7 @@ use std::task::{Context, Poll};
 
 use bytes::Bytes;
 
-use crate::backup::{CHUNK_BYTES, FileHash};
+use crate::backup::snapshot::{CHUNK_BYTES, FileHash};
 use crate::runtime::{Runtime, SideJob, Task, TaskError};
 
 /// Chunks that are hashed at a time. As many again can wait.

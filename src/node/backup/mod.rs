@@ -13,7 +13,7 @@ pub(crate) use background_hash::BackgroundHash;
 pub(super) use continuous::{Backlog, finish, finish_first_base, run};
 pub(crate) use continuous::{backup_note, has_seen_backup};
 
-pub use crate::backup::{SnapshotStream, StreamStep};
+pub use crate::backup::snapshot::{SnapshotStream, StreamStep};
 pub(crate) use restore::restore_from;
 pub use restore::{Restored, restore};
 pub(crate) use salvage::{Losses, Salvaged, salvage};

@@ -7,20 +7,20 @@
 
 use std::fmt::Display;
 
-use crate::archive::{Archive, ArchivedValues};
-use crate::backup::Content;
-use crate::checkpoint::{Incoming, Opened, Staged, Tables};
-use crate::codec::membership::{self, Membership};
-use crate::codec::snapshot;
-use crate::members::id;
+use crate::backup::archive::{Archive, ArchivedValues};
+use crate::backup::snapshot::Content;
 use crate::node::members::identity;
 use crate::node::{NodeConfig, OpenError, Recovery};
 use crate::runtime::{Disk, Runtime};
+use crate::state::members::id;
+use crate::state::v2;
 use crate::state::{State, StateMeta, View};
+use crate::store::checkpoint::{Incoming, Opened, Staged, Tables};
+use crate::store::codec::membership::{self, Membership};
+use crate::store::codec::snapshot;
+use crate::store::wal::{Wal, WalOptions};
 use crate::types::LogPosition;
 use crate::types::limits::SAFEGUARDS_LEVEL;
-use crate::v2;
-use crate::wal::{Wal, WalOptions};
 
 /// The member of a restored data directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

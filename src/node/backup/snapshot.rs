@@ -1,6 +1,6 @@
 //! Maintenance.Snapshot: the state of this member as a file.
 
-use crate::backup::{Origin, SnapshotStream};
+use crate::backup::snapshot::{Origin, SnapshotStream};
 use crate::node::Node;
 use crate::node::api::RequestContext;
 use crate::runtime::{Runtime, SideJob};

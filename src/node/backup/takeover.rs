@@ -6,18 +6,18 @@
 use std::collections::BTreeSet;
 use std::fmt::Display;
 
-use crate::backup::RecordSink;
-use crate::checkpoint::{Draft, Loaded, Opened, Tables};
-use crate::codec::identity::Identity;
-use crate::codec::membership::{self, Membership};
-use crate::codec::takeover::Decision;
+use crate::backup::snapshot::RecordSink;
 use crate::node::NodeConfig;
 use crate::node::members::identity;
 use crate::node::storage::Imported;
 use crate::runtime::{Disk, Runtime};
 use crate::state::State;
+use crate::store::checkpoint::{Draft, Loaded, Opened, Tables};
+use crate::store::codec::identity::Identity;
+use crate::store::codec::membership::{self, Membership};
+use crate::store::codec::takeover::Decision;
+use crate::store::wal::{Wal, WalOptions};
 use crate::types::{KeyValue, LogPosition, Member, Vote};
-use crate::wal::{Wal, WalOptions};
 
 /// Term and index go on from etcd's, because clients see them.
 fn first_position(decision: &Decision) -> LogPosition {

@@ -3,7 +3,7 @@
 use std::future::poll_fn;
 use std::task::{Context, Poll};
 
-use crate::watch::Steps;
+use crate::state::watch::Steps;
 
 /// The turns of a task.
 #[derive(Debug)]

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use super::Allowance;
-use crate::types::{Event, KeyRange, KeyValue};
-use crate::watch::{
+use crate::state::watch::{
     History, LARGE_BYTES, Parcel, Share, SharedEvent, TakeMemory, WatcherSpec, memory_for, queued_bytes,
     steps_for,
 };
+use crate::types::{Event, KeyRange, KeyValue};
 
 /// Revisions in one message (etcd:W22).
 const STEP_REVISIONS: usize = 1000;

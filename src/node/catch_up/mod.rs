@@ -12,7 +12,7 @@ use std::pin::pin;
 use std::sync::Mutex;
 use std::task::{Context, Poll, Waker};
 
-use crate::watch::{History, Hub, Planned, Share, SharedHub, TakeMemory, WATCHER_STEPS, steps_for};
+use crate::state::watch::{History, Hub, Planned, Share, SharedHub, TakeMemory, WATCHER_STEPS, steps_for};
 use found::Found;
 use search::{Ranges, search};
 

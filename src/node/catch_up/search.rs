@@ -9,8 +9,8 @@ use std::ops::Bound;
 
 use super::Allowance;
 use super::found::Found;
+use crate::state::watch::{History, steps_for};
 use crate::types::{KeyRange, KeyValue, Revision};
-use crate::watch::{History, steps_for};
 
 /// A scan ends with the revision of this many records, so that other watchers get their turn.
 const SCANNED_RECORDS: usize = 256 * 1024;

@@ -8,8 +8,8 @@ use super::order::Wanted;
 use crate::node::api::{RequestContext, WatchCreate, WatchOutput};
 use crate::node::{Node, WatchSession};
 use crate::runtime::Runtime;
+use crate::state::watch::SharedEvent;
 use crate::types::{Error, KeyRange, Login};
-use crate::watch::SharedEvent;
 
 /// Approximate size of the watch output that is read at once.
 const OUTPUT_BYTES: usize = 16 * 1024;

@@ -6,11 +6,11 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 
-use crate::codec::peer::{Reply, Request};
 use crate::node::Node;
 use crate::node::api::RequestContext;
 use crate::runtime::sync::atomic::Ordering;
 use crate::runtime::{Runtime, select};
+use crate::store::codec::peer::{Reply, Request};
 use crate::types::{Alarm, AlarmCause, AlarmChange, AlarmKind, Command, Digest};
 
 /// Pause before voters are asked again that have not answered.

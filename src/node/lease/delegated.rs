@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::lease::Leases;
+use crate::state::lease::Leases;
 use crate::types::LeaseId;
 use crate::types::limits::{LEASE_GRACE_MS, MAX_TICK_RENEWALS};
 

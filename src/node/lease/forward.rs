@@ -7,12 +7,12 @@ use futures_util::future::join;
 use super::super::api::RequestContext;
 use super::super::handles::Reader;
 use super::leader::{KeepAlives, Lessor};
-use crate::codec::lease_reading::{self, Reading};
-use crate::codec::peer::{Purpose, Refusal, Reply, Request};
 use crate::raft::Consensus;
 use crate::runtime::Runtime;
 use crate::runtime::channel::Pace;
 use crate::runtime::channel::batch_queue::{Queued, respond_to_all};
+use crate::store::codec::lease_reading::{self, Reading};
+use crate::store::codec::peer::{Purpose, Refusal, Reply, Request};
 use crate::types::LeaseId;
 use crate::types::limits::{DELEGATION_LEVEL, MAX_TICK_RENEWALS};
 

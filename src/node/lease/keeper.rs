@@ -20,13 +20,13 @@ use super::clock::{LeaseClock, UNNOTICED};
 use super::delegated::Delegated;
 use super::leader::{KeepAlives, Lessor, has_unsettled};
 use super::schedule::{LATE, Next, RETRY, Schedule, Step};
-use crate::codec::peer::Refusal;
 use crate::raft::Consensus;
 use crate::runtime::channel::batch_queue::respond_to_all;
 use crate::runtime::{Either, Instant, Runtime, lock, select};
+use crate::state::v2::{self, Timer};
+use crate::store::codec::peer::Refusal;
 use crate::types::limits::{DELEGATION_LEVEL, MAX_TICK_RENEWALS};
 use crate::types::{Command, Error, LeaseId, LeaseTick, Response};
-use crate::v2::{self, Timer};
 
 /// What the keeper knows of one term.
 struct Term {

@@ -9,16 +9,16 @@ use rand_chacha::rand_core::Rng;
 
 use super::clock::LeaseClock;
 use super::delegated::Delegated;
-use crate::codec::lease_reading::Reading;
-use crate::codec::peer::Refusal;
 use crate::metrics::{Counter, Page};
 use crate::raft::{CallError, Consensus, LeaderRequest};
 use crate::runtime::channel::batch_queue::Queued;
 use crate::runtime::channel::{BatchQueue, Notify, oneshot};
 use crate::runtime::{Instant, Runtime, lock, timeout};
 use crate::state::View;
+use crate::state::v2::Timer;
+use crate::store::codec::lease_reading::Reading;
+use crate::store::codec::peer::Refusal;
 use crate::types::{Gauges, LeaseId};
-use crate::v2::Timer;
 
 /// Outcome of a keep-alive: the granted TTL in seconds, 0 for an unknown lease.
 pub(super) type KeepAliveOutcome = Result<i64, Refusal>;

@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use super::super::handles::Reader;
 use super::leader::{KeepAlives, Lessor};
-use crate::codec::peer::Refusal;
 use crate::raft::Consensus;
 use crate::runtime::channel::Pace;
 use crate::runtime::channel::batch_queue::respond_to_all;
 use crate::runtime::{Runtime, lock};
+use crate::store::codec::peer::Refusal;
 use crate::types::LeaseId;
 use crate::types::limits::MAX_TICK_RENEWALS;
 

@@ -8,16 +8,16 @@ use rand_chacha::rand_core::Rng;
 
 use super::join::join;
 use super::old_files;
-use crate::codec::CodecError;
-use crate::codec::identity::{self, Identity};
-use crate::members::id;
 use crate::node::advice::Damage;
 use crate::node::open_error::OpenError;
 use crate::node::{InitialMember, NodeConfig, migration};
 use crate::runtime::{Disk, File, OpenMode, Runtime, names_in, replace_file};
-use crate::tls::SecureNet;
+use crate::state::members::id;
+use crate::store::codec::CodecError;
+use crate::store::codec::identity::{self, Identity};
+use crate::store::{checkpoint, wal};
+use crate::transport::tls::SecureNet;
 use crate::types::Member;
-use crate::{checkpoint, wal};
 
 pub(in crate::node) const FILE: &str = "identity";
 const LOCK_TIMEOUT: Duration = Duration::from_secs(3);

@@ -4,14 +4,14 @@
 use std::io;
 use std::time::Duration;
 
-use crate::codec::identity::Identity;
-use crate::codec::join::{Cluster, Question};
-use crate::members::id;
 use crate::node::NodeConfig;
 use crate::node::open_error::OpenError;
 use crate::raft::{NOT_LISTED, ask_to_join};
 use crate::runtime::{Net, Runtime, member_at, timeout};
-use crate::tls::SecureNet;
+use crate::state::members::id;
+use crate::store::codec::identity::Identity;
+use crate::store::codec::join::{Cluster, Question};
+use crate::transport::tls::SecureNet;
 
 /// Time limit for the answer of one member.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);

@@ -15,11 +15,11 @@ pub(super) use refused::is_replaceable;
 
 use std::time::Duration;
 
-use crate::members::id;
 use crate::node::Node;
 use crate::node::api::{Header, RequestContext, unexpected};
 use crate::raft::Objection;
 use crate::runtime::{Either, Observation, Runtime, select, timeout};
+use crate::state::members::id;
 use crate::types::limits::request_timeout_ms;
 use crate::types::{Command, Error, Member, MemberChange, Response, Url, stored_url};
 

@@ -5,9 +5,9 @@
 
 use std::io::{self, ErrorKind};
 
-use crate::codec::contacts;
 use crate::runtime::{Disk, File, OpenMode, names_in, replace_file};
-use crate::{checkpoint, wal};
+use crate::store::codec::contacts;
+use crate::store::{checkpoint, wal};
 
 /// The folder's name, before the ID of the new member.
 const PREFIX: &str = "replaced-by-";

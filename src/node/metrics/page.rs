@@ -9,7 +9,7 @@ use crate::metrics::{Family, Page};
 use crate::node::Node;
 use crate::runtime::{DROPPED_LOG_LINES, ProcessUsage, Runtime, SideJob};
 use crate::state::View;
-use crate::tls::validity_in_use;
+use crate::transport::tls::validity_in_use;
 use crate::types::limits::ETCD_VERSION;
 use crate::types::{ClusterVersion, Gauges};
 

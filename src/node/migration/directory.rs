@@ -6,17 +6,17 @@ use std::io;
 
 use super::files::{self, IDENTITY};
 use super::log::{LogReader, next_index};
-use crate::checkpoint::{self, Loaded};
-use crate::codec::format_1::batch::Segment;
-use crate::codec::format_1::convert_entry;
-use crate::codec::format_1::identity::{self, Format, Owner};
-use crate::codec::log::{HEAD_BYTES, Record};
-use crate::codec::{CodecError, envelope, membership};
 use crate::node::advice::{shell_path, truncate_log};
 use crate::node::open_error::OpenError;
 use crate::runtime::{Disk, Runtime, names_in};
+use crate::store::checkpoint::{self, Loaded};
+use crate::store::codec::format_1::batch::Segment;
+use crate::store::codec::format_1::convert_entry;
+use crate::store::codec::format_1::identity::{self, Format, Owner};
+use crate::store::codec::log::{HEAD_BYTES, Record};
+use crate::store::codec::{CodecError, envelope, membership};
+use crate::store::wal::WalError;
 use crate::types::{Command, Member, Payload};
-use crate::wal::WalError;
 
 const MAX_IDENTITY_BYTES: u32 = 1 << 20;
 

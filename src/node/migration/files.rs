@@ -2,9 +2,9 @@
 
 use std::io;
 
-use crate::codec::format_1::batch::Segment;
 use crate::runtime::{Disk, File, OpenMode, names_in};
-use crate::wal::{self, parse_segment_name, segment_name};
+use crate::store::codec::format_1::batch::Segment;
+use crate::store::wal::{self, parse_segment_name, segment_name};
 
 pub(super) const IDENTITY: &str = "identity";
 

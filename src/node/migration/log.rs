@@ -1,12 +1,12 @@
 //! Reads a log of format 1 by the recovery rules of that format.
 
 use super::files::read_segment;
-use crate::codec::CodecError;
-use crate::codec::format_1::batch::Segment;
-use crate::codec::log::Record;
 use crate::runtime::Disk;
+use crate::store::codec::CodecError;
+use crate::store::codec::format_1::batch::Segment;
+use crate::store::codec::log::Record;
+use crate::store::wal::{WalError, segment_name};
 use crate::types::LogPosition;
-use crate::wal::{WalError, segment_name};
 
 /// The log after the segments that were read so far.
 #[derive(Default)]

@@ -18,12 +18,12 @@ use std::io;
 
 use super::NodeConfig;
 use super::open_error::OpenError;
-use crate::codec::format_1::UPGRADE_TOGETHER;
-use crate::codec::format_1::identity::Format;
-use crate::members::id;
 use crate::runtime::{Disk, Runtime, is_disk_full, names_in};
+use crate::state::members::id;
+use crate::store::codec::format_1::UPGRADE_TOGETHER;
+use crate::store::codec::format_1::identity::Format;
+use crate::store::wal;
 use crate::types::Member;
-use crate::wal;
 use directory::OldDirectory;
 
 /// Where a migration begins.

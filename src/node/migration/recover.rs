@@ -6,15 +6,15 @@ use std::io;
 use super::directory::{self, OldDirectory, damaged, unreadable, unusable_log};
 use super::files;
 use super::log::{LogReader, next_index};
-use crate::codec::command_of;
-use crate::codec::format_1::convert_entry;
-use crate::codec::format_1::identity::{Format, Owner};
-use crate::codec::log::Record;
 use crate::node::open_error::OpenError;
 use crate::runtime::{Disk, File, OpenMode, Runtime};
 use crate::state::State;
+use crate::store::codec::command_of;
+use crate::store::codec::format_1::convert_entry;
+use crate::store::codec::format_1::identity::{Format, Owner};
+use crate::store::codec::log::Record;
+use crate::store::wal::{self, Repair, WalError, parse_segment_name};
 use crate::types::LogPosition;
-use crate::wal::{self, Repair, WalError, parse_segment_name};
 
 /// A member's state after its whole log, committed or not.
 pub(crate) struct Whole {

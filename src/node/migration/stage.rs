@@ -9,16 +9,16 @@ use rand_chacha::rand_core::Rng;
 use super::directory::OldDirectory;
 use super::files::{self, IDENTITY};
 use super::log::LogReader;
-use crate::codec::format_1::batch::Segment;
-use crate::codec::format_1::convert_entry;
-use crate::codec::format_1::identity::{Owner, encode_switching};
-use crate::codec::identity::{self, Identity};
-use crate::codec::log::sector::{SECTOR_BYTES, stamped};
-use crate::codec::log::{BatchBuilder, EntryRef, Record, SegmentEnd, SegmentStart};
 use crate::runtime::{Disk, File, OpenMode, Runtime, names_in};
+use crate::store::codec::format_1::batch::Segment;
+use crate::store::codec::format_1::convert_entry;
+use crate::store::codec::format_1::identity::{Owner, encode_switching};
+use crate::store::codec::identity::{self, Identity};
+use crate::store::codec::log::sector::{SECTOR_BYTES, stamped};
+use crate::store::codec::log::{BatchBuilder, EntryRef, Record, SegmentEnd, SegmentStart};
+use crate::store::wal::parse_segment_name;
+use crate::store::{checkpoint, wal};
 use crate::types::Member;
-use crate::wal::parse_segment_name;
-use crate::{checkpoint, wal};
 
 /// Ending of a file of format 2 before the switch. Builds of format 1 ignore such files.
 const STAGED: &str = ".format-2";

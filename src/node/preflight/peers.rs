@@ -5,12 +5,12 @@ use std::time::Duration;
 use futures_util::future::join_all;
 
 use super::stored::Stored;
-use crate::codec::frame::Kind;
-use crate::codec::peer::{self, DataDirectory, Hello, Purpose, Welcome};
 use crate::node::NodeConfig;
 use crate::raft::{Objection, Standing, exchange};
 use crate::runtime::{Runtime, timeout};
-use crate::tls::SecureNet;
+use crate::store::codec::frame::Kind;
+use crate::store::codec::peer::{self, DataDirectory, Hello, Purpose, Welcome};
+use crate::transport::tls::SecureNet;
 use crate::types::{Member, limits};
 
 /// How long a start waits for members that do not answer.

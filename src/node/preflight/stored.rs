@@ -1,17 +1,17 @@
 //! What a data directory says of its member and its cluster.
 
-use crate::checkpoint::{self, CheckpointError, check_unmarked, peek_manifest, peek_meta};
-use crate::codec::command_of;
-use crate::codec::identity::Identity;
-use crate::members::Members;
 use crate::node::advice::Damage;
 use crate::node::members::identity;
 use crate::node::storage::{checkpoint_file, has_any, read_log};
 use crate::node::{NodeConfig, OpenError};
 use crate::runtime::{Disk, Runtime};
+use crate::state::members::Members;
+use crate::store::checkpoint::{self, CheckpointError, check_unmarked, peek_manifest, peek_meta};
+use crate::store::codec::command_of;
+use crate::store::codec::identity::Identity;
+use crate::store::wal::scan::Scan;
+use crate::store::wal::{self, Recovered};
 use crate::types::{Command, LogEntry, LogPosition, Member};
-use crate::wal::scan::Scan;
-use crate::wal::{self, Recovered};
 
 /// A data directory whose parts are intact and fit together, or in which only the checkpoint is corrupt.
 pub(super) struct Stored {

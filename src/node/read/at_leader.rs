@@ -8,8 +8,6 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::DIRECT_STEPS;
-use crate::codec::peer::Purpose;
-use crate::codec::read;
 use crate::node::Node;
 use crate::node::api::{Header, RequestContext};
 use crate::node::sharing::account::guarded;
@@ -17,6 +15,8 @@ use crate::raft::Caching;
 use crate::runtime::sync::atomic::{AtomicI64, Ordering};
 use crate::runtime::{Either, Runtime, select};
 use crate::state::{ReadSet, View};
+use crate::store::codec::peer::Purpose;
+use crate::store::codec::read;
 use crate::types::{Error, RangeRequest, Reads, RequestOp, ResponseOp, Steps, TxnRequest, TxnResponse};
 
 /// Maximum bytes of keys and values in a response that the leader sends. It is encoded in one piece.

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::codec::snapshot::next_batch;
 use crate::node::Node;
 use crate::node::api::RequestContext;
 use crate::raft::{Caching, LoadError};
 use crate::runtime::{Runtime, timeout};
+use crate::store::codec::snapshot::next_batch;
 use crate::types::{Command, Error, Hold, KeyValue, ResponseOp, Steps, TxnResponse, Unread};
 
 /// Time between attempts to get a copy from another member.

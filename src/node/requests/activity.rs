@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use super::record::{Kind, Subject};
 use super::windows::Listed;
-use crate::insight::pb::{ActivityResponse, Load, MemberState, RoundTrip};
-use crate::insight::{Grouping, Tally};
 use crate::node::Node;
 use crate::node::api::{Header, RequestContext, WatchOutput};
 use crate::runtime::{Either, Runtime, lock, select, yield_to_io};
+use crate::state::insight::pb::{ActivityResponse, Load, MemberState, RoundTrip};
+use crate::state::insight::{Grouping, Tally};
+use crate::state::watch::SessionId;
 use crate::types::{Error, Member};
-use crate::watch::SessionId;
 
 /// Watchers that are counted before other tasks run.
 const STEP_WATCHERS: usize = 512;

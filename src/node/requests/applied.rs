@@ -1,13 +1,13 @@
 //! The log line of an administrative change, which every member writes when it applies the change. The member that
 //! serves the request may fail before it can log the request.
 
-use crate::insight::{Escaped, Quoted, quoted_urls, shortened};
 use crate::state::State;
+use crate::state::insight::{Escaped, Quoted, quoted_urls, shortened};
+use crate::state::v2;
 use crate::types::{
     Access, AlarmCause, AlarmChange, AuthCommand, Command, DowngradeStep, Envelope, KeyRange, MemberChange,
     RequestId,
 };
-use crate::v2;
 
 /// The name of a change, and its subject. Each logged field is named here, so that no password hash slips in.
 type Change = (&'static str, String);

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use super::record::{Details, Kind, Outcome, Record, Work};
-use crate::insight::{Escaped, Quoted, shortened};
 use crate::node::Node;
 use crate::runtime::{Runtime, WallTime, describe_stages, lock};
+use crate::state::insight::{Escaped, Quoted, shortened};
 
 /// Why a request is logged.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -5,10 +5,10 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use super::record::{Client, Details, Kind, Record, Scope, Subject, User, Work};
-use crate::insight::pb::Load;
 use crate::node::Node;
 use crate::node::api::RequestContext;
 use crate::runtime::{Instant, Runtime, lock};
+use crate::state::insight::pb::Load;
 use crate::types::Login;
 
 impl<R: Runtime> Node<R> {

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use crate::insight::{Api, Sender, shortened};
 use crate::runtime::Instant;
 use crate::runtime::sync::Mutex;
+use crate::state::insight::{Api, Sender, shortened};
 use crate::types::{Error, UserId};
 
 /// For whom a handle of the member works.

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use super::record::{Details, Kind, Outcome, Record, Scope, Subject};
-use crate::insight::Api;
-use crate::insight::pb::Load;
 use crate::node::Node;
 use crate::runtime::sync::Mutex;
 use crate::runtime::{Runtime, lock};
+use crate::state::insight::Api;
+use crate::state::insight::pb::Load;
 use crate::types::KeyRange;
 
 /// Counts and logs its request when it is dropped, however that ends.

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::record::Record;
-use crate::insight::Tally;
 use crate::runtime::lock;
 use crate::runtime::sync::Mutex;
 use crate::runtime::sync::atomic::{AtomicUsize, Ordering};
+use crate::state::insight::Tally;
+use crate::state::watch::SessionId;
 use crate::types::{Error, Gauges};
-use crate::watch::SessionId;
 
 /// Each takes up to 3 MiB, and some time of every request.
 const MAX_WINDOWS: usize = 4;

@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use crate::codec::settings::Report;
+use crate::store::codec::settings::Report;
 use crate::types::{AutoCompaction, BackupPolicy, ClusterSettings};
 
 /// The answers of the voters.

@@ -9,9 +9,9 @@ use super::choice::Poll;
 use super::health::Obstacle;
 use super::member::PROBE_TIMEOUT;
 use super::{can_continue, wall_ms};
-use crate::codec::settings::{Question, Report, decode_report, encode_question};
 use crate::node::Node;
 use crate::runtime::{Instant, Runtime, lock, select, timeout};
+use crate::store::codec::settings::{Question, Report, decode_report, encode_question};
 use crate::types::limits::SAFEGUARDS_LEVEL;
 use crate::types::{BackupHealth, BackupPolicy, ClusterSettings, Command, SettingsRecord};
 

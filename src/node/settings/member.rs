@@ -5,11 +5,11 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::{Agreed, can_continue, wall_ms};
-use crate::archive::{BackupKey, BackupSettings, History};
-use crate::codec::settings::{Question, Report, encode_report};
+use crate::backup::archive::{BackupKey, BackupSettings, History};
 use crate::node::Node;
 use crate::raft::ChangeRules;
 use crate::runtime::{Runtime, SideJob, timeout};
+use crate::store::codec::settings::{Question, Report, encode_report};
 use crate::types::{BackupPolicy, ClusterSettings};
 
 /// Maximum time for a trial write to the backup.

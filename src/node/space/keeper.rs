@@ -13,9 +13,9 @@ use crate::node::published::Published;
 use crate::node::sharing::budgets::Budgets;
 use crate::runtime::sync::atomic::Ordering;
 use crate::runtime::{Disk, Either, Instant, Runtime, fit_to_volume, select, timeout};
+use crate::state::watch::SharedHub;
+use crate::store::wal;
 use crate::types::{AlarmCause, AlarmKind};
-use crate::wal;
-use crate::watch::SharedHub;
 
 /// Time between two looks at the machine.
 const INTERVAL: Duration = Duration::from_secs(1);

@@ -19,13 +19,13 @@ use memory::Memory;
 pub(super) use memory::Promise;
 
 use super::Node;
-use crate::checkpoint::Cache;
 use crate::node::sharing::budget::Budget;
 use crate::node::sharing::slots::WorkSlots;
 use crate::runtime::channel::Notify;
 use crate::runtime::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use crate::runtime::{Runtime, select};
 use crate::state::View;
+use crate::store::checkpoint::Cache;
 use crate::types::UserId;
 
 /// An alarm because of the quota ends once the store is smaller than this percentage of the quota.

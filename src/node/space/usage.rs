@@ -1,11 +1,11 @@
 //! What fills the store, for Insight.Usage and for the warning about NOSPACE.
 
-use crate::insight::pb::UsageResponse;
-use crate::insight::{Grouping, largest_prefixes, usage};
 use crate::node::Node;
 use crate::node::api::{Header, RequestContext};
 use crate::runtime::{Runtime, SideJob};
 use crate::state::View;
+use crate::state::insight::pb::UsageResponse;
+use crate::state::insight::{Grouping, largest_prefixes, usage};
 use crate::types::Error;
 
 impl<R: Runtime> Node<R> {

@@ -1,7 +1,7 @@
 //! Snapshots of members, and clusters that begin with one.
 
 use super::*;
-use crate::backup::{Content, Data};
+use crate::backup::snapshot::{Content, Data};
 use crate::runtime::timeout;
 use crate::types::Error;
 

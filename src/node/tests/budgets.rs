@@ -1,8 +1,8 @@
 //! Work that no client connection of this member pays for, or whose size no request shows.
 
 use super::*;
-use crate::codec::read;
 use crate::runtime::timeout;
+use crate::store::codec::read;
 use crate::tests::SYNC_TIME;
 use crate::types::{Error, RequestOp, TxnRequest};
 

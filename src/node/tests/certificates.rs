@@ -5,7 +5,7 @@ use std::path::Path;
 use etched_testkit::certificates::{Authority, Issued};
 
 use super::*;
-use crate::tls::{CertificateFiles, FileFlag, TlsSettings};
+use crate::transport::tls::{CertificateFiles, FileFlag, TlsSettings};
 
 /// Writes the files into `folder`, and returns the settings of a member with this certificate.
 fn settings(folder: &Path, name: &str, issued: &Issued, authority: &Authority) -> TlsSettings {

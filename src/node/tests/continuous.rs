@@ -6,13 +6,13 @@ use std::sync::{Arc, Mutex};
 use futures_util::future::BoxFuture;
 
 use super::*;
-use crate::archive::{
+use crate::backup::archive::{
     Archive, BackupKey, BackupSettings, BaseLimits, Directory, End, History, Object, ObjectStore, Restored,
     Section, Target, restore as restore_backup, status,
 };
-use crate::backup::Content;
-use crate::codec::log::piece;
+use crate::backup::snapshot::Content;
 use crate::runtime::lock;
+use crate::store::codec::log::piece;
 use crate::types::{Digest, Payload};
 
 const INTERVAL_MS: u64 = 50;

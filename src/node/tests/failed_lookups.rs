@@ -4,8 +4,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use super::*;
-use crate::checkpoint::Checkpoint;
 use crate::runtime::Disk;
+use crate::store::checkpoint::Checkpoint;
 use crate::tests::{GOOD_LOOKUPS, LOOKUP_FAILURE};
 
 /// The data directory of a single member that has saved a key.
@@ -41,7 +41,7 @@ async fn assert_not_misled<T: std::fmt::Debug>(expected: &str, decide: impl Asyn
 
 async fn preflight(cluster: &Cluster, path: &Path) -> Result<Verdict, OpenError> {
     let (config, disk) = (&cluster.configs[0], TestDisk::at(path));
-    let (intended, log) = (&config.initial_cluster, disk.subdirectory(crate::wal::DIRECTORY));
+    let (intended, log) = (&config.initial_cluster, disk.subdirectory(crate::store::wal::DIRECTORY));
     Preflight::<TestRuntime> { config, intended, net: TestNet, disk, log }.run().await
 }
 
@@ -50,9 +50,9 @@ fn a_founder_without_its_log_never_begins_an_empty_cluster() {
     block_on(async {
         let cluster = Cluster::new("lookup-founder", 1);
         let path = stopped_member(&cluster).await;
-        remove_files(&path.join(crate::checkpoint::DIRECTORY));
-        remove_files(&path.join(crate::wal::DIRECTORY));
-        fs::remove_file(path.join(crate::wal::NEWEST_SEGMENT)).unwrap();
+        remove_files(&path.join(crate::store::checkpoint::DIRECTORY));
+        remove_files(&path.join(crate::store::wal::DIRECTORY));
+        fs::remove_file(path.join(crate::store::wal::NEWEST_SEGMENT)).unwrap();
         assert_not_misled("is its disk mounted?", async || preflight(&cluster, &path).await).await;
     });
 }

@@ -255,8 +255,8 @@ fn a_checkpoint_without_a_log_starts_only_by_force() {
         node.stop().await;
         drop(node);
         let directory = cluster.root.join("n0");
-        std::fs::remove_dir_all(directory.join(crate::wal::DIRECTORY)).expect("a log");
-        let _ = std::fs::remove_file(directory.join(crate::wal::NEWEST_SEGMENT));
+        std::fs::remove_dir_all(directory.join(crate::store::wal::DIRECTORY)).expect("a log");
+        let _ = std::fs::remove_file(directory.join(crate::store::wal::NEWEST_SEGMENT));
         let disk = TestDisk::at(&directory);
         let refused = Node::<TestRuntime>::open(cluster.configs[0].clone(), TestNet, disk).await.err();
         assert!(refused.expect("refused").to_string().contains("--force-new-cluster"));

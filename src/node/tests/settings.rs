@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::continuous::write;
 use super::members::NONE;
 use super::*;
-use crate::archive::{
+use crate::backup::archive::{
     Archive, BackupKey, BackupSettings, Directory, Target, audit, restore as restore_backup, status,
     unreadable_sections,
 };

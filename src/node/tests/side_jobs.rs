@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use futures_util::future::BoxFuture;
 
 use super::*;
-use crate::archive::{Archive, BackupSettings, BaseLimits, Directory, ObjectStore, Target};
+use crate::backup::archive::{Archive, BackupSettings, BaseLimits, Directory, ObjectStore, Target};
 
 /// A store whose uploads panic while it is broken.
 #[derive(Debug)]
@@ -65,7 +65,8 @@ fn a_backup_that_panics_is_counted_and_catches_up() {
         store.is_broken.store(false, Ordering::Relaxed);
         TestRuntime::sleep(Duration::from_secs(5)).await;
         let restored =
-            crate::archive::restore(&Archive::new::<TestRuntime>(store, None), None, Target::Newest).await;
+            crate::backup::archive::restore(&Archive::new::<TestRuntime>(store, None), None, Target::Newest)
+                .await;
         assert_eq!(restored.expect("restored").view.revision(), node.view().revision());
         node.stop().await;
     });

@@ -51,7 +51,7 @@ fn many_permissions_reach_a_member_in_short_chunks() {
         let state = node.inner.consensus.applied_state().expect("a state");
         let chunks: Vec<_> = state.head_chunks::<TestRuntime>().await.collect();
         assert!(chunks.len() == 4 && chunks.iter().all(|chunk| chunk.len() < 300_000));
-        let mut receiver = crate::codec::snapshot::Receiver::default();
+        let mut receiver = crate::store::codec::snapshot::Receiver::default();
         assert_eq!(receiver.read_meta(&chunks[..2].concat()), Ok(None));
         let meta = receiver.read_meta(&chunks[2..].concat()).expect("intact").expect("complete");
         assert_eq!(meta.state, state.view.meta());

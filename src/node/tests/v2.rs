@@ -4,10 +4,10 @@ use super::members::{NONE, wait_until};
 use super::*;
 use crate::node::sharing::budgets::Budgets;
 use crate::node::v2::{Credentials, V2Session, Watch};
+use crate::state::v2::tests::{add_user, delete, lasting, put};
+use crate::state::v2::{Action, AuthChange, Path, Permissions, Read, Refusal, Role, Write};
 use crate::types::limits::{COMMON_LEVEL, V2_LEVEL};
 use crate::types::{Error, Member};
-use crate::v2::tests::{add_user, delete, lasting, put};
-use crate::v2::{Action, AuthChange, Path, Permissions, Read, Refusal, Role, Write};
 
 /// With the versions of the product.
 fn cluster(name: &str, size: usize) -> Cluster {

@@ -20,7 +20,7 @@ async fn on_64_mib(name: &str) -> (Cluster, Node<TestRuntime>) {
 fn segments_and_the_levels_of_the_alarm_follow_the_volume() {
     block_on(async {
         let (cluster, node) = on_64_mib("small-volume").await;
-        let segment = cluster.root.join("n0/wal").join(crate::wal::segment_name(1));
+        let segment = cluster.root.join("n0/wal").join(crate::store::wal::segment_name(1));
         assert_eq!(segment.metadata().expect("a segment").len(), 4 * MIB);
         for (free, error) in [(9, None), (7, Some(Error::NoSpace)), (11, Some(Error::NoSpace)), (12, None)] {
             FREE_BYTES.set(free * MIB);

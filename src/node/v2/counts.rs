@@ -1,7 +1,7 @@
 //! Counts of the v2 store's operations on this member, since its start.
 
 use crate::metrics::{Counter, Page};
-use crate::v2::Action;
+use crate::state::v2::Action;
 
 /// Those that failed, and those that succeeded.
 type Outcomes = [Counter; 2];

@@ -13,8 +13,8 @@ use crate::raft::{V2Batch, V2Sink};
 use crate::runtime::channel::Notify;
 use crate::runtime::{Instant, Runtime, WallTime, lock, yield_to_io};
 use crate::state::View;
+use crate::state::v2::{Action, Command, Outcome, Refusal, Store};
 use crate::types::{Gauges, RequestId};
-use crate::v2::{Action, Command, Outcome, Refusal, Store};
 
 /// The lease clock is continued for this long after a tick. The next one is due by then, unless the clock has stopped.
 const TICK_INTERVAL: Duration = Duration::from_millis(750);

@@ -7,9 +7,9 @@ use crate::node::Node;
 use crate::node::api::RequestContext;
 use crate::runtime::{Runtime, select};
 use crate::state::View;
+use crate::state::v2::Refusal;
 use crate::types::limits::V2_LEVEL;
 use crate::types::{Command, Error};
-use crate::v2::Refusal;
 
 const INTERVAL: Duration = Duration::from_millis(100);
 

@@ -22,10 +22,10 @@ use super::Node;
 use super::api::RequestContext;
 use super::auth::Password;
 use super::sharing::budgets::ClientMemory;
-use crate::insight::Quoted;
 use crate::runtime::Runtime;
+use crate::state::insight::Quoted;
+use crate::state::v2::{Access, AuthChange, Caller, Command, Listing, Need, Outcome, Read, Refusal, Write};
 use crate::types::{Error, Member};
-use crate::v2::{Access, AuthChange, Caller, Command, Listing, Need, Outcome, Read, Refusal, Write};
 
 /// What a request says about its sender.
 #[derive(Clone, Debug, PartialEq, Eq)]

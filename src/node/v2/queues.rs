@@ -12,7 +12,7 @@ use std::sync::Arc;
 use crate::node::sharing::account::Charge;
 use crate::node::sharing::budget::Urgency;
 use crate::runtime::channel::Notify;
-use crate::v2::{Change, Event, Path, Store};
+use crate::state::v2::{Change, Event, Path, Store};
 
 /// Of all events of a queue but the first. Each may keep a deleted value in memory.
 const MAX_QUEUED_BYTES: u64 = 4 << 20;
@@ -245,8 +245,8 @@ fn spend(visits: &mut usize) -> ControlFlow<()> {
 mod tests {
     use super::*;
     use crate::node::sharing::budgets::Budgets;
-    use crate::v2::Write;
-    use crate::v2::tests::{delete, put};
+    use crate::state::v2::Write;
+    use crate::state::v2::tests::{delete, put};
 
     fn watch(queues: &mut Queues, path: &str, count: usize, is_stream: bool) -> Vec<u64> {
         let memory = Budgets::smallest().admit(1).expect("an empty budget");

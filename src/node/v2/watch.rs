@@ -11,7 +11,7 @@ use crate::node::sharing::account::Charge;
 use crate::node::sharing::budgets::ClientMemory;
 use crate::runtime::Runtime;
 use crate::runtime::channel::Notify;
-use crate::v2::{Caller, Event, Need, Read, Refusal};
+use crate::state::v2::{Caller, Event, Need, Read, Refusal};
 
 /// The memory of a watcher besides its path and its queued events.
 const WATCHER_BYTES: usize = 1024;

@@ -12,13 +12,13 @@ use super::execute_v2;
 use super::logged_value::repair_from_log;
 use super::replica::{AppliedEntry, Replica, ReplicaState};
 use super::type_config::{self, Entry, EntryPayload, StoredMembership};
-use crate::codec::decode_logged;
 use crate::raft::values::LoadError;
 use crate::runtime::{Either, Observation, Runtime, catch, select};
+use crate::state::v2;
 use crate::state::{Applied, Cost, Logged, Resolved, State, reads_values};
+use crate::store::codec::decode_logged;
+use crate::store::wal::Wal;
 use crate::types::{AlarmKind, Command, Envelope, LogPosition, Reads, RequestId, Steps};
-use crate::v2;
-use crate::wal::Wal;
 
 /// Time between attempts to get a value that a committed entry needs.
 const REPAIR_PAUSE: Duration = Duration::from_millis(200);

@@ -2,9 +2,9 @@
 
 use super::replica::{AppliedEntry, Replica, ReplicaState};
 use crate::runtime::Runtime;
+use crate::state::v2::{Command, Outcome};
 use crate::state::{Applied, State};
 use crate::types::{LogPosition, RequestId, Response};
-use crate::v2::{Command, Outcome};
 
 /// Applies `command` to `state`, which is a copy, on another thread.
 pub(super) async fn apart<R: Runtime>(mut state: State, command: Command) -> Option<Box<(State, Outcome)>> {

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use crate::checkpoint::Incoming;
 use crate::runtime::{Instant, Runtime};
+use crate::store::checkpoint::Incoming;
 
 /// Time for which the records of an interrupted transfer take space, in case that another one continues it.
 const KEPT_FOR: Duration = Duration::from_secs(if cfg!(mutants) { 20 } else { 600 });

@@ -14,8 +14,8 @@ use super::type_config::{self, Entry, EntryPayload, LogId, RaftVote, TypeConfig}
 use crate::raft::peer::Roster;
 use crate::runtime::Runtime;
 use crate::runtime::channel::watch;
+use crate::store::wal::Wal;
 use crate::types::{LogEntry, LogPosition};
-use crate::wal::Wal;
 
 /// Maximum payload bytes of one read for replication.
 const READ_BYTES: usize = 1024 * 1024;
@@ -24,7 +24,6 @@ const READ_BYTES: usize = 1024 * 1024;
 #[derive(Clone)]
 pub struct LogStore<R: Runtime> {
     pub(super) wal: Wal<R>,
-    #[cfg_attr(not(mutants), expect(dead_code, reason = "only a mutant reads it"))]
     /// The last position in a durable checkpoint.
     durable: watch::Receiver<Option<LogPosition>>,
     /// Learns the addresses of members when their entries are appended or read, before they are applied.

@@ -1,9 +1,9 @@
 //! The last resort for a corrupt value that a committed entry needs: the put that wrote it may still be in the log.
 
-use crate::codec::command_of;
 use crate::runtime::Runtime;
+use crate::store::codec::command_of;
+use crate::store::wal::Wal;
 use crate::types::{KeyValue, Value};
-use crate::wal::Wal;
 
 const READ_BYTES: usize = 1 << 20;
 

@@ -23,12 +23,12 @@ use super::snapshot_sender;
 use super::snapshot_transfers::SnapshotTransfers;
 use super::tie_break::TieBreak;
 use super::type_config::{self, Entry, EntryPayload, LogId, RaftVote, TypeConfig};
-use crate::codec::log_end;
-use crate::codec::peer::{Answer, Message, Purpose, Reply, Request};
 use crate::raft::peer::{self, Link, LinkError, MAX_HEARTBEATS, Peers};
 use crate::raft::values::Values;
 use crate::runtime::channel::oneshot;
 use crate::runtime::{Either, Runtime, select, timeout};
+use crate::store::codec::log_end;
+use crate::store::codec::peer::{Answer, Message, Purpose, Reply, Request};
 
 /// Timeout of an append. It may wait for long on a slow link or disk; the link itself notices a dead peer.
 const APPEND_TIMEOUT: Duration = Duration::from_secs(60);

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use super::execute::TURN_STEPS;
 use super::replica::{AppliedEntry, Previewed, Replica};
-use crate::codec::envelope;
 use crate::runtime::{Runtime, yield_to_io};
 use crate::state::{Applied, Preview, Resolved, State};
+use crate::store::codec::envelope;
+use crate::store::wal::Wal;
 use crate::types::{Command, Envelope, LogPosition, Payload};
-use crate::wal::Wal;
 
 /// A delete that ends within this time is not worth applying entries twice.
 const DELAY: Duration = Duration::from_millis(10);

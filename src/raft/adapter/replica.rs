@@ -13,7 +13,6 @@ use super::freer::Freer;
 use super::inbox::Inbox;
 use super::type_config::{self, SnapshotMeta, StoredMembership};
 use super::v2_sink::{V2Batch, V2Sink};
-use crate::checkpoint::{Activity, Changes, CheckpointError, Incoming, Tables};
 use crate::metrics::{Counter, Histogram, Page};
 use crate::raft::applied_index::AppliedIndex;
 use crate::raft::peer::Peers;
@@ -21,6 +20,7 @@ use crate::raft::values::Values;
 use crate::runtime::channel::{Notify, oneshot, watch};
 use crate::runtime::{Instant, Runtime, WallTime, lock};
 use crate::state::{Applied, Preview, State, View};
+use crate::store::checkpoint::{Activity, Changes, CheckpointError, Incoming, Tables};
 use crate::types::{Digest, Envelope, Gauges, LogPosition, RequestId, Steps};
 
 /// One applied command.

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::replica::Replica;
-use crate::checkpoint::{CheckpointError, Rewrite, Thoroughness};
 use crate::raft::values::{Caching, LoadError};
 use crate::runtime::channel::oneshot;
 use crate::runtime::{Instant, Runtime, select};
 use crate::state::View;
+use crate::store::checkpoint::{CheckpointError, Rewrite, Thoroughness};
+use crate::store::wal::Wal;
 use crate::types::{KeyValue, Reads, Revision, read_ahead};
-use crate::wal::Wal;
 
 /// Bytes that are copied in one step. Each waits for a turn of the member's thread, which takes long under load.
 const STEP_BYTES: usize = 4 << 20;

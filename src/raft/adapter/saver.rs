@@ -8,8 +8,8 @@ use tokio::sync::MutexGuard;
 
 use super::replica::{Replica, ReplicaState};
 use super::type_config;
-use crate::checkpoint::{CheckpointError, Tables};
 use crate::runtime::{Either, Runtime, select};
+use crate::store::checkpoint::{CheckpointError, Tables};
 use crate::types::LogPosition;
 
 /// Maximum time between checkpoints while the state changes.

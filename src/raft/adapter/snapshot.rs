@@ -7,9 +7,9 @@ use openraft::RaftSnapshotBuilder;
 
 use super::replica::Replica;
 use super::type_config::{CommittedLeaderId, Membership, SnapshotMeta, TypeConfig};
-use crate::checkpoint::Staged;
 use crate::runtime::Runtime;
 use crate::state::{State, View};
+use crate::store::checkpoint::Staged;
 
 pub type Snapshot = openraft::Snapshot<CommittedLeaderId, Membership, Box<SnapshotData>>;
 

@@ -13,12 +13,12 @@ use bytes::Bytes;
 use super::snapshot::Snapshot;
 use super::snapshot_chunks::{AppliedState, ChunkSink, send_chunks};
 use super::type_config::{self, RaftVote};
-use crate::codec::peer::{Answer, Message, RESUMABLE_SNAPSHOTS, Reply, Request};
-use crate::codec::resume;
 use crate::raft::peer::{Link, LinkError, reply_of};
 use crate::raft::values::{LoadError, Values};
 use crate::runtime::Runtime;
 use crate::runtime::channel::oneshot;
+use crate::store::codec::peer::{Answer, Message, RESUMABLE_SNAPSHOTS, Reply, Request};
+use crate::store::codec::resume;
 use crate::types::Revision;
 
 /// Maximum chunks without a reply: the receiver decodes one while others are on their way.

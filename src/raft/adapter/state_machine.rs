@@ -18,11 +18,11 @@ use super::snapshot::{Snapshot, SnapshotBuilder, SnapshotData};
 use super::type_config::{
     self, Entry, EntryPayload, LogId, NoResponse, SnapshotMeta, StoredMembership, TypeConfig,
 };
-use crate::checkpoint::Changes;
-use crate::codec::log::fingerprint;
 use crate::raft::peer::Roster;
 use crate::runtime::{Observation, Runtime, SlowLog, lock, yield_to_io};
 use crate::state::{State, View};
+use crate::store::checkpoint::Changes;
+use crate::store::codec::log::fingerprint;
 use crate::types::{Hold, LogPosition, RequestId, Steps};
 
 /// Entries applied before a view is published.

@@ -11,9 +11,9 @@ use openraft::vote::RaftLeaderId;
 use openraft::{RaftTypeConfig, SnapshotPolicy};
 
 use super::runtime::RaftRuntime;
-use crate::codec::CodecError;
-use crate::codec::membership::{self, Membership as MembershipBytes};
 use crate::runtime::Runtime;
+use crate::store::codec::CodecError;
+use crate::store::codec::membership::{self, Membership as MembershipBytes};
 use crate::types::{LogEntry, LogPosition, Payload, Vote};
 
 /// openraft's type configuration on runtime `R`.

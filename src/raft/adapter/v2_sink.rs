@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use crate::state::v2::{Change, Command, Outcome, Store};
 use crate::types::RequestId;
-use crate::v2::{Change, Command, Outcome, Store};
 
 /// What some entries have done to the store of the v2 API.
 #[derive(Default)]

@@ -7,13 +7,13 @@ use std::io;
 use bytes::Bytes;
 
 use super::founding::is_blank;
-use crate::codec::{envelope, membership};
 use crate::runtime::Runtime;
 use crate::runtime::channel::oneshot;
+use crate::store::codec::{envelope, membership};
+use crate::store::wal::Wal;
 use crate::types::{
     Command, Envelope, LogEntry, LogPosition, Member, MemberChange, Payload, RequestId, Vote,
 };
-use crate::wal::Wal;
 
 /// How a member starts.
 #[derive(Clone, Debug, PartialEq, Eq)]

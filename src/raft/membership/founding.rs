@@ -12,14 +12,14 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 
-use crate::codec::peer::{Purpose, Request};
 use crate::raft::adapter::state_machine::StateMachine;
 use crate::raft::adapter::type_config::TypeConfig;
 use crate::raft::peer::{Claim, Objection};
 use crate::raft::{Consensus, RaftMember};
 use crate::runtime::Runtime;
 use crate::runtime::channel::watch;
-use crate::wal::Wal;
+use crate::store::codec::peer::{Purpose, Request};
+use crate::store::wal::Wal;
 
 /// Time after which missing founders are not about to start together with this one.
 const OVERDUE_AFTER: Duration = Duration::from_millis(1500);

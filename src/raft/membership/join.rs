@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use openraft::async_runtime::watch::WatchReceiver;
 
-use crate::codec::envelope;
-use crate::codec::join::{Cluster, Question};
 use crate::raft::RaftMember;
 use crate::raft::peer::ask_to_join;
 use crate::runtime::{Instant, Runtime, lock, member_at, timeout};
+use crate::store::codec::envelope;
+use crate::store::codec::join::{Cluster, Question};
 use crate::types::{Command, Envelope, Member, MemberChange, RequestId, member_add_command};
 
 /// How the reason begins for a process whose URLs no member has, in all releases.

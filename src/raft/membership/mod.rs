@@ -21,14 +21,14 @@ use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{ClientWriteError, RaftError};
 use openraft::raft::Precondition;
 
-use crate::codec::envelope;
-use crate::codec::peer::{Message, Refusal, Reply, Request, Ticket};
 use crate::raft::adapter::type_config::{self, EntryPayload, Membership, Proposal, StoredMembership};
 use crate::raft::leader_call::{Call, CallError, Miss, ProposalError};
 use crate::raft::leadership::Leader;
 use crate::raft::{Consensus, RaftMember};
 use crate::runtime::{Instant, Runtime, timeout};
 use crate::state::Members;
+use crate::store::codec::envelope;
+use crate::store::codec::peer::{Message, Refusal, Reply, Request, Ticket};
 use crate::types::{Command, Error, LogPosition, MemberChange};
 
 /// Time for which the leader tries to append a change.

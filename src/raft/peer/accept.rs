@@ -17,14 +17,14 @@ use super::frames::{self, FrameReader};
 use super::holdings::{Holdings, SharedLimits};
 use super::traffic::{SnapshotTransfer, Traffic};
 use super::{HANDSHAKE_TIMEOUT, LocalMember, Refused, Roster};
-use crate::codec::frame::{HEAD_BYTES, Kind};
-use crate::codec::peer::{self, Answer, Hello, Message, Purpose, Reply, Request, Welcome};
-use crate::codec::{join, resume};
-use crate::pages::{self, Page};
 use crate::runtime::channel::oneshot;
 use crate::runtime::connections::{Connections, Usage};
 use crate::runtime::{ConnectionErrors, Either, Instant, Listener, Runtime, Stream, select, timeout};
-use crate::tls::{SecureListener, SecureStream};
+use crate::store::codec::frame::{HEAD_BYTES, Kind};
+use crate::store::codec::peer::{self, Answer, Hello, Message, Purpose, Reply, Request, Welcome};
+use crate::store::codec::{join, resume};
+use crate::transport::pages::{self, Page};
+use crate::transport::tls::{SecureListener, SecureStream};
 use crate::types::limits;
 
 /// Maximum requests of one connection that are served concurrently.

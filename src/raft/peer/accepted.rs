@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 
-use crate::codec::peer::{Hello, Purpose};
 use crate::runtime::channel::{oneshot, watch};
 use crate::runtime::lock;
+use crate::store::codec::peer::{Hello, Purpose};
 
 /// The accepted connections, by member and purpose.
 pub(super) struct AcceptedConnections {

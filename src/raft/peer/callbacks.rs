@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use super::LINKS_PER_MEMBER;
 use crate::runtime::{Instant, Runtime, lock};
-use crate::tls::SecureStream;
+use crate::transport::tls::SecureStream;
 
 /// Time for which a failed dial asks for callbacks, and for which they are kept. Their member waits a little longer
 /// for the handshake.

@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 use std::io;
 
-use crate::codec::contacts;
 use crate::runtime::{Disk, File, OpenMode, Runtime, is_refusal, replace_file};
+use crate::store::codec::contacts;
 
 const FILE: &str = "contacts";
 

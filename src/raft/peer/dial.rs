@@ -8,10 +8,10 @@ use tokio::io::{AsyncWriteExt, ReadHalf, WriteHalf};
 use super::frames::FrameReader;
 use super::roster::Roster;
 use super::{HANDSHAKE_TIMEOUT, LocalMember, Objection};
-use crate::codec::frame::Kind;
-use crate::codec::peer::{self, EndReason, Purpose, Welcome};
 use crate::runtime::{Either, Net, Runtime, select, timeout, worse_failure};
-use crate::tls::{SecureNet, SecureStream};
+use crate::store::codec::frame::Kind;
+use crate::store::codec::peer::{self, EndReason, Purpose, Welcome};
+use crate::transport::tls::{SecureNet, SecureStream};
 use crate::types::Url;
 
 /// The way from the member `local` to the member `to`.

@@ -4,10 +4,10 @@ use std::io;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use crate::codec::frame::{self, HEAD_BYTES, Kind};
-use crate::codec::join::{self, Cluster, Question};
 use crate::runtime::{Net, Runtime};
-use crate::tls::SecureNet;
+use crate::store::codec::frame::{self, HEAD_BYTES, Kind};
+use crate::store::codec::join::{self, Cluster, Question};
+use crate::transport::tls::SecureNet;
 
 /// Limit of an answer's payload.
 const MAX_ANSWER_BYTES: usize = 1 << 20;

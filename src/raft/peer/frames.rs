@@ -5,8 +5,8 @@ use std::io;
 use bytes::{Buf, Bytes, BytesMut};
 use tokio::io::{AsyncRead, AsyncReadExt};
 
-use crate::codec::CodecError;
-use crate::codec::frame::{self, HEAD_BYTES, Kind, MAX_PAYLOAD_BYTES};
+use crate::store::codec::CodecError;
+use crate::store::codec::frame::{self, HEAD_BYTES, Kind, MAX_PAYLOAD_BYTES};
 
 /// Buffer space of one read: enough for many small frames.
 const READ_BYTES: usize = 64 * 1024;

@@ -3,7 +3,7 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use crate::codec::frame::MAX_PAYLOAD_BYTES;
+use crate::store::codec::frame::MAX_PAYLOAD_BYTES;
 
 /// Sets the bytes that one connection holds, until it is dropped. False if the connection should read no more.
 pub(crate) type Meter = Box<dyn FnMut(usize) -> bool + Send>;

@@ -11,10 +11,10 @@ use tokio::io::{AsyncWriteExt, WriteHalf};
 use super::dial::{Route, Welcomed};
 use super::replies::{LinkError, ReplySender, SharedUnanswered, nobody, read_replies, reply_within};
 use super::traffic::Traffic;
-use crate::codec::peer::{self, Answer, Message, Purpose, Reply, Request};
 use crate::runtime::channel::{mpsc, oneshot};
 use crate::runtime::{Either, Instant, Runtime, Task, lock, select, timeout};
-use crate::tls::SecureStream;
+use crate::store::codec::peer::{self, Answer, Message, Purpose, Reply, Request};
+use crate::transport::tls::SecureStream;
 
 /// Maximum requests that wait to be written.
 const QUEUE: usize = 4096;

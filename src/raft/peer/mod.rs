@@ -44,10 +44,10 @@ use std::io;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use crate::codec::peer::{self, DataDirectory, Hello, Message, Purpose, Reply};
 use crate::metrics::{Counter, Page};
 use crate::runtime::{Instant, Runtime, dial_any, lock, timeout};
-use crate::tls::{SecureNet, SecureStream};
+use crate::store::codec::peer::{self, DataDirectory, Hello, Message, Purpose, Reply};
+use crate::transport::tls::{SecureNet, SecureStream};
 use crate::types::{Gauges, limits};
 
 /// One for each [`Purpose`].

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::codec::peer::EndReason;
+use crate::store::codec::peer::EndReason;
 
 /// The reasons of two refusals. Released builds give the first in these words, and in no other way.
 pub(super) const OLD_COPY: &str =

@@ -12,10 +12,10 @@ use tokio::io::AsyncWriteExt;
 
 use super::accept::{RequestHandler, serve_connection};
 use super::{HANDSHAKE_TIMEOUT, LINKS_PER_MEMBER, Peers};
-use crate::codec::peer::{self, Message, Purpose, Reply};
 use crate::runtime::connections::Usage;
 use crate::runtime::{Runtime, lock, timeout};
-use crate::tls::SecureStream;
+use crate::store::codec::peer::{self, Message, Purpose, Reply};
+use crate::transport::tls::SecureStream;
 
 /// Time between two probes of a member.
 const INTERVAL: Duration = Duration::from_secs(1);

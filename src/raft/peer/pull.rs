@@ -8,11 +8,11 @@ use tokio::io::{AsyncWriteExt, ReadHalf, WriteHalf};
 
 use super::HANDSHAKE_TIMEOUT;
 use super::frames::FrameReader;
-use crate::codec::frame::{Kind, MAX_PAYLOAD_BYTES};
-use crate::codec::peer::{self, Answer, Hello, Message, RESUMABLE_SNAPSHOTS, Reply, Welcome};
-use crate::codec::resume;
 use crate::runtime::{Runtime, timeout};
-use crate::tls::{SecureNet, SecureStream};
+use crate::store::codec::frame::{Kind, MAX_PAYLOAD_BYTES};
+use crate::store::codec::peer::{self, Answer, Hello, Message, RESUMABLE_SNAPSHOTS, Reply, Welcome};
+use crate::store::codec::resume;
+use crate::transport::tls::{SecureNet, SecureStream};
 use crate::types::Revision;
 
 /// Time without progress after which either side gives up.

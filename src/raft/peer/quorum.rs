@@ -10,8 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::{Objection, Peers, Standing};
-use crate::codec::peer::Purpose;
 use crate::runtime::{Instant, Runtime, lock};
+use crate::store::codec::peer::Purpose;
 
 /// The voters, and when each member last acknowledged an append.
 #[derive(Default)]

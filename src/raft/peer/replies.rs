@@ -8,11 +8,11 @@ use tokio::io::ReadHalf;
 
 use super::frames::FrameReader;
 use super::traffic::Traffic;
-use crate::codec::frame::{HEAD_BYTES, Kind};
-use crate::codec::peer::{self, Answer, Reply};
 use crate::runtime::channel::oneshot;
 use crate::runtime::{Instant, Runtime, lock, timeout};
-use crate::tls::SecureStream;
+use crate::store::codec::frame::{HEAD_BYTES, Kind};
+use crate::store::codec::peer::{self, Answer, Reply};
+use crate::transport::tls::SecureStream;
 
 /// The reason why a request has no reply.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -16,11 +16,11 @@ use super::contacts::Contacts;
 use super::incarnations::Incarnations;
 use super::objections::{OLD_COPY, Objection, STRANGERS};
 use super::traffic::TrafficByMember;
-use crate::codec::envelope;
-use crate::codec::peer::{DataDirectory, EndReason, Hello};
 use crate::runtime::channel::watch;
 use crate::runtime::{Runtime, lock};
 use crate::state::Members;
+use crate::store::codec::envelope;
+use crate::store::codec::peer::{DataDirectory, EndReason, Hello};
 use crate::types::{Command, Member, MemberChange, Url};
 
 /// See the head of this file.

@@ -20,9 +20,9 @@ use rand_chacha::rand_core::Rng;
 use survey::Survey;
 
 use super::{Consensus, RaftMember};
-use crate::codec::peer::{Answer, Message, Purpose, Request, VITALS};
-use crate::codec::vitals::{self, Vitals};
 use crate::runtime::{Instant, Runtime, lock, timeout};
+use crate::store::codec::peer::{Answer, Message, Purpose, Request, VITALS};
+use crate::store::codec::vitals::{self, Vitals};
 
 /// Mean time between two exchanges. It varies, so that they do not fall in step with a throttled CPU.
 const INTERVAL_MS: u64 = 500;

@@ -3,8 +3,8 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use crate::codec::vitals::{RoundTrip, Vitals};
 use crate::runtime::Instant;
+use crate::store::codec::vitals::{RoundTrip, Vitals};
 
 const SAMPLES: usize = 5;
 /// The uptime that a member needs after one, two, and more restarts in a row. The last also ends the row.

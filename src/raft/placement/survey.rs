@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::codec::vitals::{RoundTrip, Vitals};
+use crate::store::codec::vitals::{RoundTrip, Vitals};
 
 /// The cost of a leader that cannot commit.
 pub const UNABLE: u64 = 1 << 40;

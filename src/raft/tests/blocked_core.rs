@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use super::block_on;
 use super::cluster::{Cluster, Running, proposal, soon, wait_until};
-use crate::codec::peer::Reply;
 use crate::runtime::channel::oneshot;
 use crate::runtime::{Runtime, timeout};
+use crate::store::codec::peer::Reply;
 use crate::tests::{SYNC_TIME, TestRuntime};
 use crate::types::{LogEntry, LogPosition, Payload, Vote};
 

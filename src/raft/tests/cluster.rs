@@ -7,18 +7,18 @@ use std::time::Duration;
 use openraft::async_runtime::watch::WatchReceiver;
 
 use super::{Directory, block_on};
-use crate::checkpoint::Checkpoint;
-use crate::codec::envelope;
-use crate::codec::peer::{DataDirectory, Purpose, Reply, Request};
 use crate::raft::{
     AppliedEntry, ApplySink, ChangeRules, Consensus, ConsensusConfig, ConsensusStorage, RemovalPace, Start,
 };
 use crate::runtime::{Instant, Net, Runtime};
 use crate::state::View;
+use crate::store::checkpoint::Checkpoint;
+use crate::store::codec::envelope;
+use crate::store::codec::peer::{DataDirectory, Purpose, Reply, Request};
+use crate::store::wal::{Wal, WalOptions};
 use crate::tests::{TestNet, TestRuntime};
-use crate::tls::{SecureNet, TlsSettings};
+use crate::transport::tls::{SecureNet, TlsSettings};
 use crate::types::{Command, Envelope, Member, PutRequest, RequestId};
-use crate::wal::{Wal, WalOptions};
 
 /// Records applied requests and the newest view.
 #[derive(Default)]

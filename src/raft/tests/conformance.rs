@@ -11,7 +11,6 @@ use openraft::testing::log::{StoreBuilder, Suite};
 use openraft_rt::AsyncRuntime;
 
 use super::{Directory, NoSink, block_on};
-use crate::checkpoint::{Opened, Tables};
 use crate::os::OsRuntime;
 use crate::raft::adapter::log_store::LogStore;
 use crate::raft::adapter::replica::{CheckpointLimits, Replica};
@@ -24,9 +23,10 @@ use crate::raft::adapter::type_config::{
 use crate::raft::open::recover;
 use crate::raft::peer::{Origin, Roster};
 use crate::state::State;
+use crate::store::checkpoint::{Opened, Tables};
+use crate::store::wal::{Wal, WalOptions};
 use crate::tests::TestRuntime;
 use crate::types::LogPosition;
-use crate::wal::{Wal, WalOptions};
 
 #[test]
 fn runtime() {

@@ -6,8 +6,8 @@ use futures_util::future::join;
 
 use super::block_on;
 use super::cluster::{Cluster, Running, proposal, soon, wait_until};
-use crate::codec::peer::{Message, Purpose, Refusal, Reply, Ticket};
 use crate::runtime::{Runtime, timeout};
+use crate::store::codec::peer::{Message, Purpose, Refusal, Reply, Ticket};
 use crate::tests::TestRuntime;
 use crate::types::Vote;
 

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use super::block_on;
 use super::cluster::{Cluster, Running, leader, proposal, soon, wait_until};
-use crate::codec::peer::{Purpose, Reply, Request};
 use crate::raft::adapter::type_config::{StoredMembership, encode_stored};
 use crate::raft::peer::RequestHandler;
 use crate::runtime::{Runtime, timeout};
+use crate::store::codec::peer::{Purpose, Reply, Request};
 use crate::tests::{BLOCKING_TIME, SYNC_TIME, TestRuntime};
 use crate::types::{LogEntry, LogPosition, Payload, Vote};
 

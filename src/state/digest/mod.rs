@@ -17,8 +17,8 @@ mod hash;
 pub(super) use hash::{alarm, lease, record, retry};
 
 use super::State;
-use crate::auth::Auth;
-use crate::members::Members;
+use crate::state::auth::Auth;
+use crate::state::members::Members;
 use crate::types::limits::SAFEGUARDS_LEVEL;
 use crate::types::{Digest, Downgrade, Hasher, Safeguards, Subject};
 

@@ -1,7 +1,7 @@
 //! Restoring a state from its parts.
 
 use super::{apply, compact, delete, put, put_request};
-use crate::mvcc::BadHistory;
+use crate::state::mvcc::BadHistory;
 use crate::state::{RestoreError, State, StateMeta};
 use crate::types::{Command, KeyValue, LeaseRecord, LeaseTick, Member, MemberChange, PutRequest, Revision};
 

@@ -3,8 +3,8 @@
 use std::io::{Read, Write};
 use std::net::TcpStream;
 
-use etched::codec::frame::{self, Kind};
-use etched::codec::peer::{self, DataDirectory, Hello, Purpose, Request, Welcome};
+use etched::store::codec::frame::{self, Kind};
+use etched::store::codec::peer::{self, DataDirectory, Hello, Purpose, Request, Welcome};
 use etched::types::limits::{MAX_LEVEL, MIN_LEVEL};
 use serde_json::Value;
 

@@ -1,6 +1,6 @@
 //! Events of snapshot files and restored clusters.
 
-use etched::backup::{Content, Data};
+use etched::backup::snapshot::{Content, Data};
 
 use super::Checks;
 use crate::response::Recipient;

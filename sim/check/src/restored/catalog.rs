@@ -1,4 +1,4 @@
-//! What a continuous backup can restore, judged from the names of its objects alone (src/archive/names.rs).
+//! What a continuous backup can restore, judged from the names of its objects alone (src/backup/archive/names.rs).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use etched::grpc_client::GrpcChannel;
+use etched::api::client::GrpcChannel;
 use etched::runtime::timeout;
-use etched::tls::{SecureNet, TlsSettings};
+use etched::transport::tls::{SecureNet, TlsSettings};
 use etched_proto::etcdserverpb as pb;
 use http::Version;
 use pb::cluster_client::ClusterClient;

@@ -1,6 +1,6 @@
 //! A machine with its volume, and the supervisor that restarts its member.
 
-use etched::archive::BaseLimits;
+use etched::backup::archive::BaseLimits;
 use etched::cli::UtilHost;
 use sim_member::host::SimHost;
 use sim_member::process::ServiceManager;

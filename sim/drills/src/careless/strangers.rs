@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use etched::runtime::timeout;
-use etched::tls::SecureNet;
+use etched::transport::tls::SecureNet;
 use etched_proto::etcdserverpb as pb;
 use etched_proto::etcdserverpb::kv_client::KvClient;
 use sim_check::{Checked, violation};

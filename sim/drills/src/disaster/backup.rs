@@ -63,7 +63,7 @@ fn since_ms(restored: &Verified) -> i64 {
         .map_or(i64::MAX, |it| (it.0 / 1_000_000) as i64)
 }
 
-/// Whether an object is encrypted as src/archive/key.rs says.
+/// Whether an object is encrypted as src/backup/archive/key.rs says.
 fn can_decrypt(name: &str, object: &[u8]) -> bool {
     let Some((head, sealed)) = object.split_at_checked(16 + 32) else { return false };
     let key = u64::from_str_radix(KEY_DIGITS, 16).expect("hexadecimal").to_be_bytes().repeat(4);

@@ -5,11 +5,11 @@ use std::io::{self, ErrorKind, Write};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use etched::checkpoint::Checkpoint;
 use etched::runtime::Disk;
 use etched::state::View;
+use etched::store::checkpoint::Checkpoint;
+use etched::store::wal::{Wal, WalOptions};
 use etched::types::LogEntry;
-use etched::wal::{Wal, WalOptions};
 use serde_json::Value;
 use sim_check::{Checked, Violation, violation};
 use sim_member::host::SimHost;

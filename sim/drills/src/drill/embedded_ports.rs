@@ -1,8 +1,8 @@
-//! A program that embeds a member, and serves it on ports of its own with `etched::server`.
+//! A program that embeds a member, and serves it on ports of its own with `etched::api`.
 
+use etched::api::ServerOptions;
 use etched::runtime::channel::watch;
 use etched::runtime::{Net, Runtime};
-use etched::server::ServerOptions;
 use futures_util::future::try_join;
 use http::Version;
 use sim_check::Checked;

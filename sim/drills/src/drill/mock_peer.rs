@@ -3,8 +3,8 @@
 use std::io;
 
 use bytes::Bytes;
-use etched::codec::frame::{self, HEAD_BYTES, Kind};
-use etched::codec::peer::{self, DataDirectory, Hello, Message, Purpose, Reply, Welcome};
+use etched::store::codec::frame::{self, HEAD_BYTES, Kind};
+use etched::store::codec::peer::{self, DataDirectory, Hello, Message, Purpose, Reply, Welcome};
 use etched::types::{Member, Vote, limits};
 use sim_check::Checked;
 use sim_workloads::cluster::PEER_PORT;

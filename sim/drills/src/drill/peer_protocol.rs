@@ -1,12 +1,12 @@
 //! How a member treats peers of another cluster or version, and their invalid messages.
 
 use bytes::Bytes;
-use etched::codec::envelope;
-use etched::codec::frame::{self, Kind};
-use etched::codec::peer::{
+use etched::runtime::{Listener, Net};
+use etched::store::codec::envelope;
+use etched::store::codec::frame::{self, Kind};
+use etched::store::codec::peer::{
     self, DataDirectory, EndReason, Hello, Message, Purpose, Refusal, Reply, Request, Ticket, Welcome,
 };
-use etched::runtime::{Listener, Net};
 use etched::types::{Command, Envelope, LogEntry, LogPosition, Payload, RequestId, Vote};
 use serde_json::json;
 use sim_check::Checked;

@@ -3,9 +3,9 @@
 //! Their vote names no leader, which a member notices last. So not even the sound one is installed.
 
 use bytes::Bytes;
-use etched::codec::meta::Meta;
-use etched::codec::peer::{Purpose, Reply, Request as PeerRequest};
-use etched::codec::{membership, snapshot};
+use etched::store::codec::meta::Meta;
+use etched::store::codec::peer::{Purpose, Reply, Request as PeerRequest};
+use etched::store::codec::{membership, snapshot};
 use etched::types::{KeyValue, LogPosition, Vote, limits};
 use etched_proto::etcdserverpb::PutRequest;
 use etched_testkit::Request;

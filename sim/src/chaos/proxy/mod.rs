@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use etched::os::{OsNet, OsRuntime};
 use etched::runtime::{Listener, Net, Runtime, Stream, lock, select};
-use etched::tls::{SecureListener, SecureStream};
+use etched::transport::tls::{SecureListener, SecureStream};
 use serde_json::json;
 use sim_workloads::history_file::Entry;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, split};

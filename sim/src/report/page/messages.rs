@@ -95,7 +95,7 @@ impl Streams {
 
 #[test]
 fn a_reply_names_its_request_and_a_message_on_a_cut_link_is_lost() {
-    use etched::codec::peer::{Reply, Request, encode_reply, encode_request};
+    use etched::store::codec::peer::{Reply, Request, encode_reply, encode_request};
 
     use sim_world::{Fact, NodeId};
 

@@ -1,8 +1,8 @@
 //! Messages between members in words.
 
 use bytes::Bytes;
-use etched::codec::frame::{self, HEAD_BYTES, Kind};
-use etched::codec::peer::{Message, Reply, Request, decode_message, decode_reply};
+use etched::store::codec::frame::{self, HEAD_BYTES, Kind};
+use etched::store::codec::peer::{Message, Reply, Request, decode_message, decode_reply};
 use etched::types::LogPosition;
 
 /// Whether a message matters to a reader.

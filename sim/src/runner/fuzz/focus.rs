@@ -132,17 +132,25 @@ mod tests {
     fn paths_and_lines_select_their_blocks() {
         let blocks = etched::mutants::blocks::all();
         let select = |operand: &str| select(&blocks, &[operand.to_owned()], None);
-        let file = select("src/wal/open.rs").expect("a file");
-        assert!(file.iter().all(|at| blocks[*at].file == "src/wal/open.rs"));
-        for spelling in ["wal/open.rs", "./src/wal/open.rs", "/home/x/src/etched/src/wal/open.rs"] {
+        let file = select("src/store/wal/open.rs").expect("a file");
+        assert!(file.iter().all(|at| blocks[*at].file == "src/store/wal/open.rs"));
+        for spelling in
+            ["store/wal/open.rs", "./src/store/wal/open.rs", "/home/x/src/etched/src/store/wal/open.rs"]
+        {
             assert_eq!(select(spelling).as_ref(), Ok(&file));
         }
-        assert!(select("src/wal/").expect("a directory").is_superset(&file));
+        assert!(select("src/store/wal/").expect("a directory").is_superset(&file));
         let last = *file.last().expect("a block");
-        let line = select(&format!("wal/open.rs:{}", blocks[last].lines.start())).expect("a line");
+        let line = select(&format!("store/wal/open.rs:{}", blocks[last].lines.start())).expect("a line");
         assert!(line.contains(&last) && line.len() < 4, "{line:?}");
-        for wrong in ["src/wa", "src/os", "sim/src/cli", "wal/open.rs:1", "wal/open.rs:9-3", "wal/open.rs:x"]
-        {
+        for wrong in [
+            "src/wa",
+            "src/os",
+            "sim/src/cli",
+            "store/wal/open.rs:1",
+            "store/wal/open.rs:9-3",
+            "store/wal/open.rs:x",
+        ] {
             assert!(select(wrong).is_err(), "{wrong}");
         }
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use etched::runtime::timeout;
-use etched::tls::SecureNet;
+use etched::transport::tls::SecureNet;
 use etched_proto::etcdserverpb as pb;
 use etched_proto::etcdserverpb::kv_client::KvClient;
 use etched_proto::etcdserverpb::lease_client::LeaseClient;

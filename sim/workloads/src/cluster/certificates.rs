@@ -1,6 +1,6 @@
 //! The certificates of a run whose connections are encrypted. Members and clients read them as files.
 
-use etched::tls::{CertificateFiles, FileFlag, SecureNet, TlsSettings};
+use etched::transport::tls::{CertificateFiles, FileFlag, SecureNet, TlsSettings};
 use etched_testkit::certificates::Authority;
 use sim_check::admission::Files;
 use sim_check::credentials::certificate::{Certificate, Identity, Signs, bundle};

@@ -63,7 +63,11 @@ pub enum Volume {
 
 impl Volume {
     pub(super) fn of(path: &str) -> Volume {
-        if path.split('/').any(|name| name == etched::wal::DIRECTORY) { Volume::Log } else { Volume::Data }
+        if path.split('/').any(|name| name == etched::store::wal::DIRECTORY) {
+            Volume::Log
+        } else {
+            Volume::Data
+        }
     }
 }
 

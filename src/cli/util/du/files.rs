@@ -3,15 +3,15 @@
 use std::path::Path;
 
 use super::output::Report;
-use crate::backup::{Content, Data, read_v2};
-use crate::bbolt::Source;
+use crate::backup::bbolt::Source;
+use crate::backup::snapshot::{Content, Data, read_v2};
 use crate::cli::util::host::UtilHost;
 use crate::cli::util::survivors;
 use crate::embed::directories::MEMBER;
-use crate::import::{DATABASE, EtcdMember, ImportError, InputFile};
-use crate::insight::{Grouping, usage};
+use crate::etcd::import::{DATABASE, EtcdMember, ImportError, InputFile};
 use crate::node::{NodeConfig, Survivor};
-use crate::v2;
+use crate::state::insight::{Grouping, usage};
+use crate::state::v2;
 
 /// etcd may change its files while they are read.
 const READ_ATTEMPTS: usize = 5;

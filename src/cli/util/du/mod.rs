@@ -14,10 +14,10 @@ use super::client::{Client, add_variables, explain, explain_all};
 use super::flags::Given;
 use super::host::UtilHost;
 use super::report;
-use crate::grpc_client::{CallError, GrpcChannel, OperatorClient};
-use crate::import::InputFile;
-use crate::insight::{Grouping, pb};
+use crate::api::client::{CallError, GrpcChannel, OperatorClient};
+use crate::etcd::import::InputFile;
 use crate::runtime::Runtime;
+use crate::state::insight::{Grouping, pb};
 use output::Report;
 
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(60);

@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 
 use crate::cli::util::report::{aligned, api_name, count, printable};
-use crate::insight::pb::{Space, SpaceRow, UsageResponse};
-use crate::insight::{size, total_bytes};
+use crate::state::insight::pb::{Space, SpaceRow, UsageResponse};
+use crate::state::insight::{size, total_bytes};
 
 const BAR_CELLS: usize = 12;
 

@@ -7,12 +7,12 @@ use serde_json::{Value, json};
 
 use super::line;
 use crate::cli::util::{DumpError, Lines, UtilHost};
-use crate::codec::format_1::batch::Segment;
-use crate::codec::format_1::{convert_entry, decode_envelope};
-use crate::codec::log::{EntryRef, PayloadKind, Record, batch_at};
-use crate::codec::{CodecError, envelope};
 use crate::node::migration::LogReader;
-use crate::wal::{WalError, segment_name};
+use crate::store::codec::format_1::batch::Segment;
+use crate::store::codec::format_1::{convert_entry, decode_envelope};
+use crate::store::codec::log::{EntryRef, PayloadKind, Record, batch_at};
+use crate::store::codec::{CodecError, envelope};
+use crate::store::wal::{WalError, segment_name};
 
 fn read(host: &impl UtilHost, folder: &Path, generation: u64) -> Result<Vec<u8>, DumpError> {
     let name = segment_name(generation);

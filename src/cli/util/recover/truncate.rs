@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::io;
 
-use crate::codec::command_of;
 use crate::node::{Recovery, Survivor, mended_log, migration};
 use crate::runtime::{Disk, File, OpenMode, Runtime, names_in, replace_file};
+use crate::store::codec::command_of;
+use crate::store::wal::{Repair, WalError, repair};
+use crate::store::{checkpoint, wal};
 use crate::types::{LogEntry, Payload};
-use crate::wal::{Repair, WalError, repair};
-use crate::{checkpoint, wal};
 
 /// The text to print. `shown` is the path of the data directory `disk`.
 pub(super) async fn run<R: Runtime>(disk: &R::Disk, shown: &str) -> Result<String, String> {

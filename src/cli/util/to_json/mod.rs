@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use crate::codec::membership::Membership;
+use crate::store::codec::membership::Membership;
 use crate::types::{Alarm, LogPosition, Member, Vote};
 
 pub fn bytes(bytes: &[u8]) -> Value {

@@ -4,8 +4,8 @@ use serde_json::{Value, json};
 
 use super::bytes;
 use super::command::request_id;
+use crate::state::v2::{AuthChange, Caller, Command, Permissions, Write};
 use crate::types::RequestId;
-use crate::v2::{AuthChange, Caller, Command, Permissions, Write};
 
 /// Adds request id, user and command to the JSON object of an entry.
 pub fn command(line: &mut Value, id: RequestId, command: &Command) {
@@ -28,7 +28,7 @@ fn write(write: &Write) -> Value {
         "key": bytes(write.path.as_bytes()),
         "value": bytes(&write.value),
         "ttl_ms": write.expiry.and_then(|expiry| expiry.remaining_ms(0)),
-        "in_order": write.method == crate::v2::Method::Post,
+        "in_order": write.method == crate::state::v2::Method::Post,
         "dir": write.is_directory,
         "recursive": write.is_recursive,
         "refresh": write.is_refresh,

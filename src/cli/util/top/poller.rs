@@ -5,10 +5,10 @@ use std::time::Duration;
 use futures_util::future::{join, join_all};
 
 use super::sample::Sample;
+use crate::api::client::{CallError, GrpcChannel};
 use crate::cli::util::client::{Client, explain, explain_all};
-use crate::grpc_client::{CallError, GrpcChannel};
-use crate::insight::pb::{self, ActivityRequest, ActivityResponse};
 use crate::runtime::{Runtime, timeout};
+use crate::state::insight::pb::{self, ActivityRequest, ActivityResponse};
 use crate::types::Url;
 
 /// How long a member that has failed before may hold up a sample.

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use crate::cli::util::report::printable;
-use crate::insight::figures;
-use crate::insight::pb::{ActivityResponse, Load, MemberState};
 use crate::runtime::WallTime;
+use crate::state::insight::figures;
+use crate::state::insight::pb::{ActivityResponse, Load, MemberState};
 
 #[derive(Clone, Copy)]
 pub(super) struct Column {

@@ -2,8 +2,8 @@
 
 use super::sample::{COLUMNS, Member, Rates, Sample, Subject, Unit};
 use crate::cli::util::report::{aligned, count, fitted};
-use crate::insight::size;
 use crate::os::Line;
+use crate::state::insight::size;
 
 const TITLES: [&str; 3] = ["HOST and user", "CLIENT and user", "PREFIX"];
 /// Of each figure. It is fixed, so that the columns stay in place while the figures change.

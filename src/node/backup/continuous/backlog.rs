@@ -5,12 +5,12 @@ use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
 use super::verifier::Verification;
-use crate::codec::log::piece::Mark;
 use crate::metrics::Counter;
 use crate::raft::AppliedState;
 use crate::runtime::channel::{Notify, watch};
 use crate::runtime::{Instant, Runtime, lock};
 use crate::state::View;
+use crate::store::codec::log::piece::Mark;
 use crate::types::Gauges;
 
 /// Time for which a member that does not lead keeps what it has applied. Long enough for the old leader's last upload

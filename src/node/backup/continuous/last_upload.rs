@@ -9,7 +9,7 @@ use std::time::Duration;
 use super::clock::{Clock, Reading};
 use super::policy;
 use super::uploader::Uploader;
-use crate::archive::BackupSettings;
+use crate::backup::archive::BackupSettings;
 use crate::node::Node;
 use crate::runtime::{Either, Runtime, SideJob, select, timeout};
 

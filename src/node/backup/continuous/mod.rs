@@ -24,7 +24,7 @@ use std::time::Duration;
 
 use futures_util::future;
 
-use crate::archive::{BackupSettings, SKEW_MS};
+use crate::backup::archive::{BackupSettings, SKEW_MS};
 use crate::node::Node;
 use crate::node::api::RequestContext;
 use crate::node::settings::Agreed;

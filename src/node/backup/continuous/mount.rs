@@ -3,7 +3,7 @@
 
 use std::io;
 
-use crate::archive::{History, ObjectStore};
+use crate::backup::archive::{History, ObjectStore};
 use crate::runtime::{Disk, OpenMode};
 
 /// An empty file in the data directory.
@@ -46,7 +46,7 @@ pub(super) async fn check(disk: &impl Disk, store: &dyn ObjectStore, is_expected
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::archive::Directory;
+    use crate::backup::archive::Directory;
     use crate::runtime::memory::MemoryDisk;
     use crate::tests::{GOOD_LOOKUPS, TestDisk, block_on};
 

@@ -6,10 +6,10 @@
 use std::io;
 use std::time::Duration;
 
-use crate::archive::{Archive, End, Lineage, have_other_directories};
-use crate::codec::log::piece::LogPiece;
+use crate::backup::archive::{Archive, End, Lineage, have_other_directories};
 use crate::raft::Consensus;
 use crate::runtime::Runtime;
+use crate::store::codec::log::piece::LogPiece;
 
 /// Time between two attempts to confirm the leadership.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);

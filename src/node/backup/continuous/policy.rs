@@ -1,6 +1,6 @@
 //! A member uploads by the cluster's policy. Its own flags only give it access: to the destination and to the keys.
 
-use crate::archive::{Archive, BackupKey, BackupSettings};
+use crate::backup::archive::{Archive, BackupKey, BackupSettings};
 use crate::node::Node;
 use crate::node::settings::can_continue;
 use crate::runtime::Runtime;

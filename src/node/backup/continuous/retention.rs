@@ -4,7 +4,7 @@ use std::io;
 
 use super::clock::Reading;
 use super::uploader::Uploader;
-use crate::archive::{History, Object, SKEW_MS, Section, has_intact_base, is_written_after};
+use crate::backup::archive::{History, Object, SKEW_MS, Section, has_intact_base, is_written_after};
 use crate::runtime::{Runtime, lock};
 
 /// Whether the last of these sections began by `time_ms`. Earlier sections that began later contradict that, unless they

@@ -4,7 +4,7 @@ use std::marker::PhantomData;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use crate::archive::{Failure, Pace, Step};
+use crate::backup::archive::{Failure, Pace, Step};
 use crate::runtime::{MachineMemory, Runtime, SideJob, lock};
 
 const MIB: u64 = 1024 * 1024;

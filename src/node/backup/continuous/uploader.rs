@@ -8,13 +8,13 @@ use super::backlog::Backlog;
 use super::clock::{Clock, Reading};
 use super::mount;
 use super::own_backup::{self, Found};
-use crate::archive::{Archive, BackupSettings, End, History, Loss, Object, Saved, Seal, Section};
-use crate::codec::log::piece::{self, LogPiece, Mark};
-use crate::codec::snapshot;
+use crate::backup::archive::{Archive, BackupSettings, End, History, Loss, Object, Saved, Seal, Section};
 use crate::node::Node;
 use crate::node::settings::Settings;
 use crate::raft::{AppliedState, Caching, Consensus, LoadError};
 use crate::runtime::{Instant, Runtime, lock, yield_to_io};
+use crate::store::codec::log::piece::{self, LogPiece, Mark};
+use crate::store::codec::snapshot;
 use crate::types::{BackupEnd, KeyValue, LogPosition, Revision};
 
 /// Size of a piece of the log, and of a part of a base.

@@ -4,10 +4,10 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use super::throttle::Throttle;
-use crate::archive::{Archive, BackupSettings, Failure, History, Loss, Saved, check, verify};
-use crate::codec::log::piece::Mark;
+use crate::backup::archive::{Archive, BackupSettings, Failure, History, Loss, Saved, check, verify};
 use crate::node::Node;
 use crate::runtime::{Either, Instant, Runtime, lock, select};
+use crate::store::codec::log::piece::Mark;
 
 /// Uploads between two checks, and the longest time between them.
 const INTERVALS: u64 = 30;

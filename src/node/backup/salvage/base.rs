@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::losses::Losses;
 use super::sources::Sources;
-use crate::backup::marker;
-use crate::checkpoint::Remains;
+use crate::backup::snapshot::marker;
 use crate::state::{RestoreError, State, StateMeta};
+use crate::store::checkpoint::Remains;
 use crate::types::{ByKey, KeyValue, LeaseRecord, Revision};
 
 /// The TTL of a lease of which only its keys tell. Its client has that long to renew it.

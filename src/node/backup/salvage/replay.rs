@@ -10,14 +10,14 @@ use bytes::Bytes;
 use super::base::{Base, HISTORY_LOST, newest_by_key, without_history};
 use super::losses::Losses;
 use super::sources::Sources;
-use crate::codec::logged_in;
 use crate::node::OpenError;
+use crate::state::v2;
 use crate::state::{Applied, Logged, State};
+use crate::store::codec::logged_in;
 use crate::types::{
     Command, CompareTarget, Envelope, Error, KeyRange, KeyValue, KeyValueFields, LogEntry, PutRequest, Reads,
     RequestOp, Revision, TxnRequest,
 };
-use crate::v2;
 
 /// Added to the revisions that the replay has guessed, because the cluster has given those numbers to other writes.
 /// It is a constant, so that every member of a new cluster gets the same data.

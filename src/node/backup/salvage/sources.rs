@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use crate::checkpoint::{self, plan_repair, read_remains};
-use crate::codec::command_of;
 use crate::node::OpenError;
 use crate::node::advice::Damage;
 use crate::node::members::identity;
 use crate::runtime::{Disk, Runtime};
+use crate::store::checkpoint::{self, plan_repair, read_remains};
+use crate::store::codec::command_of;
+use crate::store::wal;
 use crate::types::{KeyValue, LogEntry, LogPosition, Reads, Value};
-use crate::wal;
 
 pub(super) struct Directory {
     /// Both are 0 if the directory has lost its identity.

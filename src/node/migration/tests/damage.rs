@@ -1,8 +1,8 @@
 //! What a crash leaves is migrated. Damage is refused.
 
 use super::*;
-use crate::codec::log::{EntryRef, PayloadKind};
 use crate::node::migration::{read_whole, repair};
+use crate::store::codec::log::{EntryRef, PayloadKind};
 use crate::types::LogPosition;
 
 const SECOND_SEGMENT: &str = "wal/0000000000000002.log";

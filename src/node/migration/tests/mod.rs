@@ -10,17 +10,17 @@ use std::process::Command;
 use futures_util::FutureExt;
 
 use super::{LogReader, files, migrate};
-use crate::checkpoint::Checkpoint;
-use crate::codec::command_of;
-use crate::codec::format_1::batch::Segment;
-use crate::codec::identity::{self, Identity};
-use crate::codec::log::{HEAD_BYTES, Record, SegmentEnd, SegmentStart};
 use crate::node::{NodeConfig, OpenError};
 use crate::runtime::memory::{Loss, Memory, MemoryDisk, run};
 use crate::runtime::{BlockFile, Disk, OpenMode};
 use crate::state::State;
+use crate::store::checkpoint::Checkpoint;
+use crate::store::codec::command_of;
+use crate::store::codec::format_1::batch::Segment;
+use crate::store::codec::identity::{self, Identity};
+use crate::store::codec::log::{HEAD_BYTES, Record, SegmentEnd, SegmentStart};
+use crate::store::wal::{Recovered, Wal, WalOptions};
 use crate::types::{Digest, LogEntry};
-use crate::wal::{Recovered, Wal, WalOptions};
 
 const CHECKPOINT: &str = "checkpoint/state.redb";
 const FIRST_SEGMENT: &str = "wal/0000000000000001.log";

@@ -49,7 +49,7 @@ impl<'a, R: Runtime> SpaceGuard<'a, R> {
     /// [`SpaceGuard::admit`] and [`SpaceGuard::admit_to_memory`].
     pub async fn admit_v2(
         self,
-        command: &crate::v2::Command,
+        command: &crate::state::v2::Command,
         context: RequestContext,
     ) -> Result<Promise<'a>, Error> {
         let bytes = command.space_bytes();

@@ -5,9 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::codec::memory::Report;
 use crate::runtime::MachineMemory;
 use crate::state::Growth;
+use crate::store::codec::memory::Report;
 
 const RESERVE_PART: u64 = 10;
 /// The buffers of clients, replication, the log and the checkpoint do not shrink with the machine...

@@ -18,13 +18,13 @@ use ledger::{Ledger, Store};
 use old_views::OldViews;
 use reports::Reports;
 
-use crate::checkpoint::Cache;
-use crate::codec::decode_logged;
 use crate::node::sharing::budget::Budget;
 use crate::runtime::channel::Notify;
 use crate::runtime::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use crate::runtime::{Instant, MachineMemory, Runtime, lock};
 use crate::state::{Growth, Logged, State, View};
+use crate::store::checkpoint::Cache;
+use crate::store::codec::decode_logged;
 use crate::types::{Command, Envelope};
 
 /// Minimum time between two requests to the allocator to return memory, unless entries arrive fast.

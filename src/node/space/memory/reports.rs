@@ -8,10 +8,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::join_all;
 
-use crate::codec::memory::{decode_report, encode_question, encode_report};
 use crate::node::space::guard::SpaceGuard;
 use crate::runtime::channel::Notify;
 use crate::runtime::{Instant, Runtime, lock, select};
+use crate::store::codec::memory::{decode_report, encode_question, encode_report};
 
 /// Time between two rounds of questions.
 const INTERVAL: Duration = Duration::from_secs(1);

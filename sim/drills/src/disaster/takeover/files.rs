@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use etched::bbolt::Writer;
+use etched::backup::bbolt::Writer;
 use etched_proto::{authpb, etcdserverpb as pb, mvccpb};
 use prost::Message;
 use prost::encoding::uint64;

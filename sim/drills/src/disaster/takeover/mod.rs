@@ -12,7 +12,7 @@ mod store;
 
 use std::time::Duration;
 
-use etched::backup::{Content, Data};
+use etched::backup::snapshot::{Content, Data};
 use etched::state::View;
 use sim_check::{Checked, Violation, violation};
 use sim_workloads::counters::Counter;

@@ -2,8 +2,8 @@
 
 use std::sync::{Arc, Mutex};
 
+use etched::api::client::{GrpcChannel, KeysClient};
 use etched::cli::UtilHost;
-use etched::grpc_client::{GrpcChannel, KeysClient};
 use etched::runtime::Machine;
 use etched::runtime::channel::mpsc;
 use etched_proto::etcdserverpb as pb;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use etched::runtime::{Listener, Net, Stream};
-use etched::tls::{SecureNet, TlsSettings, expiry_of, self_signed};
+use etched::transport::tls::{SecureNet, TlsSettings, expiry_of, self_signed};
 use futures_util::future::join;
 use rustls::pki_types::ServerName;
 use serde::Deserialize;

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use etched::grpc_client::GrpcChannel;
+use etched::api::client::GrpcChannel;
 use etched::runtime::Runtime;
 use etched::types::limits::MAX_LEVEL;
 use etched_proto::etcdserverpb as pb;

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use etched::runtime::Runtime;
-use etched::tls::report_expiry;
+use etched::transport::tls::report_expiry;
 use serde_json::Value;
 use sim_check::credentials::certificate::Certificate;
 use sim_check::{Checked, violation};

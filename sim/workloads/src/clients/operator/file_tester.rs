@@ -1,8 +1,8 @@
 //! `cluster:valid-certificate` and `auth:signed-tokens` for flags and files that must stop a start, with an error that
 //! names them. They are read on the tester's own machine.
 
-use etched::jwt::{Jwt, JwtSettings, SignMethod};
-use etched::tls::SecureNet;
+use etched::node::jwt::{Jwt, JwtSettings, SignMethod};
+use etched::transport::tls::SecureNet;
 use sim_check::credentials::certificate::Certificate;
 use sim_check::credentials::pem;
 use sim_check::{Checked, violation};

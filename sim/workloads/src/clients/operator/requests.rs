@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use etched::grpc_client::GrpcChannel;
+use etched::api::client::GrpcChannel;
 use etched::runtime::{Runtime, timeout};
 use sim_member::client;
 use sim_world::{NodeId, SimRuntime};

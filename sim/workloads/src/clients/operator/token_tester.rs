@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use etched::jwt::{Claims, Jwt, JwtSettings, SignMethod};
+use etched::node::jwt::{Claims, Jwt, JwtSettings, SignMethod};
 use etched::runtime::Runtime;
 use serde_json::json;
 use sim_check::credentials::certificate::Certificate;

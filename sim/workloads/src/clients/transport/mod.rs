@@ -9,9 +9,9 @@ pub mod routes;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use etched::grpc_client::GrpcChannel;
+use etched::api::client::GrpcChannel;
 use etched::runtime::timeout;
-use etched::tls::SecureNet;
+use etched::transport::tls::SecureNet;
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, TryFutureExt};
 use http::{Request, Response};

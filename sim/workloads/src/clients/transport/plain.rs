@@ -5,10 +5,10 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
-use etched::grpc_client::GrpcChannel;
+use etched::api::HyperStream;
+use etched::api::client::GrpcChannel;
 use etched::runtime::{Instant, Net, Runtime};
-use etched::server::HyperStream;
-use etched::tls::SecureNet;
+use etched::transport::tls::SecureNet;
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, Stream, StreamExt, TryFutureExt};
 use http::{HeaderMap, HeaderValue, Request, Response, Version, header};

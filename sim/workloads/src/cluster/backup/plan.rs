@@ -1,6 +1,6 @@
 //! The settings of a run's backup.
 
-use etched::archive::BaseLimits;
+use etched::backup::archive::BaseLimits;
 use sim_world::rng::RandomStream;
 
 /// 2026-01-01T00:00:00Z, where the wall clocks of a world begin.

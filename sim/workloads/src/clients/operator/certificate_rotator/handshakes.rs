@@ -3,8 +3,8 @@
 use std::io;
 use std::time::Duration;
 
-use etched::codec::join;
 use etched::runtime::{Listener, Net, Stream, timeout};
+use etched::store::codec::join;
 use sim_check::admission::Applicant;
 use sim_check::circumstances::SECOND;
 use sim_check::credentials::certificate::{Certificate, Usage};

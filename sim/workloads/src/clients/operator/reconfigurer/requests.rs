@@ -1,6 +1,6 @@
 //! The operator's requests, each on a new connection to a member that serves clients.
 
-use etched::grpc_client::GrpcChannel;
+use etched::api::client::GrpcChannel;
 use etched_proto::etcdserverpb as pb;
 use etched_proto::etcdserverpb::cluster_client::ClusterClient;
 use etched_proto::etcdserverpb::kv_client::KvClient;

@@ -1,0 +1,135 @@
+//! Election.Leader and Election.Observe (etcd:E4). They return stored values, which tonic's generated server would copy
+//! before any charge.
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use etched_proto::v3electionpb as pb;
+use futures_util::stream;
+use http::{Request, Response};
+use http_body::Frame;
+use http_body_util::StreamBody;
+use prost::Message;
+use tonic::Status;
+use tonic::body::Body;
+use tonic::metadata::MetadataMap;
+
+use crate::api::convert::response_encoder::{Encoded, RecordFields, Segment, put_loaded, record_len};
+use crate::api::convert::response_header;
+use crate::api::grpc::chunked_body::{bytes_response, chunked_response};
+use crate::api::grpc::framing::{PREFIX_BYTES, message_prefix};
+use crate::api::grpc::metadata::{embedded_client_context, requires_leader};
+use crate::api::grpc::response::{grpc_response, ok_trailers, trailers};
+use crate::api::grpc::status::{embedded_client_status, status};
+use crate::api::grpc::stream_deadline::StreamDeadline;
+use crate::api::grpc::unary_body::UnaryBody;
+use crate::api::http::door::{FRAME_OVERHEAD_BYTES, SMALL_BYTES};
+use crate::api::http::paid::{Paid, paid, wait_for_charge};
+use crate::api::http::request_body::RequestBody;
+use crate::node::api::{Header, RequestContext};
+use crate::node::sharing::account::Charge;
+use crate::node::sharing::budgets::ClientMemory;
+use crate::node::{ElectionObserver, Node};
+use crate::runtime::{Either, Runtime, select};
+use crate::types::Error;
+
+const LEADER: &str = "/v3electionpb.Election/Leader";
+pub const PATHS: [&str; 2] = [LEADER, "/v3electionpb.Election/Observe"];
+/// The number of the field `kv`.
+const KV: u32 = 2;
+/// The name of an election is in its request, its key range and its watcher.
+const NAME_COPIES: usize = 4;
+
+pub async fn call<R: Runtime>(
+    node: &Node<R>,
+    request: Request<RequestBody>,
+) -> Result<Response<Body>, Status> {
+    let (parts, body) = request.into_parts();
+    let (metadata, client, connection) =
+        (MetadataMap::from_headers(parts.headers), body.memory().clone(), body.connection());
+    let anonymous = RequestContext { connection, ..RequestContext::default() };
+    let pb::LeaderRequest { name } = UnaryBody::new(body, &anonymous).read(node).await?;
+    node.note_key(&name);
+    // An observer may keep it for any time, so it must not keep the request's budget.
+    let _name_charge = client.reserve(NAME_COPIES * name.len()).map_err(status)?;
+    let name = { name }.to_vec();
+    let context =
+        embedded_client_context(node, &metadata).await.map(|it| RequestContext { connection, ..it });
+    if parts.uri.path() == LEADER {
+        return leader(node, &name, context?).await;
+    }
+    let context = match context {
+        // An invalid token ends the stream without an error, as in etcd.
+        Err(refused) if refused.message() == Error::InvalidAuthToken.text() => {
+            return Ok(grpc_response(StreamBody::new(stream::iter([Ok(ok_trailers())]))));
+        }
+        given => given?,
+    };
+    let deadline = StreamDeadline::new(node, context.deadline, requires_leader(&metadata));
+    let observer =
+        Observer { leaders: node.observe_election(name.into(), context), client, context, _name_charge };
+    let frames = stream::unfold(Some((node.clone(), observer, deadline)), |state| async move {
+        let (node, mut observer, mut deadline) = state?;
+        let end = match select(observer.next(&node), deadline.expired(&node)).await {
+            Either::First(Ok(message)) => {
+                return Some((Ok(Frame::data(message)), Some((node, observer, deadline))));
+            }
+            // Without permission the stream ends without an error, as in etcd.
+            Either::First(Err(Error::PermissionDenied | Error::UserEmpty | Error::InvalidAuthToken)) => {
+                ok_trailers()
+            }
+            Either::First(Err(error)) => trailers(&embedded_client_status(error)),
+            Either::Second(error) => trailers(&status(error)),
+        };
+        Some((Ok::<_, Infallible>(end), None))
+    });
+    Ok(paid(StreamBody::new(frames), grpc_response))
+}
+
+/// The message without its record.
+fn head(header: &Header) -> Vec<u8> {
+    pb::LeaderResponse { header: Some(response_header(header)), kv: None }.encode_to_vec()
+}
+
+async fn leader<R: Runtime>(
+    node: &Node<R>,
+    name: &[u8],
+    context: RequestContext,
+) -> Result<Response<Body>, Status> {
+    let found = node.find_leader(name, context).await.map_err(embedded_client_status)?;
+    let mut message = head(&found.header);
+    let length = message.len() + record_len(&found.record, RecordFields::ALL);
+    if length <= SMALL_BYTES {
+        let (record, _) = found.load(node, context).await.map_err(embedded_client_status)?;
+        put_loaded(KV, &record, RecordFields::ALL, &mut message);
+        return bytes_response(node, context, &message);
+    }
+    let segments = vec![
+        Segment::Bytes(message),
+        Segment::Records(KV, RecordFields::ALL, vec![found.record].into_iter()),
+    ];
+    chunked_response(node, context, found.hold, Encoded { length, largest: length, segments })
+}
+
+struct Observer<R: Runtime> {
+    leaders: ElectionObserver<R>,
+    client: ClientMemory,
+    context: RequestContext,
+    _name_charge: Charge,
+}
+
+impl<R: Runtime> Observer<R> {
+    async fn next(&mut self, node: &Node<R>) -> Result<Paid, Error> {
+        let found = self.leaders.find_next().await?;
+        let (head, timeout) = (head(&found.header), Duration::from_millis(node.config().transfer_timeout_ms));
+        let length = head.len() + record_len(&found.record, RecordFields::ALL);
+        // The message, and the value while it is loaded.
+        let mut charge =
+            wait_for_charge::<R, _>(&self.client, FRAME_OVERHEAD_BYTES + 2 * length, timeout, || ()).await;
+        let (record, _) = found.load(node, self.context).await?;
+        Ok(Paid::write(charge.split(FRAME_OVERHEAD_BYTES + length), PREFIX_BYTES + length, |buffer| {
+            buffer.extend(message_prefix(length).iter().chain(&head));
+            put_loaded(KV, &record, RecordFields::ALL, buffer);
+        }))
+    }
+}

@@ -1,0 +1,3 @@
+//! The way in from etcd.
+
+pub(crate) mod import;

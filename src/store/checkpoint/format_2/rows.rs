@@ -1,0 +1,68 @@
+//! Reading a checkpoint row by row, even if it is damaged. Used by `etched util checkpoint dump`.
+
+use redb::{ReadableDatabase, ReadableTable, TableError};
+
+use super::backend::open;
+use super::panic_guard::guarded;
+use super::tables::{LEASES, ROWS, decode_lease, decode_row, read_meta, read_meta_with, row_key};
+use crate::runtime::BlockFile;
+use crate::store::checkpoint::{CheckpointError, Row};
+use crate::store::codec::format_1;
+use crate::types::Revision;
+
+/// Calls `visit` for every row of the database of format 1 or 2 in `file`. If the database was not closed, redb repairs it,
+/// which writes to `file`.
+pub fn read_rows<F: BlockFile>(file: F, visit: impl FnMut(Row)) -> Result<(), CheckpointError> {
+    guarded(|| read(file, visit))
+}
+
+fn read<F: BlockFile>(file: F, mut visit: impl FnMut(Row)) -> Result<(), CheckpointError> {
+    let database = open(file)?;
+    let transaction = database.begin_read().map_err(CheckpointError::database)?;
+    let (mut recorded, mut end) = (None, None);
+    match read_meta_with(&transaction, format_1::meta::decode).or_else(|_| read_meta(&transaction)) {
+        Ok(Some(meta)) => {
+            end = Some(row_key(Revision { main: meta.state.revision, sub: u32::MAX }));
+            recorded = Some(meta.rows);
+            visit(Row::Meta(Box::new(meta)));
+        }
+        Ok(None) => {}
+        Err(error) => visit(Row::Damaged(error)),
+    }
+    read_leases(&transaction, &mut visit)?;
+    let rows = match transaction.open_table(ROWS) {
+        Ok(rows) => rows,
+        Err(TableError::TableDoesNotExist(_)) => return Ok(()),
+        Err(error) => return Err(CheckpointError::database(error)),
+    };
+    let mut found = 0;
+    for entry in rows.range(..).map_err(CheckpointError::database)? {
+        let (key, bytes) = entry.map_err(CheckpointError::database)?;
+        let is_valid = end.is_some_and(|end| *key.value() <= end);
+        found += u64::from(is_valid);
+        visit(match decode_row(key.value(), bytes.value()) {
+            Ok(record) => Row::Record { record, is_valid },
+            Err(error) => Row::Damaged(error),
+        });
+    }
+    match recorded {
+        Some(recorded) if recorded != found => Err(CheckpointError::Count { recorded, found }),
+        _ => Ok(()),
+    }
+}
+
+fn read_leases(
+    transaction: &redb::ReadTransaction,
+    visit: &mut impl FnMut(Row),
+) -> Result<(), CheckpointError> {
+    let leases = match transaction.open_table(LEASES) {
+        Ok(leases) => leases,
+        Err(TableError::TableDoesNotExist(_)) => return Ok(()),
+        Err(error) => return Err(CheckpointError::database(error)),
+    };
+    for entry in leases.range(..).map_err(CheckpointError::database)? {
+        let (id, bytes) = entry.map_err(CheckpointError::database)?;
+        visit(decode_lease(id.value(), bytes.value()).map_or_else(Row::Damaged, Row::Lease));
+    }
+    Ok(())
+}

@@ -1,0 +1,88 @@
+//! A question for another member's copies of values, and its answer. Both travel like a [read](super::read).
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use super::blob::Blob;
+use super::{CodecError, decode_exact, encode_into};
+use crate::types::Revision;
+
+/// No read begins with this byte, so a release that does not know the question declines it.
+const QUESTION: u8 = 3;
+
+/// What a member has of a value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Found<'a> {
+    Value(&'a [u8]),
+    /// It may have the value later.
+    NotNow,
+    /// This copy is corrupt too.
+    Corrupt,
+    Compacted,
+}
+
+#[derive(Serialize, Deserialize)]
+enum FoundV1<'a> {
+    Value(#[serde(borrow)] Blob<'a>),
+    NotNow,
+    Corrupt,
+    Compacted,
+}
+
+pub(crate) fn encode_question(revisions: impl Iterator<Item = Revision>) -> Bytes {
+    let mut buffer = vec![QUESTION];
+    encode_into(&mut buffer, &revisions.map(|at| (at.main, at.sub)).collect::<Vec<_>>());
+    buffer.into()
+}
+
+/// `None` if `input` is something else.
+pub(crate) fn decode_question(input: &[u8]) -> Option<Vec<Revision>> {
+    let revisions: Vec<(i64, u32)> =
+        decode_exact("question for values", input.strip_prefix(&[QUESTION])?).ok()?;
+    Some(revisions.into_iter().map(|(main, sub)| Revision { main, sub }).collect())
+}
+
+/// One item for each revision of the question, or for the first ones.
+pub(crate) fn encode_answer<'a>(found: impl Iterator<Item = Found<'a>>) -> Bytes {
+    let mirror = found.map(|found| match found {
+        Found::Value(value) => FoundV1::Value(Blob(value)),
+        Found::NotNow => FoundV1::NotNow,
+        Found::Corrupt => FoundV1::Corrupt,
+        Found::Compacted => FoundV1::Compacted,
+    });
+    let mut buffer = Vec::new();
+    encode_into(&mut buffer, &mirror.collect::<Vec<_>>());
+    buffer.into()
+}
+
+pub(crate) fn decode_answer(input: &[u8]) -> Result<Vec<Found<'_>>, CodecError> {
+    let found =
+        decode_exact::<Vec<FoundV1<'_>>>("values of another member", input)?.into_iter().map(|found| {
+            match found {
+                FoundV1::Value(value) => Found::Value(value.0),
+                FoundV1::NotNow => Found::NotNow,
+                FoundV1::Corrupt => Found::Corrupt,
+                FoundV1::Compacted => Found::Compacted,
+            }
+        });
+    Ok(found.collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::store::codec::{memory, read};
+
+    #[test]
+    fn golden() {
+        let revision = Revision { main: 3, sub: 1 };
+        let question = encode_question([revision].into_iter());
+        assert_eq!(question, [3, 1, 6, 1][..]);
+        assert_eq!(decode_question(&question), Some(vec![revision]));
+        assert!(read::decode(&question).is_err() && memory::decode_question(&question).is_none());
+        let found = [Found::Value(b"v"), Found::NotNow, Found::Corrupt, Found::Compacted];
+        let answer = encode_answer(found.into_iter());
+        assert_eq!(answer, [4, 0, 1, b'v', 1, 2, 3][..]);
+        assert_eq!(decode_answer(&answer), Ok(found.to_vec()));
+    }
+}
