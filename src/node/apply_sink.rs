@@ -13,9 +13,9 @@ use super::metrics::Metrics;
 use super::published::Published;
 use super::requests::log_change;
 use super::space::Space;
-use crate::raft::{AppliedEntry, ApplySink};
 use crate::runtime::{Observation, Runtime};
 use crate::state::{Applied, MANY_KEYS, State, View};
+use crate::store::{AppliedEntry, ApplySink};
 use crate::types::{Digest, Envelope};
 
 /// The node's implementation of [`ApplySink`].

@@ -86,11 +86,11 @@ use sharing::budgets::Budgets;
 use sharing::slots::WorkSlots;
 use space::Space;
 
-pub(crate) use crate::raft::Caching;
 use crate::raft::Consensus;
 use crate::runtime::channel::watch as follow;
 use crate::runtime::sync::atomic::{AtomicU64, Ordering};
 use crate::runtime::{Runtime, SlowLog};
+pub(crate) use crate::store::Caching;
 use crate::transport::tls::SecureNet;
 pub use crate::types::AutoCompaction;
 use crate::types::UserId;

@@ -11,6 +11,7 @@ use super::RaftMember;
 use super::adapter::type_config::Membership;
 use super::leadership::{Leader, role};
 use crate::runtime::{Either, Observation, Runtime, select, timeout, yield_to_io};
+use crate::store::RemovalPace;
 use crate::types::Member;
 
 /// Maximum time between two looks at the log.
@@ -23,15 +24,6 @@ const SNAPSHOT_RETRY: Duration = Duration::from_secs(1);
 /// Records of a step of the removal that are examined before other tasks run. In a large store each one takes about ten
 /// microseconds, because the records that it makes dead are scattered over the history.
 const REMOVAL_SLICE: usize = 128;
-
-/// The pace at which compacted records are removed.
-#[derive(Clone, Copy, Debug)]
-pub struct RemovalPace {
-    /// Records examined in one step.
-    pub batch: usize,
-    /// Pause between two steps, which leaves time for requests.
-    pub pause: Duration,
-}
 
 impl<R: Runtime> RaftMember<R> {
     /// Purges the log after each checkpoint, except for `catchup_entries` entries behind it. Also purges at the start,

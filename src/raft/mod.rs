@@ -4,7 +4,6 @@
 //! The version of openraft is pinned. docs/internals/openraft.md lists what this module does around it, and why.
 
 mod adapter;
-mod applied_index;
 mod background;
 mod committed_log;
 mod confirm;
@@ -39,15 +38,11 @@ mod tests;
 mod tickets;
 mod transfer;
 mod unapplied;
-mod values;
 mod write_window;
 
 use std::sync::{Arc, Mutex, OnceLock};
 
-pub use adapter::replica::{AppliedEntry, ApplySink};
 pub use adapter::snapshot_chunks::AppliedState;
-pub(crate) use adapter::v2_sink::{V2Batch, V2Sink};
-pub use background::RemovalPace;
 pub(crate) use leader_call::ProposalError;
 pub use leader_call::{CallError, LeaderRequest};
 pub use leadership::Leadership;
@@ -56,16 +51,16 @@ pub(crate) use membership::NOT_LISTED;
 pub use membership::first_entry::Start;
 pub(crate) use membership::first_entry::begin_restored;
 pub(crate) use open::OpenStorage;
-pub use open::{ConsensusConfig, ConsensusError, ConsensusStorage};
+pub use open::{ConsensusConfig, ConsensusError};
 pub use peer::Objection;
 pub(crate) use peer::{LinkStatistics, PeerLimits, Standing, ask_to_join, exchange};
 pub use peer_service::NodeRequestHandler;
 pub(crate) use rebuild::rebuild;
 pub use status::ConsensusStatus;
-pub(crate) use values::{Caching, LoadError, Values};
 
 use crate::runtime::channel::watch;
 use crate::runtime::{Instant, Runtime, Task};
+use crate::store::Values;
 use crate::store::wal::Wal;
 
 /// A running Raft member. Dropping it ends its tasks.

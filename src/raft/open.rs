@@ -8,11 +8,9 @@ use openraft::Raft;
 
 use super::adapter::log_store::LogStore;
 use super::adapter::network::Network;
-use super::adapter::replica::{ApplySink, CheckpointLimits, Replica, ReplicaState};
+use super::adapter::replica::{CheckpointLimits, Replica, ReplicaState};
 use super::adapter::state_machine::StateMachine;
 use super::adapter::type_config::{self, SnapshotMeta, StoredMembership};
-use super::adapter::v2_sink::V2Sink;
-use super::background::RemovalPace;
 use super::core_watchdog::CoreStatus;
 use super::failover::Failover;
 use super::forward::ProposalQueue;
@@ -28,8 +26,11 @@ use super::{Consensus, RaftMember};
 use crate::runtime::channel::watch;
 use crate::runtime::{Runtime, Task, fit_to_volume, lock, timeout};
 use crate::state::State;
-use crate::store::checkpoint::{Changes, Checkpoint, Loaded, Opened};
-use crate::store::codec::peer::{ALL_MESSAGES, DataDirectory};
+use crate::store::ApplySink;
+use crate::store::RemovalPace;
+use crate::store::V2Sink;
+use crate::store::checkpoint::{Changes, Loaded, Opened};
+use crate::store::codec::peer::DataDirectory;
 use crate::store::wal::Wal;
 use crate::transport::tls::{SecureListener, SecureNet};
 use crate::types::limits;
@@ -104,18 +105,6 @@ impl ConsensusConfig {
 }
 
 /// The recovered data directory of a member.
-pub struct ConsensusStorage<R: Runtime> {
-    /// The directory.
-    pub disk: R::Disk,
-    /// Its write-ahead log.
-    pub wal: Wal<R>,
-    /// Its checkpoint.
-    pub checkpoint: Checkpoint<R>,
-    /// The content of the checkpoint; `None` without one.
-    pub loaded: Option<Loaded>,
-}
-
-/// The same with an open checkpoint.
 pub(crate) struct OpenStorage<R: Runtime> {
     pub disk: R::Disk,
     pub wal: Wal<R>,
@@ -146,21 +135,6 @@ impl std::error::Error for ConsensusError {}
 
 impl<R: Runtime> Consensus<R> {
     /// Recovers the member in the data directory `disk`, and serves its peers on `listeners`.
-    pub async fn open(
-        config: ConsensusConfig,
-        net: SecureNet<R>,
-        listeners: Vec<SecureListener<R>>,
-        storage: ConsensusStorage<R>,
-        sink: Arc<dyn ApplySink>,
-    ) -> Result<Consensus<R>, ConsensusError> {
-        let ConsensusStorage { disk, wal, checkpoint, loaded } = storage;
-        // Its records are not those of the tables.
-        drop(loaded);
-        let checkpoint = checkpoint.open_tables().await.map_err(cannot_start)?;
-        Consensus::open_with(config, net, listeners, OpenStorage { disk, wal, checkpoint }, (sink, None))
-            .await
-    }
-
     pub(crate) async fn open_with(
         config: ConsensusConfig,
         net: SecureNet<R>,
@@ -287,11 +261,8 @@ impl<R: Runtime> RaftMember<R> {
             R::spawn("vitals", self.clone().watch_vitals()),
             R::spawn("handovers", self.clone().watch_own_terms()),
             R::spawn("core watchdog", self.clone().watch_core()),
+            R::spawn("failover", self.clone().watch_leaders()),
         ];
-        // In tests the previous version leaves elections to openraft's timers, as the releases do.
-        if self.local.protocol() >= ALL_MESSAGES {
-            tasks.push(R::spawn("failover", self.clone().watch_leaders()));
-        }
         for mut listener in listeners {
             let (local, roster, handler) = (self.local, self.peers.roster.clone(), self.clone());
             tasks.push(R::spawn(

@@ -9,9 +9,9 @@ use super::adapter::replica::Replica;
 use super::adapter::snapshot_chunks::{AppliedState, ChunkSink, send_chunks};
 use super::adapter::type_config;
 use super::peer::PULL_TIMEOUT;
-use super::values::LoadError;
 use crate::runtime::channel::mpsc;
 use crate::runtime::{Runtime, Task, timeout};
+use crate::store::LoadError;
 use crate::types::Revision;
 
 /// One snapshot. Dropping it ends the transfer.

@@ -7,7 +7,7 @@
 //! | `runtime/channel/watch`, `runtime/channel/batch_queue` | all tasks |
 //! | `runtime/wake_queue` | the main thread and the threads of client connections |
 //! | `store/wal` | the log's writer, the consensus, replication |
-//! | `raft/applied_index` | apply and reads |
+//! | `store/applied_index` | apply and reads |
 //! | `node/published`, `node/pending` | apply, watch streams, proposals, the stop of a member |
 //! | `node/sharing` | all requests and responses, and the threads for slow work |
 //! | `api/http/write_batcher` | all client connections |
@@ -42,13 +42,9 @@ pub mod node {
     pub mod sharing;
 }
 
-#[path = "../product/raft"]
-pub mod raft {
-    pub mod applied_index;
-}
-
 #[path = "../product/store"]
 pub mod store {
+    pub mod applied_index;
     pub mod codec;
     pub mod wal;
 }

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use etched_threads::raft::applied_index::AppliedIndex;
 use etched_threads::runtime::Runtime;
 use etched_threads::runtime::channel::{BatchQueue, mpsc};
+use etched_threads::store::applied_index::AppliedIndex;
 use etched_threads::{ShuttleRuntime, explore};
 
 /// A task sends two values. The receiver waits for the second one.

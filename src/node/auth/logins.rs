@@ -17,8 +17,9 @@ use crate::node::handles::{Proposer, Reader};
 use crate::node::jwt::{Claims, Jwt};
 use crate::node::sharing::Requester;
 use crate::node::sharing::slots::WorkSlots;
-use crate::raft::{AppliedEntry, CallError};
+use crate::raft::CallError;
 use crate::runtime::{Either, Runtime, SideJob, lock, select, timeout};
+use crate::store::AppliedEntry;
 use crate::types::{AuthCommand, Command, Error, Gauges, LogPosition, Login, Response};
 
 /// Logins that may wait.

@@ -15,9 +15,10 @@ use self::turns::ReadTurn;
 use super::Node;
 use super::api::{Header, RequestContext};
 use crate::metrics::Counter;
-use crate::raft::{Caching, CallError};
+use crate::raft::CallError;
 use crate::runtime::{Either, Instant, Runtime, select};
 use crate::state::{Applied, ReadSet, View};
+use crate::store::Caching;
 use crate::types::limits::{MAX_TXN_OPS, request_timeout_ms};
 use crate::types::{
     Command, Error, KeyValue, RangeRequest, RangeResponse, Reads, RequestOp, Steps, TxnRequest, TxnResponse,

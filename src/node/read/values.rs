@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use crate::node::Node;
 use crate::node::api::RequestContext;
-use crate::raft::{Caching, LoadError};
 use crate::runtime::{Runtime, timeout};
 use crate::store::codec::snapshot::next_batch;
+use crate::store::{Caching, LoadError};
 use crate::types::{Command, Error, Hold, KeyValue, ResponseOp, Steps, TxnResponse, Unread};
 
 /// Time between attempts to get a copy from another member.

@@ -9,11 +9,11 @@ use super::counts::Counts;
 use super::queues::Queues;
 use crate::metrics::Page;
 use crate::node::requests::log_v2_change;
-use crate::raft::{V2Batch, V2Sink};
 use crate::runtime::channel::Notify;
 use crate::runtime::{Instant, Runtime, WallTime, lock, yield_to_io};
 use crate::state::View;
 use crate::state::v2::{Action, Command, Outcome, Refusal, Store};
+use crate::store::{V2Batch, V2Sink};
 use crate::types::{Gauges, RequestId};
 
 /// The lease clock is continued for this long after a tick. The next one is due by then, unless the clock has stopped.

@@ -10,12 +10,13 @@ use bytes::Bytes;
 
 use super::execute_v2;
 use super::logged_value::repair_from_log;
-use super::replica::{AppliedEntry, Replica, ReplicaState};
+use super::replica::{Replica, ReplicaState};
 use super::type_config::{self, Entry, EntryPayload, StoredMembership};
-use crate::raft::values::LoadError;
 use crate::runtime::{Either, Observation, Runtime, catch, select};
 use crate::state::v2;
 use crate::state::{Applied, Cost, Logged, Resolved, State, reads_values};
+use crate::store::AppliedEntry;
+use crate::store::LoadError;
 use crate::store::codec::decode_logged;
 use crate::store::wal::Wal;
 use crate::types::{AlarmKind, Command, Envelope, LogPosition, Reads, RequestId, Steps};

@@ -1,9 +1,10 @@
 //! Executes the commands of the v2 API, and passes their results on.
 
-use super::replica::{AppliedEntry, Replica, ReplicaState};
+use super::replica::{Replica, ReplicaState};
 use crate::runtime::Runtime;
 use crate::state::v2::{Command, Outcome};
 use crate::state::{Applied, State};
+use crate::store::AppliedEntry;
 use crate::types::{LogPosition, RequestId, Response};
 
 /// Applies `command` to `state`, which is a copy, on another thread.

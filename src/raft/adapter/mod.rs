@@ -2,6 +2,7 @@
 
 pub(super) mod apply_times;
 mod channels;
+mod cluster;
 mod commit_notices;
 pub(super) mod election_pause;
 mod execute;
@@ -27,4 +28,3 @@ pub(super) mod snapshot_transfers;
 pub(super) mod state_machine;
 pub(super) mod tie_break;
 pub(super) mod type_config;
-pub(super) mod v2_sink;

@@ -24,9 +24,9 @@ use super::snapshot_transfers::SnapshotTransfers;
 use super::tie_break::TieBreak;
 use super::type_config::{self, Entry, EntryPayload, LogId, RaftVote, TypeConfig};
 use crate::raft::peer::{self, Link, LinkError, MAX_HEARTBEATS, Peers};
-use crate::raft::values::Values;
 use crate::runtime::channel::oneshot;
 use crate::runtime::{Either, Runtime, select, timeout};
+use crate::store::Values;
 use crate::store::codec::log_end;
 use crate::store::codec::peer::{Answer, Message, Purpose, Reply, Request};
 

@@ -5,9 +5,10 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use super::execute::TURN_STEPS;
-use super::replica::{AppliedEntry, Previewed, Replica};
+use super::replica::{Previewed, Replica};
 use crate::runtime::{Runtime, yield_to_io};
 use crate::state::{Applied, Preview, Resolved, State};
+use crate::store::AppliedEntry;
 use crate::store::codec::envelope;
 use crate::store::wal::Wal;
 use crate::types::{Command, Envelope, LogPosition, Payload};

@@ -5,74 +5,23 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use bytes::Bytes;
-use futures_util::future::BoxFuture;
-
 use super::apply_times::ApplyTimes;
 use super::freer::Freer;
 use super::inbox::Inbox;
 use super::type_config::{self, SnapshotMeta, StoredMembership};
-use super::v2_sink::{V2Batch, V2Sink};
 use crate::metrics::{Counter, Histogram, Page};
-use crate::raft::applied_index::AppliedIndex;
 use crate::raft::peer::Peers;
-use crate::raft::values::Values;
 use crate::runtime::channel::{Notify, oneshot, watch};
 use crate::runtime::{Instant, Runtime, WallTime, lock};
-use crate::state::{Applied, Preview, State, View};
+use crate::state::{Preview, State, View};
 use crate::store::checkpoint::{Activity, Changes, CheckpointError, Incoming, Tables};
-use crate::types::{Digest, Envelope, Gauges, LogPosition, RequestId, Steps};
-
-/// One applied command.
-#[derive(Debug)]
-pub struct AppliedEntry {
-    /// Position in the log.
-    pub position: LogPosition,
-    /// Id of the client's request.
-    pub request_id: RequestId,
-    /// Outcome and events of the command.
-    pub applied: Applied,
-}
+use crate::store::{AppliedIndex, ApplySink, Cluster, V2Batch, V2Sink, Values};
+use crate::types::{Gauges, LogPosition, Steps};
 
 /// A preview of the state after the entry at `index`.
 pub(in crate::raft) struct Previewed {
     pub index: u64,
     pub preview: Preview,
-}
-
-/// Receives applied batches, in log order and from one task at a time. Implemented by the node.
-pub trait ApplySink: Send + Sync + 'static {
-    /// Takes memory for the encoded envelope that `state` applies next. False if it must wait: for memory, for a
-    /// reading, or until compacted records are removed, if `is_removing`.
-    fn take_memory(&self, _state: &State, _envelope: &Bytes, _is_removing: bool) -> bool {
-        true
-    }
-    /// The same if the envelope is decoded already.
-    #[doc(hidden)]
-    fn take_memory_for(&self, state: &State, _: &Envelope, encoded: &Bytes, is_removing: bool) -> bool {
-        self.take_memory(state, encoded, is_removing)
-    }
-    /// Whether a snapshot, of which `held_bytes` are in memory, can take `more_bytes` by the last reading.
-    fn fits_snapshot(&self, _held_bytes: u64, _more_bytes: u64) -> bool {
-        true
-    }
-    /// Finds out how much memory is left, because an envelope or a snapshot waits.
-    fn read_memory(&self) -> BoxFuture<'_, ()> {
-        Box::pin(async {})
-    }
-    /// The entry at `index` was executed, and has led to `state`. Its batch follows. For metrics and the log.
-    fn executed(&self, _state: &State, _index: u64, _envelope: &Envelope, _applied: &Applied) {}
-    /// The state's digest after the log entry at `index`, where all members note theirs.
-    fn noted(&self, _index: u64, _digest: Digest) {}
-    /// A committed command will have this response. Its batch follows after a large delete.
-    #[doc(hidden)]
-    fn previewed(&self, _entry: AppliedEntry) {}
-    /// A batch was applied; `view` is the state after it.
-    fn applied(&self, batch: Vec<AppliedEntry>, view: View);
-    /// A snapshot replaced the state, or removal freed a part of it; `view` is the state after that.
-    fn installed(&self, view: View);
-    /// The entries up to `index` were skipped by the snapshot that was just installed.
-    fn skipped(&self, _index: u64) {}
 }
 
 /// How far the sink has followed the log, as far as that decides what became of a proposal.
@@ -243,7 +192,11 @@ impl<R: Runtime> Replica<R> {
             v2_sink,
             inbox: Arc::new(tokio::sync::Mutex::new(Inbox::new(incoming))),
             activity: checkpoint.activity(),
-            values: Arc::new(Values::new(checkpoint.activity(), checkpoint.cache(), peers)),
+            values: Arc::new(Values::new(
+                checkpoint.activity(),
+                checkpoint.cache(),
+                peers.map(|it| it as Arc<dyn Cluster>),
+            )),
             checkpoint: tokio::sync::Mutex::new(checkpoint),
             checkpoint_due: Notify::new(),
             checkpoint_requested: Notify::new(),

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::replica::Replica;
-use crate::raft::values::{Caching, LoadError};
 use crate::runtime::channel::oneshot;
 use crate::runtime::{Instant, Runtime, select};
 use crate::state::View;
 use crate::store::checkpoint::{CheckpointError, Rewrite, Thoroughness};
 use crate::store::wal::Wal;
+use crate::store::{Caching, LoadError};
 use crate::types::{KeyValue, Reads, Revision, read_ahead};
 
 /// Bytes that are copied in one step. Each waits for a turn of the member's thread, which takes long under load.

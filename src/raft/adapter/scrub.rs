@@ -8,8 +8,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::replica::Replica;
-use crate::raft::values::Caching;
 use crate::runtime::{Runtime, timeout};
+use crate::store::Caching;
 use crate::store::checkpoint::TableScrub;
 use crate::types::limits::USUAL_SCRUB_INTERVAL_MS;
 use crate::types::{Reads, Revision};

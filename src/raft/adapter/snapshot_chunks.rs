@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::raft::values::{Caching, LoadError, Values};
 use crate::runtime::{Runtime, yield_to_io};
 use crate::state::View;
 use crate::store::codec::{resume, snapshot};
+use crate::store::{Caching, LoadError, Values};
 use crate::types::{KeyValue, LogPosition, Revision};
 
 /// Records in one list of those that the receiver keeps.

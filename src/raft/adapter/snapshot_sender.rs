@@ -14,11 +14,11 @@ use super::snapshot::Snapshot;
 use super::snapshot_chunks::{AppliedState, ChunkSink, send_chunks};
 use super::type_config::{self, RaftVote};
 use crate::raft::peer::{Link, LinkError, reply_of};
-use crate::raft::values::{LoadError, Values};
 use crate::runtime::Runtime;
 use crate::runtime::channel::oneshot;
 use crate::store::codec::peer::{Answer, Message, RESUMABLE_SNAPSHOTS, Reply, Request};
 use crate::store::codec::resume;
+use crate::store::{LoadError, Values};
 use crate::types::Revision;
 
 /// Maximum chunks without a reply: the receiver decodes one while others are on their way.

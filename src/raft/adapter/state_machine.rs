@@ -13,7 +13,7 @@ use openraft::storage::{EntryResponder, RaftStateMachine};
 use super::execute::{self, Slow, Stage, TURN_STEPS};
 use super::log_store::LogStore;
 use super::network::entry_bytes;
-use super::replica::{AppliedEntry, Milestones, Replica, ReplicaState};
+use super::replica::{Milestones, Replica, ReplicaState};
 use super::snapshot::{Snapshot, SnapshotBuilder, SnapshotData};
 use super::type_config::{
     self, Entry, EntryPayload, LogId, NoResponse, SnapshotMeta, StoredMembership, TypeConfig,
@@ -21,6 +21,7 @@ use super::type_config::{
 use crate::raft::peer::Roster;
 use crate::runtime::{Observation, Runtime, SlowLog, lock, yield_to_io};
 use crate::state::{State, View};
+use crate::store::AppliedEntry;
 use crate::store::checkpoint::Changes;
 use crate::store::codec::log::fingerprint;
 use crate::types::{Hold, LogPosition, RequestId, Steps};

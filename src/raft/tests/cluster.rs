@@ -7,15 +7,14 @@ use std::time::Duration;
 use openraft::async_runtime::watch::WatchReceiver;
 
 use super::{Directory, block_on};
-use crate::raft::{
-    AppliedEntry, ApplySink, ChangeRules, Consensus, ConsensusConfig, ConsensusStorage, RemovalPace, Start,
-};
+use crate::raft::{ChangeRules, Consensus, ConsensusConfig, OpenStorage, Start};
 use crate::runtime::{Instant, Net, Runtime};
 use crate::state::View;
-use crate::store::checkpoint::Checkpoint;
+use crate::store::checkpoint::{TABLE_BYTES, Tables};
 use crate::store::codec::envelope;
 use crate::store::codec::peer::{DataDirectory, Purpose, Reply, Request};
 use crate::store::wal::{Wal, WalOptions};
+use crate::store::{AppliedEntry, ApplySink, RemovalPace};
 use crate::tests::{TestNet, TestRuntime};
 use crate::transport::tls::{SecureNet, TlsSettings};
 use crate::types::{Command, Envelope, Member, PutRequest, RequestId};
@@ -89,7 +88,7 @@ impl Cluster {
         let disk = self.directories[at].disk();
         let options = WalOptions { segment_bytes: 16 * 1024, max_wals: 1, recent_bytes: 4096 };
         let (wal, recovered) = Wal::open(disk.clone(), options).await.expect("a log");
-        let (checkpoint, loaded) = Checkpoint::open(disk.clone()).await.expect("a checkpoint");
+        let checkpoint = Tables::open(&disk, TABLE_BYTES, async { Ok(()) }).await.expect("a checkpoint");
         let address = self.members[at].peer_urls[0].trim_start_matches("http://");
         let net = SecureNet::new(TestNet, TlsSettings::default()).expect("no files");
         let listener = net.listen(address).await.expect("a listener");
@@ -113,9 +112,9 @@ impl Cluster {
             removal: RemovalPace { batch: 1000, pause: Duration::from_millis(10) },
         };
         let recorder = Arc::new(Recorder::default());
-        loaded.iter().for_each(|loaded| recorder.show(loaded.state.view()));
-        let storage = ConsensusStorage { disk, wal: wal.clone(), checkpoint, loaded };
-        let opened = Consensus::open(config, net, vec![listener], storage, recorder.clone());
+        checkpoint.loaded.iter().for_each(|loaded| recorder.show(loaded.state.view()));
+        let storage = OpenStorage { disk, wal: wal.clone(), checkpoint };
+        let opened = Consensus::open_with(config, net, vec![listener], storage, (recorder.clone(), None));
         Running { consensus: opened.await.expect("the consensus opens"), recorder, wal }
     }
 

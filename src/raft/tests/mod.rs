@@ -9,8 +9,8 @@ mod transcript;
 
 use std::path::PathBuf;
 
-use crate::raft::{AppliedEntry, ApplySink};
 use crate::state::View;
+use crate::store::{AppliedEntry, ApplySink};
 use crate::tests::{TestDisk, block_on};
 
 /// A temporary directory, removed on drop.

@@ -11,10 +11,11 @@ use super::own_backup::{self, Found};
 use crate::backup::archive::{Archive, BackupSettings, End, History, Loss, Object, Saved, Seal, Section};
 use crate::node::Node;
 use crate::node::settings::Settings;
-use crate::raft::{AppliedState, Caching, Consensus, LoadError};
+use crate::raft::{AppliedState, Consensus};
 use crate::runtime::{Instant, Runtime, lock, yield_to_io};
 use crate::store::codec::log::piece::{self, LogPiece, Mark};
 use crate::store::codec::snapshot;
+use crate::store::{Caching, LoadError};
 use crate::types::{BackupEnd, KeyValue, LogPosition, Revision};
 
 /// Size of a piece of the log, and of a part of a base.

@@ -2,22 +2,22 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
+use std::marker::PhantomData;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::StreamExt;
+use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use tokio::sync::Semaphore;
 
-use super::peer::Peers;
+use super::checkpoint::{Activity, Cache, Garbage};
+use super::codec::repair::{self, Found};
 use crate::metrics::Page;
 use crate::runtime::{Instant, Runtime, lock, timeout, yield_to_io};
 use crate::state::View;
-use crate::store::checkpoint::{Activity, Cache, Garbage};
-use crate::store::codec::peer::{Answer, Message, Purpose};
-use crate::store::codec::repair::{self, Found};
 use crate::types::{KeyValue, Reads, Revision, Unread, Value, ValueBatch};
 
 /// Batches that are read at the same time. Each takes a thread.
@@ -39,6 +39,14 @@ const MAX_REMEMBERED: usize = 4096;
 const MAX_NAMED: usize = 5;
 /// Time between two reports of values that may yet be repaired.
 const REPORT_INTERVAL: Duration = Duration::from_secs(10);
+
+/// The other members, as far as the store needs them.
+pub(crate) trait Cluster: Send + Sync + 'static {
+    /// Their IDs.
+    fn others(&self) -> Vec<u64>;
+    /// The answer of `member` to a question for values (`codec/repair`). `None` if it has failed.
+    fn ask_for_values(&self, member: u64, question: Bytes) -> BoxFuture<'_, Option<Bytes>>;
+}
 
 /// Whether values that are read go into the cache.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -93,17 +101,18 @@ pub(crate) struct Values<R: Runtime> {
     /// Counts what callers have read on their own threads.
     copied_bytes: AtomicUsize,
     /// `None` in tests of the state machine alone.
-    peers: Option<Arc<Peers<R>>>,
+    peers: Option<Arc<dyn Cluster>>,
     lost: Mutex<BTreeSet<Revision>>,
     /// The corrupt values that have started a scrub. Each does so once, because the scrub finds it again.
     suspects: Mutex<BTreeSet<Revision>>,
     /// False only if `lost` is empty.
     has_lost: AtomicBool,
     last_report: Mutex<Option<Instant>>,
+    runtime: PhantomData<R>,
 }
 
 impl<R: Runtime> Values<R> {
-    pub(super) fn new(activity: Arc<Activity>, cache: Arc<Cache>, peers: Option<Arc<Peers<R>>>) -> Self {
+    pub fn new(activity: Arc<Activity>, cache: Arc<Cache>, peers: Option<Arc<dyn Cluster>>) -> Self {
         let (reads, (lost, has_lost, last_report)) =
             (Arc::new(Semaphore::new(MAX_READS)), Default::default());
         let answers = Semaphore::new(MAX_ANSWERS);
@@ -118,6 +127,7 @@ impl<R: Runtime> Values<R> {
             suspects: Mutex::default(),
             has_lost,
             last_report,
+            runtime: PhantomData,
         }
     }
 
@@ -152,7 +162,7 @@ impl<R: Runtime> Values<R> {
         self.load_each(records, caching).await.into_iter().collect()
     }
 
-    pub(super) async fn load_each(
+    pub async fn load_each(
         &self,
         records: &[KeyValue],
         caching: Caching,
@@ -306,18 +316,11 @@ impl<R: Runtime> Values<R> {
         let question = repair::encode_question(unread.iter().map(|unread| unread.record.revision()));
         let bytes: usize = unread.iter().map(|unread| unread.record.value_len()).sum();
         let limit = QUESTION_TIMEOUT + Duration::from_secs_f64(bytes as f64 / SLOW_LINK_BYTES_PER_SECOND);
-        let answer_of = async |member: u64| {
-            let answer = peers.link(member, Purpose::Forward).ok()?.submit(Message::Read(question.clone()));
-            match timeout::<R, _>(limit, answer).await? {
-                Ok(Ok(Answer::Read(answer))) => Some(answer),
-                _ => None,
-            }
-        };
         let ask = async |member: u64, is_retry: bool| {
             if is_retry {
                 R::sleep(QUESTION_PAUSE).await;
             }
-            (member, answer_of(member).await)
+            (member, timeout::<R, _>(limit, peers.ask_for_values(member, question.clone())).await.flatten())
         };
         let mut awaited = peers.others();
         let mut answers: FuturesUnordered<_> = awaited.iter().map(|member| ask(*member, false)).collect();
@@ -378,7 +381,7 @@ impl<R: Runtime> Values<R> {
     }
 
     /// Forgets the lost values that compaction has removed.
-    pub(super) fn forget_removed(&self, view: &View) {
+    pub fn forget_removed(&self, view: &View) {
         lock(&self.suspects).retain(|revision| view.record_at(*revision).is_some());
         let mut lost = lock(&self.lost);
         lost.retain(|revision| view.record_at(*revision).is_some());
@@ -386,7 +389,7 @@ impl<R: Runtime> Values<R> {
     }
 
     /// Answers another member's question for the values at `revisions`. `None` if it must ask again later.
-    pub(super) async fn answer(&self, view: View, revisions: Vec<Revision>) -> Option<Bytes> {
+    pub async fn answer(&self, view: View, revisions: Vec<Revision>) -> Option<Bytes> {
         let _turn = self.answers.try_acquire().ok()?;
         let answer = move || {
             let mut bytes = 0;
@@ -415,7 +418,7 @@ impl<R: Runtime> Values<R> {
         Some(answer)
     }
 
-    pub(super) fn metrics(&self, page: &mut Page) {
+    pub fn metrics(&self, page: &mut Page) {
         self.activity.metrics(page);
         self.cache.metrics(page);
         page.gauge("etched_storage_lost_values", "Corrupt values of which no member has a good copy.")

@@ -1,0 +1,25 @@
+//! The store's view of the other members.
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+
+use crate::raft::peer::Peers;
+use crate::runtime::Runtime;
+use crate::store::Cluster;
+use crate::store::codec::peer::{Answer, Message, Purpose};
+
+impl<R: Runtime> Cluster for Peers<R> {
+    fn others(&self) -> Vec<u64> {
+        Peers::others(self)
+    }
+
+    fn ask_for_values(&self, member: u64, question: Bytes) -> BoxFuture<'_, Option<Bytes>> {
+        Box::pin(async move {
+            let answer = self.link(member, Purpose::Forward).ok()?.submit(Message::Read(question));
+            match answer.await {
+                Ok(Ok(Answer::Read(answer))) => Some(answer),
+                _ => None,
+            }
+        })
+    }
+}
