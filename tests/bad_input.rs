@@ -276,7 +276,7 @@ fn malformed_client_input() -> Vec<Vec<u8>> {
 /// The first message of a member of another cluster.
 fn foreign_hello() -> Vec<u8> {
     encode_hello(&Hello {
-        protocol: (1, 1),
+        protocol: (5, 5),
         cluster_id: 77,
         from: 1,
         to: 2,

@@ -36,7 +36,6 @@ impl<R: Runtime> RaftMember<R> {
     /// Runs one round. Errors: NotLeader, also without a quorum; Stopped.
     pub(super) async fn confirm(&self) -> Result<Confirmed, Refusal> {
         let limit = self.leadership.election_timeout;
-        // To an older member the question is a heartbeat, which a leader without a quorum must withhold.
         if !self.peers.reaches_quorum(limit) || !self.leadership.is_leader() || self.is_saving_later_vote() {
             return Err(Refusal::NotLeader);
         }

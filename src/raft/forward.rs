@@ -14,7 +14,7 @@ use super::tickets::Sent;
 use crate::runtime::channel::batch_queue::Queued;
 use crate::runtime::channel::{BatchQueue, Pace};
 use crate::runtime::{Either, Runtime, select};
-use crate::store::codec::peer::{ALL_MESSAGES, Message, Purpose, Refusal, Reply, Request, Ticket};
+use crate::store::codec::peer::{Message, Purpose, Refusal, Reply, Ticket};
 use crate::types::LogPosition;
 
 /// Size of a message after which no more proposals are added to it.
@@ -48,11 +48,7 @@ impl<R: Runtime> RaftMember<R> {
         assert!(batch.iter().all(|queued| queued.request.leader == leader), "a batch is for one leader");
         let (envelopes, senders): (Vec<_>, Vec<_>) =
             batch.into_iter().map(|queued| (queued.request.envelope, queued.response)).unzip();
-        let message = |ticket| match ticket {
-            Some(ticket) => Message::Forward(ticket, envelopes),
-            None => Request::Forward(envelopes).into(),
-        };
-        let (reply, sent) = self.forward(leader, message).await;
+        let (reply, sent) = self.forward(leader, |ticket| Message::Forward(ticket, envelopes)).await;
         sometimes!("a link breaks while it forwards proposals", reply == Err(Refusal::Unknown));
         let (mut outcomes, otherwise) = match reply {
             Ok(Reply::Forwarded(outcomes)) => (outcomes.into_iter(), Refusal::Unknown),
@@ -83,27 +79,16 @@ impl<R: Runtime> RaftMember<R> {
         }
     }
 
-    /// Sends proposals to another member, under a ticket unless it runs an older version. Errors: NotLeader if they were
-    /// not sent; Unknown, after which [`RaftMember::settle`] finds out more.
+    /// Sends proposals to another member, under a ticket. Errors: NotLeader if they were not sent; Unknown, after which
+    /// [`RaftMember::settle`] finds out more.
     pub(super) async fn forward(
         &self,
         leader: Leader,
-        message: impl FnOnce(Option<Ticket>) -> Message,
-    ) -> (Result<Reply, Refusal>, Option<Sent>) {
-        let Ok(link) = self.peers.link(leader.id, Purpose::Forward) else {
-            return (Err(Refusal::NotLeader), None);
-        };
-        // If a new connection turns out to be older, the link refuses the ticket.
-        let is_older = link.connected().is_some_and(|connected| connected.protocol < ALL_MESSAGES);
-        sometimes!("a proposal goes to an older leader, without a ticket", is_older);
-        let sent = (!is_older).then(|| self.begin_attempt(leader));
-        let call = link.call::<R>(message(sent.map(|sent| sent.ticket)), TIMEOUT);
-        // Without a ticket only the reply can tell that the proposals were refused.
-        let reply = match sent {
-            Some(_) => select(call, self.leadership.replaced(leader)).await,
-            None => Either::First(call.await),
-        };
-        let reply = match reply {
+        message: impl FnOnce(Ticket) -> Message,
+    ) -> (Result<Reply, Refusal>, Sent) {
+        let sent = self.begin_attempt(leader);
+        let call = self.peers.call(leader.id, Purpose::Forward, message(sent.ticket), TIMEOUT);
+        let reply = match select(call, self.leadership.replaced(leader)).await {
             Either::First(Ok(reply)) => Ok(reply),
             Either::First(Err(LinkError::Unreachable(_))) => Err(Refusal::NotLeader),
             Either::First(Err(LinkError::Broken(_))) | Either::Second(()) => Err(Refusal::Unknown),

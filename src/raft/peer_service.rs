@@ -74,12 +74,6 @@ impl<R: Runtime> RequestHandler for RaftMember<R> {
             Request::TransferLeader { vote, to, last } => {
                 Box::pin(async move { self.accept_transfer(vote, to, last).await })
             }
-            Request::Forward(envelopes) => {
-                self.clone().handle(Message::Forward(self.current_ticket(), envelopes))
-            }
-            Request::ChangeMembers(envelope) => {
-                self.clone().handle(Message::ChangeMembers(self.current_ticket(), envelope))
-            }
             Request::ReadIndex => Box::pin(async move { Reply::ReadIndex(self.reads.serve().await) }),
             other => match self.node_handler.get() {
                 Some(handler) => handler.handle(other),

@@ -79,7 +79,7 @@ pub(super) struct Sent {
 }
 
 impl<R: Runtime> RaftMember<R> {
-    /// A ticket for proposals that have come without one. It is valid while the term lasts.
+    /// A ticket for a proposal of the leader itself. It is valid while the term lasts.
     pub(super) fn current_ticket(&self) -> Ticket {
         self.tickets.issue(self.leadership.term())
     }
@@ -89,12 +89,9 @@ impl<R: Runtime> RaftMember<R> {
         Sent { leader, ticket: self.tickets.issue(leader.term), applied: self.replica.applied.get() }
     }
 
-    /// Waits until this member has passed every entry that the attempt may have appended. Without a ticket there is
-    /// no last such entry.
-    pub(super) async fn settle(&self, sent: Option<Sent>) -> Miss {
-        let Some(sent) = sent.filter(|_| !mutant!(AppendedWriteRefused)) else {
-            return Refusal::Unknown.into();
-        };
+    /// Waits until this member has passed every entry that the attempt may have appended.
+    pub(super) async fn settle(&self, sent: Sent) -> Miss {
+        mutant!(AppendedWriteRefused => return Refusal::Unknown.into());
         select(self.term_applied_after(sent.leader.term), self.apply_voided(sent)).await;
         self.passed(sent.leader.term, sent.applied)
     }

@@ -97,7 +97,7 @@ fn raw(bytes: &[u8]) {
         row::decode(bytes).err(),
         peer::decode_hello(bytes).err(),
         peer::decode_welcome(bytes).err(),
-        peer::decode_request(&shared).err(),
+        peer::decode_message(&shared).err(),
         peer::decode_reply(bytes).err(),
         envelope::decode(&shared).err(),
         snapshot::Receiver::default().chunk(bytes).err(),

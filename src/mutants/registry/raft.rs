@@ -52,8 +52,6 @@ mutants! {
     UnableLeaderStays => "unable-leader-stays", "leader-with-late-replies", ["cluster:availability", "cluster:hung-disk"];
     /// A leader keeps its role although another voter would be much faster.
     SlowLeaderStays => "slow-leader-stays", "conditions", ["cluster:placement"];
-    /// A leader takes the other members to be next to one of an older release. Etched had this bug.
-    OlderMemberSeemsNear => "older-member-seems-near", "distant-older-member", ["cluster:script-expectation"];
     /// A leader that was removed and has stepped down still takes itself for the leader. Etched had this bug.
     RemovedLeaderStillLeads => "removed-leader-still-leads", "reconfiguration", ["raft:election-safety"];
     /// Large writes enter the log as fast as clients send them.

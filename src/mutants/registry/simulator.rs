@@ -13,6 +13,4 @@ mutants! {
     ResetKeepsContact => "reset-keeps-contact", "reset-at-a-closed-port", ["raft:pre-vote"];
     /// The check of watch streams allows no timeout, even if a corrupt value cannot be fetched from a peer.
     StreamNeverTimesOut => "stream-never-times-out", "watch-of-a-corrupt-value", ["watch:no-silence"];
-    /// The check of sessions expects renewals in memory from a cluster with members of the previous version.
-    OlderClusterDelegates => "older-cluster-delegates", "older-members-on-slow-disks", ["lease:session-kept"];
 }

@@ -16,7 +16,7 @@ use super::type_config::{self, RaftVote};
 use crate::raft::peer::{Link, LinkError, reply_of};
 use crate::runtime::Runtime;
 use crate::runtime::channel::oneshot;
-use crate::store::codec::peer::{Answer, Message, RESUMABLE_SNAPSHOTS, Reply, Request};
+use crate::store::codec::peer::{Answer, Message, Reply, Request};
 use crate::store::codec::resume;
 use crate::store::{LoadError, Values};
 use crate::types::Revision;
@@ -100,19 +100,15 @@ async fn send_all<R: Runtime>(
 ) -> Result<(), Ended> {
     let held = ask_what_is_held(link).await?;
     let mut window = Window::<R> { link, unanswered: VecDeque::new(), runtime: PhantomData };
-    send_chunks(&mut window, values, state, held).await?;
+    send_chunks(&mut window, values, state, Some(held)).await?;
     window.shrink_to(0).await
 }
 
-/// `None` if the receiver runs a release that keeps nothing.
-async fn ask_what_is_held(link: &Link) -> Result<Option<Revision>, Ended> {
-    if link.connected().is_none_or(|connected| connected.protocol < RESUMABLE_SNAPSHOTS) {
-        return Ok(None);
-    }
+async fn ask_what_is_held(link: &Link) -> Result<Revision, Ended> {
     let broken = |reason: String| Err(LinkError::Broken(reason));
     match link.submit(Message::Read(resume::QUESTION)).await {
         Ok(Ok(Answer::Read(answer))) => {
-            resume::decode_answer(&answer).map(Some).map_err(|error| broken(error.to_string()))
+            resume::decode_answer(&answer).map_err(|error| broken(error.to_string()))
         }
         Ok(Ok(Answer::Reply(reply))) => Err(Ok(reply)),
         Ok(Err(error)) => Err(Err(error)),

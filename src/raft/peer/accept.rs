@@ -7,13 +7,13 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use futures_util::stream::{FuturesOrdered, FuturesUnordered};
 use tokio::io::{AsyncWriteExt, ReadHalf, WriteHalf};
 
-use super::frames::{self, FrameReader};
+use super::frames::FrameReader;
 use super::holdings::{Holdings, SharedLimits};
 use super::traffic::{SnapshotTransfer, Traffic};
 use super::{HANDSHAKE_TIMEOUT, LocalMember, Refused, Roster};
@@ -146,18 +146,16 @@ pub(super) async fn serve_connection<R: Runtime>(
     }
     let hello = peer::decode_hello(&payload).map_err(|error| invalid(error.to_string()))?;
     let checked = admit(&hello, local, &roster, &*handler).await;
-    let protocol = local.protocol().min(hello.protocol.1);
-    writer.write_all(&peer::encode_welcome_to(&welcome(&checked, local, &roster), protocol)).await?;
+    writer.write_all(&peer::encode_welcome(&welcome(&checked, local, &roster))).await?;
     writer.flush().await?;
     checked.map_err(refusal)?;
     greeted.begin();
-    serve_requests(&hello, protocol, reader, writer, roster, handler).await
+    serve_requests(&hello, reader, writer, roster, handler).await
 }
 
 /// Serves the requests that follow `hello`.
 async fn serve_requests<R: Runtime>(
     hello: &Hello,
-    protocol: u32,
     reader: FrameReader<ReadHalf<SecureStream<R>>>,
     writer: WriteHalf<SecureStream<R>>,
     roster: Arc<Roster<R>>,
@@ -166,11 +164,9 @@ async fn serve_requests<R: Runtime>(
     roster.incarnations.note(hello.from, hello.incarnation);
     let (from, replaced) = (hello.from, roster.accepted.add(hello));
     let _control = (hello.purpose == Purpose::Control).then(|| roster.accepted.serve_control(from));
-    let (traffic, parts) = (roster.traffic.of(from), BytesMut::new());
+    let traffic = roster.traffic.of(from);
     let mut connection = Connection {
         reader,
-        parts,
-        sends_receipts: protocol >= peer::RECEIPTS,
         receipt_due: None,
         holdings: Holdings::new(from, handler.limits()),
         writer,
@@ -218,9 +214,6 @@ fn welcome<R: Runtime>(checked: &Result<(), Refused>, local: LocalMember, roster
 /// A connection after its handshake.
 struct Connection<A, B, R: Runtime> {
     reader: FrameReader<A>,
-    /// Requests that arrive in parts, see [`Request::Part`].
-    parts: BytesMut,
-    sends_receipts: bool,
     /// Set while a frame is incomplete.
     receipt_due: Option<Instant>,
     holdings: Holdings,
@@ -310,7 +303,7 @@ where
         handler: &Arc<dyn RequestHandler>,
     ) -> io::Result<()> {
         loop {
-            let has_room = self.holdings.charge(self.reader.unread().len() + self.parts.len());
+            let has_room = self.holdings.charge(self.reader.unread().len());
             let step = if in_flight.request_count() == 0 {
                 Either::Second(self.next_request().await)
             } else if in_flight.request_count() >= MAX_IN_FLIGHT || !has_room {
@@ -367,7 +360,7 @@ where
                 },
             };
             if self.reply_at_once(number, &request).await? {
-                progress = if request.is_ping() { progress } else { R::now() };
+                progress = if number == peer::RECEIPT_NUMBER { R::now() } else { progress };
                 continue;
             }
             let request = match request {
@@ -432,38 +425,33 @@ where
     /// Replies to requests that wait for nothing. False for all others.
     async fn reply_at_once(&mut self, number: u64, request: &Message) -> io::Result<bool> {
         let reply = match request {
+            _ if number == peer::RECEIPT_NUMBER => Reply::PieceTaken,
             Message::Probe if self.roster.callbacks.are_needed(self.from) => {
                 Reply::Failed("the member cannot be dialled".to_owned())
             }
             Message::Probe | Message::Request(Request::Ping) => Reply::Pong,
-            Message::Request(Request::Part(part)) => {
-                self.parts.extend_from_slice(part);
-                Reply::PieceTaken
-            }
             _ => return Ok(false),
         };
         self.reply(number, &reply).await?;
         Ok(true)
     }
 
-    /// The next request and its size. While one takes long to arrive, an empty part stands in for it now and then, whose
+    /// The next request and its size. While one takes long to arrive, a ping stands in for it now and then, whose
     /// reply is the receipt. Cancel-safe. Errors: also if another connection has replaced this one, or the member was
     /// removed.
     async fn next_request(&mut self) -> io::Result<(Numbered, usize)> {
         let ended = |reason| Err(io::Error::new(io::ErrorKind::ConnectionAborted, reason));
         let limit = self.holdings.max_frame_bytes();
-        let (mut frame, mut has_read) = (frames::take(&mut self.parts, limit)?, false);
-        while frame.is_none() {
-            frame = self.reader.take(limit)?;
-            if let Some((_, payload)) = &frame {
-                self.traffic.received_bytes.add_size(HEAD_BYTES + payload.len());
-                break;
+        let mut has_read = false;
+        let frame = loop {
+            if let Some(frame) = self.reader.take(limit)? {
+                break frame;
             }
-            let partial_bytes = self.reader.unread().len() + self.parts.len();
+            let partial_bytes = self.reader.unread().len();
             self.holdings.charge(partial_bytes);
             if has_read && self.is_receipt_due() {
                 sometimes!("a member reports that a long request is still arriving");
-                return Ok(((peer::RECEIPT_NUMBER, Request::Part(Bytes::new()).into()), 0));
+                return Ok(((peer::RECEIPT_NUMBER, Request::Ping.into()), 0));
             }
             let stall = self.holdings.transfer_timeout().filter(|_| partial_bytes > 0);
             match select(within::<R, _>(stall, self.reader.fill()), &mut self.replaced).await {
@@ -471,12 +459,13 @@ where
                 Either::Second(_) => return ended("replaced"),
             }
             has_read = true;
-        }
-        self.receipt_due = None;
-        let Some(frame) = frame.filter(|_| !self.roster.is_removed(self.from)) else {
-            return ended("the member was removed");
         };
         let bytes = frame.1.len();
+        self.traffic.received_bytes.add_size(HEAD_BYTES + bytes);
+        self.receipt_due = None;
+        if self.roster.is_removed(self.from) {
+            return ended("the member was removed");
+        }
         Ok((request(frame)?, bytes))
     }
 
@@ -485,7 +474,7 @@ where
         let now = R::now();
         let is_due = self.receipt_due.take_if(|due| *due <= now).is_some();
         self.receipt_due.get_or_insert(now + RECEIPT_INTERVAL);
-        is_due && self.sends_receipts
+        is_due
     }
 
     async fn reply(&mut self, number: u64, reply: &Reply) -> io::Result<()> {

@@ -93,7 +93,7 @@ mod tests {
         let connections = AcceptedConnections::default();
         let add = |incarnation, purpose| {
             let hello = Hello {
-                protocol: (1, 1),
+                protocol: (5, 5),
                 cluster_id: 1,
                 from: 2,
                 to: 1,

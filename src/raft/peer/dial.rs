@@ -31,7 +31,6 @@ pub(super) struct Welcomed<R: Runtime> {
     pub writer: WriteHalf<SecureStream<R>>,
     /// Newest level of the state machine that the other member supports.
     pub newest_level: u32,
-    pub protocol: u32,
     /// Number of starts of the other member.
     pub incarnation: u64,
 }
@@ -167,8 +166,7 @@ impl<R: Runtime> Route<R> {
         if kind != Kind::PeerWelcome {
             return Err(invalid(format!("expected a welcome, received a {kind:?} frame")));
         }
-        let (welcome, protocol) =
-            peer::decode_welcome_to(&payload).map_err(|error| invalid(error.to_string()))?;
+        let welcome = peer::decode_welcome(&payload).map_err(|error| invalid(error.to_string()))?;
         let (newest_level, incarnation) = match welcome {
             Welcome::Accepted { directory, level, incarnation } => {
                 let checked = self.roster.check_directory(self.to, directory).await;
@@ -188,6 +186,6 @@ impl<R: Runtime> Route<R> {
                 return Err(denied(Objection::of(end, &reason).filter(|_| is_current), reason));
             }
         };
-        Ok(Welcomed { reader, writer, newest_level, protocol, incarnation })
+        Ok(Welcomed { reader, writer, newest_level, incarnation })
     }
 }

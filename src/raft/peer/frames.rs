@@ -75,7 +75,7 @@ impl<S: AsyncRead + Unpin> FrameReader<S> {
 }
 
 /// Takes the first frame out of `buffer`. `None` if it is not complete. Refuses a payload of more than `limit` bytes.
-pub(super) fn take(buffer: &mut BytesMut, limit: usize) -> io::Result<Option<(Kind, Bytes)>> {
+fn take(buffer: &mut BytesMut, limit: usize) -> io::Result<Option<(Kind, Bytes)>> {
     if buffer.len() < HEAD_BYTES {
         return Ok(None);
     }

@@ -55,8 +55,6 @@ pub(in crate::raft) struct Connected {
     pub since: Instant,
     /// Newest level of the state machine that the other member supports.
     pub newest_level: u32,
-    /// The peer protocol that both have agreed on.
-    pub protocol: u32,
 }
 
 impl Link {
@@ -129,7 +127,6 @@ struct Connection<R: Runtime> {
     writer: WriteHalf<SecureStream<R>>,
     unanswered: SharedUnanswered,
     traffic: Arc<Traffic>,
-    protocol: u32,
 }
 
 /// The task that reads the replies of a connection. It ends when the connection breaks or the peer restarts.
@@ -221,10 +218,10 @@ impl<R: Runtime> Dialer<R> {
 
     /// Begins to read the replies of a new connection.
     fn start(&self, welcomed: Welcomed<R>) -> (Connection<R>, Reader) {
-        let Welcomed { reader, writer, newest_level, protocol, incarnation } = welcomed;
+        let Welcomed { reader, writer, newest_level, incarnation } = welcomed;
         let unanswered = SharedUnanswered::default();
         lock(&unanswered).last_reply = R::now();
-        let connected = Connected { since: R::now(), newest_level, protocol };
+        let connected = Connected { since: R::now(), newest_level };
         *lock(&self.connected) = Some((connected, unanswered.clone()));
         let traffic = self.traffic.clone();
         let replies = read_replies::<R>(reader, unanswered.clone(), traffic.clone());
@@ -239,7 +236,7 @@ impl<R: Runtime> Dialer<R> {
                 lock(&waiting).fail("the peer has restarted");
             }
         });
-        (Connection { writer, unanswered, traffic, protocol }, reader)
+        (Connection { writer, unanswered, traffic }, reader)
     }
 
     /// Fails a request and all queued ones. None was sent.
@@ -284,11 +281,10 @@ impl<R: Runtime> Connection<R> {
             return None;
         }
         let mut unanswered = lock(&self.unanswered);
-        let (None, Some(request)) = (&unanswered.broken, request.within(self.protocol)) else {
-            let reason = unanswered.broken.as_deref().unwrap_or("the member runs an older version");
-            reply.send(Err(LinkError::Unreachable(reason.to_owned())));
+        if let Some(reason) = &unanswered.broken {
+            reply.send(Err(LinkError::Unreachable(reason.clone())));
             return None;
-        };
+        }
         let number = unanswered.add(R::now(), reply);
         if request.is_ping() {
             unanswered.ping.get_or_insert((number, R::now()));
@@ -360,7 +356,7 @@ async fn while_heard<R: Runtime, T>(
     loop {
         let began = R::now();
         if let Some(written) = timeout::<R, _>(SILENCE_TIMEOUT, &mut write).await {
-            // Earlier bytes have arrived and made space. A peer without receipts gives no other sign of life.
+            // Earlier bytes have arrived and made space.
             lock(unanswered).last_reply = R::now();
             return written;
         }

@@ -71,15 +71,9 @@ pub(super) struct LocalMember {
 }
 
 impl LocalMember {
-    /// Newest peer protocol of this member. In tests, a member without delegated leases has the oldest.
-    pub fn protocol(&self) -> u32 {
-        let is_old = cfg!(any(test, mutants)) && self.newest_level < limits::DELEGATION_LEVEL;
-        if is_old { peer::PROTOCOL.0 } else { peer::PROTOCOL.1 }
-    }
-
     fn hello(&self, directory: DataDirectory, to: u64, to_directory: u64, purpose: Purpose) -> Hello {
         Hello {
-            protocol: (peer::PROTOCOL.0, self.protocol()),
+            protocol: peer::PROTOCOL,
             cluster_id: self.cluster_id,
             from: self.member_id,
             to,
@@ -104,7 +98,11 @@ impl LocalMember {
             "the address belongs to another member; check the peer URLs".to_owned()
         } else if hello.protocol.0 > peer::PROTOCOL.1 || hello.protocol.1 < peer::PROTOCOL.0 {
             let (theirs, ours) = (hello.protocol, peer::PROTOCOL);
-            format!("peer protocols {}..{} and {}..{} do not overlap", theirs.0, theirs.1, ours.0, ours.1)
+            format!(
+                "peer protocols {}..{} and {}..{} do not overlap; upgrade one release at a time, \
+                 or stop all members first",
+                theirs.0, theirs.1, ours.0, ours.1
+            )
         } else if let Some(level) = level.filter(|level| !(hello.level.0..=hello.level.1).contains(level)) {
             format!(
                 "the cluster is at state machine version {level}, but the member supports versions {:?}",

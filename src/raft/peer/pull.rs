@@ -10,7 +10,7 @@ use super::HANDSHAKE_TIMEOUT;
 use super::frames::FrameReader;
 use crate::runtime::{Runtime, timeout};
 use crate::store::codec::frame::{Kind, MAX_PAYLOAD_BYTES};
-use crate::store::codec::peer::{self, Answer, Hello, Message, RESUMABLE_SNAPSHOTS, Reply, Welcome};
+use crate::store::codec::peer::{self, Answer, Hello, Message, Reply, Welcome};
 use crate::store::codec::resume;
 use crate::transport::tls::{SecureNet, SecureStream};
 use crate::types::Revision;
@@ -37,10 +37,9 @@ impl<R: Runtime> Pull<R> {
         let request = peer::encode_message(0, &Message::Read(resume::encode_pull(held)));
         let mut pull = Pull { reader: FrameReader::new(reader), writer, request };
         Self::send(&mut pull.writer, &peer::encode_hello(hello)).await?;
-        match peer::decode_welcome_to(&pull.receive(Kind::PeerWelcome).await?).map_err(io::Error::other)? {
-            (Welcome::Refused { reason, .. }, _) => Err(io::Error::other(reason)),
-            (_, ..RESUMABLE_SNAPSHOTS) => Err(io::Error::other("it runs an older release")),
-            _ => Self::send(&mut pull.writer, &pull.request).await.map(|()| pull),
+        match peer::decode_welcome(&pull.receive(Kind::PeerWelcome).await?).map_err(io::Error::other)? {
+            Welcome::Refused { reason, .. } => Err(io::Error::other(reason)),
+            Welcome::Accepted { .. } => Self::send(&mut pull.writer, &pull.request).await.map(|()| pull),
         }
     }
 

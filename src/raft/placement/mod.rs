@@ -21,7 +21,7 @@ use survey::Survey;
 
 use super::{Consensus, RaftMember};
 use crate::runtime::{Instant, Runtime, lock, timeout};
-use crate::store::codec::peer::{Answer, Message, Purpose, Request, VITALS};
+use crate::store::codec::peer::{Answer, Message, Purpose};
 use crate::store::codec::vitals::{self, Vitals};
 
 /// Mean time between two exchanges. It varies, so that they do not fall in step with a throttled CPU.
@@ -51,9 +51,9 @@ pub(super) struct Placement {
 }
 
 impl Placement {
-    fn learn(&mut self, member: u64, vitals: Option<Vitals>) {
-        self.chosen_term = self.chosen_term.max(vitals.as_ref().map_or(0, |vitals| vitals.chosen_term));
-        self.others.entry(member).and_modify(|other| other.vitals = vitals);
+    fn learn(&mut self, member: u64, vitals: Vitals) {
+        self.chosen_term = self.chosen_term.max(vitals.chosen_term);
+        self.others.entry(member).and_modify(|other| other.vitals = Some(vitals));
     }
 }
 
@@ -129,21 +129,17 @@ impl<R: Runtime> RaftMember<R> {
     /// `None` if `member` is not connected. A dial would count as a slow round trip, so that is left to the probes.
     async fn exchange_vitals(&self, member: u64) -> Option<()> {
         let link = self.peers.link(member, Purpose::Control).ok()?;
-        let answer = link.submit(match link.connected()?.protocol {
-            VITALS.. => Message::Read(vitals::encode_question(self.local.member_id, &self.vitals())),
-            _ => Request::Ping.into(),
-        });
+        link.connected()?;
+        let answer =
+            link.submit(Message::Read(vitals::encode_question(self.local.member_id, &self.vitals())));
         drop(link);
-        let theirs = match answer.await.ok()?.ok()? {
-            Answer::Read(answer) => vitals::decode_answer(&answer),
-            Answer::Reply(_) => None,
-        };
-        lock(&self.placement).learn(member, theirs);
+        let Answer::Read(answer) = answer.await.ok()?.ok()? else { return None };
+        lock(&self.placement).learn(member, vitals::decode_answer(&answer)?);
         Some(())
     }
 
     pub(super) fn answer_vitals(&self, from: u64, theirs: Vitals) -> Bytes {
-        lock(&self.placement).learn(from, Some(theirs));
+        lock(&self.placement).learn(from, theirs);
         vitals::encode_answer(&self.vitals())
     }
 
@@ -181,20 +177,15 @@ impl<R: Runtime> RaftMember<R> {
     pub(super) fn survey(&self) -> Survey {
         let (own, ours, term) = (self.local.member_id, self.vitals(), self.leadership.term());
         let voters = self.leadership.server.borrow_watched().membership_config.voter_ids().collect();
-        let (vitals, silent, doubtful) = Default::default();
-        let mut survey =
-            Survey { own, voters, vitals, silent, doubtful, is_chosen: ours.chosen_term == term };
+        let (vitals, doubtful) = Default::default();
+        let mut survey = Survey { own, voters, vitals, doubtful, is_chosen: ours.chosen_term == term };
         let placement = lock(&self.placement);
         for (id, other) in placement.others.iter().filter(|(id, _)| ours.round_trips.contains_key(id)) {
             survey.vitals.extend(other.vitals.clone().map(|vitals| (*id, vitals)));
-            survey.silent.extend(other.vitals.is_none().then_some(*id));
-            survey.doubtful.extend((other.vitals.is_none() || !other.is_steady(R::now())).then_some(*id));
+            survey.doubtful.extend((!other.is_steady(R::now())).then_some(*id));
         }
         survey.doubtful.extend(&placement.avoided);
-        // An older release is taken to have a disk like this one.
-        let (sync_us, fixed_us) = (micros(self.wal.sync_times().expected(R::now())), ours.fixed_us);
         survey.vitals.insert(own, ours);
-        survey.infer_silent(&Vitals { sync_us, fixed_us, ..Vitals::default() });
         survey
     }
 }

@@ -34,7 +34,7 @@ impl Delays {
 
 #[derive(Default)]
 pub struct Observed {
-    /// `None` for an older release.
+    /// `None` until it has reported them.
     pub vitals: Option<Vitals>,
     /// Empty while it is unreachable.
     pub round_trips: Delays,

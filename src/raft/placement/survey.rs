@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::store::codec::vitals::{RoundTrip, Vitals};
+use crate::store::codec::vitals::Vitals;
 
 /// The cost of a leader that cannot commit.
 pub const UNABLE: u64 = 1 << 40;
@@ -28,10 +28,8 @@ pub struct Survey {
     pub voters: BTreeSet<u64>,
     /// This member and those that it reaches.
     pub vitals: BTreeMap<u64, Vitals>,
-    /// Those of `vitals` that report none, because they run an older release.
-    pub silent: BTreeSet<u64>,
-    /// Members that are no successors while the leader can commit: older releases, those in a crash loop, and those
-    /// that cannot continue the backup.
+    /// Members that are no successors while the leader can commit: those in a crash loop, and those that cannot
+    /// continue the backup.
     pub doubtful: BTreeSet<u64>,
     /// Whether an operator has chosen this member as the leader.
     pub is_chosen: bool,
@@ -42,25 +40,6 @@ fn is_clearly_worse(cost: u64, other: u64) -> bool {
 }
 
 impl Survey {
-    /// Adds the vitals of the silent members: `assumed`, with the round trips that the others have measured to them.
-    /// Every leader thus sees the same distances. Nobody measures a link between two silent members, so it is taken to
-    /// be good.
-    pub fn infer_silent(&mut self, assumed: &Vitals) {
-        assert!(self.silent.iter().all(|id| !self.vitals.contains_key(id)), "a silent member has no vitals");
-        let infer = |id: &u64| {
-            let measured = self.vitals.iter().filter_map(|(by, vitals)| {
-                if mutant!(OlderMemberSeemsNear) && *by != self.own {
-                    return Some((*by, RoundTrip::default()));
-                }
-                Some((*by, *vitals.round_trips.get(id)?))
-            });
-            let unmeasured = self.silent.iter().filter(|to| *to != id).map(|to| (*to, RoundTrip::default()));
-            (*id, Vitals { round_trips: measured.chain(unmeasured).collect(), ..assumed.clone() })
-        };
-        let inferred: Vec<(u64, Vitals)> = self.silent.iter().map(infer).collect();
-        self.vitals.extend(inferred);
-    }
-
     /// The least and the usual round trip. A starved member measures only while it runs, so both ends count.
     fn round_trip(&self, from: u64, to: u64) -> Option<(u64, u64)> {
         if from == to {
@@ -90,11 +69,9 @@ impl Survey {
 
     /// What a single bad link of `leader` costs the clients at its other end, compared with the way around it.
     fn detour(&self, leader: u64) -> u64 {
-        let measured = |from, to| {
-            self.distance(from, to).filter(|_| !self.silent.contains(&from) || !self.silent.contains(&to))
-        };
         let saved = |to, via| {
-            let (direct, around) = (measured(leader, to)?, measured(leader, via)? + measured(via, to)?);
+            let (direct, around) =
+                (self.distance(leader, to)?, self.distance(leader, via)? + self.distance(via, to)?);
             // Two routes to a distant member differ by their jitter, which can exceed the whole cost of a commit.
             is_clearly_worse(direct, around).then(|| direct - around)
         };
@@ -186,6 +163,7 @@ impl Survey {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::store::codec::vitals::RoundTrip;
 
     /// Three members, led by the first, with round trips in milliseconds between 1 and 2, 1 and 3, and 2 and 3.
     fn survey(round_trips_ms: [u32; 3], change: impl FnOnce(&mut [Vitals; 3])) -> Survey {
@@ -200,7 +178,6 @@ mod tests {
             own: 1,
             voters: (1..=3).collect(),
             vitals: (1..).zip(vitals).collect(),
-            silent: BTreeSet::new(),
             doubtful: BTreeSet::new(),
             is_chosen: false,
         }
@@ -227,28 +204,6 @@ mod tests {
         );
         let cut = survey([1; 3], |it| it[0].round_trips.retain(|to, _| *to != 3));
         assert_eq!(Survey { doubtful: [3].into(), ..cut }.successor(), Some((2, Reason::Reach)));
-    }
-
-    #[test]
-    fn silent_members_do_not_change_the_cost_of_the_others() {
-        let all_links = (0..27).map(|n| [n / 9, n / 3 % 3, n % 3].map(|digit| [1, 100, 300][digit]));
-        for links in all_links {
-            for own in [1, 2] {
-                let mut mixed = Survey { own, silent: [3].into(), ..survey(links, |_| ()) };
-                mixed.vitals.remove(&3);
-                mixed.infer_silent(&Vitals { sync_us: 1000, ..Vitals::default() });
-                let costs = |survey: &Survey| [1, 2, 3].map(|id| survey.cost(id));
-                assert_eq!(costs(&mixed), costs(&survey(links, |_| ())), "{links:?} as {own} sees them");
-            }
-        }
-    }
-
-    #[test]
-    fn an_unmeasured_link_is_no_shortcut() {
-        let mut mixed = Survey { silent: [2, 3].into(), ..survey([1, 300, 300], |_| ()) };
-        mixed.vitals.retain(|id, _| *id == 1);
-        mixed.infer_silent(&Vitals { sync_us: 1000, ..Vitals::default() });
-        assert_eq!(mixed.cost(1), survey([1, 300, 300], |_| ()).cost(1));
     }
 
     #[test]

@@ -9,7 +9,7 @@ use super::cluster::{Cluster, Running, leader, proposal, soon, wait_until};
 use crate::raft::adapter::type_config::{StoredMembership, encode_stored};
 use crate::raft::peer::RequestHandler;
 use crate::runtime::{Runtime, timeout};
-use crate::store::codec::peer::{Purpose, Reply, Request};
+use crate::store::codec::peer::{Message, Purpose, Reply, Request};
 use crate::tests::{BLOCKING_TIME, SYNC_TIME, TestRuntime};
 use crate::types::{LogEntry, LogPosition, Payload, Vote};
 
@@ -63,11 +63,11 @@ fn a_snapshot_is_not_sent_again_if_its_connection_breaks_during_the_installation
         let (from, to) = (&leader.consensus.member, behind.consensus.member.local.member_id);
         let break_connection = async |second| {
             if second == 5 || second == 50 {
-                // The receiver gives the connection up, because no frame begins like this.
+                // The receiver gives the connection up, because it carries only snapshots.
                 let link = from.peers.link(to, Purpose::Snapshot).expect("a link");
                 let reply =
-                    link.call::<TestRuntime>(Request::Part(vec![0xff; 64].into()), Duration::from_secs(1));
-                assert_eq!(reply.await, Ok(Reply::PieceTaken));
+                    link.call::<TestRuntime>(Message::Void(from.current_ticket()), Duration::from_secs(1));
+                assert!(reply.await.is_err());
             }
         };
         installs_one_snapshot(&leader, &behind, break_connection).await;

@@ -4,7 +4,7 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 
 use etched::store::codec::frame::{self, Kind};
-use etched::store::codec::peer::{self, DataDirectory, Hello, Purpose, Request, Welcome};
+use etched::store::codec::peer::{self, DataDirectory, Hello, Purpose, Welcome};
 use etched::types::limits::{MAX_LEVEL, MIN_LEVEL};
 use serde_json::Value;
 
@@ -15,7 +15,7 @@ use crate::program::{Member, TIMEOUT, TempDir};
 fn connect(member: &Member, added: &Value) -> TcpStream {
     let number = |value: &Value| value.as_str().and_then(|it| it.parse().ok()).expect("a number");
     let hello = Hello {
-        protocol: (1, 1),
+        protocol: peer::PROTOCOL,
         cluster_id: number(&added["header"]["cluster_id"]),
         from: number(&added["member"]["ID"]),
         to: number(&added["header"]["member_id"]),
@@ -38,25 +38,22 @@ fn connect(member: &Member, added: &Value) -> TcpStream {
 }
 
 #[test]
-fn frames_are_charged_and_limited_whole_and_in_parts() {
+fn frames_are_charged_and_limited() {
     let dir = TempDir::new("peer-frames");
     let member = Member::start_with_memory(MEMORY_BYTES, &dir.path("d"), &[]);
     put(&member);
     let learner = r#"{"peerURLs":["http://127.0.0.1:1"],"isLearner":true}"#;
     let added = http(member.client_address, "POST /v3/cluster/member/add", learner);
     let added: Value = serde_json::from_str(added.split_once("\r\n\r\n").expect("a body").1).expect("JSON");
-    let part = |part: &[u8]| peer::encode_request(1, &Request::Part(part.to_vec().into()));
-    for encode in [<[u8]>::to_vec, part] {
-        let mut socket = connect(&member, &added);
-        let unfinished = frame::encode(Kind::PeerRequest, &vec![0; 20 * MB]);
-        unfinished.chunks(MB).take(10).for_each(|piece| socket.write_all(&encode(piece)).expect("sent"));
-        eventually(|| charged_bytes(&member) > 9 * MB);
-        drop(socket);
-        eventually(|| charged_bytes(&member) < MB);
-        let mut socket = connect(&member, &added);
-        let large = frame::encode(Kind::PeerRequest, &vec![0; 150 * MB]);
-        assert!(large.chunks(MB).any(|piece| socket.write_all(&encode(piece)).is_err()));
-    }
+    let mut socket = connect(&member, &added);
+    let unfinished = frame::encode(Kind::PeerRequest, &vec![0; 20 * MB]);
+    unfinished.chunks(MB).take(10).for_each(|piece| socket.write_all(piece).expect("sent"));
+    eventually(|| charged_bytes(&member) > 9 * MB);
+    drop(socket);
+    eventually(|| charged_bytes(&member) < MB);
+    let mut socket = connect(&member, &added);
+    let large = frame::encode(Kind::PeerRequest, &vec![0; 150 * MB]);
+    assert!(large.chunks(MB).any(|piece| socket.write_all(piece).is_err()));
     assert!(peak_bytes(&member) < MEMORY_BYTES);
     put(&member);
 }

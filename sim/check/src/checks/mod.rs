@@ -91,6 +91,8 @@ pub struct Checks {
     search: Option<SearchWindow>,
     faults: ActiveFaults,
     judges_silence: bool,
+    /// Nodes that run the previous version.
+    older: BTreeSet<u32>,
     requests: Requests,
     availability: Availability,
     failover: Failover,
@@ -130,6 +132,7 @@ impl Checks {
             search: config.cross_check.then(SearchWindow::default),
             faults,
             judges_silence: config.silence,
+            older: BTreeSet::new(),
             requests: Requests::default(),
             availability: Availability::new(config.availability),
             failover: Failover::default(),

@@ -2,7 +2,7 @@
 
 use super::Checks;
 use crate::operation::{NO_SPACE, Outcome};
-use crate::silence::limits::{RESPONSE_NS, Timing};
+use crate::silence::limits::Timing;
 use crate::silence::{Awaited, JudgedTime, RequestNumber};
 use crate::violation::Checked;
 
@@ -21,19 +21,18 @@ impl Checks {
 
     /// A fault is about to kill the process of `node`. Its machine goes on.
     pub fn on_kill(&mut self, time_ns: u64, node: u32) {
-        if !self.requests.doubts.has_older_members() {
-            self.failover.kill(&self.faults, time_ns, node);
-        }
+        self.failover.kill(&self.faults, time_ns, node);
     }
 
     /// The process that starts on `node` is of the previous version, or not.
     pub fn on_version(&mut self, node: u32, is_older: bool) {
-        self.requests.doubts.runs(node, is_older);
+        self.older.remove(&node);
+        self.older.extend(is_older.then_some(node));
     }
 
     /// Whether any member runs the previous version.
     pub fn has_older_members(&self) -> bool {
-        self.requests.doubts.has_older_members()
+        !self.older.is_empty()
     }
 
     /// The disk of `node` begins to hang.
@@ -160,22 +159,8 @@ impl Checks {
         }
     }
 
-    /// A client of `node` has lost its session with lease `id`, whose last response came at `answered_ns`. `waited_ns` is
-    /// for how long its next keep-alive went unanswered, or `None` if the response was that the lease has ended.
-    pub fn on_session_lost(
-        &mut self,
-        time_ns: u64,
-        node: u32,
-        id: i64,
-        answered_ns: u64,
-        waited_ns: Option<u64>,
-    ) -> Checked {
-        // While a member of the previous version could take over, a renewal must be in the log before it is answered.
-        let is_logged = self.has_older_members() && !etched::mutants::in_simulator("older-cluster-delegates");
-        if is_logged && waited_ns.is_some_and(|it| it < RESPONSE_NS + self.timing().delay_ns()) {
-            crate::unjudged::note("lease:session-kept", "excused a logged keep-alive that was not due yet");
-            return Ok(());
-        }
+    /// A client of `node` has lost its session with lease `id`, whose last response came at `answered_ns`.
+    pub fn on_session_lost(&mut self, time_ns: u64, node: u32, id: i64, answered_ns: u64) -> Checked {
         let Some(calm_ns) = self.faults.calm_since() else { return Ok(()) };
         let is_calm = calm_ns <= answered_ns || self.circumstances(time_ns).is_settled_since(answered_ns);
         if !is_calm || !self.faults.has_run_since(node, answered_ns) {

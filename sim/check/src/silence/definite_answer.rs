@@ -2,9 +2,9 @@
 //! happened to the leader or the connections meanwhile. Together with `cluster:availability`: no request to a member of
 //! the leader's healthy majority ends with an unknown outcome.
 //!
-//! Two things excuse a write: a snapshot that its member has installed since, and a leader of the previous version.
+//! Only a snapshot that its member has installed since excuses a write.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use etched::runtime::Observation;
 
@@ -39,45 +39,19 @@ impl Overtaken {
 /// When members could not find out what became of a write.
 #[derive(Debug, Default)]
 pub struct Doubts {
-    /// Nodes that run the previous version.
-    older: BTreeSet<u32>,
-    nodes: BTreeMap<u64, u32>,
-    /// Nodes whose last known leader runs it.
-    follow_older: BTreeSet<u32>,
-    /// The last snapshot of each node, or the end of its time under such a leader.
+    /// The last snapshot of each node.
     last_ns: BTreeMap<u32, u64>,
 }
 
 impl Doubts {
-    /// The process that starts on `node` is of the previous version, or not.
-    pub fn runs(&mut self, node: u32, is_older: bool) {
-        self.older.remove(&node);
-        self.older.extend(is_older.then_some(node));
-    }
-
-    pub fn has_older_members(&self) -> bool {
-        !self.older.is_empty()
-    }
-
     pub fn observe(&mut self, time_ns: u64, node: u32, observation: &Observation) {
-        match observation {
-            Observation::Recovered { member, .. } => drop(self.nodes.insert(*member, node)),
-            Observation::SnapshotInstalled { .. } => drop(self.last_ns.insert(node, time_ns)),
-            Observation::RoleChanged { leader, .. } => {
-                if self.follow_older.remove(&node) {
-                    self.last_ns.insert(node, time_ns);
-                }
-                let leader = leader.and_then(|id| self.nodes.get(&id));
-                self.follow_older.extend(leader.filter(|leader| self.older.contains(leader)).map(|_| node));
-            }
-            _ => {}
+        if let Observation::SnapshotInstalled { .. } = observation {
+            self.last_ns.insert(node, time_ns);
         }
     }
 
     /// Whether the outcome of a write that was sent to `node` at `sent_ns` may stay unknown.
     pub fn excuse(&self, node: u32, sent_ns: u64) -> bool {
-        self.older.contains(&node)
-            || self.follow_older.contains(&node)
-            || self.last_ns.get(&node).is_some_and(|last_ns| *last_ns >= sent_ns)
+        self.last_ns.get(&node).is_some_and(|last_ns| *last_ns >= sent_ns)
     }
 }

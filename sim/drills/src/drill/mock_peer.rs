@@ -25,7 +25,7 @@ pub fn listed(it: &Examiner, id: u64) -> Examined<Member> {
 /// The hello of the member `from` to the examined member.
 pub fn hello(it: &Examiner, from: u64, purpose: Purpose) -> Hello {
     Hello {
-        protocol: (1, 5),
+        protocol: peer::PROTOCOL,
         cluster_id: it.cluster.node(it.member()).map_or(0, |open| open.cluster_id()),
         from,
         to: it.id_of(it.member()),

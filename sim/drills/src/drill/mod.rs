@@ -115,7 +115,7 @@ fn exercises(drill: Drill) -> Vec<Exercise> {
         Drill::Replicas => exercises! {
             "cluster:reconfiguration": membership::health, membership::learner, membership::unstarted_voters;
             "raft:peer-protocol": peer_protocol::hellos, peer_protocol::frames, peer_protocol::requests;
-            "raft:peer-protocol": peer_protocol::older_learner, peer_protocol::tickets, peer_snapshots::defects;
+            "raft:peer-protocol": peer_protocol::new_learner, peer_protocol::tickets, peer_snapshots::defects;
             "kv:retention": compaction::periodic, compaction::by_revision, compaction::physical;
             "raft:crash-recovery": bad_disks::restart_when_full, bad_disks::damaged_files;
             "raft:crash-recovery": bad_disks::full_data_disk;

@@ -34,14 +34,12 @@ pub async fn hellos(it: &mut Examiner) -> Checked {
     let learner = add_learner(it, PEER_PORT + 1).await?;
     let (valid, level) = (hello(it, learner, Purpose::Appends), it.view()?.level());
     let own = listed(it, valid.to)?.directory;
-    for (protocol, suffix) in [((1, 1), &[][..]), ((1, 2), &[2]), ((1, 3), &[3]), ((2, 9), &[5])] {
+    for protocol in [(1, 5), (5, 5), (2, 9)] {
         let (_, welcome, bytes) = greet(it, &Hello { protocol, level: (level, level), ..valid }).await?;
         let is_right =
             matches!(welcome, Welcome::Accepted { level: LEVELS, directory, .. } if directory.id == own);
         it.expect(&format!("whether {welcome:?} is the member's own"), is_right, true)?;
-        let of_protocol_1 = &peer::encode_welcome(&welcome)[frame::HEAD_BYTES..];
-        let what = format!("the welcome for protocols {protocol:?}");
-        it.expect(&what, bytes.to_vec(), [of_protocol_1, suffix].concat())?;
+        it.expect(&format!("the protocol chosen from {protocol:?}"), bytes.last(), Some(&5))?;
     }
     let other = it.run.members.iter().map(|node| it.id_of(*node)).find(|id| *id != valid.to);
     let (other, lost) = (listed(it, other.unwrap_or_default())?, Some(EndReason::LostData));
@@ -50,7 +48,7 @@ pub async fn hellos(it: &mut Examiner) -> Checked {
         (Hello { cluster_id: valid.cluster_id ^ 1, ..valid }, "cluster id mismatch", None),
         (Hello { to: other.id, ..valid }, "belongs to another member", None),
         (Hello { protocol: (6, 7), ..valid }, "do not overlap", None),
-        (Hello { protocol: (0, 0), ..valid }, "do not overlap", None),
+        (Hello { protocol: (1, 4), ..valid }, "do not overlap", None),
         (Hello { level: (level + 1, level + 2), ..valid }, "the member supports versions", None),
         (Hello { level: (0, level - 1), ..valid }, "the member supports versions", None),
         (Hello { from: learner ^ 1, ..valid }, "no member of this cluster", None),
@@ -117,27 +115,27 @@ pub async fn stalls(it: &mut Examiner) -> Checked {
     remove(it, learner).await
 }
 
-/// A member sends receipts while a request arrives slowly, unless the sender's protocol has none.
+/// A member sends receipts while a request arrives slowly.
 pub async fn receipts(it: &mut Examiner) -> Checked {
     let learner = add_learner(it, PEER_PORT + 5).await?;
-    for protocol in [3, 4] {
-        let hello = Hello { protocol: (1, protocol), ..hello(it, learner, Purpose::Appends) };
-        let (mut wire, ping) = (greet(it, &hello).await?.0, peer::encode_request(1, &Request::Ping));
-        for byte in ping[..6].chunks(1) {
-            wire.send(byte).await;
-            pause(400).await;
-        }
-        wire.send(&ping[6..]).await;
-        let mut replies = Vec::new();
-        while replies.last() != Some(&(1, Reply::Pong)) {
-            let payload = receive(it, &mut wire, Kind::PeerReply).await?;
-            replies.push(peer::decode_reply(&payload).map_err(|error| it.failure(error.to_string()))?);
-        }
-        replies.dedup();
-        let receipt = (protocol == 4).then_some((u64::MAX, Reply::PieceTaken));
-        let expected = receipt.into_iter().chain([(1, Reply::Pong)]).collect();
-        it.expect(&format!("the replies to a slow request in protocol {protocol}"), replies, expected)?;
+    let hello = hello(it, learner, Purpose::Appends);
+    let (mut wire, ping) = (greet(it, &hello).await?.0, peer::encode_request(1, &Request::Ping));
+    for byte in ping[..6].chunks(1) {
+        wire.send(byte).await;
+        pause(400).await;
     }
+    wire.send(&ping[6..]).await;
+    let mut replies = Vec::new();
+    while replies.last() != Some(&(1, Reply::Pong)) {
+        let payload = receive(it, &mut wire, Kind::PeerReply).await?;
+        replies.push(peer::decode_reply(&payload).map_err(|error| it.failure(error.to_string()))?);
+    }
+    replies.dedup();
+    it.expect(
+        "the replies to a slow request",
+        replies,
+        vec![(u64::MAX, Reply::PieceTaken), (1, Reply::Pong)],
+    )?;
     remove(it, learner).await
 }
 
@@ -161,12 +159,9 @@ pub async fn requests(it: &mut Examiner) -> Checked {
     let reply = link.call(it, stale).await?;
     let is_right = matches!(reply, Reply::HigherVote(vote) if vote.term == term);
     it.expect(&format!("whether {reply:?} shows a stale leader term {term}"), is_right, true)?;
-    for part in peer::encode_request(99, &Request::Ping).chunks(10) {
-        let reply = link.call(it, Request::Part(Bytes::copy_from_slice(part))).await?;
-        it.expect("the reply to a part", reply, Reply::PieceTaken)?;
-    }
-    it.expect("the reply to a request in parts", link.reply(it, 99).await?, Reply::Pong)?;
-    for bytes in [peer::encode_reply(1, &Reply::Pong), frame::encode(Kind::PeerRequest, &[0x7f; 9])] {
+    let retired = frame::encode(Kind::PeerRequest, &[0, 0, 0, 0, 0, 0, 0, 0, 13]);
+    for bytes in [peer::encode_reply(1, &Reply::Pong), frame::encode(Kind::PeerRequest, &[0x7f; 9]), retired]
+    {
         let mut link = PeerLink::open(it, learner, Purpose::Forward).await?;
         link.wire.send(&bytes).await;
         it.expect("whether a frame without a request ends the link", link.wire.ends_silently().await, true)?;
@@ -188,17 +183,18 @@ async fn invalid_requests(it: &Examiner, link: &mut PeerLink, learner: u64) -> C
         (vote(nobody), "without a candidate"),
         (Request::TransferLeader { vote: nobody, to: learner, last: None }, "without a candidate"),
         (append(stale, vec![LogEntry { position, payload: Payload::Membership(junk.clone()) }]), ""),
-        (Request::Forward(vec![junk.clone()]), "does not decode"),
         (Request::SnapshotEnd, "does not accept"),
     ];
     for (request, text) in cases {
         expect_failure(it, &format!("{request:?}"), &link.call(it, request).await?, text)?;
     }
+    let forward = Message::Forward(ticket(1, 1, 0), vec![junk.clone()]);
+    expect_failure(it, "an invalid proposal", &link.call(it, forward).await?, "does not decode")?;
     expect_failure(it, "an invalid read", &link.call(it, Message::Read(junk)).await?, "not served")
 }
 
-/// The leader greets a new member, and sends a member of the previous release only what that understands.
-pub async fn older_learner(it: &mut Examiner) -> Checked {
+/// The leader greets a new member, and gives up a link on which a reply has no request.
+pub async fn new_learner(it: &mut Examiner) -> Checked {
     let (leader, port) = (it.use_follower()?, PEER_PORT + 3);
     it.use_member(leader);
     let (net, leader) = (it.run.world.net_of(it.node), listed(it, it.id_of(leader))?);
@@ -225,14 +221,23 @@ pub async fn older_learner(it: &mut Examiner) -> Checked {
     while pings < 2 {
         let payload = receive(it, &mut wire, Kind::PeerRequest).await?;
         let (number, request) =
-            peer::decode_request(&payload).map_err(|error| it.failure(error.to_string()))?;
-        let reply = if request == Request::Ping { Reply::Pong } else { Reply::Failed("starting".to_owned()) };
+            peer::decode_message(&payload).map_err(|error| it.failure(error.to_string()))?;
+        let reply = if [Message::Probe, Request::Ping.into()].contains(&request) {
+            Reply::Pong
+        } else {
+            Reply::Failed("starting".to_owned())
+        };
         pings += u32::from(reply == Reply::Pong);
         wire.send(&peer::encode_reply(number, &reply)).await;
     }
     wire.send(&peer::encode_reply(u64::MAX, &Reply::Pong)).await;
     it.expect("whether a reply without a request ends the link", wire.closes_within(2500).await, true)?;
     remove(it, learner).await
+}
+
+fn ticket(term: u64, sender: u64, epoch: u64) -> Ticket {
+    let fields = json!({ "term": term, "sender": sender, "epoch": epoch });
+    serde_json::from_value(fields).expect("the fields of a ticket")
 }
 
 /// The leader appends a forwarded proposal only in the ticket's term, and only if the sender has not voided its epoch.
@@ -242,10 +247,6 @@ pub async fn tickets(it: &mut Examiner) -> Checked {
     let learner = add_learner(it, PEER_PORT + 4).await?;
     let mut link = PeerLink::open(it, learner, Purpose::Forward).await?;
     let term = it.run.moment(leader).process.term;
-    let ticket = |term: u64, sender: u64, epoch: u64| -> Ticket {
-        let fields = json!({ "term": term, "sender": sender, "epoch": epoch });
-        serde_json::from_value(fields).expect("the fields of a ticket")
-    };
     let mut last_void = 0;
     for sequence in 1..=24 {
         let (epoch, applied) = (it.random.below(5) + sequence / 4, it.run.moment(leader).process.applied);

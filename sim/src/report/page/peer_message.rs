@@ -58,8 +58,10 @@ pub fn describe(bytes: &[u8]) -> Option<(Described, usize)> {
 fn any_request(message: Message) -> (Weight, String) {
     match message {
         Message::Request(plain) => request(&plain),
-        Message::Forward(_, proposals) => request(&Request::Forward(proposals)),
-        Message::ChangeMembers(_, change) => request(&Request::ChangeMembers(change)),
+        Message::Forward(_, proposals) => {
+            (Weight::Normal, format!("forwards {} proposals of clients", proposals.len()))
+        }
+        Message::ChangeMembers(..) => (Weight::Notable, "asks for a change of the members".to_string()),
         Message::Void(_) => {
             (Weight::Notable, "asks where the log ends, and voids its earlier proposals".to_string())
         }
@@ -94,14 +96,11 @@ fn request(request: &Request) -> (Weight, String) {
         }
         Request::SnapshotPiece(bytes) => (Normal, format!("piece of a snapshot, {} bytes", bytes.len())),
         Request::SnapshotEnd => (Notable, "ends the snapshot".to_string()),
-        Request::Forward(proposals) => (Normal, format!("forwards {} proposals of clients", proposals.len())),
         Request::ReadIndex => (Normal, "asks for a read index".to_string()),
         Request::Ping => (Routine, "ping".to_string()),
         Request::LeaseKeepAlive(leases) => (Normal, format!("keeps the leases {leases:?} alive")),
         Request::LeaseClock => (Normal, "asks for the lease clock".to_string()),
-        Request::ChangeMembers(_) => (Notable, "asks for a change of the members".to_string()),
         Request::Digest(at) => (Routine, format!("asks for the digest at index {at}")),
-        Request::Part(bytes) => (Normal, format!("part of the next requests, {} bytes", bytes.len())),
     }
 }
 

@@ -199,9 +199,7 @@ impl Cluster {
         let is_downgraded = lock(&self.older).contains(&node);
         if (self.moves_members && !has_restarted) || is_downgraded {
             lock(&self.started_older).insert(node);
-            // A downgrade leads to the last release, but an upgrade may start from an earlier one.
-            let next_level = if is_downgraded { limits::MAX_LEVEL } else { limits::DELEGATION_LEVEL };
-            config.options.node.newest_level = next_level - 1;
+            config.options.node.newest_level = limits::MAX_LEVEL - 1;
         }
         Ok(config)
     }

@@ -37,9 +37,7 @@ impl Inject for BadBlock {
 
     fn inject(&self, nemesis: &Nemesis, _: u64) -> Option<Effect> {
         let (node, world) = (NodeId(self.member), &nemesis.run.world);
-        // The previous version stands for a release without tables, which neither asks for values nor sends them.
-        let has_older = nemesis.run.members.iter().any(|member| nemesis.cluster.has_started_older(*member));
-        if has_older || !world.atlas().claim_repairable(node) {
+        if !world.atlas().claim_repairable(node) {
             return None;
         }
         // A start with a corrupt index is refused while no other member answers.

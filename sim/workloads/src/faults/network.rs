@@ -241,12 +241,11 @@ impl Inject for ClosedPort {
         }
         world.call_at(until_ns, |world| world.net().stop_refusing());
         nemesis.run.checks().on_disturbance(world.now_ns());
-        let is_older = nemesis.run.checks().has_older_members();
         let was_reset =
             lock(&nemesis.last_resets).get(&member).is_some_and(|at| world.now_ns() < at + REDIAL_NS);
         // A leader's heartbeats go on, so it must stay.
-        if is_older || was_reset || nemesis.cluster.leader() != Some(member) {
-            let end_ns = if is_older { until_ns } else { until_ns.min(world.now_ns() + CALLBACK_NS) };
+        if was_reset || nemesis.cluster.leader() != Some(member) {
+            let end_ns = until_ns.min(world.now_ns() + CALLBACK_NS);
             let links = others.iter().map(|other| (*other, member)).collect();
             nemesis.change_links_until(links, Link::Impaired, end_ns, |_| ());
         }

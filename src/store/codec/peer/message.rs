@@ -1,9 +1,9 @@
-//! What a link carries besides replies: the requests of protocol 1, and later additions.
+//! What a link carries: messages, and the answers to them.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::{ALL_MESSAGES, Hello, Reply, Request, VITALS};
+use super::{Hello, Reply, Request};
 use crate::types::Vote;
 
 /// The condition under which a leader appends a forwarded proposal: it leads in `term`, and the ticket is not void.
@@ -19,13 +19,12 @@ pub struct Ticket {
 
 /// A message to another member. Each gets one reply, except [`Message::Callback`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Message {
-    /// A request that every version understands.
+    /// A request that needs no ticket.
     Request(Request),
-    /// [`Request::Forward`] under a ticket.
+    /// Proposals of clients, as encoded envelopes.
     Forward(Ticket, Vec<Bytes>),
-    /// [`Request::ChangeMembers`] under a ticket.
+    /// A change of the member list, as an encoded envelope.
     ChangeMembers(Ticket, Bytes),
     /// Voids this ticket and the sender's earlier ones. The reply is a read index that covers all their proposals.
     Void(Ticket),
@@ -51,19 +50,6 @@ impl Message {
     /// Whether it only checks that the receiver is alive.
     pub(crate) fn is_ping(&self) -> bool {
         matches!(self, Message::Probe | Message::Request(Request::Ping))
-    }
-
-    /// The message for a connection with `protocol`. `None` if the receiver could not honour it.
-    pub(crate) fn within(self, protocol: u32) -> Option<Message> {
-        match self {
-            Message::Confirm(vote) if protocol < VITALS => {
-                Some(Request::Append { vote, previous: None, entries: Vec::new(), commit: None }.into())
-            }
-            _ if protocol >= ALL_MESSAGES => Some(self),
-            Message::Request(_) => Some(self),
-            Message::Probe => Some(Request::Ping.into()),
-            _ => None,
-        }
     }
 }
 

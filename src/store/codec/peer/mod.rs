@@ -9,7 +9,7 @@ mod wire;
 pub(crate) use message::Answer;
 pub use message::{Message, Ticket};
 pub(crate) use wire::{decode_answer, encode_answer};
-pub use wire::{decode_message, decode_reply, decode_request, encode_message, encode_reply, encode_request};
+pub use wire::{decode_message, decode_reply, encode_message, encode_reply, encode_request};
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -19,19 +19,11 @@ use super::{CodecError, decode_exact, encode_into, format_1};
 use crate::types::{Digest, LeaseId, LogEntry, LogPosition, Vote};
 
 /// Oldest and newest peer protocol version that this build supports.
-pub const PROTOCOL: (u32, u32) = (1, 5);
-/// The protocol from which on a link carries every [`Message`].
-pub(crate) const ALL_MESSAGES: u32 = 2;
-/// The protocol from which on snapshots can be [resumed](super::resume).
-pub(crate) const RESUMABLE_SNAPSHOTS: u32 = 3;
-/// The protocol from which on a member reports that a long request is still arriving.
-pub(crate) const RECEIPTS: u32 = 4;
+pub const PROTOCOL: (u32, u32) = (5, 5);
 /// The receiver in the hello of a member that has lost its member list, and knows only addresses.
 pub(crate) const ANY_MEMBER: u64 = 0;
-/// The number of such a report, which is a reply without a request.
+/// The number of a receipt: a reply without a request, which reports that a long request is still arriving.
 pub(crate) const RECEIPT_NUMBER: u64 = u64::MAX;
-/// The protocol from which on members answer [`Message::Confirm`] and exchange [vitals](super::vitals).
-pub(crate) const VITALS: u32 = 5;
 
 /// Purpose of a connection. Each purpose has its own connection, so that large messages do not delay votes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -155,8 +147,6 @@ pub enum Request {
     SnapshotPiece(Bytes),
     /// End of a snapshot. The receiver verifies and installs it.
     SnapshotEnd,
-    /// Proposals of clients, as encoded envelopes.
-    Forward(Vec<Bytes>),
     /// Request for a read index.
     ReadIndex,
     /// Liveness check. The reply is sent at once, ahead of replies to earlier requests.
@@ -165,12 +155,8 @@ pub enum Request {
     LeaseKeepAlive(Vec<LeaseId>),
     /// Request for the leader's lease clock.
     LeaseClock,
-    /// A change of the member list, as an encoded envelope, for the leader.
-    ChangeMembers(Bytes),
     /// Request for the digest of the state after this log index.
     Digest(u64),
-    /// A part of the encoded requests that follow, as protocols before 4 send them on a slow link. The reply is sent at once.
-    Part(Bytes),
 }
 
 /// Reason why a proposal or a read failed.
@@ -206,7 +192,7 @@ pub enum Reply {
     },
     /// Reply to a leadership transfer, with the reason of a refusal.
     Transfer(Result<(), String>),
-    /// A piece of a snapshot, or a part of other requests, was received.
+    /// A piece of a snapshot was received. Also serves as a receipt.
     PieceTaken,
     /// The snapshot is installed. Holds the member's vote.
     Installed(Vote),
@@ -244,30 +230,16 @@ pub fn decode_hello(payload: &[u8]) -> Result<Hello, CodecError> {
     decode_exact("peer hello", payload)
 }
 
-/// Encodes a welcome in its frame.
+/// Encodes a welcome in its frame, followed by the protocol of the connection.
 pub fn encode_welcome(welcome: &Welcome) -> Vec<u8> {
-    encode_welcome_to(welcome, 1)
-}
-
-/// The same for a connection with `protocol`. From protocol 2 on, that number follows the welcome.
-pub(crate) fn encode_welcome_to(welcome: &Welcome, protocol: u32) -> Vec<u8> {
     let mut buffer = frame::begin(Kind::PeerWelcome);
-    encode_into(&mut buffer, welcome);
-    if protocol > 1 {
-        encode_into(&mut buffer, &protocol);
-    }
+    encode_into(&mut buffer, &(welcome, PROTOCOL.1));
     frame::finish(buffer)
 }
 
 /// Decodes the payload of a welcome's frame.
 pub fn decode_welcome(payload: &[u8]) -> Result<Welcome, CodecError> {
-    decode_welcome_to(payload).map(|(welcome, _)| welcome)
-}
-
-/// The same with the protocol of the connection.
-pub(crate) fn decode_welcome_to(payload: &[u8]) -> Result<(Welcome, u32), CodecError> {
-    decode_exact("peer welcome", payload)
-        .or_else(|_| decode_exact("peer welcome", payload).map(|welcome| (welcome, 1)))
+    decode_exact("peer welcome", payload).map(|(welcome, _protocol): (Welcome, u32)| welcome)
 }
 
 #[cfg(test)]

@@ -20,7 +20,6 @@ fn requests_and_replies_round_trip() {
         append,
         Request::ReadIndex,
         Request::Ping,
-        Request::Forward(vec![Bytes::from_static(b"x")]),
         Request::LeaseKeepAlive(vec![7, -7, i64::MIN]),
         Request::LeaseClock,
         Request::Digest(7),
@@ -29,7 +28,7 @@ fn requests_and_replies_round_trip() {
         let frame = encode_request(11, &request);
         let (kind, payload, rest) = frame::decode(&frame).expect("our own frame");
         assert_eq!((kind, rest.len()), (Kind::PeerRequest, 0));
-        assert_eq!(decode_request(&Bytes::copy_from_slice(payload)), Ok((11, request)));
+        assert_eq!(decode_message(&Bytes::copy_from_slice(payload)), Ok((11, request.into())));
     }
     let replies = [
         Reply::AppendedUpTo(Some(at(8))),
@@ -58,7 +57,7 @@ fn golden_append() {
 }
 
 #[test]
-fn golden_messages_of_protocol_2() {
+fn golden_messages() {
     let (ticket, envelope) = (Ticket { term: 3, sender: 4, epoch: 5 }, Bytes::from_static(b"x"));
     let messages = [
         (Message::Forward(ticket, vec![envelope.clone()]), &b"\x0e\x03\x04\x05\x01\x01x"[..]),
@@ -70,17 +69,14 @@ fn golden_messages_of_protocol_2() {
     for (message, body) in messages {
         let payload = Bytes::from(encode_message(7, &message)).slice(frame::HEAD_BYTES..);
         assert_eq!(&payload[8..], body);
-        assert_eq!(decode_message(&payload), Ok((7, message.clone())));
-        let for_older = message.is_ping().then_some(Message::Request(Request::Ping));
-        assert_eq!(message.within(1), for_older, "a ticket is never left out");
+        assert_eq!(decode_message(&payload), Ok((7, message)));
     }
 }
 
 #[test]
-fn a_welcome_names_the_protocol_only_to_members_that_expect_it() {
+fn golden_welcome() {
     let welcome = Welcome::Accepted { incarnation: 1, level: (1, 2), directory: DataDirectory::default() };
-    for (protocol, payload) in [(1, &[0, 1, 1, 2, 0, 0][..]), (2, &[0, 1, 1, 2, 0, 0, 2])] {
-        assert_eq!(&encode_welcome_to(&welcome, protocol)[frame::HEAD_BYTES..], payload);
-        assert_eq!(decode_welcome_to(payload), Ok((welcome.clone(), protocol)));
-    }
+    let payload = [0, 1, 1, 2, 0, 0, 5];
+    assert_eq!(encode_welcome(&welcome)[frame::HEAD_BYTES..], payload);
+    assert_eq!(decode_welcome(&payload), Ok(welcome));
 }

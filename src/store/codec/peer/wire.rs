@@ -19,7 +19,7 @@ type VoteV1 = (u64, Option<u64>, bool);
 #[derive(Serialize, Deserialize)]
 struct EntryV1<'a>(PositionV1, u8, #[serde(borrow)] Blob<'a>);
 
-/// Wire form of [`Message`]. New variants are only added at the end.
+/// Wire form of [`Message`]. New variants are only added at the end, and retired ones keep their numbers.
 #[derive(Serialize, Deserialize)]
 enum RequestV1<'a> {
     Append(VoteV1, Option<PositionV1>, #[serde(borrow)] Vec<EntryV1<'a>>, Option<PositionV1>),
@@ -28,22 +28,20 @@ enum RequestV1<'a> {
     SnapshotBegin(VoteV1, Option<PositionV1>, #[serde(borrow)] Blob<'a>),
     SnapshotPiece(#[serde(borrow)] Blob<'a>),
     SnapshotEnd,
-    Forward(#[serde(borrow)] Vec<Blob<'a>>),
+    Retired6,
     ReadIndex,
     Ping,
     LeaseKeepAlive(Vec<i64>),
     LeaseClock,
-    ChangeMembers(#[serde(borrow)] Blob<'a>),
+    Retired11,
     Digest(u64),
-    Part(#[serde(borrow)] Blob<'a>),
-    // From protocol 2 on.
-    ForwardUnder(Ticket, #[serde(borrow)] Vec<Blob<'a>>),
-    ChangeMembersUnder(Ticket, #[serde(borrow)] Blob<'a>),
+    Retired13,
+    Forward(Ticket, #[serde(borrow)] Vec<Blob<'a>>),
+    ChangeMembers(Ticket, #[serde(borrow)] Blob<'a>),
     Void(Ticket),
     Probe,
     Callback(Hello),
     Read(#[serde(borrow)] Blob<'a>),
-    // From protocol 5 on.
     Confirm(VoteV1),
 }
 
@@ -66,7 +64,6 @@ enum ReplyV1<'a> {
     LeaseClock(Result<(Option<u64>, u64), Refusal>),
     MembersChanged(Result<Result<PositionV1, String>, Refusal>),
     Digest(Option<Digest>),
-    // From protocol 2 on.
     Read(#[serde(borrow)] Blob<'a>),
 }
 
@@ -96,9 +93,9 @@ pub fn encode_message(number: u64, message: &Message) -> Vec<u8> {
     let mirror = match message {
         Message::Request(request) => request_v1(request),
         Message::Forward(ticket, envelopes) => {
-            RequestV1::ForwardUnder(*ticket, envelopes.iter().map(|e| Blob(e)).collect())
+            RequestV1::Forward(*ticket, envelopes.iter().map(|e| Blob(e)).collect())
         }
-        Message::ChangeMembers(ticket, envelope) => RequestV1::ChangeMembersUnder(*ticket, Blob(envelope)),
+        Message::ChangeMembers(ticket, envelope) => RequestV1::ChangeMembers(*ticket, Blob(envelope)),
         Message::Void(ticket) => RequestV1::Void(*ticket),
         Message::Confirm(vote) => RequestV1::Confirm(vote_v1(*vote)),
         Message::Probe => RequestV1::Probe,
@@ -132,26 +129,15 @@ fn request_v1(request: &Request) -> RequestV1<'_> {
         }
         Request::SnapshotPiece(piece) => RequestV1::SnapshotPiece(Blob(piece)),
         Request::SnapshotEnd => RequestV1::SnapshotEnd,
-        Request::Forward(envelopes) => RequestV1::Forward(envelopes.iter().map(|e| Blob(e)).collect()),
         Request::ReadIndex => RequestV1::ReadIndex,
         Request::Ping => RequestV1::Ping,
         Request::LeaseKeepAlive(ids) => RequestV1::LeaseKeepAlive(ids.clone()),
         Request::LeaseClock => RequestV1::LeaseClock,
-        Request::ChangeMembers(envelope) => RequestV1::ChangeMembers(Blob(envelope)),
         Request::Digest(index) => RequestV1::Digest(*index),
-        Request::Part(part) => RequestV1::Part(Blob(part)),
     }
 }
 
-/// Decodes the payload of a request's frame: the number and the request, whose bytes are slices of `payload`.
-pub fn decode_request(payload: &Bytes) -> Result<(u64, Request), CodecError> {
-    match decode_message(payload)? {
-        (number, Message::Request(request)) => Ok((number, request)),
-        _ => Err(CodecError::Malformed { subject: "peer request", reason: "it is of protocol 2".to_owned() }),
-    }
-}
-
-/// The same for any message.
+/// Decodes the payload of a request's frame: the number and the message, whose bytes are slices of `payload`.
 pub fn decode_message(payload: &Bytes) -> Result<(u64, Message), CodecError> {
     let (number, body) = numbered("peer request", payload)?;
     let request = match decode_exact("peer request", body)? {
@@ -172,21 +158,20 @@ pub fn decode_message(payload: &Bytes) -> Result<(u64, Message), CodecError> {
         }
         RequestV1::SnapshotPiece(piece) => Request::SnapshotPiece(piece.restore(payload)),
         RequestV1::SnapshotEnd => Request::SnapshotEnd,
-        RequestV1::Forward(envelopes) => {
-            Request::Forward(envelopes.into_iter().map(|e| e.restore(payload)).collect())
-        }
         RequestV1::ReadIndex => Request::ReadIndex,
         RequestV1::Ping => Request::Ping,
         RequestV1::LeaseKeepAlive(ids) => Request::LeaseKeepAlive(ids),
         RequestV1::LeaseClock => Request::LeaseClock,
-        RequestV1::ChangeMembers(envelope) => Request::ChangeMembers(envelope.restore(payload)),
         RequestV1::Digest(index) => Request::Digest(index),
-        RequestV1::Part(part) => Request::Part(part.restore(payload)),
-        RequestV1::ForwardUnder(ticket, envelopes) => {
+        RequestV1::Retired6 | RequestV1::Retired11 | RequestV1::Retired13 => {
+            let reason = "it belongs to an earlier protocol".to_owned();
+            return Err(CodecError::Malformed { subject: "peer request", reason });
+        }
+        RequestV1::Forward(ticket, envelopes) => {
             let envelopes = envelopes.into_iter().map(|e| e.restore(payload)).collect();
             return Ok((number, Message::Forward(ticket, envelopes)));
         }
-        RequestV1::ChangeMembersUnder(ticket, envelope) => {
+        RequestV1::ChangeMembers(ticket, envelope) => {
             return Ok((number, Message::ChangeMembers(ticket, envelope.restore(payload))));
         }
         RequestV1::Void(ticket) => return Ok((number, Message::Void(ticket))),
@@ -242,7 +227,7 @@ fn reply_frame(number: u64, mirror: &ReplyV1<'_>) -> Vec<u8> {
 pub fn decode_reply(payload: &[u8]) -> Result<(u64, Reply), CodecError> {
     match decode_answer(payload)? {
         (number, Answer::Reply(reply)) => Ok((number, reply)),
-        _ => Err(CodecError::Malformed { subject: "peer reply", reason: "it is of protocol 2".to_owned() }),
+        _ => Err(CodecError::Malformed { subject: "peer reply", reason: "it answers a read".to_owned() }),
     }
 }
 

@@ -38,7 +38,6 @@ impl LeaseHolder {
         let (run, mut pause) = (self.session.run.clone(), Duration::ZERO);
         while !run.is_over() {
             let (answered_ns, member) = (run.world.now_ns(), self.session.member());
-            let patience = ttl - pause;
             let renewal = async {
                 loop {
                     SimRuntime::sleep(std::mem::replace(&mut pause, POLL)).await;
@@ -51,9 +50,8 @@ impl LeaseHolder {
             };
             let renewed = timeout::<SimRuntime, _>(ttl, renewal).await;
             if renewed.is_none_or(|ttl| ttl == 0) {
-                let (now_ns, waited_ns) =
-                    (run.world.now_ns(), renewed.is_none().then_some(patience.as_nanos() as u64));
-                run.check(|checks| checks.on_session_lost(now_ns, member.0, id, answered_ns, waited_ns));
+                let now_ns = run.world.now_ns();
+                run.check(|checks| checks.on_session_lost(now_ns, member.0, id, answered_ns));
                 return self.change_member();
             }
             pause = ttl / 3 + Duration::from_millis(self.random.below(POLL.as_millis() as u64));
