@@ -176,9 +176,6 @@ fn start_tasks<R: Runtime>(node: &Node<R>) {
     peer_requests::install(node);
     lease::start(node);
     super::watch_tasks::start(node);
-    if node.serves_v2() {
-        R::spawn("v2 level", v2::follow_members(node.clone())).detach();
-    }
 }
 
 fn budgets<R: Runtime>(config: &NodeConfig) -> Budgets {
@@ -225,7 +222,7 @@ fn consensus_config<R: Runtime>(
         cluster_id: identity.cluster_id,
         incarnation: storage.recovered.incarnation,
         directory: DataDirectory { id: identity.directory, held },
-        newest_level: config.newest_level.max(crate::types::limits::COMMON_LEVEL),
+        newest_level: config.newest_level,
         slow_apply: Duration::from_millis(config.slow_apply_ms),
         start: match identity.is_founder {
             _ if has_data && (config.force_new_cluster || is_truncated) => {

@@ -2,7 +2,7 @@
 
 use super::auth_commands::revoke_empty_keys;
 use super::{State, digest};
-use crate::types::limits::{COMMON_LEVEL, DELEGATION_LEVEL, SAFEGUARDS_LEVEL, V2_LEVEL};
+use crate::types::limits::{DELEGATION_LEVEL, DOWNGRADE_LEVEL, SAFEGUARDS_LEVEL, V2_LEVEL};
 use crate::types::{Downgrade, DowngradeStep, Error, Response, Safeguards};
 
 impl State {
@@ -46,7 +46,7 @@ impl State {
                     self.end_delegations();
                     // The cluster may have skipped the version of the v2 API, which not every release knows.
                     if self.v2.summary().is_none() {
-                        self.level = COMMON_LEVEL;
+                        self.level = DOWNGRADE_LEVEL;
                     }
                 }
                 if self.level < SAFEGUARDS_LEVEL {

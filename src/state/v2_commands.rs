@@ -90,9 +90,4 @@ impl View {
     pub(crate) fn v2(&self) -> &Arc<Store> {
         self.0.v2()
     }
-
-    /// See [`State::downgrade_loses_v2`].
-    pub(crate) fn downgrade_loses_v2(&self) -> bool {
-        self.0.downgrade_loses_v2()
-    }
 }

@@ -81,16 +81,16 @@ pub const AUTH_TOKEN_TTL_MS: u64 = 300_000;
 pub const MAX_LEARNERS: usize = 1;
 /// Oldest version of the replicated state machine that this build can run.
 pub const MIN_LEVEL: u32 = 1;
-/// The level that every member supports, even one that has never started: older builds cannot read this build's peer
-/// messages. Its commands may be proposed at any level.
-pub(crate) const COMMON_LEVEL: u32 = 2;
+/// The level that every member supports, even one that has never started, because older releases cannot connect. Its
+/// commands may be proposed at any level, and a leader raises the cluster to it at once.
+pub(crate) const COMMON_LEVEL: u32 = DELEGATION_LEVEL;
 /// The version that brought alarms.
 pub const ALARM_LEVEL: u32 = 2;
 /// Maximum number of alarms, except that NOSPACE and CORRUPT may each have one. Operators may raise them for any number of members.
 pub const MAX_ALARMS: usize = 1000;
 /// The level from which on the cluster knows downgrades. A downgrade leads no further back.
 pub const DOWNGRADE_LEVEL: u32 = 2;
-/// The version that brought the v2 API. A cluster stops at it only if a member serves that API.
+/// The version that brought the v2 API.
 pub(crate) const V2_LEVEL: u32 = 3;
 /// The version that brought delegated leases.
 pub const DELEGATION_LEVEL: u32 = 4;

@@ -21,8 +21,7 @@ use crate::types::Error;
 
 /// A large response is written in chunks of about this size.
 pub(super) const CHUNK_BYTES: usize = 32 * 1024;
-const UNSUPPORTED: &str = "the cluster is not ready for v2 writes: all members must be connected once with a release that \
-                           has the v2 API, and no downgrade may be in progress";
+const UNSUPPORTED: &str = "the cluster takes no v2 writes during a downgrade to a release without the v2 API";
 
 /// A response that ends a request early.
 pub(super) type Refused = Box<Response<Body>>;

@@ -44,9 +44,7 @@ async fn publish<R: Runtime>(node: Node<R>) {
         if node.view().members().iter().any(is_listed) {
             return;
         }
-        if node.offer_v2_level().await.is_ok()
-            && node.propose(Command::Publish(member.clone()), RequestContext::default()).await.is_ok()
-        {
+        if node.propose(Command::Publish(member.clone()), RequestContext::default()).await.is_ok() {
             return;
         }
         sometimes!("a member publishes its URLs again after a failure");

@@ -5,12 +5,13 @@
 
 use std::time::Duration;
 
+use super::level::lowered_level;
 use crate::node::Node;
 use crate::node::api::{Header, RequestContext};
 use crate::node::settings::Agreed;
 use crate::runtime::{Runtime, select};
 use crate::state::View;
-use crate::types::limits::{DOWNGRADE_LEVEL, ETCD_VERSION};
+use crate::types::limits::ETCD_VERSION;
 use crate::types::{ClusterVersion, Command, DowngradeStep, Error};
 
 /// The versions that clients see besides that of the program (etcd:H2).
@@ -37,7 +38,7 @@ impl<R: Runtime> Node<R> {
     pub fn versions(&self) -> Versions {
         let view = self.view();
         let ready = view.downgrade().filter(|downgrade| {
-            view.level() <= downgrade.older_level() && self.inner.consensus.has_saved_level()
+            view.level() <= lowered_level(*downgrade) && self.inner.consensus.has_saved_level()
         });
         let storage = ready.map_or(ClusterVersion::PRESENT, |downgrade| downgrade.target);
         Versions { cluster: cluster_version(&view), storage }
@@ -61,12 +62,6 @@ impl<R: Runtime> Node<R> {
         if view.downgrade().is_some() {
             return Err(Error::DowngradeInProgress);
         }
-        if view.downgrade_loses_v2() {
-            tracing::warn!(
-                "rejected a downgrade, because earlier releases have no v2 API; delete its keys, users and roles"
-            );
-            return Err(Error::InvalidDowngradeTarget);
-        }
         Ok((cluster_version(&view), self.header(view.revision())))
     }
 
@@ -79,10 +74,7 @@ impl<R: Runtime> Node<R> {
     ) -> Result<(ClusterVersion, Header), Error> {
         let (present, _) = self.validate_downgrade(version, context).await?;
         let target = ClusterVersion::parse(version).ok_or(Error::WrongDowngradeFormat)?;
-        if self.view().level() < DOWNGRADE_LEVEL {
-            // The leader of a new cluster has not raised the level yet, and cannot during the downgrade.
-            self.propose(Command::RaiseLevel(DOWNGRADE_LEVEL), context).await?;
-        }
+        self.require_common_level(context).await?;
         let step = Command::Downgrade(DowngradeStep::Enable(target));
         let (_, header) = self.propose(step, context).await?;
         Ok((present, header))

@@ -1,34 +1,43 @@
 //! The level of the replicated state machine follows the versions of the members.
+//!
+//! A leader needs [`COMMON_LEVEL`]. It finds a lower level in a new cluster, in old data directories, and after a leader
+//! of the previous release has prepared a downgrade.
 
 use std::time::Duration;
 
+use futures_util::future::join3;
+
 use crate::node::Node;
+use crate::node::api::RequestContext;
 use crate::runtime::{Runtime, select};
-use crate::types::limits::{COMMON_LEVEL, V2_LEVEL, request_timeout_ms};
-use crate::types::{Command, Downgrade, DowngradeStep};
+use crate::state::View;
+use crate::types::limits::{COMMON_LEVEL, request_timeout_ms};
+use crate::types::{Command, Downgrade, DowngradeStep, Error};
 
 /// Time between looks at the levels that the members support.
 const INTERVAL: Duration = Duration::from_secs(1);
-/// The same while this member supports a newer level than the cluster has. Short, because a new cluster begins at the
-/// lowest level, at which members of the previous version enforce no quota.
+/// The same while this member supports a newer level than the cluster has. Short, because leases wait for the common
+/// level.
 const SHORT_INTERVAL: Duration = Duration::from_millis(100);
 
-/// While this member leads: raises the level once all members support the next one, and lowers it for a downgrade.
+/// While this member leads: raises the level once all members support a higher one, and lowers it for a downgrade.
 pub async fn follow_members<R: Runtime>(node: Node<R>) {
     let mut downgrade_seen = None;
     while !node.is_stopping() {
-        let is_newest = next_level(&node) > node.config().newest_level;
+        let is_newest = node.view().level() >= node.config().newest_level;
         select(node.stopping(), R::sleep(if is_newest { INTERVAL } else { SHORT_INTERVAL })).await;
         let downgrade = node.view().downgrade().filter(|_| node.leads());
         let Some(downgrade) = downgrade else {
             downgrade_seen = None;
-            while raise(&node).await {}
+            raise(&node, supported_level(&node)).await;
             continue;
         };
         let since = *downgrade_seen.get_or_insert_with(R::now);
         // Until then members may have proposals on their way that only the newer version knows.
         let pause = Duration::from_millis(request_timeout_ms(node.inner.config.election_timeout_ms));
-        if R::now() - since >= pause {
+        if node.view().level() < COMMON_LEVEL {
+            raise_during(&node, downgrade).await;
+        } else if R::now() - since >= pause {
             lower(&node, downgrade).await;
         }
     }
@@ -37,37 +46,54 @@ pub async fn follow_members<R: Runtime>(node: Node<R>) {
 /// Waits briefly if the leader is about to raise the level, so that the first clients of a new cluster get the
 /// guarantees of the newest one.
 pub(super) async fn await_raise<R: Runtime>(node: &Node<R>) {
-    let is_due = || {
-        let supported = node.inner.consensus.newest_levels();
-        node.view().downgrade().is_none() && supported.is_some_and(|(lowest, _)| lowest >= next_level(node))
-    };
+    let is_due = || node.view().downgrade().is_none() && node.view().level() < supported_level(node);
     let deadline = R::now() + INTERVAL;
     while is_due() && R::now() < deadline {
         R::sleep(super::READY_POLL).await;
     }
 }
 
-/// The level of the v2 API is no reason to lock earlier releases out (`node/v2/level`).
-fn next_level<R: Runtime>(node: &Node<R>) -> u32 {
-    let next = node.view().level() + 1;
-    next + u32::from(next == V2_LEVEL)
+impl<R: Runtime> Node<R> {
+    /// Precedes a command that needs the common level, which the leader of a new cluster may not have raised yet.
+    /// Errors: those of a write.
+    pub(in crate::node) async fn require_common_level(&self, context: RequestContext) -> Result<(), Error> {
+        let is_too_low = |view: View| view.level() < COMMON_LEVEL && view.downgrade().is_none();
+        if is_too_low(self.view()) {
+            self.propose(Command::RaiseLevel(COMMON_LEVEL), RequestContext { trace: None, ..context })
+                .await?;
+        }
+        Ok(())
+    }
 }
 
-/// Returns whether the level has risen.
-async fn raise<R: Runtime>(node: &Node<R>) -> bool {
-    let next = next_level(node);
-    let is_supported = next <= COMMON_LEVEL
-        || node.inner.consensus.newest_levels().is_some_and(|(lowest, _)| lowest >= next);
-    if is_supported && node.leads() && node.propose_as_leader(Command::RaiseLevel(next)).await.is_ok() {
+/// The level at which a downgrade leaves the cluster.
+pub(super) fn lowered_level(downgrade: Downgrade) -> u32 {
+    downgrade.older_level().max(COMMON_LEVEL)
+}
+
+/// The highest level that all members are known to support.
+fn supported_level<R: Runtime>(node: &Node<R>) -> u32 {
+    node.inner.consensus.newest_levels().map_or(COMMON_LEVEL, |(lowest, _)| lowest)
+}
+
+async fn raise<R: Runtime>(node: &Node<R>, level: u32) {
+    let is_due = node.leads() && node.view().level() < level;
+    if is_due && node.propose_as_leader(Command::RaiseLevel(level)).await.is_ok() {
         sometimes!("the level of the state machine is raised");
-        tracing::info!(level = next, "all members support a newer state machine version");
+        tracing::info!(level, "all members support a newer state machine version");
     }
-    node.view().level() >= next
+}
+
+/// A downgrade blocks every raise, so it is ended first. Enabling it again keeps the cluster open to the previous
+/// release, as the operator has asked. The three are proposed together, so that one leader normally commits them all.
+async fn raise_during<R: Runtime>(node: &Node<R>, downgrade: Downgrade) {
+    let step = |step| node.propose_as_leader(Command::Downgrade(step));
+    let (end, enable) = (step(DowngradeStep::End), step(DowngradeStep::Enable(downgrade.target)));
+    let _ = join3(end, raise(node, COMMON_LEVEL), enable).await;
 }
 
 async fn lower<R: Runtime>(node: &Node<R>, downgrade: Downgrade) {
-    let level = downgrade.older_level();
-    if node.view().level() > level
+    if node.view().level() > lowered_level(downgrade)
         && node.propose_as_leader(Command::Downgrade(DowngradeStep::LowerLevel)).await.is_ok()
     {
         sometimes!("the level of the state machine is lowered");

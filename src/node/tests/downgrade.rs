@@ -2,8 +2,8 @@
 
 use super::members::{NONE, wait_until};
 use super::*;
-use crate::types::limits::MAX_LEVEL;
-use crate::types::{ClusterVersion, Error};
+use crate::types::limits::{COMMON_LEVEL, MAX_LEVEL};
+use crate::types::{ClusterVersion, Command, DowngradeStep, Error};
 
 const OLDER_LEVEL: u32 = MAX_LEVEL - 1;
 const OLDER: ClusterVersion = ClusterVersion { major: 3, minor: 6 };
@@ -91,6 +91,25 @@ fn an_older_member_joins_after_a_downgrade() {
         wait_until("the lower level", || first.versions().storage == OLDER).await;
         let older = cluster.join(&first, 1, true).await;
         assert_eq!(older.view().revision(), first.view().revision());
+    });
+}
+
+#[test]
+fn a_leader_raises_a_level_that_the_previous_release_has_lowered_and_keeps_the_downgrade() {
+    block_on(async {
+        let mut cluster = Cluster::new("downgrade-inherited", 1);
+        cluster.configs[0].newest_level = OLDER_LEVEL;
+        let mut nodes = vec![cluster.start(0).await];
+        nodes[0].ready().await;
+        nodes[0].enable_downgrade("3.6", NONE).await.expect("enabled");
+        nodes[0].propose(Command::Downgrade(DowngradeStep::LowerLevel), NONE).await.expect("lowered");
+        assert!(nodes[0].view().level() < COMMON_LEVEL);
+        replace(&mut cluster, &mut nodes, 0, MAX_LEVEL).await;
+        TestRuntime::sleep(Duration::from_secs(20)).await;
+        assert_eq!(nodes[0].view().level(), COMMON_LEVEL);
+        assert_eq!(nodes[0].versions(), Versions { cluster: OLDER, storage: OLDER });
+        nodes[0].cancel_downgrade(NONE).await.expect("cancelled");
+        wait_until("the upgrade", || nodes[0].view().level() == MAX_LEVEL).await;
     });
 }
 

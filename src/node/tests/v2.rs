@@ -1,4 +1,4 @@
-//! The v2 API of whole members: its version, its limits, and its way into checkpoints and snapshots.
+//! The v2 API of whole members: its limits, and its way into checkpoints and snapshots.
 
 use super::members::{NONE, wait_until};
 use super::*;
@@ -6,15 +6,8 @@ use crate::node::sharing::budgets::Budgets;
 use crate::node::v2::{Credentials, V2Session, Watch};
 use crate::state::v2::tests::{add_user, delete, lasting, put};
 use crate::state::v2::{Action, AuthChange, Path, Permissions, Read, Refusal, Role, Write};
-use crate::types::limits::{COMMON_LEVEL, V2_LEVEL};
-use crate::types::{Error, Member};
-
-/// With the versions of the product.
-fn cluster(name: &str, size: usize) -> Cluster {
-    let mut cluster = Cluster::new(name, size);
-    cluster.configs.iter_mut().for_each(|config| config.newest_level = V2_LEVEL);
-    cluster
-}
+use crate::types::Error;
+use crate::types::limits::V2_LEVEL;
 
 async fn serving(cluster: &Cluster, n: usize) -> Node<TestRuntime> {
     let disk = TestDisk::at(&cluster.root.join(format!("n{n}")));
@@ -38,66 +31,25 @@ fn read(key: &str) -> Read {
 }
 
 #[test]
-fn the_version_is_raised_only_for_a_member_that_serves_v2_and_only_if_all_support_it() {
+fn a_new_cluster_takes_writes_at_once_and_keeps_them_in_a_downgrade() {
     block_on(async {
-        let mut cluster = cluster("v2-level", 3);
-        cluster.configs[2].newest_level = COMMON_LEVEL;
-        let (first, old) = (cluster.start(0).await, cluster.start(2).await);
-        let second = cluster.start(1).await;
-        // A member counts once it has started.
-        old.ready().await;
-        stop(second).await;
-        let second = serving(&cluster, 1).await;
-        assert_eq!(guest(&second).write(put("/k", "v")).await, Err(Refusal::Unsupported));
-        stop(second).await;
-        stop(old).await;
-        cluster.configs[2].newest_level = V2_LEVEL;
-        let (second, third) = (cluster.start(1).await, cluster.start(2).await);
-        TestRuntime::sleep(Duration::from_secs(5)).await;
-        assert_eq!(first.view().level(), COMMON_LEVEL);
-        stop(second).await;
-        let second = serving(&cluster, 1).await;
-        guest(&second).write(put("/k", "v")).await.expect("a write");
-        let view = third.read_barrier(NONE).await.expect("a read");
-        assert_eq!((view.level(), view.revision()), (V2_LEVEL, 1));
+        let cluster = Cluster::new("v2-new", 3);
+        let nodes = [serving(&cluster, 0).await, cluster.start(1).await];
+        cluster.found_without_third([&nodes[0], &nodes[1]]).await;
+        guest(&nodes[0]).write(put("/k", "v")).await.expect("a write");
+        nodes[0].enable_downgrade("3.6", NONE).await.expect("a downgrade");
+        TestRuntime::sleep(Duration::from_secs(10)).await;
+        guest(&nodes[0]).write(put("/l", "v")).await.expect("a write during the downgrade");
+        let view = nodes[1].read_barrier(NONE).await.expect("a read");
         assert!(view.v2().get(&read("/k").path).is_ok(), "a member without the flag has the data");
-    });
-}
-
-#[test]
-fn a_new_cluster_has_the_version_before_any_member_counts_as_started() {
-    block_on(async {
-        let cluster = cluster("v2-new", 3);
-        let nodes = [serving(&cluster, 0).await, serving(&cluster, 1).await, serving(&cluster, 2).await];
-        while !nodes[0].view().members().iter().any(Member::is_started) {
-            TestRuntime::sleep(Duration::from_millis(1)).await;
-        }
-        assert_eq!(nodes[0].view().level(), V2_LEVEL);
-    });
-}
-
-#[test]
-fn a_downgrade_waits_until_the_data_is_deleted() {
-    block_on(async {
-        let cluster = cluster("v2-downgrade", 1);
-        let node = serving(&cluster, 0).await;
-        guest(&node).write(put("/k", "v")).await.expect("a write");
-        assert_eq!(node.enable_downgrade("3.6", NONE).await.err(), Some(Error::InvalidDowngradeTarget));
-        guest(&node).write(delete("/k")).await.expect("a delete");
-        node.enable_downgrade("3.6", NONE).await.expect("a downgrade");
-        assert_eq!(guest(&node).write(put("/k", "v")).await, Err(Refusal::Unsupported));
-        TestRuntime::sleep(Duration::from_secs(8)).await;
-        wait_until("the lower level", || node.view().level() == COMMON_LEVEL).await;
-        assert!(node.view().v2().is_unused());
     });
 }
 
 #[test]
 fn a_full_store_takes_deletes_and_what_locks_need() {
     block_on(async {
-        let mut cluster = cluster("v2-quota", 1);
+        let mut cluster = Cluster::new("v2-quota", 1);
         cluster.configs[0].quota_bytes = 100_000;
-        cluster.configs[0].newest_level = crate::types::limits::MAX_LEVEL;
         let node = serving(&cluster, 0).await;
         wait_until("the newest version", || node.view().level() > V2_LEVEL).await;
         let (session, value) = (guest(&node), "v".repeat(1000));
@@ -132,7 +84,7 @@ fn a_full_store_takes_deletes_and_what_locks_need() {
 #[test]
 fn a_member_catches_up_by_a_snapshot_and_restarts_from_its_checkpoint() {
     block_on(async {
-        let mut cluster = cluster("v2-snapshot", 3);
+        let mut cluster = Cluster::new("v2-snapshot", 3);
         cluster.configs.iter_mut().for_each(|it| (it.snapshot_count, it.catchup_entries) = (10, 1));
         let (first, second) = (serving(&cluster, 0).await, cluster.start(1).await);
         // A cluster forms only with all of its members.
@@ -160,7 +112,7 @@ fn a_member_catches_up_by_a_snapshot_and_restarts_from_its_checkpoint() {
 #[test]
 fn a_watch_ends_rather_than_skip_an_event_or_outlast_its_permission() {
     block_on(async {
-        let cluster = cluster("v2-watch", 1);
+        let cluster = Cluster::new("v2-watch", 1);
         let node = serving(&cluster, 0).await;
         let (session, memory) = (guest(&node), Budgets::smallest().admit(1).expect("memory"));
         let watch = async || {
@@ -194,7 +146,7 @@ fn a_watch_ends_rather_than_skip_an_event_or_outlast_its_permission() {
 #[test]
 fn ttls_outlast_a_lost_quorum() {
     block_on(async {
-        let cluster = cluster("v2-outage", 2);
+        let cluster = Cluster::new("v2-outage", 2);
         let mut nodes = vec![serving(&cluster, 0).await, serving(&cluster, 1).await];
         nodes[0].ready().await;
         guest(&nodes[0]).write(lasting(5000, put("/lock", "v"))).await.expect("a write");

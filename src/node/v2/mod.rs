@@ -5,14 +5,12 @@
 
 mod counts;
 mod hub;
-mod level;
 mod queues;
 mod statistics;
 mod watch;
 
 pub(super) use hub::Hub;
 pub(crate) use hub::Snapshot;
-pub(super) use level::follow_members;
 pub(crate) use statistics::Statistics;
 pub(crate) use watch::{Watch, Watcher};
 
@@ -174,7 +172,7 @@ impl<R: Runtime> V2Session<R> {
     }
 
     async fn commit(&self, need: &Need, mut caller: Caller, command: impl Fn(Caller) -> Command) -> Outcome {
-        level::require(&self.node, self.context).await?;
+        self.node.require_common_level(self.context).await?;
         loop {
             match self.node.propose_v2(command(caller.clone()), &self.hub, self.context).await {
                 Err(Refusal::Denied) => {}
