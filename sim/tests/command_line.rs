@@ -11,13 +11,16 @@ use crate::installation::Installation;
 fn each_command_has_its_own_help() {
     let sim = Installation::new("help");
     let overview = sim.expect("--help", 0, &["fuzz"]);
-    for line in
-        overview.lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty())
+    for line in overview
+        .lines()
+        .skip_while(|line| *line != "Commands:")
+        .skip(1)
+        .take_while(|line| !line.starts_with("  help"))
     {
         let name = line.split_whitespace().next().expect("a command");
         let parts = [format!("Usage: etched-sim {name}"), format!("Example:\n  etched-sim {name}")];
         let help = sim.expect(&format!("{name} --help"), 0, &[&parts[0], &parts[1]]);
-        assert_eq!(help.contains("--focus PATH"), name == "fuzz");
+        assert_eq!(help.contains("--focus <PATH>"), name == "fuzz");
         assert_eq!(help, sim.expect(&format!("help {name}"), 0, &[]));
     }
 }
@@ -26,22 +29,25 @@ fn each_command_has_its_own_help() {
 fn no_word_is_silently_ignored() {
     let sim = Installation::new("ignored");
     for (arguments, expected) in [
-        ("list --mutant rename-trusted", "--mutant has no effect on list; it is for run, "),
-        ("chaos calm --mutant rename-trusted", "--mutant has no effect on chaos"),
-        ("run calm --only lease", "it is for mutants"),
-        ("fresh --seeds 1..2", "--seeds has no effect"),
-        ("corpus mine.toml", "no use for the operand \"mine.toml\""),
+        ("list --mutant rename-trusted", "unexpected argument '--mutant'"),
+        ("chaos calm --mutant rename-trusted", "Usage: etched-sim chaos"),
+        ("chaos calm true", "put -- before"),
+        ("chaos calm --", "a command is missing after --"),
+        ("run calm --only lease", "unexpected argument '--only'"),
+        ("run --sedes 1..2", "a similar argument exists: '--seeds'"),
+        ("run --jobs x", "'--jobs <N>': \"x\" is not a number"),
+        ("run --jobs 1 --jobs 2", "'--jobs <N>' cannot be used multiple times"),
+        ("fresh --seeds 1..2", "unexpected argument '--seeds'"),
+        ("meta calm", "--seeds <A..B>"),
+        ("corpus mine.toml", "unexpected argument 'mine.toml'"),
         ("replay calm --seeds 1..5", "only seed 1 would run"),
-        ("replay 1 --mutant rename-trusted --no-mutant", "contradict"),
+        ("replay 1 --history --trace", "a value is required for '--history <FILE>'"),
+        ("replay 1 --mutant rename-trusted --no-mutant", "cannot be used with '--no-mutant'"),
         ("campaign calm", "calm is a scenario"),
+        ("component comands", "known are commands"),
     ] {
-        sim.expect(arguments, 2, &[expected]);
+        sim.expect(arguments, 2, &[expected, "--help"]);
     }
-    sim.expect(
-        "list --jobs 1 --jobs 2",
-        0,
-        &["warning: --jobs has no effect on list", "only the last --jobs"],
-    );
 }
 
 #[test]
@@ -57,7 +63,7 @@ fn a_replay_ends_with_its_verdict_and_has_json_on_request() {
 
 #[test]
 fn unknown_commands_and_scenarios_are_answered_with_the_known_ones() {
-    for (arguments, expected) in [("rnu", "known are run"), ("run lease --seeds 1", "known are leases")] {
+    for (arguments, expected) in [("repaly", "'replay'"), ("run lease --seeds 1", "known are leases")] {
         let output = Command::new(env!("CARGO_BIN_EXE_etched-sim")).args(arguments.split(' ')).output();
         let output = output.expect("it runs");
         assert!(

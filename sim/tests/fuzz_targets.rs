@@ -1,8 +1,10 @@
-//! Runs each fuzz target on its first inputs and on random changes of them.
+//! Runs each fuzz target on its first inputs and on random changes of them, and the components on seeds.
 
 use etched_sim::fuzz::{target, targets};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
+
+use crate::installation::Installation;
 
 /// The seeds, changed seeds and random bytes.
 fn inputs(seeds: Vec<Vec<u8>>, count: usize) -> Vec<Vec<u8>> {
@@ -111,4 +113,42 @@ fn authority() {
 #[test]
 fn every_target_has_first_inputs() {
     assert!(targets().all(|target| !(target.seeds)().is_empty()));
+}
+
+#[test]
+fn each_component_passes_its_seeds() {
+    Installation::new("components").expect(
+        "component --for 1.5s",
+        0,
+        &["component commands: ", " seeds passed"],
+    );
+}
+
+const BUG: &str = "--mutant more-off-by-one";
+
+#[test]
+fn a_failed_component_prints_the_command_that_replays_it() {
+    let sim = Installation::new("component");
+    let output = sim.expect(&format!("component commands --seeds 0..999 {BUG}"), 10, &["panicked at"]);
+    let replay = output.lines().find_map(|line| line.strip_prefix("  etched-sim ")).expect("a command");
+    sim.expect(replay, 10, &["panicked at", replay]);
+    sim.expect(replay.strip_suffix(BUG).expect("the mutant").trim_end(), 0, &["1 seeds passed"]);
+}
+
+#[test]
+fn a_search_begins_with_the_components_in_focus_and_keeps_their_failures() {
+    let sim = Installation::new("component-search");
+    sim.write("tiny.toml", "members = 1\nduration_ms = 500\nvaried = false");
+    let search = "fuzz out tiny.toml --seeds 0 --jobs 1 --fail-fast";
+    let found = ["panicked at", "like: etched-sim component commands --seeds ", "0 runs"];
+    sim.expect(&format!("{search} --focus src/state/mvcc {BUG}"), 10, &found);
+    let saved = sim.names("out/failures");
+    assert!(sim.read(&format!("out/failures/{}/explanation.txt", saved[0])).contains("panicked at"));
+    sim.expect(&format!("{search} --for 0s {BUG}"), 10, &found);
+    assert_eq!(sim.names("out/failures"), saved);
+    sim.expect(&format!("{search} --cpu-seconds 1"), 0, &["component commands: 1 seeds passed"]);
+    std::fs::create_dir(sim.0.join("out/failures/component-gone-1")).expect("created");
+    sim.expect(&format!("{search} --for 0s"), 14, &["component-gone-1; repair or remove it"]);
+    let elsewhere = sim.expect("fuzz other tiny.toml --for 0s --focus src/config", 14, &[]);
+    assert!(!elsewhere.contains("component"), "{elsewhere}");
 }

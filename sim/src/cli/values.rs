@@ -6,11 +6,23 @@ use std::time::Duration;
 use etched::mutants::Mutant;
 use sim_workloads::names;
 
+use crate::runner::component::Component;
+
+pub(super) const MINUTE: Duration = Duration::from_secs(60);
 /// A century. Longer limits mean the same, but would overflow a clock.
 const MAX_SECONDS: u64 = 100 * 365 * 86_400;
 
 pub(super) fn seconds(text: &str) -> Result<u64, String> {
     Ok(number(text)?.min(MAX_SECONDS))
+}
+
+/// A number of seconds.
+pub(super) fn duration(text: &str) -> Result<Duration, String> {
+    seconds(text).map(Duration::from_secs)
+}
+
+pub(super) fn jobs(text: &str) -> Result<usize, String> {
+    Ok(number(text)?.max(1) as usize)
 }
 
 pub(super) fn number(text: &str) -> Result<u64, String> {
@@ -23,11 +35,12 @@ pub(super) fn number(text: &str) -> Result<u64, String> {
 
 /// A number with its unit.
 pub(super) fn time(text: &str) -> Result<Duration, String> {
-    let units = [("s", 1), ("m", 60), ("h", 3600), ("d", 86_400)];
-    let found = units.iter().find_map(|(unit, seconds)| Some((text.strip_suffix(unit)?, *seconds)));
-    let seconds = found.and_then(|(count, unit)| count.parse::<u64>().ok()?.checked_mul(unit));
-    seconds
-        .map(|seconds| Duration::from_secs(seconds.min(MAX_SECONDS)))
+    let units = [("s", 1.0), ("m", 60.0), ("h", 3600.0), ("d", 86_400.0)];
+    let seconds =
+        |(unit, seconds): (&str, f64)| Some(text.strip_suffix(unit)?.parse::<f64>().ok()? * seconds);
+    let time =
+        units.into_iter().find_map(seconds).and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
+    time.map(|time| time.min(Duration::from_secs(MAX_SECONDS)))
         .ok_or_else(|| format!("{text:?} is not a time such as 90s, 30m or 8h"))
 }
 
@@ -51,8 +64,17 @@ pub(super) fn mutant(id: &str) -> Result<Mutant, String> {
     found.ok_or_else(|| names::unknown("mutant", id, Mutant::all().map(|mutant| mutant.id())))
 }
 
+pub(super) fn component(name: &str) -> Result<Component, String> {
+    let all = crate::fuzz::components();
+    let found = all.iter().find(|component| component.name == name).copied();
+    found.ok_or_else(|| names::unknown("component", name, all.iter().map(|component| component.name)))
+}
+
+/// The value of one option. The alias keeps clap from taking it for a repeated option.
+pub(super) type MutantList = Vec<Mutant>;
+
 /// The mutants of a list of ids and modules.
-pub(super) fn mutants_named(list: &str) -> Result<Vec<Mutant>, String> {
+pub(super) fn mutants_named(list: &str) -> Result<MutantList, String> {
     let mut found = Vec::new();
     for name in list.split(',') {
         let of_module = Mutant::all().filter(|mutant| mutant.module() == name);
@@ -75,6 +97,8 @@ mod tests {
         assert_eq!(seeds("1..=0x10").expect("a range"), 1..=16);
         assert_eq!(seeds("7").expect("one seed"), 7..=7);
         assert_eq!((time("8h").expect("a time").as_secs(), part("3/4").expect("a part")), (28_800, (3, 4)));
+        assert_eq!(time("0.25s"), Ok(Duration::from_millis(250)));
+        assert!(time("-1s").is_err() && time("nans").is_err());
         assert!(time("8").is_err() && time("h").is_err() && part("4/4").is_err() && part("0").is_err());
         assert!(seeds("5..4").is_err() && seeds("1..").is_err() && seeds("x").is_err());
     }

@@ -22,6 +22,7 @@ use super::store::{Store, check_history, command, event, failure};
 
 /// Steps of one input, at most.
 const MAX_STEPS: usize = 200;
+const MAX_MESSAGE_BYTES: usize = 1024;
 
 /// One input: step after step.
 pub fn run(data: &[u8]) {
@@ -58,7 +59,7 @@ impl Both {
 
     fn step(&mut self, input: &mut Input<'_>) {
         match input.below(11) {
-            0..=2 => self.encoded_command(input.piece()),
+            0..=2 => self.encoded_command(message(input)),
             3 | 4 => {
                 if let Some(request) = request(input) {
                     self.request(&request);
@@ -196,13 +197,19 @@ fn through_a_snapshot(state: &State, as_checkpoint: bool) -> State {
     restored
 }
 
+/// Bytes behind a length of two bytes. A random length must not use up the input.
+fn message<'a>(input: &mut Input<'a>) -> &'a [u8] {
+    let length = usize::from(input.half());
+    input.bytes(if length <= MAX_MESSAGE_BYTES { length } else { length % 8 })
+}
+
 /// A request decoded from its wire form, as in the API layer.
 fn request(input: &mut Input<'_>) -> Option<Request> {
     fn read<M: Message + Default>(bytes: &[u8], kind: impl Fn(M) -> Request) -> Option<Request> {
         M::decode(bytes).ok().map(kind)
     }
     let kind = input.below(7);
-    let bytes = input.piece();
+    let bytes = message(input);
     match kind {
         0 => read(bytes, Request::Range),
         1 => read(bytes, Request::Put),

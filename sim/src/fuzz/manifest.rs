@@ -3,6 +3,7 @@
 use super::Input;
 use super::damage::damage;
 use super::image::{Image, in_memory};
+pub use super::tables::seeds;
 use super::tables::{MANIFEST, make, open};
 
 /// One input: the operations that write a checkpoint, then the changes to its manifest.

@@ -1,5 +1,5 @@
-//! The fuzz targets: functions of a byte string that panic when they find a bug. The programs in `fuzz/` call
-//! them with the fuzzer's input.
+//! The fuzz targets: functions of a byte string that panic when they find a bug. The program in `fuzz/` calls
+//! them with libFuzzer's input, and `cargo sim component` calls those of pure components with random bytes.
 
 mod authority;
 mod checkpoint;
@@ -21,6 +21,8 @@ mod wire;
 use etched::mutants::{self, Mutant};
 use sim_workloads::names;
 
+use crate::runner::component::Component;
+
 pub use input::Input;
 
 /// One fuzz target.
@@ -32,26 +34,37 @@ pub struct Target {
     pub run: fn(&[u8]),
     /// The first inputs.
     pub seeds: fn() -> Vec<Vec<u8>>,
+    /// For a pure component, its files and directories.
+    paths: &'static [&'static str],
 }
 
-/// The first seven of [`targets`].
-pub const TARGETS: [Target; 7] = [
-    Target { name: "codec", run: codec::run, seeds: codec::seeds },
-    Target { name: "log", run: log::run, seeds: log::seeds },
-    Target { name: "checkpoint", run: checkpoint::run, seeds: checkpoint::seeds },
-    Target { name: "snapshot", run: snapshot::run, seeds: snapshot::seeds },
-    Target { name: "commands", run: commands::run, seeds: commands::seeds },
-    Target { name: "cluster", run: cluster::run, seeds: cluster::seeds },
-    Target { name: "flags", run: flags::run, seeds: flags::seeds },
-];
+/// The target in the module `$name`, and the paths of its component if it tests one.
+macro_rules! target {
+    ($name:ident $(, $path:literal)*) => {
+        Target { name: stringify!($name), run: $name::run, seeds: $name::seeds, paths: &[$($path),*] }
+    };
+}
 
-/// All targets.
+/// All targets. `fuzz/run` reads their names from these lines.
 pub fn targets() -> impl Iterator<Item = Target> {
-    TARGETS.into_iter().chain([
-        Target { name: "authority", run: authority::run, seeds: authority::seeds },
-        Target { name: "tables", run: tables::run, seeds: tables::seeds },
-        Target { name: "manifest", run: manifest::run, seeds: tables::seeds },
-    ])
+    [
+        target!(authority),
+        target!(checkpoint),
+        target!(cluster),
+        target!(codec),
+        target!(commands, "src/state"),
+        target!(flags),
+        target!(log),
+        target!(manifest),
+        target!(snapshot),
+        target!(tables),
+    ]
+    .into_iter()
+}
+
+pub(crate) fn components() -> Vec<Component> {
+    let targets = targets().filter(|target| !target.paths.is_empty());
+    targets.map(|Target { name, paths, run, .. }| Component { name, paths, run }).collect()
 }
 
 /// The target of that name.
@@ -65,4 +78,12 @@ pub fn mutant(id: &str) -> Result<(), String> {
     let known = Mutant::all().map(|mutant| mutant.id());
     mutants::activate(Some(mutant.ok_or_else(|| names::unknown("mutant", id, known))?));
     Ok(())
+}
+
+#[test]
+fn the_paths_of_components_have_code() {
+    let blocks = etched::mutants::blocks::all();
+    for path in targets().flat_map(|target| target.paths) {
+        assert!(blocks.iter().any(|block| std::path::Path::new(block.file).starts_with(path)), "{path}");
+    }
 }

@@ -6,6 +6,7 @@ pub(crate) mod budget;
 pub(crate) mod campaign;
 mod careless;
 pub(crate) mod child;
+pub(crate) mod component;
 pub(crate) mod corpus;
 pub(crate) mod coverage;
 pub(crate) mod describe;

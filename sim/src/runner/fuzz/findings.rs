@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::io::ErrorKind;
+use std::ops::RangeInclusive;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -16,14 +17,16 @@ use crate::runner::budget::Budget;
 use crate::runner::child::{self, Child};
 use crate::runner::entry::Entry;
 use crate::runner::failure::{PLAN_FILE, SHRUNK_FILE};
-use crate::runner::verdict::{GOOD, VACUOUS, Verdict};
-use crate::runner::{SweepOptions, failure, shrink};
+use crate::runner::verdict::{GOOD, INVARIANT, VACUOUS, Verdict};
+use crate::runner::{SweepOptions, component, failure, shrink};
 
 /// Words of a message that tell causes apart. Later ones tend to list the members or the data.
 const CAUSE_WORDS: usize = 8;
 /// Written last, so a directory without it is unfinished.
 const EXPLANATION_FILE: &str = "explanation.txt";
 const PAGE_FILE: &str = "page.html";
+/// The failure of a component needs no plan: its directory is called `component-NAME-SEED`.
+const COMPONENT_PREFIX: &str = "component-";
 /// Ends an explanation that the next search replaces.
 const CUT_SHORT: &str =
     "The search ran out of time. Run it again to finish shrinking and explaining this failure.";
@@ -44,8 +47,8 @@ pub struct Findings {
 }
 
 struct Finding {
-    /// A plan that fails in this build.
-    file: PathBuf,
+    /// Repeats a run that fails in this build.
+    command: String,
     runs: u64,
 }
 
@@ -79,21 +82,49 @@ impl Findings {
         Ok(findings)
     }
 
+    /// Runs seeds of a component until one fails or `limit` has passed, unless the component has failed already.
+    pub(super) fn try_component(
+        &mut self,
+        name: &str,
+        seeds: RangeInclusive<u64>,
+        limit: Duration,
+    ) -> Result<(), String> {
+        let (cause, mutant) = (format!("{COMPONENT_PREFIX}{name}"), self.options.mutant);
+        if self.failures.contains_key(&cause) {
+            return Ok(());
+        }
+        let (outcome, panic) = component::run_in_child(name, seeds, limit, mutant)?;
+        let Some((seed, command)) = outcome.failed_seed.zip(outcome.replay_command(mutant)) else {
+            println!("{}", outcome.describe(mutant));
+            return Ok(());
+        };
+        let folder = self.folder.join(format!("{cause}-{seed}"));
+        let saved = files::create_folder(&folder)
+            .and_then(|()| files::replace(&folder.join(EXPLANATION_FILE), format!("{panic}\n\n{command}\n")));
+        println!("{panic:.400}\n{}", outcome.describe(mutant));
+        self.count(cause, command, INVARIANT);
+        saved
+    }
+
     /// A change of the code may turn either plan into another run, so both must pass.
     fn resume(&mut self, folder: &Path) {
         let mut errors = Vec::new();
+        if let Some((name, seed)) = saved_component(folder) {
+            errors.extend(self.try_component(name, seed..=seed, Duration::ZERO).err());
+        }
         for file in failure::plans(folder).into_iter().rev() {
             match self.replay(&file) {
                 Ok(None) => {}
                 Ok(Some((entry, verdict))) => {
                     let Verdict { checker, message, .. } = &verdict;
                     println!("a saved run of {} still fails: {checker}: {message:.400}", entry.scenario);
-                    println!("  {}", failure::replay_file_command(&file));
+                    let command = failure::replay_file_command(&file);
+                    println!("  {command}");
                     // Shrinking may have changed the wording, but not the invariant.
                     let name = folder.file_stem().unwrap_or_default().to_string_lossy().into_owned();
                     let is_same =
                         name.rsplit_once('-').is_some_and(|(own, _)| own == checker.replace(':', "-"));
-                    self.count(if is_same { name } else { cause(checker, message) }, &file, &verdict);
+                    self.count(if is_same { name } else { cause(checker, message) }, command, verdict.code);
                     if is_same && (!errors.is_empty() || !is_finished(folder, checker)) {
                         self.finish(entry, verdict, &file);
                     }
@@ -154,17 +185,18 @@ impl Findings {
         let seconds = cpu_ms as f64 / 1e3;
         println!("run {run}, after {seconds:.1} CPU seconds: {scenario} failed: {checker}: {message:.400}");
         let file = folder?.join(PLAN_FILE);
-        println!("  {}", failure::replay_file_command(&file));
-        self.count(cause, &file, verdict);
+        let command = failure::replay_file_command(&file);
+        println!("  {command}");
+        self.count(cause, command, verdict.code);
         if shared.is_none() {
             self.finish(entry, verdict.clone(), &file);
         }
         Ok(())
     }
 
-    fn count(&mut self, cause: String, file: &Path, verdict: &Verdict) {
-        self.failures.entry(cause).or_insert_with(|| Finding { file: file.to_owned(), runs: 0 }).runs += 1;
-        self.worst = self.worst.max(verdict.code);
+    fn count(&mut self, cause: String, command: String, code: i32) {
+        self.failures.entry(cause).or_insert(Finding { command, runs: 0 }).runs += 1;
+        self.worst = self.worst.max(code);
     }
 
     /// The directory of this name that a concurrent search with the same build has filled.
@@ -194,9 +226,7 @@ impl Findings {
 
     /// For each cause, the number of failed runs and the command that repeats one.
     pub fn list(&self) -> String {
-        let line = |Finding { file, runs }: &Finding| {
-            format!("{runs:6} like: {}\n", failure::replay_file_command(file))
-        };
+        let line = |Finding { command, runs }: &Finding| format!("{runs:6} like: {command}\n");
         self.failures.values().map(line).collect()
     }
 }
@@ -206,6 +236,11 @@ impl fmt::Display for Findings {
         let runs: u64 = self.failures.values().map(|finding| finding.runs).sum();
         write!(f, "{runs} failed, {} causes", self.failures.len())
     }
+}
+
+fn saved_component(folder: &Path) -> Option<(&str, u64)> {
+    let (name, seed) = folder.file_name()?.to_str()?.strip_prefix(COMPONENT_PREFIX)?.rsplit_once('-')?;
+    Some((name, seed.parse().ok()?))
 }
 
 fn is_finished(folder: &Path, invariant: &str) -> bool {

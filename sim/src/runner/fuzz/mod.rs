@@ -4,6 +4,8 @@
 //! their `fuzz_weight`. In a scenario, it either draws a short run with dense faults, or mutates a run of the corpus
 //! around the moment of a rare feature. With the same seed, directory and number of jobs it makes the same choices,
 //! because it counts the events of runs instead of their CPU time.
+//!
+//! A search with a focus first gives a small share of its time to the [components](super::component) there.
 
 mod corpus;
 mod findings;
@@ -18,6 +20,8 @@ use std::collections::VecDeque;
 use std::path::Path;
 use std::time::Duration;
 
+use sim_world::rng::RandomStream;
+
 use self::corpus::Corpus;
 use self::findings::Findings;
 use self::reach::Reach;
@@ -25,6 +29,7 @@ use self::search::Search;
 pub use self::starters::distill;
 use super::SweepOptions;
 use super::budget::Budget;
+use super::component::Component;
 use super::process::children_cpu_ms;
 use super::progress::Progress;
 use super::sweep::Stop;
@@ -33,11 +38,16 @@ use super::verdict::{GOOD, VACUOUS};
 
 /// Runs between two looks for files that other machines have added to the corpus.
 const MERGE_INTERVAL: u64 = 200;
+/// The components in focus together get this fraction of the time, up to [`MAX_COMPONENT_TIME`].
+const COMPONENT_DIVISOR: u32 = 20;
+const MAX_COMPONENT_TIME: Duration = Duration::from_secs(60);
 
 #[derive(Debug)]
 pub struct FuzzOptions {
     /// Names of scenarios; empty for all built-in ones.
     pub scenarios: Vec<String>,
+    /// Those in focus are fuzzed first.
+    pub(crate) components: Vec<Component>,
     /// Seed of the search's own choices.
     pub seed: u64,
     pub stop: Stop,
@@ -65,6 +75,7 @@ pub fn run(folder: &Path, options: &FuzzOptions, sweep: SweepOptions) -> Result<
     // `cargo run` passes on the time of the compiler.
     let (cpu_at_start, budget) = (children_cpu_ms(), Budget::new(options.limit, options.stop.cpu_seconds));
     let mut findings = Findings::open(folder.join("failures"), options.shrink_limit, budget, sweep)?;
+    fuzz_components(options, &search.corpus.reach, budget, &mut findings)?;
     let cpu_ms = || children_cpu_ms() - cpu_at_start;
     let (mut running, mut progress, mut runs) = (VecDeque::new(), Progress::start(), 0_u64);
     loop {
@@ -98,4 +109,21 @@ pub fn run(folder: &Path, options: &FuzzOptions, sweep: SweepOptions) -> Result<
             search.corpus.merge()?;
         }
     }
+}
+
+fn fuzz_components(
+    options: &FuzzOptions,
+    reach: &Reach,
+    budget: Budget,
+    findings: &mut Findings,
+) -> Result<(), String> {
+    let (files, mut components) = (reach.focused_files(), options.components.clone());
+    components.retain(|component| files.iter().any(|file| component.covers(file)));
+    let time =
+        budget.left().map_or(MAX_COMPONENT_TIME, |left| MAX_COMPONENT_TIME.min(left / COMPONENT_DIVISOR));
+    let first_seed = RandomStream::new(options.seed, "first component seed", 0, 0, 0).word() >> 24;
+    for component in &components {
+        findings.try_component(component.name, first_seed..=u64::MAX, time / components.len() as u32)?;
+    }
+    Ok(())
 }
