@@ -1,4 +1,0 @@
-//! Fuzz target `commands`; see `sim/src/fuzz/commands.rs`.
-#![no_main]
-
-etched_fuzz::fuzz!("commands");

@@ -1,4 +1,0 @@
-//! Fuzz target `snapshot`; see `sim/src/fuzz/snapshot.rs`.
-#![no_main]
-
-etched_fuzz::fuzz!("snapshot");
