@@ -29,7 +29,8 @@ pub mod backup;
 pub mod cli;
 mod config;
 pub mod embed;
-mod etcd;
+#[doc(hidden)]
+pub mod etcd;
 #[doc(hidden)]
 pub mod metrics;
 #[doc(hidden)]

@@ -2,5 +2,6 @@
 
 pub mod archive;
 pub mod bbolt;
+pub(crate) mod continuous;
 pub mod s3;
 pub mod snapshot;

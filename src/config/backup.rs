@@ -11,9 +11,9 @@ use rand_chacha::rand_core::Rng;
 use super::urls::{BACKUP_URL, NO_BACKUP};
 use super::values::{FlagValues, Problems};
 use crate::backup::archive::{BackupKey, BackupSettings, BaseLimits, Directory, ObjectStore};
+use crate::backup::continuous::{backup_note, has_seen_backup};
 pub(crate) use crate::backup::s3::without_secrets;
 use crate::backup::s3::{self, Service};
-use crate::node::{backup_note, has_seen_backup};
 use crate::os::path_of_url;
 use crate::runtime::{Disk, DiskOf, Machine, Runtime};
 

@@ -1,3 +1,4 @@
-//! The way in from etcd.
+//! The way in from etcd: reading its data directories.
 
+pub mod files;
 pub(crate) mod import;

@@ -6,13 +6,13 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 
 use super::auth::Logins;
-use super::backup::Backlog;
 use super::integrity::Integrity;
 use super::lease::Lessor;
 use super::metrics::Metrics;
 use super::published::Published;
 use super::requests::log_change;
 use super::space::Space;
+use crate::backup::continuous::Backlog;
 use crate::runtime::{Observation, Runtime};
 use crate::state::{Applied, MANY_KEYS, State, View};
 use crate::store::{AppliedEntry, ApplySink};

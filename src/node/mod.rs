@@ -52,7 +52,7 @@ pub use auth::Password;
 pub(crate) use auth::hash_password;
 pub(crate) use backup::{BackgroundHash, Losses, Salvaged, salvage};
 pub use backup::{Restored, SnapshotStream, StreamStep, Survivor, restore};
-pub(crate) use backup::{backup_note, has_seen_backup, restore_from, takeover};
+pub(crate) use backup::{restore_from, takeover};
 pub use concurrency::{ElectionObserver, LeaderKey, QueueKey};
 pub use config::{InitialMember, NodeConfig};
 pub(crate) use format_2::downgrade;
@@ -86,6 +86,7 @@ use sharing::budgets::Budgets;
 use sharing::slots::WorkSlots;
 use space::Space;
 
+use crate::backup::continuous::Backup;
 use crate::raft::Consensus;
 use crate::runtime::channel::watch as follow;
 use crate::runtime::sync::atomic::{AtomicU64, Ordering};
@@ -120,8 +121,8 @@ struct Inner<R: Runtime> {
     directory: u64,
     published: Arc<Published>,
     metrics: Arc<Metrics>,
-    consensus: Consensus<R>,
-    backlog: Arc<backup::Backlog>,
+    consensus: Arc<Consensus<R>>,
+    backup: Backup<R>,
     settings: settings::Settings,
     logins: Arc<Logins<R>>,
     lessor: Arc<lease::Lessor>,

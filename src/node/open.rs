@@ -3,6 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt;
+
+use super::api::RequestContext;
 use super::apply_sink::NodeApplySink;
 use super::auth::Logins;
 use super::integrity::{self, Integrity};
@@ -19,7 +22,8 @@ use super::sharing::budgets::{Budgets, Sizes};
 use super::sharing::slots::WorkSlots;
 use super::space::{self, Space};
 use super::storage::{Imported, Storage, check_volumes};
-use super::{Inner, Node, NodeConfig, auto_compaction, backup, concurrency, peer_requests, settings, v2};
+use super::{Inner, Node, NodeConfig, auto_compaction, concurrency, peer_requests, settings, v2};
+use crate::backup::continuous::Backup;
 use crate::node::jwt::Jwt;
 use crate::raft::{ChangeRules, Consensus, ConsensusConfig, Start};
 use crate::runtime::channel::watch as follow;
@@ -30,6 +34,7 @@ use crate::store::RemovalPace;
 use crate::store::codec::identity::Identity;
 use crate::store::codec::peer::DataDirectory;
 use crate::transport::tls::{SecureListener, SecureNet};
+use crate::types::Command;
 use crate::types::limits::GRPC_OVERHEAD_BYTES;
 
 /// Slow reads that may wait.
@@ -62,7 +67,7 @@ impl<R: Runtime> Node<R> {
         let (storage, due) = storage.for_consensus(&disk, &raft.start, &identity).await?;
         let v2 = serves_v2.then(|| Arc::new(v2::Hub::new(&sink.published.view())));
         let sinks = (sink.clone() as _, v2.clone().map(|hub| hub as _));
-        let consensus = Consensus::open_with(raft, net.clone(), listeners, storage, sinks).await?;
+        let consensus = Arc::new(Consensus::open_with(raft, net.clone(), listeners, storage, sinks).await?);
         recovery::end(due, &disk).await?;
         let node = Node {
             scope: Scope::Member,
@@ -74,8 +79,8 @@ impl<R: Runtime> Node<R> {
                 directory: identity.directory,
                 published: sink.published.clone(),
                 metrics: sink.metrics.clone(),
+                backup: new_backup(&config, &identity, &disk, &sink, &consensus),
                 consensus,
-                backlog: sink.backlog.clone().unwrap_or_default(),
                 settings: Default::default(),
                 logins: sink.logins.clone(),
                 lessor: sink.lessor.clone(),
@@ -155,6 +160,17 @@ fn new_sink<R: Runtime>(
     }
 }
 
+fn new_backup<R: Runtime>(
+    config: &NodeConfig,
+    identity: &Identity,
+    disk: &R::Disk,
+    sink: &NodeApplySink<R>,
+    consensus: &Arc<Consensus<R>>,
+) -> Backup<R> {
+    let backlog = sink.backlog.clone().unwrap_or_default();
+    Backup::new(consensus.clone(), disk.clone(), identity, config.backup.clone(), backlog)
+}
+
 fn slow_requests(config: &NodeConfig) -> SlowLog {
     SlowLog::new("the request took too long", Duration::from_millis(config.slow_request_ms))
 }
@@ -168,7 +184,7 @@ fn start_tasks<R: Runtime>(node: &Node<R>) {
     node.start_side_job(SideJob::Maintenance, settings::run);
     node.start_side_job(SideJob::Compaction, auto_compaction::run);
     if node.inner.config.backup.is_some() {
-        node.start_side_job(SideJob::Backup, backup::run);
+        node.start_side_job(SideJob::Backup, back_up);
     }
     node.start_side_job(SideJob::Space, space::run);
     R::spawn("integrity", integrity::run(node.clone())).detach();
@@ -176,6 +192,11 @@ fn start_tasks<R: Runtime>(node: &Node<R>) {
     peer_requests::install(node);
     lease::start(node);
     super::watch_tasks::start(node);
+}
+
+async fn back_up<R: Runtime>(node: Node<R>) {
+    let entry = || node.propose(Command::Acknowledged(Vec::new()), RequestContext::default());
+    node.inner.backup.run(|| entry().map(drop)).await;
 }
 
 fn budgets<R: Runtime>(config: &NodeConfig) -> Budgets {

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Node, backup};
+use super::Node;
 use crate::runtime::{Instant, Runtime, timeout};
 
 /// Maximum time for draining proposals and queues.
@@ -67,11 +67,11 @@ impl<R: Runtime> Node<R> {
     pub async fn stop(&self) {
         if self.inner.stopping.send_if_modified(|stopping| !std::mem::replace(stopping, true)) {
             let has_led = self.inner.consensus.leadership().is_leader();
-            backup::finish_first_base(self).await;
+            self.inner.backup.finish_first_base().await;
             let _ = timeout::<R, _>(TRANSFER_TIMEOUT, self.hand_over()).await;
             self.drain().await;
             self.inner.published.stop();
-            Box::pin(backup::finish(self, has_led)).await;
+            Box::pin(self.inner.backup.finish(has_led, || self.has_diverged())).await;
             self.inner.consensus.stop().await;
         }
     }

@@ -36,7 +36,7 @@ impl<R: Runtime> Node<R> {
         self.inner.slow_reads.gauges(["node.slow_reads", "node.slow_reads_waiting"], &mut gauges);
         self.inner.turns.gauges(&mut gauges);
         self.inner.v2.iter().for_each(|hub| hub.gauges(&mut gauges));
-        self.inner.backlog.gauges(&mut gauges);
+        self.inner.backup.backlog.gauges(&mut gauges);
         self.inner.windows.gauges(&mut gauges);
         self.inner.space.surveys.gauges(["node.space_surveys", "node.space_surveys_waiting"], &mut gauges);
         self.inner.consensus.gauges(&mut gauges);

@@ -70,8 +70,7 @@ impl Crate {
     fn siblings(&self) -> BTreeMap<Path, BTreeMap<String, BTreeSet<String>>> {
         let mut graphs = BTreeMap::<Path, BTreeMap<String, BTreeSet<String>>>::new();
         for (module, code) in &self.code {
-            let imports = use_statements(code).flat_map(|statement| leaves(statement.tree));
-            for path in imports.chain(inline_paths(code)) {
+            for path in paths_in(code) {
                 let Some(used) = self.absolute(module, &path).map(|path| self.definition(path)) else {
                     continue;
                 };
@@ -129,11 +128,19 @@ fn leaves(tree: &str) -> Vec<Path> {
     inner.map(|leaf| if leaf == ["self"] { head.clone() } else { [&head[..], &leaf].concat() }).collect()
 }
 
+/// All paths that `code` imports, or writes out from `crate`, `super` or `self`.
+pub fn paths_in(code: &str) -> impl Iterator<Item = Path> {
+    use_statements(code).flat_map(|statement| leaves(statement.tree)).chain(inline_paths(code))
+}
+
 /// Paths that begin with `crate`, `super` or `self` outside of `use`.
 fn inline_paths(code: &str) -> impl Iterator<Item = Path> {
     let is_part = |character: char| character.is_alphanumeric() || character == '_' || character == ':';
     let paths = code.split(move |character| !is_part(character));
-    let own = paths.filter(|path| ["crate::", "super::", "self::"].iter().any(|root| path.starts_with(root)));
+    // A path that ends with `::` goes on with a list, which `leaves` reads.
+    let own = paths.filter(|path| {
+        !path.ends_with("::") && ["crate::", "super::", "self::"].iter().any(|root| path.starts_with(root))
+    });
     own.map(|path| path.split("::").filter(|part| !part.is_empty()).map(str::to_owned).collect())
 }
 

@@ -1,146 +1,84 @@
 //! Which module may use which other, and which crates it may name (docs/internals/architecture.md).
 
 use super::complain;
+use super::imports::paths_in;
 use super::source::{SIM_LAYERS, Source, all_rust, identifiers, rust, without_text};
 
-/// Modules of `src/` and the modules they may use. `cli` may use all, so it is not listed.
-const MAY_USE: &[(&str, &[&str])] = &[
-    ("types", &[]),
-    ("mutants", &[]),
-    ("metrics", &[]),
-    ("runtime", &["types"]),
-    ("tls", &["types", "runtime"]),
-    ("pages", &["types", "runtime"]),
-    ("jwt", &["runtime", "tls"]),
-    ("codec", &["types", "runtime", "v2", "state"]),
-    ("mvcc", &["types"]),
-    ("lease", &["types"]),
-    ("members", &["types"]),
-    ("auth", &["types"]),
-    ("v2", &["types"]),
-    ("state", &["types", "mvcc", "lease", "members", "auth", "v2"]),
-    ("bbolt", &[]),
-    ("backup", &["types", "codec", "lease", "v2", "state", "bbolt"]),
-    ("archive", &["types", "runtime", "codec", "v2", "state"]),
-    ("watch", &["types"]),
-    ("insight", &["types", "v2", "state"]),
-    ("wal", &["types", "metrics", "runtime", "codec"]),
-    ("checkpoint", &["types", "metrics", "runtime", "codec", "v2", "state"]),
-    ("raft", &["types", "metrics", "runtime", "tls", "pages", "codec", "v2", "state", "wal", "checkpoint"]),
-    (
-        "node",
-        &[
-            "types",
-            "metrics",
-            "runtime",
-            "tls",
-            "jwt",
-            "codec",
-            "lease",
-            "members",
-            "auth",
-            "v2",
-            "state",
-            "backup",
-            "archive",
-            "watch",
-            "insight",
-            "wal",
-            "checkpoint",
-            "raft",
-        ],
-    ),
-    ("server", &["types", "metrics", "runtime", "pages", "v2", "insight", "node"]),
-    (
-        "import",
-        &["types", "runtime", "codec", "members", "auth", "v2", "state", "bbolt", "backup", "node", "server"],
-    ),
-    ("grpc_client", &["types", "runtime", "server"]),
-    ("s3", &["types", "runtime", "tls", "archive", "server"]),
-    ("os", &["types", "runtime"]),
-    (
-        "config",
-        &[
-            "types",
-            "runtime",
-            "tls",
-            "jwt",
-            "members",
-            "archive",
-            "node",
-            "server",
-            "grpc_client",
-            "s3",
-            "os",
-        ],
-    ),
-    (
-        "embed",
-        &[
-            "types",
-            "metrics",
-            "runtime",
-            "tls",
-            "pages",
-            "jwt",
-            "codec",
-            "backup",
-            "wal",
-            "checkpoint",
-            "node",
-            "server",
-            "import",
-            "os",
-            "config",
-        ],
-    ),
+/// The folders of `src/`, lowest first, and what each may use. A subfolder with a row of its own follows that row.
+/// `cli` may use all, so it is not listed.
+const MAY_USE: &[(&str, &str)] = &[
+    ("mutants", ""),
+    ("types", ""),
+    ("metrics", ""),
+    ("state", "types"),
+    ("state/auth", "types"),
+    ("state/lease", "types"),
+    ("state/members", "types"),
+    ("state/mvcc", "types"),
+    ("state/v2", "types"),
+    ("state/watch", "types"),
+    ("runtime", "types"),
+    ("transport", "types runtime"),
+    ("store", "types metrics state runtime"),
+    ("store/codec", "types state runtime"),
+    ("store/wal", "types metrics runtime store/codec"),
+    ("store/checkpoint", "types metrics state runtime store/codec"),
+    ("legacy", "types state runtime store"),
+    ("raft", "types metrics state runtime transport store"),
+    ("backup", "types state runtime store/codec"),
+    ("backup/bbolt", ""),
+    ("backup/s3", "types runtime transport backup/archive"),
+    ("backup/continuous", "types metrics state runtime store raft backup"),
+    ("node", "types metrics state runtime transport store legacy raft backup"),
+    ("api", "types metrics state/v2 state/insight runtime transport node"),
+    ("os", "types runtime"),
+    ("config", "types state/members runtime transport backup node api os"),
+    ("etcd", "types state runtime store/codec backup node api"),
+    ("embed", "types metrics runtime transport store backup node api os config etcd"),
 ];
 
 /// Crates that only some modules may name. tokio's vocabulary in `runtime`, `raft`, `node` and
-/// `server` is bounded by clippy.toml: no time, threads, sockets or random selects.
-const NAMED_IN: &[(&str, &[&str])] = &[
-    ("openraft", &["raft"]),
-    ("openraft_rt", &["raft"]),
-    ("bincode", &["codec"]),
-    ("serde", &["codec"]),
-    ("serde_json", &["backup", "import", "jwt", "config", "embed", "cli", "server"]),
-    ("redb", &["checkpoint"]),
-    ("tonic", &["server", "grpc_client"]),
-    ("hyper", &["server", "grpc_client", "s3"]),
-    ("h2", &["server"]),
-    ("prost", &["backup", "import", "server"]),
-    ("prost_reflect", &["server"]),
-    ("etched_proto", &["backup", "import", "insight", "server", "grpc_client"]),
-    ("libc", &["os"]),
-    ("framehop", &["os"]),
-    ("object", &["os"]),
-    ("rustc_demangle", &["os"]),
-    ("im", &["mvcc", "members", "lease", "auth", "v2", "state"]),
-    ("bcrypt", &["node"]),
-    ("rustls", &["tls"]),
-    ("tokio_rustls", &["tls"]),
-    ("aws_lc_rs", &["backup", "import", "archive", "tls", "jwt", "s3", "node"]),
-    ("rcgen", &["tls"]),
-    ("x509_parser", &["tls"]),
-    ("base64", &["tls", "jwt", "server", "os", "config", "cli"]),
-    ("tokio", &["runtime", "tls", "pages", "embed", "archive", "raft", "node", "server", "s3", "os", "cli"]),
-    ("hickory_resolver", &["os"]),
-    ("rustix", &["os"]),
-    ("reqwest", &["s3"]),
-    ("opentelemetry", &["server"]),
-    ("tokio_tungstenite", &["server"]),
-    ("tracing_subscriber", &["cli"]),
-    ("clap", &["cli"]),
-    ("crossterm", &["os"]),
-    ("libyaml_safer", &["config"]),
-    ("yaml_rust2", &["config"]),
+/// `api` is bounded by clippy.toml: no time, threads, sockets or random selects.
+const NAMED_IN: &[(&str, &str)] = &[
+    ("openraft", "raft"),
+    ("openraft_rt", "raft"),
+    ("bincode", "store/codec"),
+    ("serde", "store/codec"),
+    ("serde_json", "backup/snapshot etcd node/jwt config embed cli api"),
+    ("redb", "legacy"),
+    ("tonic", "api"),
+    ("hyper", "api backup/s3 transport/hyper_adapter"),
+    ("h2", "api"),
+    ("prost", "backup/snapshot etcd api"),
+    ("prost_reflect", "api"),
+    ("etched_proto", "backup/snapshot etcd state/insight api"),
+    ("libc", "os"),
+    ("framehop", "os"),
+    ("object", "os"),
+    ("rustc_demangle", "os"),
+    ("im", "state"),
+    ("bcrypt", "node"),
+    ("rustls", "transport/tls"),
+    ("tokio_rustls", "transport/tls"),
+    ("aws_lc_rs", "backup/snapshot etcd backup/archive transport/tls node/jwt backup/s3 node"),
+    ("rcgen", "transport/tls"),
+    ("x509_parser", "transport/tls"),
+    ("base64", "transport/tls node/jwt api os config cli"),
+    ("tokio", "runtime embed raft node api os cli transport store backup"),
+    ("hickory_resolver", "os"),
+    ("rustix", "os"),
+    ("reqwest", "backup/s3"),
+    ("opentelemetry", "api"),
+    ("tokio_tungstenite", "api"),
+    ("tracing_subscriber", "cli"),
+    ("clap", "cli"),
+    ("crossterm", "os"),
+    ("libyaml_safer", "config"),
+    ("yaml_rust2", "config"),
 ];
 
 /// Modules without async, time or I/O.
-const PURE: &[&str] = &[
-    "types", "mvcc", "lease", "members", "auth", "v2", "state", "watch", "insight", "codec", "bbolt",
-    "backup",
-];
+const PURE: &str = "types state store/codec backup/bbolt backup/snapshot etcd/files";
 
 /// Where clippy's bans (clippy.toml) and `unsafe` may be excepted. Tests and benches measure real time
 /// and files.
@@ -152,36 +90,31 @@ fn product() -> Vec<Source> {
     rust("src").into_iter().filter(|source| !source.is_test()).collect()
 }
 
-/// Modules named as `crate::module` or `crate::{module...}`.
+/// Whether `module` is one of `folders`, or lies below one.
+fn is_within(module: &str, folders: &str) -> bool {
+    folders.split_whitespace().any(|folder| format!("{module}/").starts_with(&format!("{folder}/")))
+}
+
+/// The paths that follow `crate::`, with slashes.
 fn modules_named(code: &str) -> Vec<String> {
-    let mut modules = Vec::new();
-    for (at, _) in code.match_indices("crate::") {
-        if code[..at].ends_with(|c: char| c.is_alphanumeric() || c == '_' || c == '$') {
-            continue;
-        }
-        let after = &code[at + "crate::".len()..];
-        let list = after.strip_prefix('{').map_or_else(|| vec![after], |inside| inside.split(',').collect());
-        let names = list.iter().filter_map(|item| identifiers(item).next());
-        modules.extend(names.map(|(_, name)| name.to_owned()));
-    }
-    modules
+    let paths = paths_in(code).filter(|path| path.len() > 1 && path[0] == "crate");
+    paths.map(|path| path[1..].join("/")).collect()
 }
 
 #[test]
 fn modules_use_only_the_layers_below() {
     let mut faults = Vec::new();
     for source in product() {
-        let Some(module) = source.module().filter(|module| *module != "cli") else { continue };
-        let Some((_, allowed)) = MAY_USE.iter().find(|(name, _)| *name == module) else {
-            faults.push(format!("{}: module {module} is not in the table of layers", source.path));
+        let Some(module) = source.module().filter(|module| !is_within(module, "cli")) else { continue };
+        let Some((own, allowed)) = MAY_USE.iter().rfind(|(folder, _)| is_within(&module, folder)) else {
+            faults.push(format!("{}: its folder is not in the table of layers", source.path));
             continue;
         };
-        for (number, code) in source.code_lines() {
-            for named in modules_named(&code) {
-                let is_module = MAY_USE.iter().any(|(name, _)| *name == named) || named == "cli";
-                if is_module && named != module && !allowed.contains(&named.as_str()) {
-                    faults.push(format!("{}:{number}: {module} must not use {named}", source.path));
-                }
+        for named in modules_named(&source.code()) {
+            let is_module =
+                MAY_USE.iter().any(|(folder, _)| is_within(&named, folder)) || is_within(&named, "cli");
+            if is_module && !is_within(&named, own) && !is_within(&named, allowed) {
+                faults.push(format!("{}: {own} must not use {named}", source.path));
             }
         }
     }
@@ -192,18 +125,14 @@ fn modules_use_only_the_layers_below() {
 fn crates_are_named_in_their_modules_only() {
     let mut faults = Vec::new();
     for source in product() {
-        let module = source.module().unwrap_or("");
+        let module = source.module().unwrap_or_default();
         for (number, code) in source.code_lines() {
             for (at, word) in identifiers(&code) {
                 let Some((name, modules)) = NAMED_IN.iter().find(|(name, _)| *name == word) else { continue };
                 let is_path = code[at + word.len()..].starts_with("::");
                 let is_ours = code[..at].ends_with("::") || code[..at].ends_with("mod ");
-                if is_path && !is_ours && !modules.contains(&module) {
-                    faults.push(format!(
-                        "{}:{number}: {name} belongs in {}",
-                        source.path,
-                        modules.join(", ")
-                    ));
+                if is_path && !is_ours && !is_within(&module, modules) {
+                    faults.push(format!("{}:{number}: {name} belongs in {modules}", source.path));
                 }
             }
         }
@@ -216,7 +145,7 @@ fn pure_modules_are_pure() {
     const FORBIDDEN: [&str; 6] = ["async", "await", "fs", "net", "thread", "Runtime"];
     let mut faults = Vec::new();
     for source in product() {
-        if !source.module().is_some_and(|module| PURE.contains(&module)) {
+        if !source.module().is_some_and(|module| is_within(&module, PURE)) {
             continue;
         }
         for (number, code) in source.code_lines() {
@@ -256,7 +185,7 @@ fn exceptions_to_clippys_bans_have_a_place_and_a_reason() {
 #[test]
 fn only_one_layer_of_the_simulator_starts_the_server() {
     const CALLS: [&str; 6] =
-        ["Member::start", "Member::<", "Node::open", "Node::<", "server::serve", "cli::run_"];
+        ["Member::start", "Member::<", "Node::open", "Node::<", "api::serve", "cli::run_"];
     const IMPORTS: [&str; 4] = ["run_member", "run_util", "serve", "serve_monitoring"];
     let folders =
         SIM_LAYERS.into_iter().filter(|layer| *layer != "sim/member").chain(["sim/src", "sim/tests"]);
@@ -276,7 +205,7 @@ fn only_one_layer_of_the_simulator_starts_the_server() {
 #[test]
 fn named_modules_are_found() {
     assert_eq!(
-        modules_named("use crate::{wal, raft::Consensus}; crate::os::x; mycrate::node"),
-        ["wal", "raft", "os"]
+        modules_named("use crate::{store::wal, raft::Consensus};\ncrate::os::x; mycrate::node"),
+        ["store/wal", "raft/Consensus", "os/x"]
     );
 }

@@ -135,10 +135,10 @@ fn children(source: &Source) -> Vec<String> {
         words.get(at + 1)?.strip_suffix(';')
     });
     let declared = declared.flat_map(|name| [format!("{own}/{name}.rs"), format!("{own}/{name}/mod.rs")]);
-    let parent = folder.rsplit_once('/').map_or("", |(parent, _)| parent);
     let explicit = source.text.lines().filter_map(|line| {
-        let path = line.trim().strip_prefix("#[path = \"../")?.strip_suffix("\"]")?;
-        Some(format!("{parent}/{path}"))
+        let path = line.trim().strip_prefix("#[path = \"")?.strip_suffix("\"]")?;
+        let parent = folder.rsplitn(path.matches("../").count() + 1, '/').last()?;
+        Some(format!("{parent}/{}", path.trim_start_matches("../")))
     });
     declared.chain(explicit).collect()
 }

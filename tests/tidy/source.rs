@@ -73,17 +73,12 @@ pub fn all_rust() -> Vec<Source> {
 }
 
 impl Source {
-    /// The module directly below `src/`, `None` for `lib.rs` and `main.rs`. `src/mutants/a.rs` belongs to
-    /// module `a`.
-    pub fn module(&self) -> Option<&str> {
-        let path = self.path.strip_prefix("src/")?;
-        let is_registry = path.starts_with("mutants/registry/");
-        let is_shared = is_registry
-            || ["mutants/mod.rs", "mutants/blocks.rs", "mutants/buggify.rs", "mutants/marks.rs"]
-                .contains(&path);
-        let path = if is_shared { path } else { path.strip_prefix("mutants/").unwrap_or(path) };
-        let module = path.split_once('/').map_or_else(|| path.trim_end_matches(".rs"), |(module, _)| module);
-        Some(module).filter(|module| !["lib", "main"].contains(module))
+    /// The module's path below `src/`, with slashes. `None` for `lib.rs` and `main.rs`. The wrong behaviour in
+    /// `src/mutants/a.rs` belongs to the module that includes it, and is not judged.
+    pub fn module(&self) -> Option<String> {
+        let module = self.path.strip_prefix("src/")?.trim_end_matches(".rs").trim_end_matches("/mod");
+        let is_included = module.starts_with("mutants/") && self.text.starts_with("//! Mutants of");
+        (!is_included && !["lib", "main"].contains(&module)).then(|| module.to_owned())
     }
 
     /// Whether the file holds only tests or what tests need.

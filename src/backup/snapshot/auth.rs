@@ -83,7 +83,7 @@ fn is_inert(permission: &authpb::Permission) -> bool {
 }
 
 /// Whether [`read_role`] leaves out a permission of this role.
-pub(super) fn has_inert_permission(value: &[u8]) -> bool {
+pub(crate) fn has_inert_permission(value: &[u8]) -> bool {
     authpb::Role::decode(value).is_ok_and(|role| role.key_permission.iter().any(is_inert))
 }
 

@@ -153,18 +153,18 @@ fn number_users(auth: &mut AuthRecord) {
     }
 }
 
-pub(super) fn number(value: &[u8]) -> Result<u64, FileError> {
+pub(crate) fn number(value: &[u8]) -> Result<u64, FileError> {
     let number = value.try_into().map(u64::from_be_bytes);
     number.map_err(|_| FileError::Damaged(format!("a number has {} bytes", value.len())))
 }
 
-pub(super) struct File<'s, S: Source + ?Sized> {
+pub(crate) struct File<'s, S: Source + ?Sized> {
     reader: Reader<'s, S>,
     buckets: BTreeMap<Vec<u8>, Bucket>,
 }
 
 impl<'s, S: Source + ?Sized> File<'s, S> {
-    pub(super) fn open(file: &'s S) -> Result<Self, FileError> {
+    pub(crate) fn open(file: &'s S) -> Result<Self, FileError> {
         let reader = Reader::open(file)?;
         let buckets: BTreeMap<Vec<u8>, Bucket> = reader.buckets()?.into_iter().collect();
         if !buckets.contains_key(buckets::KEY.as_bytes()) {
@@ -176,7 +176,7 @@ impl<'s, S: Source + ?Sized> File<'s, S> {
     }
 
     /// Passes the records of a bucket to `visit`. Without the bucket there are none.
-    pub(super) fn for_each(
+    pub(crate) fn for_each(
         &self,
         bucket: &str,
         visit: impl FnMut(&[u8], &[u8]) -> Result<(), FileError>,
@@ -185,14 +185,14 @@ impl<'s, S: Source + ?Sized> File<'s, S> {
     }
 
     /// Reads each page that a running etcd may replace outside of a compaction: it only appends to the bucket `key`.
-    pub(super) fn read_changing_pages(&self) -> Result<(), FileError> {
+    pub(crate) fn read_changing_pages(&self) -> Result<(), FileError> {
         self.buckets.iter().try_for_each(|(name, bucket)| match name == buckets::KEY.as_bytes() {
             true => self.reader.read_last_leaf(bucket),
             false => self.reader.for_each(bucket, |_, _| Ok(())),
         })
     }
 
-    pub(super) fn transaction(&self) -> u64 {
+    pub(crate) fn transaction(&self) -> u64 {
         self.reader.transaction()
     }
 

@@ -61,7 +61,7 @@ fn from_json(json: &Value) -> Option<Member> {
 }
 
 /// Whether the context of a change in etcd's log promotes a learner.
-pub(super) fn is_promotion(json: &[u8]) -> bool {
+pub(crate) fn is_promotion(json: &[u8]) -> bool {
     serde_json::from_slice::<Value>(json).is_ok_and(|json| json["isPromote"] == true)
 }
 

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use crate::backup::snapshot::EtcdDatabase;
 use crate::embed::directories::EtcdFiles;
+use crate::etcd::files::EtcdDatabase;
 use crate::etcd::import::{EtcdMember, with_database};
 use crate::node::NodeConfig;
 use crate::runtime::{BlockFile, Disk, FileSystem, Runtime, fit_to_volume};

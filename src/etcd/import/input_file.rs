@@ -10,7 +10,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::backup::bbolt::{FileError, Source};
-use crate::backup::snapshot::EtcdDatabase;
+use crate::etcd::files::EtcdDatabase;
 use crate::runtime::{BlockFile, FileKind, FileSystem};
 use crate::types::ValueFile;
 

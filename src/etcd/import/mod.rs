@@ -24,9 +24,8 @@ use release::Release;
 use replay::Replay;
 
 use crate::backup::bbolt::FileError;
-use crate::backup::snapshot::{
-    Content, EtcdCluster, EtcdDatabase, EtcdEntry, EtcdLog, Originals, RaftSnapshot, RecordSink, read_v2,
-};
+use crate::backup::snapshot::{Content, Originals, RecordSink, read_v2};
+use crate::etcd::files::{EtcdCluster, EtcdDatabase, EtcdEntry, EtcdLog, RaftSnapshot};
 use crate::node::NodeConfig;
 use crate::runtime::FileSystem;
 use crate::state::members::id::etcd_cluster_mark;

@@ -2,7 +2,7 @@
 
 use prost::Message;
 
-use crate::backup::snapshot::{EtcdDatabase, EtcdEntry, EtcdRequest};
+use crate::etcd::files::{EtcdDatabase, EtcdEntry, EtcdRequest};
 use crate::types::ClusterVersion;
 
 /// The field of `InternalRaftRequest` that sets the cluster version.

@@ -19,7 +19,7 @@ use std::collections::BTreeSet;
 
 use super::release::Release;
 use super::request::{self, Skipped};
-use crate::backup::snapshot::{EtcdEntry, EtcdRequest, RequestHeader};
+use crate::etcd::files::{EtcdEntry, EtcdRequest, RequestHeader};
 use crate::node::NodeConfig;
 use crate::state::State;
 use crate::state::auth::ROOT;

@@ -6,7 +6,7 @@ use prost::Message;
 
 use super::release::Release;
 use crate::api::convert;
-use crate::backup::snapshot::EtcdRequest;
+use crate::etcd::files::EtcdRequest;
 use crate::node::{NodeConfig, Password, hash_password};
 use crate::types::limits::min_lease_ttl_s;
 use crate::types::{Alarm, AlarmCause, AlarmChange, AlarmKind, AuthCommand, Command, Error, KeyRange};

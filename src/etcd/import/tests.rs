@@ -8,7 +8,7 @@ use prost::encoding::bytes::encode as encode_field;
 
 use super::*;
 use crate::backup::bbolt::Writer;
-use crate::backup::snapshot::RequestHeader;
+use crate::etcd::files::RequestHeader;
 use crate::os::OsHost;
 use crate::types::{AlarmKind, ClusterVersion, KeyRange, KeyValue};
 

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use super::v2_json;
-use crate::backup::snapshot::{EtcdEntry, EtcdRequest, V2Request, membership_change};
+use crate::etcd::files::{EtcdEntry, EtcdRequest, V2Request, membership_change};
 use crate::state::Members;
 use crate::state::v2::{Event, Expiry, Head, Method, Node, Path, Record, Shown, Store, Timer, Write};
 use crate::types::MemberChange;

@@ -1,8 +1,7 @@
 //! Snapshot files (etcd:MA10, etcd:MA11): a member streams its state as one, and a new cluster begins with one,
-//! or with what a stopped member has left. The continuous backup.
+//! or with what a stopped member has left.
 
 mod background_hash;
-mod continuous;
 mod restore;
 mod salvage;
 mod snapshot;
@@ -10,8 +9,6 @@ mod survivor;
 pub(crate) mod takeover;
 
 pub(crate) use background_hash::BackgroundHash;
-pub(super) use continuous::{Backlog, finish, finish_first_base, run};
-pub(crate) use continuous::{backup_note, has_seen_backup};
 
 pub use crate::backup::snapshot::{SnapshotStream, StreamStep};
 pub(crate) use restore::restore_from;

@@ -15,7 +15,7 @@ pub(super) struct Poll<'a> {
 }
 
 /// Whether a member has the destination and the key of `policy`. One that was told to encrypt never writes cleartext.
-pub(in crate::node) fn can_continue(member: &Report, policy: &BackupPolicy) -> bool {
+pub(super) fn can_continue(member: &Report, policy: &BackupPolicy) -> bool {
     member.settings.backup.as_ref().is_some_and(|own| {
         let has_key = own.key == policy.key || policy.key.is_some_and(|key| member.other_keys.contains(&key));
         own.url == policy.url && has_key

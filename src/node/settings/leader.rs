@@ -6,11 +6,11 @@ use std::time::Duration;
 use futures_util::future::join_all;
 
 use super::choice::Poll;
-use super::health::Obstacle;
 use super::member::PROBE_TIMEOUT;
 use super::{can_continue, wall_ms};
+use crate::backup::continuous::Obstacle;
 use crate::node::Node;
-use crate::runtime::{Instant, Runtime, lock, select, timeout};
+use crate::runtime::{Instant, Runtime, select, timeout};
 use crate::store::codec::settings::{Question, Report, decode_report, encode_question};
 use crate::types::limits::SAFEGUARDS_LEVEL;
 use crate::types::{BackupHealth, BackupPolicy, ClusterSettings, Command, SettingsRecord};
@@ -44,10 +44,10 @@ pub(in crate::node) async fn run<R: Runtime>(node: Node<R>) {
                 next_error: R::now(),
             };
             select(leadership.deposed(term), leader.run()).await;
-            *lock(&node.inner.settings.clock_lead_ms) = None;
+            node.inner.backup.set_clock_lead(None);
         }
     };
-    select(node.inner.backlog.closed(), terms).await;
+    select(node.inner.backup.backlog.closed(), terms).await;
 }
 
 struct Leader<'a, R: Runtime> {
@@ -78,8 +78,10 @@ impl<R: Runtime> Leader<'_, R> {
         if let Some(settings) = recorded.as_ref().map(|it| it.settings.clone()).or(shared.agreed().settings) {
             node.adopt_settings(&settings, Some(self.term));
         }
-        if let Some(health) = recorded.and_then(|it| it.health).filter(|_| shared.health.end().is_none()) {
-            shared.health.learn::<R>(health, wall_ms::<R>(), false);
+        if let Some(health) =
+            recorded.and_then(|it| it.health).filter(|_| node.inner.backup.health.end().is_none())
+        {
+            node.inner.backup.health.learn::<R>(health, wall_ms::<R>(), false);
         }
         loop {
             let is_settled = self.round().await;
@@ -114,7 +116,7 @@ impl<R: Runtime> Leader<'_, R> {
         let mut clocks: Vec<i64> = reports.iter().map(|report| report.now_ms).collect();
         clocks.sort_unstable_by(|a, b| b.cmp(a));
         let lead_ms = clocks.get(voters.len() / 2).map(|common| own.now_ms.saturating_sub(*common).max(0));
-        *lock(&shared.clock_lead_ms) = lead_ms;
+        node.inner.backup.set_clock_lead(lead_ms);
         if 2 * (reports.len() + older.len()) <= voters.len() || !voters.contains(&node.member_id()) {
             return false;
         }
@@ -123,7 +125,7 @@ impl<R: Runtime> Leader<'_, R> {
         let unrecorded = shared.agreed().settings.filter(|_| is_anybody_down);
         let current = self.recorded().map(|record| record.settings).or(unrecorded);
         let poll = Poll { reports: &reports, voters: voters.len() };
-        let settings = poll.choose(current.as_ref(), shared.health.end().is_some());
+        let settings = poll.choose(current.as_ref(), node.inner.backup.health.end().is_some());
         let is_recorded = self.establish(&settings).await;
         let policy = shared.agreed().settings.and_then(|settings| settings.backup);
         let is_able = |report: &Report| policy.as_ref().is_none_or(|policy| can_continue(report, policy));
@@ -138,14 +140,15 @@ impl<R: Runtime> Leader<'_, R> {
     /// The reports of the other members, by id.
     async fn ask(&mut self, members: impl Iterator<Item = u64>) -> BTreeMap<u64, Report> {
         let (node, shared, now_ms) = (self.node, &self.node.inner.settings, wall_ms::<R>());
-        let wants_probe = shared.health.is_stuck(R::now(), PATIENCE) && R::now() >= self.next_probe;
+        let wants_probe =
+            node.inner.backup.health.is_stuck(R::now(), PATIENCE) && R::now() >= self.next_probe;
         let mut limit = Duration::from_millis(node.config().election_timeout_ms);
         if wants_probe {
             (self.next_probe, limit) = (R::now() + PATIENCE, limit + PROBE_TIMEOUT);
         }
-        let health = shared.health.read::<R>(now_ms);
+        let health = node.inner.backup.health.read::<R>(now_ms);
         let record = shared.agreed().settings.map(|settings| SettingsRecord { settings, health });
-        let is_end_checked = shared.health.checked_end().is_some();
+        let is_end_checked = node.inner.backup.health.checked_end().is_some();
         let question =
             &encode_question(&Question { term: self.term, record, now_ms, is_end_checked, wants_probe });
         let ask = |id: u64| async move {
@@ -161,7 +164,7 @@ impl<R: Runtime> Leader<'_, R> {
         let new = BackupHealth { end: None, complete_ms: now_ms, verified_ms: now_ms };
         let known = shared.agreed().settings.and_then(|settings| settings.backup);
         let health = settings.backup.as_ref().map(|policy| {
-            let health = shared.health.read::<R>(now_ms).unwrap_or(new);
+            let health = node.inner.backup.health.read::<R>(now_ms).unwrap_or(new);
             let stays = known.is_some_and(|known| known.url == policy.url);
             BackupHealth { end: health.end.filter(|_| stays), ..health }
         });
@@ -179,8 +182,8 @@ impl<R: Runtime> Leader<'_, R> {
         }
         if is_recorded || !had_record {
             node.adopt_settings(settings, Some(self.term));
-            if settings.backup.is_some() && shared.health.read::<R>(now_ms).is_none() {
-                shared.health.learn::<R>(new, wall_ms::<R>(), false);
+            if settings.backup.is_some() && node.inner.backup.health.read::<R>(now_ms).is_none() {
+                node.inner.backup.health.learn::<R>(new, wall_ms::<R>(), false);
             }
         }
         is_recorded
@@ -196,7 +199,7 @@ impl<R: Runtime> Leader<'_, R> {
         older: &[u64],
     ) {
         let able = answers.iter().filter(|(_, report)| can_continue(report, policy));
-        let (reason, successors): (_, Vec<u64>) = match self.node.inner.settings.health.obstacle() {
+        let (reason, successors): (_, Vec<u64>) = match self.node.inner.backup.health.obstacle() {
             _ if !can_continue(own, policy) => {
                 ("it lacks the cluster's --backup-url or key", able.map(|(id, _)| *id).collect())
             }

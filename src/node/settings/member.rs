@@ -5,7 +5,8 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::{Agreed, can_continue, wall_ms};
-use crate::backup::archive::{BackupKey, BackupSettings, History};
+use crate::backup::archive::BackupKey;
+use crate::backup::continuous::Duty;
 use crate::node::Node;
 use crate::raft::ChangeRules;
 use crate::runtime::{Runtime, SideJob, timeout};
@@ -29,7 +30,7 @@ pub(super) fn differences(
 
 impl<R: Runtime> Node<R> {
     /// What this member's flags ask for.
-    pub(in crate::node) fn own_settings(&self) -> Report {
+    pub(super) fn own_settings(&self) -> Report {
         let (config, backup) = (self.config(), self.config().backup.as_ref());
         let settings = ClusterSettings {
             auto_compaction: config.auto_compaction,
@@ -60,12 +61,6 @@ impl<R: Runtime> Node<R> {
         let shared = &self.inner.settings;
         let before = shared.agreed().settings;
         if before.as_ref() != Some(settings) {
-            let url = |settings: &ClusterSettings| settings.backup.as_ref().map(|policy| policy.url.clone());
-            match (before.as_ref().and_then(url), url(settings)) {
-                (_, None) => shared.health.forget(),
-                (Some(old), Some(new)) if old != new => shared.health.forget_end(),
-                _ => {}
-            }
             self.log_settings(before.as_ref(), settings);
             let rules = ChangeRules {
                 strict: settings.strict_reconfig_check,
@@ -75,6 +70,9 @@ impl<R: Runtime> Node<R> {
             self.inner.consensus.set_change_rules(rules);
             self.inner.consensus.set_automatic_transfer(settings.auto_leader_transfer);
         }
+        let is_able =
+            settings.backup.as_ref().is_some_and(|policy| can_continue(&self.own_settings(), policy));
+        self.inner.backup.assign(Duty { policy: settings.backup.clone(), is_able, term });
         let next = Agreed { settings: Some(settings.clone()), term };
         shared.agreed.send_if_modified(|agreed| std::mem::replace(agreed, next.clone()) != next);
     }
@@ -100,25 +98,15 @@ impl<R: Runtime> Node<R> {
         if let Some(record) = question.record.filter(|_| question.term >= leadership.term()) {
             self.adopt_settings(&record.settings, None);
             if let Some(health) = record.health {
-                self.inner.settings.health.learn::<R>(health, question.now_ms, question.is_end_checked);
+                self.inner.backup.health.learn::<R>(health, question.now_ms, question.is_end_checked);
             }
             let is_able = record.settings.backup.is_some_and(|policy| can_continue(&report, &policy));
-            if let Some(backup) = self.config().backup.as_ref().filter(|_| is_able && question.wants_probe) {
-                let probe = timeout::<R, _>(PROBE_TIMEOUT, SideJob::Backup.attempt(self.probe(backup)));
+            if is_able && question.wants_probe {
+                let probe =
+                    timeout::<R, _>(PROBE_TIMEOUT, SideJob::Backup.attempt(self.inner.backup.probe()));
                 report.has_probed = matches!(probe.await, Some(Ok(true)));
             }
         }
         encode_report(&report)
-    }
-
-    /// Whether this member sees the cluster's backup and can write to it.
-    async fn probe(&self, BackupSettings { store, .. }: &BackupSettings) -> bool {
-        let Ok(names) = store.list("").await else { return false };
-        let mut histories = names.iter().filter_map(|name| History::parse(name));
-        let end = self.inner.settings.health.end();
-        let name = format!("probe-{:016x}", self.member_id());
-        end.is_none_or(|end| histories.any(|history| history.cluster_id == end.cluster_id))
-            && store.put(&name, Vec::new()).await.is_ok()
-            && store.delete(&name).await.is_ok()
     }
 }

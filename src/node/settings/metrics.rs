@@ -13,7 +13,7 @@ impl<R: Runtime> Node<R> {
         let (shared, now_ms) = (&self.inner.settings, wall_ms::<R>());
         let (own, recorded) = (self.own_settings().settings, self.view().safeguards().settings.clone());
         let (settings, health) = match (shared.agreed().settings, recorded) {
-            (Some(settings), _) => (settings, shared.health.read::<R>(now_ms)),
+            (Some(settings), _) => (settings, self.inner.backup.health.read::<R>(now_ms)),
             (None, Some(record)) => (record.settings, record.health),
             (None, None) => (own.clone(), None),
         };
@@ -47,6 +47,6 @@ impl<R: Runtime> Node<R> {
         )
         .value(health.map_or(0.0, |health| age(health.verified_ms)));
         page.counter("etched_backup_failures_total", "Failed attempts to read or write the backup.")
-            .value(self.inner.backlog.failures.get());
+            .value(self.inner.backup.backlog.failures.get());
     }
 }

@@ -2,22 +2,18 @@
 //!
 //! Once per second the leader asks all members what their flags say (`leader`), derives the cluster's settings from the
 //! answers (`choice`), and records a change in the replicated state. Its question carries the result and the backup's
-//! `health`, so members know both below state machine version 5 too, as long as they run.
+//! health, so members know both below state machine version 5 too, as long as they run.
 
 mod choice;
-mod health;
 mod leader;
 mod member;
 mod metrics;
 
-pub(super) use choice::can_continue;
-pub(super) use health::Health;
+use choice::can_continue;
 pub(super) use leader::run;
 
-use std::sync::Mutex;
-
+use crate::runtime::Runtime;
 use crate::runtime::channel::watch;
-use crate::runtime::{Runtime, lock};
 use crate::types::ClusterSettings;
 
 /// The cluster's settings as far as a member knows them.
@@ -30,18 +26,11 @@ pub(super) struct Agreed {
 
 pub(super) struct Settings {
     agreed: watch::Sender<Agreed>,
-    pub health: Health,
-    /// See [`Settings::clock_lead_ms`].
-    clock_lead_ms: Mutex<Option<i64>>,
 }
 
 impl Default for Settings {
     fn default() -> Self {
-        Settings {
-            agreed: watch::channel(Agreed::default()).0,
-            health: Health::default(),
-            clock_lead_ms: Mutex::default(),
-        }
+        Settings { agreed: watch::channel(Agreed::default()).0 }
     }
 }
 
@@ -54,12 +43,6 @@ impl Settings {
     pub async fn changed<T: PartialEq>(&self, known: &T, part: impl Fn(&Agreed) -> T) {
         // The sender lives as long as `self`.
         let _ = self.agreed.subscribe().wait_for(|agreed| part(agreed) != *known).await;
-    }
-
-    /// How far this leader's clock is ahead of that of a majority. `None` unless a majority has just answered, which
-    /// earlier releases do not.
-    pub fn clock_lead_ms(&self) -> Option<i64> {
-        *lock(&self.clock_lead_ms)
     }
 }
 

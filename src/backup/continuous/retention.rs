@@ -27,7 +27,7 @@ impl<R: Runtime> Uploader<'_, R> {
     async fn remove(&mut self) -> io::Result<()> {
         let Some(expired_ms) = lock(self.clock).expired_ms(Reading::take::<R>()) else { return Ok(()) };
         // One member's word does not do, neither on the time nor on the retention.
-        let Some(lead_ms) = self.shared.clock_lead_ms() else { return Ok(()) };
+        let Some(lead_ms) = *lock(&self.backup.clock_lead_ms) else { return Ok(()) };
         let expired_ms = expired_ms.min(lock(self.clock).by_majority_ms(Reading::take::<R>(), lead_ms));
         let mut histories = self.archive.histories().await?;
         histories.retain(|history| history.cluster_id == self.cluster_id);

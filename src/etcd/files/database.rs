@@ -4,9 +4,9 @@ use aws_lc_rs::digest::{Context, SHA256};
 use etched_proto::etcdserverpb::AlarmMember;
 use prost::Message;
 
-use super::content::{File, number};
-use super::{auth, buckets, members};
 use crate::backup::bbolt::{FileError, Source};
+use crate::backup::snapshot::content::{File, number};
+use crate::backup::snapshot::{auth, buckets, members};
 use crate::types::{Alarm, AlarmCause, AlarmKind, ClusterVersion, Member};
 
 #[derive(Clone, Debug, Default)]

@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use prost::Message;
 
-use super::etcd_request::EtcdRequest;
-use super::etcd_sample::Sample;
-use super::etcd_snapshot::RaftSnapshot;
+use super::request::EtcdRequest;
+use super::sample::Sample;
+use super::snapshot::RaftSnapshot;
 use crate::backup::bbolt::FileError;
 
 /// Types of records.

@@ -20,7 +20,7 @@ const HELD: Duration = Duration::from_secs(15);
 const MAX_MARKS: usize = 4096;
 
 /// Marks of the entries that the backup may not have yet.
-pub(in crate::node) struct Backlog {
+pub(crate) struct Backlog {
     state: Mutex<State>,
     /// Notified after a sample.
     pub sampled: Notify,

@@ -4,13 +4,12 @@ use std::io;
 use std::sync::Mutex;
 use std::time::Duration;
 
+use super::Backup;
 use super::backlog::Backlog;
 use super::clock::{Clock, Reading};
 use super::mount;
 use super::own_backup::{self, Found};
 use crate::backup::archive::{Archive, BackupSettings, End, History, Loss, Object, Saved, Seal, Section};
-use crate::node::Node;
-use crate::node::settings::Settings;
 use crate::raft::{AppliedState, Consensus};
 use crate::runtime::{Instant, Runtime, lock, yield_to_io};
 use crate::store::codec::log::piece::{self, LogPiece, Mark};
@@ -35,7 +34,7 @@ pub(super) struct Uploader<'a, R: Runtime> {
     /// The member's data directory.
     disk: &'a R::Disk,
     pub(super) backlog: &'a Backlog,
-    pub(super) shared: &'a Settings,
+    pub(super) backup: &'a Backup<R>,
     pub(super) archive: &'a Archive,
     pub(super) settings: &'a BackupSettings,
     pub(super) clock: &'a Mutex<Clock>,
@@ -89,21 +88,21 @@ impl Place {
 
 impl<'a, R: Runtime> Uploader<'a, R> {
     pub fn new(
-        node: &'a Node<R>,
+        backup: &'a Backup<R>,
         archive: &'a Archive,
         settings: &'a BackupSettings,
         clock: &'a Mutex<Clock>,
     ) -> Self {
         Uploader {
-            consensus: &node.inner.consensus,
-            disk: &node.inner.disk,
-            backlog: &node.inner.backlog,
-            shared: &node.inner.settings,
+            consensus: &backup.consensus,
+            disk: &backup.disk,
+            backlog: &backup.backlog,
+            backup,
             archive,
             settings,
             clock,
-            own_id: node.inner.cluster_id,
-            cluster_id: node.inner.cluster_id,
+            own_id: backup.cluster_id,
+            cluster_id: backup.cluster_id,
             place: None,
             next_number: 1,
             uploaded: R::now(),
@@ -152,9 +151,9 @@ impl<'a, R: Runtime> Uploader<'a, R> {
                 let end =
                     BackupEnd { cluster_id: history.cluster_id, history: history.number, index: last.index };
                 // The writes that an earlier leader has left may be older than all of this member's marks.
-                self.shared.health.saved(end, own.map(|_| self.backlog.complete_until::<R>()));
+                self.backup.health.saved(end, own.map(|_| self.backlog.complete_until::<R>()));
             }
-            None => self.shared.health.doubt_end(),
+            None => self.backup.health.doubt_end(),
         }
     }
 
@@ -177,7 +176,7 @@ impl<'a, R: Runtime> Uploader<'a, R> {
             Loss::Log => self.place = None,
             Loss::Shared => {
                 self.backlog.failures.increment();
-                self.shared.health.doubt_end();
+                self.backup.health.doubt_end();
                 tracing::error!(
                     "another cluster with the same ID writes to the backup; give each its own --backup-url"
                 );
@@ -203,18 +202,18 @@ impl<'a, R: Runtime> Uploader<'a, R> {
     ) -> io::Result<()> {
         self.check_mount().await?;
         self.archive.write::<R>(history, section, object, content).await?;
-        self.shared.health.clear_obstacle();
+        self.backup.health.clear_obstacle();
         Ok(())
     }
 
     async fn check_mount(&self) -> io::Result<()> {
-        mount::check(self.disk, &*self.settings.store, self.shared.health.end().is_some()).await
+        mount::check(self.disk, &*self.settings.store, self.backup.health.end().is_some()).await
     }
 
     /// Reports a failure, and waits.
     async fn failed(&self, error: &io::Error) {
         self.backlog.failures.increment();
-        self.shared.health.note_failure(R::now());
+        self.backup.health.note_failure(R::now());
         tracing::warn!(%error, "the backup cannot be reached; will retry");
         R::sleep(RETRY_PAUSE).await;
     }
@@ -222,7 +221,7 @@ impl<'a, R: Runtime> Uploader<'a, R> {
     /// Finds the cluster's backup. If its last base has another key, that does not count as a base.
     async fn find(&self) -> io::Result<Found> {
         self.check_mount().await?;
-        let known = self.shared.health.end().map(|end| end.cluster_id);
+        let known = self.backup.health.end().map(|end| end.cluster_id);
         let mut found = own_backup::find(self.consensus, self.archive, self.own_id, known).await?;
         if let Found::Own(end) = &mut found
             && !self.settings.other_keys.is_empty()
@@ -237,7 +236,7 @@ impl<'a, R: Runtime> Uploader<'a, R> {
     /// Reports that the backup of `cluster_id` needs another key, and waits.
     async fn locked_out(&self, cluster_id: u64) {
         self.backlog.failures.increment();
-        self.shared.health.note_locked();
+        self.backup.health.note_locked();
         tracing::error!(
             backup = format!("{cluster_id:x}"),
             "the backup is encrypted with a key that this member lacks, so it uploads nothing; add that key to \
@@ -258,7 +257,7 @@ impl<'a, R: Runtime> Uploader<'a, R> {
                 Err(error) => self.failed(&error).await,
             }
         };
-        self.shared.health.clear_obstacle();
+        self.backup.health.clear_obstacle();
         self.cluster_id = cluster_id;
         self.next_number = end.map_or(1, |end| end.history.number.saturating_add(1));
         if self.cluster_id != self.own_id {
@@ -269,7 +268,7 @@ impl<'a, R: Runtime> Uploader<'a, R> {
         }
         let Some(End { history, section, position, has_base, pieces }) = end else { return };
         let is_known = |end: BackupEnd| (end.cluster_id, end.history) == (history.cluster_id, history.number);
-        let has_earlier_base = self.shared.health.end().is_some_and(is_known);
+        let has_earlier_base = self.backup.health.end().is_some_and(is_known);
         match position.filter(|last| self.consensus.has_position(*last)) {
             Some(last) => {
                 sometimes!("a new leader continues the backup");

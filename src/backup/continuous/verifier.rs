@@ -3,9 +3,9 @@
 use std::sync::Mutex;
 use std::time::Duration;
 
+use super::Backup;
 use super::throttle::Throttle;
 use crate::backup::archive::{Archive, BackupSettings, Failure, History, Loss, Saved, check, verify};
-use crate::node::Node;
 use crate::runtime::{Either, Instant, Runtime, lock, select};
 use crate::store::codec::log::piece::Mark;
 
@@ -49,20 +49,20 @@ pub(super) fn period(settings: &BackupSettings) -> Duration {
 }
 
 /// Runs while this member leads.
-pub(super) async fn run<R: Runtime>(node: &Node<R>, archive: &Archive, settings: &BackupSettings) {
+pub(super) async fn run<R: Runtime>(backup: &Backup<R>, archive: &Archive, settings: &BackupSettings) {
     let mut verifier =
-        Verifier { node, archive, period: period(settings), next_replay: R::now(), next_warning: R::now() };
+        Verifier { backup, archive, period: period(settings), next_replay: R::now(), next_warning: R::now() };
     for round in 0..=usize::MAX {
         R::sleep(verifier.period).await;
         if let Err(error) = verifier.round(round).await {
-            node.inner.backlog.failures.increment();
+            backup.backlog.failures.increment();
             tracing::warn!(%error, "the backup cannot be verified; will retry");
         }
     }
 }
 
 struct Verifier<'a, R: Runtime> {
-    node: &'a Node<R>,
+    backup: &'a Backup<R>,
     archive: &'a Archive,
     period: Duration,
     next_replay: Instant,
@@ -72,7 +72,7 @@ struct Verifier<'a, R: Runtime> {
 impl<R: Runtime> Verifier<'_, R> {
     /// Checks the backup, and replays it if it is time.
     async fn round(&mut self, round: usize) -> Result<(), Failure> {
-        let (backlog, consensus) = (&self.node.inner.backlog, &self.node.inner.consensus);
+        let (backlog, consensus) = (&self.backup.backlog, &self.backup.consensus);
         let state = &backlog.verification.0;
         let Some((saved, own, complete)) = lock(state).saved else { return Ok(()) };
         let loss = match check(self.archive, saved, round).await? {
@@ -83,7 +83,7 @@ impl<R: Runtime> Verifier<'_, R> {
                 let Some(own) = own.filter(|_| R::now() >= self.next_replay) else { return Ok(()) };
                 match self.replay(saved.history, own).await {
                     Ok(None) => {
-                        self.node.inner.settings.health.verified(complete);
+                        self.backup.health.verified(complete);
                         return Ok(());
                     }
                     Ok(Some((loss, reason))) => {
@@ -118,11 +118,11 @@ impl<R: Runtime> Verifier<'_, R> {
 
     /// Whether this member leads, and its cluster has not committed the entry at `index`.
     async fn is_uncommitted(&self, index: u64) -> bool {
-        self.node.inner.consensus.read_index_here().await.is_ok_and(|committed| committed < Some(index))
+        self.backup.consensus.read_index_here().await.is_ok_and(|committed| committed < Some(index))
     }
 
     async fn replay(&mut self, history: History, own: Mark) -> Result<Option<(Loss, String)>, Failure> {
-        let state_bytes = self.node.inner.consensus.applied_state().map_or(0, |it| it.view.resident_bytes());
+        let state_bytes = self.backup.consensus.applied_state().map_or(0, |it| it.view.resident_bytes());
         if !Throttle::<R>::has_room(state_bytes).await {
             return Err(Failure::NoMemory);
         }

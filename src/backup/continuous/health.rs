@@ -11,7 +11,7 @@ use crate::types::{BackupEnd, BackupHealth};
 
 /// What keeps the leader from uploading.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Obstacle {
+pub(crate) enum Obstacle {
     /// Requests have failed since then.
     Unreachable(Instant),
     /// The backup is encrypted with a key that this member lacks.
@@ -19,7 +19,7 @@ pub(super) enum Obstacle {
 }
 
 #[derive(Default)]
-pub(in crate::node) struct Health(Mutex<State>);
+pub(crate) struct Health(Mutex<State>);
 
 #[derive(Default)]
 struct State {
@@ -46,12 +46,12 @@ fn carried(health: BackupHealth, from_ms: i64, to_ms: i64) -> BackupHealth {
 
 impl Health {
     /// With times on a clock that shows `now_ms`.
-    pub(super) fn read<R: Runtime>(&self, now_ms: i64) -> Option<BackupHealth> {
+    pub(crate) fn read<R: Runtime>(&self, now_ms: i64) -> Option<BackupHealth> {
         Some(carried(lock(&self.0).known?, milliseconds(R::now()), now_ms))
     }
 
     /// Adds what was noted by a clock that shows `now_ms`.
-    pub(super) fn learn<R: Runtime>(&self, health: BackupHealth, now_ms: i64, is_end_checked: bool) {
+    pub(crate) fn learn<R: Runtime>(&self, health: BackupHealth, now_ms: i64, is_end_checked: bool) {
         let (told, mut state) = (carried(health, now_ms, milliseconds(R::now())), lock(&self.0));
         let known = state.known.unwrap_or(told);
         state.known = Some(BackupHealth {
@@ -115,7 +115,7 @@ impl Health {
         lock(&self.0).obstacle = None;
     }
 
-    pub(super) fn obstacle(&self) -> Option<Obstacle> {
+    pub(crate) fn obstacle(&self) -> Option<Obstacle> {
         lock(&self.0).obstacle
     }
 

@@ -8,11 +8,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use prost::Message;
 
-use super::etcd_database::EtcdDatabase;
-use super::etcd_log::EtcdEntry;
-use super::etcd_snapshot::RaftSnapshot;
-use super::members;
+use super::database::EtcdDatabase;
+use super::log::EtcdEntry;
+use super::snapshot::RaftSnapshot;
 use crate::backup::bbolt::FileError;
+use crate::backup::snapshot::members;
 use crate::state::Members;
 use crate::types::{Member, MemberChange};
 
@@ -137,7 +137,7 @@ fn applied_members(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::backup::snapshot::etcd_snapshot::ConfState;
+    use crate::etcd::files::snapshot::ConfState;
 
     #[test]
     fn raft_decides_who_votes() {
