@@ -126,7 +126,7 @@ fn a_data_directory_belongs_to_one_member() {
     // Flags for a new cluster are ignored, as in etcd.
     let later = ["--initial-cluster=other=http://127.0.0.1:1", "--initial-cluster-state=existing"];
     stop(Member::start(&data, &later));
-    let identity = format!("{data}/identity");
+    let identity = format!("{data}/member/identity");
     let good = std::fs::read(&identity).expect("written by the member");
     // Format version 4 and some ids.
     std::fs::write(&identity, frame::encode(Kind::Identity, &[4, 1, 1, 1])).expect("written");
@@ -145,7 +145,7 @@ fn a_data_directory_belongs_to_one_member() {
 fn a_damaged_data_directory_is_rejected_and_can_be_dumped() {
     let folder = TempDir::new("damage");
     let data = folder.path("data");
-    let state = format!("{data}/checkpoint/manifest");
+    let state = format!("{data}/member/checkpoint/manifest");
     // Checkpoints are written in the background, so a member may stop before its first one.
     for _ in 0..50 {
         let member = Member::start(&data, &["--snapshot-count=1"]);
@@ -160,14 +160,14 @@ fn a_damaged_data_directory_is_rejected_and_can_be_dumped() {
         let good = dump(part, &data);
         assert!(good.code == Some(0) && good.stderr.is_empty() && !good.stdout.is_empty(), "{good:?}");
         std::fs::create_dir_all(folder.path("empty")).expect("made");
-        for path in [folder.path("empty"), folder.path("missing"), format!("{data}/identity")] {
+        for path in [folder.path("empty"), folder.path("missing"), format!("{data}/member/identity")] {
             assert_error(&dump(part, &path), 1, &[&path]);
         }
     }
     assert_error(&run(&["util"], &[], &folder.0), 2, &["etched util log dump DIR"]);
     assert_error(&run(&["util", "log", "dump"], &[], &folder.0), 2, &["etched util log dump DIR"]);
 
-    let segment = format!("{data}/wal/0000000000000001.log");
+    let segment = format!("{data}/member/wal/0000000000000001.log");
     let good = std::fs::read(&segment).expect("there");
     let change = |at: usize, to: u8| {
         let mut bytes = good.clone();

@@ -45,13 +45,14 @@ fn save_answers(folder: &Folder, member: &Member) {
     folder.write("data.txt", &contents::data(member));
 }
 
+/// Whether the single member has the file `name`, wherever its release keeps its files.
+fn has_file(folder: &Folder, name: &str) -> bool {
+    ["m0", "m0/member"].iter().any(|member| Path::new(&folder.path(member)).join(name).exists())
+}
+
 fn log_only(binary: &str) -> Folder {
     let folder = single(binary, "--snapshot-count=10000");
-    assert!(
-        ["state.redb", "manifest"]
-            .iter()
-            .all(|name| !Path::new(&folder.path("m0/checkpoint")).join(name).exists())
-    );
+    assert!(["checkpoint/state.redb", "checkpoint/manifest"].iter().all(|name| !has_file(&folder, name)));
     folder
 }
 
@@ -86,7 +87,7 @@ fn reused_segments(binary: &str) -> Folder {
     write_round(&member, 0);
     fill_log(&member, 130, 1_000_000);
     std::thread::scope(|scope| (0..50).for_each(|_| drop(scope.spawn(|| fill_log(&member, 104, 0)))));
-    eventually("a purge", || std::fs::metadata(folder.path("m0/wal/0000000000000002.spare")));
+    eventually("a purge", || has_file(&folder, "wal/0000000000000002.spare").then_some(()).ok_or("no spare"));
     write_round(&member, 1);
     fill_log(&member, 64, 1_000_000);
     write_round(&member, 2);

@@ -97,11 +97,11 @@ fn a_checkpoint_without_its_log_goes_on_by_force() {
 #[test]
 fn a_damaged_checkpoint_is_rebuilt_from_a_whole_log() {
     let mut site = Site::serving("checkpoint", 1, &["--snapshot-count=1"]);
-    eventually(|| site.try_sh("test -f d0/checkpoint/manifest"));
+    eventually(|| site.try_sh("test -f d0/member/checkpoint/manifest"));
     site.kill(0);
-    site.sh("truncate -s 50 d0/checkpoint/manifest*");
+    site.sh("truncate -s 50 d0/member/checkpoint/manifest*");
     site.assert_serves(&[], "kept");
-    site.sh("echo corrupt > d0/checkpoint/state.redb");
+    site.sh("echo corrupt > d0/member/checkpoint/state.redb");
     let message = site.refused(0, &[], "the checkpoint");
     site.sh(command_in(&message, "otherwise", "mv"));
     site.assert_serves(&[], "kept");

@@ -4,20 +4,31 @@ use super::site::{Site, command_in};
 
 const NAMES: [&str; 6] = ["identity", "LOCK", "contacts", "newest-segment", "wal", "checkpoint"];
 
-/// All files are in `member/`, a released build finds them, and etcd does not start.
+/// All files are in `member/`, and etcd does not start. The top has at most links to them.
 fn assert_arranged(site: &Site, directory: &str) {
     for name in NAMES {
-        let link = site.path(directory).join(name);
-        assert_eq!(link.read_link().ok(), Some(format!("member/{name}").into()));
-        assert!(link.exists(), "{name} dangles");
+        let outer = site.path(directory).join(name);
+        let link = outer.symlink_metadata().map(|_| outer.read_link().expect("a link"));
+        assert!(
+            link.is_err() || link.is_ok_and(|it| it == format!("member/{name}")) && outer.exists(),
+            "{name}"
+        );
     }
-    assert!(site.path(directory).join("member/snap").is_file());
+    for name in ["member/identity", "member/snap"] {
+        assert!(site.path(directory).join(name).is_file());
+    }
+}
+
+/// Adds the links that releases up to 0.1.4 leave at the top.
+fn add_links(site: &Site) {
+    NAMES.iter().for_each(|name| drop(site.sh(&format!("ln -sfn member/{name} d0/{name}"))));
 }
 
 #[test]
 fn the_folder_member_is_deleted_saved_and_put_back() {
     let mut site = Site::stopped("folder", &[]);
-    assert_arranged(&site, "d0");
+    assert_eq!(site.sh("ls d0").trim(), "member");
+    add_links(&site);
     site.sh("cp -a d0/member saved; rm -rf d0/member");
     site.assert_serves(&[], "");
     site.change(&[], "other");
@@ -34,6 +45,8 @@ fn the_folder_member_is_deleted_saved_and_put_back() {
 #[test]
 fn copies_open_whether_they_keep_follow_or_skip_links() {
     let mut site = Site::stopped("copies", &[]);
+    add_links(&site);
+    site.assert_serves(&[], "kept");
     for copy in ["cp -a d0 copy", "cp -rL d0 copy", "mkdir copy; cp -r d0/member copy"] {
         site.sh(&format!("rm -rf copy; {copy}; etched util log dump copy; etched util recover copy"));
         site.assert_serves(&["--data-dir=copy"], "kept");
@@ -46,6 +59,9 @@ fn copies_open_whether_they_keep_follow_or_skip_links() {
 #[test]
 fn a_released_directory_is_moved_whole_after_a_crash_at_any_step() {
     let mut site = Site::stopped("move", &[]);
+    // With them, a start writes all of these files.
+    add_links(&site);
+    site.assert_serves(&[], "kept");
     let moves = NAMES.iter().map(|name| format!("mv {name} member"));
     let links = NAMES.iter().rev().map(|name| format!("ln -s member/{name} {name}"));
     let steps: Vec<String> = ["cd d0", "mkdir member", "touch member/snap"]
@@ -54,7 +70,7 @@ fn a_released_directory_is_moved_whole_after_a_crash_at_any_step() {
         .chain(moves)
         .chain(links)
         .collect();
-    for done in 1..steps.len() {
+    for done in 1..=steps.len() {
         site.make_released("d0");
         site.sh(&steps[..done].join("; "));
         site.assert_serves(&[], "kept");
@@ -66,9 +82,12 @@ fn a_released_directory_is_moved_whole_after_a_crash_at_any_step() {
 fn files_that_a_released_build_has_replaced_are_taken_back() {
     let mut site = Site::stopped("replaced", &[]);
     let replace = "cd d0; for name in identity contacts newest-segment; do cp $name new; mv new $name; done";
+    add_links(&site);
+    site.assert_serves(&[], "kept");
     site.sh(&format!("{replace}; echo outdated > member/identity"));
     site.assert_serves(&[], "kept");
     assert_arranged(&site, "d0");
+    add_links(&site);
     site.sh(&format!("{replace}; rm -rf member"));
     site.assert_serves(&[], "");
     assert_arranged(&site, "d0");

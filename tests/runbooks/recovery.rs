@@ -77,7 +77,7 @@ fn force_without_data_serves_alone_or_is_refused() {
     eventually(|| if site.log(0).contains("started member") { Ok(()) } else { Err(site.log(0)) });
     site.kill(0);
     // A first start that has crashed before its log, and one that has never met the others.
-    site.sh("mkdir -p early/member; cp d0/identity early/member");
+    site.sh("mkdir -p early/member; cp d0/member/identity early/member");
     site.refused(0, &[FORCE, "--data-dir=early"], "has no data to continue from");
     site.refused(0, &[FORCE], "has no data to continue from");
 }

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::host::UtilHost;
 use super::to_json::{alarm, auth, bytes, member, membership, position};
-use super::{DumpError, Lines, folder};
+use super::{DumpError, Lines, MEMBER, folder};
 use crate::runtime::Overlay;
 use crate::store::checkpoint::{
     CheckpointError, DIRECTORY, FILE, MANIFEST, Row, read_manifest_rows, read_rows,
@@ -22,7 +22,7 @@ pub(super) fn dump<W: Write>(
     directory: &Path,
     lines: &mut Lines<W>,
 ) -> Result<(), DumpError> {
-    if host.is_locked(&directory.join("LOCK")) {
+    if [directory, &directory.join(MEMBER)].iter().any(|folder| host.is_locked(&folder.join("LOCK"))) {
         return Err(DumpError::Input(format!(
             "{} is in use; stop the member first, or dump a copy of the directory",
             directory.display()

@@ -129,8 +129,7 @@ impl<H: FileSystem> DataDirectory for Claim<H> {
         {
             let inner =
                 NAMES.into_iter().rev().chain([owner::LOG_ID, etcd::BAR]).map(|name| member.join(name));
-            let others = NAMES.map(|name| top.join(name)).into_iter().chain([log.join(owner::FILE)]);
-            self.created.paths.extend(absent(files, inner.chain(others)));
+            self.created.paths.extend(absent(files, inner.chain([log.join(owner::FILE)])));
             self.created.member = Some(NewMember { folder: member.clone(), log });
         }
         let failed = |error| unusable(top, &error);

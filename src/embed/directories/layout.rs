@@ -1,6 +1,6 @@
 //! Where a member's files are. They belong in `member/`, because etcd's runbooks and tools delete, copy and replace
-//! that folder as the member. Released builds keep them at the top of the data directory, so a link of the same name
-//! leads from there to each, and those builds still open it (docs/internals/format.md, "Data directory").
+//! that folder as the member. Releases up to 0.1.1 keep them at the top of the data directory, and those up to 0.1.4
+//! leave a link of the same name there for each (docs/internals/format.md, "Data directory").
 
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -15,23 +15,22 @@ pub const IDENTITY: &str = "identity";
 pub const LOCK: &str = "LOCK";
 pub const CONTACTS: &str = "contacts";
 
-/// All of a member, in the order in which it is moved. The links follow in reverse, so a released build finds no
-/// identity until the move is complete.
+/// All of a member, in the order in which it is moved.
 pub const NAMES: [&str; 6] =
     [IDENTITY, LOCK, CONTACTS, wal::NEWEST_SEGMENT, wal::DIRECTORY, checkpoint::DIRECTORY];
-/// A released build that finds no identity writes one under this name and serves an empty store. During a move, a folder
-/// of this name makes it exit instead.
-const NEW_IDENTITY: &str = "identity.tmp";
-/// Files that a released build replaces as a whole. The new file then takes the place of the link.
+/// A release up to 0.1.1 that finds no identity writes one under this name and serves an empty store. From a move on, a
+/// folder of this name makes it exit instead.
+pub const NEW_IDENTITY: &str = "identity.tmp";
+/// Files that such a release replaces as a whole. The new file then takes the place of the link.
 const REPLACED: [&str; 3] = [IDENTITY, CONTACTS, wal::NEWEST_SEGMENT];
 
 /// What has to happen to a name at the top.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Step {
     Keep,
-    /// It becomes a link. Whatever is there now is of no use.
-    Link,
-    /// It moves into `member/`, and then becomes a link.
+    /// It is of no use.
+    Remove,
+    /// It moves into `member/`.
     Move,
     /// `member/` has something else under this name.
     Conflict,
@@ -63,19 +62,18 @@ impl<H: FileSystem> Layout<H> {
 
     fn step(&self, name: &str) -> Step {
         let (files, outer, inner) = (&self.files, self.top.join(name), self.member.join(name));
-        if self.is_linked(name) || files.link_target(&inner) == Some(Path::new("..").join(name)) {
+        let is_mount_point = || files.link_target(&inner) == Some(Path::new("..").join(name));
+        if !files.is_present(&outer) || self.is_linked(name) || is_mount_point() {
             Step::Keep
-        } else if !files.is_present(&outer) {
-            Step::Link
         } else if files.is_same(&outer, &inner) {
-            if files.link_target(&outer).is_some() { Step::Link } else { Step::Keep }
+            if files.link_target(&outer).is_some() { Step::Remove } else { Step::Keep }
         } else if REPLACED.contains(&name) && self.is_linked(checkpoint::DIRECTORY) {
-            if self.has_lost_its_member() { Step::Link } else { Step::Move }
+            if self.has_lost_its_member() { Step::Remove } else { Step::Move }
         } else if !files.exists(&inner) || files.is_empty_folder(&inner) && !files.is_empty_folder(&outer) {
             Step::Move
         } else if files.is_contained(&outer, &inner) {
             // A copy that has followed the links.
-            Step::Link
+            Step::Remove
         } else {
             Step::Conflict
         }
@@ -134,7 +132,7 @@ impl<H: FileSystem> Layout<H> {
         self.files.is_file(&self.root().join(IDENTITY))
     }
 
-    /// Moves the files into `member/`, which must exist, and links them. After a crash the next start goes on.
+    /// Moves the files into `member/`, which must exist. After a crash the next start goes on.
     pub fn arrange(&self) -> io::Result<()> {
         let (files, bar) = (&self.files, self.top.join(NEW_IDENTITY));
         if files.exists(&self.top.join(IDENTITY)) && !self.is_linked(IDENTITY) {
@@ -143,18 +141,16 @@ impl<H: FileSystem> Layout<H> {
             }
             files.sync_name(&bar)?;
         }
-        self.names(Step::Link).try_for_each(|name| files.remove(&self.top.join(name)))?;
+        for outer in self.names(Step::Remove).map(|name| self.top.join(name)) {
+            // A copy that a power cut brings back would be outdated, and count as a second store.
+            files.remove(&outer).and_then(|()| files.sync_name(&outer))?;
+        }
         self.names(Step::Move).try_for_each(|name| self.move_in(name))?;
         // Tools that follow links fail on one that dangles.
-        if !files.exists(&self.member.join(CONTACTS)) {
+        if self.is_linked(CONTACTS) && !files.exists(&self.member.join(CONTACTS)) {
             files.write(&self.member.join(CONTACTS), &contacts::encode(&Default::default()))?;
         }
-        NAMES
-            .iter()
-            .rev()
-            .filter(|name| !files.is_present(&self.top.join(name)))
-            .try_for_each(|name| self.link(name))?;
-        if files.is_present(&self.top.join(IDENTITY)) { files.remove(&bar) } else { files.check_answers() }
+        files.check_answers()
     }
 
     fn move_in(&self, name: &str) -> io::Result<()> {
@@ -179,21 +175,6 @@ impl<H: FileSystem> Layout<H> {
             renamed => renamed.and_then(|()| files.sync_name(&inner)).and_then(|()| files.sync_name(&outer)),
         }
     }
-
-    fn link(&self, name: &str) -> io::Result<()> {
-        // No build that needs the links runs on such a machine.
-        if !self.files.host.has_relative_links() {
-            return Ok(());
-        }
-        match self.files.link(&self.top.join(name), &Path::new(MEMBER).join(name)) {
-            // A file system without links.
-            Err(error) if matches!(error.kind(), ErrorKind::Unsupported | ErrorKind::PermissionDenied) => {
-                tracing::warn!(name, %error, "cannot create a link; older builds cannot open the data directory");
-                Ok(())
-            }
-            linked => linked,
-        }
-    }
 }
 
 #[cfg(test)]
@@ -202,7 +183,7 @@ mod tests {
     use crate::os::OsHost;
 
     #[test]
-    fn released_builds_cannot_write_an_identity_until_a_move_is_complete() {
+    fn old_releases_cannot_write_an_identity_once_a_move_has_begun() {
         let top = std::env::temp_dir().join(format!("etched-layout-{}", std::process::id()));
         std::fs::create_dir_all(&top)
             .and_then(|()| std::fs::write(top.join(IDENTITY), ""))
@@ -213,7 +194,8 @@ mod tests {
         std::fs::create_dir(top.join(MEMBER))
             .and_then(|()| Layout::read(&files, &top).arrange())
             .expect("a move");
-        assert!(std::fs::write(top.join("identity.tmp"), "").is_ok());
+        assert!(top.join(MEMBER).join(IDENTITY).exists() && !top.join(IDENTITY).exists());
+        assert!(std::fs::write(top.join("identity.tmp"), "").is_err());
         files.remove(&top).expect("writable");
     }
 }

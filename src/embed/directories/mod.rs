@@ -22,7 +22,7 @@ use crate::runtime::FileSystem;
 use crate::store::codec::format_1::identity::{Format, decode};
 use crate::store::wal;
 use files::Files;
-use layout::{IDENTITY, Layout};
+use layout::{IDENTITY, Layout, NEW_IDENTITY};
 
 /// Whether `data_dir` belongs to a member already, or may.
 pub fn has_member(host: &impl FileSystem, data_dir: &Path) -> bool {
@@ -53,7 +53,7 @@ pub fn is_unused(host: &impl FileSystem, data_dir: &Path) -> bool {
     let layout = Layout::read(&files, data_dir);
     let is_idle = |name: &str| match name {
         MEMBER => files.is_empty_folder(&layout.member),
-        _ => layout.is_linked(name) || ["fixtures", "lost+found"].contains(&name),
+        _ => layout.is_linked(name) || ["fixtures", "lost+found", NEW_IDENTITY].contains(&name),
     };
     files.list(data_dir, |name| !is_idle(name)).is_empty() && files.check_answers().is_ok()
 }

@@ -6,7 +6,7 @@ use sim_check::{Checked, violation};
 
 use super::site::{RUNBOOK, START_OPERATIONS, Site, advice};
 
-/// The files of a member, and the links to them at the top of its data directory.
+/// The files of a member. Releases up to 0.1.4 leave links to them at the top of its data directory.
 const NAMES: [&str; 6] = ["identity", "LOCK", "contacts", "newest-segment", "wal", "checkpoint"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,10 +49,6 @@ impl Chore {
     };
 }
 
-fn all_in(folder: &str) -> String {
-    NAMES.map(|name| format!("{folder}/{name}")).join(" ")
-}
-
 impl Site {
     pub async fn perform(&mut self, chore: Chore) -> Checked {
         let (top, log) = (self.top.clone(), self.log());
@@ -60,6 +56,9 @@ impl Site {
         // The data directory remembers the flag.
         let is_named = self.random.coin();
         self.set_wal_dir(outside.filter(|_| is_named));
+        if self.random.coin() || matches!(chore, Chore::UpgradeAgain | Chore::CopyThroughLinks) {
+            self.add_links(&top)?;
+        }
         match chore {
             Chore::Upgrade => self.upgrade(&top, outside).await?,
             Chore::UpgradeAgain => self.sh(&format!(
@@ -86,13 +85,25 @@ impl Site {
         self.resolve(&format!("{}/member/wal", self.top)).unwrap_or_default()
     }
 
-    /// Released builds find the member's files at the top, etcd is barred, and the log is where the flag says.
+    /// Those of the member's files, or of the links to them, that `folder` has.
+    fn all_in(&self, folder: &str) -> String {
+        let paths = NAMES.iter().map(|name| format!("{folder}/{name}"));
+        paths.filter(|path| self.resolve(path).is_some()).collect::<Vec<_>>().join(" ")
+    }
+
+    /// Leaves the directory as 0.1.4 would.
+    fn add_links(&self, top: &str) -> Checked {
+        let mut names = NAMES.iter().filter(|name| self.resolve(&format!("{top}/member/{name}")).is_some());
+        names.try_for_each(|name| self.sh(&format!("ln -sfn member/{name} {top}/{name}")))
+    }
+
+    /// The top has at most links to the member's files, etcd is barred, and the log is where the flag says.
     fn check_layout(&self) -> Checked {
         let (top, node) = (&self.top, self.node);
         for name in NAMES {
             let outer = self.resolve(&format!("{top}/{name}"));
-            if outer.is_none() || outer != self.resolve(&format!("{top}/member/{name}")) {
-                violation!(RUNBOOK, "{top}/{name} leads to {outer:?}, so a released build would not find it");
+            if outer.is_some() && outer != self.resolve(&format!("{top}/member/{name}")) {
+                violation!(RUNBOOK, "{top}/{name} leads to {outer:?}, which is not in member/");
             }
         }
         if self.run.world.disk(node).edit(|tree| tree.find_file(&format!("{top}/member/snap"))).is_err() {
@@ -107,7 +118,7 @@ impl Site {
     }
 
     async fn upgrade(&mut self, top: &str, outside: Option<&str>) -> Checked {
-        let (links, files) = (all_in(top), all_in(&format!("{top}/member")));
+        let (links, files) = (self.all_in(top), self.all_in(&format!("{top}/member")));
         self.sh(&format!("rm -rf {links} && mv {files} {top} && rm -rf {top}/member {top}/wal/owner.wal"))?;
         self.set_wal_dir(outside);
         for _ in 0..self.random.below(4) {
@@ -155,7 +166,7 @@ impl Site {
 
     async fn move_directory(&mut self, top: &str) -> Checked {
         let new = self.fresh("data");
-        self.sh(&format!("mkdir {new} && mv {top}/member {new} && rm -rf {}", all_in(top)))?;
+        self.sh(&format!("mkdir {new} && mv {top}/member {new} && rm -rf {}", self.all_in(top)))?;
         self.set_data_dir(&format!("{new}/member"));
         self.refuse("member/ as its data directory", "is the member/ subdirectory").await?;
         self.set_data_dir(&new);
@@ -163,7 +174,7 @@ impl Site {
     }
 
     async fn copy_directory(&mut self, top: &str, outside: Option<&str>) -> Checked {
-        let (new, original) = (self.fresh("data"), format!("{top}/member {}", all_in(top)));
+        let (new, original) = (self.fresh("data"), format!("{top}/member {}", self.all_in(top)));
         self.sh(&format!("mkdir {new} && cp -a {original} {new}"))?;
         self.set_data_dir(&new);
         let Some(log) = outside else { return self.sh(&format!("rm -rf {original}")) };
@@ -182,7 +193,7 @@ impl Site {
     }
 
     fn copy_through_links(&mut self, top: &str, log: &str) -> Checked {
-        let (new, original) = (self.fresh("data"), format!("{top}/member {}", all_in(top)));
+        let (new, original) = (self.fresh("data"), format!("{top}/member {}", self.all_in(top)));
         self.set_data_dir(&new);
         self.set_wal_dir(None);
         self.sh(&format!("mkdir {new} && cp -rL {original} {new} && rm -rf {original} {log}"))
@@ -223,7 +234,7 @@ impl Site {
     }
 
     async fn meet_two_stores(&mut self, top: &str) -> Checked {
-        let (links, files) = (all_in(top), all_in(&format!("{top}/member")));
+        let (links, files) = (self.all_in(top), self.all_in(&format!("{top}/member")));
         self.sh(&format!("rm -rf {links} && cp -a {files} {top} && echo other > {top}/identity"))?;
         self.sh(advice(&self.refuse("two stores", "two stores").await?, "continue with member/"))?;
         self.sh(&format!("rm -rf {top}/unused-1"))
