@@ -10,7 +10,6 @@ mod backup;
 pub(crate) mod catch_up;
 mod concurrency;
 mod config;
-mod format_2;
 mod handles;
 #[cfg(any(test, mutants))]
 mod inspect;
@@ -55,7 +54,6 @@ pub use backup::{Restored, SnapshotStream, StreamStep, Survivor, restore};
 pub(crate) use backup::{restore_from, takeover};
 pub use concurrency::{ElectionObserver, LeaderKey, QueueKey};
 pub use config::{InitialMember, NodeConfig};
-pub(crate) use format_2::downgrade;
 pub use integrity::DIVERGED;
 pub use lease::{KeepAliveResponse, KeepAliveSession};
 pub(crate) use members::forced;

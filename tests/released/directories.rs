@@ -10,7 +10,7 @@ use etched_proto::etcdserverpb as pb;
 
 use super::client::{eventually, put};
 use super::contents;
-use super::fixture::{FORMAT_1, FORMAT_3, Folder, RELEASES, succeed};
+use super::fixture::{FORMAT_1, FORMAT_2, FORMAT_3, Folder, RELEASES, succeed};
 use super::member::{CURRENT, Member, RECORDED_PEERS, assert_equal_digests, reserve_recorded_peers};
 use crate::launch::free_address;
 
@@ -37,22 +37,28 @@ fn single_members_answer_as_before_and_go_on() {
 }
 
 #[test]
-fn the_sample_of_format_3_opens_and_goes_back_to_format_2() {
+fn the_sample_of_format_3_opens_and_only_0_1_4_converts_it_back() {
     let folder = Folder::unpack(FORMAT_3, "checkpoint");
     let mut member = Member::single(&folder);
-    let (directory, identity) = (member.data_dir.clone(), folder.path("m0/member/identity"));
-    let format = || std::fs::read(&identity).expect("readable")[frame::HEAD_BYTES];
-    let downgrade =
-        || Command::new(CURRENT).args(["util", "downgrade", &directory]).output().expect("it runs");
-    for _ in 0..2 {
+    let output = Command::new(CURRENT).args(["util", "downgrade", &member.data_dir]).output().expect("it runs");
+    assert_eq!(output.status.code(), Some(1));
+    assert!(String::from_utf8_lossy(&output.stderr).contains("go back to 0.1.4"));
+    member.start(CURRENT);
+    assert_answers(&member, &folder);
+}
+
+/// 0.1.4 writes the database, removes the tables, and lowers the format in the identity last.
+#[test]
+fn an_interrupted_conversion_to_format_2_opens() {
+    let folder = Folder::unpack(FORMAT_2[1], "checkpoint");
+    let (mut member, database) = (Member::single(&folder), folder.path("m0/member/checkpoint/state.redb"));
+    let (unfinished, bytes) = (database.replace("state.", "next."), std::fs::read(&database).expect("readable"));
+    for path in [&unfinished, &database, &unfinished] {
+        std::fs::write(path, &bytes).expect("writable");
         member.start(CURRENT);
         assert_answers(&member, &folder);
-        assert!(String::from_utf8_lossy(&downgrade().stderr).contains("in use"));
         member.kill();
-        assert_eq!(format(), 3);
-        assert!(downgrade().status.success());
-        let files = std::fs::read_dir(folder.path("m0/member/checkpoint")).expect("readable").flatten();
-        assert_eq!((format(), files.map(|file| file.file_name()).collect()), (2, vec!["state.redb".into()]));
+        assert!([&unfinished, &database].iter().all(|path| !std::path::Path::new(path).exists()));
     }
 }
 

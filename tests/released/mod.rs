@@ -1,5 +1,5 @@
 //! Data of released builds keeps opening. `data/COMMIT` has what each of them wrote and answered; `run` records it, and
-//! rolls a cluster between a release and the current build.
+//! upgrades a cluster from a release to the current build.
 
 #![expect(clippy::disallowed_methods, reason = "real processes run in real time")]
 

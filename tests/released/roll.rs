@@ -1,5 +1,5 @@
 //! Takes a cluster under load from a release to the current build, as docs/operate/upgrade.md describes it. Only the
-//! last release is a way back.
+//! last release rolls, in both directions. From an older one, all members stop.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -11,7 +11,7 @@ use etched_proto::etcdserverpb::downgrade_request::DowngradeAction;
 
 use super::client::{Client, eventually, put};
 use super::contents::write_round;
-use super::fixture::{FORMAT_1, Folder, RELEASES, given_release};
+use super::fixture::{FORMAT_1, FORMAT_2, Folder, RELEASES, given_release};
 use super::member::{CURRENT, Member, assert_equal_digests};
 use crate::launch::free_address;
 
@@ -36,25 +36,25 @@ fn roll() {
     let load = Arc::new(Load::default());
     let writers: Vec<_> = (0..WRITERS).map(|writer| load.clone().spawn_writer(writer, &members)).collect();
     load.step(&members, &format!("all members run {commit}"));
-    if commit == FORMAT_1 {
+    if RELEASES.last() == Some(&commit.as_str()) {
+        one_at_a_time(&mut members, current, &load);
+        downgrade(&members, DowngradeAction::Enable, "3.6.0");
+        one_at_a_time(&mut members, &released, &load);
+        downgrade(&members, DowngradeAction::Cancel, "3.7.0");
+        one_at_a_time(&mut members, current, &load);
+    } else {
         members[0].stop();
         members.iter_mut().for_each(Member::kill);
         members.iter_mut().for_each(|member| member.start(current));
         load.step(&members, "all members are upgraded together");
+    }
+    if commit == FORMAT_1 || FORMAT_2.contains(&commit.as_str()) {
         members[0].stop();
         members[0].flags.push(format!("--trace-file={}", folder.path("refused.trace")));
-        assert!(members[0].refusal(&released).contains("identity is not usable"));
+        assert!(members[0].refusal(&released).contains("identity"));
         members[0].flags.pop();
         members[0].start(current);
-        load.step(&members, &format!("{commit} refuses a migrated directory"));
-    } else {
-        one_at_a_time(&mut members, current, &load);
-        if RELEASES.last() == Some(&commit.as_str()) {
-            downgrade(&members, DowngradeAction::Enable, "3.6.0");
-            one_at_a_time(&mut members, &released, &load);
-            downgrade(&members, DowngradeAction::Cancel, "3.7.0");
-            one_at_a_time(&mut members, current, &load);
-        }
+        load.step(&members, &format!("{commit} refuses a converted directory"));
     }
     load.is_over.store(true, Ordering::Relaxed);
     writers.into_iter().for_each(|writer| writer.join().expect("no writer gives up"));

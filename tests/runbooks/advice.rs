@@ -6,7 +6,6 @@ use super::site::{Site, command_in};
 
 /// The file below `src/`, the number of commands in its messages, and the tests that follow them.
 const ADVICE: &[(&str, usize, &[&str])] = &[
-    ("checkpoint/convert.rs", 1, &["the_sample_of_format_3_opens_and_goes_back_to_format_2"]),
     ("cli/util/recover.rs", 1, &["a_stale_survivor_warns_of_lost_writes_and_begins_a_cluster"]),
     ("config/backup.rs", 1, &["a_backup_key_is_made_as_advised"]),
     ("config/discovery/registry.rs", 2, &["a_registry_is_set_up_and_its_full_cluster_is_joined"]),

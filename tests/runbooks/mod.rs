@@ -11,5 +11,4 @@ mod revisions;
 mod salvage;
 mod site;
 mod takeover;
-mod v2;
 mod wal_dir;

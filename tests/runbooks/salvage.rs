@@ -307,6 +307,6 @@ fn offline_commands_keep_the_owner() {
     let site = Site::stopped("owner", &[]);
     // Only root can give files away, and only root can then write to them.
     site.sh("mkdir new; [ $(id -u) != 0 ] || chown -R 65534:65534 d0 new");
-    site.sh("etched util recover d0 --data-dir=new; etched util downgrade new");
+    site.sh("etched util recover d0 --data-dir=new; rm new/member/wal/*.log; etched util recover new --truncate-log");
     assert_eq!(site.sh("find d0 new ! -type l ! -uid $(stat -c %u d0)"), "");
 }

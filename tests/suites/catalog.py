@@ -76,7 +76,7 @@ SUITES = [
     Suite("seeds-everything", 60, ["{sim} run everything --seeds 50..109", "{sim} run everything --seeds 8810000..8810059"]),
     Suite("certificates", 60, ["tests/certificates/run 0", "tests/certificates/run 1000"], GO),
     *(
-        Suite(f"roll-{it}", 90, [f"tests/released/run roll {it} '' {{etched}}"], {"the Git history": needs.history})
+        Suite(f"{'roll' if it == RELEASES[-1] else 'upgrade'}-{it}", 90, [f"tests/released/run roll {it} '' {{etched}}"], {"the Git history": needs.history})
         for it in reversed(RELEASES)
     ),
     Suite("seeds-all", 120, ["{sim} run --all --seeds 0..19"]),

@@ -280,9 +280,9 @@ pub(super) const COMMANDS: &[Command] = &[
         action: Action::Downgrade,
         name: "downgrade",
         operands: "DIR",
-        summary: "Convert a data directory to format 2",
-        details: "Releases 0.1.1 and 0.1.2 need this format. It is for rolling back an unfinished \
-                  upgrade from them. Stop the member first.",
+        summary: "Explain how to convert a data directory to format 2",
+        details: "Releases 0.1.1 and 0.1.2 need this format. Only 0.1.4 writes it, so go back to \
+                  that release, and run this command with it.",
         example: "/var/lib/etched",
         flag_groups: &[],
     },

@@ -5,7 +5,6 @@ mod backup_check;
 mod checkpoint;
 mod client;
 mod commands;
-mod downgrade;
 mod du;
 mod etcd_sources;
 mod export;
@@ -40,6 +39,9 @@ pub(super) use commands::overview;
 use flags::Given;
 pub use host::UtilHost;
 use parser::Stop;
+
+const NO_DOWNGRADE: &str = "this release does not convert data to format 2; go back to 0.1.4 \
+                            (docs/operate/upgrade.md, \"Downgrade\"), and run this command with that release";
 
 /// Why a command ended early.
 #[derive(Debug)]
@@ -137,7 +139,7 @@ async fn execute<W: Write>(
         Action::BackupCheck => backup_check::run(host, given).await,
         Action::BackupRestore => backup::run_restore(host, given).await,
         Action::Migrate => migrate::run(host, given).await,
-        Action::Downgrade => downgrade::run(host, given).await,
+        Action::Downgrade => Err(NO_DOWNGRADE.to_owned()),
         Action::Export => export::run(host, given).await,
         Action::Preflight => {
             let _progress = host.progress("rehearsing the takeover", None);

@@ -186,17 +186,8 @@ async fn write<D: Disk>(disk: &D, identity: &Identity) -> Result<(), OpenError> 
 
 /// Keeps builds of older formats from opening the directory.
 pub(in crate::node) async fn fence<D: Disk>(disk: &D) -> io::Result<()> {
-    encode_again(disk, identity::encode_current).await
-}
-
-/// Lets builds of format 2 open it again.
-pub(in crate::node) async fn unfence<D: Disk>(disk: &D) -> io::Result<()> {
-    encode_again(disk, identity::encode).await
-}
-
-async fn encode_again<D: Disk>(disk: &D, encode: fn(&Identity) -> Vec<u8>) -> io::Result<()> {
     let stored = stored(&disk.open(FILE, OpenMode::Read).await?).await?;
-    let wanted = encode(&identity::decode(&stored).map_err(io::Error::other)?);
+    let wanted = identity::encode_current(&identity::decode(&stored).map_err(io::Error::other)?);
     // The last process may have ended between the rename and the sync.
     if stored == wanted { disk.sync_dir("").await } else { replace_file(disk, FILE, wanted).await }
 }

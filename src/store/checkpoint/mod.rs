@@ -44,7 +44,6 @@ mod writer;
 
 pub(crate) use activity::Activity;
 pub(crate) use cache::Cache;
-pub(crate) use convert::downgrade;
 pub(crate) use copies::{LocalRepair, plan_repair};
 pub(crate) use corrupt::{check_unmarked, discard_manifest};
 pub(crate) use draft::Draft;
@@ -55,7 +54,6 @@ pub(crate) use garbage::Garbage;
 pub(crate) use incoming::Incoming;
 pub(crate) use open::Opened;
 pub(crate) use peek::{peek_manifest, peek_meta, peek_state};
-pub(crate) use reader::has_v2;
 pub(crate) use reader::read_manifest_rows;
 pub use released::Checkpoint;
 #[cfg(mutants)]

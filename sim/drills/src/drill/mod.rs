@@ -152,7 +152,7 @@ fn storage_exercises() -> Vec<Exercise> {
         "raft:peer-protocol": tables::resumed_snapshot;
         "cluster:damage-found": missing_values::unreachable_copies, rebuilds::mutual_repair;
         "cluster:bounded-log": missing_values::slow_reader, tables::abandoned_snapshot;
-        "cluster:runbook": tables::downgrade, rebuilds::deposed_leader;
+        "cluster:runbook": rebuilds::deposed_leader;
         "cluster:runbook": rebuilds::corrupt_files, rebuilds::without_quorum, rebuilds::compacted_value, rebuilds::saved_entry;
     }
 }

@@ -1,11 +1,9 @@
-//! The tables of the checkpoint: corrupt values, garbage, interrupted transfers, and the way back to format 2.
+//! The tables of the checkpoint: corrupt values, garbage and interrupted transfers.
 
 use etched::types::limits::SCRUB_INTERVAL_MS;
 use etched_proto::etcdserverpb as pb;
 use etched_testkit::Request;
 use sim_check::{Checked, Link};
-use sim_member::program::run_util;
-use sim_workloads::faults::housekeeping::site::Site;
 use sim_world::{BadWrite, NodeId};
 use tonic::Code;
 
@@ -224,43 +222,5 @@ pub async fn resumed_snapshot(it: &mut Examiner) -> Checked {
     it.settle().await?;
     it.set_healthy(node, true);
     it.expect_metric("etcd_network_peer_received_bytes_total", 1.0..140.0 * VALUE_BYTES as f64).await?;
-    it.call("a range", Request::Range(all_keys()), "").await
-}
-
-/// Each conversion can be repeated after a power cut, and changes no data.
-pub async fn downgrade(it: &mut Examiner) -> Checked {
-    clear(it).await?;
-    write_values(it, 0..8).await?;
-    it.use_follower()?;
-    it.settle().await?;
-    defragment(it).await?;
-    let (node, world) = (it.member(), it.run.world.clone());
-    let (disk, random) = (world.disk(node), world.stream("downgrade", 0));
-    let mut site =
-        Site { run: it.run.clone(), cluster: it.cluster.clone(), node, random, top: node.mount_point() };
-    it.set_healthy(node, false);
-    it.cluster.hold(node);
-    world.kill(node);
-    for operations in [it.random.log_uniform(1, 300), it.random.log_uniform(1, 300), u64::MAX / 2] {
-        let host = it.cluster.host(node);
-        world.start(node, async move {
-            run_util(&host, &["downgrade", &node.mount_point()], &mut Vec::new()).await;
-        });
-        disk.cut_after(operations);
-        while world.is_alive(node) {
-            pause(10).await;
-        }
-    }
-    let mut names = disk.durable_files().into_keys().collect::<Vec<_>>();
-    names.retain(|path| path.starts_with("member/checkpoint/"));
-    it.expect("the checkpoint of format 2", names, vec!["member/checkpoint/state.redb".to_owned()])?;
-    for _ in 0..3 {
-        site.start_with_mishap().await?;
-    }
-    site.start().await?;
-    it.cluster.release(node);
-    it.settle().await?;
-    it.set_healthy(node, true);
-    it.use_member(node);
     it.call("a range", Request::Range(all_keys()), "").await
 }

@@ -32,7 +32,7 @@ pub enum Drill {
     Replicas,
     /// Further processes: their flags, discovery, starts, logs and ends.
     Startup,
-    /// Tables: repairs, lost values, garbage, interrupted transfers, and the way back to format 2.
+    /// Tables: repairs, lost values, garbage and interrupted transfers.
     Storage,
     /// More data than memory.
     Memory,
