@@ -32,6 +32,8 @@ pub mod embed;
 #[doc(hidden)]
 pub mod etcd;
 #[doc(hidden)]
+pub mod legacy;
+#[doc(hidden)]
 pub mod metrics;
 #[doc(hidden)]
 pub mod node;

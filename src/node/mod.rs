@@ -19,12 +19,11 @@ mod lease;
 mod lists;
 mod members;
 mod metrics;
-pub(crate) mod migration;
+mod migration;
 #[cfg(mutants)]
 #[path = "../mutants/node.rs"]
 mod mutants;
 mod open;
-mod open_error;
 mod peer_requests;
 mod pending;
 mod preflight;
@@ -61,7 +60,6 @@ pub(crate) use members::identity::discard as discard_member;
 pub use members::{EndReason, Versions};
 pub use metrics::Metrics;
 pub(crate) use open::{listen as listen_for_peers, peer_net};
-pub use open_error::OpenError;
 pub(crate) use preflight::{Preflight, Verdict};
 pub(crate) use read::at_leader::Served;
 pub use read::range_scan::{MeasuredRange, RangeScan};
@@ -91,8 +89,8 @@ use crate::runtime::sync::atomic::{AtomicU64, Ordering};
 use crate::runtime::{Runtime, SlowLog};
 pub(crate) use crate::store::Caching;
 use crate::transport::tls::SecureNet;
-pub use crate::types::AutoCompaction;
 use crate::types::UserId;
+pub use crate::types::{AutoCompaction, OpenError};
 
 /// A running member. Clones refer to the same member.
 pub struct Node<R: Runtime> {

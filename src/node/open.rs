@@ -12,7 +12,6 @@ use super::integrity::{self, Integrity};
 use super::lease::{self, Lessor};
 use super::members::{self, identity};
 use super::metrics::Metrics;
-use super::open_error::OpenError;
 use super::pending::PendingProposals;
 use super::published::Published;
 use super::read::scratch::Scratch;
@@ -35,6 +34,7 @@ use crate::store::codec::identity::Identity;
 use crate::store::codec::peer::DataDirectory;
 use crate::transport::tls::{SecureListener, SecureNet};
 use crate::types::Command;
+use crate::types::OpenError;
 use crate::types::limits::GRPC_OVERHEAD_BYTES;
 
 /// Slow reads that may wait.

@@ -2,16 +2,16 @@
 
 use super::NodeConfig;
 use super::advice::Damage;
-use super::members::identity;
-use super::open_error::OpenError;
 use super::recovery::{self, Recovery};
+use crate::legacy::{self, format_2};
 use crate::raft::{OpenStorage, Start};
 use crate::runtime::{Disk, MIN_VOLUME_BYTES, Runtime, is_disk_full, names_in};
-use crate::store::checkpoint::{self, Loaded, Opened, Tables};
+use crate::store::checkpoint::{self, CheckpointError, Loaded, Opened, Tables};
 use crate::store::codec::identity::Identity;
 use crate::store::wal::remains::Mended;
 use crate::store::wal::scan::Scan;
 use crate::store::wal::{self, Recovered, Wal, WalError, WalOptions};
+use crate::types::OpenError;
 use crate::types::{LogPosition, Payload};
 
 /// The checkpoint that a takeover from etcd has written, with its content. Clients wait, so the member opens
@@ -39,7 +39,7 @@ impl<R: Runtime> Storage<R> {
         let (wal, recovered) = open_log::<R>(disk, config).await?;
         let opened = match imported {
             Some(Imported(checkpoint)) => Ok(checkpoint),
-            None => Tables::<R>::open(disk, config.segment_bytes, identity::fence(disk)).await,
+            None => open_checkpoint::<R>(disk, config.segment_bytes).await,
         };
         let checkpoint = match opened {
             Ok(checkpoint) => checkpoint,
@@ -79,6 +79,11 @@ impl<R: Runtime> Storage<R> {
         let due = recovery::begin(self.due, start, (disk, &self.wal), identity).await?;
         Ok((OpenStorage { disk: disk.clone(), wal: self.wal, checkpoint: self.checkpoint }, due))
     }
+}
+
+async fn open_checkpoint<R: Runtime>(disk: &R::Disk, table_bytes: u64) -> Result<Opened<R>, CheckpointError> {
+    Box::pin(format_2::convert::<R>(disk, table_bytes)).await?;
+    Tables::open(disk, table_bytes, async { Ok(()) }).await
 }
 
 /// Errors: the volume of the data directory `disk` or of its log is so small that the alarm NOSPACE might never end.
@@ -136,7 +141,7 @@ pub(crate) async fn mended_log<R: Runtime>(
         Err(error) if !error.is_io() && !error.is_newer_format() => {}
         _ => return Ok(None),
     }
-    let meta = checkpoint::if_usable(checkpoint::peek_meta::<R>(disk).await);
+    let meta = checkpoint::if_usable(legacy::peek_meta::<R>(disk).await);
     let Some(meta) = meta.map_err(|error| damage.checkpoint(&error, None))? else { return Ok(None) };
     let applied = meta.as_ref().map(|meta| meta.applied);
     let remains = match wal::remains::read::<R>(disk, folder, applied.map_or(0, |at| at.index + 1)).await {
@@ -178,5 +183,5 @@ pub(super) async fn has_any(disk: &impl Disk, names: &[&str]) -> Result<bool, Op
 
 /// The checkpoint's main file in the data directory `disk`, if it has one.
 pub(super) async fn checkpoint_file(disk: &impl Disk) -> Result<Option<&'static str>, OpenError> {
-    checkpoint::main_file(disk).await.map_err(|error| Damage::of(disk.display()).io("the checkpoint", &error))
+    legacy::main_file(disk).await.map_err(|error| Damage::of(disk.display()).io("the checkpoint", &error))
 }

@@ -19,6 +19,7 @@ mod key_value;
 pub mod limits;
 mod log;
 mod member;
+mod open_error;
 mod raise;
 mod range_tree;
 mod records;
@@ -51,6 +52,7 @@ pub(crate) use key_value::{
 };
 pub use log::{LogEntry, LogPosition, Payload, Vote};
 pub use member::{ClusterVersion, Downgrade, DowngradeStep, Member, MemberChange};
+pub use open_error::OpenError;
 pub use raise::Raise;
 pub(crate) use range_tree::RangeTree;
 pub use records::{Alarm, AlarmCause, AlarmChange, AlarmKind, LeaseRecord, Outcome, RetryRecord};
@@ -67,7 +69,7 @@ pub use settings::{
     AutoCompaction, BackupEnd, BackupHealth, BackupPolicy, ClusterSettings, KeyId, SettingsRecord,
 };
 #[cfg(not(threads))]
-pub(crate) use shell::{member_add_command, shell_path, shell_word};
+pub(crate) use shell::{member_add_command, shell_path, shell_word, truncate_log_command};
 pub(crate) use steps::Steps;
 pub(crate) use url::Url;
 #[cfg(not(threads))]

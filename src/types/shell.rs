@@ -33,6 +33,11 @@ pub(crate) fn member_add_command(name: &str, peer_urls: &[String], is_learner: b
     format!("'etcdctl member add {arguments}'")
 }
 
+/// The command that cuts the damaged end off the log in `path`, in the quotes of a message.
+pub(crate) fn truncate_log_command(path: &str) -> String {
+    format!("'etched util recover {} --truncate-log'", shell_path(path))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

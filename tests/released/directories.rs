@@ -40,7 +40,8 @@ fn single_members_answer_as_before_and_go_on() {
 fn the_sample_of_format_3_opens_and_only_0_1_4_converts_it_back() {
     let folder = Folder::unpack(FORMAT_3, "checkpoint");
     let mut member = Member::single(&folder);
-    let output = Command::new(CURRENT).args(["util", "downgrade", &member.data_dir]).output().expect("it runs");
+    let output =
+        Command::new(CURRENT).args(["util", "downgrade", &member.data_dir]).output().expect("it runs");
     assert_eq!(output.status.code(), Some(1));
     assert!(String::from_utf8_lossy(&output.stderr).contains("go back to 0.1.4"));
     member.start(CURRENT);
@@ -52,7 +53,8 @@ fn the_sample_of_format_3_opens_and_only_0_1_4_converts_it_back() {
 fn an_interrupted_conversion_to_format_2_opens() {
     let folder = Folder::unpack(FORMAT_2[1], "checkpoint");
     let (mut member, database) = (Member::single(&folder), folder.path("m0/member/checkpoint/state.redb"));
-    let (unfinished, bytes) = (database.replace("state.", "next."), std::fs::read(&database).expect("readable"));
+    let (unfinished, bytes) =
+        (database.replace("state.", "next."), std::fs::read(&database).expect("readable"));
     for path in [&unfinished, &database, &unfinished] {
         std::fs::write(path, &bytes).expect("writable");
         member.start(CURRENT);

@@ -1,21 +1,18 @@
-//! Opening a damaged checkpoint: a saved state, or an error. A dump never panics either.
-
-use std::collections::BTreeMap;
+//! Reading a damaged checkpoint of format 2: a saved state, or an error. A dump never panics either.
 
 use bytes::Bytes;
+use etched::legacy::format_2::{self, FILE};
+use etched::legacy::{peek_state, read_rows};
 use etched::runtime::memory::{Memory, MemoryDisk};
 use etched::runtime::{Disk, OpenMode};
-use etched::store::checkpoint::{Changes, Checkpoint, CheckpointError, DIRECTORY, FILE, Loaded, read_rows};
-use etched::types::{Digest, LogPosition, Revision};
+use etched::store::checkpoint::{DIRECTORY, Loaded};
+use etched::types::{Digest, LogPosition};
 use etched_testkit::generate::{Generator, Hint, Weights};
 
 use super::Input;
 use super::damage::damage;
 use super::image::{in_memory, read, write};
 use super::store::Store;
-
-/// Digests by applied index.
-type Saved = BTreeMap<u64, Digest>;
 
 /// One input: the operations that write a checkpoint, then the damage.
 pub fn run(data: &[u8]) {
@@ -29,14 +26,10 @@ pub fn run(data: &[u8]) {
     in_memory(write(&disk, DIRECTORY, &bad));
     in_memory(write(&copy, DIRECTORY, &bad));
     dump(&copy);
-    match in_memory(open(&disk)) {
-        Ok((_, None)) => assert!(!bad.contains_key(FILE), "a checkpoint that is there was not seen"),
-        Ok((_, Some(loaded))) => {
-            assert_eq!(
-                saved.get(&loaded.applied.index),
-                Some(&loaded.state.digest()),
-                "a state that was never saved"
-            );
+    match in_memory(peek_state::<Memory>(&disk)) {
+        Ok(None) => assert!(!bad.contains_key(FILE), "a checkpoint that is there was not seen"),
+        Ok(Some(loaded)) => {
+            assert_eq!((loaded.applied, loaded.state.digest()), saved, "a state that was never saved");
             assert_eq!(loaded.state.digest(), loaded.state.recompute_digest());
         }
         Err(refusal) => {
@@ -47,17 +40,11 @@ pub fn run(data: &[u8]) {
     }
 }
 
-async fn open(disk: &MemoryDisk) -> Result<(Checkpoint<Memory>, Option<Loaded>), CheckpointError> {
-    Checkpoint::<Memory>::open(disk.clone()).await
-}
-
-/// Saves several times, with requests in between.
-async fn make(disk: &MemoryDisk, input: &mut Input<'_>) -> Saved {
-    let (mut checkpoint, _) = open(disk).await.expect("a new checkpoint opens");
+/// Applies requests and removes compacted records, then saves. Returns the position and the digest of the state.
+async fn make(disk: &MemoryDisk, input: &mut Input<'_>) -> (LogPosition, Digest) {
     let weights = Weights { compact: input.below(20) as u32, ..Weights::default() };
     let mut generator = Generator::from_seed(input.half().into(), weights);
-    let (mut store, mut saved, mut removed) = (Store::default(), Saved::new(), Vec::<Revision>::new());
-    let mut applied = LogPosition::default();
+    let (mut store, mut applied) = (Store::default(), LogPosition::default());
     for _ in 0..1 + input.below(4) {
         for _ in 0..input.below(64) {
             let view = store.state.view();
@@ -69,14 +56,13 @@ async fn make(disk: &MemoryDisk, input: &mut Input<'_>) -> Saved {
             drop(store.respond(&generator.request(&hint)));
             applied.index += 1;
         }
-        removed.extend(store.state.remove_compacted(input.below(32)).removed);
-        let leases = store.state.take_touched_leases().into_iter().collect();
-        let gone = Changes { removed: std::mem::take(&mut removed), leases };
-        let membership = Bytes::from_static(b"members");
-        checkpoint.save(&store.state.view(), applied, membership, gone).await.expect("the disk is good");
-        saved.insert(applied.index, store.state.digest());
+        drop(store.state.remove_compacted(input.below(32)));
     }
-    saved
+    let loaded = Loaded { state: store.state.clone(), applied, membership: Bytes::from_static(b"members") };
+    disk.create_dir(DIRECTORY).await.expect("the disk is good");
+    let saved = format_2::write::<Memory>(disk.subdirectory(DIRECTORY), FILE.to_owned(), loaded).await;
+    saved.expect("the disk is good");
+    (applied, store.state.digest())
 }
 
 /// Reads all rows, as the dump command does. The database may repair the file, so this needs a copy.

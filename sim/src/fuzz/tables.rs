@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use etched::runtime::memory::{Memory, MemoryDisk};
-use etched::store::checkpoint::{Changes, Checkpoint, DIRECTORY, write_tables};
+use etched::store::checkpoint::{Changes, DIRECTORY, verify_tables, write_tables};
 use etched::types::{Digest, LogPosition, set_inline_bytes};
 use etched_testkit::generate::{Generator, Hint, Weights};
 
@@ -30,17 +30,13 @@ pub fn run(data: &[u8]) {
 pub(super) fn open(image: &Image) -> Result<Option<Digest>, String> {
     let disk = MemoryDisk::default();
     in_memory(write(&disk, DIRECTORY, image));
-    let opened = in_memory(async {
-        let (mut checkpoint, loaded) = Checkpoint::<Memory>::open(disk).await?;
-        checkpoint.verify().await.map(|()| loaded)
-    });
-    let loaded = opened.map_err(|refusal| refusal.to_string()).inspect_err(|refusal| {
-        assert!(!refusal.is_empty() && !refusal.contains('\n'), "a refusal is one line: {refusal:?}");
-    })?;
-    Ok(loaded.map(|loaded| {
+    let opened = in_memory(verify_tables::<Memory, _>(&disk, |loaded| {
         assert_eq!(loaded.state.digest(), loaded.state.recompute_digest());
         loaded.state.digest()
-    }))
+    }));
+    opened.map_err(|refusal| refusal.to_string()).inspect_err(|refusal| {
+        assert!(!refusal.is_empty() && !refusal.contains('\n'), "a refusal is one line: {refusal:?}");
+    })
 }
 
 /// Saves several times, with requests in between. Returns the files, and the digest of their state.

@@ -8,10 +8,10 @@ use serde_json::{Value, json};
 use super::host::UtilHost;
 use super::to_json::{alarm, auth, bytes, member, membership, position};
 use super::{DumpError, Lines, MEMBER, folder};
+use crate::legacy::format_2::FILE;
+use crate::legacy::read_rows;
 use crate::runtime::Overlay;
-use crate::store::checkpoint::{
-    CheckpointError, DIRECTORY, FILE, MANIFEST, Row, read_manifest_rows, read_rows,
-};
+use crate::store::checkpoint::{CheckpointError, DIRECTORY, MANIFEST, Row, read_manifest_rows};
 use crate::store::codec::membership as memberships;
 use crate::store::codec::meta::Meta;
 use crate::types::{KeyValue, LeaseRecord};

@@ -5,9 +5,10 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 
 use super::*;
+use crate::legacy::format_2;
 use crate::os::{OsDisk, OsRuntime};
 use crate::state::State;
-use crate::store::checkpoint::{Changes, Checkpoint};
+use crate::store::checkpoint::Loaded;
 use crate::store::codec::envelope;
 use crate::store::codec::log::sector::stamped;
 use crate::store::codec::membership;
@@ -150,15 +151,12 @@ fn checkpoint_dump_prints_each_row_and_changes_nothing() {
     state.apply(&put(1, b"a", b"1"));
     state.apply(&put(2, b"b", b"2"));
     block_on(async {
-        let disk = OsDisk::open(&root, false).expect("open");
-        let (mut checkpoint, _) = Checkpoint::<OsRuntime>::open(disk).await.expect("open");
+        let folder = OsDisk::open(&root.join("checkpoint"), false).expect("open");
         let voters = membership::Membership { configs: vec![[0xab].into()], ..Default::default() };
-        checkpoint
-            .save(&state.view(), at(7), membership::encode(&voters), Changes::default())
-            .await
-            .expect("saved");
+        let loaded = Loaded { state, applied: at(7), membership: membership::encode(&voters) };
+        format_2::write::<OsRuntime>(folder, format_2::FILE.to_owned(), loaded).await.expect("saved");
     });
-    let file = root.join("checkpoint").join(crate::store::checkpoint::FILE);
+    let file = root.join("checkpoint").join(format_2::FILE);
     let before = std::fs::read(&file).expect("the file");
     let (lines, damaged) = dumped(checkpoint::dump, &root);
     assert!(!damaged);

@@ -9,6 +9,7 @@ use super::layout::{CONTACTS, IDENTITY, LOCK, Layout, NAMES};
 use super::{EtcdFiles, etcd, find_etcd, inspect, log, owner, unusable};
 use crate::config::options::Options;
 use crate::embed::DataDirectory;
+use crate::legacy::format_2;
 use crate::runtime::{Disk, DiskOf, FileSystem, Runtime};
 use crate::store::{checkpoint, wal};
 
@@ -123,7 +124,7 @@ impl<H: FileSystem> DataDirectory for Claim<H> {
         let has_data = files.has_log(&log) || files.has_log(&root.join(wal::DIRECTORY));
         if !has_data
             && !self.layout.has_member()
-            && ![checkpoint::FILE, checkpoint::MANIFEST]
+            && ![format_2::FILE, checkpoint::MANIFEST]
                 .iter()
                 .any(|main| files.exists(&root.join(checkpoint::DIRECTORY).join(main)))
         {

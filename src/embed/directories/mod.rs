@@ -18,8 +18,8 @@ use std::path::{Path, PathBuf};
 
 use crate::config::options::Options;
 use crate::etcd::import::DATABASE;
+use crate::legacy::format_1::codec::identity::{Format, decode};
 use crate::runtime::FileSystem;
-use crate::store::codec::format_1::identity::{Format, decode};
 use crate::store::wal;
 use files::Files;
 use layout::{IDENTITY, Layout, NEW_IDENTITY};

@@ -3,13 +3,13 @@
 
 use std::fmt::Display;
 
-use super::{recover, replace, shell_path, truncate_log};
+use super::{recover, replace, shell_path};
 use crate::node::OpenError;
 use crate::raft::ConsensusError;
 use crate::store::checkpoint::{self, CheckpointError};
 use crate::store::codec::CodecError;
 use crate::store::wal::{Recovered, WalError};
-use crate::types::Member;
+use crate::types::{Member, truncate_log_command};
 
 const RESTORE: &str =
     "keep the directory and restore a backup (docs/operate/backup.md, \"Restore a cluster\")";
@@ -73,7 +73,7 @@ impl Damage {
             _ => format!(
                 "run {} to continue without the corrupt part, or salvage the entries behind it too \
                  (docs/operate/recover.md, \"Salvage\")",
-                truncate_log(&self.path)
+                truncate_log_command(&self.path)
             ),
         };
         self.unusable(PART, error, error.is_newer_format(), &alone)
@@ -96,7 +96,7 @@ impl Damage {
         let by_force = format!(
             "run {}, then start it with --force-new-cluster to continue alone, \
              without the writes after the checkpoint",
-            truncate_log(&self.path)
+            truncate_log_command(&self.path)
         );
         self.damaged(&fault, if has_checkpoint { &by_force } else { RESTORE })
     }

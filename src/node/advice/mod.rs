@@ -61,8 +61,3 @@ pub(super) fn removed(id: u64, member: Option<&Member>) -> String {
 pub(super) fn recover(path: &str) -> String {
     format!("run 'etched util recover {}' and follow its advice", shell_path(path))
 }
-
-/// The command that cuts the damaged end off the log in `path`.
-pub(super) fn truncate_log(path: &str) -> String {
-    format!("'etched util recover {} --truncate-log'", shell_path(path))
-}

@@ -1,15 +1,15 @@
 //! The state in the data directory of a stopped member, for a new cluster after the loss of a quorum.
 
 use crate::backup::snapshot::{Content, Origin, SnapshotStream, v2_of};
+use crate::legacy::format_1::{Whole, read_whole};
+use crate::legacy::peek_state;
 use crate::node::OpenError;
 use crate::node::advice::Damage;
 use crate::node::members::identity;
-use crate::node::migration::{Whole, read_whole};
 use crate::node::storage::{has_any, read_log};
 use crate::runtime::{Disk, Runtime};
 use crate::state::v2;
 use crate::state::{Logged, State, View};
-use crate::store::checkpoint::peek_state;
 use crate::store::codec::logged_in;
 use crate::store::wal;
 use crate::types::{LogPosition, Member, Reads};

@@ -9,17 +9,17 @@ use rand_chacha::rand_core::Rng;
 use super::join::join;
 use super::old_files;
 use crate::node::advice::Damage;
-use crate::node::open_error::OpenError;
 use crate::node::{InitialMember, NodeConfig, migration};
 use crate::runtime::{Disk, File, OpenMode, Runtime, names_in, replace_file};
 use crate::state::members::id;
 use crate::store::codec::CodecError;
+pub(in crate::node) use crate::store::codec::identity::FILE;
 use crate::store::codec::identity::{self, Identity};
 use crate::store::{checkpoint, wal};
 use crate::transport::tls::SecureNet;
 use crate::types::Member;
+use crate::types::OpenError;
 
-pub(in crate::node) const FILE: &str = "identity";
 const LOCK_TIMEOUT: Duration = Duration::from_secs(3);
 const LOCK_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -182,14 +182,6 @@ fn new_directory<R: Runtime>() -> u64 {
 async fn write<D: Disk>(disk: &D, identity: &Identity) -> Result<(), OpenError> {
     let written = replace_file(disk, FILE, identity::encode_current(identity)).await;
     written.map_err(|error| OpenError::Disk(format!("cannot write {}/{FILE}: {error}", disk.display())))
-}
-
-/// Keeps builds of older formats from opening the directory.
-pub(in crate::node) async fn fence<D: Disk>(disk: &D) -> io::Result<()> {
-    let stored = stored(&disk.open(FILE, OpenMode::Read).await?).await?;
-    let wanted = identity::encode_current(&identity::decode(&stored).map_err(io::Error::other)?);
-    // The last process may have ended between the rename and the sync.
-    if stored == wanted { disk.sync_dir("").await } else { replace_file(disk, FILE, wanted).await }
 }
 
 async fn stored(file: &impl File) -> io::Result<Vec<u8>> {

@@ -5,13 +5,13 @@ use std::io;
 use std::time::Duration;
 
 use crate::node::NodeConfig;
-use crate::node::open_error::OpenError;
 use crate::raft::{NOT_LISTED, ask_to_join};
 use crate::runtime::{Net, Runtime, member_at, timeout};
 use crate::state::members::id;
 use crate::store::codec::identity::Identity;
 use crate::store::codec::join::{Cluster, Question};
 use crate::transport::tls::SecureNet;
+use crate::types::OpenError;
 
 /// Time limit for the answer of one member.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);

@@ -5,6 +5,7 @@
 
 use std::io::{self, ErrorKind};
 
+use crate::legacy;
 use crate::runtime::{Disk, File, OpenMode, names_in, replace_file};
 use crate::store::codec::contacts;
 use crate::store::{checkpoint, wal};
@@ -49,7 +50,7 @@ pub(super) async fn mark_kept(disk: &impl Disk, identity: &str, successor: u64) 
 pub(super) async fn clear(disk: &impl Disk, successor: u64) -> io::Result<()> {
     let folder = folder(successor);
     // Released builds leave no mark.
-    let has_checkpoint = checkpoint::main_file(disk).await.map_err(io::Error::other)?.is_some();
+    let has_checkpoint = legacy::main_file(disk).await.map_err(io::Error::other)?.is_some();
     let has_data = has_checkpoint || disk.list("").await?.contains(&folder);
     if has_data && !mutant!(ReplacedDataErased) {
         move_to(disk, &folder).await?;

@@ -1,12 +1,13 @@
 //! What a data directory says of its member and its cluster.
 
+use crate::legacy::{format_2, peek_meta};
 use crate::node::advice::Damage;
 use crate::node::members::identity;
 use crate::node::storage::{checkpoint_file, has_any, read_log};
 use crate::node::{NodeConfig, OpenError};
 use crate::runtime::{Disk, Runtime};
 use crate::state::members::Members;
-use crate::store::checkpoint::{self, CheckpointError, check_unmarked, peek_manifest, peek_meta};
+use crate::store::checkpoint::{self, CheckpointError, check_unmarked, peek_manifest};
 use crate::store::codec::command_of;
 use crate::store::codec::identity::Identity;
 use crate::store::wal::scan::Scan;
@@ -105,8 +106,7 @@ impl Stored {
         identity: Identity,
         refusal: OpenError,
     ) -> Result<Stored, OpenError> {
-        if !matches!(refusal, OpenError::Damaged(_)) || checkpoint_file(disk).await? == Some(checkpoint::FILE)
-        {
+        if !matches!(refusal, OpenError::Damaged(_)) || checkpoint_file(disk).await? == Some(format_2::FILE) {
             return Err(refusal);
         }
         let damage = Damage::of(disk.display());

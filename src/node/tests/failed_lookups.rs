@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 
 use super::*;
 use crate::runtime::Disk;
-use crate::store::checkpoint::Checkpoint;
 use crate::tests::{GOOD_LOOKUPS, LOOKUP_FAILURE};
 
 /// The data directory of a single member that has saved a key.
@@ -75,17 +74,5 @@ fn a_survivor_keeps_its_data() {
         let path = stopped_member(&cluster).await;
         let read = async || Survivor::read::<TestRuntime>(&TestDisk::at(&path)).await.map(|it| it.last);
         assert_not_misled("Ok(Some(", read).await;
-    });
-}
-
-#[test]
-fn a_checkpoint_that_cannot_be_listed_does_not_verify() {
-    block_on(async {
-        let cluster = Cluster::new("lookup-verify", 1);
-        let disk = TestDisk::at(&stopped_member(&cluster).await);
-        let (mut checkpoint, _) = Checkpoint::<TestRuntime>::open(disk).await.expect("it is intact");
-        GOOD_LOOKUPS.set(Some(0));
-        let error = checkpoint.verify().await.expect_err("nothing was read");
-        assert!(error.to_string().contains(LOOKUP_FAILURE), "{error}");
     });
 }

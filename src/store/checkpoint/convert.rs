@@ -1,54 +1,60 @@
-//! Converts a checkpoint from format 2, in bounded memory.
-//!
-//! While the database of format 2 exists it is the checkpoint, and any tables beside it are an unfinished copy. Older
-//! builds open a directory only if its identity has format 2. So the copy is written first, and an
-//! interruption at any step leaves a directory that this build opens.
+//! Writes the tables for a checkpoint of an older format, in bounded memory.
 
 use std::io;
 use std::sync::Arc;
 
 use super::folder::{Folder, number_in};
-use super::format_2::{self, remove};
+use super::format_2::remove;
 use super::layout::Layout;
 use super::leases::SavedLeases;
 use super::tables::{Staged, Tables};
 use super::writer::TableWriter;
-use super::{CheckpointError, DIRECTORY, FILE, Loaded, MANIFEST, copies, incoming, reserve};
-use crate::runtime::{Disk, Runtime};
-use crate::store::codec::meta;
+use super::{CheckpointError, DIRECTORY, Loaded, MANIFEST, copies, incoming, reserve};
+use crate::runtime::{Disk, Runtime, fit_to_volume};
+use crate::types::KeyValue;
 
-/// Replaces the database in `folder`, whose files are `names`, by tables. See [`Tables::open`] for `fence`.
+/// Takes the records of a checkpoint in revision order.
+type Records<'a> = &'a mut dyn FnMut(&KeyValue) -> Result<(), CheckpointError>;
+
+/// Refuses to open a checkpoint that `legacy` has not converted.
 pub(super) async fn upgrade<R: Runtime>(
-    folder: Arc<Folder<R>>,
-    names: &[String],
-    fence: impl Future<Output = io::Result<()>>,
+    _folder: Arc<Folder<R>>,
+    _names: &[String],
+    _fence: impl Future<Output = io::Result<()>>,
 ) -> Result<(Tables<R>, Loaded), CheckpointError> {
-    let (disk, path) = (&folder.disk, folder.disk.display());
-    tracing::info!(path, "converting the checkpoint from format 2 to format 3");
-    remove_tables(disk, names).await?;
-    let mut tables = Tables::new(folder.clone(), Layout::default(), SavedLeases::default(), None);
-    let loaded = match copy(&mut tables).await {
-        Ok(loaded) => loaded,
-        Err(error) => {
-            // Gives the space back. If this fails as well, the next attempt removes the files.
-            folder.sweep().await;
-            return Err(error);
-        }
-    };
-    sometimes!("a converted checkpoint is complete beside the old one");
-    fence.await.map_err(|error| CheckpointError::io(DIRECTORY, error))?;
-    remove(disk, FILE).await?;
-    disk.sync_dir("").await.map_err(|error| CheckpointError::io(FILE, error))?;
-    remove(disk, format_2::SUSPECT).await?;
-    tracing::info!(path, "converted the checkpoint to format 3");
-    Ok((tables, loaded))
+    Err(CheckpointError::io(DIRECTORY, io::Error::other("it has format 2")))
 }
 
-async fn copy<R: Runtime>(tables: &mut Tables<R>) -> Result<Loaded, CheckpointError> {
+/// Replaces any tables in the data directory `disk` by those of the checkpoint that `read` loads from another file of
+/// their folder. They are durable on return.
+pub(crate) async fn write_converted<R: Runtime>(
+    disk: &R::Disk,
+    table_bytes: u64,
+    read: impl FnOnce(Records<'_>) -> Result<Loaded, CheckpointError> + Send + 'static,
+) -> Result<(), CheckpointError> {
+    let (files, failed) = (disk.subdirectory(DIRECTORY), |error| CheckpointError::io(DIRECTORY, error));
+    // The tables may be the only durable copy until the name of that file is synced.
+    files.sync_dir("").await.map_err(failed)?;
+    let names = files.list("").await.map_err(failed)?;
+    remove_tables(&files, &names).await?;
+    let folder = Folder::<R>::new(files, &names, fit_to_volume(disk, DIRECTORY, table_bytes).await);
+    let mut tables = Tables::new(folder.clone(), Layout::default(), SavedLeases::default(), None);
+    let copied = copy(&mut tables, read).await;
+    if copied.is_err() {
+        // Gives the space back. If this fails as well, the next attempt removes the files.
+        folder.sweep().await;
+    }
+    copied
+}
+
+async fn copy<R: Runtime>(
+    tables: &mut Tables<R>,
+    read: impl FnOnce(Records<'_>) -> Result<Loaded, CheckpointError> + Send + 'static,
+) -> Result<(), CheckpointError> {
     let folder = tables.folder.clone();
     let copied = R::spawn_blocking("checkpoint", move || {
         let mut writer = TableWriter::new(folder.clone(), None, u64::MAX);
-        let loaded = format_2::read(&folder.disk, meta::decode, |record| {
+        let loaded = read(&mut |record| {
             writer.add(record).map(|()| folder.settle(std::mem::take(&mut writer.placed)))
         })?;
         let staged = Staged { base: 0, tables: writer.finish()? };
@@ -56,11 +62,10 @@ async fn copy<R: Runtime>(tables: &mut Tables<R>) -> Result<Loaded, CheckpointEr
         Ok((loaded, staged))
     });
     let (loaded, staged): (Loaded, _) = copied.await.map_err(|_| CheckpointError::Stopped)??;
-    tables.install_quietly(&loaded.state.view(), loaded.applied, loaded.membership.clone(), &staged).await?;
-    Ok(loaded)
+    tables.install_quietly(&loaded.state.view(), loaded.applied, loaded.membership, &staged).await
 }
 
-/// Removes the files of format 3 among `names`, durably.
+/// Removes the files of the current format among `names`, durably.
 async fn remove_tables(folder: &impl Disk, names: &[String]) -> Result<(), CheckpointError> {
     let is_new = |name: &&String| {
         number_in(name).is_some()

@@ -13,7 +13,7 @@
 //! - `draft`: the tables of an import
 //! - `copies`, `remains`: second copies of what a start needs, and what is left of a checkpoint without them
 //! - `reserve`: the space that freeing a full disk takes
-//! - `format_1`, `format_2`, `convert`, `released`: the redb files of earlier releases, and their API
+//! - `convert`: the tables of a checkpoint that `legacy` converts
 
 mod activity;
 mod cache;
@@ -24,8 +24,9 @@ mod draft;
 mod error;
 mod file;
 mod folder;
-pub(crate) mod format_1;
 mod format_2;
+#[cfg(mutants)]
+mod fuzzing;
 mod garbage;
 mod incoming;
 mod layout;
@@ -33,7 +34,6 @@ mod leases;
 mod open;
 mod peek;
 mod reader;
-mod released;
 mod remains;
 mod reserve;
 mod rewrite;
@@ -44,20 +44,20 @@ mod writer;
 
 pub(crate) use activity::Activity;
 pub(crate) use cache::Cache;
+pub(crate) use convert::write_converted;
 pub(crate) use copies::{LocalRepair, plan_repair};
 pub(crate) use corrupt::{check_unmarked, discard_manifest};
 pub(crate) use draft::Draft;
 pub use error::CheckpointError;
 pub(crate) use error::if_usable;
-pub use format_2::read_rows;
+use format_2::FILE;
+#[cfg(mutants)]
+pub use fuzzing::{verify_tables, write_tables};
 pub(crate) use garbage::Garbage;
 pub(crate) use incoming::Incoming;
 pub(crate) use open::Opened;
 pub(crate) use peek::{peek_manifest, peek_meta, peek_state};
 pub(crate) use reader::read_manifest_rows;
-pub use released::Checkpoint;
-#[cfg(mutants)]
-pub use released::write_tables;
 pub(crate) use remains::{Remains, read_remains};
 pub(crate) use reserve::remove_reserve;
 pub(crate) use rewrite::{Rewrite, Thoroughness};
@@ -66,15 +66,12 @@ pub(crate) use tables::{Staged, Tables};
 
 use bytes::Bytes;
 
-use crate::runtime::{Disk, names_in};
 use crate::state::State;
 use crate::store::codec::meta::Meta;
 use crate::types::{KeyValue, LeaseId, LeaseRecord, LogPosition, Revision};
 
 /// The checkpoint's folder inside a data directory.
 pub const DIRECTORY: &str = "checkpoint";
-/// File name of a checkpoint of formats 1 and 2. As long as it exists, it is the checkpoint.
-pub const FILE: &str = "state.redb";
 /// File name of the manifest.
 pub(crate) const MANIFEST: &str = "manifest";
 /// File name of the list of a partly received snapshot's tables.
@@ -83,12 +80,6 @@ pub(crate) const INCOMING: &str = incoming::FILE;
 pub(crate) const RESERVE: &str = reserve::FILE;
 /// Size of a table unless the member's configuration has another.
 pub(crate) const TABLE_BYTES: u64 = 64_000_000;
-
-/// The file that makes the folder of the data directory `disk` a checkpoint, if there is one.
-pub(crate) async fn main_file(disk: &impl Disk) -> Result<Option<&'static str>, CheckpointError> {
-    let names = names_in(disk, DIRECTORY).await.map_err(|error| CheckpointError::io(DIRECTORY, error))?;
-    Ok([FILE, MANIFEST].into_iter().find(|main| names.iter().any(|name| name == main)))
-}
 
 /// Changes between the last saved view and the next one, except for new records. Later changes must not be
 /// included.

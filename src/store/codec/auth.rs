@@ -159,7 +159,7 @@ impl<'a> AuthCommandV1<'a> {
 
 /// Wire form of [`AuthRecord`].
 #[derive(Serialize, Deserialize)]
-pub(super) struct AuthV1<'a> {
+pub(crate) struct AuthV1<'a> {
     enabled: bool,
     enabled_revision: u64,
     revision: u64,
@@ -211,7 +211,7 @@ impl<'a> AuthV1<'a> {
         }
     }
 
-    pub(super) fn restore(&self) -> AuthRecord {
+    pub(crate) fn restore(&self) -> AuthRecord {
         let user = |user: &UserV1<'_>| User {
             id: user.id,
             name: user.name.to_string(),

@@ -8,7 +8,7 @@ use serde::ser::{Serialize, Serializer};
 
 /// A borrowed byte string: length, then the bytes.
 #[derive(Clone, Copy)]
-pub(super) struct Blob<'a>(pub(super) &'a [u8]);
+pub(crate) struct Blob<'a>(pub(crate) &'a [u8]);
 
 impl Blob<'_> {
     /// The same bytes as a slice of `input`, from which they were decoded.

@@ -6,9 +6,10 @@ use super::frame::{self, Kind};
 use super::{CodecError, decode_exact, encode_into};
 use crate::types::Member;
 
+/// The file's name in a member's folder.
+pub(crate) const FILE: &str = "identity";
 const SUBJECT: &str = "identity";
-/// Format of data directories that this build writes. It converts those of formats 1 (`node/migration`) and 2
-/// (`checkpoint/convert`).
+/// Format of data directories that this build writes. It converts those of formats 1 and 2 (`legacy`).
 pub(crate) const FORMAT: u32 = 3;
 /// The identity of format 2 differs only in that number.
 const FORMAT_2: u32 = 2;

@@ -1,12 +1,12 @@
-//! Encoding and decoding of everything on disk and between members. Only this module uses bincode and serde.
+//! Encoding and decoding of everything on disk and between members. Only this module uses bincode.
 //!
 //! The types of `types/` do not implement serde. Each has a private wire form here (a struct such as
 //! `MemberV1`), so the types can change without changing any bytes. Rules (docs/internals/format.md): all data begins
 //! with a version, enum variants are only added at the end, each decode has a size limit, an unknown version
 //! or kind is an error that names it, and no input causes a panic or a stack overflow.
 
-mod auth;
-mod blob;
+pub(crate) mod auth;
+pub(crate) mod blob;
 mod command;
 pub mod contacts;
 mod error;
@@ -34,7 +34,7 @@ pub(crate) mod table;
 pub(crate) mod takeover;
 pub(crate) mod v2;
 pub(crate) mod vitals;
-mod wire_types;
+pub(crate) mod wire_types;
 
 pub use command::envelope;
 pub(crate) use command::read;
@@ -87,7 +87,7 @@ fn configuration() -> Configuration {
 }
 
 /// Appends `value` to `buffer`.
-fn encode_into<T: Serialize>(buffer: &mut Vec<u8>, value: &T) {
+pub(crate) fn encode_into<T: Serialize>(buffer: &mut Vec<u8>, value: &T) {
     struct Sink<'a>(&'a mut Vec<u8>);
     impl bincode::enc::write::Writer for Sink<'_> {
         fn write(&mut self, bytes: &[u8]) -> Result<(), bincode::error::EncodeError> {
@@ -100,7 +100,7 @@ fn encode_into<T: Serialize>(buffer: &mut Vec<u8>, value: &T) {
 }
 
 /// Decodes the value at the front of `bytes`. Returns it with its length.
-fn decode_first<'a, T: Deserialize<'a>>(
+pub(crate) fn decode_first<'a, T: Deserialize<'a>>(
     subject: &'static str,
     bytes: &'a [u8],
 ) -> Result<(T, usize), CodecError> {
@@ -121,7 +121,10 @@ fn decode_unlimited<'a, T: Deserialize<'a>>(
 }
 
 /// Decodes one value, which must fill `bytes` exactly.
-fn decode_exact<'a, T: Deserialize<'a>>(subject: &'static str, bytes: &'a [u8]) -> Result<T, CodecError> {
+pub(crate) fn decode_exact<'a, T: Deserialize<'a>>(
+    subject: &'static str,
+    bytes: &'a [u8],
+) -> Result<T, CodecError> {
     let (value, used) = decode_first(subject, bytes)?;
     if used != bytes.len() {
         let reason = format!("{} bytes are left over after {used}", bytes.len() - used);

@@ -8,7 +8,7 @@ use super::blob::Blob;
 
 /// Wire form of [`LogPosition`].
 #[derive(Clone, Copy, Serialize, Deserialize)]
-pub(super) struct PositionV1 {
+pub(crate) struct PositionV1 {
     term: u64,
     leader: u64,
     index: u64,

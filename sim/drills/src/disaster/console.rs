@@ -5,9 +5,9 @@ use std::io::{self, ErrorKind, Write};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use etched::legacy::peek_state;
 use etched::runtime::Disk;
 use etched::state::View;
-use etched::store::checkpoint::Checkpoint;
 use etched::store::wal::{Wal, WalOptions};
 use etched::types::LogEntry;
 use serde_json::Value;
@@ -101,8 +101,8 @@ impl Console {
         let host = self.0.clone();
         let program = async move {
             let opened =
-                Checkpoint::<SimRuntime>::open(host.world.disk_of(host.node).subdirectory("member")).await;
-            opened.map(|(_, loaded)| loaded.map(|it| it.state.view())).map_err(|error| error.to_string())
+                peek_state::<SimRuntime>(&host.world.disk_of(host.node).subdirectory("member")).await;
+            opened.map(|loaded| loaded.map(|it| it.state.view())).map_err(|error| error.to_string())
         };
         let loaded = self.process(directory, Mishap::None, program).await.transpose()?;
         loaded.flatten().ok_or_else(|| "has no checkpoint".to_owned())

@@ -7,9 +7,9 @@ use serde_json::{Value, json};
 
 use super::line;
 use crate::cli::util::{DumpError, Lines, UtilHost};
-use crate::node::migration::LogReader;
-use crate::store::codec::format_1::batch::Segment;
-use crate::store::codec::format_1::{convert_entry, decode_envelope};
+use crate::legacy::format_1::LogReader;
+use crate::legacy::format_1::codec::batch::Segment;
+use crate::legacy::format_1::codec::{convert_entry, decode_envelope};
 use crate::store::codec::log::{EntryRef, PayloadKind, Record, batch_at};
 use crate::store::codec::{CodecError, envelope};
 use crate::store::wal::{WalError, segment_name};

@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::io;
 
-use crate::node::{Recovery, Survivor, mended_log, migration};
+use crate::legacy::{self, format_1};
+use crate::node::{Recovery, Survivor, mended_log};
 use crate::runtime::{Disk, File, OpenMode, Runtime, names_in, replace_file};
 use crate::store::codec::command_of;
 use crate::store::wal::{Repair, WalError, repair};
@@ -30,7 +31,7 @@ pub(super) async fn run<R: Runtime>(disk: &R::Disk, shown: &str) -> Result<Strin
         );
     }
     let mut intact = unsaved_entries::<R>(disk).await.map_err(|error| unread(&error))?;
-    let damage = match migration::log_damage(disk).await.map_err(|error| error.to_string())? {
+    let damage = match format_1::log_damage(disk).await.map_err(|error| error.to_string())? {
         Some(damage) => damage,
         None => wal::scan::read::<R>(disk, &folder, u64::MAX).await.err(),
     };
@@ -48,7 +49,7 @@ pub(super) async fn run<R: Runtime>(disk: &R::Disk, shown: &str) -> Result<Strin
     }
     let kept = keep_copy(disk).await.map_err(unwritten)?;
     Recovery::Truncated { is_alone: false }.write(disk).await.map_err(unwritten)?;
-    let Repair { found, last } = match migration::repair(disk).await.map_err(|error| error.to_string())? {
+    let Repair { found, last } = match format_1::repair(disk).await.map_err(|error| error.to_string())? {
         Some(repair) => repair,
         None => match repair::<R>(disk).await {
             Err(error @ WalError::Missing { .. }) => {
@@ -85,7 +86,7 @@ async fn leaves_nothing(disk: &impl Disk, damage: &WalError) -> Result<bool, Str
         WalError::Corrupt { file, offset: 0, .. } => wal::parse_segment_name(file) == Some(1),
         other => matches!(other, WalError::Deleted { newest: 0, .. }),
     };
-    Ok(is_at_start && checkpoint::main_file(disk).await.map_err(|error| error.to_string())?.is_none())
+    Ok(is_at_start && legacy::main_file(disk).await.map_err(|error| error.to_string())?.is_none())
 }
 
 /// Copies the log's segments to a new folder of the data directory. Returns a line that names it.

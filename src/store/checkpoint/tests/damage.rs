@@ -105,8 +105,8 @@ fn a_damaged_database_of_format_2_is_refused_or_loads_its_state() {
         let fill = draw(&mut random) as u8;
         bad.iter_mut().skip(at).take(count).for_each(|byte| *byte = fill);
         disk.damage(PATH, |bytes| *bytes = bad);
-        match run(Checkpoint::<Memory>::open(disk.clone())).unwrap() {
-            Ok((_, loaded)) => assert_same(&loaded.expect("the checkpoint is there").state, &model.state),
+        match run(crate::legacy::peek_state::<Memory>(&disk)).unwrap() {
+            Ok(loaded) => assert_same(&loaded.expect("the checkpoint is there").state, &model.state),
             Err(error) => {
                 assert!(!error.to_string().contains('\n') && !error.is_io(), "{error}");
                 refused += 1;

@@ -2,11 +2,10 @@
 
 use std::io;
 
+use crate::legacy::format_1::codec::batch::Segment;
 use crate::runtime::{Disk, File, OpenMode, names_in};
-use crate::store::codec::format_1::batch::Segment;
+pub(super) use crate::store::codec::identity::FILE as IDENTITY;
 use crate::store::wal::{self, parse_segment_name, segment_name};
-
-pub(super) const IDENTITY: &str = "identity";
 
 /// The content of a file, up to `limit` bytes.
 pub(super) async fn read<D: Disk>(disk: &D, path: &str, limit: u32) -> io::Result<Vec<u8>> {

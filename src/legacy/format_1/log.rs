@@ -1,9 +1,9 @@
 //! Reads a log of format 1 by the recovery rules of that format.
 
 use super::files::read_segment;
+use crate::legacy::format_1::codec::batch::Segment;
 use crate::runtime::Disk;
 use crate::store::codec::CodecError;
-use crate::store::codec::format_1::batch::Segment;
 use crate::store::codec::log::Record;
 use crate::store::wal::{WalError, segment_name};
 use crate::types::LogPosition;

@@ -1,7 +1,7 @@
 //! A migration ends at each of its disk operations in turn.
 
 use super::*;
-use crate::store::codec::format_1::identity::{Format, decode};
+use crate::legacy::format_1::codec::identity::{Format, decode};
 use crate::types::Vote;
 
 const VOTE: Vote = Vote { term: 9, voted_for: Some(5), committed: false };

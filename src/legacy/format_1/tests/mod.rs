@@ -9,18 +9,17 @@ use std::process::Command;
 
 use futures_util::FutureExt;
 
-use super::{LogReader, files, migrate};
-use crate::node::{NodeConfig, OpenError};
+use super::{Format, LogReader, OldDirectory, complete, files, format, migrate};
+use crate::legacy::format_1::codec::batch::Segment;
+use crate::legacy::peek_state;
 use crate::runtime::memory::{Loss, Memory, MemoryDisk, run};
 use crate::runtime::{BlockFile, Disk, OpenMode};
 use crate::state::State;
-use crate::store::checkpoint::Checkpoint;
 use crate::store::codec::command_of;
-use crate::store::codec::format_1::batch::Segment;
 use crate::store::codec::identity::{self, Identity};
 use crate::store::codec::log::{HEAD_BYTES, Record, SegmentEnd, SegmentStart};
 use crate::store::wal::{Recovered, Wal, WalOptions};
-use crate::types::{Digest, LogEntry};
+use crate::types::{Digest, LogEntry, Member, OpenError};
 
 const CHECKPOINT: &str = "checkpoint/state.redb";
 const FIRST_SEGMENT: &str = "wal/0000000000000001.log";
@@ -98,7 +97,23 @@ fn files_of(disk: &MemoryDisk) -> Files {
 
 /// Migrates without any flags.
 fn migrated(disk: &MemoryDisk) -> Result<(), OpenError> {
-    run(migrate::<Memory>(disk, &NodeConfig::new("", Vec::new()))).expect("no crash")
+    migrated_as(disk, "", &[])
+}
+
+/// Migrates as a start of the member `name` does, whose flags list `founders`.
+fn migrated_as(disk: &MemoryDisk, name: &str, founders: &[Member]) -> Result<(), OpenError> {
+    let migration = run(async {
+        match format(disk).await? {
+            Format::Later => Ok(()),
+            Format::Switching { segments } => complete(disk, segments).await,
+            Format::One(owner) => {
+                let old = OldDirectory::read::<Memory>(disk, owner).await?;
+                let members = old.summary.first_members("", founders, name)?;
+                migrate::<Memory>(disk, old, &members).await
+            }
+        }
+    });
+    migration.expect("no crash")
 }
 
 /// All that a member finds in a directory of format 2.
@@ -120,7 +135,7 @@ fn open(disk: &MemoryDisk) -> (Opened, State) {
         let (wal, recovered) = Wal::<Memory>::open(disk.clone(), options).await.expect("a log");
         let first = super::log::next_index(recovered.purged);
         let entries = wal.read(first, u64::MAX, usize::MAX).await.expect("entries");
-        (recovered, entries, Checkpoint::<Memory>::open(disk.clone()).await.expect("a checkpoint").1)
+        (recovered, entries, peek_state::<Memory>(disk).await.expect("a checkpoint"))
     });
     let (recovered, entries, loaded) = opened.expect("no crash");
     let applied = loaded.as_ref().map(|loaded| loaded.applied.index);

@@ -6,15 +6,15 @@ use std::io;
 use super::directory::{self, OldDirectory, damaged, unreadable, unusable_log};
 use super::files;
 use super::log::{LogReader, next_index};
-use crate::node::open_error::OpenError;
+use crate::legacy::format_1::codec::convert_entry;
+use crate::legacy::format_1::codec::identity::{Format, Owner};
 use crate::runtime::{Disk, File, OpenMode, Runtime};
 use crate::state::State;
 use crate::store::codec::command_of;
-use crate::store::codec::format_1::convert_entry;
-use crate::store::codec::format_1::identity::{Format, Owner};
 use crate::store::codec::log::Record;
 use crate::store::wal::{self, Repair, WalError, parse_segment_name};
 use crate::types::LogPosition;
+use crate::types::OpenError;
 
 /// A member's state after its whole log, committed or not.
 pub(crate) struct Whole {
@@ -41,9 +41,9 @@ pub(crate) async fn read_whole<R: Runtime>(disk: &R::Disk) -> Result<Option<Whol
     let Some(owner) = owner(disk).await? else { return Ok(None) };
     let (old, path) = (OldDirectory::read::<R>(disk, owner).await?, disk.display());
     if old.checkpoint.is_none() {
-        old.require_log(disk).await?;
+        old.summary.require_log(&path)?;
     }
-    let members = old.members(BTreeMap::new());
+    let members = old.summary.members(BTreeMap::new());
     let applied = old.checkpoint.as_ref().map(|loaded| loaded.applied);
     let mut state = old.checkpoint.map_or_else(State::new, |loaded| loaded.state);
     state.list_first_members(&members);

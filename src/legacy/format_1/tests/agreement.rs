@@ -1,8 +1,13 @@
 //! Members that migrate at different points of the log arrive at the same entries and states.
 
 use super::*;
-use crate::node::InitialMember;
+use crate::state::members::id;
 use crate::types::{Caller, Command, Envelope, Error, LogPosition, PutRequest, RequestId};
+
+fn founder(name: &str, peer_urls: &[String], token: &str) -> Member {
+    let (name, peer_urls) = (name.to_owned(), peer_urls.to_vec());
+    Member { id: id::member_id(&peer_urls, token), name, peer_urls, ..Member::default() }
+}
 
 #[test]
 fn each_checkpoint_leads_to_the_digests_of_the_log_alone() {
@@ -37,19 +42,17 @@ fn the_flags_must_name_members_that_never_started() {
     file(&mut first_entry, FIRST_SEGMENT)[end.expect("a second entry")..].fill(0);
     no_log.remove(FIRST_SEGMENT);
 
-    let listed = expected.identity.members.iter().rev();
-    let listed = listed
-        .map(|member| InitialMember { name: member.id.to_string(), peer_urls: member.peer_urls.clone() });
-    let right = NodeConfig::new("", listed.collect());
-    let other_token = NodeConfig { initial_cluster_token: "other".to_owned(), ..right.clone() };
-    let too_few = NodeConfig::new("", right.initial_cluster[1..].to_vec());
+    let listed = |token| -> Vec<Member> {
+        expected.identity.members.iter().rev().map(|it| founder("any", &it.peer_urls, token)).collect()
+    };
+    let (right, other_token) = (listed("etcd-cluster"), listed("other"));
     for (files, entries) in [(first_entry, 1), (no_log, 0)] {
         let disk = disk_with(&files);
-        for wrong in [&other_token, &too_few] {
-            assert!(matches!(run(migrate::<Memory>(&disk, wrong)), Ok(Err(OpenError::Config(_)))));
+        for wrong in [&other_token, &right[1..]] {
+            assert!(matches!(migrated_as(&disk, "", wrong), Err(OpenError::Config(_))));
         }
         assert_eq!(disk.operations(), 0);
-        run(migrate::<Memory>(&disk, &right)).expect("no crash").expect("a migration");
+        migrated_as(&disk, "", &right).expect("a migration");
         let (opened, _) = open(&disk);
         assert_eq!(
             (&opened.identity, &opened.entries[..]),
@@ -61,9 +64,8 @@ fn the_flags_must_name_members_that_never_started() {
 #[test]
 fn the_directory_of_another_member_is_refused() {
     let disk = disk_with(&recorded("cluster", "m0"));
-    let other =
-        InitialMember { name: "m1".to_owned(), peer_urls: vec!["http://127.23.80.1:9382".to_owned()] };
-    let refusal = run(migrate::<Memory>(&disk, &NodeConfig::new("m1", vec![other]))).expect("no crash");
+    let other = founder("m1", &["http://127.23.80.1:9382".to_owned()], "etcd-cluster");
+    let refusal = migrated_as(&disk, "m1", &[other]);
     assert!(refusal.is_err_and(|error| error.to_string().contains("with its own directory")));
     assert_eq!(disk.operations(), 0);
 }

@@ -21,9 +21,11 @@ pub(crate) enum Format {
 
 /// The member that a directory belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Owner {
-    pub(crate) member_id: u64,
-    pub(crate) cluster_id: u64,
+pub struct Owner {
+    /// Its ID.
+    pub member_id: u64,
+    /// The ID of its cluster.
+    pub cluster_id: u64,
 }
 
 /// Format, member id, cluster id, and the hash of the cluster token or the number of segments.

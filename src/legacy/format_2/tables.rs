@@ -5,11 +5,14 @@
 
 use redb::{ReadableTable, TableDefinition};
 
+use super::error::failure;
 use crate::store::checkpoint::CheckpointError;
 use crate::store::codec::meta::{self, Meta};
 use crate::store::codec::{CodecError, lease, row};
 use crate::types::{KeyValue, LeaseRecord, Revision};
 
+/// The database's file in the checkpoint's folder. As long as it exists, it is the checkpoint.
+pub const FILE: &str = "state.redb";
 pub(super) const ROWS: TableDefinition<'static, &'static [u8; 12], &'static [u8]> =
     TableDefinition::new("rows");
 pub(super) const LEASES: TableDefinition<'static, i64, &'static [u8]> = TableDefinition::new("leases");
@@ -53,7 +56,7 @@ pub(super) fn decode_lease(id: i64, bytes: &[u8]) -> Result<LeaseRecord, Checkpo
 }
 
 /// Decodes the meta row of one format.
-pub(in crate::store::checkpoint) type DecodeMeta = fn(&[u8]) -> Result<Meta, CodecError>;
+pub(in crate::legacy) type DecodeMeta = fn(&[u8]) -> Result<Meta, CodecError>;
 
 /// Reads the meta row; `None` if nothing was ever saved.
 pub(super) fn read_meta(transaction: &redb::ReadTransaction) -> Result<Option<Meta>, CheckpointError> {
@@ -67,15 +70,15 @@ pub(super) fn read_meta_with(
     let table = match transaction.open_table(META) {
         Ok(table) => table,
         Err(redb::TableError::TableDoesNotExist(_)) => return Ok(None),
-        Err(error) => return Err(CheckpointError::database(error)),
+        Err(error) => return Err(failure(error)),
     };
-    let Some(bytes) = table.get(META_KEY).map_err(CheckpointError::database)? else { return Ok(None) };
+    let Some(bytes) = table.get(META_KEY).map_err(failure)? else { return Ok(None) };
     let decoded = decode(bytes.value());
     decoded.map(Some).map_err(|error| CheckpointError::Row { row: format!("row {META_KEY}"), error })
 }
 
 pub(super) fn write_meta(transaction: &redb::WriteTransaction, meta: &Meta) -> Result<(), CheckpointError> {
-    let mut table = transaction.open_table(META).map_err(CheckpointError::database)?;
-    table.insert(META_KEY, meta::encode(meta).as_slice()).map_err(CheckpointError::database)?;
+    let mut table = transaction.open_table(META).map_err(failure)?;
+    table.insert(META_KEY, meta::encode(meta).as_slice()).map_err(failure)?;
     Ok(())
 }

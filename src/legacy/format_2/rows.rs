@@ -3,24 +3,28 @@
 use redb::{ReadableDatabase, ReadableTable, TableError};
 
 use super::backend::open;
+use super::error::failure;
 use super::panic_guard::guarded;
-use super::tables::{LEASES, ROWS, decode_lease, decode_row, read_meta, read_meta_with, row_key};
+use super::tables::{DecodeMeta, LEASES, ROWS, decode_lease, decode_row, read_meta, read_meta_with, row_key};
 use crate::runtime::BlockFile;
 use crate::store::checkpoint::{CheckpointError, Row};
-use crate::store::codec::format_1;
 use crate::types::Revision;
 
 /// Calls `visit` for every row of the database of format 1 or 2 in `file`. If the database was not closed, redb repairs it,
-/// which writes to `file`.
-pub fn read_rows<F: BlockFile>(file: F, visit: impl FnMut(Row)) -> Result<(), CheckpointError> {
-    guarded(|| read(file, visit))
+/// which writes to `file`. `older` decodes the meta row of format 1.
+pub(in crate::legacy) fn read_rows<F: BlockFile>(
+    file: F,
+    older: DecodeMeta,
+    visit: impl FnMut(Row),
+) -> Result<(), CheckpointError> {
+    guarded(|| read(file, older, visit))
 }
 
-fn read<F: BlockFile>(file: F, mut visit: impl FnMut(Row)) -> Result<(), CheckpointError> {
+fn read<F: BlockFile>(file: F, older: DecodeMeta, mut visit: impl FnMut(Row)) -> Result<(), CheckpointError> {
     let database = open(file)?;
-    let transaction = database.begin_read().map_err(CheckpointError::database)?;
+    let transaction = database.begin_read().map_err(failure)?;
     let (mut recorded, mut end) = (None, None);
-    match read_meta_with(&transaction, format_1::meta::decode).or_else(|_| read_meta(&transaction)) {
+    match read_meta_with(&transaction, older).or_else(|_| read_meta(&transaction)) {
         Ok(Some(meta)) => {
             end = Some(row_key(Revision { main: meta.state.revision, sub: u32::MAX }));
             recorded = Some(meta.rows);
@@ -33,11 +37,11 @@ fn read<F: BlockFile>(file: F, mut visit: impl FnMut(Row)) -> Result<(), Checkpo
     let rows = match transaction.open_table(ROWS) {
         Ok(rows) => rows,
         Err(TableError::TableDoesNotExist(_)) => return Ok(()),
-        Err(error) => return Err(CheckpointError::database(error)),
+        Err(error) => return Err(failure(error)),
     };
     let mut found = 0;
-    for entry in rows.range(..).map_err(CheckpointError::database)? {
-        let (key, bytes) = entry.map_err(CheckpointError::database)?;
+    for entry in rows.range(..).map_err(failure)? {
+        let (key, bytes) = entry.map_err(failure)?;
         let is_valid = end.is_some_and(|end| *key.value() <= end);
         found += u64::from(is_valid);
         visit(match decode_row(key.value(), bytes.value()) {
@@ -58,10 +62,10 @@ fn read_leases(
     let leases = match transaction.open_table(LEASES) {
         Ok(leases) => leases,
         Err(TableError::TableDoesNotExist(_)) => return Ok(()),
-        Err(error) => return Err(CheckpointError::database(error)),
+        Err(error) => return Err(failure(error)),
     };
-    for entry in leases.range(..).map_err(CheckpointError::database)? {
-        let (id, bytes) = entry.map_err(CheckpointError::database)?;
+    for entry in leases.range(..).map_err(failure)? {
+        let (id, bytes) = entry.map_err(failure)?;
         visit(decode_lease(id.value(), bytes.value()).map_or_else(Row::Damaged, Row::Lease));
     }
     Ok(())

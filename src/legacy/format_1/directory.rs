@@ -4,24 +4,26 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::io;
 
+use super::database;
 use super::files::{self, IDENTITY};
 use super::log::{LogReader, next_index};
-use crate::node::advice::{shell_path, truncate_log};
-use crate::node::open_error::OpenError;
+use crate::legacy::format_1::codec::batch::Segment;
+use crate::legacy::format_1::codec::convert_entry;
+use crate::legacy::format_1::codec::identity::{self, Format, Owner};
+use crate::legacy::format_2;
 use crate::runtime::{Disk, Runtime, names_in};
+use crate::state::members::id;
 use crate::store::checkpoint::{self, Loaded};
-use crate::store::codec::format_1::batch::Segment;
-use crate::store::codec::format_1::convert_entry;
-use crate::store::codec::format_1::identity::{self, Format, Owner};
 use crate::store::codec::log::{HEAD_BYTES, Record};
 use crate::store::codec::{CodecError, envelope, membership};
 use crate::store::wal::WalError;
-use crate::types::{Command, Member, Payload};
+use crate::types::OpenError;
+use crate::types::{Command, Member, Payload, shell_path, truncate_log_command};
 
 const MAX_IDENTITY_BYTES: u32 = 1 << 20;
 
 /// The format of a directory. A new one counts as [`Format::Later`], and so does one that gives no sign of format 1.
-pub(super) async fn format<D: Disk>(disk: &D) -> Result<Format, OpenError> {
+pub(crate) async fn format<D: Disk>(disk: &D) -> Result<Format, OpenError> {
     let path = disk.display();
     let problem =
         match files::read(disk, IDENTITY, MAX_IDENTITY_BYTES).await.map(|bytes| identity::decode(&bytes)) {
@@ -44,21 +46,32 @@ pub(super) async fn format<D: Disk>(disk: &D) -> Result<Format, OpenError> {
 }
 
 /// A verified directory.
-pub(super) struct OldDirectory {
-    pub(super) owner: Owner,
+pub(crate) struct OldDirectory {
+    pub(crate) summary: Summary,
     pub(super) checkpoint: Option<Loaded>,
     /// The segments of the log.
     pub(super) generations: Vec<u64>,
     /// Whether the log ends with an incomplete batch.
     pub(super) is_torn: bool,
+}
+
+/// What decides whether a start may migrate a directory.
+#[derive(Clone, Debug)]
+pub struct Summary {
+    /// Its member.
+    pub owner: Owner,
     /// Empty if the first start ended before it wrote the first entry.
-    pub(super) voters: BTreeSet<u64>,
+    pub voters: BTreeSet<u64>,
     /// Peer URLs of the members that have published themselves.
-    published: BTreeMap<u64, Vec<String>>,
+    pub published: BTreeMap<u64, Vec<String>>,
+    /// Whether it has a checkpoint.
+    pub has_checkpoint: bool,
+    /// Whether it has no log, but the checkpoint's folder, which the first start created right after the log.
+    pub is_log_lost: bool,
 }
 
 impl OldDirectory {
-    pub(super) async fn read<R: Runtime>(disk: &R::Disk, owner: Owner) -> Result<Self, OpenError> {
+    pub(crate) async fn read<R: Runtime>(disk: &R::Disk, owner: Owner) -> Result<Self, OpenError> {
         let path = disk.display();
         let generations =
             files::current_generations(disk).await.map_err(|error| unreadable(&path, &error))?;
@@ -88,25 +101,63 @@ impl OldDirectory {
             let problem = format!("entries {from} to {} are neither in the log nor in a checkpoint", to - 1);
             return Err(damaged(&path, &problem, ""));
         }
-        Ok(OldDirectory { owner, checkpoint, generations, is_torn: log.torn_at.is_some(), voters, published })
+        let names = names_in(disk, "").await.map_err(|error| unreadable(&path, &error))?;
+        let is_log_lost = generations.is_empty() && names.iter().any(|name| name == checkpoint::DIRECTORY);
+        let summary = Summary { owner, voters, published, has_checkpoint: checkpoint.is_some(), is_log_lost };
+        Ok(OldDirectory { summary, checkpoint, generations, is_torn: log.torn_at.is_some() })
+    }
+}
+
+impl Summary {
+    /// The first members, for a start of the member `name` whose flags list `founders`. Format 1 stored the peer URLs of
+    /// a member only once it had started, so the flags must name the others. An ID is a hash of the peer URLs, which is
+    /// why all members arrive at the same list. Errors: that start must not migrate the directory `path`.
+    pub(crate) fn first_members(
+        &self,
+        path: &str,
+        founders: &[Member],
+        name: &str,
+    ) -> Result<Vec<Member>, OpenError> {
+        self.require_log(path)?;
+        let owner = self.owner.member_id;
+        if let Some(meant) = founders.iter().find(|founder| founder.name == name).map(|own| own.id)
+            && meant != owner
+            && self.voters.contains(&meant)
+        {
+            return Err(OpenError::Config(format!(
+                "data directory {path} belongs to member {owner:x}, but the flags describe member {meant:x}; start \
+                 {name:?} with its own directory"
+            )));
+        }
+        let members = self.members(founders.iter().map(|it| (it.id, it.peer_urls.clone())).collect());
+        let known = members.iter().filter(|member| !member.peer_urls.is_empty());
+        let known: Vec<u64> = known.map(|member| member.id).collect();
+        let is_complete = match self.voters.len() {
+            0 => id::cluster_id(&known) == self.owner.cluster_id,
+            voters => known.len() == voters,
+        };
+        if is_complete {
+            return Ok(members);
+        }
+        Err(OpenError::Config(format!(
+            "data directory {path} has format 1 and does not hold the peer URLs of all members; start it once with the \
+             --initial-cluster and --initial-cluster-token that it was created with"
+        )))
     }
 
-    /// Fails if the log is gone. The first start created the checkpoint's folder right after the log.
-    pub(super) async fn require_log<D: Disk>(&self, disk: &D) -> Result<(), OpenError> {
-        let path = disk.display();
-        let names = names_in(disk, "").await.map_err(|error| unreadable(&path, &error))?;
-        if !self.generations.is_empty() || !names.iter().any(|name| name == checkpoint::DIRECTORY) {
+    pub(super) fn require_log(&self, path: &str) -> Result<(), OpenError> {
+        if !self.is_log_lost {
             return Ok(());
         }
-        let word = shell_path(&path);
+        let word = shell_path(path);
         let last_resort = format!(
             "; otherwise 'etched util recover {word} --data-dir=NEW', with the member's --name and \
              --initial-* flags, creates a new cluster with its checkpoint"
         );
         Err(damaged(
-            &path,
+            path,
             &"its write-ahead log is missing",
-            if self.checkpoint.is_some() { &last_resort } else { "" },
+            if self.has_checkpoint { &last_resort } else { "" },
         ))
     }
 
@@ -132,10 +183,10 @@ fn voters_of(encoded: &[u8]) -> Result<BTreeSet<u64>, CodecError> {
 async fn read_checkpoint<R: Runtime>(disk: &R::Disk) -> Result<Option<Loaded>, OpenError> {
     let path = disk.display();
     let names = names_in(disk, checkpoint::DIRECTORY).await.map_err(|error| unreadable(&path, &error))?;
-    if !names.iter().any(|name| name == checkpoint::FILE) {
+    if !names.iter().any(|name| name == format_2::FILE) {
         return Ok(None);
     }
-    match checkpoint::format_1::read::<R>(disk.subdirectory(checkpoint::DIRECTORY)).await {
+    match database::read::<R>(disk.subdirectory(checkpoint::DIRECTORY)).await {
         Ok(loaded) => Ok(Some(loaded)),
         Err(error) if error.is_io() => Err(unreadable(&path, &error)),
         Err(error) => Err(damaged(&path, &error, "")),
@@ -148,7 +199,7 @@ pub(super) fn unusable_log(path: &str, error: &WalError) -> OpenError {
         WalError::Corrupt { .. } => damaged(
             path,
             error,
-            &format!("; otherwise run {} to continue without the corrupt part", truncate_log(path)),
+            &format!("; otherwise run {} to continue without the corrupt part", truncate_log_command(path)),
         ),
         _ => damaged(path, error, ""),
     }

@@ -1,7 +1,7 @@
 //! What a crash leaves is migrated. Damage is refused.
 
 use super::*;
-use crate::node::migration::{read_whole, repair};
+use crate::legacy::format_1::{read_whole, repair};
 use crate::store::codec::log::{EntryRef, PayloadKind};
 use crate::types::LogPosition;
 

@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-/// An error of [`super::Node::open`], with a message of one line that includes the remedy.
-#[derive(Debug)]
+/// Why a member cannot open, with a message of one line that includes the remedy.
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum OpenError {
     /// The configuration is inconsistent, or does not match the data directory.
     Config(String),
@@ -17,7 +17,7 @@ pub enum OpenError {
 
 impl OpenError {
     /// The error of a member whose name is missing in the initial cluster.
-    pub(super) fn not_in_initial_cluster(name: &str) -> Self {
+    pub(crate) fn not_in_initial_cluster(name: &str) -> Self {
         OpenError::Config(format!(
             "member {name:?} is not in --initial-cluster; add {name}=URL or correct --name"
         ))

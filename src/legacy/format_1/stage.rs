@@ -9,10 +9,11 @@ use rand_chacha::rand_core::Rng;
 use super::directory::OldDirectory;
 use super::files::{self, IDENTITY};
 use super::log::LogReader;
+use crate::legacy::format_1::codec::batch::Segment;
+use crate::legacy::format_1::codec::convert_entry;
+use crate::legacy::format_1::codec::identity::{Owner, encode_switching};
+use crate::legacy::format_2;
 use crate::runtime::{Disk, File, OpenMode, Runtime, names_in};
-use crate::store::codec::format_1::batch::Segment;
-use crate::store::codec::format_1::convert_entry;
-use crate::store::codec::format_1::identity::{Owner, encode_switching};
 use crate::store::codec::identity::{self, Identity};
 use crate::store::codec::log::sector::{SECTOR_BYTES, stamped};
 use crate::store::codec::log::{BatchBuilder, EntryRef, Record, SegmentEnd, SegmentStart};
@@ -107,17 +108,17 @@ async fn write_all<R: Runtime>(disk: &R::Disk, old: OldDirectory, members: Vec<M
     if let Some(mut loaded) = old.checkpoint {
         loaded.state.list_first_members(&members);
         let (folder, name) =
-            (disk.subdirectory(checkpoint::DIRECTORY), format!("{}{STAGED}", checkpoint::FILE));
-        checkpoint::format_1::write::<R>(folder, name, loaded).await.map_err(|error| {
+            (disk.subdirectory(checkpoint::DIRECTORY), format!("{}{STAGED}", format_2::FILE));
+        format_2::write::<R>(folder, name, loaded).await.map_err(|error| {
             let kind = if error.is_disk_full() { io::ErrorKind::StorageFull } else { io::ErrorKind::Other };
             io::Error::new(kind, error.to_string())
         })?;
     }
-    let Owner { member_id, cluster_id } = old.owner;
+    let Owner { member_id, cluster_id } = old.summary.owner;
     let directory = R::rng("data directory").next_u64().max(1);
     let new = Identity { member_id, cluster_id, directory, is_founder: true, has_old_files: false, members };
     write_file(disk, &format!("{IDENTITY}{STAGED}"), identity::encode(&new), 0).await?;
-    write_file(disk, SWITCHING, encode_switching(old.owner, old.generations.len() as u64), 0).await?;
+    write_file(disk, SWITCHING, encode_switching(old.summary.owner, old.generations.len() as u64), 0).await?;
     sync_folders(disk).await?;
     disk.sync_dir("").await
 }

@@ -1,4 +1,4 @@
-//! What format 1 encodes differently from format 2 (docs/internals/format.md). `node/migration` uses it to convert a directory.
+//! What format 1 encodes differently from format 2 (docs/internals/format.md).
 //!
 //! Each member converts its own log, so the conversion of an entry depends only on the entry and the first members.
 //!
@@ -24,24 +24,15 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use serde::Deserialize;
 
-use super::frame::{self, Kind};
-use super::log::{EntryRef, PayloadKind};
-use super::membership::{self, Membership};
-use super::{CodecError, configuration, decode_exact, envelope};
 use crate::state::format_1::keep_numbering;
+use crate::store::codec::frame::{self, Kind};
+use crate::store::codec::log::{EntryRef, PayloadKind};
+use crate::store::codec::membership::{self, Membership};
+use crate::store::codec::{CodecError, decode_exact, decode_first, envelope};
 use crate::types::{Command, Envelope, LogEntry, LogPosition, Member, MemberChange, Payload, RequestId};
-
-/// What operators of a cluster have to know.
-pub(crate) const UPGRADE_TOGETHER: &str = "members of format 1 and of later formats cannot communicate, so upgrade all \
-    members together and keep their data directories (docs/operate/upgrade.md, \"Upgrade from format 1\")";
 
 /// Number of the variant `Publish` among the commands.
 const PUBLISH: u32 = 5;
-
-/// Whether `payload` is the hello of a member of format 1, which names no data directories.
-pub(super) fn is_hello(payload: &[u8]) -> bool {
-    decode_exact::<((u32, u32), [u64; 4], (u32, u32), u32)>("peer hello", payload).is_ok()
-}
 
 /// A membership had no command.
 #[derive(Deserialize)]
@@ -92,7 +83,6 @@ fn command_number(payload: &[u8]) -> Option<u32> {
     /// Request id, client, and the command's number.
     type Head = ([u64; 3], Option<(u64, u64)>, u32);
     let body = payload.strip_prefix(&[1])?;
-    let ((_, _, number), _) =
-        bincode::serde::borrow_decode_from_slice::<Head, _>(body, configuration()).ok()?;
+    let ((_, _, number), _) = decode_first::<Head>("command", body).ok()?;
     Some(number)
 }

@@ -4,6 +4,7 @@ use std::io;
 
 use redb::{BackendError, Database};
 
+use super::error::failure;
 use crate::runtime::BlockFile;
 use crate::store::checkpoint::CheckpointError;
 
@@ -41,5 +42,5 @@ pub(super) fn open<F: BlockFile>(file: F) -> Result<Database, CheckpointError> {
     builder.set_cache_size(CACHE_BYTES);
     // redb verifies all page checksums now. Otherwise damage would surface as a panic in a later transaction.
     builder.set_check_integrity_on_open(true);
-    builder.create_with_backend(Backend { file }).map_err(CheckpointError::database)
+    builder.create_with_backend(Backend { file }).map_err(failure)
 }

@@ -1,0 +1,39 @@
+//! [`Tables`] for the simulator's fuzz targets.
+
+use bytes::Bytes;
+
+use super::reader::read_manifest_rows;
+use super::tables::Tables;
+use super::{Changes, CheckpointError, DIRECTORY, Loaded, Row, TABLE_BYTES};
+use crate::runtime::{Disk, OpenMode, Runtime};
+use crate::state::View;
+use crate::types::LogPosition;
+
+/// Saves `view` in the data directory `disk`, with tables of `table_bytes`.
+pub async fn write_tables<R: Runtime>(
+    disk: &R::Disk,
+    table_bytes: u64,
+    (view, applied, membership): (&View, LogPosition, Bytes),
+    changes: &Changes,
+) -> Result<(), CheckpointError> {
+    let mut tables = Tables::<R>::open(disk, table_bytes, async { Ok(()) }).await?.tables;
+    tables.save(view, applied, membership, changes, false).await
+}
+
+/// Opens the checkpoint in the data directory `disk` as a start does, and then verifies all its values too. The state is
+/// passed to `inspect` while they can be read. Blocks.
+pub async fn verify_tables<R: Runtime, T>(
+    disk: &R::Disk,
+    inspect: impl FnOnce(Loaded) -> T,
+) -> Result<Option<T>, CheckpointError> {
+    let opened = Tables::<R>::open(disk, TABLE_BYTES, async { Ok(()) }).await?;
+    let Some(loaded) = opened.loaded else { return Ok(None) };
+    let (folder, mut damage) = (disk.subdirectory(DIRECTORY), None);
+    let note = |row| {
+        if let Row::Damaged(error) = row {
+            damage = Some(error);
+        }
+    };
+    read_manifest_rows(|name| folder.block_file(name, OpenMode::Read), note)?;
+    damage.map_or_else(|| Ok(Some(inspect(loaded))), Err)
+}
