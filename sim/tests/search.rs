@@ -30,7 +30,7 @@ fn an_ambush_strikes_each_time_that_its_code_runs() {
         sim.write("ambush.toml", &format!("{SMALL}step = [{{ {step} }}]"));
         sim.expect("run ambush.toml --seeds 0", exit_code, parts)
     };
-    run("src/raft/adapter/saver.rs:save", 0, &["power_cut", " 3 times"]);
+    run("src/store/save.rs:save_state", 0, &["power_cut", " 3 times"]);
     assert!(!run("src/embed/takeover/agreement.rs:decide", 0, &[]).contains("power_cut"));
     run("src/store/wal/open.rs:nothing", 2, &["line 5", "there is no code"]);
 }

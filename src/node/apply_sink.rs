@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
 use futures_util::future::BoxFuture;
 
 use super::auth::Logins;
@@ -14,7 +13,7 @@ use super::requests::log_change;
 use super::space::Space;
 use crate::backup::continuous::Backlog;
 use crate::runtime::{Observation, Runtime};
-use crate::state::{Applied, MANY_KEYS, State, View};
+use crate::state::{Applied, Growth, MANY_KEYS, State, View, v2};
 use crate::store::{AppliedEntry, ApplySink};
 use crate::types::{Digest, Envelope};
 
@@ -31,12 +30,12 @@ pub(super) struct NodeApplySink<R: Runtime> {
 }
 
 impl<R: Runtime> ApplySink for NodeApplySink<R> {
-    fn take_memory(&self, state: &State, envelope: &Bytes, is_removing: bool) -> bool {
+    fn take_memory(&self, state: &State, envelope: &Envelope, is_removing: bool) -> bool {
         self.space.memory.take(state, envelope, is_removing)
     }
 
-    fn take_memory_for(&self, state: &State, envelope: &Envelope, _: &Bytes, is_removing: bool) -> bool {
-        self.space.memory.take_for(state, envelope, is_removing)
+    fn take_memory_for_v2(&self, state: &State, command: &v2::Command) -> bool {
+        self.space.memory.take_for_v2(state, Growth::of_v2(command))
     }
 
     fn fits_snapshot(&self, held_bytes: u64, more_bytes: u64) -> bool {

@@ -1,5 +1,4 @@
-//! Background tasks of a member: purges of the log, removal of compacted records, and
-//! reports of its role.
+//! Background tasks of a member: purges of the log, and reports of its role.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -10,8 +9,7 @@ use openraft::async_runtime::watch::WatchReceiver;
 use super::RaftMember;
 use super::adapter::type_config::Membership;
 use super::leadership::{Leader, role};
-use crate::runtime::{Either, Observation, Runtime, select, timeout, yield_to_io};
-use crate::store::RemovalPace;
+use crate::runtime::{Either, Observation, Runtime, select, timeout};
 use crate::types::Member;
 
 /// Maximum time between two looks at the log.
@@ -20,10 +18,6 @@ const PURGE_INTERVAL: Duration = Duration::from_secs(30);
 const MAX_KEPT_BYTES: u64 = 1024 * 1024 * 1024;
 /// Time until openraft is asked again for a snapshot. It ignores that while it builds another one.
 const SNAPSHOT_RETRY: Duration = Duration::from_secs(1);
-
-/// Records of a step of the removal that are examined before other tasks run. In a large store each one takes about ten
-/// microseconds, because the records that it makes dead are scattered over the history.
-const REMOVAL_SLICE: usize = 128;
 
 impl<R: Runtime> RaftMember<R> {
     /// Purges the log after each checkpoint, except for `catchup_entries` entries behind it. Also purges at the start,
@@ -94,30 +88,6 @@ impl<R: Runtime> RaftMember<R> {
             }
         }
         Some(())
-    }
-
-    /// Removes compacted records after each compaction.
-    pub async fn remove_compacted(self: Arc<Self>, pace: RemovalPace) {
-        loop {
-            let began = self.replica.lock().is_removing.then(R::now);
-            while self.remove_in_slices(pace.batch).await {
-                R::sleep(pace.pause).await;
-            }
-            began.into_iter().for_each(|began| self.replica.count_compaction(R::now() - began));
-            self.replica.removal_due.notified().await;
-        }
-    }
-
-    /// Examines `records` records. Returns whether there are more.
-    async fn remove_in_slices(&self, mut records: usize) -> bool {
-        while records > REMOVAL_SLICE {
-            if !self.replica.remove_compacted(REMOVAL_SLICE) {
-                return false;
-            }
-            records -= REMOVAL_SLICE;
-            yield_to_io::<R>().await;
-        }
-        self.replica.remove_compacted(records)
     }
 
     /// Reports each change of role, term, leader or membership. Crashes the member if openraft ends

@@ -4,7 +4,6 @@ use std::io;
 
 use super::Consensus;
 use super::adapter::snapshot_chunks::AppliedState;
-use super::adapter::type_config;
 use crate::runtime::sync::atomic::{AtomicU64, Ordering};
 use crate::runtime::{Runtime, vital};
 use crate::types::{LogEntry, LogPosition};
@@ -32,7 +31,7 @@ impl<R: Runtime> Consensus<R> {
     pub fn applied_state(&self) -> Option<AppliedState> {
         let replica = self.member.replica.lock();
         let position = replica.applied?;
-        let membership = type_config::encode_stored(&replica.membership);
+        let membership = replica.membership.clone();
         Some(AppliedState { position, membership, view: replica.state.view() })
     }
 

@@ -5,7 +5,6 @@
 
 use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use super::RaftMember;
@@ -65,9 +64,7 @@ impl<R: Runtime> RaftMember<R> {
     }
 
     fn waits_for_disk(&self) -> bool {
-        self.wal.is_full()
-            || self.wal.waits_since().is_some()
-            || self.replica.is_installing.load(Ordering::Relaxed)
+        self.wal.is_full() || self.wal.waits_since().is_some() || self.replica.is_installing()
     }
 
     fn set_core_status(&self, new: CoreStatus) {

@@ -5,13 +5,12 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use super::{Consensus, RaftMember};
-use crate::runtime::channel::oneshot;
 use crate::runtime::{Either, Runtime, select, timeout};
+use crate::store::Urgency;
 use crate::types::Error;
 
 /// Time between two looks at work that others do.
 const POLL: Duration = Duration::from_millis(20);
-const REMOVAL_POLL: Duration = Duration::from_millis(10);
 /// Time for the purge. A slow follower that reads the log holds it up.
 const PURGE_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -34,8 +33,8 @@ impl<R: Runtime> RaftMember<R> {
     /// Frees what it can without waiting for the usual schedule.
     pub(super) async fn make_space(&self) {
         let unsaved = self.replica.durable.borrow().map_or(0, |at| at.index + 1);
-        if self.wal.segments_from(unsaved) > 1 || !self.replica.lock().changes.removed.is_empty() {
-            self.replica.checkpoint_due.notify_one();
+        if self.wal.segments_from(unsaved) > 1 || self.replica.has_unsaved_removals() {
+            self.replica.want_save(Urgency::Soon);
         }
         // A log that fills up meanwhile waits for the next purge. After an error the member ends anyway.
         timeout::<R, _>(2 * PURGE_TIMEOUT, self.trim_log()).await;
@@ -56,16 +55,9 @@ impl<R: Runtime> Consensus<R> {
         self.member.replica.values.sweep_soon();
     }
 
-    /// Waits until the compactions up to `revision` have removed their records from memory. Later ones do not count,
-    /// because a busy member may never be done with them.
+    /// Waits until the compactions up to `revision` have removed their records from memory.
     pub(crate) async fn wait_removed(&self, revision: i64) {
-        let is_removing = || {
-            let replica = self.member.replica.lock();
-            replica.is_removing && !replica.state.has_removed_up_to(revision)
-        };
-        while is_removing() {
-            R::sleep(REMOVAL_POLL).await;
-        }
+        self.member.replica.wait_removed(revision).await;
     }
 
     /// The same for all compactions that this member has applied so far.
@@ -80,30 +72,23 @@ impl<R: Runtime> Consensus<R> {
         let member = &self.member;
         self.wait_removed_so_far().await;
         // The log goes first, which makes space for new tables.
-        let mut is_saved = self.save_checkpoint().await?;
+        let mut is_saved = self.had_space(member.replica.save()).await?;
         member.trim_log().await.map_err(|_| Error::Stopped)?;
         if !is_saved {
-            is_saved = self.save_checkpoint().await?;
+            is_saved = self.had_space(member.replica.save()).await?;
         }
-        let (sender, rewritten) = oneshot::channel();
-        member.replica.lock().rewrite_requests.push(sender);
-        member.replica.activity.rewrite_due.notify_one();
-        if self.unless_stopped(rewritten).await? && is_saved { Ok(()) } else { Err(Error::NoSpace) }
+        if self.had_space(member.replica.defragment()).await? && is_saved {
+            Ok(())
+        } else {
+            Err(Error::NoSpace)
+        }
     }
 
-    /// Returns whether the disk had space for it.
-    async fn save_checkpoint(&self) -> Result<bool, Error> {
-        let (replica, (sender, saved)) = (&self.member.replica, oneshot::channel());
-        replica.lock().checkpoint_requests.push(sender);
-        replica.checkpoint_due.notify_one();
-        replica.checkpoint_requested.notify_waiters();
-        self.unless_stopped(saved).await
-    }
-
-    async fn unless_stopped(&self, outcome: oneshot::Receiver<bool>) -> Result<bool, Error> {
-        match select(outcome, self.stopped()).await {
-            Either::First(Ok(has_space)) => Ok(has_space),
-            Either::First(Err(_)) | Either::Second(()) => Err(Error::Stopped),
+    /// Errors: Stopped, already while openraft shuts down.
+    async fn had_space(&self, work: impl Future<Output = Result<(), Error>>) -> Result<bool, Error> {
+        match select(work, self.stopped()).await {
+            Either::First(Err(Error::Stopped)) | Either::Second(()) => Err(Error::Stopped),
+            Either::First(outcome) => Ok(outcome.is_ok()),
         }
     }
 }

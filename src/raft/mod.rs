@@ -60,8 +60,8 @@ pub use status::ConsensusStatus;
 
 use crate::runtime::channel::watch;
 use crate::runtime::{Instant, Runtime, Task};
-use crate::store::Values;
 use crate::store::wal::Wal;
+use crate::store::{Store, Urgency, Values};
 
 /// A running Raft member. Dropping it ends its tasks.
 pub struct Consensus<R: Runtime> {
@@ -76,7 +76,7 @@ struct RaftMember<R: Runtime> {
     local: peer::LocalMember,
     raft: openraft::Raft<adapter::type_config::TypeConfig<R>, adapter::state_machine::StateMachine<R>>,
     leadership: Leadership<R>,
-    replica: Arc<adapter::replica::Replica<R>>,
+    replica: Arc<Store<R>>,
     /// Snapshots on their way to other members.
     transfers: Arc<adapter::snapshot_transfers::SnapshotTransfers>,
     election_pause: Arc<adapter::election_pause::ElectionPause>,
@@ -138,7 +138,7 @@ impl<R: Runtime> Consensus<R> {
 
     /// Starts a checkpoint early if that may free memory for a write that waits.
     pub(crate) fn save_for_memory(&self) {
-        self.member.replica.save_for_memory();
+        self.member.replica.want_save(Urgency::IfItFreesMemory);
     }
 
     /// Waits until the other members have refused this one for good.

@@ -8,9 +8,8 @@ use openraft::Raft;
 
 use super::adapter::log_store::LogStore;
 use super::adapter::network::Network;
-use super::adapter::replica::{CheckpointLimits, Replica, ReplicaState};
 use super::adapter::state_machine::StateMachine;
-use super::adapter::type_config::{self, SnapshotMeta, StoredMembership};
+use super::adapter::type_config;
 use super::core_watchdog::CoreStatus;
 use super::failover::Failover;
 use super::forward::ProposalQueue;
@@ -25,13 +24,13 @@ use super::tickets::Tickets;
 use super::{Consensus, RaftMember};
 use crate::runtime::channel::watch;
 use crate::runtime::{Runtime, Task, fit_to_volume, lock, timeout};
-use crate::state::State;
 use crate::store::ApplySink;
 use crate::store::RemovalPace;
 use crate::store::V2Sink;
-use crate::store::checkpoint::{Changes, Loaded, Opened};
+use crate::store::checkpoint::{Loaded, Opened};
 use crate::store::codec::peer::DataDirectory;
 use crate::store::wal::Wal;
+use crate::store::{CheckpointLimits, Store};
 use crate::transport::tls::{SecureListener, SecureNet};
 use crate::types::limits;
 
@@ -139,7 +138,7 @@ impl<R: Runtime> Consensus<R> {
         config: ConsensusConfig,
         net: SecureNet<R>,
         mut listeners: Vec<SecureListener<R>>,
-        OpenStorage { disk, wal, checkpoint: Opened { tables, loaded, incoming } }: OpenStorage<R>,
+        OpenStorage { disk, wal, checkpoint }: OpenStorage<R>,
         sinks: (Arc<dyn ApplySink>, Option<Arc<dyn V2Sink>>),
     ) -> Result<Consensus<R>, ConsensusError> {
         let election_ms = election_ms(config.election_ms, wal.measure_sync().await.map_err(failed)?);
@@ -147,23 +146,21 @@ impl<R: Runtime> Consensus<R> {
         let (local, limits) =
             (config.local_member(election_timeout / 2), config.checkpoint_limits::<R>(&disk).await);
         let campaign = first_entry::prepare(&wal, config.member_id, &config.start).await.map_err(failed)?;
-        let state = recover(loaded)?;
-        let roster = open_roster(&config, disk, &wal, &state).await.map_err(failed)?;
+        checkpoint.loaded.iter().try_for_each(check_membership)?;
+        let roster = open_roster(&config, disk, &wal, checkpoint.loaded.as_ref()).await.map_err(failed)?;
         let (peers, transfers) = (Peers::new(local, net, roster.clone()), Arc::default());
-        let replica = Replica::new(state, sinks, (tables, incoming), Some(peers.clone()), limits);
-        // The replay of a long log needs it.
-        let saver = R::spawn("checkpoints", replica.clone().save_checkpoints());
-        let log = LogStore::new(wal.clone(), replica.durable.subscribe(), roster.clone());
+        let replica = Store::new(checkpoint, wal.clone(), sinks, peers.clone(), limits);
+        let driver = replica.spawn_driver(config.removal);
+        let log = LogStore::new(wal.clone(), replica.durable.subscribe(), roster);
         let election_pause = log.election_pause.clone();
-        let machine =
-            StateMachine::new(replica.clone(), roster, log.clone(), config.newest_level, config.slow_apply);
+        let machine = StateMachine::new(replica.clone(), log.clone(), config.newest_level, config.slow_apply);
         let network = Network::new(&peers, election_timeout, &transfers, &election_pause, &replica.values);
         let tie_break = network.tie_break.clone();
         let raft_config = Arc::new(type_config::raft_config(config.heartbeat_ms, election_ms));
         let machine = replay(machine, &replica, (&mut listeners, local, &peers.roster)).await;
         let raft = Raft::build(config.member_id, raft_config, network, log, machine);
         let raft = raft.await.map_err(cannot_start)?;
-        replica.set_started();
+        replica.end_replay();
         let founding = founding::begin(&raft, campaign == Campaign::AfterFounding);
         raft.run();
         let leadership = Leadership::new(config.member_id, election_timeout, &raft);
@@ -199,17 +196,17 @@ impl<R: Runtime> Consensus<R> {
             backup_needs: Default::default(),
             disk_is_short: Default::default(),
         });
-        Ok(Consensus::start(member, listeners, saver, &config, campaign).await)
+        Ok(Consensus::start(member, listeners, driver, &config, campaign).await)
     }
 
     async fn start(
         member: Arc<RaftMember<R>>,
         listeners: Vec<SecureListener<R>>,
-        saver: Task<()>,
+        driver: Task<()>,
         config: &ConsensusConfig,
         campaign: Campaign,
     ) -> Self {
-        let mut tasks: Vec<_> = member.spawn_tasks(listeners, config).into_iter().chain([saver]).collect();
+        let mut tasks: Vec<_> = member.spawn_tasks(listeners, config).into_iter().chain([driver]).collect();
         if campaign == Campaign::AfterFounding {
             let pause = Duration::from_millis(config.heartbeat_ms);
             tasks.push(R::spawn("founding", member.clone().found_cluster(config.founding_wait, pause)));
@@ -233,7 +230,7 @@ impl<R: Runtime> Consensus<R> {
         let tasks = std::mem::take(&mut *lock(&self.tasks));
         drop(tasks);
         member.reads.close();
-        member.replica.applied.close();
+        member.replica.stop();
         member.forwarded_proposals.close();
         member.peers.close();
         let _ = member.wal.flush().await;
@@ -248,14 +245,11 @@ impl<R: Runtime> RaftMember<R> {
     ) -> Vec<Task<()>> {
         let mut tasks = vec![
             R::spawn("purges", self.clone().purge_after_checkpoints(config.catchup_entries)),
-            R::spawn("rewrites", self.replica.clone().rewrite_tables(self.wal.clone())),
-            R::spawn("removal", self.clone().remove_compacted(config.removal)),
             R::spawn("reads", self.clone().serve_reads()),
             R::spawn("forwarded reads", self.clone().forward_reads()),
             R::spawn("forwarded proposals", self.clone().forward_proposals()),
             R::spawn("role", self.clone().report_role()),
             R::spawn("promotion", self.clone().promote_new_voters()),
-            R::spawn("scrub", self.replica.clone().scrub()),
             R::spawn("members", self.peers.clone().watch_members(self.clone())),
             R::spawn("disk", self.clone().watch_disk()),
             R::spawn("vitals", self.clone().watch_vitals()),
@@ -292,7 +286,7 @@ async fn open_roster<R: Runtime>(
     config: &ConsensusConfig,
     disk: R::Disk,
     wal: &Wal<R>,
-    state: &ReplicaState,
+    loaded: Option<&Loaded>,
 ) -> io::Result<Arc<Roster<R>>> {
     let (log, DataDirectory { id, held }) = (wal.clone(), config.directory);
     let held = move || held.max(log.last().map_or(0, |last| last.index + 1));
@@ -304,7 +298,7 @@ async fn open_roster<R: Runtime>(
     let origin = Origin { members, has_left_restore: Box::new(move || first_entry::has_left_restore(&log)) };
     let log = wal.clone();
     let roster = Roster::open(disk, id, held, move || founding::is_blank(&log), origin).await?;
-    roster.applied(state.state.members(), state.applied.map(|at| at.index));
+    loaded.inspect(|loaded| roster.applied(loaded.state.members(), Some(loaded.applied.index)));
     match &config.start {
         Start::Join(members) if wal.last().is_none() => roster.joined(members),
         Start::Bootstrap(members) if founding::is_blank(wal) => roster.joined(members),
@@ -328,37 +322,9 @@ fn election_ms(configured: u64, sync: Duration) -> u64 {
     configured.max(needed.min(limits::MAX_ELECTION_TIMEOUT_MS))
 }
 
-/// The state that a member starts from: its checkpoint, or an empty state.
-pub(super) fn recover(loaded: Option<Loaded>) -> Result<ReplicaState, ConsensusError> {
-    let (state, applied, membership) = match loaded {
-        None => (State::new(), None, StoredMembership::default()),
-        Some(Loaded { state, applied, membership }) => {
-            let membership = type_config::decode_stored(&membership).map_err(|error| {
-                ConsensusError::Unusable(format!("the checkpoint's membership is corrupt: {error}"))
-            })?;
-            (state, Some(applied), membership)
-        }
-    };
-    // Removal starts again from the beginning: a stop may have interrupted it.
-    let is_removing = state.compact_revision() > 0;
-    let loaded =
-        SnapshotMeta { last_log_id: applied.map(type_config::log_id), last_membership: membership.clone() };
-    Ok(ReplicaState {
-        v2_batch: Default::default(),
-        state,
-        applied,
-        membership,
-        changes: Changes::default(),
-        entries_since_checkpoint: 0,
-        bytes_since_checkpoint: 0,
-        lowered_at: None,
-        checkpoint_requests: Vec::new(),
-        rewrite_requests: Vec::new(),
-        unreported: None,
-        is_copied: false,
-        is_removing,
-        loaded: Some(loaded),
-        #[cfg(mutants)]
-        tamper: None,
-    })
+/// Errors: openraft cannot use the membership of the checkpoint.
+fn check_membership(loaded: &Loaded) -> Result<(), ConsensusError> {
+    type_config::decode_stored(&loaded.membership)
+        .map(drop)
+        .map_err(|error| ConsensusError::Unusable(format!("the checkpoint's membership is corrupt: {error}")))
 }

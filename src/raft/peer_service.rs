@@ -7,10 +7,10 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use openraft::raft::{AppendEntriesRequest, AppendError, TransferLeaderRequest, VoteRequest};
 
-use super::adapter::memory_wait::no_memory;
 use super::adapter::type_config::{self, TypeConfig};
 use super::leader_call::LeaderRequest;
 use super::peer::{PeerLimits, RequestHandler, SharedLimits, SnapshotHandler};
+use super::snapshot_memory::no_memory;
 use super::snapshot_receiver::SnapshotReceiver;
 use super::{Consensus, RaftMember};
 use crate::runtime::{Instant, Observation, Runtime};

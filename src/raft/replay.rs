@@ -2,16 +2,15 @@
 //! it waits for may be waiting too.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::{BoxFuture, join_all};
 
-use super::adapter::replica::Replica;
 use super::adapter::state_machine::StateMachine;
 use super::peer::{self, LocalMember, RequestHandler, Roster, SharedLimits, SnapshotHandler};
 use crate::runtime::{Either, Runtime, select};
+use crate::store::Store;
 use crate::store::codec::peer::{Answer, Message, Reply, Request};
 use crate::store::codec::{join, repair};
 use crate::transport::tls::SecureListener;
@@ -21,14 +20,14 @@ const STARTING: &str = "the member is starting";
 
 pub(super) async fn replay<R: Runtime>(
     machine: StateMachine<R>,
-    replica: &Arc<Replica<R>>,
+    store: &Arc<Store<R>>,
     (listeners, local, roster): (&mut [SecureListener<R>], LocalMember, &Arc<Roster<R>>),
 ) -> StateMachine<R> {
     let serving = async {
-        while !replica.lacks_value.load(Ordering::Relaxed) {
+        while !store.lacks_value() {
             R::sleep(POLL).await;
         }
-        let handler = Arc::new(Starting(replica.clone()));
+        let handler = Arc::new(Starting(store.clone()));
         join_all(listeners.iter_mut().map(|it| peer::serve(it, local, roster.clone(), handler.clone())))
             .await;
         std::future::pending().await
@@ -38,7 +37,7 @@ pub(super) async fn replay<R: Runtime>(
 }
 
 /// Answers questions for values, and refuses all other requests.
-struct Starting<R: Runtime>(Arc<Replica<R>>);
+struct Starting<R: Runtime>(Arc<Store<R>>);
 
 /// The delay keeps a leader from retrying in a tight loop.
 async fn refusal<R: Runtime>() -> Reply {

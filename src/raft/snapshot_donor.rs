@@ -5,13 +5,12 @@ use std::marker::PhantomData;
 
 use bytes::Bytes;
 
-use super::adapter::replica::Replica;
 use super::adapter::snapshot_chunks::{AppliedState, ChunkSink, send_chunks};
-use super::adapter::type_config;
 use super::peer::PULL_TIMEOUT;
 use crate::runtime::channel::mpsc;
 use crate::runtime::{Runtime, Task, timeout};
 use crate::store::LoadError;
+use crate::store::Store;
 use crate::types::Revision;
 
 /// One snapshot. Dropping it ends the transfer.
@@ -42,16 +41,16 @@ impl<R: Runtime> ChunkSink for Queue<R> {
 }
 
 impl Donor {
-    pub fn new<R: Runtime>(replica: &Replica<R>, held: Revision) -> Self {
-        let (values, replica) = (replica.values.clone(), replica.lock());
+    pub fn new<R: Runtime>(store: &Store<R>, held: Revision) -> Self {
+        let (values, replica) = (store.values.clone(), store.lock());
         let state = AppliedState {
             position: replica.applied.unwrap_or_default(),
-            membership: type_config::encode_stored(&replica.membership),
+            membership: replica.membership.clone(),
             view: replica.state.view(),
         };
         let (sender, chunks) = mpsc::channel(1);
         let encoder = async move {
-            let _ = send_chunks(&mut Queue::<R>(sender, PhantomData), &values, state, Some(held)).await;
+            let _ = send_chunks(&mut Queue::<R>(sender, PhantomData), &values, state, held).await;
         };
         Donor { chunks, _encoder: R::spawn("snapshot donor", encoder) }
     }

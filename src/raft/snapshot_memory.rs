@@ -12,6 +12,12 @@ const INDEX_BYTES: u64 = 96;
 /// Time until a snapshot is tried again. Memory may have been added, or the leader's store may have shrunk.
 const RETRY_INTERVAL: Duration = Duration::from_secs(30);
 
+/// The reason with which a member without memory refuses. It is delayed, because the leader tries again at once.
+pub(super) async fn no_memory<R: Runtime>() -> String {
+    R::sleep(Duration::from_millis(500)).await;
+    "the member is out of memory".to_owned()
+}
+
 /// The memory of a snapshot that is being received.
 #[derive(Default)]
 pub(super) struct SnapshotMemory {

@@ -11,15 +11,14 @@ use futures_util::future::BoxFuture;
 use tokio::sync::OwnedMutexGuard;
 
 use super::RaftMember;
-use super::adapter::inbox::Inbox;
-use super::adapter::memory_wait::no_memory;
 use super::adapter::snapshot::{Snapshot, SnapshotData};
 use super::adapter::type_config::{self, SnapshotMeta, StoredMembership};
 use super::peer::SnapshotHandler;
 use super::snapshot_donor::Donor;
-use super::snapshot_memory::SnapshotMemory;
+use super::snapshot_memory::{SnapshotMemory, no_memory};
 use super::snapshot_pieces::{Failure, Pieces};
 use crate::runtime::{Runtime, Task, timeout};
+use crate::store::Inbox;
 use crate::store::codec::peer::{Answer, Reply, Request};
 use crate::store::codec::{resume, snapshot};
 use crate::types::{KeyValue, LogPosition, Vote};
@@ -78,7 +77,7 @@ impl<R: Runtime> Step<R> {
                 reason
             }
             Failure::Disk(error) if error.is_refusal() => {
-                self.member.replica.note_full_disk(&error);
+                self.member.replica.note_refused_snapshot(&error);
                 // Tables that no record refers to are removed at once.
                 let Step { transfer, mut inbox, .. } = self;
                 drop(transfer);

@@ -2,7 +2,6 @@
 //! tell.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use super::RaftMember;
@@ -29,7 +28,7 @@ impl<R: Runtime> RaftMember<R> {
         let (mut seen, mut looks, mut looks_without_value) = (None, 0, 0);
         loop {
             R::sleep(limit / LOOKS).await;
-            let lacks_value = self.replica.lacks_value.load(Ordering::Relaxed);
+            let lacks_value = self.replica.lacks_value();
             looks_without_value = if lacks_value { looks_without_value % LOOKS_PER_REPORT + 1 } else { 0 };
             if looks_without_value == LOOKS {
                 // A leader that applies nothing expires no lease and renews none.

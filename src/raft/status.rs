@@ -1,7 +1,5 @@
 //! The status of the consensus.
 
-use std::sync::atomic::Ordering;
-
 use openraft::async_runtime::watch::WatchReceiver;
 
 use super::Consensus;
@@ -31,9 +29,7 @@ pub struct ConsensusStatus {
 impl<R: Runtime> Consensus<R> {
     /// The last entry whose outcome a client may have learned from a preview, unless it is applied.
     pub(crate) fn unapplied_preview(&self) -> Option<u64> {
-        let replica = &self.member.replica;
-        let index = replica.previewed_index.load(Ordering::Acquire);
-        (index > 0 && !replica.applied.includes(index)).then_some(index)
+        self.member.replica.unapplied_preview()
     }
 
     /// The current status.
@@ -104,13 +100,12 @@ impl<R: Runtime> Consensus<R> {
 
     /// Whether compaction left records to remove.
     pub fn is_removing(&self) -> bool {
-        self.member.replica.lock().is_removing
+        self.member.replica.is_removing()
     }
 
     /// Whether an older version of the program can start in this member's data directory, if it supports the level.
     pub fn has_saved_level(&self) -> bool {
-        let is_saved = self.member.replica.has_saved_level(&self.member.replica.lock());
-        is_saved && !self.member.must_purge_first_entry()
+        self.member.replica.has_saved_level() && !self.member.must_purge_first_entry()
     }
 
     /// The election timeout, which is longer than configured on a slow disk.

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
 use futures_util::future::BoxFuture;
 
 use crate::state::v2::{Change, Command, Outcome, Store};
@@ -22,14 +21,14 @@ pub(crate) struct AppliedEntry {
 
 /// Receives applied batches, in log order and from one task at a time. Implemented by the node.
 pub(crate) trait ApplySink: Send + Sync + 'static {
-    /// Takes memory for the encoded envelope that `state` applies next. False if it must wait: for memory, for a
-    /// reading, or until compacted records are removed, if `is_removing`.
-    fn take_memory(&self, _state: &State, _envelope: &Bytes, _is_removing: bool) -> bool {
+    /// Takes memory for the command that `state` applies next. False if it must wait: for memory, for a reading, or
+    /// until compacted records are removed, if `is_removing`.
+    fn take_memory(&self, _state: &State, _envelope: &Envelope, _is_removing: bool) -> bool {
         true
     }
-    /// The same if the envelope is decoded already.
-    fn take_memory_for(&self, state: &State, _: &Envelope, encoded: &Bytes, is_removing: bool) -> bool {
-        self.take_memory(state, encoded, is_removing)
+    /// The same for a command of the v2 API.
+    fn take_memory_for_v2(&self, _state: &State, _command: &Command) -> bool {
+        true
     }
     /// Whether a snapshot, of which `held_bytes` are in memory, can take `more_bytes` by the last reading.
     fn fits_snapshot(&self, _held_bytes: u64, _more_bytes: u64) -> bool {

@@ -1,4 +1,8 @@
 //! Reads saved values for tasks that must not block, and gets those that the disk has lost from other members.
+//!
+//! Values are read in batches, and neighbours with one call. What the page cache has is copied on the caller's thread, up
+//! to 512 KiB per turn. The rest is read on another thread, and announced to the kernel first, so that the disk fetches
+//! it in parallel. A record is identical on all members, so a corrupt value is requested from them by revision.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -9,11 +13,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::StreamExt;
-use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use tokio::sync::Semaphore;
 
 use super::checkpoint::{Activity, Cache, Garbage};
+use super::cluster::Cluster;
 use super::codec::repair::{self, Found};
 use crate::metrics::Page;
 use crate::runtime::{Instant, Runtime, lock, timeout, yield_to_io};
@@ -39,14 +43,6 @@ const MAX_REMEMBERED: usize = 4096;
 const MAX_NAMED: usize = 5;
 /// Time between two reports of values that may yet be repaired.
 const REPORT_INTERVAL: Duration = Duration::from_secs(10);
-
-/// The other members, as far as the store needs them.
-pub(crate) trait Cluster: Send + Sync + 'static {
-    /// Their IDs.
-    fn others(&self) -> Vec<u64>;
-    /// The answer of `member` to a question for values (`codec/repair`). `None` if it has failed.
-    fn ask_for_values(&self, member: u64, question: Bytes) -> BoxFuture<'_, Option<Bytes>>;
-}
 
 /// Whether values that are read go into the cache.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -100,8 +96,7 @@ pub(crate) struct Values<R: Runtime> {
     answers: Semaphore,
     /// Counts what callers have read on their own threads.
     copied_bytes: AtomicUsize,
-    /// `None` in tests of the state machine alone.
-    peers: Option<Arc<dyn Cluster>>,
+    peers: Arc<dyn Cluster>,
     lost: Mutex<BTreeSet<Revision>>,
     /// The corrupt values that have started a scrub. Each does so once, because the scrub finds it again.
     suspects: Mutex<BTreeSet<Revision>>,
@@ -112,7 +107,7 @@ pub(crate) struct Values<R: Runtime> {
 }
 
 impl<R: Runtime> Values<R> {
-    pub fn new(activity: Arc<Activity>, cache: Arc<Cache>, peers: Option<Arc<dyn Cluster>>) -> Self {
+    pub(super) fn new(activity: Arc<Activity>, cache: Arc<Cache>, peers: Arc<dyn Cluster>) -> Self {
         let (reads, (lost, has_lost, last_report)) =
             (Arc::new(Semaphore::new(MAX_READS)), Default::default());
         let answers = Semaphore::new(MAX_ANSWERS);
@@ -162,7 +157,7 @@ impl<R: Runtime> Values<R> {
         self.load_each(records, caching).await.into_iter().collect()
     }
 
-    pub async fn load_each(
+    pub(super) async fn load_each(
         &self,
         records: &[KeyValue],
         caching: Caching,
@@ -312,7 +307,7 @@ impl<R: Runtime> Values<R> {
         let own =
             |unread: &&Unread| Err(if unread.is_damage() { Missing::Lost } else { Missing::Unavailable });
         let mut copies: Vec<_> = unread.iter().map(own).collect();
-        let Some(peers) = &self.peers else { return copies };
+        let peers = &self.peers;
         let question = repair::encode_question(unread.iter().map(|unread| unread.record.revision()));
         let bytes: usize = unread.iter().map(|unread| unread.record.value_len()).sum();
         let limit = QUESTION_TIMEOUT + Duration::from_secs_f64(bytes as f64 / SLOW_LINK_BYTES_PER_SECOND);
@@ -381,7 +376,7 @@ impl<R: Runtime> Values<R> {
     }
 
     /// Forgets the lost values that compaction has removed.
-    pub fn forget_removed(&self, view: &View) {
+    pub(super) fn forget_removed(&self, view: &View) {
         lock(&self.suspects).retain(|revision| view.record_at(*revision).is_some());
         let mut lost = lock(&self.lost);
         lost.retain(|revision| view.record_at(*revision).is_some());
@@ -418,7 +413,7 @@ impl<R: Runtime> Values<R> {
         Some(answer)
     }
 
-    pub fn metrics(&self, page: &mut Page) {
+    pub(super) fn metrics(&self, page: &mut Page) {
         self.activity.metrics(page);
         self.cache.metrics(page);
         page.gauge("etched_storage_lost_values", "Corrupt values of which no member has a good copy.")

@@ -5,10 +5,15 @@ use futures_util::future::BoxFuture;
 
 use crate::raft::peer::Peers;
 use crate::runtime::Runtime;
+use crate::state::members::Members;
 use crate::store::Cluster;
 use crate::store::codec::peer::{Answer, Message, Purpose};
 
 impl<R: Runtime> Cluster for Peers<R> {
+    fn applied(&self, members: &Members, index: u64) {
+        self.roster.applied(members, Some(index));
+    }
+
     fn others(&self) -> Vec<u64> {
         Peers::others(self)
     }

@@ -5,11 +5,12 @@ use std::sync::Arc;
 
 use openraft::RaftSnapshotBuilder;
 
-use super::replica::Replica;
-use super::type_config::{CommittedLeaderId, Membership, SnapshotMeta, TypeConfig};
+use super::type_config::{self, CommittedLeaderId, Membership, SnapshotMeta, TypeConfig};
 use crate::runtime::Runtime;
 use crate::state::{State, View};
+use crate::store::Store;
 use crate::store::checkpoint::Staged;
+use crate::types::LogPosition;
 
 pub type Snapshot = openraft::Snapshot<CommittedLeaderId, Membership, Box<SnapshotData>>;
 
@@ -32,15 +33,21 @@ impl SnapshotData {
     }
 }
 
+/// openraft's description of a snapshot that ends at `last`.
+pub fn snapshot_meta(last: Option<LogPosition>, membership: &[u8]) -> SnapshotMeta {
+    let last_membership = type_config::decode_stored(membership).expect("the store has a valid membership");
+    SnapshotMeta { last_log_id: last.map(type_config::log_id), last_membership }
+}
+
 /// Gives openraft the last checkpoint when it asks for a snapshot. openraft purges the log only behind its last
 /// snapshot, so a durable checkpoint holds every purged entry. While the disk is full there is no new snapshot.
 pub struct SnapshotBuilder<R: Runtime> {
-    replica: Arc<Replica<R>>,
+    store: Arc<Store<R>>,
 }
 
 impl<R: Runtime> SnapshotBuilder<R> {
-    pub fn new(replica: Arc<Replica<R>>) -> Self {
-        SnapshotBuilder { replica }
+    pub fn new(store: Arc<Store<R>>) -> Self {
+        SnapshotBuilder { store }
     }
 }
 
@@ -48,15 +55,17 @@ impl<R: Runtime> RaftSnapshotBuilder<TypeConfig<R>> for SnapshotBuilder<R> {
     type SnapshotData = Box<SnapshotData>;
 
     async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
-        if self.replica.lock().unreported.is_none() {
-            self.replica.save().await;
+        if self.store.lock().unreported.is_none() {
+            // Without it there is nothing new to report.
+            let _ = self.store.save().await;
         }
-        let mut replica = self.replica.lock();
+        let mut replica = self.store.lock();
         // openraft ignores a snapshot that is older than its last one, and it does not look at the view.
-        let meta = replica
-            .unreported
-            .take()
-            .unwrap_or_else(|| SnapshotMeta { last_log_id: None, ..replica.snapshot_meta() });
-        Ok(Snapshot { meta, snapshot: SnapshotData::to_send(replica.state.view()) })
+        let (last, membership) =
+            replica.unreported.take().unwrap_or_else(|| (None, replica.membership.clone()));
+        Ok(Snapshot {
+            meta: snapshot_meta(last, &membership),
+            snapshot: SnapshotData::to_send(replica.state.view()),
+        })
     }
 }

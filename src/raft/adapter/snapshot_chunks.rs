@@ -63,12 +63,12 @@ pub async fn send_chunks<R: Runtime, S: ChunkSink>(
     sink: &mut S,
     values: &Arc<Values<R>>,
     state: AppliedState,
-    held: Option<Revision>,
+    held: Revision,
 ) -> Result<(), S::Error> {
     let state = state.without_compacted::<R>().await;
     let view = &state.view;
     // What the receiver holds of a newer snapshot may lack records of this one.
-    let held = held.filter(|held| held.main <= view.revision());
+    let held = Some(held).filter(|held| held.main <= view.revision());
     for chunk in state.head_chunks::<R>().await {
         sink.send(chunk).await?;
         yield_to_io::<R>().await;

@@ -100,7 +100,7 @@ async fn send_all<R: Runtime>(
 ) -> Result<(), Ended> {
     let held = ask_what_is_held(link).await?;
     let mut window = Window::<R> { link, unanswered: VecDeque::new(), runtime: PhantomData };
-    send_chunks(&mut window, values, state, Some(held)).await?;
+    send_chunks(&mut window, values, state, held).await?;
     window.shrink_to(0).await
 }
 

@@ -42,7 +42,7 @@ impl Recorder {
 }
 
 impl ApplySink for Recorder {
-    fn take_memory(&self, _: &crate::state::State, _: &bytes::Bytes, _: bool) -> bool {
+    fn take_memory(&self, _: &crate::state::State, _: &Envelope, _: bool) -> bool {
         !*self.lacks_memory.lock().unwrap()
     }
     fn applied(&self, batch: Vec<AppliedEntry>, view: View) {

@@ -4,6 +4,8 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, Stream, StreamExt, stream};
 use openraft::StorageError;
 use openraft::storage::{EntryResponder, RaftLogStorage, RaftLogStorageExt, RaftStateMachine};
@@ -13,18 +15,19 @@ use openraft_rt::AsyncRuntime;
 use super::{Directory, NoSink, block_on};
 use crate::os::OsRuntime;
 use crate::raft::adapter::log_store::LogStore;
-use crate::raft::adapter::replica::{CheckpointLimits, Replica};
 use crate::raft::adapter::runtime::RaftRuntime;
 use crate::raft::adapter::snapshot::{Snapshot, SnapshotBuilder, SnapshotData};
 use crate::raft::adapter::state_machine::StateMachine;
 use crate::raft::adapter::type_config::{
     Entry, EntryPayload, LogId, SnapshotMeta, StoredMembership, TypeConfig, log_id,
 };
-use crate::raft::open::recover;
 use crate::raft::peer::{Origin, Roster};
+use crate::runtime::channel::watch;
 use crate::state::State;
-use crate::store::checkpoint::{Opened, Tables};
+use crate::state::members::Members;
+use crate::store::checkpoint::Tables;
 use crate::store::wal::{Wal, WalOptions};
+use crate::store::{CheckpointLimits, Cluster, RemovalPace, Store};
 use crate::tests::TestRuntime;
 use crate::types::LogPosition;
 
@@ -118,6 +121,21 @@ fn a_snapshot_that_does_not_move_forward_stops_the_member() {
     });
 }
 
+/// A cluster without other members.
+struct Alone;
+
+impl Cluster for Alone {
+    fn applied(&self, _: &Members, _: u64) {}
+
+    fn others(&self) -> Vec<u64> {
+        Vec::new()
+    }
+
+    fn ask_for_values(&self, member: u64, _: Bytes) -> BoxFuture<'_, Option<Bytes>> {
+        unreachable!("there is no member {member}")
+    }
+}
+
 /// Creates stores in a directory.
 struct Builder(Directory);
 
@@ -131,23 +149,17 @@ impl StoreBuilder<TypeConfig<TestRuntime>, LogStore<TestRuntime>, WithoutGaps> f
             Arc::new(Roster::open(disk.clone(), 1, || 0, || false, origin).await.expect("no contacts"));
         let options = WalOptions { segment_bytes: 64 * 1024, ..WalOptions::default() };
         let (wal, _) = Wal::open(disk.clone(), options).await.expect("a log");
-        let Opened { tables, loaded, incoming } =
-            Tables::open(&disk, 1 << 20, async { Ok(()) }).await.expect("a checkpoint");
+        let opened = Tables::open(&disk, 1 << 20, async { Ok(()) }).await.expect("a checkpoint");
         let limits = CheckpointLimits { entries: u64::MAX, bytes: u64::MAX, slow_disk_bytes: u64::MAX };
-        let state = recover(loaded).expect("a state");
-        let replica = Replica::new(state, (Arc::new(NoSink), None), (tables, incoming), None, limits);
+        let store = Store::new(opened, wal.clone(), (Arc::new(NoSink), None), Arc::new(Alone), limits);
+        store.spawn_driver(RemovalPace { batch: 1000, pause: Duration::ZERO }).detach();
+        store.end_replay();
         // The suite purges entries without a checkpoint.
-        replica.set_durable(LogPosition { term: 0, leader: 0, index: u64::MAX });
-        replica.set_started();
-        let store = LogStore::new(wal, replica.durable.subscribe(), roster.clone());
-        let machine = StateMachine::new(
-            replica,
-            roster,
-            store.clone(),
-            crate::types::limits::MAX_LEVEL,
-            Duration::from_secs(1),
-        );
-        Ok(((), store, WithoutGaps(machine)))
+        let (_, durable) = watch::channel(Some(LogPosition { term: 0, leader: 0, index: u64::MAX }));
+        let log = LogStore::new(wal, durable, roster);
+        let machine =
+            StateMachine::new(store, log.clone(), crate::types::limits::MAX_LEVEL, Duration::from_secs(1));
+        Ok(((), log, WithoutGaps(machine)))
     }
 }
 

@@ -1,7 +1,6 @@
 //! Snapshots that take long to install, and snapshots that their receiver does not need.
 
 use std::pin::pin;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use super::block_on;
@@ -9,9 +8,10 @@ use super::cluster::{Cluster, Running, leader, proposal, soon, wait_until};
 use crate::raft::adapter::type_config::{StoredMembership, encode_stored};
 use crate::raft::peer::RequestHandler;
 use crate::runtime::{Runtime, timeout};
+use crate::state::State;
 use crate::store::codec::peer::{Message, Purpose, Reply, Request};
 use crate::tests::{BLOCKING_TIME, SYNC_TIME, TestRuntime};
-use crate::types::{LogEntry, LogPosition, Payload, Vote};
+use crate::types::{Error, LogEntry, LogPosition, Payload, Vote};
 
 /// The leader, a member that has just started behind the leader's log, and the third one.
 async fn with_a_member_behind(name: &str) -> (Cluster, [Running; 3]) {
@@ -34,8 +34,8 @@ async fn with_a_member_behind(name: &str) -> (Cluster, [Running; 3]) {
 /// that the member continues with the log afterwards.
 async fn installs_one_snapshot(leader: &Running, behind: &Running, meanwhile: impl AsyncFn(u64)) {
     let replica = &behind.consensus.member.replica;
-    let slow_disk = replica.checkpoint.lock().await;
-    wait_until("the snapshot", || replica.is_installing.load(Ordering::Relaxed)).await;
+    let slow_disk = replica.tables.lock().await;
+    wait_until("the snapshot", || replica.is_installing()).await;
     let first = leader.consensus.status().applied_index;
     for second in 0..150 {
         leader.consensus.propose(proposal(100 + second), soon()).await.expect("a proposal");
@@ -134,8 +134,8 @@ fn a_snapshot_that_waited_does_not_revive_its_dead_leader() {
     block_on(async {
         let (_cluster, [leader, behind, third]) = with_a_member_behind("dead-sender").await;
         let member = &behind.consensus.member;
-        let slow_disk = member.replica.checkpoint.lock().await;
-        wait_until("the snapshot", || member.replica.is_installing.load(Ordering::Relaxed)).await;
+        let slow_disk = member.replica.tables.lock().await;
+        wait_until("the snapshot", || member.replica.is_installing()).await;
         let vote = member.leadership.current().expect("a leader").vote();
         let membership = encode_stored(&StoredMembership::default());
         let mut receiver = member.clone().snapshot();
@@ -157,13 +157,23 @@ fn no_checkpoint_follows_a_save_that_was_cancelled() {
         let running = cluster.start(0).await;
         let replica = &running.consensus.member.replica;
         running.consensus.propose(proposal(1), soon()).await.expect("a proposal");
-        assert!(replica.save().await);
+        assert_eq!(replica.save().await, Ok(()));
         let durable = *replica.durable.borrow();
 
         running.consensus.propose(proposal(2), soon()).await.expect("a proposal");
         BLOCKING_TIME.set(Duration::from_secs(2));
-        assert_eq!(timeout::<TestRuntime, _>(Duration::from_secs(1), replica.save()).await, None);
-        assert!(!replica.save().await);
+        let mut cancelled = pin!(replica.save());
+        assert_eq!(timeout::<TestRuntime, _>(Duration::from_secs(1), &mut cancelled).await, None);
+        let position = LogPosition { index: 1000, ..durable.expect("a checkpoint") };
+        let membership = replica.lock().membership.clone();
+        let mut waiting = pin!(replica.install(State::new(), position, membership, None));
+        assert_eq!(timeout::<TestRuntime, _>(Duration::from_millis(1), &mut waiting).await.map(drop), None);
+
+        running.consensus.stop().await;
+        assert_eq!(cancelled.await, Err(Error::Stopped));
+        assert!(waiting.await.is_err());
+        assert_eq!(replica.save().await, Err(Error::Stopped));
+        TestRuntime::sleep(Duration::from_secs(20)).await;
         assert_eq!(*replica.durable.borrow(), durable);
     });
 }

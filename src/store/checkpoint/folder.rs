@@ -1,7 +1,8 @@
 //! The numbered files of a checkpoint, from their creation to their removal.
 //!
 //! A file exists while something *claims* it: the durable manifest, or work that a later manifest may list. After that, a
-//! table stays only while a reader holds it (`garbage`).
+//! table stays only while a reader holds it (`garbage`). A record refers to its table but does not keep it, because
+//! clones of records linger, for example as separators in the persistent trees.
 
 use std::io::{self, ErrorKind};
 use std::sync::atomic::{AtomicU64, Ordering};

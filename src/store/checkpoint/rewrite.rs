@@ -64,9 +64,15 @@ pub(crate) struct Finished {
 }
 
 impl<R: Runtime> Tables<R> {
-    /// For a rewrite of all tables that exist now.
+    /// Above the numbers of all tables that exist now.
+    pub fn next_number(&self) -> u64 {
+        self.folder.next_number()
+    }
+
+    /// For a rewrite of all of them.
+    #[cfg(test)]
     pub fn thorough(&self) -> Thoroughness {
-        Thoroughness::AllBelow(self.folder.next_number())
+        Thoroughness::AllBelow(self.next_number())
     }
 
     /// Begins the most useful rewrite, without the tables `skipped`. There must be no other in progress, and its view

@@ -12,8 +12,6 @@ mod reports;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use bytes::Bytes;
-
 use ledger::{Ledger, Store};
 use old_views::OldViews;
 use reports::Reports;
@@ -22,9 +20,8 @@ use crate::node::sharing::budget::Budget;
 use crate::runtime::channel::Notify;
 use crate::runtime::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use crate::runtime::{Instant, MachineMemory, Runtime, lock};
-use crate::state::{Growth, Logged, State, View};
+use crate::state::{Growth, State, View};
 use crate::store::checkpoint::Cache;
-use crate::store::codec::decode_logged;
 use crate::types::{Command, Envelope};
 
 /// Minimum time between two requests to the allocator to return memory, unless entries arrive fast.
@@ -167,18 +164,8 @@ impl Memory {
         fits.then(|| Promise { memory: self, growth })
     }
 
-    /// Takes memory for the entry that `state` applies next. False if the entry must wait: for memory, for a reading,
-    /// or for the removal of compacted records.
-    pub fn take(&self, state: &State, encoded: &Bytes, is_removing: bool) -> bool {
-        match decode_logged(encoded) {
-            Ok(Logged::V3(envelope)) => self.take_for(state, &envelope, is_removing),
-            Ok(Logged::V2(_, command)) => self.take_for_v2(state, Growth::of_v2(&command)),
-            // Applying it reports the error.
-            Err(_) => true,
-        }
-    }
-
-    fn take_for_v2(&self, state: &State, growth: Growth) -> bool {
+    /// [`Memory::take`] for an entry of the v2 API.
+    pub fn take_for_v2(&self, state: &State, growth: Growth) -> bool {
         let fits =
             self.verdict_for_all().unwrap_or_else(|| state.is_out_of_space() || self.ledger().take(growth));
         if fits {
@@ -193,8 +180,9 @@ impl Memory {
         if ledger.is_known() { ledger.is_outdated().then_some(false) } else { Some(true) }
     }
 
-    /// [`Memory::take`] for a decoded entry.
-    pub fn take_for(&self, state: &State, envelope: &Envelope, is_removing: bool) -> bool {
+    /// Takes memory for the entry that `state` applies next. False if the entry must wait: for memory, for a reading,
+    /// or for the removal of compacted records.
+    pub fn take(&self, state: &State, envelope: &Envelope, is_removing: bool) -> bool {
         if let Some(verdict) = self.verdict_for_all() {
             return verdict;
         }

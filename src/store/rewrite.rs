@@ -1,16 +1,18 @@
-//! Rewrites tables in the background: to return the space that compaction has freed, and to replace corrupt ones.
+//! The jobs that rewrite tables, to return the space that compaction has freed or to replace corrupt ones, and that
+//! remove unused files.
+//!
+//! A table without live records is simply deleted. Once garbage exceeds an eighth of the live data, the emptiest tables
+//! are rewritten, with pauses unless it exceeds a fifth.
 
 use std::io::ErrorKind;
-use std::sync::Arc;
 use std::time::Duration;
 
-use super::replica::Replica;
-use crate::runtime::channel::oneshot;
-use crate::runtime::{Instant, Runtime, select};
+use super::Store;
+use super::checkpoint::{CheckpointError, Rewrite, Thoroughness};
+use super::schedule::{Event, Rewritten};
+use super::values::{Caching, LoadError};
+use crate::runtime::Runtime;
 use crate::state::View;
-use crate::store::checkpoint::{CheckpointError, Rewrite, Thoroughness};
-use crate::store::wal::Wal;
-use crate::store::{Caching, LoadError};
 use crate::types::{KeyValue, Reads, Revision, read_ahead};
 
 /// Bytes that are copied in one step. Each waits for a turn of the member's thread, which takes long under load.
@@ -20,10 +22,6 @@ const AHEAD_BYTES: usize = 1 << 20;
 /// The pause after a step, as a multiple of its time. It leaves most of the disk and of one core to requests.
 const PAUSE_FACTOR: u32 = 2;
 const MAX_PAUSE: Duration = Duration::from_millis(100);
-/// Time between two looks for files that readers no longer hold.
-const SWEEP_INTERVAL: Duration = Duration::from_secs(5);
-/// Time until a table that could not be rewritten is tried again.
-const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Why a rewrite was given up.
 enum Failure {
@@ -32,83 +30,59 @@ enum Failure {
     Write(CheckpointError),
 }
 
-impl<R: Runtime> Replica<R> {
-    /// Runs until its task is dropped.
-    pub async fn rewrite_tables(self: Arc<Self>, wal: Wal<R>) {
-        let mut skipped: Vec<(u64, Instant)> = Vec::new();
-        loop {
-            let requests = std::mem::take(&mut self.lock().rewrite_requests);
-            let thoroughness = if requests.is_empty() {
-                skipped.retain(|(_, since)| R::now() - *since < RETRY_INTERVAL);
-                Thoroughness::Usual
-            } else {
-                skipped.clear();
-                self.checkpoint.lock().await.thorough()
-            };
-            let mut has_space = true;
-            // A new request begins anew, and one that was cancelled needs no more work.
-            let goes_on = || match &requests[..] {
-                [] => self.lock().rewrite_requests.is_empty(),
-                requests => !requests.iter().all(oneshot::Sender::is_closed),
-            };
-            while has_space
-                && goes_on()
-                && let Some(had_space) = self.rewrite_next(thoroughness, &mut skipped).await
-            {
-                has_space = had_space;
-            }
-            if let Ok(mut inbox) = self.inbox.try_lock() {
-                inbox.discard_if_stale().await;
-            }
-            let sweep = self.checkpoint.lock().await.sweep();
-            sweep.await;
-            if wal.needs_space_to_overwrite() {
-                self.checkpoint.lock().await.spare_space_for_log();
-            }
-            self.checkpoint.lock().await.adjust_reserve(wal.is_full()).await;
-            wal.note_freed_space();
-            requests.into_iter().for_each(|waiting| _ = waiting.send(has_space));
-            self.values.forget_removed(&self.lock().state.view());
-            select(self.activity.rewrite_due.notified(), R::sleep(SWEEP_INTERVAL)).await;
-        }
-    }
-
-    /// Returns whether the disk had space, or `None` if no table needs a rewrite.
-    async fn rewrite_next(
-        &self,
-        thoroughness: Thoroughness,
-        skipped: &mut Vec<(u64, Instant)>,
-    ) -> Option<bool> {
+impl<R: Runtime> Store<R> {
+    pub(super) async fn rewrite(&self, all_below: Option<u64>, skipped: &[u64]) -> Rewritten {
+        let thoroughness = all_below.map_or(Thoroughness::Usual, Thoroughness::AllBelow);
         let (rewrite, view) = {
-            let numbers: Vec<u64> = skipped.iter().map(|(number, _)| *number).collect();
-            let mut checkpoint = self.checkpoint.lock().await;
-            (checkpoint.begin_rewrite(thoroughness, &numbers)?, self.lock().state.view())
+            let mut tables = self.tables.lock().await;
+            let Some(rewrite) = tables.begin_rewrite(thoroughness, skipped) else {
+                return Rewritten::Nothing;
+            };
+            (rewrite, self.lock().state.view())
         };
         let sources = rewrite.sources().to_vec();
         if buggify!("slow rewrite") {
             R::sleep(MAX_PAUSE).await;
         }
-        let failure = match self.copy(rewrite, view).await {
-            Ok(()) => return Some(self.save().await),
-            Err(failure) => failure,
-        };
-        if matches!(&failure, Failure::Write(error) if error.is_disk_full()) {
-            let mut checkpoint = self.checkpoint.lock().await;
-            if checkpoint.release_reserve().await {
-                checkpoint.sweep().await;
-                return Some(true);
+        match self.copy(rewrite, view).await {
+            Ok(()) => Rewritten::Copied,
+            Err(Failure::Unreadable) => Rewritten::Unreadable(sources),
+            Err(Failure::Write(error)) if error.is_disk_full() && self.take_reserve().await => {
+                Rewritten::TookReserve
             }
-        }
-        skipped.extend(sources.into_iter().map(|number| (number, R::now())));
-        match failure {
-            Failure::Unreadable => Some(true),
-            Failure::Write(error) if error.is_refusal() => {
+            Err(Failure::Write(error)) if error.is_refusal() => {
                 sometimes!("the rewrite of a table finds the disk full");
                 tracing::warn!(%error, "{}", error.explain("a table was not rewritten"));
-                Some(false)
+                Rewritten::Refused(sources)
             }
-            Failure::Write(error) => R::crash(&format!("a table cannot be rewritten: {error}")),
+            Err(Failure::Write(error)) => R::crash(&format!("a table cannot be rewritten: {error}")),
         }
+    }
+
+    /// Frees the reserve, and what the failed rewrite has left. False if there was no reserve.
+    async fn take_reserve(&self) -> bool {
+        let mut tables = self.tables.lock().await;
+        let is_freed = tables.release_reserve().await;
+        if is_freed {
+            tables.sweep().await;
+        }
+        is_freed
+    }
+
+    pub(super) async fn sweep(&self) -> Event {
+        if let Ok(mut inbox) = self.inbox.try_lock() {
+            inbox.discard_if_stale().await;
+        }
+        // Saves go on while the files are removed.
+        let sweep = self.tables.lock().await.sweep();
+        sweep.await;
+        if self.wal.needs_space_to_overwrite() {
+            self.tables.lock().await.spare_space_for_log();
+        }
+        self.tables.lock().await.adjust_reserve(self.wal.is_full()).await;
+        self.wal.note_freed_space();
+        self.values.forget_removed(&self.lock().state.view());
+        Event::Swept
     }
 
     async fn copy(&self, mut rewrite: Rewrite<R>, view: View) -> Result<(), Failure> {
@@ -131,7 +105,7 @@ impl<R: Runtime> Replica<R> {
         let finished = R::spawn_blocking("rewrite", move || (rewrite.finish(), view).0);
         let finished = finished.await.map_err(stopped)?.map_err(Failure::Write)?;
         sometimes!("a table is rewritten");
-        self.checkpoint.lock().await.adopt(finished);
+        self.tables.lock().await.adopt(finished);
         Ok(())
     }
 }

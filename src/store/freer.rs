@@ -2,10 +2,16 @@
 
 use crate::runtime::channel::mpsc;
 use crate::runtime::{Runtime, Task};
+use crate::state::State;
 use crate::types::{Disposal, Gauges, Unwanted};
 
 /// Whoever drops more frees it in place. What is waiting then shares most of its memory.
 const MAX_WAITING: usize = 1024;
+
+/// Freeing a large state takes long.
+pub(super) fn drop_apart<R: Runtime>(state: State) {
+    R::spawn_blocking("free", move || drop(state)).detach();
+}
 
 pub(super) struct Freer {
     queue: mpsc::Sender<Unwanted>,

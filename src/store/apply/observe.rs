@@ -1,8 +1,20 @@
 //! What the simulator's checks learn of applied commands.
 
 use crate::runtime::{Observation, Runtime};
-use crate::state::Applied;
-use crate::types::{Command, Envelope, Error, LogPosition, Response};
+use crate::state::{Applied, View};
+use crate::types::{Command, Envelope, Error, LogPosition, RequestId, Response};
+
+/// An applied entry as the checks see it: position, hash, request and revision.
+pub(super) type ObservedEntry = (LogPosition, u64, Option<RequestId>, i64);
+
+/// Reports a batch, with the state's digest after the last entry.
+pub(super) fn batch<R: Runtime>(observed: Vec<ObservedEntry>, view: &View) {
+    let last = observed.len().saturating_sub(1);
+    for (at, (position, hash, request_id, revision)) in observed.into_iter().enumerate() {
+        let digest = (at == last).then(|| view.digest());
+        R::observe(Observation::Applied { position, hash, request_id, revision, digest });
+    }
+}
 
 /// Reports the outcomes of commands that clients cannot see to the simulator's checks.
 pub(super) fn command<R: Runtime>(position: LogPosition, envelope: &Envelope, applied: &Applied) {

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
+use super::checkpoint::Incoming;
 use crate::runtime::{Instant, Runtime};
-use crate::store::checkpoint::Incoming;
 
 /// Time for which the records of an interrupted transfer take space, in case that another one continues it.
 const KEPT_FOR: Duration = Duration::from_secs(if cfg!(mutants) { 20 } else { 600 });
 
-pub struct Inbox<R: Runtime> {
+pub(crate) struct Inbox<R: Runtime> {
     pub incoming: Incoming<R>,
     /// The number of the transfer that may change `incoming`.
     pub owner: u64,

@@ -4,14 +4,13 @@
 //! A changed record in memory ends the member, because other memory may have changed as well. The next start reads the
 //! data from the disk. A corrupt table is written anew, from memory and from the copies of other members.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use super::replica::Replica;
-use crate::runtime::{Runtime, timeout};
-use crate::store::Caching;
-use crate::store::checkpoint::TableScrub;
-use crate::types::limits::USUAL_SCRUB_INTERVAL_MS;
+use super::Store;
+use super::checkpoint::TableScrub;
+use super::schedule::{Event, Urgency};
+use super::values::Caching;
+use crate::runtime::Runtime;
 use crate::types::{Reads, Revision};
 
 /// Records verified in one step.
@@ -21,15 +20,11 @@ const PAUSE: Duration = Duration::from_millis(5);
 /// Bytes of tables that are read in a second, little for the slowest disk that etcd recommends.
 const BYTES_PER_SECOND: f64 = 8e6;
 
-impl<R: Runtime> Replica<R> {
-    /// Runs until its task is dropped.
-    pub async fn scrub(self: Arc<Self>) {
-        loop {
-            let interval_ms = scaled!(USUAL_SCRUB_INTERVAL_MS, crate::types::limits::SCRUB_INTERVAL_MS);
-            timeout::<R, _>(Duration::from_millis(interval_ms), self.activity.scrub_due.notified()).await;
-            self.verify_records().await;
-            self.verify_checkpoint().await;
-        }
+impl<R: Runtime> Store<R> {
+    pub(super) async fn scrub(&self) -> Event {
+        self.verify_records().await;
+        self.verify_checkpoint().await;
+        Event::Scrubbed
     }
 
     async fn verify_records(&self) {
@@ -50,17 +45,15 @@ impl<R: Runtime> Replica<R> {
 
     async fn verify_checkpoint(&self) {
         let numbers = {
-            let mut checkpoint = self.checkpoint.lock().await;
+            let mut checkpoint = self.tables.lock().await;
             checkpoint.update_copies(true).await;
             if checkpoint.needs_save_to_repair().await {
-                self.checkpoint_due.notify_one();
-                // The repair must not wait out the pause after a save that found the disk full.
-                self.checkpoint_requested.notify_one();
+                self.want_save(Urgency::Now);
             }
             checkpoint.numbers()
         };
         for number in numbers {
-            let scrub = self.checkpoint.lock().await.begin_scrub(number);
+            let scrub = self.tables.lock().await.begin_scrub(number);
             if let Some(scrub) = scrub {
                 self.verify_table(scrub).await;
             }

@@ -1,16 +1,17 @@
 //! Feeds committed entries to a [`Preview`] while a large delete is applied on another thread.
+//!
+//! The preview is a temporary copy of the state, which serves reads, keep-alives, lease grants and writes of keys
+//! meanwhile. It is never saved. `state/preview` says what it can answer.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use super::execute::TURN_STEPS;
-use super::replica::{Previewed, Replica};
 use crate::runtime::{Runtime, yield_to_io};
 use crate::state::{Applied, Preview, Resolved, State};
-use crate::store::AppliedEntry;
 use crate::store::codec::envelope;
-use crate::store::wal::Wal;
+use crate::store::{AppliedEntry, Previewed, Store};
 use crate::types::{Command, Envelope, LogPosition, Payload};
 
 /// A delete that ends within this time is not worth applying entries twice.
@@ -21,19 +22,20 @@ const READ_BYTES: usize = 256 * 1024;
 /// Memory of a record besides its key and value.
 const RECORD_BYTES: usize = 256;
 
-impl<R: Runtime> Replica<R> {
+impl<R: Runtime> Store<R> {
     /// Previews the delete at `position`, which `state` applies next, and the entries after it for as long as it can.
     pub(super) async fn run_preview(
         &self,
-        wal: &Wal<R>,
         state: State,
         (position, delete, resolved): (LogPosition, &Envelope, &Resolved),
     ) -> Option<()> {
+        let (wal, limits) = (&self.wal, self.ask(|schedule| schedule.saves().limits));
+        let limit = || limits.due_bytes(self.values.cache().is_suspended());
         R::sleep(DELAY).await;
         let mut preview = self.offer(position, delete, Preview::begin(state, delete, resolved)?);
         let (mut next, mut bytes, mut turn_began) = (position.index + 1, 0, 0);
         // Nothing saves what a preview holds.
-        while (bytes as u64) < self.unsaved_limit() {
+        while (bytes as u64) < limit() {
             R::sleep(POLL).await;
             let is_held = |at: &LogPosition| at.index >= next && wal.position(at.index) == Some(*at);
             let Some(committed) = wal.committed().filter(is_held) else { continue };
@@ -44,7 +46,7 @@ impl<R: Runtime> Replica<R> {
                 let (advanced, applied) = preview.then(&envelope)?;
                 bytes += applied.events.iter().map(|it| RECORD_BYTES + it.kv.data_bytes()).sum::<usize>();
                 (preview, next) = (self.offer(entry.position, &envelope, (advanced, applied)), next + 1);
-                if bytes as u64 >= self.unsaved_limit() {
+                if bytes as u64 >= limit() {
                     break;
                 }
                 if preview.steps() - turn_began >= knob!(TURN_STEPS, 64) {
