@@ -66,7 +66,7 @@ impl<H: Host> Config<H> {
     pub fn check(&self) -> Result<(), Error> {
         let options = &self.options;
         let discovery = options.discovery.as_ref().and_then(Discovery::tls);
-        let member = options.data_dir.join(super::directories::MEMBER);
+        let member = options.data_dir.join(crate::node::directory::paths::MEMBER);
         let checks = [
             self.host.check_directories(options),
             self.check_certificates(&options.client_tls),

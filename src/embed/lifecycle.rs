@@ -4,10 +4,13 @@ use std::sync::Arc;
 
 use super::listeners::Listeners;
 use super::{Config, DataDirectory, Error, Exit, Host, Imported, Takeover, advertised, takeover};
-use crate::node::{EndReason, Node, NodeConfig, Preflight, Verdict, forced};
+use crate::node::directory::Startup;
+use crate::node::directory::flags::Flags;
+use crate::node::directory::plan::Answers;
+use crate::node::jwt::Jwt;
+use crate::node::{EndReason, Node, NodeConfig, forced, listen_for_peers, peer_net};
 use crate::runtime::channel::watch;
-use crate::runtime::{Disk, Either, Listener, Runtime, select};
-use crate::store::wal;
+use crate::runtime::{Either, Listener, Runtime, select};
 use crate::transport::tls::report_expiry_in_use;
 
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -177,51 +180,46 @@ async fn open<H: Host>(
     }
     let (disk, log) = directory.disks()?;
     let has_force_flag = options.node.force_new_cluster;
-    if has_force_flag && forced::is_left_on(&disk).await.map_err(|error| error.to_string())? {
+    if has_force_flag && forced::is_left_on(&disk).await? {
         options.node.force_new_cluster = false;
     }
-    let (config, net) = (&options.node, host.net());
-    let preflight = Preflight::<H::Runtime> { config, intended, net, disk: disk.clone(), log };
-    let mut verdict = match imported {
-        Some(_) => Verdict::Open,
-        None => preflight.run().await.map_err(|error| error.to_string())?,
+    let (config, net) = (&options.node, peer_net::<H::Runtime>(&options.node, host.net())?);
+    let mut startup = Startup::new(Flags { config, intended }, &net, Answers::default());
+    let next = match imported {
+        Some(imported) => Either::First(imported),
+        None => {
+            // A start that fails for these reasons must not change the directory either.
+            config.jwt.clone().map(Jwt::<H::Runtime>::open).transpose()?;
+            drop(listen_for_peers::<H::Runtime>(config, &net).await?);
+            Either::Second(startup.decide(&disk, Some(&log)).await?)
+        }
     };
-    if matches!(verdict, Verdict::Discard) {
+    let backup = match &options.backup {
+        Some(backup) => Some(backup.open_for(host, &config.name, &disk).await?),
+        None => None,
+    };
+    drop((disk, log));
+    let disk = directory.arrange()?;
+    let ready = match next {
+        Either::First(imported) => Some(startup.after_takeover(imported, &disk).await?),
+        Either::Second(decision) => Box::pin(startup.carry_out(decision, &disk)).await?,
+    };
+    let Some(ready) = ready else {
         tracing::warn!(
             "the data directory has no data, and its member ID is out of date; rejoining as a new member"
         );
         return directory.discard_member().await.map(|()| None);
-    }
-    let backup = match &options.backup {
-        Some(backup) => Some(backup.open_for(host, &options.node.name, &disk).await?),
-        None => None,
     };
-    drop(disk);
-    if !options.node.sync {
+    if !config.sync {
         tracing::warn!("--unsafe-no-fsync is set: a machine failure loses acknowledged writes");
     }
-    let mut config = NodeConfig { backup: backup.or(options.node.backup.take()), ..options.node.clone() };
-    let disk = directory.arrange()?;
-    if let Verdict::Rebuild(rebuild) = verdict {
-        let (net, disk, log) = (host.net(), disk.clone(), disk.subdirectory(wal::DIRECTORY));
-        verdict =
-            Box::pin(Preflight::<H::Runtime> { config: &config, intended, net, disk, log }.rebuild(rebuild))
-                .await
-                .map_err(|error| error.to_string())?;
-    }
-    if matches!(verdict, Verdict::OpenUnforced) {
-        tracing::warn!("--force-new-cluster is ignored, because the cluster has a quorum; remove the flag");
-        config.force_new_cluster = false;
-    }
-    let node =
-        Node::open_with(config, host.net(), disk.clone(), imported, (*value_cache_bytes, v2.is_enabled))
-            .await
-            .map_err(|error| error.to_string())?;
+    let config = NodeConfig { backup: backup.or(options.node.backup.take()), ..options.node.clone() };
+    let node = Node::open_with(config, net, disk.clone(), ready, (*value_cache_bytes, v2.is_enabled)).await?;
     node.set_leader_priority(*leader_priority);
     directory.keep();
     if let Err(error) = forced::record(&disk, has_force_flag).await {
         node.stop().await;
-        return Err(error.to_string());
+        return Err(error.into());
     }
     takeover::announce(&node, &disk).await;
     Ok(Some(node))

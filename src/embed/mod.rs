@@ -3,7 +3,7 @@
 
 mod advertised;
 mod config;
-pub(crate) mod directories;
+mod directories;
 mod end;
 mod host;
 mod lifecycle;
@@ -16,10 +16,14 @@ pub(crate) mod takeover;
 pub use crate::config::options::Options;
 #[doc(inline)]
 pub use crate::node::Imported;
+#[doc(inline)]
+pub use crate::node::directory::paths::{Claim, knows_its_cluster};
+#[doc(inline)]
+pub use crate::node::directory::{DataDirectory, PlainDirectory};
 pub use crate::os::OsHost;
 pub use config::Config;
-pub use directories::{Claim, check as check_directories, knows_its_cluster};
+pub use directories::check as check_directories;
 pub use end::{Error, Exit};
-pub use host::{DataDirectory, Host, PlainDirectory, Takeover, Workers};
+pub use host::{Host, Takeover, Workers};
 pub(crate) use lifecycle::{GIT_SHA, VERSION};
 pub use member::Member;

@@ -6,10 +6,10 @@ use std::path::Path;
 
 use futures_util::future::BoxFuture;
 
-use super::directories::{self, Claim};
 use super::host::{Host, Workers};
-use super::{Imported, Takeover, outputs};
+use super::{Imported, Takeover, directories, outputs};
 use crate::config::options::Options;
+use crate::node::directory::paths::{self, Claim};
 use crate::os::{self, ConnectionThreads, OsHost, OsRuntime};
 use crate::runtime::Task;
 use crate::transport::tls::SecureListener;
@@ -19,7 +19,7 @@ impl Host for OsHost {
     type Workers = ConnectionThreads;
 
     fn knows_its_cluster(&self, data_dir: &Path) -> bool {
-        directories::knows_its_cluster(self, data_dir)
+        paths::knows_its_cluster(self, data_dir)
     }
 
     fn check_directories(&self, options: &Options) -> Result<(), String> {

@@ -3,8 +3,41 @@
 
 use super::Node;
 use super::api::{Header, Status};
+#[cfg(test)]
+use super::{NodeConfig, OpenError};
 use crate::runtime::Runtime;
 use crate::state::{State, View};
+
+#[cfg(test)]
+impl<R: Runtime> Node<R> {
+    /// Opens the member in the folder `disk`, or creates it, without asking the other members about it.
+    pub(crate) async fn open(config: NodeConfig, net: R::Net, disk: R::Disk) -> Result<Node<R>, OpenError> {
+        Node::open_serving(config, net, disk, false).await
+    }
+
+    /// The same, with or without the v2 API.
+    pub(crate) async fn open_serving(
+        config: NodeConfig,
+        net: R::Net,
+        disk: R::Disk,
+        serves_v2: bool,
+    ) -> Result<Node<R>, OpenError> {
+        use super::directory::plan::{Answers, Verdict};
+        use super::directory::{Startup, flags::Flags};
+        use super::members::identity;
+        use crate::runtime::Disk;
+
+        // The last member may still be ending.
+        identity::lock::<R>(&disk.subdirectory("")).await?;
+        let (standing, donors) = (Some(Verdict::Unknown), Some(Vec::new()));
+        let silence = Answers { runs_elsewhere: Some(false), standing, strangers: Some(0), donors };
+        let net = super::peer_net::<R>(&config, net)?;
+        let mut startup = Startup::new(Flags { config: &config, intended: &[] }, &net, silence);
+        let decision = startup.decide(&disk, None).await?;
+        let ready = startup.carry_out(decision, &disk).await?.expect("nobody has refused it");
+        Node::open_with(config, net, disk, ready, (None, serves_v2)).await
+    }
+}
 
 impl<R: Runtime> Node<R> {
     /// The election timeout, which is longer than configured on a slow disk.

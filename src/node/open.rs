@@ -1,4 +1,4 @@
-//! Opens a member: recovers its data directory, then starts consensus and the member's background tasks.
+//! Opens a member: recovers its log and checkpoint, then starts consensus and the member's background tasks.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,19 +8,20 @@ use futures_util::FutureExt;
 use super::api::RequestContext;
 use super::apply_sink::NodeApplySink;
 use super::auth::Logins;
+use super::directory::Ready;
+use super::directory::recovery::{self, Recovery};
+use super::directory::storage::Storage;
 use super::integrity::{self, Integrity};
 use super::lease::{self, Lessor};
-use super::members::{self, identity};
+use super::members;
 use super::metrics::Metrics;
 use super::pending::PendingProposals;
 use super::published::Published;
 use super::read::scratch::Scratch;
-use super::recovery::{self, Recovery};
 use super::requests::Scope;
 use super::sharing::budgets::{Budgets, Sizes};
 use super::sharing::slots::WorkSlots;
 use super::space::{self, Space};
-use super::storage::{Imported, Storage, check_volumes};
 use super::{Inner, Node, NodeConfig, auto_compaction, concurrency, peer_requests, settings, v2};
 use crate::backup::continuous::Backup;
 use crate::node::jwt::Jwt;
@@ -41,27 +42,21 @@ use crate::types::limits::GRPC_OVERHEAD_BYTES;
 const WAITING_READS: usize = 1024;
 
 impl<R: Runtime> Node<R> {
-    /// Opens the member in the data directory `disk`, or creates it, and starts it. The node accepts requests
-    /// at once; they wait for a leader.
-    pub async fn open(config: NodeConfig, net: R::Net, disk: R::Disk) -> Result<Node<R>, OpenError> {
-        Node::open_with(config, net, disk, None, (None, false)).await
-    }
-
-    /// The same, with the checkpoint that a takeover from etcd has just written, the capacity of the cache, and whether
-    /// to serve the v2 API.
+    /// Opens the member in the folder `disk`, and starts it. The node accepts requests at once; they wait for a leader.
+    /// The last argument has the capacity of the cache, and whether to serve the v2 API.
     pub(crate) async fn open_with(
-        config: NodeConfig,
-        net: R::Net,
+        mut config: NodeConfig,
+        net: SecureNet<R>,
         disk: R::Disk,
-        imported: Option<Imported<R>>,
+        Ready { identity, is_forced, imported }: Ready<R>,
         (cache_bytes, serves_v2): (Option<u64>, bool),
     ) -> Result<Node<R>, OpenError> {
-        let (net, jwt) = prepare::<R>(&config, net, &disk).await?;
-        let identity = identity::claim::<R>(&disk, &net, &config).await?;
+        config.force_new_cluster = is_forced;
+        let jwt = config.jwt.clone().map(Jwt::open).transpose().map_err(OpenError::Config)?;
         let listeners = listen::<R>(&config, &net).await?;
         listeners.iter().for_each(|it| tracing::info!(address = it.local_address(), "serving peer traffic"));
         let storage = Storage::<R>::open(&disk, &config, imported).await?;
-        let raft = consensus_config(&config, &identity, &storage, &disk)?;
+        let raft = consensus_config(&config, &identity, &storage);
         let budgets = budgets::<R>(&config);
         let sink = Arc::new(new_sink(&config, &identity, &storage, jwt, cache_bytes, &budgets));
         let (storage, due) = storage.for_consensus(&disk, &raft.start, &identity).await?;
@@ -119,18 +114,6 @@ impl<R: Runtime> Node<R> {
         let running = async move { job.keep_running::<R, _>(|| run(node.clone()), node.stopping()).await };
         R::spawn(job.name(), running).detach();
     }
-}
-
-/// Everything that can refuse a start before the data directory is claimed.
-async fn prepare<R: Runtime>(
-    config: &NodeConfig,
-    net: R::Net,
-    disk: &R::Disk,
-) -> Result<(SecureNet<R>, Option<Arc<Jwt<R>>>), OpenError> {
-    let net = peer_net::<R>(config, net)?;
-    let jwt = config.jwt.clone().map(Jwt::open).transpose().map_err(OpenError::Config)?;
-    check_volumes(disk).await?;
-    Ok((net, jwt))
 }
 
 fn new_sink<R: Runtime>(
@@ -228,17 +211,13 @@ fn consensus_config<R: Runtime>(
     config: &NodeConfig,
     identity: &Identity,
     storage: &Storage<R>,
-    disk: &R::Disk,
-) -> Result<ConsensusConfig, OpenError> {
+) -> ConsensusConfig {
     let has_data = storage.loaded().is_some() || storage.wal.last().is_some_and(|last| last.index > 0);
-    if !has_data {
-        identity::check_unforced(disk, config, identity.is_founder && identity.members.len() == 1)?;
-    }
     let in_log = storage.recovered.last.map_or(0, |last| last.index + 1);
     let in_checkpoint = storage.loaded().map_or(0, |loaded| loaded.applied.index + 1);
     let held = if config.sync { in_log.max(in_checkpoint) } else { u64::MAX };
     let is_truncated = matches!(storage.due, Some(Recovery::Truncated { .. }));
-    Ok(ConsensusConfig {
+    ConsensusConfig {
         member_id: identity.member_id,
         cluster_id: identity.cluster_id,
         incarnation: storage.recovered.incarnation,
@@ -266,7 +245,7 @@ fn consensus_config<R: Runtime>(
             batch: config.compaction_batch_limit,
             pause: Duration::from_millis(config.compaction_sleep_ms),
         },
-    })
+    }
 }
 
 /// The network between members.

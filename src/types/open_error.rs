@@ -34,4 +34,10 @@ impl fmt::Display for OpenError {
     }
 }
 
+impl From<OpenError> for String {
+    fn from(error: OpenError) -> Self {
+        error.to_string()
+    }
+}
+
 impl std::error::Error for OpenError {}

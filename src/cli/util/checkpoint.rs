@@ -7,9 +7,10 @@ use serde_json::{Value, json};
 
 use super::host::UtilHost;
 use super::to_json::{alarm, auth, bytes, member, membership, position};
-use super::{DumpError, Lines, MEMBER, folder};
+use super::{DumpError, Lines};
 use crate::legacy::format_2::FILE;
 use crate::legacy::read_rows;
+use crate::node::directory::paths;
 use crate::runtime::Overlay;
 use crate::store::checkpoint::{CheckpointError, DIRECTORY, MANIFEST, Row, read_manifest_rows};
 use crate::store::codec::membership as memberships;
@@ -22,13 +23,13 @@ pub(super) fn dump<W: Write>(
     directory: &Path,
     lines: &mut Lines<W>,
 ) -> Result<(), DumpError> {
-    if [directory, &directory.join(MEMBER)].iter().any(|folder| host.is_locked(&folder.join("LOCK"))) {
+    if paths::is_in_use(host, directory) {
         return Err(DumpError::Input(format!(
             "{} is in use; stop the member first, or dump a copy of the directory",
             directory.display()
         )));
     }
-    let folder = folder(host, directory, DIRECTORY);
+    let folder = paths::folder(host, directory, DIRECTORY);
     let main = if host.status(&folder.join(FILE)).is_ok() { FILE } else { MANIFEST };
     let path = folder.join(main);
     let file = host.open_file(&path).and_then(Overlay::new).map_err(|error| {

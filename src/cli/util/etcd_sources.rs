@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 use super::flags::Given;
 use super::host::UtilHost;
 use super::survivors;
-use crate::embed::directories::{KEPT, MEMBER};
 use crate::etcd::import::{DATABASE, EtcdMember, ImportError};
 use crate::node::Survivor;
+use crate::node::directory::paths::{EtcdFolders, MEMBER};
 
 pub(super) const ETCD_WAL_DIR: &str = "etcd-wal-dir";
 pub(super) const IGNORE_LOG: &str = "ignore-log";
@@ -78,7 +78,7 @@ fn compare(found: &[(&str, EtcdMember)]) -> Result<String, String> {
 }
 
 async fn read<H: UtilHost>(host: &H, given: &Given, path: &str) -> Result<EtcdMember, String> {
-    let (snap, log) = locate(host, path).await?;
+    let EtcdFolders { snap, log } = locate(host, path).await?;
     if host.is_locked(&snap.join(DATABASE)) {
         return Err(format!("{} is in use; stop etcd first", snap.join(DATABASE).display()));
     }
@@ -95,12 +95,10 @@ async fn read<H: UtilHost>(host: &H, given: &Given, path: &str) -> Result<EtcdMe
 }
 
 /// The folders with etcd's database and log. A takeover may have set them aside. Errors: they are outdated since.
-async fn locate<H: UtilHost>(host: &H, path: &str) -> Result<(PathBuf, PathBuf), String> {
-    let member = Path::new(path).join(MEMBER);
-    let kept = member.join(KEPT).join(MEMBER);
-    if host.is_dir(&member.join("snap")) || !host.is_dir(&kept.join("snap")) {
-        return Ok((member.join("snap"), member.join("wal")));
-    }
+async fn locate<H: UtilHost>(host: &H, path: &str) -> Result<EtcdFolders, String> {
+    let Some(kept) = EtcdFolders::kept(host, Path::new(path)) else {
+        return Ok(EtcdFolders::usual(Path::new(path)));
+    };
     let survivor = Survivor::read::<H::Runtime>(&survivors::open(host, path)?).await;
     if survivor.map_err(|error| error.to_string())?.last.is_some() {
         return Err(format!(
@@ -108,7 +106,5 @@ async fn locate<H: UtilHost>(host: &H, path: &str) -> Result<(PathBuf, PathBuf),
              it passes that data on to the other members"
         ));
     }
-    // A log on another file system was set aside there.
-    let beside = member.join("wal").join(KEPT);
-    Ok((kept.join("snap"), if host.is_dir(&beside) { beside } else { kept.join("wal") }))
+    Ok(kept)
 }

@@ -10,7 +10,8 @@ use serde_json::{Value, json};
 use super::host::UtilHost;
 use super::to_json::command::envelope;
 use super::to_json::{self, bytes, position, vote};
-use super::{DumpError, Lines, folder};
+use super::{DumpError, Lines};
+use crate::node::directory::paths;
 use crate::state::Logged;
 use crate::store::codec::log::sector::file_offset;
 use crate::store::codec::log::{EntryRef, PayloadKind, Record, SegmentImage};
@@ -25,7 +26,7 @@ pub(super) fn dump<W: Write>(
     directory: &Path,
     lines: &mut Lines<W>,
 ) -> Result<(), DumpError> {
-    let folder = folder(host, directory, DIRECTORY);
+    let folder = paths::folder(host, directory, DIRECTORY);
     let mut replay = Replay::default();
     let (mut previous, mut oldest): (Option<u64>, Option<u64>) = (None, None);
     let generations = generations(host, &folder)?;

@@ -27,12 +27,11 @@ mod to_json;
 mod top;
 
 use std::io::{self, BufWriter, Write};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::ExitCode;
 
 use serde_json::Value;
 
-use crate::embed::directories::MEMBER;
 use crate::os::{OsHost, keep_owners, raise_open_file_limit};
 use commands::Action;
 pub(super) use commands::overview;
@@ -149,10 +148,4 @@ async fn execute<W: Write>(
         }
     };
     lines.print(text)
-}
-
-/// The folder `name` of the member in `directory`, or `directory` itself if it has no such folder.
-fn folder(host: &impl UtilHost, directory: &Path, name: &str) -> PathBuf {
-    let inside = [directory.join(name), directory.join(MEMBER).join(name)];
-    inside.into_iter().find(|inside| host.is_dir(inside)).unwrap_or_else(|| directory.to_path_buf())
 }

@@ -7,7 +7,7 @@ use crate::backup::snapshot::Content;
 use crate::config::options::{self, Options};
 use crate::config::v2::ENABLE_FLAG;
 use crate::config::{arguments, member_list};
-use crate::embed::{DataDirectory, directories};
+use crate::node::directory::{DataDirectory, paths};
 use crate::node::{Restored, restore_from};
 use crate::state::v2;
 use crate::types::Raise;
@@ -30,7 +30,7 @@ pub(super) fn options(host: &impl UtilHost, given: &Given) -> Result<Options, St
     let mut options = options::parse_for(&values, host.processors(), |_| false)
         .map_err(|problems| problems.join("\netched util: "))?;
     host.adjust(&mut options);
-    if directories::is_unused(host, &options.data_dir) { Ok(options) } else { Err(not_empty(&options)) }
+    if paths::is_unused(host, &options.data_dir) { Ok(options) } else { Err(not_empty(&options)) }
 }
 
 fn not_empty(options: &Options) -> String {
@@ -89,7 +89,7 @@ pub(super) async fn write_from<H: UtilHost>(
     let _progress = host.progress("writing the data directory", None);
     let mut claim = host.claim(options).await?;
     // Another process may have used the directory while the data was read.
-    if directories::has_member(host, &options.data_dir) {
+    if paths::has_member(host, &options.data_dir) {
         return Err(not_empty(options));
     }
     let restored =

@@ -13,6 +13,7 @@ use crate::embed::takeover::resources::{MB, Needs};
 use crate::embed::takeover::route::targets;
 use crate::embed::takeover::{choose_v2, peer_tls};
 use crate::etcd::import::EtcdMember;
+use crate::node::directory::paths::{EtcdFolders, MEMBER};
 use crate::runtime::{Runtime, timeout};
 use crate::transport::pages;
 use crate::transport::tls::{CertificateFiles, FileFlag, SecureNet, TlsSettings};
@@ -62,10 +63,10 @@ async fn check<H: UtilHost>(host: &H, arguments: &[&str], report: &mut Report) -
     let options = &config.options;
     options.warnings.iter().for_each(|warning| report.add("differs", warning));
     config.check().map_err(|error| error.to_string())?;
-    let member = options.data_dir.join("member");
-    let log = options.wal_dir.clone().unwrap_or_else(|| member.join("wal"));
+    let EtcdFolders { snap, log } = EtcdFolders::usual(&options.data_dir);
+    let log = options.wal_dir.clone().unwrap_or(log);
     let read = || {
-        let mut etcd = read_running(host, &member.join("snap"), &log)?;
+        let mut etcd = read_running(host, &snap, &log)?;
         choose_v2(&mut etcd, config.v2).map(|note| (etcd, note))
     };
     let (etcd, v2_note) = read()?;
@@ -96,7 +97,8 @@ async fn check<H: UtilHost>(host: &H, arguments: &[&str], report: &mut Report) -
     let (needs, bytes, heap_bytes) = cluster.measure(options).await?;
     let available = H::Runtime::memory().map(|memory| memory.available_bytes);
     let after_etcd = available.map(|available| available + heap_bytes);
-    let checks = [needs.check_memory(after_etcd), needs.check_disks(host, &member, &log).await];
+    let checks =
+        [needs.check_memory(after_etcd), needs.check_disks(host, &options.data_dir.join(MEMBER), &log).await];
     checks.iter().filter_map(|check| check.as_ref().err()).for_each(|fault| report.refuse(fault));
     let (memory, disk) = (needs.memory_bytes.div_ceil(MB), needs.disk_bytes().div_ceil(MB));
     report.add(

@@ -3,14 +3,14 @@
 use std::path::Path;
 
 use super::host::UtilHost;
-use crate::embed::directories;
+use crate::node::directory::paths::stopped_member;
 use crate::node::{InitialMember, Losses, OpenError, Salvaged, Survivor, salvage};
 use crate::runtime::DiskOf;
 use crate::types::{Member, Raise};
 
 /// The data directory of a member.
 pub(super) fn open<H: UtilHost>(host: &H, path: &str) -> Result<DiskOf<H>, String> {
-    host.directory(&directories::stopped_member(host, Path::new(path))?)
+    host.directory(&stopped_member(host, Path::new(path))?)
         .map_err(|error| format!("cannot open {path}: {error}"))
 }
 

@@ -29,12 +29,14 @@ use std::collections::BTreeSet;
 use std::io;
 
 use self::staging::Staging;
-use super::directories::{Claim, EtcdFiles};
-use super::host::{DataDirectory, Takeover};
+use super::directories::paths_of;
+use super::host::Takeover;
 use crate::config::options::Options;
 use crate::config::takeover::{ABORT_FLAG, FLAG, TakeoverMode};
 use crate::etcd::files::EtcdDatabase;
 use crate::etcd::import::{EtcdMember, ImportError, with_database};
+use crate::node::directory::DataDirectory;
+use crate::node::directory::paths::{Claim, EtcdFiles};
 use crate::node::jwt::Jwt;
 use crate::node::{Imported, Node, takeover};
 use crate::runtime::{Disk, File, FileSystem, OpenMode, Runtime};
@@ -81,7 +83,7 @@ impl<H: FileSystem> Claim<H> {
         decision: &Decision,
     ) -> Result<(), String> {
         let kept = self.set_aside(files).map_err(|error| files.failed(error))?;
-        self.inspect(options).await?;
+        self.inspect(paths_of(options)).await?;
         if !files.has_identity() {
             takeover::complete::<H::Runtime>(&self.arrange()?, &options.node, member_id, decision).await?;
         }

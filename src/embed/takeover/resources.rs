@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
-use crate::embed::directories::EtcdFiles;
 use crate::etcd::files::EtcdDatabase;
 use crate::etcd::import::{EtcdMember, with_database};
 use crate::node::NodeConfig;
+use crate::node::directory::paths::EtcdFiles;
 use crate::runtime::{BlockFile, Disk, FileSystem, Runtime, fit_to_volume};
 
 /// Memory for each stored revision besides its bytes, at the peak of an import.

@@ -5,8 +5,8 @@
 
 use std::fmt::Display;
 
-use crate::embed::directories::EtcdFiles;
 use crate::node::NodeConfig;
+use crate::node::directory::paths::EtcdFiles;
 use crate::runtime::FileSystem;
 use crate::store::checkpoint::{Draft, Tables};
 

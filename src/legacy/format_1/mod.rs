@@ -14,11 +14,12 @@ mod recover;
 mod stage;
 
 pub(crate) use codec::identity::Format;
+#[cfg(any(test, mutants))]
 pub use codec::identity::Owner;
 pub use directory::Summary;
 pub(crate) use directory::{OldDirectory, format};
 pub(crate) use log::LogReader;
-pub(crate) use recover::{Whole, log_damage, read_whole, repair};
+pub(crate) use recover::{Whole, interrupted_migration, log_damage, read_whole, repair};
 
 use std::io;
 

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::io;
 
-use super::directory::{self, OldDirectory, damaged, unreadable, unusable_log};
+use super::directory::{OldDirectory, damaged, unreadable, unusable_log};
 use super::files;
 use super::log::{LogReader, next_index};
 use crate::legacy::format_1::codec::convert_entry;
-use crate::legacy::format_1::codec::identity::{Format, Owner};
-use crate::runtime::{Disk, File, OpenMode, Runtime};
+use crate::legacy::format_1::codec::identity::Owner;
+use crate::runtime::{Disk, File, OpenMode};
 use crate::state::State;
 use crate::store::codec::command_of;
 use crate::store::codec::log::Record;
@@ -24,22 +24,16 @@ pub(crate) struct Whole {
     pub(crate) state: State,
 }
 
-/// The owner of a directory of format 1; `None` for later formats.
-async fn owner<D: Disk>(disk: &D) -> Result<Option<Owner>, OpenError> {
-    match directory::format(disk).await? {
-        Format::One(owner) => Ok(Some(owner)),
-        Format::Later => Ok(None),
-        Format::Switching { .. } => Err(OpenError::Config(format!(
-            "the migration of {} to format 2 was interrupted; start the member once to complete it",
-            disk.display()
-        ))),
-    }
+/// The refusal of an offline command for the directory `path`, whose migration has begun to switch its files.
+pub(crate) fn interrupted_migration(path: &str) -> OpenError {
+    OpenError::Config(format!(
+        "the migration of {path} to format 2 was interrupted; start the member once to complete it"
+    ))
 }
 
-/// Reads a directory without changing it. `None` if it has a later format.
-pub(crate) async fn read_whole<R: Runtime>(disk: &R::Disk) -> Result<Option<Whole>, OpenError> {
-    let Some(owner) = owner(disk).await? else { return Ok(None) };
-    let (old, path) = (OldDirectory::read::<R>(disk, owner).await?, disk.display());
+/// Applies the log of `disk`, which was read as `old`. Changes nothing.
+pub(crate) async fn read_whole(disk: &impl Disk, old: OldDirectory) -> Result<Whole, OpenError> {
+    let path = disk.display();
     if old.checkpoint.is_none() {
         old.summary.require_log(&path)?;
     }
@@ -64,16 +58,13 @@ pub(crate) async fn read_whole<R: Runtime>(disk: &R::Disk) -> Result<Option<Whol
             state.apply_deferring(&command);
         }
     }
-    let Owner { member_id, cluster_id } = owner;
-    Ok(Some(Whole { member_id, cluster_id, last: last.max(applied), state }))
+    let Owner { member_id, cluster_id } = old.summary.owner;
+    Ok(Whole { member_id, cluster_id, last: last.max(applied), state })
 }
 
-/// The first damage of the log, if it has any. `None` if the directory has a later format. Errors: it cannot be cut there.
-pub(crate) async fn log_damage<D: Disk>(disk: &D) -> Result<Option<Option<WalError>>, OpenError> {
-    if owner(disk).await?.is_none() {
-        return Ok(None);
-    }
-    Ok(Some(examine(disk).await?.err().map(|(error, ..)| error)))
+/// The first damage of the log, if it has any. Errors: it cannot be cut there.
+pub(crate) async fn log_damage<D: Disk>(disk: &D) -> Result<Option<WalError>, OpenError> {
+    Ok(examine(disk).await?.err().map(|(error, ..)| error))
 }
 
 /// The last entry of an intact log, or the first damage with its generation and offset.
@@ -92,15 +83,12 @@ async fn examine<D: Disk>(disk: &D) -> Result<Result<Option<LogPosition>, (WalEr
     Ok(Err((error, generation, offset)))
 }
 
-/// Removes the log from its first damage on, as [`wal::repair`] does. `None` if the directory has a later format.
-pub(crate) async fn repair<D: Disk>(disk: &D) -> Result<Option<Repair>, OpenError> {
+/// Removes the log from its first damage on, as [`wal::repair`] does.
+pub(crate) async fn repair<D: Disk>(disk: &D) -> Result<Repair, OpenError> {
     let (path, mut found) = (disk.display(), Vec::new());
-    if owner(disk).await?.is_none() {
-        return Ok(None);
-    }
     loop {
         let (error, generation, offset) = match examine(disk).await? {
-            Ok(last) => return Ok(Some(Repair { found, last })),
+            Ok(last) => return Ok(Repair { found, last }),
             Err(damage) => damage,
         };
         cut(disk, generation, offset).await.map_err(|error| {

@@ -24,8 +24,8 @@ pub(in crate::node) struct Damage {
 
 impl Damage {
     /// For the data directory `path` of an unknown member.
-    pub fn of(path: String) -> Self {
-        Damage { path, member: None }
+    pub fn of(path: impl Into<String>) -> Self {
+        Damage { path: path.into(), member: None }
     }
 
     /// `alone` is the advice for a member without others.

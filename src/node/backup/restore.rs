@@ -3,7 +3,7 @@
 //! All members start from the same state, so it is not in the log: the log begins behind a checkpoint that has it.
 //! A member that is added later receives the state from the leader. The cluster's id depends on the state. So members
 //! that were restored from different files, or not at all, refuse each other. The first start raises the revision
-//! (`node/recovery`).
+//! (`node/directory/recovery`).
 
 use std::fmt::Display;
 

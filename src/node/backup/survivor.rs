@@ -1,17 +1,13 @@
 //! The state in the data directory of a stopped member, for a new cluster after the loss of a quorum.
 
 use crate::backup::snapshot::{Content, Origin, SnapshotStream, v2_of};
-use crate::legacy::format_1::{Whole, read_whole};
-use crate::legacy::peek_state;
+use crate::legacy::format_1::Whole;
 use crate::node::OpenError;
-use crate::node::advice::Damage;
+use crate::node::directory::read_whole;
 use crate::node::members::identity;
-use crate::node::storage::{has_any, read_log};
-use crate::runtime::{Disk, Runtime};
+use crate::runtime::Runtime;
 use crate::state::v2;
-use crate::state::{Logged, State, View};
-use crate::store::codec::logged_in;
-use crate::store::wal;
+use crate::state::{State, View};
 use crate::types::{LogPosition, Member, Reads};
 
 /// What a stopped member has left: its state after the whole log, also after entries that were never committed.
@@ -29,40 +25,14 @@ pub struct Survivor {
 impl Survivor {
     /// Reads the data directory `disk`, and leaves its data as it is. Fails if the member runs.
     pub async fn read<R: Runtime>(disk: &R::Disk) -> Result<Survivor, OpenError> {
-        let path = disk.display();
-        if !has_any(disk, &[identity::FILE, wal::NEWEST_SEGMENT]).await? {
-            return Err(OpenError::Disk(format!("{path} is not a member's data directory")));
-        }
         identity::lock::<R>(disk).await?;
         Survivor::read_locked::<R>(disk).await
     }
 
     /// The same for a caller that has locked the directory.
     pub(crate) async fn read_locked<R: Runtime>(disk: &R::Disk) -> Result<Survivor, OpenError> {
-        let (path, damage) = (disk.display(), Damage::of(disk.display()));
-        if let Some(Whole { member_id, cluster_id, last, state }) = read_whole::<R>(disk).await? {
-            return Ok(Survivor { member_id, cluster_id, last, state });
-        }
-        let identity = identity::read_if_intact(disk).await?;
-        let loaded = peek_state::<R>(disk).await.map_err(|error| damage.checkpoint(&error, None))?;
-        let applied = loaded.as_ref().map(|loaded| loaded.applied);
-        let log = read_log::<R>(disk, &disk.subdirectory(wal::DIRECTORY), applied, &damage).await?;
-        let mut state = loaded.map_or_else(State::new, |loaded| loaded.state);
-        for entry in &log.entries {
-            let index = entry.position.index;
-            let command = logged_in(&entry.payload).map_err(|error| {
-                OpenError::Damaged(format!("log entry {index} in {path} cannot be applied: {error}"))
-            })?;
-            match command {
-                Some(Logged::V3(envelope)) => drop(state.try_apply(&envelope).map_err(|unread| {
-                    OpenError::Damaged(format!("log entry {index} in {path} cannot be applied: {unread}"))
-                })?),
-                Some(Logged::V2(_, command)) => drop(state.apply_v2(&command)),
-                None => {}
-            }
-        }
-        let (member_id, cluster_id) = identity.map_or((0, 0), |it| (it.member_id, it.cluster_id));
-        Ok(Survivor { member_id, cluster_id, last: log.recovered.last.max(applied), state })
+        let Whole { member_id, cluster_id, last, state } = read_whole::<R>(disk).await?;
+        Ok(Survivor { member_id, cluster_id, last, state })
     }
 
     /// Reads every value. Errors: the first that is corrupt. Blocks.

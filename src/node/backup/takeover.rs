@@ -8,8 +8,8 @@ use std::fmt::Display;
 
 use crate::backup::snapshot::RecordSink;
 use crate::node::NodeConfig;
+use crate::node::directory::storage::Imported;
 use crate::node::members::identity;
-use crate::node::storage::Imported;
 use crate::runtime::{Disk, Runtime};
 use crate::state::State;
 use crate::store::checkpoint::{Draft, Loaded, Opened, Tables};

@@ -9,13 +9,12 @@ use rand_chacha::rand_core::Rng;
 use super::join::join;
 use super::old_files;
 use crate::node::advice::Damage;
-use crate::node::{InitialMember, NodeConfig, migration};
+use crate::node::{InitialMember, NodeConfig};
 use crate::runtime::{Disk, File, OpenMode, Runtime, names_in, replace_file};
 use crate::state::members::id;
+use crate::store::checkpoint;
 use crate::store::codec::CodecError;
-pub(in crate::node) use crate::store::codec::identity::FILE;
-use crate::store::codec::identity::{self, Identity};
-use crate::store::{checkpoint, wal};
+use crate::store::codec::identity::{self, FILE, Identity};
 use crate::transport::tls::SecureNet;
 use crate::types::Member;
 use crate::types::OpenError;
@@ -65,77 +64,36 @@ pub(in crate::node) async fn lock<R: Runtime>(disk: &R::Disk) -> Result<(), Open
     }
 }
 
-/// Locks the data directory and reads its identity. Writes the identity if the directory is new.
-pub(in crate::node) async fn claim<R: Runtime>(
+/// The identity that the survey has found.
+pub(in crate::node) async fn existing(disk: &impl Disk) -> Result<Identity, OpenError> {
+    let identity = read(disk).await?.ok_or_else(|| Damage::of(disk.display()).no_identity())?;
+    tracing::info!(
+        member_id = format!("{:x}", identity.member_id),
+        cluster_id = format!("{:x}", identity.cluster_id),
+        "the data directory is already initialized; the --initial-* flags are ignored"
+    );
+    Ok(identity)
+}
+
+/// Completes a [`hand_over`].
+pub(in crate::node) async fn take_possession(disk: &impl Disk) -> Result<Identity, OpenError> {
+    let path = disk.display();
+    let mut identity = read(disk).await?.ok_or_else(|| Damage::of(&path).no_identity())?;
+    let cleared = old_files::clear(disk, identity.member_id).await;
+    cleared.map_err(|error| OpenError::Disk(format!("cannot move old files aside in {path}: {error}")))?;
+    identity.has_old_files = false;
+    write(disk, &identity).await.map(|()| identity)
+}
+
+/// Writes the identity of a member that joins or founds the cluster of its flags.
+pub(in crate::node) async fn create_for<R: Runtime>(
     disk: &R::Disk,
     net: &SecureNet<R>,
     config: &NodeConfig,
 ) -> Result<Identity, OpenError> {
-    let path = disk.display();
-    lock::<R>(disk).await?;
-    let found = match decoded(disk).await? {
-        // It may have an older format.
-        Some(Err(_)) => {
-            migration::migrate::<R>(disk, config).await?;
-            read(disk).await?
-        }
-        found => found.and_then(Result::ok),
-    };
-    if let Some(mut identity) = found {
-        if identity.has_old_files {
-            old_files::clear(disk, identity.member_id).await.map_err(|error| {
-                OpenError::Disk(format!("cannot move old files aside in {path}: {error}"))
-            })?;
-            identity.has_old_files = false;
-            write(disk, &identity).await?;
-            return Ok(identity);
-        }
-        tracing::info!(
-            member_id = format!("{:x}", identity.member_id),
-            cluster_id = format!("{:x}", identity.cluster_id),
-            "the data directory is already initialized; the --initial-* flags are ignored"
-        );
-        return Ok(identity);
-    }
-    check_new(disk, config).await?;
     let mut identity =
         if config.joins_existing_cluster { join::<R>(net, config).await? } else { bootstrap(config)? };
-    create::<R>(disk, &mut identity).await?;
-    Ok(identity)
-}
-
-/// Checks that a directory without an identity can take a new member.
-pub(in crate::node) async fn check_new<D: Disk>(disk: &D, config: &NodeConfig) -> Result<(), OpenError> {
-    let is_data =
-        |name: &str| name == checkpoint::MANIFEST || name.ends_with(".redb") || name.ends_with(".table");
-    for folder in [checkpoint::DIRECTORY, wal::DIRECTORY] {
-        let files = match disk.list(folder).await {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
-            listed => listed.map_err(|error| {
-                OpenError::Disk(format!("cannot list {}/{folder}: {error}", disk.display()))
-            })?,
-        };
-        if files.iter().any(|name| is_data(name) || wal::segment::is_log_file(name)) {
-            return Err(Damage::of(disk.display()).no_identity());
-        }
-    }
-    check_unforced(disk, config, !config.joins_existing_cluster && config.initial_cluster.len() == 1)
-}
-
-/// Refuses `--force-new-cluster` for a member without data, unless it begins a cluster by itself anyway.
-pub(in crate::node) fn check_unforced<D: Disk>(
-    disk: &D,
-    config: &NodeConfig,
-    is_only_founder: bool,
-) -> Result<(), OpenError> {
-    if !config.force_new_cluster || is_only_founder {
-        return Ok(());
-    }
-    Err(OpenError::Config(format!(
-        "--force-new-cluster: data directory {} has no data to continue from; specify the --data-dir of a \
-         member that has data, or remove the flag",
-        disk.display()
-    )))
+    create::<R>(disk, &mut identity).await.map(|()| identity)
 }
 
 /// Writes the identity of a new data directory, with a new id for the directory.
@@ -190,7 +148,7 @@ async fn stored(file: &impl File) -> io::Result<Vec<u8>> {
 }
 
 /// Removes a member that has no data. Its identity goes last.
-pub async fn discard<D: Disk>(disk: &D) -> io::Result<()> {
+pub(in crate::node) async fn discard<D: Disk>(disk: &D) -> io::Result<()> {
     // A founder with this folder and no log counts as one that has lost its log.
     for name in names_in(disk, checkpoint::DIRECTORY).await? {
         remove_all(disk, &[&format!("{}/{name}", checkpoint::DIRECTORY)]).await?;
@@ -235,7 +193,10 @@ pub(in crate::node) async fn read_if_intact<D: Disk>(disk: &D) -> Result<Option<
     }
 }
 
-async fn decoded<D: Disk>(disk: &D) -> Result<Option<Result<Identity, CodecError>>, OpenError> {
+/// `None` without the file. Errors: it cannot be read.
+pub(in crate::node) async fn decoded<D: Disk>(
+    disk: &D,
+) -> Result<Option<Result<Identity, CodecError>>, OpenError> {
     let path = disk.display();
     let file = match disk.open(FILE, OpenMode::Read).await {
         Ok(file) => file,

@@ -4,7 +4,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use super::*;
-use crate::runtime::Disk;
+use crate::node::directory::Startup;
+use crate::node::directory::flags::Flags;
+use crate::node::directory::plan::{Answers, Plan};
 use crate::tests::{GOOD_LOOKUPS, LOOKUP_FAILURE};
 
 /// The data directory of a single member that has saved a key.
@@ -38,10 +40,12 @@ async fn assert_not_misled<T: std::fmt::Debug>(expected: &str, decide: impl Asyn
     }
 }
 
-async fn preflight(cluster: &Cluster, path: &Path) -> Result<Verdict, OpenError> {
+/// The first step of a start.
+async fn first_plan(cluster: &Cluster, path: &Path) -> Result<Plan, OpenError> {
     let (config, disk) = (&cluster.configs[0], TestDisk::at(path));
-    let (intended, log) = (&config.initial_cluster, disk.subdirectory(crate::store::wal::DIRECTORY));
-    Preflight::<TestRuntime> { config, intended, net: TestNet, disk, log }.run().await
+    let (flags, net) =
+        (Flags { config, intended: &config.initial_cluster }, peer_net::<TestRuntime>(config, TestNet)?);
+    Startup::new(flags, &net, Answers::default()).decide(&disk, None).await.map(|decision| decision.0)
 }
 
 #[test]
@@ -52,7 +56,7 @@ fn a_founder_without_its_log_never_begins_an_empty_cluster() {
         remove_files(&path.join(crate::store::checkpoint::DIRECTORY));
         remove_files(&path.join(crate::store::wal::DIRECTORY));
         fs::remove_file(path.join(crate::store::wal::NEWEST_SEGMENT)).unwrap();
-        assert_not_misled("is its disk mounted?", async || preflight(&cluster, &path).await).await;
+        assert_not_misled("is its disk mounted?", async || first_plan(&cluster, &path).await).await;
     });
 }
 
@@ -62,7 +66,7 @@ fn a_checkpoint_that_is_marked_as_corrupt_is_never_opened() {
         let cluster = Cluster::new("lookup-mark", 1);
         let path = stopped_member(&cluster).await;
         fs::write(path.join("checkpoint/corrupt"), "").unwrap();
-        let opens = async || preflight(&cluster, &path).await.map(|verdict| matches!(verdict, Verdict::Open));
+        let opens = async || first_plan(&cluster, &path).await.map(|plan| matches!(plan, Plan::Open { .. }));
         assert_not_misled("Ok(false)", opens).await;
     });
 }

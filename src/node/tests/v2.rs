@@ -11,9 +11,7 @@ use crate::types::limits::V2_LEVEL;
 
 async fn serving(cluster: &Cluster, n: usize) -> Node<TestRuntime> {
     let disk = TestDisk::at(&cluster.root.join(format!("n{n}")));
-    Node::open_with(cluster.configs[n].clone(), TestNet, disk, None, (None, true))
-        .await
-        .expect("the node opens")
+    Node::open_serving(cluster.configs[n].clone(), TestNet, disk, true).await.expect("the node opens")
 }
 
 async fn stop(node: Node<TestRuntime>) {

@@ -7,8 +7,8 @@ use crate::backup::bbolt::Source;
 use crate::backup::snapshot::{Content, Data, read_v2};
 use crate::cli::util::host::UtilHost;
 use crate::cli::util::survivors;
-use crate::embed::directories::MEMBER;
 use crate::etcd::import::{DATABASE, EtcdMember, ImportError, InputFile};
+use crate::node::directory::paths::{self, EtcdFolders};
 use crate::node::{NodeConfig, Survivor};
 use crate::state::insight::{Grouping, usage};
 use crate::state::v2;
@@ -21,7 +21,7 @@ pub(super) async fn measure<H: UtilHost>(
     path: &str,
     grouping: &Grouping,
 ) -> Result<Report, String> {
-    let member = Path::new(path).join(MEMBER);
+    let etcd = EtcdFolders::usual(Path::new(path));
     if !host.is_dir(Path::new(path)) {
         let file = InputFile::open(host, Path::new(path)).map_err(|error| {
             format!(
@@ -31,10 +31,10 @@ pub(super) async fn measure<H: UtilHost>(
         return measure_snapshot(host, &file, path, grouping);
     }
     let _progress = host.progress("reading the data directory", None);
-    if host.is_dir(&member.join("snap")) {
-        return measure_etcd(host, path, &member, grouping);
+    if host.is_dir(&etcd.snap) {
+        return measure_etcd(host, path, etcd, grouping);
     }
-    if [&member, Path::new(path)].iter().any(|folder| host.is_locked(&folder.join("LOCK"))) {
+    if paths::is_in_use(host, Path::new(path)) {
         return Err(format!("{path} is in use; ask its member instead, with --endpoints"));
     }
     let survivor = Survivor::read::<H::Runtime>(&survivors::open(host, path)?)
@@ -64,10 +64,9 @@ pub(super) fn measure_snapshot<H: UtilHost>(
 fn measure_etcd(
     host: &impl UtilHost,
     path: &str,
-    member: &Path,
+    EtcdFolders { snap, log }: EtcdFolders,
     grouping: &Grouping,
 ) -> Result<Report, String> {
-    let (snap, log) = (member.join("snap"), member.join("wal"));
     let (database, mut note) = (snap.join(DATABASE), None);
     let content = |etcd: EtcdMember| {
         let config = NodeConfig { quota_bytes: -1, ..NodeConfig::new("du", Vec::new()) };

@@ -7,9 +7,9 @@ use serde_json::{Value, json};
 
 use super::line;
 use crate::cli::util::{DumpError, Lines, UtilHost};
-use crate::legacy::format_1::LogReader;
 use crate::legacy::format_1::codec::batch::Segment;
 use crate::legacy::format_1::codec::{convert_entry, decode_envelope};
+use crate::legacy::format_1::{LogReader, interrupted_migration};
 use crate::store::codec::log::{EntryRef, PayloadKind, Record, batch_at};
 use crate::store::codec::{CodecError, envelope};
 use crate::store::wal::{WalError, segment_name};
@@ -32,10 +32,7 @@ pub(super) fn is_used(host: &impl UtilHost, folder: &Path, generations: &[u64]) 
         }
     }
     if has_old && has_new {
-        return Err(DumpError::Input(format!(
-            "the migration of {} to format 2 was interrupted; start the member once to complete it",
-            folder.display()
-        )));
+        return Err(DumpError::Input(interrupted_migration(&folder.display().to_string()).into()));
     }
     Ok(has_old)
 }

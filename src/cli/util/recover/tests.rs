@@ -32,7 +32,7 @@ impl Cluster {
         let InitialMember { name, peer_urls } = &self.members[n];
         let listen_peer = vec![peer_urls[0].replace("http://", "")];
         let config = NodeConfig { listen_peer, ..NodeConfig::new(name, self.members.clone()) };
-        let disk = TestDisk::at(self.directory(n).as_ref());
+        let disk = TestDisk::at(&self.root.join(format!("n{n}/member")));
         Node::open(config, TestNet, disk).await.expect("the node opens")
     }
 }

@@ -5,7 +5,9 @@ use std::fmt::Display;
 use std::io;
 
 use crate::legacy::{self, format_1};
-use crate::node::{Recovery, Survivor, mended_log};
+use crate::node::directory::inventory::Contents;
+use crate::node::directory::{Data, Survey, survey_stopped};
+use crate::node::{Recovery, Survivor};
 use crate::runtime::{Disk, File, OpenMode, Runtime, names_in, replace_file};
 use crate::store::codec::command_of;
 use crate::store::wal::{Repair, WalError, repair};
@@ -23,17 +25,18 @@ pub(super) async fn run<R: Runtime>(disk: &R::Disk, shown: &str) -> Result<Strin
     let hopeless = |error: WalError| {
         format!("the log in {shown} cannot be repaired: {error}; replace this member or restore a backup")
     };
-    let folder = disk.subdirectory(wal::DIRECTORY);
-    if let Some(mended) = mended_log::<R>(disk, &folder).await.map_err(|error| error.to_string())? {
+    let Survey { inventory, data: Data { mended, .. } } = survey_stopped::<R>(disk).await?;
+    if let Some(mended) = mended {
         mended.write(disk).await.map_err(unwritten)?;
         return Ok(
             "Repaired the log. The corrupt part was no longer needed, so nothing is lost.\n".to_owned()
         );
     }
     let mut intact = unsaved_entries::<R>(disk).await.map_err(|error| unread(&error))?;
-    let damage = match format_1::log_damage(disk).await.map_err(|error| error.to_string())? {
-        Some(damage) => damage,
-        None => wal::scan::read::<R>(disk, &folder, u64::MAX).await.err(),
+    let has_format_1 = !matches!(inventory.contents, Contents::Current(_));
+    let damage = match inventory.contents {
+        Contents::Current(files) => files.log.err(),
+        _ => format_1::log_damage(disk).await?,
     };
     match damage {
         None => return Ok("The log is not corrupt. Nothing was changed.\n".to_owned()),
@@ -49,9 +52,9 @@ pub(super) async fn run<R: Runtime>(disk: &R::Disk, shown: &str) -> Result<Strin
     }
     let kept = keep_copy(disk).await.map_err(unwritten)?;
     Recovery::Truncated { is_alone: false }.write(disk).await.map_err(unwritten)?;
-    let Repair { found, last } = match format_1::repair(disk).await.map_err(|error| error.to_string())? {
-        Some(repair) => repair,
-        None => match repair::<R>(disk).await {
+    let Repair { found, last } = match has_format_1 {
+        true => format_1::repair(disk).await?,
+        false => match repair::<R>(disk).await {
             Err(error @ WalError::Missing { .. }) => {
                 return Ok(format!("{kept}The log cannot be repaired: {error}\n"));
             }

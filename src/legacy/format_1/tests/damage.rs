@@ -1,7 +1,7 @@
 //! What a crash leaves is migrated. Damage is refused.
 
 use super::*;
-use crate::legacy::format_1::{read_whole, repair};
+use crate::legacy::format_1::repair;
 use crate::store::codec::log::{EntryRef, PayloadKind};
 use crate::types::LogPosition;
 
@@ -10,6 +10,11 @@ const SECOND_SEGMENT: &str = "wal/0000000000000002.log";
 fn blank_after(last: LogPosition, term: u64) -> Record<'static> {
     let position = LogPosition { term, index: last.index + 1, ..last };
     Record::Entry(EntryRef { position, kind: PayloadKind::Blank, payload: &[] })
+}
+
+/// What offline commands read.
+fn whole_of(files: &Files) -> crate::legacy::format_1::Whole {
+    run(crate::node::directory::read_whole::<Memory>(&disk_with(files))).expect("no crash").expect("intact")
 }
 
 fn written_bytes(segment: &[u8]) -> usize {
@@ -35,8 +40,7 @@ fn truncated_entries_stay_removed() {
     add_segment(&mut files, &[Record::Truncated(Some(kept)), blank_after(kept, 9)]);
     let (opened, state) = migrate_and_open(&files);
     assert_eq!(opened.recovered.last, Some(LogPosition { term: 9, index: 21, ..kept }));
-    let whole =
-        run(read_whole::<Memory>(&disk_with(&files))).expect("no crash").expect("intact").expect("format 1");
+    let whole = whole_of(&files);
     assert_eq!((whole.last, whole.state.digest()), (opened.recovered.last, state.digest()));
 }
 
@@ -77,7 +81,7 @@ fn a_repair_keeps_what_precedes_the_damage() {
     for (path, offset) in [(FIRST_SEGMENT, 4000), (SECOND_SEGMENT, 0)] {
         let disk = disk_with(&intact);
         disk.damage(path, |bytes| bytes[offset..offset + 16].fill(7));
-        let repaired = run(repair(&disk)).expect("no crash").expect("a repair").expect("format 1");
+        let repaired = run(repair(&disk)).expect("no crash").expect("a repair");
         migrated(&disk).expect("a migration");
         assert_eq!(open(&disk).0.entries, all[..=repaired.last.expect("entries").index as usize]);
         assert_eq!(repaired.found.len(), 1);
@@ -89,7 +93,6 @@ fn a_checkpoint_without_its_log_can_be_recovered() {
     let mut files = recorded("checkpoint", "m0");
     let saved = migrate_and_open(&files).0.digests.pop_first();
     files.remove(FIRST_SEGMENT);
-    let whole =
-        run(read_whole::<Memory>(&disk_with(&files))).expect("no crash").expect("intact").expect("format 1");
+    let whole = whole_of(&files);
     assert_eq!(whole.last.map(|last| (last.index, whole.state.digest())), saved);
 }

@@ -11,7 +11,7 @@ use crate::store::codec::{contacts, identity};
 use crate::store::{checkpoint, wal};
 
 pub const MEMBER: &str = "member";
-pub const IDENTITY: &str = "identity";
+pub const IDENTITY: &str = identity::FILE;
 pub const LOCK: &str = "LOCK";
 pub const CONTACTS: &str = "contacts";
 

@@ -6,10 +6,9 @@ use std::time::Duration;
 
 use super::files::Files;
 use super::layout::{CONTACTS, IDENTITY, LOCK, Layout, NAMES};
-use super::{EtcdFiles, etcd, find_etcd, inspect, log, owner, unusable};
-use crate::config::options::Options;
-use crate::embed::DataDirectory;
+use super::{EtcdFiles, Paths, etcd, find_etcd, inspect, log, owner, unusable};
 use crate::legacy::format_2;
+use crate::node::directory::hold::DataDirectory;
 use crate::runtime::{Disk, DiskOf, FileSystem, Runtime};
 use crate::store::{checkpoint, wal};
 
@@ -36,8 +35,8 @@ pub struct Claim<H: FileSystem> {
 
 impl<H: FileSystem> Claim<H> {
     /// Errors: a directory that this member must not use, in one line.
-    pub async fn take(host: &H, options: &Options) -> Result<Self, String> {
-        let (files, top, sync) = (&Files::new(host), &options.data_dir, options.node.sync);
+    pub(crate) async fn of(host: &H, paths: Paths<'_>, sync: bool) -> Result<Self, String> {
+        let (files, top) = (&Files::new(host), paths.data_dir);
         let mut created = Created::new(files);
         created.folder(top, sync).map_err(|error| unusable(top, &error))?;
         let folder_locks = vec![lock(host, top, top, "data-dir").await?];
@@ -46,11 +45,11 @@ impl<H: FileSystem> Claim<H> {
             Some(file) => Some(lock(host, file, top, "data-dir").await?),
             None => None,
         };
-        let (etcd, layout) = (find_etcd(files, options)?, Layout::read(files, top));
+        let (etcd, layout) = (find_etcd(files, paths)?, Layout::read(files, top));
         let etcd_lock = etcd.as_ref().map(EtcdFiles::lock).transpose()?.flatten();
         let mut claim = Claim { created, layout, log: None, sync, lock_file, folder_locks, etcd, etcd_lock };
         if claim.etcd.is_none() {
-            claim.inspect(options).await?;
+            claim.inspect(paths).await?;
         }
         claim.created.folders.extend(absent(files, [top.join("fixtures"), claim.layout.member.clone()]));
         claim
@@ -61,12 +60,12 @@ impl<H: FileSystem> Claim<H> {
     }
 
     /// Finds the member's files and its log. No files of etcd may be in the way.
-    pub(in crate::embed) async fn inspect(&mut self, options: &Options) -> Result<(), String> {
-        let (files, top) = (&self.layout.files.clone(), &options.data_dir);
-        (self.layout, self.log) = inspect(files, options)?;
+    pub(crate) async fn inspect(&mut self, paths: Paths<'_>) -> Result<(), String> {
+        let (files, top) = (&self.layout.files.clone(), paths.data_dir);
+        (self.layout, self.log) = inspect(files, paths)?;
         if self.layout.is_half_moved() {
             self.layout.arrange().map_err(|error| unusable(top, &error))?;
-            (self.layout, self.log) = inspect(files, options)?;
+            (self.layout, self.log) = inspect(files, paths)?;
         }
         if let Some(log) = &self.log {
             self.created.folder(log, self.sync).map_err(|error| unusable_log(log, &error))?;
@@ -78,12 +77,12 @@ impl<H: FileSystem> Claim<H> {
     }
 
     /// The files of etcd that have to be taken over before the member can be opened.
-    pub(in crate::embed) fn etcd(&self) -> Option<EtcdFiles<H>> {
+    pub(crate) fn etcd(&self) -> Option<EtcdFiles<H>> {
         self.etcd.clone()
     }
 
     /// Moves etcd's files out of the way, after the decision. Returns the folder that has them now.
-    pub(in crate::embed) fn set_aside(&mut self, etcd: &EtcdFiles<H>) -> io::Result<PathBuf> {
+    pub(crate) fn set_aside(&mut self, etcd: &EtcdFiles<H>) -> io::Result<PathBuf> {
         match etcd.keep() {
             // Windows does not rename a folder that has an open file, and etcd is barred by now.
             Err(error) if error.kind() == io::ErrorKind::PermissionDenied && self.etcd_lock.is_some() => {
@@ -95,7 +94,7 @@ impl<H: FileSystem> Claim<H> {
     }
 
     /// Ends the takeover. Nothing that it has written is removed again, even if the cluster refuses the member.
-    pub(in crate::embed) fn forget_etcd(&mut self) {
+    pub(crate) fn forget_etcd(&mut self) {
         (self.created, self.etcd, self.etcd_lock) = (Created::new(&self.layout.files), None, None);
         self.layout = Layout::read(&self.layout.files, &self.layout.top);
     }
@@ -148,7 +147,6 @@ impl<H: FileSystem> DataDirectory for Claim<H> {
     }
 
     async fn discard_member(&mut self) -> Result<(), String> {
-        self.arrange()?;
         let Layout { files, top, member, .. } = &self.layout;
         let segments = files.log_files(&member.join(wal::DIRECTORY));
         remove_member(files, member, &segments, |_| true).map_err(|error| unusable(top, &error))

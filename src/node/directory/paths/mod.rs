@@ -1,5 +1,5 @@
-//! The directories of `--data-dir` and `--wal-dir`, in whatever state an operator, etcd's tools or a released build
-//! has left them.
+//! Finds a member's folder and its log below `--data-dir` and `--wal-dir`, and tells them from etcd's files and
+//! from copies.
 
 mod claim;
 mod etcd;
@@ -11,18 +11,26 @@ mod takeover;
 
 pub use claim::Claim;
 pub use layout::MEMBER;
-pub use takeover::{EtcdFiles, KEPT};
+pub use takeover::EtcdFiles;
 
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
-use crate::config::options::Options;
-use crate::etcd::import::DATABASE;
 use crate::legacy::format_1::codec::identity::{Format, decode};
 use crate::runtime::FileSystem;
 use crate::store::wal;
+use etcd::DATABASE;
 use files::Files;
-use layout::{IDENTITY, Layout, NEW_IDENTITY};
+use layout::{IDENTITY, LOCK, Layout, NEW_IDENTITY};
+
+/// The directories that the flags of a member name.
+#[derive(Clone, Copy)]
+pub struct Paths<'a> {
+    pub data_dir: &'a Path,
+    pub wal_dir: Option<&'a Path>,
+    /// The member's name, for advice.
+    pub name: &'a str,
+}
 
 /// Whether `data_dir` belongs to a member already, or may.
 pub fn has_member(host: &impl FileSystem, data_dir: &Path) -> bool {
@@ -59,14 +67,14 @@ pub fn is_unused(host: &impl FileSystem, data_dir: &Path) -> bool {
 }
 
 /// Errors: a directory that this member must not use, in one line.
-pub fn check(host: &impl FileSystem, options: &Options) -> Result<(), String> {
+pub fn check(host: &impl FileSystem, paths: Paths<'_>) -> Result<(), String> {
     let files = Files::new(host);
-    if find_etcd(&files, options)?.is_some() { Ok(()) } else { inspect(&files, options).map(drop) }
+    if find_etcd(&files, paths)?.is_some() { Ok(()) } else { inspect(&files, paths).map(drop) }
 }
 
 /// The files of etcd, if the member is to take them over.
-fn find_etcd<H: FileSystem>(files: &Files<H>, options: &Options) -> Result<Option<EtcdFiles<H>>, String> {
-    examine(files, &options.data_dir, |layout| Ok(EtcdFiles::find(&layout, options.wal_dir.as_deref())))
+fn find_etcd<H: FileSystem>(files: &Files<H>, paths: Paths<'_>) -> Result<Option<EtcdFiles<H>>, String> {
+    examine(files, paths.data_dir, |layout| Ok(EtcdFiles::find(&layout, paths.wal_dir)))
 }
 
 fn unusable(top: &Path, error: &io::Error) -> String {
@@ -89,11 +97,12 @@ fn examine<H: FileSystem, T>(
 /// The data directory, and the log's folder if that is outside. Changes nothing.
 fn inspect<H: FileSystem>(
     files: &Files<H>,
-    options: &Options,
+    paths: Paths<'_>,
 ) -> Result<(Layout<H>, Option<PathBuf>), String> {
-    examine(files, &options.data_dir, |layout| {
-        let (snap, wal_dir) = (layout.top.join(etcd::BAR), options.wal_dir.as_deref());
-        if files.is_file(&snap) && files.exists(&layout.top.join(IDENTITY)) || files.is_file(&snap.join("db"))
+    examine(files, paths.data_dir, |layout| {
+        let (snap, wal_dir) = (layout.top.join(etcd::BAR), paths.wal_dir);
+        if files.is_file(&snap) && files.exists(&layout.top.join(IDENTITY))
+            || files.is_file(&snap.join(DATABASE))
         {
             return Err(format!(
                 "--data-dir: {} is the {MEMBER}/ subdirectory of a data directory; specify a directory that \
@@ -101,7 +110,7 @@ fn inspect<H: FileSystem>(
                 layout.top.display()
             ));
         }
-        etcd::check(&layout, wal_dir, &options.node.name)?;
+        etcd::check(&layout, wal_dir, paths.name)?;
         layout.check()?;
         let log = if layout.is_half_moved() { None } else { log::locate(&layout, wal_dir)? };
         Ok((layout, log))
@@ -126,4 +135,40 @@ pub fn stopped_member(host: &impl FileSystem, data_dir: &Path) -> Result<PathBuf
         log::locate(&layout, None)?;
         Ok(layout.root().to_path_buf())
     })
+}
+
+/// Whether a member runs in `directory`, which is a data directory or its folder `member`.
+pub fn is_in_use(host: &impl FileSystem, directory: &Path) -> bool {
+    [directory, &directory.join(MEMBER)].iter().any(|folder| host.is_locked(&folder.join(LOCK)))
+}
+
+/// The folder `name` of the member in `directory`, or `directory` itself if it has no such folder.
+pub fn folder(host: &impl FileSystem, directory: &Path, name: &str) -> PathBuf {
+    let (files, inside) = (Files::new(host), [directory.join(name), directory.join(MEMBER).join(name)]);
+    inside.into_iter().find(|inside| files.is_dir(inside)).unwrap_or_else(|| directory.to_path_buf())
+}
+
+/// The folders of etcd's database and log in a data directory.
+pub struct EtcdFolders {
+    pub snap: PathBuf,
+    pub log: PathBuf,
+}
+
+impl EtcdFolders {
+    /// Where etcd keeps them in `data_dir`.
+    pub fn usual(data_dir: &Path) -> Self {
+        let member = data_dir.join(MEMBER);
+        EtcdFolders { snap: member.join(etcd::BAR), log: member.join(wal::DIRECTORY) }
+    }
+
+    /// Where a takeover has set them aside, if it has.
+    pub fn kept(host: &impl FileSystem, data_dir: &Path) -> Option<Self> {
+        let (files, usual) = (Files::new(host), EtcdFolders::usual(data_dir));
+        let kept = EtcdFolders::usual(&data_dir.join(MEMBER).join(takeover::KEPT));
+        // A log on another file system was set aside there.
+        let log =
+            Some(usual.log.join(takeover::KEPT)).filter(|beside| files.is_dir(beside)).unwrap_or(kept.log);
+        (!files.is_dir(&usual.snap) && files.is_dir(&kept.snap))
+            .then_some(EtcdFolders { snap: kept.snap, log })
+    }
 }

@@ -4,10 +4,9 @@
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
-use super::etcd;
+use super::etcd::{self, DATABASE};
 use super::files::Files;
 use super::layout::{IDENTITY, Layout, MEMBER, NAMES};
-use crate::etcd::import::{self, DATABASE};
 use crate::runtime::FileSystem;
 use crate::store::codec::takeover::{RECORD, Stage, Status};
 use crate::store::{checkpoint, wal};
@@ -49,7 +48,7 @@ impl<H: FileSystem> EtcdFiles<H> {
             return Some(found);
         }
         let is_whole = files.is_file(&found.snap.join(DATABASE))
-            && !files.list(&found.log, import::is_log_file).is_empty();
+            && !files.list(&found.log, etcd::is_log_file).is_empty();
         let is_alone = || {
             NAMES.iter().all(|name| layout.is_linked(name) || !files.is_present(&top.join(name)))
                 && !found.has_identity()
@@ -95,7 +94,9 @@ impl<H: FileSystem> EtcdFiles<H> {
             self.files.sync_name(&bar)?;
         }
         mutant!(EtcdLogNotSynced => return Ok(()));
-        import::log_files(self.host(), &self.log)?.iter().try_for_each(|file| self.host().sync_file(file))?;
+        let segments = self.files.list(&self.log, etcd::is_log_file);
+        self.files.check_answers()?;
+        segments.iter().try_for_each(|file| self.host().sync_file(file))?;
         self.host().sync_folder(&self.log)
     }
 
@@ -161,7 +162,7 @@ impl<H: FileSystem> EtcdFiles<H> {
             files.rename(&self.snap, &snap)?;
         }
         files.sync_name(&snap).and_then(|()| etcd::bar(files, &self.member))?;
-        let is_etcds = |name: &str| import::is_log_file(name) || ["0.tmp", "1.tmp"].contains(&name);
+        let is_etcds = |name: &str| etcd::is_log_file(name) || ["0.tmp", "1.tmp"].contains(&name);
         for file in files.list(&self.log, is_etcds) {
             let move_to = |folder: &Path| {
                 let target = folder.join(file.file_name().unwrap_or_default());

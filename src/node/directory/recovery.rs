@@ -3,8 +3,8 @@
 
 use std::io::{self, ErrorKind};
 
-use super::advice::Damage;
-use super::{NodeConfig, OpenError};
+use crate::node::advice::Damage;
+use crate::node::{NodeConfig, OpenError};
 use crate::raft::{Start, begin_restored};
 use crate::runtime::{Disk, File, OpenMode, Runtime, names_in, replace_file};
 use crate::store::codec::identity::Identity;
@@ -17,14 +17,20 @@ const FILE: &str = "recovery.due";
 
 /// A recovery that the next start completes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Recovery {
+pub enum Recovery {
     /// The directory is new. Its cluster raises the revision by at least this much, or keeps it.
     Restored(Option<u64>),
     /// The log has lost its end. Only a member that is alone may continue unasked.
-    Truncated { is_alone: bool },
+    Truncated {
+        /// Whether the member is its whole cluster.
+        is_alone: bool,
+    },
 }
 
 impl Recovery {
+    /// The file, from the member's folder.
+    pub(super) const PATH: &str = "wal/recovery.due";
+
     fn encode(self) -> String {
         match self {
             Recovery::Restored(None) => "restored\n".to_owned(),
@@ -44,32 +50,29 @@ impl Recovery {
     }
 
     /// Notes it in the data directory `disk`.
-    pub async fn write(self, disk: &impl Disk) -> io::Result<()> {
+    pub(crate) async fn write(self, disk: &impl Disk) -> io::Result<()> {
         replace_file(&disk.subdirectory(wal::DIRECTORY), FILE, self.encode().into_bytes()).await
     }
 
-    /// The recovery that is due in the data directory `disk`. Errors: also a truncated log that needs the operator's
-    /// word.
-    pub(super) async fn due(disk: &impl Disk, config: &NodeConfig) -> Result<Option<Recovery>, OpenError> {
-        let damage = Damage::of(disk.display());
-        match Recovery::read(disk).await.map_err(|error| damage.io(&path(), &error))? {
-            Some(Recovery::Truncated { is_alone: false }) if !config.force_new_cluster => {
-                Err(damage.truncated())
-            }
-            due => Ok(due),
+    /// The recovery that is due in the data directory `disk`. Removes the note of a member that was replaced.
+    pub(super) async fn due(disk: &impl Disk) -> Result<Option<Recovery>, OpenError> {
+        let (log, failed) =
+            (disk.subdirectory(wal::DIRECTORY), |error| Damage::of(disk.display()).io(Self::PATH, &error));
+        let due = Recovery::read(&log).await.map_err(failed)?;
+        if due.is_none() && names_in(&log, "").await.map_err(failed)?.iter().any(|name| name == FILE) {
+            remove(disk).await.map_err(failed)?;
         }
+        Ok(due)
     }
 
-    async fn read(disk: &impl Disk) -> io::Result<Option<Recovery>> {
-        let names = names_in(disk, wal::DIRECTORY).await?;
-        if !names.iter().any(|name| name == FILE) {
+    /// The recovery that is noted in the folder `log`. Without a log, it is that of a member that was replaced.
+    pub(super) async fn read(log: &impl Disk) -> io::Result<Option<Recovery>> {
+        let names = names_in(log, "").await?;
+        let has_log = names.iter().any(|name| wal::parse_segment_name(name).is_some());
+        if !has_log || !names.iter().any(|name| name == FILE) {
             return Ok(None);
         }
-        if !names.iter().any(|name| wal::parse_segment_name(name).is_some()) {
-            // It belongs to a member that was replaced.
-            return remove(disk).await.map(|()| None);
-        }
-        let bytes = disk.open(&path(), OpenMode::Read).await?.read_at(0, 64).await?;
+        let bytes = log.open(FILE, OpenMode::Read).await?.read_at(0, 64).await?;
         let decoded = str::from_utf8(&bytes).ok().and_then(Recovery::decode);
         decoded.map(Some).ok_or_else(|| io::Error::new(ErrorKind::InvalidData, "it is corrupt"))
     }
@@ -89,15 +92,18 @@ pub(super) async fn begin<R: Runtime>(
 }
 
 /// The log has the raise, so no later start repeats it.
-pub(super) async fn end(due: Option<Recovery>, disk: &impl Disk) -> Result<(), OpenError> {
+pub(in crate::node) async fn end(due: Option<Recovery>, disk: &impl Disk) -> Result<(), OpenError> {
     if due.is_none() {
         return Ok(());
     }
-    remove(disk).await.map_err(|error| Damage::of(disk.display()).io(&path(), &error))
+    remove(disk).await.map_err(|error| Damage::of(disk.display()).io(Recovery::PATH, &error))
 }
 
 /// The commands with which a member goes on alone. It is its whole cluster, so it needs nobody's consent to the level.
-pub(super) fn commands_alone<R: Runtime>(config: &NodeConfig, due: Option<Recovery>) -> Vec<Command> {
+pub(in crate::node) fn commands_alone<R: Runtime>(
+    config: &NodeConfig,
+    due: Option<Recovery>,
+) -> Vec<Command> {
     if config.newest_level < SAFEGUARDS_LEVEL || mutant!(ForcedClusterKeepsRevision) {
         return Vec::new();
     }
@@ -110,11 +116,7 @@ fn raise<R: Runtime>(by: u64) -> Command {
     Command::RaiseRevision(Raise::at(R::wall_time().0, by))
 }
 
-fn path() -> String {
-    format!("{}/{FILE}", wal::DIRECTORY)
-}
-
 async fn remove(disk: &impl Disk) -> io::Result<()> {
-    disk.remove(&path()).await?;
+    disk.remove(Recovery::PATH).await?;
     disk.sync_dir(wal::DIRECTORY).await
 }

@@ -6,13 +6,15 @@ use std::path::{Path, PathBuf};
 use super::files::{Files, word};
 use super::layout::Layout;
 use super::owner;
-use crate::node::shell_word;
 use crate::runtime::FileSystem;
 use crate::store::wal;
+use crate::types::shell_word;
 
 /// etcd 3.4 to 3.7 need a folder of this name in `member/` before they touch anything else, whatever their flags are.
 /// A file in its place makes them exit.
 pub const BAR: &str = "snap";
+/// etcd's database in that folder.
+pub const DATABASE: &str = "db";
 const BAR_TEXT: &str = "This is a member of Etched. etcd cannot read its data, and this file keeps etcd from starting an \
                         empty store here.\nTo move to etcd, save a snapshot of the running member and restore it with \
                         etcdutl.\n";
@@ -23,6 +25,12 @@ pub fn bar(files: &Files<impl FileSystem>, member: &Path) -> io::Result<()> {
     if files.is_file(&path) { Ok(()) } else { files.write(&path, BAR_TEXT.as_bytes()) }
 }
 
+/// Whether a file of this name belongs to etcd's log.
+pub fn is_log_file(name: &str) -> bool {
+    name.strip_suffix(".wal").is_some_and(|stem| stem.contains('-'))
+}
+
+/// Whatever etcd would take for a part of its log.
 fn log_files(files: &Files<impl FileSystem>, folder: &Path) -> Vec<PathBuf> {
     files.list(folder, |name| name.ends_with(".wal") && name != owner::FILE)
 }
