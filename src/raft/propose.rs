@@ -14,14 +14,14 @@ use super::adapter::type_config::{self, CommittedLeaderId, Proposal, TypeConfig}
 use super::forward::ForwardedProposal;
 use super::leader_call::{Call, CallError, Miss, ProposalError};
 use super::leadership::Leader;
-use super::write_window::{Permit, SMALL_BYTES};
+use super::write_window::{Place, SMALL_BYTES};
 use super::{Consensus, RaftMember};
 use crate::runtime::channel::oneshot;
 use crate::runtime::{Either, Instant, Runtime, lock, select, timeout};
 use crate::store::codec::peer::{Refusal, Ticket};
 use crate::types::LogPosition;
 
-/// Time for which a proposal keeps its permit although its client does not wait for the commit any more.
+/// Time for which a proposal keeps its place in the write window although its client does not wait for the commit any more.
 const LINGER: Duration = Duration::from_secs(10);
 
 /// The position of a proposal, once it is committed.
@@ -32,7 +32,7 @@ struct Propose<'a, R: Runtime, P> {
     member: &'a Arc<RaftMember<R>>,
     deadline: Instant,
     /// That of the last attempt. Keeping it keeps the order of large proposals through a change of leader.
-    permit: Mutex<Option<Permit>>,
+    place: Mutex<Option<Place>>,
     envelope: Bytes,
     is_pending: P,
 }
@@ -45,25 +45,22 @@ impl<R: Runtime, P: Fn() -> bool + Sync> Call for Propose<'_, R, P> {
         if envelope.len() <= knob!(SMALL_BYTES, 40) {
             return member.propose_to(leader, envelope.clone()).await;
         }
-        let kept = lock(&self.permit).take();
-        let permit = match kept {
-            Some(permit) => permit,
-            None => {
-                let admitted = member.write_window.admit(envelope.len(), R::now(), self.deadline);
-                admitted.await.map_err(|_| Refusal::NotLeader)?
-            }
+        let kept = lock(&self.place).take();
+        let place = match kept {
+            Some(place) => place,
+            None => member.write_window.admit(envelope.len(), R::now(), self.deadline).await,
         };
-        let keep = |(miss, permit)| {
-            *lock(&self.permit) = Some(permit);
+        let keep = |(miss, place)| {
+            *lock(&self.place) = Some(place);
             miss
         };
         let Some(leader) = member.leadership.current() else {
-            return Err(keep((Refusal::NotLeader.into(), permit)));
+            return Err(keep((Refusal::NotLeader.into(), place)));
         };
         let (sender, outcome) = oneshot::channel();
         R::spawn_detached(
             "large proposal",
-            member.clone().propose_large(leader, envelope.clone(), permit, sender),
+            member.clone().propose_large(leader, envelope.clone(), place, sender),
         );
         outcome.await.map_err(|_| Refusal::Unknown)?.map_err(keep)
     }
@@ -96,7 +93,7 @@ impl<R: Runtime> Consensus<R> {
     ) -> impl Future<Output = Result<LogPosition, ProposalError>> + Send {
         // Not an `async fn`, which would hold the envelope twice.
         let request =
-            Propose { member: &self.member, deadline, permit: Mutex::default(), envelope, is_pending };
+            Propose { member: &self.member, deadline, place: Mutex::default(), envelope, is_pending };
         async move { request.member.call_with_retries(&request, deadline).await }
     }
 
@@ -118,13 +115,13 @@ impl<R: Runtime> RaftMember<R> {
         }
     }
 
-    /// Keeps `permit` until this member has applied the proposal. Its bytes stay in flight even if the client gives up.
+    /// Keeps `place` until this member has applied the proposal. Its bytes stay in flight even if the client gives up.
     async fn propose_large(
         self: Arc<Self>,
         leader: Leader,
         envelope: Bytes,
-        permit: Permit,
-        mut client: oneshot::Sender<Result<LogPosition, (Miss, Permit)>>,
+        place: Place,
+        mut client: oneshot::Sender<Result<LogPosition, (Miss, Place)>>,
     ) {
         let (sent, mut proposal) = (R::now(), pin!(self.propose_to(leader, envelope)));
         let outcome = match select(&mut proposal, client.closed()).await {
@@ -134,14 +131,14 @@ impl<R: Runtime> RaftMember<R> {
         if let Some(outcome) = outcome {
             let position = match outcome {
                 Ok(position) => position,
-                Err(miss) => return drop(client.send(Err((miss, permit)))),
+                Err(miss) => return drop(client.send(Err((miss, place)))),
             };
             let _ = client.send(Ok(position));
             if let Some(applied) = self.replica.applied.wait(position.index) {
                 timeout::<R, _>(LINGER, applied).await;
             }
         }
-        permit.measure(sent, R::now());
+        place.delivered(sent, R::now());
     }
 
     /// Hands a proposal to openraft, which appends it only if this member leads in `term`. Returns the wait for its
