@@ -4,8 +4,8 @@ use bytes::Bytes;
 
 use crate::runtime::channel::oneshot;
 use crate::runtime::{Either, Runtime, select};
-use crate::state::{Applied, View};
-use crate::types::{Error, LeaseId, LogPosition, PutResponse, Response};
+use crate::state::Applied;
+use crate::types::{Error, LogPosition, PutResponse, Response};
 
 use super::Node;
 use super::api::{Header, RequestContext};
@@ -33,14 +33,6 @@ pub(super) async fn respond_early<R: Runtime>(
 /// `DeposedLeaderTicks`: forwards a tick to the current leader.
 pub(super) async fn forward_tick<R: Runtime>(node: &Node<R>, bytes: Bytes) -> Result<LogPosition, Error> {
     Box::pin(node.inner.consensus.propose(bytes, R::now())).await.map_err(|_| Error::NotLeader)
-}
-
-/// `NewLeaderRenewsAll`: the first tick of a leader renews all leases.
-pub(super) fn renew_all(view: &View, mut renewed: Vec<LeaseId>, last_applied: Option<u64>) -> Vec<LeaseId> {
-    if last_applied.is_none() {
-        renewed.extend(view.leases().iter().map(|(id, _)| id));
-    }
-    renewed
 }
 
 /// `HeaderNamesLeader`: the header has the id of the leader.

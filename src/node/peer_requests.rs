@@ -55,10 +55,6 @@ impl<R: Runtime> NodeRequestHandler for PeerRequests<R> {
                     let ttls = timeout::<R, _>(limit, leader.keep_alive_for_peer(ids)).await;
                     Reply::LeaseKeepAlive(ttls.unwrap_or(Err(Refusal::NotLeader)))
                 }
-                Request::LeaseClock => {
-                    let reading = node.lease_leader().read_own_clock(&[0]).await;
-                    Reply::LeaseClock(reading.map(|reading| (reading[0].index, reading[0].clock_ms)))
-                }
                 Request::Digest(index) => Reply::Digest(node.digest_at(index).await),
                 _ => Reply::Failed("this link does not accept such a request".to_string()),
             }
@@ -71,7 +67,7 @@ impl<R: Runtime> NodeRequestHandler for PeerRequests<R> {
             if let Some(ids) = lease_reading::decode_question(&question) {
                 let ids = Some(ids).filter(|ids| ids.len() <= MAX_TICK_RENEWALS)?;
                 return Some(lease_reading::encode_answer(
-                    &node?.lease_leader().read_own_clock(&ids).await.ok()?,
+                    &node?.lease_leader().read_own_clock(ids).await.ok()?,
                 ));
             }
             if let Some(question) = settings::decode_question(&question) {

@@ -14,7 +14,7 @@ use crate::runtime::channel::batch_queue::{Queued, respond_to_all};
 use crate::store::codec::lease_reading::{self, Reading};
 use crate::store::codec::peer::{Purpose, Refusal, Reply, Request};
 use crate::types::LeaseId;
-use crate::types::limits::{DELEGATION_LEVEL, MAX_TICK_RENEWALS};
+use crate::types::limits::MAX_TICK_RENEWALS;
 
 type Batch<T> = Vec<Queued<LeaseId, Result<T, Refusal>>>;
 
@@ -22,7 +22,6 @@ pub(super) struct Forwarder<'a, R: Runtime> {
     pub lessor: &'a Lessor,
     pub consensus: &'a Consensus<R>,
     pub state: Reader<'a, R>,
-    pub newest_level: u32,
 }
 
 impl<R: Runtime> Forwarder<'_, R> {
@@ -66,15 +65,6 @@ impl<R: Runtime> Forwarder<'_, R> {
     }
 
     async fn readings(&self, ids: &[LeaseId]) -> Option<Vec<Reading>> {
-        let level = self.consensus.newest_level_of(self.consensus.leadership().leader()?);
-        if level.unwrap_or(u32::MAX).min(self.newest_level) < DELEGATION_LEVEL {
-            let Reply::LeaseClock(Ok((index, clock_ms))) =
-                self.consensus.ask_leader(Request::LeaseClock).await?
-            else {
-                return None;
-            };
-            return Some(vec![Reading { index, clock_ms, idle_ms: 0 }; ids.len()]);
-        }
         let (question, deadline) =
             (lease_reading::encode_question(ids), self.state.deadline(RequestContext::default()));
         lease_reading::decode_answer(

@@ -1,46 +1,47 @@
 //! Lease requests that only the leader can serve: keep-alives and readings of the lease clock.
 //!
-//! Both are queued: for the renewer on the leader, and for `forward` on a follower.
+//! Both are queued: for the keeper on the leader, and for `forward` on a follower.
 
 use std::sync::Mutex;
 
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::Rng;
 
-use super::clock::LeaseClock;
-use super::delegated::Delegated;
+use super::keeper::{Renewals, has_unsettled};
 use crate::metrics::{Counter, Page};
 use crate::raft::{CallError, Consensus, LeaderRequest};
 use crate::runtime::channel::batch_queue::Queued;
 use crate::runtime::channel::{BatchQueue, Notify, oneshot};
-use crate::runtime::{Instant, Runtime, lock, timeout};
+use crate::runtime::sync::atomic::{AtomicUsize, Ordering};
+use crate::runtime::{Instant, Runtime, lock, timeout, yield_to_io};
 use crate::state::View;
-use crate::state::v2::Timer;
+use crate::state::lease::Leases;
 use crate::store::codec::lease_reading::Reading;
 use crate::store::codec::peer::Refusal;
 use crate::types::{Gauges, LeaseId};
+
+/// Leases of a list that are looked up in one turn.
+const PAGE: usize = 1024;
 
 /// Outcome of a keep-alive: the granted TTL in seconds, 0 for an unknown lease.
 pub(super) type KeepAliveOutcome = Result<i64, Refusal>;
 /// Keep-alives taken from a queue.
 pub(super) type KeepAlives = Vec<Queued<LeaseId, KeepAliveOutcome>>;
 
-/// What a member knows of leases beyond the replicated state: requests that wait for the leader, and its clock.
+/// The way into a member's lease tasks: their queues, and what they report of themselves.
 pub(in crate::node) struct Lessor {
-    /// Keep-alives for the renewer of this member, which refuses them unless the member leads.
+    /// Keep-alives for the keeper of this member, which refuses them unless the member leads.
     pub(super) keep_alives: BatchQueue<LeaseId, KeepAliveOutcome>,
-    /// Those of them that wait for the keeper's next tick.
-    pub(super) for_tick: BatchQueue<LeaseId, KeepAliveOutcome>,
+    /// Questions to the keeper, each about at most `MAX_TICK_RENEWALS` leases.
+    pub(super) questions: BatchQueue<Vec<LeaseId>, Option<Renewals>>,
     /// Keep-alives for another member.
     pub(super) forwarded_keep_alives: BatchQueue<LeaseId, KeepAliveOutcome>,
     /// Readings of another member's clock.
     pub(super) forwarded_readings: BatchQueue<LeaseId, Result<Reading, Refusal>>,
-    /// Present while this member leads and all its ticks in flight are delegating ones. It is locked before a view is
-    /// taken, so that the two agree.
-    pub(super) delegated: Mutex<Option<Delegated>>,
     renewals: Counter,
-    /// The running lease clock while this member leads.
-    clock: Mutex<Option<LeaseClock>>,
+    /// The keeper's keep-alives that wait for a tick, and its delegated leases.
+    waiting: AtomicUsize,
+    delegated: AtomicUsize,
     /// Wakes the keeper after a grant, until the next tick starts the new lease.
     pub(super) granted: Notify,
     /// Source of ids, for grants without one.
@@ -53,10 +54,10 @@ impl Lessor {
             keep_alives: BatchQueue::default(),
             forwarded_keep_alives: BatchQueue::default(),
             forwarded_readings: BatchQueue::default(),
-            for_tick: BatchQueue::default(),
-            delegated: Mutex::default(),
+            questions: BatchQueue::default(),
             renewals: Counter::default(),
-            clock: Mutex::default(),
+            waiting: AtomicUsize::new(0),
+            delegated: AtomicUsize::new(0),
             granted: Notify::new(),
             ids: Mutex::new(ids),
         }
@@ -79,18 +80,19 @@ impl Lessor {
         }
     }
 
-    /// Answers a keep-alive as the leader.
+    /// Counts a keep-alive that this member answers as the leader.
     #[cfg_attr(
         not(mutants),
-        expect(clippy::extra_unused_type_parameters, reason = "only the simulator observes it")
+        expect(
+            unused_variables,
+            clippy::extra_unused_type_parameters,
+            reason = "only the simulator observes it"
+        )
     )]
-    pub(super) fn acknowledge<R: Runtime>(&self, keep_alive: Queued<LeaseId, KeepAliveOutcome>, ttl: i64) {
+    pub(super) fn count_answer<R: Runtime>(&self, id: LeaseId, ttl: i64) {
         #[cfg(mutants)]
-        R::observe(crate::runtime::Observation::KeepAliveAnswered { id: keep_alive.request, ttl });
+        R::observe(crate::runtime::Observation::KeepAliveAnswered { id, ttl });
         self.renewals.add(u64::from(ttl > 0 || mutant!(FailedRenewalsCounted)));
-        mutant!(UnknownLeaseUnanswered => if ttl == 0 { return });
-        // Sending fails if the client gave up at its deadline.
-        let _ = keep_alive.response.send(Ok(ttl));
     }
 
     pub(in crate::node) fn metrics(&self, page: &mut Page) {
@@ -101,18 +103,21 @@ impl Lessor {
         .value(self.renewals.get());
     }
 
-    pub(super) fn clock(&self) -> Option<LeaseClock> {
-        *lock(&self.clock)
+    pub(super) fn note_sizes(&self, (waiting, delegated): (usize, usize)) {
+        self.waiting.store(waiting, Ordering::Relaxed);
+        self.delegated.store(delegated, Ordering::Relaxed);
     }
 
-    pub(super) fn set_clock(&self, clock: Option<LeaseClock>) {
-        *lock(&self.clock) = clock;
+    /// Asks this member's keeper. `None` unless its clock runs.
+    pub(super) async fn ask_keeper(&self, leases: Vec<LeaseId>) -> Option<Renewals> {
+        self.questions.push(leases).await.ok().flatten()
     }
 
     /// Adds the gauges of the queues.
     pub(in crate::node) fn gauges(&self, gauges: &mut Gauges) {
-        gauges.add("lease.queued_keep_alives", self.keep_alives.len() + self.for_tick.len());
-        gauges.add("lease.delegated", lock(&self.delegated).as_ref().map_or(0, Delegated::len));
+        gauges.add("lease.queued_keep_alives", self.keep_alives.len() + self.waiting.load(Ordering::Relaxed));
+        gauges.add("lease.delegated", self.delegated.load(Ordering::Relaxed));
+        gauges.add("lease.questions", self.questions.len());
         gauges.add("lease.forwarded_keep_alives", self.forwarded_keep_alives.len());
         gauges.add("lease.forwarded_readings", self.forwarded_readings.len());
     }
@@ -120,7 +125,7 @@ impl Lessor {
     /// Fails queued and later requests.
     pub(super) fn close(&self) {
         self.keep_alives.close();
-        self.for_tick.close();
+        self.questions.close();
         self.forwarded_keep_alives.close();
         self.forwarded_readings.close();
     }
@@ -151,7 +156,7 @@ impl<R: Runtime> LeaderRequest for ReadLeaseClock<'_, R> {
     type Response = Reading;
 
     async fn serve(&self) -> Result<Reading, Refusal> {
-        Ok(self.0.read_own_clock(&[self.1]).await?[0])
+        Ok(self.0.read_own_clock(vec![self.1]).await?[0])
     }
 
     async fn forward(&self, _leader: u64) -> Result<Reading, Refusal> {
@@ -205,18 +210,32 @@ impl<R: Runtime> LeaseLeader<'_, R> {
     }
 
     /// Reads this member's lease clock for each of `ids`, if a quorum confirms that it leads.
-    pub async fn read_own_clock(&self, ids: &[LeaseId]) -> Result<Vec<Reading>, Refusal> {
-        let consensus = self.consensus;
-        let index = consensus.read_index_here().await?;
-        let term = consensus.leadership().term();
-        let clock = self.lessor.clock().filter(|clock| clock.term == term);
-        let clock = clock.ok_or(Refusal::NotLeader)?;
-        let clock_ms = clock.at(R::now());
-        let delegated = lock(&self.lessor.delegated);
+    pub async fn read_own_clock(&self, ids: Vec<LeaseId>) -> Result<Vec<Reading>, Refusal> {
+        let index = self.consensus.read_index_here().await?;
+        let Renewals { clock_ms, renewed_ms } =
+            self.lessor.ask_keeper(ids).await.ok_or(Refusal::NotLeader)?;
         // A lease may have been returned during the round.
-        let index = index.max(consensus.committed_index());
-        let idle_ms = |id| Some(clock_ms.saturating_sub(delegated.as_ref()?.renewed_ms(id)?));
-        Ok(ids.iter().map(|id| Reading { index, clock_ms, idle_ms: idle_ms(*id).unwrap_or(0) }).collect())
+        let index = index.max(self.consensus.committed_index());
+        let idle_ms = |renewed_ms: Option<u64>| renewed_ms.map_or(0, |at_ms| clock_ms.saturating_sub(at_ms));
+        Ok(renewed_ms.into_iter().map(|it| Reading { index, clock_ms, idle_ms: idle_ms(it) }).collect())
+    }
+
+    /// The lease clock, and by ID the last renewals that this member has in memory, if it leads.
+    pub(super) async fn last_renewals(&self, leases: &Leases) -> (u64, Vec<(LeaseId, u64)>) {
+        let (mut now_ms, mut all) = (leases.clock(), Vec::new());
+        let mut next = self.consensus.leadership().is_leader().then_some(LeaseId::MIN);
+        while let Some(first) = next {
+            let mut ids: Vec<LeaseId> =
+                leases.from(first).map(|(id, _)| id).take(knob!(PAGE, 2) + 1).collect();
+            next = if ids.len() > knob!(PAGE, 2) { ids.pop() } else { None };
+            let Some(page) = self.lessor.ask_keeper(ids.clone()).await else { break };
+            now_ms = page.clock_ms;
+            all.extend(ids.into_iter().zip(page.renewed_ms).filter_map(|(id, at_ms)| Some((id, at_ms?))));
+            if next.is_some() {
+                yield_to_io::<R>().await;
+            }
+        }
+        (now_ms, all)
     }
 
     /// Renews leases for another member. Returns their granted TTLs.
@@ -231,10 +250,4 @@ impl<R: Runtime> LeaseLeader<'_, R> {
         }
         Ok(ttls)
     }
-}
-
-/// Whether a TTL waits for the tick that starts it.
-pub(super) fn has_unsettled(view: &View) -> bool {
-    view.leases().has_pending()
-        || matches!(view.v2().first_timer(), Some(Timer::Imported | Timer::Pending { .. }))
 }

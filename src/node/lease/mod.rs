@@ -1,12 +1,9 @@
 //! Leases: the requests of clients, and the keeper that moves the lease clock while this member leads.
 
-mod clock;
-mod delegated;
+mod driver;
 mod forward;
-mod keeper;
+pub mod keeper;
 mod leader;
-mod renewer;
-mod schedule;
 mod session;
 
 pub(super) use leader::Lessor;
@@ -16,16 +13,15 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use bytes::Bytes;
+use driver::Handles;
 use forward::Forwarder;
-use keeper::Keeper;
 use leader::{LeaseLeader, ReadLeaseClock};
-use renewer::Renewer;
 
 use super::Node;
 use super::api::{Header, RequestContext};
 use super::lists::{ITEM_BYTES, is_long};
 use super::sharing::budget::Permit;
-use crate::runtime::{Either, Runtime, lock, select};
+use crate::runtime::{Either, Runtime, select};
 use crate::state::lease::{Lease, Leases};
 use crate::state::{ReadSet, View};
 use crate::types::limits::{MAX_LEASE_TTL_S, min_lease_ttl_s};
@@ -39,28 +35,17 @@ const FREE_LIST_BYTES: usize = 32 * 1024;
 
 /// Starts the lease tasks of a member. They end when the member stops.
 pub(super) fn start<R: Runtime>(node: &Node<R>) {
-    let [node, leader, follower] = [(); 3].map(|()| node.clone());
-    let renew = async move {
-        let (lessor, consensus) = (&*leader.inner.lessor, &leader.inner.consensus);
-        Renewer { lessor, consensus, state: leader.reader() }.run().await
-    };
+    let (node, follower) = (node.clone(), node.clone());
     let forward = async move {
         let (lessor, consensus) = (&*follower.inner.lessor, &follower.inner.consensus);
-        Forwarder {
-            lessor,
-            consensus,
-            state: follower.reader(),
-            newest_level: follower.config().newest_level,
-        }
-        .run()
-        .await
+        Forwarder { lessor, consensus, state: follower.reader() }.run().await
     };
     let run = async move {
-        let tasks = [R::spawn("keep-alives", renew), R::spawn("forwarded keep-alives", forward)];
+        let forwarder = R::spawn("forwarded keep-alives", forward);
         let (lessor, consensus) = (&*node.inner.lessor, &node.inner.consensus);
-        let keeper = Keeper { lessor, consensus, state: node.reader(), log: node.proposer() };
-        let _: Either<(), Infallible> = select(consensus.stopped(), keeper.run()).await;
-        drop(tasks);
+        let keeper = driver::run(Handles { lessor, consensus, state: node.reader(), log: node.proposer() });
+        let _: Either<(), Infallible> = select(consensus.stopped(), keeper).await;
+        drop(forwarder);
         lessor.close();
     };
     R::spawn("leases", run).detach();
@@ -201,11 +186,11 @@ impl<R: Runtime> Node<R> {
         let _permit = self.charge_list(bytes, context)?;
         let user = view.user_of(context.login)?.and_then(|id| view.auth().user_by_id(id));
         let checks = user.map_or(0, |user| user.roles().len()) * view.leases().attached().keys as usize;
-        let (lessor, revision) = (self.inner.lessor.clone(), view.revision());
-        let now_ms = lessor.clock().map_or(view.leases().clock(), |clock| clock.at(R::now()));
+        let (now_ms, renewals) = self.lease_leader().last_renewals(view.leases()).await;
+        let revision = view.revision();
         let header = self.header(revision);
         let make = move || {
-            let renewed_ms = |id| lock(&lessor.delegated).as_ref()?.renewed_ms(id);
+            let renewed_ms = |id| renewals.binary_search_by_key(&id, |(id, _)| *id).map(|at| renewals[at].1);
             let ids = view.leases().by_expiry_with(|id| renewed_ms(id).unwrap_or(now_ms));
             view.permit_leases(context.login, &ids).map(|()| finish(ids, header))
         };

@@ -59,16 +59,6 @@ impl<Request, Response> BatchQueue<Request, Response> {
         receiver
     }
 
-    /// Queues a request that was taken from another queue. Drops the oldest ones if nobody waits for them any more.
-    pub(crate) fn adopt(&self, queued: Queued<Request, Response>) {
-        let mut state = self.lock();
-        while state.queued.pop_front_if(|oldest| oldest.response.is_closed()).is_some() {}
-        if !state.is_closed {
-            state.queued.push_back(queued);
-        }
-        self.notify(state);
-    }
-
     /// Queues many requests at once.
     pub fn push_all(&self, requests: Vec<Request>) -> Vec<oneshot::Receiver<Response>> {
         let mut state = self.lock();
@@ -121,12 +111,6 @@ impl<Request, Response> BatchQueue<Request, Response> {
         let mut state = self.lock();
         let count = state.queued.iter().take_while(|queued| fits(&queued.request)).count();
         state.queued.drain(..count).collect()
-    }
-
-    /// Waits for a request and takes all that are queued then, at most `limit`.
-    pub async fn take(&self, limit: usize) -> Vec<Queued<Request, Response>> {
-        self.wait_for(1).await;
-        self.take_queued(limit)
     }
 
     /// Fails the queued requests and all later ones. For a queue that is no longer served.

@@ -59,9 +59,22 @@ impl Pace {
     ) -> Infallible {
         let mut in_flight = FuturesUnordered::new();
         loop {
+            self.next_ended::<R, _, _, _>(queue, &mut in_flight, &mut begin).await;
+        }
+    }
+
+    /// The same until a batch of `in_flight` ends. Returns its output, and loses nothing if it is cancelled.
+    pub async fn next_ended<R: Runtime, Request, Response, F: Future>(
+        &mut self,
+        queue: &BatchQueue<Request, Response>,
+        in_flight: &mut FuturesUnordered<F>,
+        mut begin: impl FnMut() -> F,
+    ) -> F::Output {
+        loop {
             let ended = async {
-                if in_flight.next().await.is_none() {
-                    pending::<()>().await;
+                match in_flight.next().await {
+                    Some(output) => output,
+                    None => pending().await,
                 }
             };
             let due = async {
@@ -73,7 +86,10 @@ impl Pace {
                 }
             };
             match select(ended, due).await {
-                Either::First(()) => self.end(),
+                Either::First(output) => {
+                    self.end();
+                    return output;
+                }
                 Either::Second(()) => {
                     self.begin(R::now());
                     in_flight.push(begin());

@@ -149,7 +149,6 @@ pub async fn requests(it: &mut Examiner) -> Checked {
     let cases = [
         (Request::Ping, Reply::Pong),
         (Request::ReadIndex, Reply::ReadIndex(Err(Refusal::NotLeader))),
-        (Request::LeaseClock, Reply::LeaseClock(Err(Refusal::NotLeader))),
         (Request::LeaseKeepAlive(vec![1]), Reply::LeaseKeepAlive(Err(Refusal::NotLeader))),
     ];
     for (request, expected) in cases {

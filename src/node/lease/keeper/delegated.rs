@@ -111,7 +111,7 @@ impl Delegated {
                 }
                 Some(lease) => {
                     assert!(
-                        lease.deadline().is_none(),
+                        lease.deadline().is_none() || mutant!(DeposedLeaderTicks),
                         "lease {id} is renewed in memory, but has a deadline"
                     );
                     sometimes!("a lease is returned after its last renewal", renewal.is_kept_alive);

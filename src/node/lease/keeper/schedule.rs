@@ -11,9 +11,9 @@ use std::time::Duration;
 
 use super::clock::LeaseClock;
 use super::delegated::Delegated;
-use super::leader::has_unsettled;
 use crate::runtime::Instant;
 use crate::state::View;
+use crate::state::v2::Timer;
 
 const BUSY: Duration = Duration::from_millis(250);
 const IDLE: Duration = Duration::from_millis(750);
@@ -34,9 +34,9 @@ pub(super) struct Schedule {
     pub clock: LeaseClock,
     began: Instant,
     /// Time of the last step.
-    pub last: Option<Instant>,
+    last: Option<Instant>,
     /// Whether it has no response.
-    pub is_unanswered: bool,
+    is_unanswered: bool,
     /// Whether it was a tick that had no space for all leases.
     pub has_more: bool,
     /// The clock of the last tick that has a response.
@@ -74,15 +74,27 @@ impl Schedule {
         }
     }
 
-    pub fn answered(&mut self, step: Step, time: Duration) {
-        assert!(self.is_unanswered && self.last.is_some(), "a step is noted before it is answered");
+    pub fn begin(&mut self, step: Step, now: Instant) {
+        self.run_clock(now, Some(now + self.limit(step)));
+        (self.last, self.is_unanswered) = (Some(now), true);
+    }
+
+    pub fn answered(&mut self, step: Step, now: Instant) {
+        let began = self.last.filter(|_| self.is_unanswered).expect("a step begins before it is answered");
         self.is_unanswered = false;
-        self.times[step as usize] = [self.times[step as usize][1], time];
+        self.times[step as usize] = [self.times[step as usize][1], now - began];
+    }
+
+    /// Lets the clock run until `until`, unless the last step has failed: only a response shows that an outage is over.
+    pub fn run_clock(&mut self, now: Instant, until: Option<Instant>) {
+        if !self.is_unanswered {
+            self.clock.run_until(now, until);
+        }
     }
 
     /// The time after which a step without a response means an outage. A cluster whose disks or links are always slow
     /// does renew leases, so they must expire in time there.
-    pub fn limit(&self, step: Step) -> Duration {
+    fn limit(&self, step: Step) -> Duration {
         LATE + 2 * self.usual(step)
     }
 
@@ -100,7 +112,7 @@ impl Schedule {
     pub fn next(
         &self,
         view: &View,
-        delegated: Option<&Delegated>,
+        delegated: &Delegated,
         applied: Option<u64>,
         now: Instant,
     ) -> Option<Next> {
@@ -116,9 +128,9 @@ impl Schedule {
         if self.last.is_none() || self.has_more {
             return Some(Next { step: Step::Tick, due: now, check: now });
         }
-        let is_urgent = has_unsettled(view) || delegated.is_some_and(|it| it.returning().len() > 0);
+        let is_urgent = has_unsettled(view) || delegated.returning().len() > 0;
         let is_all_delegated =
-            delegated.is_some() && self.committed.is_some() && leases.next_check().is_none();
+            self.committed.is_some() && leases.next_check().is_none() && !mutant!(RenewalsWaitForLog);
         let step = if is_all_delegated && !has_timers && !is_urgent { Step::Round } else { Step::Tick };
         let interval = if applied != self.committed && step == Step::Tick { BUSY } else { IDLE };
         // Half of even a short term counts, so that frequent elections keep no lease alive.
@@ -134,8 +146,13 @@ impl Schedule {
             due <= now.max(last + IDLE) || mutant!(NoIdleTicks),
             "while leases exist, a step is due within the idle interval"
         );
-        let retirement =
-            delegated.and_then(Delegated::next_check).map(|at| self.clock.when(at).max(now + RETRY));
+        let retirement = delegated.next_check().map(|at| self.clock.when(at).max(now + RETRY));
         Some(Next { step, due, check: retirement.unwrap_or(due).min(due).min(now + BUSY) })
     }
+}
+
+/// Whether a TTL waits for the tick that starts it.
+pub fn has_unsettled(view: &View) -> bool {
+    view.leases().has_pending()
+        || matches!(view.v2().first_timer(), Some(Timer::Imported | Timer::Pending { .. }))
 }
