@@ -52,6 +52,8 @@ pub use config::{InitialMember, NodeConfig};
 pub(crate) use directory::recovery::Recovery;
 pub use directory::storage::Imported;
 pub use integrity::DIVERGED;
+#[cfg(mutants)]
+pub use lease::keeper;
 pub use lease::{KeepAliveResponse, KeepAliveSession};
 pub(crate) use members::forced;
 pub use members::{EndReason, Versions};

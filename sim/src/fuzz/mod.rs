@@ -10,6 +10,7 @@ mod damage;
 mod flags;
 mod image;
 mod input;
+mod leases;
 mod log;
 mod manifest;
 mod reference;
@@ -54,6 +55,7 @@ pub fn targets() -> impl Iterator<Item = Target> {
         target!(codec),
         target!(commands, "src/state"),
         target!(flags),
+        target!(leases, "src/node/lease/keeper"),
         target!(log),
         target!(manifest),
         target!(snapshot),
