@@ -43,7 +43,6 @@ impl<R: Runtime> ApplySink for NodeApplySink<R> {
     }
 
     fn read_memory(&self) -> BoxFuture<'_, ()> {
-        self.space.memory.lacking.notify_one();
         Box::pin(self.space.read_memory::<R>())
     }
 

@@ -8,7 +8,7 @@ use openraft::async_runtime::watch::WatchReceiver;
 
 use super::RaftMember;
 use super::adapter::type_config::Membership;
-use super::leadership::{Leader, role};
+use super::view::{Leader, role};
 use crate::runtime::{Either, Observation, Runtime, select, timeout};
 use crate::types::Member;
 

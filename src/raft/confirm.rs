@@ -12,8 +12,8 @@ use futures_util::stream::FuturesUnordered;
 use openraft::ServerState;
 
 use super::RaftMember;
-use super::leadership::Leader;
 use super::peer::reply_of;
+use super::view::Leader;
 use crate::runtime::{Either, Runtime, select, timeout};
 use crate::store::codec::peer::{Message, Purpose, Refusal, Reply};
 use crate::types::Vote;

@@ -8,9 +8,9 @@ use bytes::Bytes;
 
 use super::RaftMember;
 use super::leader_call::Miss;
-use super::leadership::Leader;
 use super::peer::LinkError;
 use super::tickets::Sent;
+use super::view::Leader;
 use crate::runtime::channel::batch_queue::Queued;
 use crate::runtime::channel::{BatchQueue, Pace};
 use crate::runtime::{Either, Runtime, select};

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use super::leadership::Leader;
+use super::view::Leader;
 use super::{Consensus, RaftMember};
 use crate::runtime::{Either, Instant, Runtime, select, timeout};
 use crate::store::codec::peer::{Answer, Message, Purpose, Refusal, Reply, Request};

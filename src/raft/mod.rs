@@ -9,10 +9,13 @@ mod committed_log;
 mod confirm;
 mod core_watchdog;
 mod defragment;
-mod failover;
 mod forward;
 mod gauges;
+mod health;
 mod leader_call;
+#[cfg(mutants)]
+pub mod leadership;
+#[cfg(not(mutants))]
 mod leadership;
 mod membership;
 mod metrics;
@@ -22,7 +25,6 @@ mod mutants;
 mod open;
 mod peer;
 mod peer_service;
-mod placement;
 mod propose;
 mod read_index;
 mod rebuild;
@@ -31,13 +33,13 @@ mod snapshot_donor;
 mod snapshot_memory;
 mod snapshot_pieces;
 mod snapshot_receiver;
-mod stall;
 mod status;
 #[cfg(test)]
 mod tests;
 mod tickets;
-mod transfer;
 mod unapplied;
+mod view;
+mod vitals;
 mod write_window;
 
 use std::sync::{Arc, Mutex, OnceLock};
@@ -45,7 +47,6 @@ use std::sync::{Arc, Mutex, OnceLock};
 pub use adapter::snapshot_chunks::AppliedState;
 pub(crate) use leader_call::ProposalError;
 pub use leader_call::{CallError, LeaderRequest};
-pub use leadership::Leadership;
 pub use membership::ChangeRules;
 pub(crate) use membership::NOT_LISTED;
 pub use membership::first_entry::Start;
@@ -57,6 +58,7 @@ pub(crate) use peer::{LinkStatistics, PeerLimits, Standing, ask_to_join, exchang
 pub use peer_service::NodeRequestHandler;
 pub(crate) use rebuild::rebuild;
 pub use status::ConsensusStatus;
+pub use view::RaftView;
 
 use crate::runtime::channel::watch;
 use crate::runtime::{Instant, Runtime, Task};
@@ -75,7 +77,7 @@ pub struct Consensus<R: Runtime> {
 struct RaftMember<R: Runtime> {
     local: peer::LocalMember,
     raft: openraft::Raft<adapter::type_config::TypeConfig<R>, adapter::state_machine::StateMachine<R>>,
-    leadership: Leadership<R>,
+    leadership: RaftView<R>,
     replica: Arc<Store<R>>,
     /// Snapshots on their way to other members.
     transfers: Arc<adapter::snapshot_transfers::SnapshotTransfers>,
@@ -86,13 +88,12 @@ struct RaftMember<R: Runtime> {
     /// Proposals on their way to the leader, another member.
     forwarded_proposals: forward::ProposalQueue,
     write_window: Arc<write_window::WriteWindow>,
-    placement: Mutex<placement::Placement>,
+    placement: Mutex<vitals::Placement>,
     revoke_scan: tokio::sync::Mutex<unapplied::RevokeScan>,
     tickets: tickets::Tickets,
-    failover: failover::Failover,
+    succession: leadership::driver::Handle,
     founding: watch::Sender<membership::founding::Founding>,
-    /// The beginning of the last operation of the log that was found hanging.
-    stalled_since: Mutex<Option<Instant>>,
+    long_waits: Mutex<health::LongWaits>,
     /// Notified while the disk runs short of space.
     disk_is_short: crate::runtime::channel::Notify,
     core_status: watch::Sender<core_watchdog::CoreStatus>,
@@ -122,7 +123,7 @@ impl<R: Runtime> RaftMember<R> {
 
 impl<R: Runtime> Consensus<R> {
     /// The leader of the cluster, and this member's own leadership.
-    pub fn leadership(&self) -> &Leadership<R> {
+    pub fn leadership(&self) -> &RaftView<R> {
         &self.member.leadership
     }
 

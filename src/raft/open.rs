@@ -11,9 +11,7 @@ use super::adapter::network::Network;
 use super::adapter::state_machine::StateMachine;
 use super::adapter::type_config;
 use super::core_watchdog::CoreStatus;
-use super::failover::Failover;
 use super::forward::ProposalQueue;
-use super::leadership::Leadership;
 use super::membership::ChangeRules;
 use super::membership::first_entry::{self, Campaign, Start};
 use super::membership::founding;
@@ -21,6 +19,7 @@ use super::peer::{self, LocalMember, Origin, Peers, Roster};
 use super::read_index::ReadQueues;
 use super::replay::replay;
 use super::tickets::Tickets;
+use super::view::RaftView;
 use super::{Consensus, RaftMember};
 use crate::runtime::channel::watch;
 use crate::runtime::{Runtime, Task, fit_to_volume, lock, timeout};
@@ -163,7 +162,7 @@ impl<R: Runtime> Consensus<R> {
         replica.end_replay();
         let founding = founding::begin(&raft, campaign == Campaign::AfterFounding);
         raft.run();
-        let leadership = Leadership::new(config.member_id, election_timeout, &raft);
+        let leadership = RaftView::new(config.member_id, election_timeout, &raft);
         leadership.wait_for_term(wal.vote().map_or(0, |vote| vote.term)).await;
         let member = Arc::new(RaftMember {
             local,
@@ -180,9 +179,9 @@ impl<R: Runtime> Consensus<R> {
             placement: Mutex::default(),
             revoke_scan: Default::default(),
             tickets: Tickets::new(R::rng("tickets")),
-            failover: Failover::new(Duration::from_millis(config.heartbeat_ms)),
+            succession: Default::default(),
             founding,
-            stalled_since: Mutex::default(),
+            long_waits: Mutex::default(),
             core_status: watch::channel(CoreStatus::Responsive).0,
             installation: tokio::sync::Mutex::new(()),
             snapshot_given_up: Mutex::default(),
@@ -253,9 +252,8 @@ impl<R: Runtime> RaftMember<R> {
             R::spawn("members", self.peers.clone().watch_members(self.clone())),
             R::spawn("disk", self.clone().watch_disk()),
             R::spawn("vitals", self.clone().watch_vitals()),
-            R::spawn("handovers", self.clone().watch_own_terms()),
             R::spawn("core watchdog", self.clone().watch_core()),
-            R::spawn("failover", self.clone().watch_leaders()),
+            R::spawn("leadership", self.clone().drive_leadership(Duration::from_millis(config.heartbeat_ms))),
         ];
         for mut listener in listeners {
             let (local, roster, handler) = (self.local, self.peers.roster.clone(), self.clone());

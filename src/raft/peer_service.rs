@@ -159,7 +159,7 @@ impl<R: Runtime> RaftMember<R> {
         if !self.is_possible(vote.term) {
             return Reply::Failed("the term is too high".to_owned());
         }
-        self.failover.heard(vote.term, arrived);
+        self.succession.heard(vote.term, arrived);
         self.peers.received_appends.add(u64::from(!entries.is_empty()));
         if !entries.is_empty() && self.replica.refuses_entries() {
             drop(entries);
@@ -187,14 +187,14 @@ impl<R: Runtime> RaftMember<R> {
         match self.raft.append_entries(rpc).await {
             Ok(_) if self.is_stopped() => stopped(),
             Ok(Ok(_)) => {
-                self.leadership.note_contact(self.failover.last_heard());
+                self.leadership.note_contact(self.succession.last_heard());
                 if let Some(last) = last {
                     R::observe(Observation::AppendAcknowledged(last));
                 }
                 Reply::Appended
             }
             Ok(Err(AppendError::Conflict { .. })) => {
-                self.leadership.note_contact(self.failover.last_heard());
+                self.leadership.note_contact(self.succession.last_heard());
                 Reply::Conflict
             }
             Ok(Err(AppendError::HigherVote(vote))) => Reply::HigherVote(type_config::vote(&vote)),

@@ -13,7 +13,7 @@ use openraft::raft::ClientWriteResult;
 use super::adapter::type_config::{self, CommittedLeaderId, Proposal, TypeConfig};
 use super::forward::ForwardedProposal;
 use super::leader_call::{Call, CallError, Miss, ProposalError};
-use super::leadership::Leader;
+use super::view::Leader;
 use super::write_window::{Place, SMALL_BYTES};
 use super::{Consensus, RaftMember};
 use crate::runtime::channel::oneshot;

@@ -270,10 +270,10 @@ impl<R: Runtime> SnapshotReceiver<R> {
         };
         let Transfer { vote, last, membership, .. } = *step.transfer;
         let raft_vote = type_config::raft_vote(vote).ok_or("a vote without a candidate")?;
-        member.failover.heard(vote.term, arrived);
+        member.succession.heard(vote.term, arrived);
         let meta = SnapshotMeta { last_log_id: last.map(type_config::log_id), last_membership: membership };
         let installed = member.raft.install_full_snapshot(raft_vote, Snapshot { meta, snapshot: data }).await;
-        member.leadership.note_contact(arrived.max(member.failover.last_heard()));
+        member.leadership.note_contact(arrived.max(member.succession.last_heard()));
         let response = installed.map_err(|error| error.to_string())?;
         // If openraft has refused the vote, the next leader's snapshot may build on these records.
         if response.vote == raft_vote || member.replica.applied.get() >= last.map(|at| at.index) {

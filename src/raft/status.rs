@@ -4,7 +4,7 @@ use openraft::async_runtime::watch::WatchReceiver;
 
 use super::Consensus;
 use super::core_watchdog::CoreStatus;
-use super::leadership::role;
+use super::view::role;
 use crate::runtime::{Role, Runtime};
 #[cfg(any(test, mutants))]
 use crate::state::State;
@@ -73,19 +73,14 @@ impl<R: Runtime> Consensus<R> {
         self.member.peers.connected_since(member).is_some()
     }
 
-    /// Whether the disk has no space for the log, so that this member acknowledges nothing.
-    pub fn is_log_full(&self) -> bool {
-        self.member.wal.is_full()
-    }
-
     /// Whether this member cannot follow the leader until it has memory, or disk space for the log or a snapshot.
     pub(crate) fn waits_for_space(&self) -> bool {
-        self.is_log_full() || self.lacks_memory() || self.member.replica.snapshot_lacks_space()
+        self.member.wal.is_full() || self.lacks_memory() || self.member.replica.snapshot_lacks_space()
     }
 
     /// Whether a committed entry or a snapshot waits for memory, so that this member accepts no further entries.
     pub(crate) fn lacks_memory(&self) -> bool {
-        self.member.replica.lacks_memory() || self.member.lacks_memory_for_snapshot()
+        self.member.lacks_memory()
     }
 
     /// Whether the log waits for a disk that hangs, so that this member acknowledges nothing.

@@ -20,7 +20,7 @@ use tokio::sync::{RwLock, RwLockReadGuard};
 use super::RaftMember;
 use super::adapter::type_config::CommittedLeaderId;
 use super::leader_call::Miss;
-use super::leadership::Leader;
+use super::view::Leader;
 use crate::runtime::{Runtime, select};
 use crate::store::codec::peer::{Message, Purpose, Refusal, Reply, Ticket};
 

@@ -138,7 +138,11 @@ impl PreVote {
             }
             Observation::Membership(members) => {
                 let voters = members.iter().filter(|member| !member.is_learner);
-                self.memberships.insert(node, voters.map(|member| member.id).collect());
+                let voters: Vec<u64> = voters.map(|member| member.id).collect();
+                let before = self.memberships.insert(node, voters.clone()).unwrap_or_default();
+                // The followers of a leader that removes itself replace it without waiting for its silence.
+                let is_removed = |id: &u64| before.contains(id) && !voters.contains(id);
+                self.leader.take_if(|leader| self.members.get(&leader.node).is_some_and(is_removed));
             }
             Observation::VoteSaved(vote) => {
                 let is_own = vote.voted_for.is_some() && vote.voted_for == self.members.get(&node).copied();

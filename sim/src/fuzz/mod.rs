@@ -11,10 +11,12 @@ mod flags;
 mod image;
 mod input;
 mod leases;
+mod leadership;
 mod log;
 mod manifest;
 mod reference;
 mod snapshot;
+mod storage;
 mod store;
 mod tables;
 mod wire;
@@ -56,9 +58,11 @@ pub fn targets() -> impl Iterator<Item = Target> {
         target!(commands, "src/state"),
         target!(flags),
         target!(leases, "src/node/lease/keeper"),
+        target!(leadership, "src/raft/leadership"),
         target!(log),
         target!(manifest),
         target!(snapshot),
+        target!(storage, "src/store"),
         target!(tables),
     ]
     .into_iter()

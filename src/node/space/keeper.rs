@@ -1,7 +1,6 @@
 //! The space keeper of a member: raises the alarm NOSPACE while the member has no space, and ends it afterwards.
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::pin::pin;
 use std::time::Duration;
 
@@ -12,7 +11,7 @@ use crate::node::api::RequestContext;
 use crate::node::published::Published;
 use crate::node::sharing::budgets::Budgets;
 use crate::runtime::sync::atomic::Ordering;
-use crate::runtime::{Disk, Either, Instant, Runtime, fit_to_volume, select, timeout};
+use crate::runtime::{Disk, Either, Instant, Runtime, fit_to_volume, select};
 use crate::state::watch::SharedHub;
 use crate::store::wal;
 use crate::types::{AlarmCause, AlarmKind};
@@ -22,8 +21,6 @@ const INTERVAL: Duration = Duration::from_secs(1);
 /// Time after which the leader ends the alarms of a member that it cannot reach. A member that is down needs no space,
 /// and raises its alarm again when it returns.
 const LOST: Duration = Duration::from_secs(10);
-/// Maximum time for a transfer of leadership.
-const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 /// Free disk space at which the alarm is raised, in segments of the log. Deletes and compactions need some.
 const RESERVED_SEGMENTS: u64 = 2;
 
@@ -48,7 +45,6 @@ impl<R: Runtime> Keeper<'_, R> {
             self.keep_alarm(shortage).await;
             if self.guard.consensus.status().leader == Some(self.guard.space.member_id) {
                 self.clear_alarms_of_silent_members(&mut silent).await;
-                self.yield_leadership().await;
             } else {
                 silent.clear();
             }
@@ -168,25 +164,6 @@ impl<R: Runtime> Keeper<'_, R> {
                 sometimes!("the leader ends the alarm of a member that is down");
                 self.guard.clear_alarm(member).await;
             }
-        }
-    }
-
-    /// Gives leadership away while an entry waits for memory. [`Keeper::run`] then waits for its alarm to be applied.
-    pub async fn yield_without_memory(&self) -> Infallible {
-        loop {
-            self.guard.space.memory.lacking.notified().await;
-            if self.guard.consensus.lacks_memory() {
-                let _ = timeout::<R, _>(TRANSFER_TIMEOUT, self.guard.consensus.transfer_leadership()).await;
-                R::sleep(INTERVAL).await;
-            }
-        }
-    }
-
-    /// Gives leadership away while this member's log has no space: it would hold what it cannot write in memory.
-    async fn yield_leadership(&self) {
-        if self.guard.consensus.is_log_full() {
-            sometimes!("a leader's disk is full");
-            let _ = timeout::<R, _>(TRANSFER_TIMEOUT, self.guard.consensus.transfer_leadership()).await;
         }
     }
 }

@@ -153,6 +153,5 @@ pub(super) async fn run<R: Runtime>(node: Node<R>) {
         budgets: &inner.budgets,
     };
     inner.space.memory.set_started();
-    let of_memory = select(keeper.yield_without_memory(), keeper.guard.follow_reports());
-    select(node.stopping(), select(keeper.run(), of_memory)).await;
+    select(node.stopping(), select(keeper.run(), keeper.guard.follow_reports())).await;
 }

@@ -56,6 +56,11 @@ impl<R: Runtime> RaftMember<R> {
         *self.founding.borrow() != Founding::Over && is_blank(&self.wal)
     }
 
+    /// Whether openraft's timers may start elections. They start none before the cluster is founded.
+    pub fn allow_elections(&self, are_allowed: bool) {
+        self.raft.runtime_config().elect(are_allowed && *self.founding.borrow() == Founding::Over);
+    }
+
     /// Lets this member take part in elections once it may. It listens for at least `wait`, and dials after each `pause`.
     pub async fn found_cluster(self: Arc<Self>, wait: Duration, pause: Duration) {
         let (began, mut report_at) = (R::now(), R::now() + OVERDUE_AFTER);

@@ -23,7 +23,7 @@ use openraft::raft::Precondition;
 
 use crate::raft::adapter::type_config::{self, EntryPayload, Membership, Proposal, StoredMembership};
 use crate::raft::leader_call::{Call, CallError, Miss, ProposalError};
-use crate::raft::leadership::Leader;
+use crate::raft::view::Leader;
 use crate::raft::{Consensus, RaftMember};
 use crate::runtime::{Instant, Runtime, timeout};
 use crate::state::Members;

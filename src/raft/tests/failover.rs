@@ -6,10 +6,12 @@ use futures_util::future::join;
 
 use super::block_on;
 use super::cluster::{Cluster, Running, proposal, soon, wait_until};
+use crate::raft::ChangeRules;
 use crate::runtime::{Runtime, timeout};
+use crate::store::codec::envelope;
 use crate::store::codec::peer::{Message, Purpose, Refusal, Reply, Ticket};
 use crate::tests::TestRuntime;
-use crate::types::Vote;
+use crate::types::{Command, Envelope, MemberChange, Vote};
 
 /// The timers of [`Cluster`].
 const HEARTBEAT: Duration = Duration::from_millis(30);
@@ -42,6 +44,27 @@ fn a_leader_that_is_gone_is_replaced_within_a_heartbeat() {
             leader.consensus.stop().await;
             let took = succession(&followers).await;
             assert!(took <= HEARTBEAT, "{took:?} with {size} members");
+        }
+    });
+}
+
+#[test]
+fn a_leader_that_is_removed_is_replaced_without_an_election_timeout() {
+    block_on(async {
+        for size in [2, 3, 5] {
+            let cluster = Cluster::new(&format!("removed-{size}"), size);
+            let (leader, followers) = settled(&cluster).await;
+            leader.consensus.set_change_rules(ChangeRules {
+                strict: false,
+                max_learners: 1,
+                replaces_lost: false,
+            });
+            let command = Command::Members(MemberChange::Remove(leader.consensus.member.local.member_id));
+            let removal = Envelope { command, ..envelope::decode(&proposal(2)).expect("our own encoding") };
+            let removed = leader.consensus.change_members(envelope::encode(&removal), soon()).await;
+            assert!(matches!(removed, Ok(Ok(_))), "{removed:?}");
+            let took = succession(&followers).await;
+            assert!(took <= 3 * HEARTBEAT, "{took:?} with {size} members");
         }
     });
 }

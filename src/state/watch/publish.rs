@@ -56,8 +56,7 @@ impl<H: History> Hub<H> {
         if buggify!("queues given back") {
             self.shed_queues();
         }
-        let touched = self.take_touched();
-        touched
+        self.take_touched()
     }
 
     /// Replaces the history by that of a snapshot, whose new revisions come without events. Watchers that

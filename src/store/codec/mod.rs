@@ -33,7 +33,7 @@ pub mod snapshot;
 pub(crate) mod table;
 pub(crate) mod takeover;
 pub(crate) mod v2;
-pub(crate) mod vitals;
+pub mod vitals;
 pub(crate) mod wire_types;
 
 pub use command::envelope;

@@ -15,7 +15,7 @@ const QUESTION: u8 = 6;
 pub struct Vitals {
     /// `--leader-priority`.
     pub priority: u32,
-    /// Whether it lacks the disk space or the memory to accept entries.
+    /// Whether it lacks the disk space, the memory or a value that it needs to go on.
     pub is_blocked: bool,
     /// Whether it has recently given up leadership for being slow, so that its priority does not count.
     pub is_resting: bool,

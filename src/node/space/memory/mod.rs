@@ -17,7 +17,6 @@ use old_views::OldViews;
 use reports::Reports;
 
 use crate::node::sharing::budget::Budget;
-use crate::runtime::channel::Notify;
 use crate::runtime::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use crate::runtime::{Instant, MachineMemory, Runtime, lock};
 use crate::state::{Growth, State, View};
@@ -43,8 +42,6 @@ pub(in crate::node) struct Memory {
     pub stranded_bytes: AtomicU64,
     /// Whether the member still replays its log.
     is_starting: AtomicBool,
-    /// Notified while an entry waits for memory.
-    pub lacking: Notify,
 }
 
 /// Memory that is kept for a write until this is dropped.
@@ -73,7 +70,6 @@ impl Memory {
             old_views: OldViews::new(reads),
             stranded_bytes: AtomicU64::new(0),
             is_starting: AtomicBool::new(true),
-            lacking: Notify::new(),
         };
         memory.published(view);
         memory.ledger().read(reading, 0);

@@ -20,7 +20,7 @@ type DataMetrics<R> = WatchReceiverOf<TypeConfig<R>, RaftDataMetrics<TypeConfig<
 
 /// The leader of a term.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Leader {
+pub struct Leader {
     pub id: u64,
     pub term: u64,
 }
@@ -42,7 +42,7 @@ impl Leader {
 }
 
 /// Leadership of the cluster, followed through openraft's metrics.
-pub struct Leadership<R: Runtime> {
+pub struct RaftView<R: Runtime> {
     pub(super) member_id: u64,
     pub(super) election_timeout: Duration,
     /// Vote, role, leader and membership.
@@ -57,20 +57,12 @@ pub struct Leadership<R: Runtime> {
     pub(super) changes: Counter,
 }
 
-impl<R: Runtime> Leadership<R> {
+impl<R: Runtime> RaftView<R> {
     /// The leadership as `raft` reports it.
     pub(super) fn new(member_id: u64, election_timeout: Duration, raft: &Raft<R>) -> Self {
         let (server, data) = (raft.server_metrics(), raft.data_metrics());
         let (last_contact, changes) = (Mutex::new(None), Counter::default());
-        Leadership {
-            member_id,
-            election_timeout,
-            server,
-            data,
-            last_contact,
-            heard: Mutex::default(),
-            changes,
-        }
+        RaftView { member_id, election_timeout, server, data, last_contact, heard: Mutex::default(), changes }
     }
 
     /// The last known leader, which may have failed since.
@@ -121,14 +113,14 @@ impl<R: Runtime> Leadership<R> {
         }
     }
 
-    /// Waits until another member leads.
-    pub(super) async fn followed(&self) -> Leader {
-        self.wait_for(|leader| leader.filter(|leader| leader.id != self.member_id)).await
+    /// Waits until the last known leader is another than `known`.
+    pub(super) async fn changed_from(&self, known: Option<Leader>) {
+        self.wait_for(|current| (current != known).then_some(())).await;
     }
 
     /// Waits until this member knows that the time of `leader` is over.
     pub(super) async fn replaced(&self, leader: Leader) {
-        self.wait_for(|current| (current != Some(leader)).then_some(())).await;
+        self.changed_from(Some(leader)).await;
     }
 
     /// The same for a leader that may be [unsaved](Self::unsaved).
@@ -171,7 +163,7 @@ impl<R: Runtime> Leadership<R> {
     }
 
     /// Whether this member is a quorum by itself. No other member then acknowledges its leadership.
-    fn is_only_voter(&self) -> bool {
+    pub(super) fn is_only_voter(&self) -> bool {
         let server = self.server.borrow_watched();
         server.membership_config.voter_ids().all(|id| id == self.member_id)
     }

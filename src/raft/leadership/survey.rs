@@ -23,6 +23,7 @@ pub enum Reason {
 }
 
 /// The cluster as one member sees it.
+#[derive(Clone, Default)]
 pub struct Survey {
     pub own: u64,
     pub voters: BTreeSet<u64>,

@@ -1,11 +1,7 @@
-//! Moves leadership to where it serves best.
-//!
-//! All members exchange their vitals about twice per second, and time the exchange. From those, `survey` estimates how
-//! fast each voter would lead, and `handover` acts on it. None of this matters for safety.
+//! All members exchange their vitals about twice per second, and time the exchange. The result is the [`Survey`] by which
+//! a leader chooses its successor.
 
-mod handover;
 mod observed;
-mod survey;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -17,10 +13,10 @@ use futures_util::stream::FuturesUnordered;
 use observed::{Delays, Observed, micros};
 use openraft::async_runtime::watch::WatchReceiver;
 use rand_chacha::rand_core::Rng;
-use survey::Survey;
 
+use super::leadership::{Reputation, Survey};
 use super::{Consensus, RaftMember};
-use crate::runtime::{Instant, Runtime, lock, timeout};
+use crate::runtime::{Runtime, lock, timeout};
 use crate::store::codec::peer::{Answer, Message, Purpose};
 use crate::store::codec::vitals::{self, Vitals};
 
@@ -44,10 +40,7 @@ pub(super) struct Placement {
     lateness: Delays,
     /// See [`Vitals::chosen_term`].
     chosen_term: u64,
-    /// See [`Vitals::is_resting`].
-    rests_until: Option<Instant>,
-    /// [`Vitals::futile_us`], and until when it counts.
-    futile: Option<(u64, Instant)>,
+    reputation: Reputation,
 }
 
 impl Placement {
@@ -138,6 +131,14 @@ impl<R: Runtime> RaftMember<R> {
         Some(())
     }
 
+    pub(super) fn advertise(&self, reputation: Reputation) {
+        lock(&self.placement).reputation = reputation;
+    }
+
+    pub(super) fn is_placed_manually(&self) -> bool {
+        lock(&self.placement).is_manual
+    }
+
     pub(super) fn answer_vitals(&self, from: u64, theirs: Vitals) -> Bytes {
         lock(&self.placement).learn(from, theirs);
         vitals::encode_answer(&self.vitals())
@@ -156,21 +157,20 @@ impl<R: Runtime> RaftMember<R> {
     fn vitals(&self) -> Vitals {
         let (now, syncs, patience) = (R::now(), self.wal.sync_times(), self.leadership.election_timeout);
         let waited = self.wal.waits_since().map_or(Duration::ZERO, |since| now - since);
-        let is_blocked =
-            self.wal.is_full() || self.replica.lacks_memory() || self.replica.snapshot_lacks_space();
+        let is_blocked = self.health().is_blocked();
         let placement = lock(&self.placement);
         let round_trips =
             placement.others.iter().filter_map(|(id, other)| Some((*id, other.round_trip(now, patience)?)));
         Vitals {
             priority: placement.priority,
             is_blocked,
-            is_resting: placement.rests_until > Some(now),
+            is_resting: placement.reputation.rests_until > Some(now),
             sync_us: micros(syncs.expected(now).max(waited)),
             // An entry waits for the fsync in progress and for its own, and wakes a member on its way there and back.
             fixed_us: micros(2 * (syncs.floor + placement.lateness.usual())),
             round_trips: round_trips.collect(),
             chosen_term: placement.chosen_term,
-            futile_us: placement.futile.filter(|(_, until)| now < *until).map(|(cost, _)| cost),
+            futile_us: placement.reputation.futile.filter(|(_, until)| now < *until).map(|(cost, _)| cost),
         }
     }
 
