@@ -1,5 +1,7 @@
 //! The I/O threads of a directory. One performs a write and its sync without going back to the caller in between. Reads
 //! have a second one, so that they wait for no sync.
+//!
+//! They ask Linux for short time slices unless there is a seccomp filter, so that they wake sooner on a busy machine.
 
 use std::io;
 use std::sync::mpsc::{SyncSender, sync_channel};

@@ -1,6 +1,9 @@
 //! The memory that a command takes when it is applied, estimated beforehand. Only reads the state.
 //!
 //! A small command can take much: a delete adds a tombstone for each key, and frees nothing until a compaction.
+//!
+//! The proposer checks the estimate against every voter's memory. Every member checks it again before applying the
+//! command, and waits if necessary.
 
 use super::{State, View};
 use crate::state::auth::Auth;

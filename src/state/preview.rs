@@ -3,6 +3,10 @@
 //! It deletes only the first keys, which advances the revision as the whole delete does, and skips the rest. It is exact
 //! for all other keys, and takes later commands until one depends on a skipped key. Its digest, size and sub-revisions
 //! are wrong, so it is never saved or published.
+//!
+//! It serves reads, keep-alives, lease grants and writes of keys. Requests whose response shows a deleted key wait for
+//! the real state, and so do writes with an idempotency key. It also stops at an entry that changes the leader, users,
+//! members or alarms.
 
 use bytes::Bytes;
 

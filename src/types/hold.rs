@@ -5,6 +5,9 @@
 //! member's state has one. `checkpoint/garbage` counts what they keep, and revokes them.
 //!
 //! Time is divided into *epochs*: one begins whenever records leave the state.
+//!
+//! A hold covers the tables and unsaved values that existed at its revision, and nothing written later. Watch events
+//! and responses that outlive their view have one too.
 
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};

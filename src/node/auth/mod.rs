@@ -2,6 +2,10 @@
 //!
 //! A request carries its user in [`RequestContext::login`]. Each method of [`Node`] that reads or changes
 //! data checks the permissions of that user itself.
+//!
+//! Passwords are hashed and compared outside the apply path, so the log has only hashes. A write is checked before it
+//! is proposed, and again when it is applied. Its entry carries the caller and the auth revision at which the caller
+//! was identified, and is rejected if users or roles have changed since.
 
 mod logins;
 mod manage;

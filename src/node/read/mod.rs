@@ -1,4 +1,10 @@
 //! Reads: a linearizable read waits for a read index, then reads the newest view.
+//!
+//! A response is measured first, and then encoded as fast as the connection accepts it (`range_scan`). After its first
+//! steps, a read waits for `turns`. A sort or a transaction that needs many steps starts again on another thread.
+//!
+//! A transaction's range reads do not delay later entries. Only the member that responds evaluates them, after the
+//! entry is applied, against the state as of each read's place in the transaction.
 
 pub(super) mod at_leader;
 pub mod range_scan;

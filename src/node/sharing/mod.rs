@@ -1,5 +1,9 @@
 //! Resources that clients share: memory and processors. Users share first, then the connections of each user, so
 //! that no client can keep others from working.
+//!
+//! Stored keys and values can be sent only inside the type `Paid`, which proves that a budget has granted their memory
+//! (`api/http/paid`). Other responses are charged as soon as they are made (`api/http/door`). `api/tests/every_route`
+//! checks each route and transport against a counting allocator.
 
 pub(crate) mod abandoned;
 pub(crate) mod account;

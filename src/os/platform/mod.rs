@@ -1,5 +1,5 @@
 //! Everything that differs between Linux, macOS and Windows. Each platform provides the same names, and no other module
-//! refers to an operating system (docs/internals/architecture.md, "Platforms").
+//! refers to an operating system. Outside Linux, the scrub cannot drop the page cache first.
 //!
 //! | | Linux | macOS | Windows |
 //! |---|---|---|---|

@@ -2,6 +2,9 @@
 //!
 //! A refusal may be the fault of the member that gives it: its volume may be left from an earlier cluster with the same
 //! IDs, or it may have gone on alone. So no refusal ends a member that a quorum accepts.
+//!
+//! Two restores of one snapshot give the same IDs. So a member that has served without some founder accepts it only
+//! while its own quorum is connected.
 
 use std::collections::{BTreeMap, BTreeSet};
 

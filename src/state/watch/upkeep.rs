@@ -1,5 +1,8 @@
 //! The work that calls of the hub leave for later turns: the sweep, checks of permissions, removing the watchers of closed
 //! streams, and shedding queues.
+//!
+//! After a change of users or roles, a stream checks its permissions before it sends anything, and the idle ones are
+//! woken at a fixed pace.
 
 use super::History;
 use super::allowance::{Steps, WATCHER_STEPS};

@@ -14,6 +14,9 @@
 //! - `copies`, `remains`: second copies of what a start needs, and what is left of a checkpoint without them
 //! - `reserve`: the space that freeing a full disk takes
 //! - `convert`: the tables of a checkpoint that `legacy` converts
+//!
+//! Records arrive in revision order and the index is in memory, so nothing on the disk needs sorting or searching, and
+//! tables do without a B-tree or an LSM tree. A restart reads their indexes, and no large values.
 
 mod activity;
 mod cache;

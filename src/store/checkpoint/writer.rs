@@ -1,4 +1,7 @@
 //! Appends records to tables, in bounded memory. Blocking. After an error the writer must be dropped.
+//!
+//! Tables are synced in steps, because the log's fsyncs wait behind their data. The steps grow while saves or rewrites
+//! cannot keep up, and during a catch-up or an import.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

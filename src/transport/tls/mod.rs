@@ -11,6 +11,8 @@
 //! - `files`, `endpoint`: files become configurations of rustls.
 //! - `handshake`, `client_hello`, `server_name`, `stream`, `net`: connections.
 //! - `self_signed`, `expiry`: automatic certificates, and warnings before certificates expire.
+//!
+//! rustls runs on aws-lc-rs, because ring lacks P-521, the curve of etcd's generated certificates.
 
 mod address;
 mod any_host;

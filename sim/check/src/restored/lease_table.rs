@@ -1,4 +1,4 @@
-//! A model of the leases' deadlines on the replicated lease clock (docs/internals/architecture.md, "Leases").
+//! A model of the leases' deadlines on the replicated lease clock (src/node/lease/keeper/mod.rs).
 
 use std::collections::BTreeMap;
 
