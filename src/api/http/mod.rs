@@ -6,6 +6,7 @@ pub(super) mod closing;
 pub(super) mod connection;
 mod delayed_ack;
 pub(super) mod door;
+mod forward_writes;
 mod frame_parser;
 mod h1_body;
 mod h1_connection;
