@@ -104,7 +104,8 @@ fn read_key<R: Runtime>(path: &Path) -> Result<BackupKey, String> {
     let shown = path.display();
     let text = R::read_file(&path.to_string_lossy())
         .map_err(|error| format!("--backup-key-file {shown}: {error}"))?;
-    BackupKey::parse(&String::from_utf8_lossy(&text)).ok_or_else(|| {
+    let text = super::config_file::decode(text).unwrap_or_default();
+    BackupKey::parse(text.trim_prefix('\u{feff}')).ok_or_else(|| {
         format!(
             "--backup-key-file {shown} does not contain a key: expected 64 hexadecimal digits, as printed \
              by 'openssl rand -hex 32'"

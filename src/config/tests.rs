@@ -259,3 +259,19 @@ fn unrelated_variables_are_accepted() {
     let files = ["", "name: a"];
     assert_outcomes(variables.split(' ').flat_map(|name| files.map(|file| (format!("{name}=7"), file, ""))));
 }
+
+/// PowerShell saves the output of `openssl rand -hex 32` as UTF-16.
+#[test]
+fn a_key_file_has_the_same_key_however_it_is_saved() {
+    let path = std::env::temp_dir().join(format!("etched-{}-backup.key", std::process::id()));
+    let read = |bytes: &[u8]| {
+        std::fs::write(&path, bytes).expect("written");
+        super::backup::read_keys::<crate::os::OsRuntime>(path.to_str())
+    };
+    let digits = "0f".repeat(32);
+    let (key, marked) = (read(digits.as_bytes()).expect("a key"), format!("\u{feff}{digits}\r\n"));
+    assert_eq!(read(marked.as_bytes()).as_ref(), Ok(&key));
+    assert_eq!(read(&Vec::from_iter(marked.encode_utf16().flat_map(u16::to_le_bytes))), Ok(key));
+    assert!(read(&[0xff; 32]).is_err_and(|error| error.contains("64 hexadecimal digits")));
+    std::fs::remove_file(path).expect("removed");
+}
