@@ -2,7 +2,6 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use yaml_rust2::Yaml;
 
 /// A single value. The flag that receives it decides whether it is text, a number or a switch.
 pub struct Scalar {
@@ -46,11 +45,17 @@ impl Scalar {
     /// The value for a flag that takes text. etcd refuses numbers and booleans there. Releases of Etched have taken
     /// `name: 007` as `7`, and the name of a member must not change.
     pub fn string(&self) -> String {
-        match (self.kind, Yaml::from_str(&self.text)) {
+        let text = self.text.as_str();
+        let in_radix = |(prefix, radix)| i64::from_str_radix(text.strip_prefix(prefix)?, radix).ok();
+        match (self.kind, text) {
             (Kind::Null, _) => String::new(),
-            (Kind::Plain, Yaml::Integer(number)) => number.to_string(),
-            (Kind::Plain, Yaml::Boolean(state)) => state.to_string(),
-            _ => self.text.clone(),
+            (Kind::Plain, "True" | "TRUE" | "False" | "FALSE") => text.to_ascii_lowercase(),
+            (Kind::Plain, _)
+                if let Some(number) = [("0x", 16), ("0o", 8), ("", 10)].into_iter().find_map(in_radix) =>
+            {
+                number.to_string()
+            }
+            _ => text.to_owned(),
         }
     }
 

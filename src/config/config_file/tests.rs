@@ -110,7 +110,11 @@ fn log_levels_have_etcds_spellings() {
 #[test]
 fn files_that_only_etched_reads_keep_their_meaning() {
     for (text, expected) in [
-        ("%YAML 1.2\n---\nx: &a.b {name: 'a'}\n\t\n<<: *a.b", json!({"name": "a"})),
+        ("%YAML 1.2\n---\nname: a", json!({"name": "a"})),
+        (
+            "name: 0x1f\ndata-dir: +0o7\nwal-dir: TRUE",
+            json!({"name": "31", "data-dir": "+0o7", "wal-dir": "true"}),
+        ),
         ("name: 007\ndata-dir: no\nwal-dir: 1.10", json!({"name": "7", "data-dir": "no", "wal-dir": "1.10"})),
         ("max-wals: '010'\nbackup-interval: 5s", json!({"max-wals": "10", "backup-interval": "5s"})),
         ("peer-transport-security.allowed-cn: a,b", json!({"peer-cert-allowed-cn": ["a", "b"]})),
@@ -176,11 +180,21 @@ fn other_encodings_are_refused() {
 
 #[test]
 fn syntax_errors_name_the_line_and_invisible_causes() {
-    for (text, part) in
-        [("a:\n\tb: c", "not tabs"), ("a:\u{a0}b\nc: d", "non-breaking"), ("a: b\nc: [!<d>,", "line ")]
-    {
+    for (text, part) in [
+        ("a:\n\tb: c", "not tabs"),
+        ("a: 'b'\n\t\nc: d", "line 2: found character that cannot start any token; indent with spaces"),
+        ("a:\u{a0}b\nc: d", "non-breaking"),
+        ("a: b\nc: [!<d>,", "line 2"),
+        ("a: b\nc: {d: !e', f: g}", "put quotes around"),
+    ] {
         assert!(problems(text).contains(part), "{}", problems(text));
     }
+}
+
+#[test]
+fn an_exclamation_mark_before_a_comma_is_text_outside_of_tags() {
+    let text = "# !a,b\nname: '!a,b'\ncors: [a!,'!b',c !d, !!str e]\ndata-dir: |\n  !,";
+    assert_eq!(settings(text), json!({"name": "!a,b", "cors": "a!,!b,c !d,e", "data-dir": "!,"}));
 }
 
 proptest! {

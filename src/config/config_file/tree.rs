@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use super::scalar::{Kind, Scalar};
-use super::syntax::{self, Event, Located};
+use super::syntax::{self, Event};
 
 /// Levels of lists and maps, those behind aliases included. Bounds all recursion over a tree.
 const MAX_DEPTH: usize = 200;
@@ -82,18 +82,8 @@ pub fn parse(text: &str) -> Result<Documents, String> {
     if text.contains('\0') {
         return Err("it contains NUL bytes; save it as UTF-8".to_owned());
     }
-    let text = text.trim_start_matches('\u{feff}');
-    if syntax::may_have_comma_after_tag(text) {
-        return build(syntax::yaml_1_2(text));
-    }
-    build(syntax::yaml_1_1(text)).or_else(|error| {
-        build(syntax::yaml_1_2(text)).ok().filter(|documents| documents.error.is_none()).ok_or(error)
-    })
-}
-
-fn build(mut events: impl Iterator<Item = Result<Located, String>>) -> Result<Documents, String> {
     let mut builder = Builder::default();
-    let result = events.try_for_each(|event| {
+    let result = syntax::events(text.trim_start_matches('\u{feff}')).try_for_each(|event| {
         let (event, anchor, line) = event?;
         builder.add(event, anchor, line)
     });
