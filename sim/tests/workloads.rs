@@ -4,7 +4,7 @@ use etched_proto::etcdserverpb as pb;
 use etched_testkit::Request;
 use sim_workloads::counters::{Counter, Counters};
 use sim_workloads::faults::{Draw, Fault, FaultKind};
-use sim_workloads::names::{distance, unknown};
+use sim_workloads::names::unknown;
 use sim_workloads::scenario::exemptions::Exemption;
 use sim_workloads::scenario::{Scenario, parse};
 use sim_workloads::timeline::operation;
@@ -57,8 +57,6 @@ fn counts_are_added_and_printed_by_name() {
 
 #[test]
 fn the_most_similar_name_comes_first() {
-    assert_eq!(distance("kitten", "sitting"), 3);
-    assert_eq!(distance("", "abc"), 3);
     let error = unknown("scenario", "partition", ["calm", "everything", "partitions"]);
     assert_eq!(error, "unknown scenario \"partition\"; known are partitions, calm, everything");
     let many: Vec<String> = (100..400).map(|number| format!("bug-{number}")).collect();

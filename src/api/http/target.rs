@@ -1,12 +1,11 @@
 //! The path and query of a request. Go accepts bytes in them that a `Uri` refuses or cuts off.
 
+use percent_encoding::percent_encode_byte;
+
 /// Appends a byte of a path or query, as a percent escape if it needs one.
 pub fn push_escaped(byte: u8, target: &mut Vec<u8>) {
-    let digit = |value: u8| b"0123456789ABCDEF"[usize::from(value)];
     match byte {
-        b'"' | b'#' | b'<' | b'>' | b'`' | 0x80.. => {
-            target.extend([b'%', digit(byte >> 4), digit(byte & 15)])
-        }
+        b'"' | b'#' | b'<' | b'>' | b'`' | 0x80.. => target.extend(percent_encode_byte(byte).bytes()),
         _ => target.push(byte),
     }
 }

@@ -8,14 +8,18 @@ use std::sync::Arc;
 
 use aws_lc_rs::digest::{SHA256, digest};
 use aws_lc_rs::hmac::{HMAC_SHA256, Key, sign};
+use data_encoding::HEXLOWER;
 use futures_util::future::BoxFuture;
 use http::header::AUTHORIZATION;
 use object_store::ClientOptions;
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
 };
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 pub(super) const STAND_IN: &str = "~PREFIX~";
+/// The bytes that a signed path has as percent escapes.
+static ESCAPED: AsciiSet = NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~').remove(b'/');
 
 /// A connector, or one of its clients. They must send paths as they are, which reqwest does not.
 pub(super) struct LiteralPrefix<T> {
@@ -31,17 +35,9 @@ impl<T> std::fmt::Debug for LiteralPrefix<T> {
     }
 }
 
-fn hex(bytes: impl AsRef<[u8]>) -> String {
-    bytes.as_ref().iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
 impl<T> LiteralPrefix<T> {
     pub fn new(inner: T, prefix: &str, secret_key: &str) -> Self {
-        let encode = |byte: u8| match byte.is_ascii_alphanumeric() || b"-._~/".contains(&byte) {
-            true => char::from(byte).to_string(),
-            false => format!("%{byte:02X}"),
-        };
-        let prefix: String = prefix.bytes().map(encode).collect();
+        let prefix = utf8_percent_encode(prefix, &ESCAPED).to_string();
         LiteralPrefix { inner, prefix: prefix.into(), secret_key: secret_key.into() }
     }
 
@@ -61,12 +57,13 @@ impl<T> LiteralPrefix<T> {
         let (lines, content) = (lines.collect::<Option<String>>()?, header("x-amz-content-sha256")?);
         let canonical =
             format!("{}\n{}\n\n{lines}\n{names}\n{content}", request.method(), request.uri().path());
-        let hash = hex(digest(&SHA256, canonical.as_bytes()));
+        let hash = HEXLOWER.encode(digest(&SHA256, canonical.as_bytes()).as_ref());
         let text = format!("AWS4-HMAC-SHA256\n{}\n{scope}\n{hash}", header("x-amz-date")?);
         let step =
             |key: Vec<u8>, part: &str| sign(&Key::new(HMAC_SHA256, &key), part.as_bytes()).as_ref().to_vec();
         let key = scope.split('/').fold(format!("AWS4{}", self.secret_key).into_bytes(), step);
-        let authorization = format!("{unsigned}Signature={}", hex(step(key, &text))).parse().ok()?;
+        let authorization =
+            format!("{unsigned}Signature={}", HEXLOWER.encode(&step(key, &text))).parse().ok()?;
         request.headers_mut().insert(AUTHORIZATION, authorization);
         Some(())
     }

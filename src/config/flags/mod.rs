@@ -103,18 +103,7 @@ pub fn edit_distance(a: &str, b: &str, limit: usize) -> Option<usize> {
     if a.chars().count().abs_diff(b.chars().count()) > limit {
         return None;
     }
-    let (a, b): (Vec<char>, Vec<char>) = (a.chars().collect(), b.chars().collect());
-    let (mut older, mut last) = (Vec::<usize>::new(), Vec::from_iter(0..=b.len()));
-    for (i, x) in a.iter().enumerate() {
-        let mut row = vec![i + 1];
-        for (j, y) in b.iter().enumerate() {
-            let least = (last[j] + usize::from(x != y)).min(last[j + 1] + 1).min(row[j] + 1);
-            let is_swap = i > 0 && j > 0 && *x == b[j - 1] && a[i - 1] == *y;
-            row.push(if is_swap { least.min(older[j - 1] + 1) } else { least });
-        }
-        older = std::mem::replace(&mut last, row);
-    }
-    Some(last[b.len()]).filter(|distance| *distance <= limit)
+    Some(strsim::osa_distance(a, b)).filter(|distance| *distance <= limit)
 }
 
 /// The text of `--help`. `commands` has a line for each other way to run the program.

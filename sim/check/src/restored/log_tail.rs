@@ -157,5 +157,5 @@ pub fn dumped_bytes(value: &Value) -> Bytes {
     let Some(hex) = value["hex"].as_str() else {
         return value.as_str().unwrap_or_default().to_owned().into();
     };
-    (0..hex.len() / 2).filter_map(|at| u8::from_str_radix(hex.get(2 * at..2 * at + 2)?, 16).ok()).collect()
+    data_encoding::HEXLOWER.decode(hex.as_bytes()).unwrap_or_default().into()
 }

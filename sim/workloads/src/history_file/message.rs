@@ -1,7 +1,6 @@
 //! Messages of the etcd API in JSON: their protobuf bytes as hexadecimal digits.
 
-use std::fmt::Write as _;
-
+use data_encoding::HEXLOWER_PERMISSIVE;
 use etched_testkit::{Failure, Request, Response};
 use prost::Message;
 use serde::de::Error;
@@ -11,24 +10,20 @@ use tonic::Code;
 
 /// For fields with `#[serde(with = "message")]`.
 pub fn serialize<M: Message, S: Serializer>(message: &M, serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.serialize_str(&digits(&message.encode_to_vec()))
+    serializer.serialize_str(&digits(message))
 }
 
 pub fn deserialize<'de, M: Message + Default, D: Deserializer<'de>>(deserializer: D) -> Result<M, D::Error> {
     decode(&String::deserialize(deserializer)?).map_err(D::Error::custom)
 }
 
-fn digits(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::with_capacity(2 * bytes.len()), |mut text, byte| {
-        let _ = write!(text, "{byte:02x}");
-        text
-    })
+fn digits(message: &impl Message) -> String {
+    HEXLOWER_PERMISSIVE.encode(&message.encode_to_vec())
 }
 
 fn decode<M: Message + Default>(digits: &str) -> Result<M, String> {
-    let byte = |at: usize| u8::from_str_radix(digits.get(at..at + 2)?, 16).ok();
-    let bytes: Option<Vec<u8>> = (0..digits.len()).step_by(2).map(byte).collect();
-    let bytes = bytes.ok_or("a message has other characters than hexadecimal digits")?;
+    let bytes = HEXLOWER_PERMISSIVE.decode(digits.as_bytes());
+    let bytes = bytes.map_err(|_| "a message has other characters than hexadecimal digits")?;
     M::decode(bytes.as_slice()).map_err(|error| error.to_string())
 }
 
@@ -53,7 +48,7 @@ macro_rules! kinds {
             fn named(message: &$Enum) -> Named {
                 match message {
                     $($Enum::$Kind(message) => {
-                        Named(stringify!($Kind).to_string(), digits(&message.encode_to_vec()))
+                        Named(stringify!($Kind).to_string(), digits(message))
                     })*
                 }
             }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use aws_lc_rs::digest::{SHA256, digest};
 use aws_lc_rs::hmac::{self, HMAC_SHA256};
+use data_encoding::HEXLOWER;
 
 /// A request with its path and query decoded.
 pub struct Request {
@@ -56,8 +57,8 @@ impl Account {
         let sign = |key: Vec<u8>, part: &str| {
             hmac::sign(&hmac::Key::new(HMAC_SHA256, &key), part.as_bytes()).as_ref().to_vec()
         };
-        let signature =
-            hex(&sign(scope.split('/').fold(format!("AWS4{SECRET_KEY}").into_bytes(), sign), &text));
+        let signature = HEXLOWER
+            .encode(&sign(scope.split('/').fold(format!("AWS4{SECRET_KEY}").into_bytes(), sign), &text));
         let right = format!(
             "AWS4-HMAC-SHA256 Credential={ACCESS_KEY}/{scope},SignedHeaders={names},Signature={signature}"
         );
@@ -65,16 +66,8 @@ impl Account {
     }
 }
 
-fn hex(bytes: &[u8]) -> String {
-    bytes
-        .iter()
-        .flat_map(|byte| [byte >> 4, byte & 15])
-        .filter_map(|digit| char::from_digit(digit.into(), 16))
-        .collect()
-}
-
 fn sha256(bytes: &[u8]) -> String {
-    hex(digest(&SHA256, bytes).as_ref())
+    HEXLOWER.encode(digest(&SHA256, bytes).as_ref())
 }
 
 fn encode(text: &str) -> String {
