@@ -7,6 +7,7 @@ mod cluster;
 mod codec;
 mod commands;
 mod damage;
+mod directory;
 mod flags;
 mod image;
 mod input;
@@ -56,6 +57,12 @@ pub fn targets() -> impl Iterator<Item = Target> {
         target!(cluster),
         target!(codec),
         target!(commands, "src/state"),
+        target!(
+            directory,
+            "src/node/directory/plan.rs",
+            "src/node/directory/flags.rs",
+            "src/node/directory/inventory.rs"
+        ),
         target!(flags),
         target!(leases, "src/node/lease/keeper"),
         target!(leadership, "src/raft/leadership"),

@@ -32,7 +32,7 @@ impl<'a, H: FileSystem> Staging<'a, H> {
     pub async fn begin(&self, config: &NodeConfig) -> Option<Draft<H::Runtime>> {
         let disk = self.0.host().disk(&self.0.staging_folder(), config.sync);
         let disk = disk.map_err(|error| self.give_up(&error)).ok()?;
-        let opened = Tables::<H::Runtime>::open(&disk, config.segment_bytes, async { Ok(()) }).await;
+        let opened = Tables::<H::Runtime>::open(&disk, config.segment_bytes).await;
         Some(opened.map_err(|error| self.give_up(&error)).ok()?.tables.begin_draft())
     }
 

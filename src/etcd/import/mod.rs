@@ -27,6 +27,7 @@ use crate::backup::bbolt::FileError;
 use crate::backup::snapshot::{Content, Originals, RecordSink, read_v2};
 use crate::etcd::files::{EtcdCluster, EtcdDatabase, EtcdEntry, EtcdLog, RaftSnapshot};
 use crate::node::NodeConfig;
+pub(crate) use crate::node::directory::paths::etcd::{DATABASE, is_log_file};
 use crate::runtime::FileSystem;
 use crate::state::members::id::etcd_cluster_mark;
 use crate::state::v2::Store;
@@ -34,8 +35,6 @@ use crate::state::{State, StateMeta};
 use crate::store::codec::takeover::{LogEnd, Sample};
 use crate::types::Member;
 
-/// The database in `member/snap`.
-pub(crate) const DATABASE: &str = "db";
 /// Roles that a message names.
 const NAMED_ROLES: usize = 10;
 /// Attempts to copy pages between two commits of a running etcd.
@@ -76,11 +75,6 @@ pub(crate) struct EtcdMember {
     frozen: Frozen,
     /// The entries that the database lacks.
     tail: Vec<EtcdEntry>,
-}
-
-/// Whether a file of this name belongs to etcd's log.
-pub(crate) fn is_log_file(name: &str) -> bool {
-    name.strip_suffix(".wal").is_some_and(|stem| stem.contains('-'))
 }
 
 /// The files of etcd's log in `folder`, in order. Errors: there are none.

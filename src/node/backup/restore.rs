@@ -67,7 +67,7 @@ pub(crate) async fn restore_from<R: Runtime>(
     let first = LogPosition::default();
     let membership =
         Membership { log: Some(first), configs: vec![ids.into_iter().collect()], ..Membership::default() };
-    let opened = Tables::<R>::open(disk, config.segment_bytes, async { Ok(()) }).await;
+    let opened = Tables::<R>::open(disk, config.segment_bytes).await;
     let Opened { mut tables, incoming, .. } = opened.map_err(|error| failed(&error))?;
     let (view, membership) = (state.view(), membership::encode(&membership));
     let saved = match backup {

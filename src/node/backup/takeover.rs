@@ -45,7 +45,7 @@ pub(crate) async fn save_state<R: Runtime>(
     import: impl FnOnce(&mut dyn RecordSink) -> Result<State, String> + Send + 'static,
     decision: &Decision,
 ) -> Result<Imported<R>, String> {
-    let opened = Tables::<R>::open(disk, config.segment_bytes, async { Ok(()) }).await;
+    let opened = Tables::<R>::open(disk, config.segment_bytes).await;
     let Opened { mut tables, incoming, .. } = opened.map_err(|error| failed(disk, &error))?;
     let mut draft = tables.begin_draft();
     let read =

@@ -73,7 +73,7 @@ impl<R: Runtime> Storage<R> {
 
 async fn open_checkpoint<R: Runtime>(disk: &R::Disk, table_bytes: u64) -> Result<Opened<R>, CheckpointError> {
     Box::pin(format_2::convert::<R>(disk, table_bytes)).await?;
-    Tables::open(disk, table_bytes, async { Ok(()) }).await
+    Tables::open(disk, table_bytes).await
 }
 
 /// Errors: the volume of the data directory `disk` or of its log is so small that the alarm NOSPACE might never end.

@@ -88,7 +88,7 @@ impl Cluster {
         let disk = self.directories[at].disk();
         let options = WalOptions { segment_bytes: 16 * 1024, max_wals: 1, recent_bytes: 4096 };
         let (wal, recovered) = Wal::open(disk.clone(), options).await.expect("a log");
-        let checkpoint = Tables::open(&disk, TABLE_BYTES, async { Ok(()) }).await.expect("a checkpoint");
+        let checkpoint = Tables::open(&disk, TABLE_BYTES).await.expect("a checkpoint");
         let address = self.members[at].peer_urls[0].trim_start_matches("http://");
         let net = SecureNet::new(TestNet, TlsSettings::default()).expect("no files");
         let listener = net.listen(address).await.expect("a listener");

@@ -149,7 +149,7 @@ impl StoreBuilder<TypeConfig<TestRuntime>, LogStore<TestRuntime>, WithoutGaps> f
             Arc::new(Roster::open(disk.clone(), 1, || 0, || false, origin).await.expect("no contacts"));
         let options = WalOptions { segment_bytes: 64 * 1024, ..WalOptions::default() };
         let (wal, _) = Wal::open(disk.clone(), options).await.expect("a log");
-        let opened = Tables::open(&disk, 1 << 20, async { Ok(()) }).await.expect("a checkpoint");
+        let opened = Tables::open(&disk, 1 << 20).await.expect("a checkpoint");
         let limits = CheckpointLimits { entries: u64::MAX, bytes: u64::MAX, slow_disk_bytes: u64::MAX };
         let store = Store::new(opened, wal.clone(), (Arc::new(NoSink), None), Arc::new(Alone), limits);
         store.spawn_driver(RemovalPace { batch: 1000, pause: Duration::ZERO }).detach();

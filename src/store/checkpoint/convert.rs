@@ -1,12 +1,9 @@
 //! Writes the tables for a checkpoint of an older format, in bounded memory.
 
-use std::io;
-use std::sync::Arc;
-
 use super::folder::{Folder, number_in};
-use super::format_2::remove;
 use super::layout::Layout;
 use super::leases::SavedLeases;
+use super::remove;
 use super::tables::{Staged, Tables};
 use super::writer::TableWriter;
 use super::{CheckpointError, DIRECTORY, Loaded, MANIFEST, copies, incoming, reserve};
@@ -15,15 +12,6 @@ use crate::types::KeyValue;
 
 /// Takes the records of a checkpoint in revision order.
 type Records<'a> = &'a mut dyn FnMut(&KeyValue) -> Result<(), CheckpointError>;
-
-/// Refuses to open a checkpoint that `legacy` has not converted.
-pub(super) async fn upgrade<R: Runtime>(
-    _folder: Arc<Folder<R>>,
-    _names: &[String],
-    _fence: impl Future<Output = io::Result<()>>,
-) -> Result<(Tables<R>, Loaded), CheckpointError> {
-    Err(CheckpointError::io(DIRECTORY, io::Error::other("it has format 2")))
-}
 
 /// Replaces any tables in the data directory `disk` by those of the checkpoint that `read` loads from another file of
 /// their folder. They are durable on return.

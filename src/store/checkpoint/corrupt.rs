@@ -1,11 +1,11 @@
 //! A checkpoint that the member cannot run on, and that its next start replaces.
 
 use super::folder::Folder;
-use super::format_2::remove;
 use super::incoming::Incoming;
 use super::layout::Layout;
 use super::leases::SavedLeases;
 use super::reader::read_manifest;
+use super::remove;
 use super::tables::Tables;
 use super::{CheckpointError, DIRECTORY, MANIFEST};
 use crate::runtime::{Disk, Runtime, fit_to_volume, names_in, replace_file};

@@ -18,9 +18,7 @@ pub enum CheckpointError {
         /// The disk's error.
         error: io::Error,
     },
-    /// redb reported an error, for example a damaged file.
-    Database(redb::Error),
-    /// redb panicked because of a damaged file. Holds the panic's message.
+    /// A database of format 1 or 2 is corrupt.
     Damaged(String),
     /// A file, or a row of the database, is corrupt.
     Row {
@@ -64,19 +62,11 @@ impl CheckpointError {
         }
     }
 
-    pub(super) fn database(error: impl Into<redb::Error>) -> Self {
-        CheckpointError::Database(error.into())
-    }
-
-    /// Whether a disk operation failed. The bytes on the disk may still be sound. redb also reports files
-    /// that are too short or have a wrong header as I/O errors, but those are damage.
+    /// Whether a disk operation failed. The bytes on the disk may still be sound.
     pub fn is_io(&self) -> bool {
         match self {
             CheckpointError::Io { .. } => true,
             CheckpointError::Row { .. } if mutant!(DamagedHeaderIsIoError) => true,
-            CheckpointError::Database(redb::Error::Io(error)) => {
-                !matches!(error.kind(), io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof)
-            }
             _ => false,
         }
     }
@@ -84,9 +74,7 @@ impl CheckpointError {
     /// Whether the disk cannot read a sector. File systems with checksums report a changed bit in this way.
     pub fn is_unreadable(&self) -> bool {
         match self {
-            CheckpointError::Io { error, .. } | CheckpointError::Database(redb::Error::Io(error)) => {
-                is_unreadable(error)
-            }
+            CheckpointError::Io { error, .. } => is_unreadable(error),
             _ => false,
         }
     }
@@ -99,7 +87,7 @@ impl CheckpointError {
     /// Whether the content of the file is wrong.
     pub fn is_damage(&self) -> bool {
         match self {
-            CheckpointError::Stopped | CheckpointError::Database(redb::Error::PreviousIo) => false,
+            CheckpointError::Stopped => false,
             _ => !self.is_io(),
         }
     }
@@ -107,9 +95,7 @@ impl CheckpointError {
     /// Whether the disk is full. The last durable content is still there, and the operation may be repeated.
     pub fn is_disk_full(&self) -> bool {
         match self {
-            CheckpointError::Io { error, .. } | CheckpointError::Database(redb::Error::Io(error)) => {
-                is_disk_full(error)
-            }
+            CheckpointError::Io { error, .. } => is_disk_full(error),
             _ => false,
         }
     }
@@ -155,7 +141,6 @@ impl fmt::Display for CheckpointError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             CheckpointError::Io { file, error } => write!(f, "checkpoint {file}: {error}"),
-            CheckpointError::Database(error) => write!(f, "checkpoint database: {error}"),
             CheckpointError::Damaged(message) => write!(f, "checkpoint database is corrupt: {message}"),
             CheckpointError::Row { row, error } => write!(f, "checkpoint {row}: {error}"),
             CheckpointError::Count { recorded, found } => {

@@ -16,7 +16,7 @@ pub async fn write_tables<R: Runtime>(
     (view, applied, membership): (&View, LogPosition, Bytes),
     changes: &Changes,
 ) -> Result<(), CheckpointError> {
-    let mut tables = Tables::<R>::open(disk, table_bytes, async { Ok(()) }).await?.tables;
+    let mut tables = Tables::<R>::open(disk, table_bytes).await?.tables;
     tables.save(view, applied, membership, changes, false).await
 }
 
@@ -26,7 +26,7 @@ pub async fn verify_tables<R: Runtime, T>(
     disk: &R::Disk,
     inspect: impl FnOnce(Loaded) -> T,
 ) -> Result<Option<T>, CheckpointError> {
-    let opened = Tables::<R>::open(disk, TABLE_BYTES, async { Ok(()) }).await?;
+    let opened = Tables::<R>::open(disk, TABLE_BYTES).await?;
     let Some(loaded) = opened.loaded else { return Ok(None) };
     let (folder, mut damage) = (disk.subdirectory(DIRECTORY), None);
     let note = |row| {

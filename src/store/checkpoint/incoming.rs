@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use super::error::CheckpointError;
 use super::folder::Folder;
-use super::format_2::remove;
 use super::layout::Table;
 use super::reader::{Named, load_tables};
+use super::remove;
 use super::tables::{Staged, Tables, temporary, write_temporary};
 use super::writer::TableWriter;
 use crate::runtime::{Disk, OpenMode, Runtime};

@@ -27,7 +27,6 @@ mod draft;
 mod error;
 mod file;
 mod folder;
-mod format_2;
 #[cfg(mutants)]
 mod fuzzing;
 mod garbage;
@@ -53,7 +52,6 @@ pub(crate) use corrupt::{check_unmarked, discard_manifest};
 pub(crate) use draft::Draft;
 pub use error::CheckpointError;
 pub(crate) use error::if_usable;
-use format_2::FILE;
 #[cfg(mutants)]
 pub use fuzzing::{verify_tables, write_tables};
 pub(crate) use garbage::Garbage;
@@ -69,6 +67,7 @@ pub(crate) use tables::{Staged, Tables};
 
 use bytes::Bytes;
 
+use crate::runtime::Disk;
 use crate::state::State;
 use crate::store::codec::meta::Meta;
 use crate::types::{KeyValue, LeaseId, LeaseRecord, LogPosition, Revision};
@@ -83,6 +82,14 @@ pub(crate) const INCOMING: &str = incoming::FILE;
 pub(crate) const RESERVE: &str = reserve::FILE;
 /// Size of a table unless the member's configuration has another.
 pub(crate) const TABLE_BYTES: u64 = 64_000_000;
+
+/// Removes a file if it exists.
+async fn remove(folder: &impl Disk, name: &str) -> Result<(), CheckpointError> {
+    match folder.remove(name).await {
+        Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(CheckpointError::io(name, error)),
+        _ => Ok(()),
+    }
+}
 
 /// Changes between the last saved view and the next one, except for new records. Later changes must not be
 /// included.

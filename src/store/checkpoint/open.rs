@@ -1,15 +1,13 @@
 //! Opens the checkpoint of a member that starts.
 
-use std::io;
 use std::sync::Arc;
 
 use super::folder::Folder;
-use super::format_2::{self, remove};
 use super::incoming::{self, Incoming};
 use super::layout::{Layout, Table};
 use super::leases::SavedLeases;
 use super::tables::{Tables, temporary};
-use super::{CheckpointError, DIRECTORY, FILE, Loaded, MANIFEST, convert, corrupt, reader};
+use super::{CheckpointError, DIRECTORY, Loaded, MANIFEST, corrupt, reader, remove};
 use crate::runtime::{BlockFile, Disk, OpenMode, Runtime, fit_to_volume};
 
 /// An open checkpoint.
@@ -31,14 +29,8 @@ impl<R: Runtime> Opened<R> {
 }
 
 impl<R: Runtime> Tables<R> {
-    /// Opens the checkpoint in folder [`DIRECTORY`] of the data directory `disk` and loads it. Converts one of format 2.
-    ///
-    /// `fence` must keep older builds from opening the directory. Until it has run, they find their data.
-    pub async fn open(
-        disk: &R::Disk,
-        table_bytes: u64,
-        fence: impl Future<Output = io::Result<()>>,
-    ) -> Result<Opened<R>, CheckpointError> {
+    /// Opens the checkpoint in folder [`DIRECTORY`] of the data directory `disk` and loads it.
+    pub async fn open(disk: &R::Disk, table_bytes: u64) -> Result<Opened<R>, CheckpointError> {
         let failed = |error| CheckpointError::io(DIRECTORY, error);
         disk.create_dir(DIRECTORY).await.map_err(failed)?;
         disk.sync_dir("").await.map_err(failed)?;
@@ -49,7 +41,7 @@ impl<R: Runtime> Tables<R> {
         }
         let names = files.list("").await.map_err(failed)?;
         let has = |name: &str| names.iter().any(|other| other == name);
-        for name in [&temporary(MANIFEST), &temporary(incoming::FILE), format_2::NEXT_FILE] {
+        for name in [&temporary(MANIFEST), &temporary(incoming::FILE)] {
             if has(name) {
                 sometimes!("a start removes an unfinished checkpoint");
                 remove(&files, name).await?;
@@ -60,11 +52,6 @@ impl<R: Runtime> Tables<R> {
             files.sync_dir("").await.map_err(failed)?;
         }
         let folder = Folder::<R>::new(files, &names, fit_to_volume(disk, DIRECTORY, table_bytes).await);
-        if has(FILE) {
-            let (tables, loaded) = convert::upgrade(folder.clone(), &names, fence).await?;
-            return Ok(Opened::new(tables, Some(loaded), Incoming::new(folder)));
-        }
-        fence.await.map_err(failed)?;
         let (has_manifest, has_incoming) = (has(MANIFEST), has(incoming::FILE));
         let opened = R::spawn_blocking("checkpoint", move || load(folder, has_manifest, has_incoming));
         let opened = opened.await.map_err(|_| CheckpointError::Stopped)??;

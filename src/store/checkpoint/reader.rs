@@ -12,7 +12,7 @@ use super::folder::{Folder, Kind, missing, require_length};
 use super::layout::{Block, Layout, Live, Table, weight};
 use super::leases::SavedLeases;
 use super::v2::SavedV2;
-use super::{DIRECTORY, Loaded, MANIFEST, Row};
+use super::{Loaded, MANIFEST, Row};
 use crate::runtime::{BlockFile, Disk, OpenMode, Runtime};
 use crate::state::State;
 use crate::state::v2;
@@ -293,11 +293,4 @@ fn read_block_rows(file: Named<'_>, block: &BlockRef, visit: &mut impl FnMut(Row
         });
     });
     read.unwrap_or_else(|error| visit(Row::Damaged(error)));
-}
-
-/// Whether the checkpoint in the data directory `disk` has a v2 store.
-pub(crate) async fn has_v2<R: Runtime>(disk: &R::Disk) -> bool {
-    let folder = disk.subdirectory(DIRECTORY);
-    let read = R::spawn_blocking("checkpoint", move || read_manifest(&folder)).await;
-    read.is_ok_and(|read| read.is_ok_and(|(manifest, _)| manifest.v2_file.is_some()))
 }

@@ -2,7 +2,7 @@
 //! from copies.
 
 mod claim;
-mod etcd;
+pub mod etcd;
 mod files;
 mod layout;
 mod log;

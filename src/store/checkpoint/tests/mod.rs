@@ -122,8 +122,7 @@ impl Member {
     /// The checkpoint must hold one of `saved`, or nothing if that is an empty model.
     async fn open(disk: &MemoryDisk, sizes: Sizes, saved: &[Model]) -> Result<Member, CheckpointError> {
         set_inline_bytes(sizes.inline_bytes);
-        let Opened { tables, loaded, incoming } =
-            Tables::open(disk, sizes.table_bytes, async { Ok(()) }).await?;
+        let Opened { tables, loaded, incoming } = Tables::open(disk, sizes.table_bytes).await?;
         tables.cache().set_capacity(sizes.cache_bytes, None);
         let index = loaded.as_ref().map_or(0, |loaded| loaded.applied.index);
         assert!(loaded.iter().all(|loaded| loaded.membership == membership(index)));
