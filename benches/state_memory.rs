@@ -6,7 +6,7 @@
 
 use std::time::Instant;
 
-use etched::state::State;
+use etched::internals::State;
 use etched::types::{
     Command, CompactionRequest, Envelope, KeyRange, KeyValue, PutRequest, RangeRequest, RequestId,
 };
@@ -78,7 +78,7 @@ fn apply(state: &mut State, command: Command) {
     state.apply(&envelope).response.expect("a valid command");
 }
 
-fn get(view: &etched::state::View, number: u64) -> bool {
+fn get(view: &etched::internals::View, number: u64) -> bool {
     let request = RangeRequest::newest(KeyRange::single(key(number)));
     view.range(&request).expect("readable").count == 1
 }

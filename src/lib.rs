@@ -13,42 +13,34 @@
 //!   simulator, or use the crate `etched-embed`, which does so for turmoil and madsim.
 //! - [`os`] implements them with tokio, and is the default.
 //!
-//! The other modules are the server's internals and are hidden here. They change without notice.
+//! [`Member::node`] is a member's API without the network. Its methods `put`, `range`, `txn` and `delete_range` take
+//! their arguments from the hidden modules `node` and `types`. All else that is hidden changes without notice.
 
 // docs/internals/architecture.md describes the modules and their layers.
 
 #[macro_use]
-#[doc(hidden)]
-pub mod mutants;
+mod mutants;
 
-#[doc(hidden)]
-pub mod api;
-#[doc(hidden)]
-pub mod backup;
-#[doc(hidden)]
-pub mod cli;
+mod api;
+mod backup;
+mod cli;
 mod config;
 pub mod embed;
+mod etcd;
 #[doc(hidden)]
-pub mod etcd;
-#[doc(hidden)]
-pub mod legacy;
-#[doc(hidden)]
-pub mod metrics;
+pub mod internals;
+mod legacy;
+mod metrics;
 #[doc(hidden)]
 pub mod node;
 pub mod os;
-#[doc(hidden)]
-pub mod raft;
+mod raft;
 pub mod runtime;
-#[doc(hidden)]
-pub mod state;
-#[doc(hidden)]
-pub mod store;
+mod state;
+mod store;
 #[cfg(test)]
 mod tests;
-#[doc(hidden)]
-pub mod transport;
+mod transport;
 #[doc(hidden)]
 pub mod types;
 

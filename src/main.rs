@@ -13,5 +13,5 @@ mod memcmp;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> std::process::ExitCode {
-    etched::cli::main()
+    etched::internals::main()
 }

@@ -5,8 +5,8 @@ use std::io::{Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 
 use crate::program::{Exit, Member, TIMEOUT, TempDir, run};
-use etched::store::codec::frame::{self, Kind};
-use etched::store::codec::peer::{DataDirectory, Hello, Purpose, encode_hello};
+use etched::internals::frame::{self, Kind};
+use etched::internals::peer::{DataDirectory, Hello, Purpose, encode_hello};
 
 /// Asserts exit code `code` and one error line that contains all of `parts`.
 fn assert_error(exit: &Exit, code: i32, parts: &[&str]) {

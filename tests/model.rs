@@ -1,7 +1,7 @@
 //! The state machine compared with a simple model: responses, events, and history after compactions. The
 //! requests go through the conversion of the API layer.
 
-use etched::api::convert;
+use etched::internals::convert;
 use etched_testkit::Response;
 use etched_testkit::generate::{Generator, Hint, Weights};
 use etched_testkit::model::Model;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use etched::api::client::GrpcChannel;
+use etched::internals::GrpcChannel;
 use etched::os::{OsNet, OsRuntime};
 use etched::runtime::Runtime;
 use etched_proto::etcdserverpb as pb;

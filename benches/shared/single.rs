@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use etched::api::client::GrpcChannel;
+use etched::internals::GrpcChannel;
 use etched::os::{OsNet, OsRuntime};
 use etched::runtime::Runtime;
 use etched_proto::etcdserverpb as pb;

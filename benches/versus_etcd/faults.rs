@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use etched::api::client::GrpcChannel;
+use etched::internals::GrpcChannel;
 use etched::os::{OsNet, OsRuntime};
 use etched::runtime::{Runtime, Task};
 use etched_proto::etcdserverpb as pb;

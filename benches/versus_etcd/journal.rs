@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use etched::api::client::GrpcChannel;
+use etched::internals::GrpcChannel;
 use etched::os::OsRuntime;
 use etched::runtime::{lock, timeout};
 use etched_proto::etcdserverpb as pb;

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use etched::internals::{SecureNet, TlsSettings, TlsVersion};
 use etched::os::{OsNet, OsRuntime};
 use etched::runtime::{Instant, Net, Runtime, Task};
-use etched::transport::tls::{SecureNet, TlsSettings, TlsVersion};
 use etched_proto::etcdserverpb as pb;
 use prost::Message;
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use etched::api::client::GrpcChannel;
+use etched::internals::GrpcChannel;
 use etched::os::OsRuntime;
 use etched::runtime::{Instant, Runtime, Task};
 use etched_proto::etcdserverpb as pb;

@@ -29,12 +29,13 @@ const ACCEPT_RETRY_PAUSE: Duration = Duration::from_millis(10);
 /// Pause while a connection that has given way closes on another thread.
 const CLOSING_PAUSE: Duration = Duration::from_millis(1);
 
-/// Serves the clients of `listener` until the node stops.
+/// [`serve_traced`] without spans.
+#[cfg(any(test, mutants))]
 pub async fn serve<R: Runtime, L: Listener>(node: Node<R>, listener: L, options: ServerOptions) {
     serve_traced(node, listener, options, None).await;
 }
 
-/// Like [`serve`], with a span for each call.
+/// Serves the clients of `listener` until the node stops, with a span for each call.
 pub(crate) async fn serve_traced<R: Runtime, L: Listener>(
     node: Node<R>,
     listener: L,
@@ -48,6 +49,7 @@ pub(crate) async fn serve_traced<R: Runtime, L: Listener>(
 }
 
 /// Serves metrics and health checks alone on `listener` until the node stops. `node` is empty while it opens.
+#[cfg(any(test, mutants))]
 pub async fn serve_monitoring<R: Runtime, L: Listener>(
     node: watch::Receiver<Option<Node<R>>>,
     listener: L,

@@ -7,12 +7,11 @@ mod run;
 mod supervise;
 mod util;
 
-pub use crate::config::arguments::read;
-pub use crate::config::options::{Options, parse};
-pub use crate::config::values::FlagValues;
+pub use crate::config::options::Options;
 pub use run::main;
 #[cfg(mutants)]
 pub use {
+    crate::config::{arguments::read, options::parse, values::FlagValues},
     command_line::{Printed, read_command_line},
     logging::open_log,
     run::run_member,

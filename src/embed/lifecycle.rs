@@ -11,7 +11,7 @@ use crate::node::jwt::Jwt;
 use crate::node::{EndReason, Node, NodeConfig, forced, listen_for_peers, peer_net};
 use crate::runtime::channel::watch;
 use crate::runtime::{Either, Listener, Runtime, select};
-use crate::transport::tls::report_expiry_in_use;
+use crate::transport::tls::report_expiry;
 
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// The commit, which packages name at the build (docs/operate/install.md).
@@ -117,7 +117,7 @@ pub(super) async fn run<H: Host>(
     };
     let Some(node) = opened.map_err(Error::Start)? else { return Ok(Exit::Restart) };
     node.listens_on(listeners.net.clone());
-    let expiry = report_expiry_in_use(node.config().certificates.clone(), node.secure_nets());
+    let expiry = report_expiry(node.config().certificates.clone(), node.secure_nets());
     let _expiry = H::Runtime::spawn("certificate expiry", expiry);
     let _lent = Lent::new(&control, &node);
     tracing::info!(

@@ -22,4 +22,4 @@ pub use client_versions::ClientVersions;
 pub use counter::Counter;
 pub use events::Events;
 pub use histogram::Histogram;
-pub use page::{Family, Page, Value};
+pub use page::{Family, Page};

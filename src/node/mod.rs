@@ -11,6 +11,7 @@ pub(crate) mod catch_up;
 mod concurrency;
 mod config;
 pub mod directory;
+mod embedded;
 mod handles;
 #[cfg(any(test, mutants))]
 mod inspect;

@@ -23,21 +23,10 @@ use crate::types::{
     Error, LogPosition, PutRequest, PutResponse, RequestId, Response, TxnRequest, TxnResponse,
 };
 
+/// Values in the responses may stay on the disk. To read them, the caller needs a hold from before its call.
 impl<R: Runtime> Node<R> {
     /// KV.Put through the log.
-    pub async fn put(
-        &self,
-        request: PutRequest,
-        context: RequestContext,
-    ) -> Result<(PutResponse, Header), Error> {
-        let _hold = self.hold();
-        let (mut response, header) = self.put_unloaded(request, context).await?;
-        self.own_values(response.prev_kv.as_mut_slice(), context).await;
-        Ok((response, header))
-    }
-
-    /// The same, but values may stay on the disk. To read them, the caller needs a hold from before this call.
-    pub(crate) async fn put_unloaded(
+    pub(crate) async fn execute_put(
         &self,
         request: PutRequest,
         context: RequestContext,
@@ -49,19 +38,7 @@ impl<R: Runtime> Node<R> {
     }
 
     /// KV.DeleteRange through the log.
-    pub async fn delete_range(
-        &self,
-        request: DeleteRangeRequest,
-        context: RequestContext,
-    ) -> Result<(DeleteRangeResponse, Header), Error> {
-        let _hold = self.hold();
-        let (mut response, header) = self.delete_range_unloaded(request, context).await?;
-        self.own_values(&mut response.prev_kvs, context).await;
-        Ok((response, header))
-    }
-
-    /// The same, but values may stay on the disk. To read them, the caller needs a hold from before this call.
-    pub(crate) async fn delete_range_unloaded(
+    pub(crate) async fn execute_delete_range(
         &self,
         request: DeleteRangeRequest,
         context: RequestContext,
@@ -73,19 +50,7 @@ impl<R: Runtime> Node<R> {
     }
 
     /// KV.Txn: through the log if it writes or nests, else as a read (etcd:T8–T10).
-    pub async fn txn(
-        &self,
-        request: TxnRequest,
-        context: RequestContext,
-    ) -> Result<(TxnResponse, Header), Error> {
-        let _hold = self.hold();
-        let (mut response, header) = self.txn_unloaded(request, context).await?;
-        self.own_txn_values(&mut response, context).await;
-        Ok((response, header))
-    }
-
-    /// The same, but values may stay on the disk. To read them, the caller needs a hold from before this call.
-    pub(crate) async fn txn_unloaded(
+    pub(crate) async fn execute_txn(
         &self,
         request: TxnRequest,
         context: RequestContext,

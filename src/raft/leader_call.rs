@@ -41,6 +41,7 @@ pub enum CallError {
 
 impl CallError {
     /// Whether the proposal is certainly not in the log.
+    #[cfg(any(test, mutants))]
     pub fn is_definite(self) -> bool {
         !matches!(self, CallError::Unknown)
     }
@@ -135,19 +136,13 @@ impl<R: Runtime> Consensus<R> {
         Ok(in_time.await.ok_or(CallError::NoLeader)??)
     }
 
-    /// Sends one message to the leader. `None` if the leader is unknown, is this member, or does not reply
-    /// before it is replaced.
-    pub async fn send_to_leader(&self, message: Request) -> Option<Reply> {
-        self.member.send_to_leader(Purpose::Forward, message).await
-    }
-
-    /// The same on the link of the heartbeats, which no write delays. For small requests that the leader answers from
-    /// memory.
+    /// Sends a small request that the leader answers from memory, on the link of the heartbeats, which no write delays.
+    /// `None` if the leader is unknown, is this member, or does not reply before it is replaced.
     pub(crate) async fn ask_leader(&self, message: Request) -> Option<Reply> {
         self.member.send_to_leader(Purpose::Control, message).await
     }
 
-    /// The leader's result of [`Message::Read`]. `None` as with [`Consensus::send_to_leader`], or at `deadline`.
+    /// The leader's result of [`Message::Read`]. `None` as with [`Consensus::ask_leader`], or at `deadline`.
     pub(crate) async fn read_at_leader(
         &self,
         purpose: Purpose,
@@ -225,7 +220,7 @@ impl<R: Runtime> RaftMember<R> {
         if self.peers.connected_since(leader.id).is_some() { preferred } else { Purpose::Forward }
     }
 
-    /// As [`Consensus::send_to_leader`]. `None` also if this member has become the leader.
+    /// As [`Consensus::ask_leader`]. `None` also if this member has become the leader.
     pub async fn send_to_leader(&self, purpose: Purpose, message: Request) -> Option<Reply> {
         // This member may have become the leader since the request was queued. The next attempt is served here.
         let leader = self

@@ -57,7 +57,6 @@ pub use peer::Objection;
 pub(crate) use peer::{LinkStatistics, PeerLimits, Standing, ask_to_join, exchange};
 pub use peer_service::NodeRequestHandler;
 pub(crate) use rebuild::rebuild;
-pub use status::ConsensusStatus;
 pub use view::RaftView;
 
 use crate::runtime::channel::watch;

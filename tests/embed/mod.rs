@@ -4,8 +4,8 @@ mod example;
 
 use std::path::PathBuf;
 
-use etched::api::client::KeysClient;
 use etched::embed::{Error, Exit};
+use etched::internals::KeysClient;
 use etched::os::{OsNet, OsRuntime};
 use etched::{Config, Member};
 use etched_testkit::free_port;

@@ -4,7 +4,7 @@ use std::fmt::Debug;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use etched::api::client::GrpcChannel;
+use etched::internals::GrpcChannel;
 use etched::os::{OsNet, OsRuntime};
 use etched_proto::etcdserverpb as pb;
 use futures_util::{StreamExt, stream};

@@ -4,8 +4,8 @@ use std::io::Write;
 use std::net::TcpStream;
 use std::process::Command;
 
+use etched::internals::frame::{self, Kind};
 use etched::runtime::Observation;
-use etched::store::codec::frame::{self, Kind};
 use etched_proto::etcdserverpb as pb;
 
 use super::client::{eventually, put};

@@ -147,7 +147,7 @@ fn fresh_restores_need_no_flag() {
 }
 
 fn cluster_id(site: &Site) -> u64 {
-    use etched::state::members::id::{cluster_id, member_id};
+    use etched::internals::{cluster_id, member_id};
     cluster_id(&[0, 1, 2].map(|member| member_id(&[site.peer_url(member)], "etcd-cluster")))
 }
 

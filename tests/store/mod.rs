@@ -1,8 +1,8 @@
 //! The state machine behind the conversion of the API layer, without Raft. Tests and the fuzzer compare
 //! it with the simple model.
 
-use etched::api::convert;
-use etched::state::{Applied, State};
+use etched::internals::convert;
+use etched::internals::{Applied, State};
 use etched::types::{Command, Envelope, Error, RequestId, Response as StateResponse, limits};
 use etched_proto::etcdserverpb as pb;
 use etched_testkit::model::{Change, Model};

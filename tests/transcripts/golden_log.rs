@@ -4,8 +4,8 @@
 use std::fmt::Write;
 use std::path::Path;
 
-use etched::state::State;
-use etched::store::codec::envelope;
+use etched::internals::State;
+use etched::internals::envelope;
 use etched::types::{
     Access, Alarm, AlarmCause, AlarmChange, AlarmKind, AuthCommand, Caller, ClusterSettings, ClusterVersion,
     Command, CompactionRequest, DeleteRangeRequest, DowngradeStep, Envelope, Error, KeyRange, LeaseTick,

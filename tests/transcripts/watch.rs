@@ -16,10 +16,10 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use bytes::Bytes;
-use etched::api::convert;
+use etched::internals::View;
+use etched::internals::convert;
+use etched::internals::watch::{Filters, Hub, SessionId, WatchOutput, WatcherSpec};
 use etched::node::api::Header;
-use etched::state::View;
-use etched::state::watch::{Filters, Hub, SessionId, WatchOutput, WatcherSpec};
 use etched::types::{Command, KeyRange, PutRequest};
 use etched_proto::mvccpb::{KeyValue, event::EventType};
 use etched_testkit::transcript::{parse_request, record, render, replay};

@@ -4,7 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::time::Duration;
 
 use bytes::Bytes;
-use etched::api::client::GrpcChannel;
+use etched::internals::GrpcChannel;
 use etched::os::OsRuntime;
 use etched::runtime::{Runtime, timeout};
 use etched_proto::etcdserverpb as pb;

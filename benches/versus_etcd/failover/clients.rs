@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
-use etched::api::client::GrpcChannel;
+use etched::internals::GrpcChannel;
 use etched::os::OsRuntime;
 use etched::runtime::{Runtime, Task, lock, yield_now};
 use etched_proto::etcdserverpb as pb;

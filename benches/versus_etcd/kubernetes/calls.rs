@@ -1,9 +1,9 @@
 //! The calls that an API server makes: compare-and-swap, paged lists and watches.
 
 use bytes::Bytes;
-use etched::api::client::GrpcChannel;
+use etched::internals::GrpcChannel;
+use etched::internals::SecureNet;
 use etched::os::{OsNet, OsRuntime};
-use etched::transport::tls::SecureNet;
 use etched_proto::etcdserverpb as pb;
 use futures_util::{StreamExt, stream};
 use pb::kv_client::KvClient;

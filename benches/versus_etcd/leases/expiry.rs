@@ -4,7 +4,7 @@
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use etched::api::client::GrpcChannel;
+use etched::internals::GrpcChannel;
 use etched::os::{OsNet, OsRuntime};
 use etched::runtime::{Instant, Runtime, Task, timeout};
 use etched_proto::etcdserverpb as pb;

@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use etched::cli::Options;
 use etched::embed::{Config, Exit, Host, Member, PlainDirectory};
+use etched::internals::Options;
 use etched::node::NodeConfig;
 use etched::runtime::{Either, select};
 use tokio::task::LocalSet;

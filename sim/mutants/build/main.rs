@@ -27,6 +27,8 @@ fn main() -> io::Result<()> {
             // `include!` accepts no inner attributes.
             let is_inner = |line: &str| line.starts_with("//!") || line.starts_with("#![");
             text = text.split_inclusive('\n').map(|line| if is_inner(line) { "\n" } else { line }).collect();
+            // The simulator sees all modules.
+            text = text.replace("\nmod ", "\npub mod ");
         } else if !NOT_COUNTED.iter().any(|prefix| path.starts_with(prefix)) {
             // One array for each file, so that an incremental build recompiles only what has changed.
             let name = path.replace('/', "__").replace(['.', '-'], "_").to_uppercase();

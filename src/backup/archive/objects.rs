@@ -58,7 +58,7 @@ pub(crate) enum Seal {
     Cleartext,
 }
 
-/// Whether a cluster with the id `own` may be saved under `saved`; see [`Archive::end`].
+/// Whether a cluster with the id `own` may be saved under `saved`; see [`Archive::beginnings`].
 pub(crate) fn is_id_of(saved: u64, own: u64) -> bool {
     saved.wrapping_sub(own) < MAX_BEGINNINGS
 }
@@ -247,18 +247,10 @@ impl Archive {
         self.store.delete(&history.to_string()).await
     }
 
-    /// The end of a cluster's backup; `None` if there is no backup yet.
+    /// The newest history under each ID of a cluster, from the last ID to the first.
     ///
-    /// A cluster that begins anew with the same flags has the same id. It is saved under the next id, so that it neither
-    /// hides nor removes the backup of the lost one. The last of these ids counts here.
-    pub async fn end(&self, cluster_id: u64) -> io::Result<Option<End>> {
-        match self.beginnings(cluster_id).await?.first() {
-            Some(history) => self.end_of(*history).await.map(Some),
-            None => Ok(None),
-        }
-    }
-
-    /// The newest history under each of these ids, from the last id to the first.
+    /// A cluster that begins anew with the same flags has the same ID. It is saved under the next ID, so that it neither
+    /// hides nor removes the backup of the lost one.
     pub(crate) async fn beginnings(&self, cluster_id: u64) -> io::Result<Vec<History>> {
         let mut histories = self.histories().await?;
         histories.retain(|history| is_id_of(history.cluster_id, cluster_id));

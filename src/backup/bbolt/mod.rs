@@ -17,6 +17,5 @@ mod reader;
 mod tests;
 mod writer;
 
-pub use page::PAGE_BYTES;
 pub use reader::{Bucket, FileError, Reader, Source};
-pub use writer::{Layout, Writer};
+pub use writer::Writer;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use proptest::prelude::*;
 
-use super::page::{BRANCH, HEAD_BYTES, Head, u64_at};
+use super::page::{BRANCH, HEAD_BYTES, Head, PAGE_BYTES, u64_at};
 use super::*;
 
 type Records = BTreeMap<Vec<u8>, Vec<u8>>;

@@ -40,7 +40,7 @@ pub(super) struct Uploader<'a, R: Runtime> {
     pub(super) clock: &'a Mutex<Clock>,
     /// The cluster's own id.
     own_id: u64,
-    /// The id under which the cluster is saved; see [`Archive::end`].
+    /// The id under which the cluster is saved; see [`Archive::beginnings`].
     pub(super) cluster_id: u64,
     /// Where the log continues. `None` if another history has to begin.
     place: Option<Place>,

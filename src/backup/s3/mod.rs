@@ -29,7 +29,6 @@ use tokio::runtime::Handle;
 
 use crate::backup::archive::ObjectStore;
 use crate::runtime::{AbortOnDrop, Runtime, SideJob};
-use crate::transport::tls::{FileFlag, TlsError};
 use checked_http::{RawPage, WantsPage};
 use listing::Listing;
 
@@ -42,36 +41,6 @@ trait Library: object_store::ObjectStore + PaginatedListStore {}
 impl<T: object_store::ObjectStore + PaginatedListStore> Library for T {}
 
 type Client = Arc<dyn Library>;
-
-/// Where a bucket is.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Place {
-    /// The service, as `https://HOST` or `http://HOST:PORT`.
-    pub endpoint: String,
-    /// The region in signatures.
-    pub region: String,
-    /// The bucket.
-    pub bucket: String,
-    /// The folder of the backup in the bucket; empty for none.
-    pub prefix: String,
-}
-
-/// What a service knows its user by.
-#[derive(Clone, PartialEq, Eq)]
-pub struct Credentials {
-    /// Id of the key.
-    pub access_key: String,
-    /// The key.
-    pub secret_key: String,
-    /// Belongs to temporary keys.
-    pub session_token: Option<String>,
-}
-
-impl fmt::Debug for Credentials {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Credentials({})", self.access_key)
-    }
-}
 
 /// A folder in a bucket.
 pub struct Bucket<R: Runtime> {
@@ -93,17 +62,6 @@ impl<R: Runtime> fmt::Debug for Bucket<R> {
 }
 
 impl<R: Runtime> Bucket<R> {
-    /// A bucket of S3 on `net`, whose requests are not repeated. `authorities` is a file with the certificates that sign
-    /// the service's. Without it they are the machine's.
-    pub fn new(
-        net: R::Net,
-        place: Place,
-        credentials: Credentials,
-        authorities: Option<FileFlag>,
-    ) -> Result<Self, TlsError> {
-        services::open_place(net, place, credentials, authorities).map_err(TlsError)
-    }
-
     /// Runs a request. A missing object is an error of kind `NotFound`.
     async fn call<T: Send + 'static>(
         &self,

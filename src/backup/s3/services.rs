@@ -14,7 +14,7 @@ use super::literal_prefix::{LiteralPrefix, STAND_IN};
 use super::runtime_http::RuntimeHttp;
 use super::system_http::SystemHttp;
 use super::variables::{self, is_url, message, without_secrets, without_user};
-use super::{Bucket, Client, Credentials, Library, Place};
+use super::{Bucket, Client, Library};
 use crate::runtime::{Machine, Runtime};
 use crate::transport::tls::{FileFlag, SecureNet, TlsSettings};
 
@@ -121,24 +121,6 @@ fn check_token_file<R: Runtime>(variable: impl Fn(&str) -> Option<String>) -> Re
         }
         _ => Ok(()),
     }
-}
-
-/// See [`Bucket::new`].
-pub(super) fn open_place<R: Runtime>(
-    net: R::Net,
-    place: Place,
-    credentials: Credentials,
-    authorities: Option<FileFlag>,
-) -> Result<Bucket<R>, String> {
-    let builder = s3(&place.bucket, |name| match name {
-        "AWS_ACCESS_KEY_ID" => Some(credentials.access_key.clone()),
-        "AWS_SECRET_ACCESS_KEY" => Some(credentials.secret_key.clone()),
-        "AWS_SESSION_TOKEN" => credentials.session_token.clone(),
-        "AWS_REGION" => Some(place.region.clone()),
-        "AWS_ENDPOINT_URL" => Some(place.endpoint.clone()),
-        _ => None,
-    });
-    on_runtime(builder?, secure_net(net, authorities)?, None, &place.bucket, &place.prefix)
 }
 
 fn secure_net<R: Runtime>(net: R::Net, trusted_ca: Option<FileFlag>) -> Result<SecureNet<R>, String> {

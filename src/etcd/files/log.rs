@@ -95,11 +95,6 @@ impl EtcdLog {
         EtcdLog { applied, ..EtcdLog::default() }
     }
 
-    /// Reads the next file. Errors: a record is damaged, or a crash has interrupted its write.
-    pub fn read(&mut self, file: &[u8]) -> Result<(), FileError> {
-        self.read_file(file, false)
-    }
-
     /// Reads the next file. The last one may end with a torn record, which was never acknowledged.
     pub(crate) fn read_file(&mut self, file: &[u8], is_last: bool) -> Result<(), FileError> {
         let mut offset = 0;
@@ -157,18 +152,6 @@ impl EtcdLog {
             _ => return None,
         }
         Some(())
-    }
-
-    /// The first and the last write after the entries that the database holds.
-    pub fn missing_writes(&self) -> Option<(u64, u64)> {
-        let is_write = |entry: &&EtcdEntry| {
-            entry.is_request() && EtcdRequest::parse(&entry.data).is_some_and(|request| request.is_write())
-        };
-        let missing =
-            self.entries.values().map(|(_, entry)| entry).filter(|entry| entry.index > self.applied);
-        let mut writes = missing.filter(is_write).map(|entry| entry.index);
-        let first = writes.next()?;
-        Some((first, writes.next_back().unwrap_or(first)))
     }
 
     /// The snapshot from which etcd would start. A crash may have left the record of a later one without its commit.

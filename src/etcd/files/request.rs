@@ -87,9 +87,4 @@ impl EtcdRequest {
     pub fn v2(&self) -> Option<V2Request> {
         (self.kind == V2).then(|| V2Request::decode(self.body.clone()).ok())?
     }
-
-    /// Whether it changes keys, leases, users or roles. Others are logins or concern the cluster.
-    pub(super) fn is_write(&self) -> bool {
-        matches!(self.kind, 4..=9 | 1000..=1011 | 1100..=1299)
-    }
 }

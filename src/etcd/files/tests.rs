@@ -23,7 +23,7 @@ fn etcd_log(records: &[(u64, Vec<u8>)]) -> Vec<u8> {
 }
 
 #[test]
-fn writes_that_the_database_lacks_are_found() {
+fn entries_that_the_database_lacks_are_found() {
     let request = |field: u32| {
         let mut request = vec![8, 1];
         prost::encoding::encode_key(field, prost::encoding::WireType::LengthDelimited, &mut request);
@@ -34,21 +34,18 @@ fn writes_that_the_database_lacks_are_found() {
         let request = request(field);
         (2, [&[8, 0, 16, 1, 24, index, 34, request.len() as u8][..], &request].concat())
     };
-    let (put, login, version) = (4, 1012, 1300);
-    let missing = |applied, records: &[(u64, Vec<u8>)]| {
+    let (put, login) = (4, 1012);
+    let missing = |applied, records: &[(u64, Vec<u8>)]| -> Vec<u64> {
         let mut log = EtcdLog::new(applied);
-        log.read(&etcd_log(records)).expect("valid");
-        log.missing_writes()
+        log.read_file(&etcd_log(records), false).expect("valid");
+        log.into_entries().iter().map(|entry| entry.index).filter(|index| *index > applied).collect()
     };
     let state = (3, vec![8, 1]);
-    let log = [entry(4, put), state, entry(5, put), entry(6, login), entry(7, put), entry(8, version)];
-    assert_eq!(
-        [3, 4, 6, 7, 8].map(|applied| missing(applied, &log)),
-        [Some((4, 7)), Some((5, 7)), Some((7, 7)), None, None]
-    );
+    let log = [entry(4, put), state, entry(5, put), entry(6, login), entry(7, put)];
+    assert_eq!([3, 5, 7].map(|applied| missing(applied, &log)), [vec![4, 5, 6, 7], vec![6, 7], vec![]]);
     // A new leader replaces entries.
-    assert_eq!(missing(4, &[entry(5, put), entry(6, put), entry(5, login)]), None);
+    assert_eq!(missing(4, &[entry(5, put), entry(6, put), entry(5, login)]), [5]);
     let mut damaged = etcd_log(&log);
     damaged[60] ^= 1;
-    assert!(EtcdLog::new(0).read(&damaged).is_err());
+    assert!(EtcdLog::new(0).read_file(&damaged, false).is_err());
 }

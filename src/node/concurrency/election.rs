@@ -75,7 +75,7 @@ impl<R: Runtime> Node<R> {
     ) -> Result<(bool, Header), Error> {
         let compare = vec![created_at(&leader.key, leader.revision)];
         let txn = TxnRequest { compare, success: vec![op], failure: Vec::new() };
-        let (response, header) = self.txn_unloaded(txn, context).await?;
+        let (response, header) = self.execute_txn(txn, context).await?;
         Ok((response.succeeded, header))
     }
 

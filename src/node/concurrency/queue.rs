@@ -95,7 +95,7 @@ impl<R: Runtime> Node<R> {
     /// Joins the queue. If the lease already has a key in the queue, that key keeps its position.
     async fn join(&self, request: &AcquireRequest, context: RequestContext) -> Result<QueueKey, Error> {
         let key = queue_key(&request.name, request.lease);
-        let (response, header) = self.txn_unloaded(request.joining(), context).await?;
+        let (response, header) = self.execute_txn(request.joining(), context).await?;
         let joined = QueueKey { key, revision: header.revision, lease: request.lease, header };
         let Some(ResponseOp::Range(_, range)) = response.responses.first() else { return Ok(joined) };
         let Some(present) = range.kvs.first() else { return Ok(joined) };
@@ -117,10 +117,10 @@ impl<R: Runtime> Node<R> {
             success: vec![RequestOp::DeleteRange(delete)],
             failure: Vec::new(),
         };
-        let mut left = self.txn_unloaded(txn.clone(), without_deadline(context)).await;
+        let mut left = self.execute_txn(txn.clone(), without_deadline(context)).await;
         while left.as_ref().err() == Some(&Error::AuthOldRevision) {
             sometimes!("users change while a client leaves the queue of a lock");
-            left = self.txn_unloaded(txn.clone(), without_deadline(context)).await;
+            left = self.execute_txn(txn.clone(), without_deadline(context)).await;
         }
         if let Err(error) = left {
             let key = own.key.escape_ascii().to_string();

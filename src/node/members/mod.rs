@@ -112,7 +112,7 @@ impl<R: Runtime> Node<R> {
         let others =
             || self.view().members().into_iter().filter(|it| it.id != self.inner.member_id).collect();
         let completed = async {
-            let accepted = self.inner.consensus.change_members_pending(bytes, deadline, || pending.is_open());
+            let accepted = self.inner.consensus.change_members(bytes, deadline, || pending.is_open());
             let applied = match select(accepted, &mut outcome).await {
                 Either::First(Ok(Ok(_))) if is_own_removal => return Ok(others()),
                 Either::First(accepted) => {

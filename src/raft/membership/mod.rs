@@ -22,10 +22,10 @@ use openraft::errors::{ClientWriteError, RaftError};
 use openraft::raft::Precondition;
 
 use crate::raft::adapter::type_config::{self, EntryPayload, Membership, Proposal, StoredMembership};
-use crate::raft::leader_call::{Call, CallError, Miss, ProposalError};
+use crate::raft::leader_call::{Call, Miss, ProposalError};
 use crate::raft::view::Leader;
 use crate::raft::{Consensus, RaftMember};
-use crate::runtime::{Instant, Runtime, timeout};
+use crate::runtime::{Instant, Runtime};
 use crate::state::Members;
 use crate::store::codec::envelope;
 use crate::store::codec::peer::{Message, Refusal, Reply, Ticket};
@@ -106,17 +106,8 @@ impl<R: Runtime, P: Fn() -> bool + Sync> Call for ChangeMembers<'_, R, P> {
 impl<R: Runtime> Consensus<R> {
     /// Lets the leader append an encoded [`Command::Members`]. The result is the position of its entry, or the reason
     /// why the change is not possible.
-    pub async fn change_members(
-        &self,
-        envelope: Bytes,
-        deadline: Instant,
-    ) -> Result<Result<LogPosition, Error>, CallError> {
-        let change = self.change_members_pending(envelope, deadline, || false);
-        Ok(timeout::<R, _>(deadline - R::now(), change).await.ok_or(CallError::Unknown)??)
-    }
-
-    /// The same as [`Consensus::propose_pending`] does it.
-    pub(crate) async fn change_members_pending(
+    /// `is_pending` is as for [`Consensus::propose_pending`].
+    pub(crate) async fn change_members(
         &self,
         envelope: Bytes,
         deadline: Instant,

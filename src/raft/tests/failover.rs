@@ -61,7 +61,7 @@ fn a_leader_that_is_removed_is_replaced_without_an_election_timeout() {
             });
             let command = Command::Members(MemberChange::Remove(leader.consensus.member.local.member_id));
             let removal = Envelope { command, ..envelope::decode(&proposal(2)).expect("our own encoding") };
-            let removed = leader.consensus.change_members(envelope::encode(&removal), soon()).await;
+            let removed = leader.consensus.change_members(envelope::encode(&removal), soon(), || false).await;
             assert!(matches!(removed, Ok(Ok(_))), "{removed:?}");
             let took = succession(&followers).await;
             assert!(took <= 3 * HEARTBEAT, "{took:?} with {size} members");

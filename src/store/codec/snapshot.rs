@@ -36,6 +36,7 @@ struct EndV1 {
 }
 
 /// Encodes a snapshot lazily, chunk by chunk. `leases` must be ordered by id and `records` by revision.
+#[cfg(any(test, mutants))]
 pub fn chunks(
     meta: &Meta,
     digest: Digest,

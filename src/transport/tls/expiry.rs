@@ -14,13 +14,8 @@ const DAY: i64 = 86_400;
 /// Greatest time before the end of a certificate in which it is reported.
 const MAX_NOTICE: i64 = 30 * DAY;
 
-/// Reports certificates daily once a tenth of their validity is left. Never returns.
-pub async fn report_expiry<R: Runtime>(files: Vec<FileFlag>) {
-    report_expiry_in_use::<R>(files, Vec::new()).await;
-}
-
-/// Like [`report_expiry`], with the certificates of [`validity_in_use`].
-pub(crate) async fn report_expiry_in_use<R: Runtime>(files: Vec<FileFlag>, nets: Vec<SecureNet<R>>) {
+/// Reports the certificates of [`validity_in_use`] daily once a tenth of their validity is left. Never returns.
+pub async fn report_expiry<R: Runtime>(files: Vec<FileFlag>, nets: Vec<SecureNet<R>>) {
     SideJob::Credentials.keep_running::<R, _>(|| report(files.clone(), nets.clone()), pending::<()>()).await;
 }
 
@@ -39,6 +34,7 @@ async fn report<R: Runtime>(files: Vec<FileFlag>, nets: Vec<SecureNet<R>>) {
 }
 
 /// The Unix time at which the first certificate of the file expires. `None` if it is not readable. Blocks.
+#[cfg(mutants)]
 pub fn expiry_of<R: Runtime>(file: &FileFlag) -> Option<i64> {
     validity_in_use::<R>(file, &[]).map(|(_, last)| last)
 }

@@ -33,8 +33,10 @@ mod tests;
 mod verify;
 mod x509;
 
-pub use expiry::{expiry_of, report_expiry};
-pub(crate) use expiry::{report_expiry_in_use, validity_in_use};
+#[cfg(mutants)]
+pub use expiry::expiry_of;
+pub use expiry::report_expiry;
+pub(crate) use expiry::validity_in_use;
 pub(crate) use net::server_name;
 pub use net::{SecureListener, SecureNet};
 pub use provider::{check_cipher_suite, is_insecure_suite, version_of_suite};

@@ -3,8 +3,8 @@
 use std::io::{Read, Write};
 use std::net::TcpStream;
 
-use etched::store::codec::frame::{self, Kind};
-use etched::store::codec::peer::{self, DataDirectory, Hello, Purpose, Welcome};
+use etched::internals::frame::{self, Kind};
+use etched::internals::peer::{self, DataDirectory, Hello, Purpose, Welcome};
 use etched::types::limits::{MAX_LEVEL, MIN_LEVEL};
 use serde_json::Value;
 

@@ -118,7 +118,7 @@ pub fn call<R: Runtime>(
                 let request =
                     convert::put(HasSubject::noted(body.read(&node).await?, &node)).map_err(status)?;
                 let hold = hold_for(&node, call.context, request.prev_kv)?;
-                let (response, header) = node.put_unloaded(request, call.context).await.map_err(status)?;
+                let (response, header) = node.execute_put(request, call.context).await.map_err(status)?;
                 put_response(&node, call.context, up_to(hold, &header), &header, response)
             }
             Method::DeleteRange => {
@@ -126,7 +126,7 @@ pub fn call<R: Runtime>(
                     .map_err(status)?;
                 let hold = hold_for(&node, call.context, request.prev_kv)?;
                 let (done, header) =
-                    node.delete_range_unloaded(request, call.context).await.map_err(delete_status)?;
+                    node.execute_delete_range(request, call.context).await.map_err(delete_status)?;
                 node.note_scan(done.deleted.unsigned_abs(), done.deleted);
                 let records = done.prev_kvs.len();
                 let encoder =
@@ -158,7 +158,7 @@ async fn txn<R: Runtime>(
     let hold = hold_for(node, context, request.ops().any(returns_records))?;
     let status = if request.has_puts() { status } else { delete_status };
     let respond = if request.is_read_only() { chunked_response } else { write_response };
-    let (response, header) = node.txn_unloaded(request, context).await.map_err(status)?;
+    let (response, header) = node.execute_txn(request, context).await.map_err(status)?;
     let own = node.clone();
     let encoded = measure::<R>(response_encoder::txn_steps(&response), move || {
         outline.note_response(&response, &own);

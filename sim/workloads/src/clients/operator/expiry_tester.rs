@@ -57,8 +57,10 @@ async fn try_warnings(host: &SimHost) -> Checked {
     // With a single subscriber in the process, `tracing` disables the events that are first met outside of it.
     let _second_subscriber = Dispatch::new(NoSubscriber::new());
     world.set_log(*node, open_log(host, &options).expect("the tester's own disk"));
-    let _reports =
-        SimRuntime::spawn("certificate expiry", report_expiry::<SimRuntime>(options.node.certificates));
+    let _reports = SimRuntime::spawn(
+        "certificate expiry",
+        report_expiry::<SimRuntime>(options.node.certificates, Vec::new()),
+    );
     let mut reports = Vec::new();
     for hour in 0..30 {
         pause(100).await;
