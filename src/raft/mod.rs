@@ -58,6 +58,8 @@ pub(crate) use peer::{LinkStatistics, PeerLimits, Standing, ask_to_join, exchang
 pub use peer_service::NodeRequestHandler;
 pub(crate) use rebuild::rebuild;
 pub use view::RaftView;
+#[cfg(mutants)]
+pub use write_window::window;
 
 use crate::runtime::channel::watch;
 use crate::runtime::{Instant, Runtime, Task};

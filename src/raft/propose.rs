@@ -5,14 +5,16 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::{FutureExt, TryFutureExt};
+use futures_util::FutureExt;
 use openraft::errors::ClientWriteError;
 use openraft::impls::ProgressResponder;
 use openraft::raft::ClientWriteResult;
 
 use super::adapter::type_config::{self, CommittedLeaderId, Proposal, TypeConfig};
 use super::forward::ForwardedProposal;
-use super::leader_call::{Call, CallError, Miss, ProposalError};
+#[cfg(any(test, mutants))]
+use super::leader_call::CallError;
+use super::leader_call::{Call, Miss, ProposalError};
 use super::view::Leader;
 use super::write_window::{Place, SMALL_BYTES};
 use super::{Consensus, RaftMember};
@@ -75,12 +77,13 @@ impl<R: Runtime> Consensus<R> {
     /// only after refusals that prove that no member appended it.
     ///
     /// An attempt may outlast `deadline`: the caller needs a timeout.
+    #[cfg(any(test, mutants))]
     pub fn propose(
         &self,
         envelope: Bytes,
         deadline: Instant,
     ) -> impl Future<Output = Result<LogPosition, CallError>> + Send {
-        self.propose_pending(envelope, deadline, || false).err_into()
+        self.propose_pending(envelope, deadline, || false).map(|outcome| outcome.map_err(CallError::from))
     }
 
     /// The same, but a proposal that was lost with a leader or a connection is repeated, too. `is_pending` tells whether

@@ -13,6 +13,7 @@ mod image;
 mod input;
 mod leases;
 mod leadership;
+mod leases;
 mod log;
 mod manifest;
 mod reference;
@@ -21,6 +22,7 @@ mod storage;
 mod store;
 mod tables;
 mod wire;
+mod write_window;
 
 use etched::mutants::{self, Mutant};
 use sim_workloads::names;
@@ -66,11 +68,13 @@ pub fn targets() -> impl Iterator<Item = Target> {
         target!(flags),
         target!(leases, "src/node/lease/keeper"),
         target!(leadership, "src/raft/leadership"),
+        target!(leases, "src/node/lease/keeper"),
         target!(log),
         target!(manifest),
         target!(snapshot),
-        target!(storage, "src/store"),
+        target!(storage, "src/store/schedule"),
         target!(tables),
+        target!(write_window, "src/raft/write_window/window.rs"),
     ]
     .into_iter()
 }

@@ -153,8 +153,6 @@ pub enum Request {
     Ping,
     /// Keep-alives of clients.
     LeaseKeepAlive(Vec<LeaseId>),
-    /// Request for the leader's lease clock.
-    LeaseClock,
     /// Request for the digest of the state after this log index.
     Digest(u64),
 }
@@ -206,8 +204,6 @@ pub enum Reply {
     Pong,
     /// The granted TTL in seconds for each keep-alive, 0 for an unknown lease.
     LeaseKeepAlive(Result<Vec<i64>, Refusal>),
-    /// A read index and the lease clock in milliseconds.
-    LeaseClock(Result<(Option<u64>, u64), Refusal>),
     /// The log position of a change of the member list, or the text of the error for the client.
     MembersChanged(Result<Result<LogPosition, String>, Refusal>),
     /// The digest. `None` if the member does not remember it.

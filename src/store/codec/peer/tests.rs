@@ -21,7 +21,6 @@ fn requests_and_replies_round_trip() {
         Request::ReadIndex,
         Request::Ping,
         Request::LeaseKeepAlive(vec![7, -7, i64::MIN]),
-        Request::LeaseClock,
         Request::Digest(7),
     ];
     for request in more {
@@ -35,7 +34,6 @@ fn requests_and_replies_round_trip() {
         Reply::Vote { vote, granted: false, last: None },
         Reply::Forwarded(vec![Ok(at(1)), Err(Refusal::NotLeader)]),
         Reply::LeaseKeepAlive(Ok(vec![60, 0])),
-        Reply::LeaseClock(Ok((Some(4), 90_000))),
         Reply::Digest(Some(u128::MAX)),
     ];
     for reply in replies {

@@ -32,7 +32,7 @@ enum RequestV1<'a> {
     ReadIndex,
     Ping,
     LeaseKeepAlive(Vec<i64>),
-    LeaseClock,
+    Retired10,
     Retired11,
     Digest(u64),
     Retired13,
@@ -61,7 +61,7 @@ enum ReplyV1<'a> {
     Failed(String),
     Pong,
     LeaseKeepAlive(Result<Vec<i64>, Refusal>),
-    LeaseClock(Result<(Option<u64>, u64), Refusal>),
+    Retired13,
     MembersChanged(Result<Result<PositionV1, String>, Refusal>),
     Digest(Option<Digest>),
     Read(#[serde(borrow)] Blob<'a>),
@@ -132,7 +132,6 @@ fn request_v1(request: &Request) -> RequestV1<'_> {
         Request::ReadIndex => RequestV1::ReadIndex,
         Request::Ping => RequestV1::Ping,
         Request::LeaseKeepAlive(ids) => RequestV1::LeaseKeepAlive(ids.clone()),
-        Request::LeaseClock => RequestV1::LeaseClock,
         Request::Digest(index) => RequestV1::Digest(*index),
     }
 }
@@ -161,11 +160,9 @@ pub fn decode_message(payload: &Bytes) -> Result<(u64, Message), CodecError> {
         RequestV1::ReadIndex => Request::ReadIndex,
         RequestV1::Ping => Request::Ping,
         RequestV1::LeaseKeepAlive(ids) => Request::LeaseKeepAlive(ids),
-        RequestV1::LeaseClock => Request::LeaseClock,
         RequestV1::Digest(index) => Request::Digest(index),
-        RequestV1::Retired6 | RequestV1::Retired11 | RequestV1::Retired13 => {
-            let reason = "it belongs to an earlier protocol".to_owned();
-            return Err(CodecError::Malformed { subject: "peer request", reason });
+        RequestV1::Retired6 | RequestV1::Retired10 | RequestV1::Retired11 | RequestV1::Retired13 => {
+            return Err(retired("peer request"));
         }
         RequestV1::Forward(ticket, envelopes) => {
             let envelopes = envelopes.into_iter().map(|e| e.restore(payload)).collect();
@@ -201,7 +198,6 @@ pub fn encode_reply(number: u64, reply: &Reply) -> Vec<u8> {
         Reply::Failed(reason) => ReplyV1::Failed(reason),
         Reply::Pong => ReplyV1::Pong,
         Reply::LeaseKeepAlive(ttls) => ReplyV1::LeaseKeepAlive(ttls),
-        Reply::LeaseClock(moment) => ReplyV1::LeaseClock(moment),
         Reply::MembersChanged(result) => ReplyV1::MembersChanged(result.map(|one| one.map(position_v1))),
         Reply::Digest(digest) => ReplyV1::Digest(digest),
     };
@@ -248,12 +244,16 @@ pub(crate) fn decode_answer(payload: &[u8]) -> Result<(u64, Answer), CodecError>
         ReplyV1::Failed(reason) => Reply::Failed(reason),
         ReplyV1::Pong => Reply::Pong,
         ReplyV1::LeaseKeepAlive(ttls) => Reply::LeaseKeepAlive(ttls),
-        ReplyV1::LeaseClock(moment) => Reply::LeaseClock(moment),
+        ReplyV1::Retired13 => return Err(retired("peer reply")),
         ReplyV1::MembersChanged(result) => Reply::MembersChanged(result.map(|one| one.map(position))),
         ReplyV1::Digest(digest) => Reply::Digest(digest),
         ReplyV1::Read(result) => return Ok((number, Answer::Read(Bytes::copy_from_slice(result.0)))),
     };
     Ok((number, Answer::Reply(reply)))
+}
+
+fn retired(subject: &'static str) -> CodecError {
+    CodecError::Malformed { subject, reason: "it belongs to an earlier protocol".to_owned() }
 }
 
 /// Splits a payload into the number of a request and its body.
