@@ -7,10 +7,10 @@ use crate::store::Urgency;
 
 impl<R: Runtime> Consensus<R> {
     pub(crate) fn tamper(&self, tamper: Tamper) {
-        self.member.replica.lock().tamper = Some(tamper);
+        self.member.store.lock().tamper = Some(tamper);
     }
 
     pub(crate) fn request_checkpoint(&self) {
-        self.member.replica.want_save(Urgency::Soon);
+        self.member.store.want_save(Urgency::Soon);
     }
 }

@@ -23,7 +23,7 @@ impl<R: Runtime> RaftMember<R> {
     /// Purges the log after each checkpoint, except for `catchup_entries` entries behind it. Also purges at the start,
     /// because the last process may have ended between the two, and when nobody needs the log any more.
     pub async fn purge_after_checkpoints(self: Arc<Self>, catchup_entries: u64) {
-        let mut durable = self.replica.durable.subscribe();
+        let mut durable = self.store.durable.subscribe();
         while self.report_checkpoint().await.is_some() && self.purge_log(catchup_entries).await.is_some() {
             match timeout::<R, _>(PURGE_INTERVAL, select(self.disk_is_short.notified(), durable.changed()))
                 .await
@@ -39,7 +39,7 @@ impl<R: Runtime> RaftMember<R> {
     /// entry that is going to be purged, or `None` if openraft has ended.
     pub(super) async fn purge_log(&self, catchup_entries: u64) -> Option<u64> {
         let purged = self.wal.purged().map_or(0, |at| at.index);
-        let durable = self.replica.durable.borrow().map_or(0, |at| at.index);
+        let durable = self.store.durable.borrow().map_or(0, |at| at.index);
         // openraft purges no further than its last snapshot.
         let known = self.leadership.data.borrow_watched().snapshot.map_or(0, |at| at.index);
         let saved = durable.min(known);
@@ -66,20 +66,20 @@ impl<R: Runtime> RaftMember<R> {
     /// apply its numbered writes of format 1 differently, or exit at the level from before a downgrade. Without the first
     /// entry it receives a snapshot instead.
     pub fn must_purge_first_entry(&self) -> bool {
-        let has_checkpoint = self.replica.durable.borrow().is_some();
+        let has_checkpoint = self.store.durable.borrow().is_some();
         if !has_checkpoint || self.wal.purged().is_some() {
             return false;
         }
-        let state = &self.replica.lock().state;
+        let state = &self.store.lock().state;
         state.has_clients_of_format_1() || state.downgrade().is_some_and(|it| state.level() < it.newer_level)
     }
 
     /// Lets openraft take the last checkpoint as its snapshot. `None` if openraft has ended.
     pub(super) async fn report_checkpoint(&self) -> Option<()> {
         let (index, mut data) =
-            (self.replica.durable.borrow().map(|at| at.index), self.leadership.data.clone());
+            (self.store.durable.borrow().map(|at| at.index), self.leadership.data.clone());
         while data.borrow_watched().snapshot.map(|at| at.index) < index {
-            if self.replica.lock().unreported.is_some() {
+            if self.store.lock().unreported.is_some() {
                 self.raft.trigger().snapshot().await.ok()?;
             }
             let known = data.wait_until(|data| data.snapshot.map(|at| at.index) >= index);

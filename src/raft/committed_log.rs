@@ -29,7 +29,7 @@ impl BackupNeeds {
 impl<R: Runtime> Consensus<R> {
     /// The newest applied state; `None` before the first entry.
     pub fn applied_state(&self) -> Option<AppliedState> {
-        let replica = self.member.replica.lock();
+        let replica = self.member.store.lock();
         let position = replica.applied?;
         let membership = replica.membership.clone();
         Some(AppliedState { position, membership, view: replica.state.view() })

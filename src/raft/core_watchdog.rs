@@ -43,15 +43,15 @@ impl<R: Runtime> RaftMember<R> {
     /// Waits for a response of the core. False if it has ended.
     async fn core_responds(&self) -> bool {
         let mut response = pin!(self.raft.with_raft_state(|_| ()));
-        let (mut looks, mut idle_looks, mut applied) = (0, 0, self.replica.applied.get());
+        let (mut looks, mut idle_looks, mut applied) = (0, 0, self.store.applied.get());
         loop {
             if let Some(response) = timeout::<R, _>(LOOK, &mut response).await {
                 return response.is_ok();
             }
             looks += 1;
             sometimes!("the core of a member is blocked", looks == BLOCKED_LOOKS);
-            let before = std::mem::replace(&mut applied, self.replica.applied.get());
-            let has_reason = applied != before || self.waits_for_disk() || self.replica.refuses_entries();
+            let before = std::mem::replace(&mut applied, self.store.applied.get());
+            let has_reason = applied != before || self.waits_for_disk() || self.store.refuses_entries();
             idle_looks = if has_reason { 0 } else { idle_looks + 1 };
             if idle_looks == STUCK_LOOKS {
                 tracing::error!("Raft is making no progress although the disk works; restart this member");
@@ -64,7 +64,7 @@ impl<R: Runtime> RaftMember<R> {
     }
 
     fn waits_for_disk(&self) -> bool {
-        self.wal.is_full() || self.wal.waits_since().is_some() || self.replica.is_installing()
+        self.wal.is_full() || self.wal.waits_since().is_some() || self.store.is_installing()
     }
 
     fn set_core_status(&self, new: CoreStatus) {

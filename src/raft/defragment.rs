@@ -19,7 +19,7 @@ impl<R: Runtime> RaftMember<R> {
     async fn trim_log(&self) -> io::Result<()> {
         let purged = async {
             self.report_checkpoint().await?;
-            let saved = self.replica.durable.borrow().map_or(0, |at| at.index + 1);
+            let saved = self.store.durable.borrow().map_or(0, |at| at.index + 1);
             let upto = self.purge_log(saved.saturating_sub(self.wal.first_in_newest_segment())).await?;
             while self.wal.purged().map_or(0, |at| at.index) < upto {
                 R::sleep(POLL).await;
@@ -32,37 +32,37 @@ impl<R: Runtime> RaftMember<R> {
 
     /// Frees what it can without waiting for the usual schedule.
     pub(super) async fn make_space(&self) {
-        let unsaved = self.replica.durable.borrow().map_or(0, |at| at.index + 1);
-        if self.wal.segments_from(unsaved) > 1 || self.replica.has_unsaved_removals() {
-            self.replica.want_save(Urgency::Soon);
+        let unsaved = self.store.durable.borrow().map_or(0, |at| at.index + 1);
+        if self.wal.segments_from(unsaved) > 1 || self.store.has_unsaved_removals() {
+            self.store.want_save(Urgency::Soon);
         }
         // A log that fills up meanwhile waits for the next purge. After an error the member ends anyway.
         timeout::<R, _>(2 * PURGE_TIMEOUT, self.trim_log()).await;
         // What the log has borrowed returns to the reserve, before another program takes it.
-        self.replica.values.sweep_soon();
+        self.store.values.sweep_soon();
     }
 }
 
 impl<R: Runtime> Consensus<R> {
     /// The disk space that the checkpoint has set aside.
     pub(crate) fn reserved_bytes(&self) -> u64 {
-        self.member.replica.activity.reserved_bytes.load(Ordering::Relaxed)
+        self.member.store.activity.reserved_bytes.load(Ordering::Relaxed)
     }
 
     /// Call this regularly while the disk runs short. Old log segments and compacted tables then go at once.
     pub(crate) fn note_short_disk(&self) {
         self.member.disk_is_short.notify_one();
-        self.member.replica.values.sweep_soon();
+        self.member.store.values.sweep_soon();
     }
 
     /// Waits until the compactions up to `revision` have removed their records from memory.
     pub(crate) async fn wait_removed(&self, revision: i64) {
-        self.member.replica.wait_removed(revision).await;
+        self.member.store.wait_removed(revision).await;
     }
 
     /// The same for all compactions that this member has applied so far.
     pub(crate) async fn wait_removed_so_far(&self) {
-        let revision = self.member.replica.lock().state.compact_revision();
+        let revision = self.member.store.lock().state.compact_revision();
         self.wait_removed(revision).await;
     }
 
@@ -72,12 +72,12 @@ impl<R: Runtime> Consensus<R> {
         let member = &self.member;
         self.wait_removed_so_far().await;
         // The log goes first, which makes space for new tables.
-        let mut is_saved = self.had_space(member.replica.save()).await?;
+        let mut is_saved = self.had_space(member.store.save()).await?;
         member.trim_log().await.map_err(|_| Error::Stopped)?;
         if !is_saved {
-            is_saved = self.had_space(member.replica.save()).await?;
+            is_saved = self.had_space(member.store.save()).await?;
         }
-        if self.had_space(member.replica.defragment()).await? && is_saved {
+        if self.had_space(member.store.defragment()).await? && is_saved {
             Ok(())
         } else {
             Err(Error::NoSpace)

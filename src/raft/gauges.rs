@@ -10,10 +10,10 @@ impl<R: Runtime> Consensus<R> {
         let member = &self.member;
         member.reads.gauges(gauges);
         gauges.add("raft.forwarded_proposals", member.forwarded_proposals.len());
-        gauges.add("raft.reads_waiting_for_apply", member.replica.applied.waiters());
+        gauges.add("raft.reads_waiting_for_apply", member.store.applied.waiters());
         gauges.add("raft.waiting_large_proposals", member.write_window.waiting());
         member.peers.gauges(gauges);
-        member.replica.gauges(gauges);
+        member.store.gauges(gauges);
         member.wal.gauges(gauges, self.idle_log_entries);
     }
 }

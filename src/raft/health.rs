@@ -72,8 +72,8 @@ impl<R: Runtime> RaftMember<R> {
             is_log_full: self.wal.is_full(),
             is_log_stalled: self.is_stalled(),
             lacks_memory: self.lacks_memory(),
-            snapshot_lacks_space: self.replica.snapshot_lacks_space(),
-            lacks_value: has_waited_for_value && self.replica.lacks_value(),
+            snapshot_lacks_space: self.store.snapshot_lacks_space(),
+            lacks_value: has_waited_for_value && self.store.lacks_value(),
         }
     }
 
@@ -83,7 +83,7 @@ impl<R: Runtime> RaftMember<R> {
     }
 
     pub(super) fn lacks_memory(&self) -> bool {
-        self.replica.lacks_memory() || self.lacks_memory_for_snapshot()
+        self.store.lacks_memory() || self.lacks_memory_for_snapshot()
     }
 
     /// Keeps `long_waits` current, and reports a disk that hangs. Runs until its task is dropped.
@@ -93,7 +93,7 @@ impl<R: Runtime> RaftMember<R> {
         loop {
             R::sleep(limit / LOOKS).await;
             looks_without_value =
-                if self.replica.lacks_value() { LOOKS.min(looks_without_value + 1) } else { 0 };
+                if self.store.lacks_value() { LOOKS.min(looks_without_value + 1) } else { 0 };
             lock(&self.long_waits).value = looks_without_value == LOOKS;
             let pending = self.wal.waits_since();
             if std::mem::replace(&mut seen, pending) != pending {

@@ -23,7 +23,7 @@ impl<R: Runtime> Consensus<R> {
         page.gauge("etched_waits_for_memory", "1 if this member has no memory to follow the leader.")
             .value(self.lacks_memory());
         member.peers.metrics(page);
-        member.replica.metrics(page);
+        member.store.metrics(page);
         member.wal.metrics(page);
     }
 

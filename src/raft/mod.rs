@@ -79,7 +79,7 @@ struct RaftMember<R: Runtime> {
     local: peer::LocalMember,
     raft: openraft::Raft<adapter::type_config::TypeConfig<R>, adapter::state_machine::StateMachine<R>>,
     leadership: RaftView<R>,
-    replica: Arc<Store<R>>,
+    store: Arc<Store<R>>,
     /// Snapshots on their way to other members.
     transfers: Arc<adapter::snapshot_transfers::SnapshotTransfers>,
     election_pause: Arc<adapter::election_pause::ElectionPause>,
@@ -130,17 +130,17 @@ impl<R: Runtime> Consensus<R> {
 
     /// The reader of saved values.
     pub(crate) fn values(&self) -> &Arc<Values<R>> {
-        &self.member.replica.values
+        &self.member.store.values
     }
 
     /// The payload bytes of applied entries that stay in memory, because the disk is full.
     pub(crate) fn stranded_bytes(&self) -> u64 {
-        self.member.replica.stranded_bytes()
+        self.member.store.stranded_bytes()
     }
 
     /// Starts a checkpoint early if that may free memory for a write that waits.
     pub(crate) fn save_for_memory(&self) {
-        self.member.replica.want_save(Urgency::IfItFreesMemory);
+        self.member.store.want_save(Urgency::IfItFreesMemory);
     }
 
     /// Waits until the other members have refused this one for good.

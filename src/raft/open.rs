@@ -148,18 +148,18 @@ impl<R: Runtime> Consensus<R> {
         checkpoint.loaded.iter().try_for_each(check_membership)?;
         let roster = open_roster(&config, disk, &wal, checkpoint.loaded.as_ref()).await.map_err(failed)?;
         let (peers, transfers) = (Peers::new(local, net, roster.clone()), Arc::default());
-        let replica = Store::new(checkpoint, wal.clone(), sinks, peers.clone(), limits);
-        let driver = replica.spawn_driver(config.removal);
-        let log = LogStore::new(wal.clone(), replica.durable.subscribe(), roster);
+        let store = Store::new(checkpoint, wal.clone(), sinks, peers.clone(), limits);
+        let driver = store.spawn_driver(config.removal);
+        let log = LogStore::new(wal.clone(), store.durable.subscribe(), roster);
         let election_pause = log.election_pause.clone();
-        let machine = StateMachine::new(replica.clone(), log.clone(), config.newest_level, config.slow_apply);
-        let network = Network::new(&peers, election_timeout, &transfers, &election_pause, &replica.values);
+        let machine = StateMachine::new(store.clone(), log.clone(), config.newest_level, config.slow_apply);
+        let network = Network::new(&peers, election_timeout, &transfers, &election_pause, &store.values);
         let tie_break = network.tie_break.clone();
         let raft_config = Arc::new(type_config::raft_config(config.heartbeat_ms, election_ms));
-        let machine = replay(machine, &replica, (&mut listeners, local, &peers.roster)).await;
+        let machine = replay(machine, &store, (&mut listeners, local, &peers.roster)).await;
         let raft = Raft::build(config.member_id, raft_config, network, log, machine);
         let raft = raft.await.map_err(cannot_start)?;
-        replica.end_replay();
+        store.end_replay();
         let founding = founding::begin(&raft, campaign == Campaign::AfterFounding);
         raft.run();
         let leadership = RaftView::new(config.member_id, election_timeout, &raft);
@@ -168,7 +168,7 @@ impl<R: Runtime> Consensus<R> {
             local,
             raft,
             leadership,
-            replica,
+            store,
             transfers,
             election_pause,
             tie_break,
@@ -229,7 +229,7 @@ impl<R: Runtime> Consensus<R> {
         let tasks = std::mem::take(&mut *lock(&self.tasks));
         drop(tasks);
         member.reads.close();
-        member.replica.stop();
+        member.store.stop();
         member.forwarded_proposals.close();
         member.peers.close();
         let _ = member.wal.flush().await;

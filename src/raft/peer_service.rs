@@ -87,11 +87,11 @@ impl<R: Runtime> RequestHandler for RaftMember<R> {
             return Box::pin(std::future::ready(Some(self.answer_vitals(from, theirs))));
         }
         if question == log_end::QUESTION {
-            let applied = self.replica.lock().applied;
+            let applied = self.store.lock().applied;
             return Box::pin(std::future::ready(Some(log_end::encode_answer(applied, self.wal.last()))));
         }
         if let Some(revisions) = repair::decode_question(&question) {
-            let (values, view) = (self.replica.values.clone(), self.replica.lock().state.view());
+            let (values, view) = (self.store.values.clone(), self.store.lock().state.view());
             return Box::pin(async move { values.answer(view, revisions).await });
         }
         match self.node_handler.get() {
@@ -105,7 +105,7 @@ impl<R: Runtime> RequestHandler for RaftMember<R> {
     }
 
     fn required_level(&self, held: u64) -> Option<u32> {
-        let replica = self.replica.lock();
+        let replica = self.store.lock();
         let is_behind = replica.applied.map_or(0, |at| at.index + 1) < held;
         (!is_behind || mutant!(StaleLevelRequired)).then(|| replica.state.level())
     }
@@ -161,7 +161,7 @@ impl<R: Runtime> RaftMember<R> {
         }
         self.succession.heard(vote.term, arrived);
         self.peers.received_appends.add(u64::from(!entries.is_empty()));
-        if !entries.is_empty() && self.replica.refuses_entries() {
+        if !entries.is_empty() && self.store.refuses_entries() {
             drop(entries);
             return Reply::Failed(no_memory::<R>().await);
         }

@@ -137,7 +137,7 @@ impl<R: Runtime> RaftMember<R> {
                 Err(miss) => return drop(client.send(Err((miss, place)))),
             };
             let _ = client.send(Ok(position));
-            if let Some(applied) = self.replica.applied.wait(position.index) {
+            if let Some(applied) = self.store.applied.wait(position.index) {
                 timeout::<R, _>(LINGER, applied).await;
             }
         }

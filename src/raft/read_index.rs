@@ -63,7 +63,7 @@ impl<R: Runtime> Consensus<R> {
         let read = self.member.reads.next_read.fetch_add(1, Ordering::Relaxed);
         R::observe(Observation::ReadBegan { read });
         let index = if mutant!(ReadIndexWithoutRound) {
-            self.member.replica.applied.get()
+            self.member.store.applied.get()
         } else {
             self.call_leader(&self.member.reads, deadline).await?
         };
@@ -84,18 +84,18 @@ impl<R: Runtime> Consensus<R> {
 
     /// Whether this member has applied and published the entry at `index`. Takes no lock.
     pub(crate) fn has_applied(&self, index: u64) -> bool {
-        self.member.replica.applied.includes(index)
+        self.member.store.applied.includes(index)
     }
 
     /// The term of the last applied entry.
     pub(crate) fn applied_term(&self) -> u64 {
-        self.member.replica.milestones.borrow().term
+        self.member.store.milestones.borrow().term
     }
 
     /// As [`Consensus::wait_applied`], for an index that a leader has named after an entry of `term` was applied. Returns
     /// false if an entry of a later term comes first: the log of a new leader may end before the index.
     pub(crate) async fn reaches(&self, index: u64, term: u64, deadline: Instant) -> Result<bool, CallError> {
-        match select(self.wait_applied(index, deadline), self.member.replica.term_applied_after(term)).await {
+        match select(self.wait_applied(index, deadline), self.member.store.term_applied_after(term)).await {
             Either::First(applied) => applied.map(|()| true),
             Either::Second(()) => Ok(false),
         }
@@ -103,13 +103,13 @@ impl<R: Runtime> Consensus<R> {
 
     /// A view for `read` that is ahead of the published one, and has the entry at `index`.
     pub(crate) fn preview(&self, index: u64, read: ReadSet<'_>) -> Option<View> {
-        let previewed = self.member.replica.preview.borrow().clone()?;
+        let previewed = self.member.store.preview.borrow().clone()?;
         (previewed.index >= index).then(|| previewed.preview.view_for(read))?
     }
 
     /// Completes if a large delete holds up the entry at `index`, but `read` need not wait for it.
     pub(crate) async fn previewed(&self, index: u64, read: ReadSet<'_>) -> View {
-        let mut previews = self.member.replica.preview.subscribe();
+        let mut previews = self.member.store.preview.subscribe();
         // Waiting cannot fail: `self` holds the sender.
         let _ = previews.wait_for(|it| it.as_ref().is_some_and(|it| it.index >= index)).await;
         match self.preview(index, read) {
@@ -120,7 +120,7 @@ impl<R: Runtime> Consensus<R> {
 
     /// Waits until this member has applied `index`. Errors: NoLeader after `deadline`, Stopped.
     pub async fn wait_applied(&self, index: u64, deadline: Instant) -> Result<(), CallError> {
-        let Some(applied) = self.member.replica.applied.wait(index) else { return Ok(()) };
+        let Some(applied) = self.member.store.applied.wait(index) else { return Ok(()) };
         match timeout::<R, _>(deadline - R::now(), applied).await {
             Some(Ok(())) => {
                 R::observe(Observation::WaitEnded { index });

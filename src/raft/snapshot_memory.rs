@@ -28,7 +28,7 @@ pub(super) struct SnapshotMemory {
 impl SnapshotMemory {
     /// Takes memory for `items` records and leases, of which `held` bytes are in memory. False if they do not fit.
     pub async fn take<R: Runtime>(&mut self, member: &RaftMember<R>, held: u64, items: u64) -> bool {
-        let (needed, sink) = (held + items * INDEX_BYTES, &member.replica.sink);
+        let (needed, sink) = (held + items * INDEX_BYTES, &member.store.sink);
         if needed <= self.granted_bytes.max(STEP_BYTES) {
             return true;
         }

@@ -77,7 +77,7 @@ impl<R: Runtime> Step<R> {
                 reason
             }
             Failure::Disk(error) if error.is_refusal() => {
-                self.member.replica.note_refused_snapshot(&error);
+                self.member.store.note_refused_snapshot(&error);
                 // Tables that no record refers to are removed at once.
                 let Step { transfer, mut inbox, .. } = self;
                 drop(transfer);
@@ -137,10 +137,7 @@ impl<R: Runtime> SnapshotHandler for SnapshotReceiver<R> {
         Box::pin(async move {
             let answer = match resume::decode_pull(&question) {
                 Some(held) => {
-                    self.donor
-                        .get_or_insert_with(|| Donor::new(&self.member.replica, held))
-                        .next_chunk()
-                        .await
+                    self.donor.get_or_insert_with(|| Donor::new(&self.member.store, held)).next_chunk().await
                 }
                 None => self.find_held().await,
             };
@@ -172,7 +169,7 @@ impl<R: Runtime> SnapshotReceiver<R> {
         if !self.member.is_possible(vote.term) {
             return Err("the term is too high".to_owned());
         }
-        if self.member.replica.refuses_entries() || self.member.lacks_memory_for_snapshot() {
+        if self.member.store.refuses_entries() || self.member.lacks_memory_for_snapshot() {
             return Err(no_memory::<R>().await);
         }
         let membership = type_config::decode_stored(membership).map_err(|error| error.to_string())?;
@@ -192,7 +189,7 @@ impl<R: Runtime> SnapshotReceiver<R> {
             Reply::HigherVote(higher) => return Ok(Reply::Installed(higher)),
             _ => {}
         }
-        let mut inbox = self.member.replica.inbox.lock().await;
+        let mut inbox = self.member.store.inbox.lock().await;
         inbox.owner += 1;
         let (pieces, memory) = Default::default();
         self.transfer =
@@ -213,7 +210,7 @@ impl<R: Runtime> SnapshotReceiver<R> {
     async fn step(&mut self) -> Result<Step<R>, String> {
         self.finish_writing().await?;
         let transfer = self.transfer.take().ok_or("a part of a snapshot that did not begin")?;
-        let mut inbox = self.member.replica.inbox.clone().lock_owned().await;
+        let mut inbox = self.member.store.inbox.clone().lock_owned().await;
         if inbox.owner != transfer.number {
             return Err("another snapshot has begun".to_owned());
         }
@@ -223,7 +220,7 @@ impl<R: Runtime> SnapshotReceiver<R> {
 
     async fn find_held(&mut self) -> Result<Bytes, String> {
         let mut step = self.step().await?;
-        let base = if step.inbox.distrusts_own { 0 } else { self.member.replica.activity.saved_revision() };
+        let base = if step.inbox.distrusts_own { 0 } else { self.member.store.activity.saved_revision() };
         let incoming = &mut step.inbox.incoming;
         if (incoming.is_empty() || incoming.held().main <= base)
             && let Err(error) = incoming.reset(base).await
@@ -239,7 +236,7 @@ impl<R: Runtime> SnapshotReceiver<R> {
             return self.receive_rows(piece).await;
         }
         let step = self.step().await?;
-        let own = self.member.replica.lock().state.view();
+        let own = self.member.store.lock().state.view();
         match step.blocking(move |step| step.transfer.pieces.decode(&piece, &step.inbox.incoming, &own)).await
         {
             (Ok(new), step) => self.transfer = Some(step.store(new).await?),
@@ -276,7 +273,7 @@ impl<R: Runtime> SnapshotReceiver<R> {
         member.leadership.note_contact(arrived.max(member.succession.last_heard()));
         let response = installed.map_err(|error| error.to_string())?;
         // If openraft has refused the vote, the next leader's snapshot may build on these records.
-        if response.vote == raft_vote || member.replica.applied.get() >= last.map(|at| at.index) {
+        if response.vote == raft_vote || member.store.applied.get() >= last.map(|at| at.index) {
             step.inbox.distrusts_own = false;
             step.inbox.discard().await;
         }

@@ -29,7 +29,7 @@ pub struct ConsensusStatus {
 impl<R: Runtime> Consensus<R> {
     /// The last entry whose outcome a client may have learned from a preview, unless it is applied.
     pub(crate) fn unapplied_preview(&self) -> Option<u64> {
-        self.member.replica.unapplied_preview()
+        self.member.store.unapplied_preview()
     }
 
     /// The current status.
@@ -43,7 +43,7 @@ impl<R: Runtime> Consensus<R> {
             let data = leadership.data.borrow_watched();
             (data.last_log.map(|at| at.index), data.local_committed.map(|at| at.index))
         };
-        let applied_index = self.member.replica.applied.get();
+        let applied_index = self.member.store.applied.get();
         // openraft reports its positions a moment after the state machine has acted on them.
         let (last_index, committed_index) =
             (last_index.max(applied_index), committed_index.max(applied_index));
@@ -75,7 +75,7 @@ impl<R: Runtime> Consensus<R> {
 
     /// Whether this member cannot follow the leader until it has memory, or disk space for the log or a snapshot.
     pub(crate) fn waits_for_space(&self) -> bool {
-        self.member.wal.is_full() || self.lacks_memory() || self.member.replica.snapshot_lacks_space()
+        self.member.wal.is_full() || self.lacks_memory() || self.member.store.snapshot_lacks_space()
     }
 
     /// Whether a committed entry or a snapshot waits for memory, so that this member accepts no further entries.
@@ -95,12 +95,12 @@ impl<R: Runtime> Consensus<R> {
 
     /// Whether compaction left records to remove.
     pub fn is_removing(&self) -> bool {
-        self.member.replica.is_removing()
+        self.member.store.is_removing()
     }
 
     /// Whether an older version of the program can start in this member's data directory, if it supports the level.
     pub fn has_saved_level(&self) -> bool {
-        self.member.replica.has_saved_level() && !self.member.must_purge_first_entry()
+        self.member.store.has_saved_level() && !self.member.must_purge_first_entry()
     }
 
     /// The election timeout, which is longer than configured on a slow disk.
@@ -112,7 +112,7 @@ impl<R: Runtime> Consensus<R> {
     /// Changes the state of this member alone. For tests.
     #[cfg(any(test, mutants))]
     pub fn change_state(&self, change: impl FnOnce(&mut State)) {
-        change(&mut self.member.replica.lock().state);
+        change(&mut self.member.store.lock().state);
     }
 
     /// Whether the member votes in Raft.

@@ -86,7 +86,7 @@ impl<R: Runtime> RaftMember<R> {
 
     /// Begins an attempt at `leader`, another member.
     pub(super) fn begin_attempt(&self, leader: Leader) -> Sent {
-        Sent { leader, ticket: self.tickets.issue(leader.term), applied: self.replica.applied.get() }
+        Sent { leader, ticket: self.tickets.issue(leader.term), applied: self.store.applied.get() }
     }
 
     /// Waits until this member has passed every entry that the attempt may have appended.
@@ -104,14 +104,14 @@ impl<R: Runtime> RaftMember<R> {
     }
 
     fn passed(&self, term: u64, applied: Option<u64>) -> Miss {
-        let snapshot = self.replica.milestones.borrow().snapshot;
+        let snapshot = self.store.milestones.borrow().snapshot;
         let may_hold = snapshot.is_some_and(|last| last.term >= term && Some(last.index) > applied);
         if may_hold && !mutant!(SkippedProposalSentAgain) { Miss::Skipped } else { Miss::Passed }
     }
 
     async fn term_applied_after(&self, term: u64) {
         mutant!(LostProposalWaits => std::future::pending::<()>().await);
-        self.replica.term_applied_after(term).await;
+        self.store.term_applied_after(term).await;
     }
 
     /// Lets the leader void the ticket, and applies its log. Never completes once that leader is replaced.
@@ -121,7 +121,7 @@ impl<R: Runtime> RaftMember<R> {
             let void = self.peers.call(leader.id, Purpose::Forward, Message::Void(ticket), VOID_TIMEOUT);
             if let Ok(Reply::ReadIndex(Ok(Some(index)))) = void.await {
                 sometimes!("a leader voids the ticket of a broken connection");
-                let Some(applied) = self.replica.applied.wait(index) else { return };
+                let Some(applied) = self.store.applied.wait(index) else { return };
                 if applied.await.is_ok() {
                     return;
                 }

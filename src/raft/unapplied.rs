@@ -17,7 +17,7 @@ impl<R: Runtime> Consensus<R> {
 
     /// The leases that the unapplied entries up to `index` may revoke. `None` unless all are committed and in the log.
     pub(crate) async fn unapplied_revokes(&self, index: u64) -> Option<BTreeSet<LeaseId>> {
-        let (mut scan, applied) = (self.member.revoke_scan.lock().await, self.member.replica.applied.get());
+        let (mut scan, applied) = (self.member.revoke_scan.lock().await, self.member.store.applied.get());
         let first = applied.map_or(0, |applied| applied + 1);
         scan.next = scan.next.max(first);
         scan.found.retain(|(at, _)| *at >= first);

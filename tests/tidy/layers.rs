@@ -5,7 +5,7 @@ use super::imports::paths_in;
 use super::source::{SIM_LAYERS, Source, all_rust, identifiers, rust, without_text};
 
 /// The folders of `src/`, lowest first, and what each may use. A subfolder with a row of its own follows that row.
-/// `cli` may use all, so it is not listed.
+/// `cli` and `internals` may use all, so they are not listed.
 const MAY_USE: &[(&str, &str)] = &[
     ("mutants", ""),
     ("types", ""),
@@ -74,7 +74,7 @@ const NAMED_IN: &[(&str, &str)] = &[
     ("clap", "cli"),
     ("crossterm", "os"),
     ("libyaml_safer", "config"),
-    ("yaml_rust2", "config"),
+    ("quick_xml", "backup/s3"),
 ];
 
 /// Modules without async, time or I/O.
@@ -105,7 +105,9 @@ fn modules_named(code: &str) -> Vec<String> {
 fn modules_use_only_the_layers_below() {
     let mut faults = Vec::new();
     for source in product() {
-        let Some(module) = source.module().filter(|module| !is_within(module, "cli")) else { continue };
+        let Some(module) = source.module().filter(|module| !is_within(module, "cli internals")) else {
+            continue;
+        };
         let Some((own, allowed)) = MAY_USE.iter().rfind(|(folder, _)| is_within(&module, folder)) else {
             faults.push(format!("{}: its folder is not in the table of layers", source.path));
             continue;

@@ -77,7 +77,8 @@ impl Source {
     /// `src/mutants/a.rs` belongs to the module that includes it, and is not judged.
     pub fn module(&self) -> Option<String> {
         let module = self.path.strip_prefix("src/")?.trim_end_matches(".rs").trim_end_matches("/mod");
-        let is_included = module.starts_with("mutants/") && self.text.starts_with("//! Mutants of");
+        let is_shared = ["blocks", "buggify", "marks", "registry"].iter().any(|name| module.contains(name));
+        let is_included = module.starts_with("mutants/") && !is_shared;
         (!is_included && !["lib", "main"].contains(&module)).then(|| module.to_owned())
     }
 

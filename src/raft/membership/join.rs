@@ -59,7 +59,7 @@ impl<R: Runtime> RaftMember<R> {
     /// The cluster, for a process that joins it. Errors: the reason in words. It names no ids, because unknown clients
     /// may receive it.
     pub async fn admit_joining(&self, question: Question) -> Result<Cluster, String> {
-        let members: Vec<Member> = self.replica.lock().state.members().iter().cloned().collect();
+        let members: Vec<Member> = self.store.lock().state.members().iter().cloned().collect();
         let listed = member_at(&self.peers.net, &members, &question.peer_urls).await;
         let urls = question.peer_urls.join(",");
         let add = member_add_command("NAME", &question.peer_urls, false);
@@ -104,7 +104,7 @@ impl<R: Runtime> RaftMember<R> {
             return Err("the cluster has no leader".to_owned());
         }
         let others: Vec<_> =
-            self.replica.lock().state.members().iter().filter(|other| other.id != lost).cloned().collect();
+            self.store.lock().state.members().iter().filter(|other| other.id != lost).cloned().collect();
         let current = self.leadership.server.borrow_watched().membership_config.clone();
         let is_voter = |id| current.voter_ids().any(|voter| voter == id);
         if !others.iter().all(|other| other.is_started() && (other.is_learner || is_voter(other.id))) {

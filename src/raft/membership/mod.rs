@@ -170,7 +170,7 @@ impl<R: Runtime> RaftMember<R> {
     ) -> Option<Result<Outcome, Refusal>> {
         let current = self.leadership.server.borrow_watched().membership_config.clone();
         let (applied, members) = {
-            let replica = self.replica.lock();
+            let replica = self.store.lock();
             (replica.applied.map(|at| at.index), replica.state.members().clone())
         };
         if applied < current.log_id().as_ref().map(|at| at.index) {
@@ -311,7 +311,7 @@ impl<R: Runtime> RaftMember<R> {
                 continue;
             }
             let current = self.leadership.server.borrow_watched().membership_config.clone();
-            let members = self.replica.lock().state.members().clone();
+            let members = self.store.lock().state.members().clone();
             let is_waiting = |id: &u64| {
                 let (matched, last) = self.progress(*id);
                 current.voter_ids().all(|voter| voter != *id)

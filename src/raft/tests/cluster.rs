@@ -255,13 +255,13 @@ fn only_the_checkpoint_counts_as_a_snapshot_after_a_restart() {
         for sequence in 1..80 {
             running.consensus.propose(proposal(sequence), soon()).await.expect("a proposal");
         }
-        let replica = running.consensus.member.replica.clone();
-        wait_until("a checkpoint", || replica.durable.borrow().is_some()).await;
-        let (digest, durable) = (running.recorder.digest(), *replica.durable.borrow());
+        let store = running.consensus.member.store.clone();
+        wait_until("a checkpoint", || store.durable.borrow().is_some()).await;
+        let (digest, durable) = (running.recorder.digest(), *store.durable.borrow());
         assert!(durable.expect("a checkpoint").index < 79, "some entries are only in the log");
         running.wal.flush().await.expect("a sync");
         // The member ends without a graceful stop.
-        drop((running, replica));
+        drop((running, store));
         TestRuntime::sleep(Duration::from_millis(50)).await;
         let running = cluster.start(0).await;
         wait_until("recovery", || running.recorder.digest() == digest).await;

@@ -33,9 +33,9 @@ async fn with_a_member_behind(name: &str) -> (Cluster, [Running; 3]) {
 /// Lets the installation of a snapshot take 150 s, during which the leader logs entries and calls `meanwhile`. Asserts
 /// that the member continues with the log afterwards.
 async fn installs_one_snapshot(leader: &Running, behind: &Running, meanwhile: impl AsyncFn(u64)) {
-    let replica = &behind.consensus.member.replica;
-    let slow_disk = replica.tables.lock().await;
-    wait_until("the snapshot", || replica.is_installing()).await;
+    let store = &behind.consensus.member.store;
+    let slow_disk = store.tables.lock().await;
+    wait_until("the snapshot", || store.is_installing()).await;
     let first = leader.consensus.status().applied_index;
     for second in 0..150 {
         leader.consensus.propose(proposal(100 + second), soon()).await.expect("a proposal");
@@ -45,7 +45,7 @@ async fn installs_one_snapshot(leader: &Running, behind: &Running, meanwhile: im
     }
     drop(slow_disk);
     wait_until("catching up", || behind.recorder.digest() == leader.recorder.digest()).await;
-    assert_eq!(replica.milestones.borrow().snapshot.map(|last| last.index), first, "the last snapshot");
+    assert_eq!(store.milestones.borrow().snapshot.map(|last| last.index), first, "the last snapshot");
 }
 
 #[test]
@@ -134,8 +134,8 @@ fn a_snapshot_that_waited_does_not_revive_its_dead_leader() {
     block_on(async {
         let (_cluster, [leader, behind, third]) = with_a_member_behind("dead-sender").await;
         let member = &behind.consensus.member;
-        let slow_disk = member.replica.tables.lock().await;
-        wait_until("the snapshot", || member.replica.is_installing()).await;
+        let slow_disk = member.store.tables.lock().await;
+        wait_until("the snapshot", || member.store.is_installing()).await;
         let vote = member.leadership.current().expect("a leader").vote();
         let membership = encode_stored(&StoredMembership::default());
         let mut receiver = member.clone().snapshot();
@@ -155,25 +155,25 @@ fn no_checkpoint_follows_a_save_that_was_cancelled() {
     block_on(async {
         let cluster = Cluster::new("cancelled-save", 1);
         let running = cluster.start(0).await;
-        let replica = &running.consensus.member.replica;
+        let store = &running.consensus.member.store;
         running.consensus.propose(proposal(1), soon()).await.expect("a proposal");
-        assert_eq!(replica.save().await, Ok(()));
-        let durable = *replica.durable.borrow();
+        assert_eq!(store.save().await, Ok(()));
+        let durable = *store.durable.borrow();
 
         running.consensus.propose(proposal(2), soon()).await.expect("a proposal");
         BLOCKING_TIME.set(Duration::from_secs(2));
-        let mut cancelled = pin!(replica.save());
+        let mut cancelled = pin!(store.save());
         assert_eq!(timeout::<TestRuntime, _>(Duration::from_secs(1), &mut cancelled).await, None);
         let position = LogPosition { index: 1000, ..durable.expect("a checkpoint") };
-        let membership = replica.lock().membership.clone();
-        let mut waiting = pin!(replica.install(State::new(), position, membership, None));
+        let membership = store.lock().membership.clone();
+        let mut waiting = pin!(store.install(State::new(), position, membership, None));
         assert_eq!(timeout::<TestRuntime, _>(Duration::from_millis(1), &mut waiting).await.map(drop), None);
 
         running.consensus.stop().await;
         assert_eq!(cancelled.await, Err(Error::Stopped));
         assert!(waiting.await.is_err());
-        assert_eq!(replica.save().await, Err(Error::Stopped));
+        assert_eq!(store.save().await, Err(Error::Stopped));
         TestRuntime::sleep(Duration::from_secs(20)).await;
-        assert_eq!(*replica.durable.borrow(), durable);
+        assert_eq!(*store.durable.borrow(), durable);
     });
 }

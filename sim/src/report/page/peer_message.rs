@@ -99,7 +99,6 @@ fn request(request: &Request) -> (Weight, String) {
         Request::ReadIndex => (Normal, "asks for a read index".to_string()),
         Request::Ping => (Routine, "ping".to_string()),
         Request::LeaseKeepAlive(leases) => (Normal, format!("keeps the leases {leases:?} alive")),
-        Request::LeaseClock => (Normal, "asks for the lease clock".to_string()),
         Request::Digest(at) => (Routine, format!("asks for the digest at index {at}")),
     }
 }
@@ -128,7 +127,6 @@ fn reply(reply: &Reply) -> (Weight, String) {
         Reply::Failed(reason) => (Notable, format!("fails: {reason}")),
         Reply::Pong => (Routine, "reply to the ping".to_string()),
         Reply::LeaseKeepAlive(result) => (Normal, format!("remaining seconds of the leases: {result:?}")),
-        Reply::LeaseClock(result) => (Normal, format!("lease clock: {result:?}")),
         Reply::MembersChanged(_) => (Notable, "reply to the change of the members".to_string()),
         Reply::Digest(_) => (Routine, "digest".to_string()),
     }

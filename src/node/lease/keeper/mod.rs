@@ -153,6 +153,10 @@ impl<W> Keeper<W> {
         if self.term().is_some_and(|term| term < at.view.leases().term()) && !mutant!(DeposedLeaderTicks) {
             self.resign(out);
         }
+        // Only a later leader, of the previous release, lowers the version this far.
+        if matches!(self.role, Role::Leading(_)) && at.view.level() < DELEGATION_LEVEL {
+            self.resign(out);
+        }
         match (event, &mut self.role) {
             (Event::Elected(term), _) => {
                 self.resign(out);
