@@ -24,7 +24,7 @@ mod mutants;
 mod api;
 mod backup;
 mod cli;
-mod config;
+pub(crate) mod config;
 pub mod embed;
 mod etcd;
 #[doc(hidden)]

@@ -11,7 +11,6 @@ mod directory;
 mod flags;
 mod image;
 mod input;
-mod leases;
 mod leadership;
 mod leases;
 mod log;
@@ -66,7 +65,6 @@ pub fn targets() -> impl Iterator<Item = Target> {
             "src/node/directory/inventory.rs"
         ),
         target!(flags),
-        target!(leases, "src/node/lease/keeper"),
         target!(leadership, "src/raft/leadership"),
         target!(leases, "src/node/lease/keeper"),
         target!(log),

@@ -247,6 +247,14 @@ impl Archive {
         self.store.delete(&history.to_string()).await
     }
 
+    #[cfg(test)]
+    pub async fn end(&self, cluster_id: u64) -> io::Result<Option<End>> {
+        match self.beginnings(cluster_id).await?.first() {
+            Some(history) => self.end_of(*history).await.map(Some),
+            None => Ok(None),
+        }
+    }
+
     /// The newest history under each ID of a cluster, from the last ID to the first.
     ///
     /// A cluster that begins anew with the same flags has the same ID. It is saved under the next ID, so that it neither

@@ -18,7 +18,6 @@ use super::values::{FlagValues, Problems};
 use super::{duration, feature_gates, spans, takeover, tls, urls};
 use crate::api::ServerOptions;
 use crate::node::{AutoCompaction, InitialMember, NodeConfig};
-use crate::os::OsHost;
 use crate::runtime::Machine;
 use crate::transport::tls::TlsSettings;
 use crate::types::{Url, limits};
@@ -64,11 +63,12 @@ pub struct Options {
 ///
 /// `is_initialized` tells whether a data directory belongs to a member already. Then the flags for a new cluster are
 /// ignored, wrong ones included, as in etcd.
+#[cfg(any(test, mutants))]
 pub fn parse(
     values: &FlagValues,
     is_initialized: impl FnOnce(&Path) -> bool,
 ) -> Result<Options, Vec<String>> {
-    parse_for(values, OsHost.processors(), is_initialized)
+    parse_for(values, crate::os::OsHost.processors(), is_initialized)
 }
 
 /// [`parse`] for a machine with so many processors.

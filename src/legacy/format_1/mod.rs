@@ -14,7 +14,7 @@ mod recover;
 mod stage;
 
 pub(crate) use codec::identity::Format;
-#[cfg(any(test, mutants))]
+#[cfg(mutants)]
 pub use codec::identity::Owner;
 pub use directory::Summary;
 pub(crate) use directory::{OldDirectory, format};

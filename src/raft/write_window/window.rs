@@ -102,7 +102,7 @@ impl Window {
             }
             Event::Withdrawn(id) => match self.shares.remove(&id) {
                 Some(share) => drop(self.waiting.remove(&(share, id))),
-                None => drop(self.release(id)),
+                None => _ = self.release(id),
             },
             Event::FixedDelay(delay) => {
                 self.fixed_delay = delay;

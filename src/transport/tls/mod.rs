@@ -41,6 +41,6 @@ pub(crate) use net::server_name;
 pub use net::{SecureListener, SecureNet};
 pub use provider::{check_cipher_suite, is_insecure_suite, version_of_suite};
 pub use self_signed::self_signed;
-pub use settings::{CertificateFiles, FileFlag, TlsError, TlsSettings, TlsVersion};
+pub use settings::{CertificateFiles, FileFlag, TlsSettings, TlsVersion};
 pub use stream::SecureStream;
 pub(crate) use x509::{first_block, public_key_of};

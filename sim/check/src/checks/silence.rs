@@ -270,18 +270,11 @@ mod tests {
     use crate::circumstances::SECOND;
 
     #[test]
-    fn only_a_logged_keep_alive_may_outlast_its_session() {
-        let is_reported = |is_older: bool, sync_ns: u64, waited_ns: Option<u64>| {
-            let timing = Timing { sync_ns, ..Timing::default() };
-            let mut checks = Checks::new(&CheckConfig { voters: vec![1], timing, ..CheckConfig::default() });
-            checks.on_version(1, is_older);
-            checks.faults.started(0, 1);
-            checks.on_session_lost(610 * SECOND, 1, 7, 600 * SECOND, waited_ns).is_err()
-        };
-        let unanswered = Some(6 * SECOND);
-        assert!(!is_reported(true, 2 * SECOND, unanswered));
-        assert!(is_reported(false, 2 * SECOND, unanswered), "current members renew in memory");
-        assert!(is_reported(true, SECOND / 10, unanswered), "the log was fast enough");
-        assert!(is_reported(true, 2 * SECOND, None), "the lease has ended early");
+    fn slow_disks_excuse_no_lost_session() {
+        let timing = Timing { sync_ns: 2 * SECOND, ..Timing::default() };
+        let mut checks = Checks::new(&CheckConfig { voters: vec![1], timing, ..CheckConfig::default() });
+        checks.on_version(1, true);
+        checks.faults.started(0, 1);
+        assert!(checks.on_session_lost(610 * SECOND, 1, 7, 600 * SECOND).is_err());
     }
 }

@@ -153,9 +153,13 @@ impl<W> Keeper<W> {
         if self.term().is_some_and(|term| term < at.view.leases().term()) && !mutant!(DeposedLeaderTicks) {
             self.resign(out);
         }
-        // Only a later leader, of the previous release, lowers the version this far.
-        if matches!(self.role, Role::Leading(_)) && at.view.level() < DELEGATION_LEVEL {
+        // A leader of the previous release may lower the version this far, and this member may see that before it steps down.
+        if let Role::Leading(leading) = &self.role
+            && at.view.level() < DELEGATION_LEVEL
+        {
+            let (term, stage) = (leading.clock().term, Stage::Failed { retry_at: at.now + RETRY });
             self.resign(out);
+            self.role = Role::Elected { term, stage, waiting: VecDeque::new() };
         }
         match (event, &mut self.role) {
             (Event::Elected(term), _) => {
