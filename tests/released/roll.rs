@@ -41,7 +41,13 @@ fn roll() {
         downgrade(&members, DowngradeAction::Enable, "3.6.0");
         one_at_a_time(&mut members, &released, &load);
         downgrade(&members, DowngradeAction::Cancel, "3.7.0");
+        // A downgrade that the release has prepared keeps the way back open throughout the upgrade.
+        downgrade(&members, DowngradeAction::Enable, "3.6.0");
         one_at_a_time(&mut members, current, &load);
+        await_storage(&members, "3.6.0");
+        one_at_a_time(&mut members, &released, &load);
+        one_at_a_time(&mut members, current, &load);
+        downgrade(&members, DowngradeAction::Cancel, "3.7.0");
     } else {
         members[0].stop();
         members.iter_mut().for_each(Member::kill);
@@ -75,12 +81,16 @@ fn one_at_a_time(members: &mut [Member], binary: &str, load: &Load) {
 fn downgrade(members: &[Member], action: DowngradeAction, storage: &str) {
     let request = pb::DowngradeRequest { action: action.into(), version: "3.6".into() };
     members[0].root().send("Maintenance/Downgrade", request);
+    await_storage(members, storage);
+    println!("downgrade {}: all members report storage {storage}", action.as_str_name().to_lowercase());
+}
+
+fn await_storage(members: &[Member], storage: &str) {
     for member in members {
         eventually(storage, || {
             member.version().find(&format!("\"storage\":\"{storage}\"")).ok_or(member.version())
         });
     }
-    println!("downgrade {}: all members report storage {storage}", action.as_str_name().to_lowercase());
 }
 
 /// Some values are large enough for the current build to keep them on disk.
