@@ -18,7 +18,6 @@ use super::values::{FlagValues, Problems};
 use super::{duration, feature_gates, spans, takeover, tls, urls};
 use crate::api::ServerOptions;
 use crate::node::{AutoCompaction, InitialMember, NodeConfig};
-use crate::runtime::Machine;
 use crate::transport::tls::TlsSettings;
 use crate::types::{Url, limits};
 
@@ -68,7 +67,7 @@ pub fn parse(
     values: &FlagValues,
     is_initialized: impl FnOnce(&Path) -> bool,
 ) -> Result<Options, Vec<String>> {
-    parse_for(values, crate::os::OsHost.processors(), is_initialized)
+    parse_for(values, crate::runtime::Machine::processors(&crate::os::OsHost), is_initialized)
 }
 
 /// [`parse`] for a machine with so many processors.
