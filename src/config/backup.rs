@@ -1,6 +1,6 @@
 //! The place of a continuous backup, from its URL and the environment.
 //!
-//! `file:///PATH` is a directory. `s3://BUCKET/FOLDER`, `gs://` and `az://` are buckets (`s3/`).
+//! `file:///PATH` is a directory. `s3://BUCKET/FOLDER`, `gs://` and `az://` are buckets (`backup/s3/`).
 
 use std::fmt;
 use std::path::{Path, PathBuf};

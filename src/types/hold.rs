@@ -2,7 +2,7 @@
 //!
 //! A record owns neither its table nor, once it is removed from the store, its large value. Clones of records linger
 //! in many places, such as the separators of persistent trees. Only a [`Hold`] keeps removed data, and every view of a
-//! member's state has one. `checkpoint/garbage` counts what they keep, and revokes them.
+//! member's state has one. `store/checkpoint/garbage` counts what they keep, and revokes them.
 //!
 //! Time is divided into *epochs*: one begins whenever records leave the state.
 //!

@@ -1,6 +1,6 @@
 //! Plain values that all modules share: requests, responses, records, log entries, errors, limits.
 //!
-//! Names are etcd's for etcd's concepts and Raft's for Raft's. No serde here: `codec/` has its own
+//! Names are etcd's for etcd's concepts and Raft's for Raft's. No serde here: `store/codec/` has its own
 //! structs for the bytes on disk and wire, so these types can change without changing a format.
 
 #[cfg(mutants)]

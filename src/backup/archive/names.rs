@@ -10,8 +10,8 @@
 //! the section is named after, and has the log that was written from then on. Where the log cannot be continued, another
 //! history begins.
 //!
-//! A `log-` object is a piece (`codec/log/piece`). Part 0 of a base is a piece without entries, and the other parts are
-//! snapshot frames (`codec/snapshot`). `<cluster>` has 16 hexadecimal digits, and `<time>` is Unix time in milliseconds.
+//! A `log-` object is a piece (`store/codec/log/piece`). Part 0 of a base is a piece without entries, and the other parts are
+//! snapshot frames (`store/codec/snapshot`). `<cluster>` has 16 hexadecimal digits, and `<time>` is Unix time in milliseconds.
 
 use std::fmt;
 

@@ -1,5 +1,5 @@
 //! Requests through reqwest, which follows `HTTPS_PROXY` and `NO_PROXY`. Certificates are verified by the rules of
-//! `tls/`.
+//! `transport/tls/`.
 
 use std::fmt;
 use std::marker::PhantomData;

@@ -3,7 +3,7 @@
 mutants! {
     /// Members count the votes and acknowledgements of a member that returns with an emptied data directory.
     /// Known to break `raft:leader-completeness`.
-    EmptiedDirectoryAccepted => "emptied-directory-accepted", "wiped-member", [];
+    EmptiedDirectoryAccepted => "emptied-directory-accepted", "lost-data", [];
     /// A member that has missed a downgrade refuses the members that run the previous version.
     StaleLevelRequired => "stale-level-required", "missed-downgrade", ["cluster:availability"];
     /// A member ends when another one answers a hello that is older than its newest entries.

@@ -1,7 +1,7 @@
 //! All memory that clients and other members can make a member hold (docs/reference/limits.md).
 //!
 //! A charge is released on drop, and travels inside the `Bytes` that it pays for. A connection needs a `ClientMemory`,
-//! every request passes `server/http/door`, and every message is assembled in a `server/grpc/request_buffer`.
+//! every request passes `api/http/door`, and every message is assembled in a `api/grpc/request_buffer`.
 //!
 //! - Requests: messages above 4 KiB, also once decompressed or converted. An incomplete one counts 8 KiB more.
 //! - Reads: a large read holds up to 256 KiB of unsent data, two chunks of 32 KiB and 128 KiB of record references. A

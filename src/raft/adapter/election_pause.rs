@@ -4,7 +4,7 @@
 //! fixed, so the next election would begin before that. Therefore a member neither asks for pre-votes nor grants them
 //! while it saves a vote, and for a multiple of that time afterwards.
 //!
-//! Tested by the scenarios `slow-syncs` and `slowing-disks`.
+//! Tested by the scenario `slowing-disks`.
 
 use std::future::Future;
 use std::sync::Mutex;

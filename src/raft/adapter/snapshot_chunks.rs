@@ -1,4 +1,4 @@
-//! Encodes a state as the chunks of a snapshot, without the records that the receiver holds (`codec/resume`).
+//! Encodes a state as the chunks of a snapshot, without the records that the receiver holds (`store/codec/resume`).
 
 use std::collections::VecDeque;
 use std::sync::Arc;

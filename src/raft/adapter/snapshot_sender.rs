@@ -1,4 +1,4 @@
-//! Sends a snapshot in chunks, without the records that the receiver holds (`codec/resume`).
+//! Sends a snapshot in chunks, without the records that the receiver holds (`store/codec/resume`).
 //!
 //! No step has a time limit, because each may take any time on a slow link or disk, and would take as long again in the
 //! next attempt. The link notices a member that has failed.

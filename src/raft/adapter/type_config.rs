@@ -141,7 +141,7 @@ const LEASE_PERCENT: u32 = 65;
 ///
 /// openraft's leader lease lasts `election_timeout_max`, and a follower campaigns after the lease plus its
 /// own random timeout. With random timeouts of 0.45–0.65 T, that is 1.1–1.3 T after the last message of its
-/// leader: behind the turns of `raft/failover`, which begin at T.
+/// leader: behind the turns of `leadership/following`, which begin at T.
 pub fn raft_config(heartbeat_ms: u64, election_ms: u64) -> openraft::Config {
     openraft::Config {
         cluster_name: "etched".to_string(),

@@ -66,7 +66,7 @@ pub(in crate::raft) trait RequestHandler: Send + Sync + 'static {
 pub(in crate::raft) trait SnapshotHandler: Send {
     /// Serves one request. The next request follows after the reply.
     fn handle(&mut self, request: Request) -> BoxFuture<'_, Reply>;
-    /// Answers a question of `codec/resume`.
+    /// Answers a question of `store/codec/resume`.
     fn answer(&mut self, question: Bytes) -> BoxFuture<'_, Answer>;
     /// Ends the transfer, which its sender has abandoned. What has arrived is still written.
     fn give_up(&mut self) -> BoxFuture<'_, ()>;
