@@ -175,7 +175,7 @@ async fn open<H: Host>(
     imported: Option<Imported<H::Runtime>>,
 ) -> Result<Option<Node<H::Runtime>>, String> {
     match &options.discovery {
-        Some(discovery) => discovery.complete_on(host, &mut options.node).await?,
+        Some(discovery) => discovery.complete(host, &mut options.node).await?,
         None => advertised::check::<H::Runtime>(&host.net(), &options.node, intended).await?,
     }
     let (disk, log) = directory.disks()?;

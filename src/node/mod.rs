@@ -73,7 +73,6 @@ use api::Header;
 use auth::Logins;
 use integrity::Integrity;
 use published::Published;
-use sharing::budget::Budget;
 use sharing::budgets::Budgets;
 use sharing::slots::WorkSlots;
 use space::Space;
@@ -195,11 +194,6 @@ impl<R: Runtime> Node<R> {
     /// The member's counters.
     pub fn metrics(&self) -> &Metrics {
         &self.inner.metrics
-    }
-
-    /// The memory of requests.
-    pub fn request_budget(&self) -> &Budget {
-        self.inner.budgets.requests()
     }
 
     pub(crate) fn budgets(&self) -> &Budgets {

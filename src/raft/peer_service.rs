@@ -24,14 +24,10 @@ pub trait NodeRequestHandler: Send + Sync + 'static {
     fn handle(&self, request: Request) -> BoxFuture<'static, Reply>;
 
     /// Serves [`Message::Read`]. `None` if this member does not.
-    fn read(&self, _question: Bytes) -> BoxFuture<'static, Option<Bytes>> {
-        Box::pin(async { None })
-    }
+    fn read(&self, question: Bytes) -> BoxFuture<'static, Option<Bytes>>;
 
     /// The JSON at an HTTP path of the peer port.
-    fn page(&self, _path: &str) -> Option<String> {
-        None
-    }
+    fn page(&self, path: &str) -> Option<String>;
 }
 
 impl<R: Runtime> Consensus<R> {

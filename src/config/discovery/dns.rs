@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use super::super::values::FlagValues;
 use crate::node::InitialMember;
-use crate::os::OsHost;
 use crate::runtime::{Machine, Net, is_same_url, timeout};
 
 /// The services whose records name members, and the scheme of their URLs.
@@ -28,11 +27,7 @@ impl DnsNames {
     }
 
     /// All members. `own` is this one, as the flags describe it.
-    pub async fn members(&self, own: &InitialMember) -> Result<Vec<InitialMember>, String> {
-        self.members_on(&OsHost, own).await
-    }
-
-    pub(super) async fn members_on<M: Machine>(
+    pub(super) async fn members<M: Machine>(
         &self,
         machine: &M,
         own: &InitialMember,
@@ -98,6 +93,7 @@ async fn identify(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::os::OsHost;
 
     fn identified(urls: &[&str], own: &str) -> Result<Vec<InitialMember>, String> {
         let own = InitialMember { name: "own".to_owned(), peer_urls: vec![own.to_owned()] };

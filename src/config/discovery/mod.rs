@@ -7,7 +7,6 @@ mod registry;
 use super::member_list;
 use super::values::{FlagValues, Problems};
 use crate::node::NodeConfig;
-use crate::os::OsHost;
 use crate::runtime::Machine;
 use crate::transport::tls::TlsSettings;
 use dns::DnsNames;
@@ -56,19 +55,15 @@ impl Discovery {
 
     /// Finds the members, and puts them into `config`. Its initial cluster is this member alone before. Errors: one line
     /// with the remedy.
-    pub async fn complete(&self, config: &mut NodeConfig) -> Result<(), String> {
-        self.complete_on(&OsHost, config).await
-    }
-
-    pub(crate) async fn complete_on<M: Machine>(
+    pub(crate) async fn complete<M: Machine>(
         &self,
         machine: &M,
         config: &mut NodeConfig,
     ) -> Result<(), String> {
         let Some(own) = config.initial_cluster.first() else { return Ok(()) };
         config.initial_cluster = match self {
-            Discovery::Dns(names) => names.members_on(machine, own).await?,
-            Discovery::Registry(registry) => registry.members_on(machine, own).await?,
+            Discovery::Dns(names) => names.members(machine, own).await?,
+            Discovery::Registry(registry) => registry.members(machine, own).await?,
         };
         if let Discovery::Registry(registry) = self {
             config.initial_cluster_token = registry.token().to_owned();

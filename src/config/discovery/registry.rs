@@ -10,7 +10,6 @@ use super::super::values::{FlagValues, Problems};
 use super::super::{member_list, tls};
 use crate::api::client::{FoundKey, KeysClient, KeysError};
 use crate::node::InitialMember;
-use crate::os::OsHost;
 use crate::runtime::{Machine, Runtime, timeout};
 use crate::state::members::id::member_id;
 use crate::transport::tls::{SecureNet, TlsSettings};
@@ -105,11 +104,7 @@ impl Registry {
     }
 
     /// Registers `own`, this member, and returns all members once they have registered.
-    pub async fn members(&self, own: &InitialMember) -> Result<Vec<InitialMember>, String> {
-        self.members_on(&OsHost, own).await
-    }
-
-    pub(super) async fn members_on<M: Machine>(
+    pub(super) async fn members<M: Machine>(
         &self,
         machine: &M,
         own: &InitialMember,

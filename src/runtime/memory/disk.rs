@@ -94,15 +94,6 @@ impl MemoryDisk {
         });
     }
 
-    /// Simulates a failed sync of the whole file: its bytes stay visible, but are not durable, and a later
-    /// sync does not write them.
-    pub fn lose_sync(&self, path: &str) {
-        lock(&self.medium).change_directly(path, |content| {
-            content.durable.clear();
-            content.pending.clear();
-        });
-    }
-
     /// Renames a file directly, or removes it (`None`).
     pub fn misplace(&self, path: &str, to: Option<&str>) {
         let mut medium = lock(&self.medium);
