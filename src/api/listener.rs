@@ -29,14 +29,8 @@ const ACCEPT_RETRY_PAUSE: Duration = Duration::from_millis(10);
 /// Pause while a connection that has given way closes on another thread.
 const CLOSING_PAUSE: Duration = Duration::from_millis(1);
 
-/// [`serve_traced`] without spans.
-#[cfg(any(test, mutants))]
-pub async fn serve<R: Runtime, L: Listener>(node: Node<R>, listener: L, options: ServerOptions) {
-    serve_traced(node, listener, options, None).await;
-}
-
 /// Serves the clients of `listener` until the node stops, with a span for each call.
-pub(crate) async fn serve_traced<R: Runtime, L: Listener>(
+pub async fn serve<R: Runtime, L: Listener>(
     node: Node<R>,
     listener: L,
     options: ServerOptions,
@@ -48,18 +42,9 @@ pub(crate) async fn serve_traced<R: Runtime, L: Listener>(
     serve_with::<R, _, _>(handler, node.budgets(), number, node.stopping(), listener, options).await;
 }
 
-/// Serves metrics and health checks alone on `listener` until the node stops. `node` is empty while it opens.
-#[cfg(any(test, mutants))]
+/// Serves metrics and health checks alone on `listener` until the node stops, and the `early` pages as long as there are
+/// any. `node` is empty while it opens.
 pub async fn serve_monitoring<R: Runtime, L: Listener>(
-    node: watch::Receiver<Option<Node<R>>>,
-    listener: L,
-    options: ServerOptions,
-) {
-    serve_monitoring_with(node, watch::channel(None).1, listener, options).await;
-}
-
-/// Like [`serve_monitoring`], but with the `early` pages as long as there are any.
-pub(crate) async fn serve_monitoring_with<R: Runtime, L: Listener>(
     node: watch::Receiver<Option<Node<R>>>,
     early: watch::Receiver<Option<Pages>>,
     listener: L,

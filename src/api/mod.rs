@@ -40,9 +40,7 @@ pub use self::http::h2_rewriter::Rewriter as AuthorityRewriter;
 /// hyper's I/O traits for a stream, for the simulator's HTTP clients.
 #[cfg(mutants)]
 pub use crate::transport::hyper_adapter::HyperIo as HyperStream;
-#[cfg(any(test, mutants))]
 pub use listener::{serve, serve_monitoring};
-pub(crate) use listener::{serve_monitoring_with, serve_traced};
 pub(crate) use spans::{SpanSettings, Spans};
 
 /// Limits of client connections.

@@ -33,14 +33,14 @@ pub(crate) struct SpanSettings {
 
 /// Makes spans and sends them in batches. If the collector is slow, they are dropped.
 #[derive(Clone)]
-pub(crate) struct Spans {
+pub struct Spans {
     provider: SdkTracerProvider,
     tracer: SdkTracer,
 }
 
 impl Spans {
     /// `None` on a machine that cannot reach a collector.
-    pub fn start(machine: &impl Machine, settings: &SpanSettings) -> Result<Option<Spans>, String> {
+    pub(crate) fn start(machine: &impl Machine, settings: &SpanSettings) -> Result<Option<Spans>, String> {
         let Some(provider) = exporting(machine, &settings.collector)? else { return Ok(None) };
         let instance = Some(settings.instance_id.clone()).filter(|id| !id.is_empty());
         let resource = Resource::builder().with_service_name(settings.service_name.clone());

@@ -1,7 +1,7 @@
 //! A member's ports for clients and for metrics, and their servers.
 
 use super::host::{Host, Workers};
-use crate::api::{Offer, ServerOptions, SpanSettings, Spans, serve_monitoring_with, serve_traced};
+use crate::api::{Offer, ServerOptions, SpanSettings, Spans, serve, serve_monitoring};
 use crate::config::options::Options;
 use crate::config::tls;
 use crate::node::Node;
@@ -70,7 +70,7 @@ impl<H: Host> Listeners<H> {
             };
             H::Runtime::spawn(
                 "monitoring",
-                serve_monitoring_with(node.clone(), early_pages.subscribe(), listener, limits),
+                serve_monitoring(node.clone(), early_pages.subscribe(), listener, limits),
             )
         };
         let servers = metrics.into_iter().map(serve_metrics).collect();
@@ -85,12 +85,7 @@ impl<H: Host> Listeners<H> {
         for (listener, &offer) in self.waiting.drain(..).zip(&self.offers) {
             let (address, is_encrypted) = (listener.local_address(), listener.is_encrypted());
             let servers = self.workers.serve(listener, |share| {
-                serve_traced(
-                    node.clone(),
-                    share,
-                    ServerOptions { offer, ..self.limits.clone() },
-                    self.spans.clone(),
-                )
+                serve(node.clone(), share, ServerOptions { offer, ..self.limits.clone() }, self.spans.clone())
             });
             self.servers
                 .extend(servers.map_err(|error| format!("cannot serve clients on {address}: {error}"))?);

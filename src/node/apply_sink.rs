@@ -77,7 +77,7 @@ impl<R: Runtime> ApplySink for NodeApplySink<R> {
         batch.iter().for_each(|entry| self.logins.applied(entry));
         self.space.published(&view);
         let (revision, take_memory) = (view.revision(), |bytes| self.space.memory.take_for_events(bytes));
-        self.published.advance(|hub| hub.publish_within(view, &events, &take_memory));
+        self.published.advance(|hub| hub.publish(view, &events, &take_memory));
         R::observe(Observation::Published { revision });
         let is_large = events.len() >= MANY_KEYS;
         if is_large {

@@ -90,13 +90,13 @@ impl Streams {
                 let value = vec![b'x'; length].into();
                 let put = PutRequest { key: key.to_owned().into(), value, ..PutRequest::default() };
                 let applied = self.store.apply(Command::Put(put));
-                self.hub.publish(self.store.state.view(), &applied.events);
+                self.hub.publish(self.store.state.view(), &applied.events, &|_| true);
                 return Ok(format!("= rev {}\n", applied.revision));
             }
             _ => {
                 let (response, applied) = self.store.respond(&parse_request(line, request)?);
                 let events = applied.map(|applied| applied.events).unwrap_or_default();
-                self.hub.publish(self.store.state.view(), &events);
+                self.hub.publish(self.store.state.view(), &events, &|_| true);
                 return Ok(render(&response.map_err(failure)));
             }
         }
@@ -113,7 +113,7 @@ impl Streams {
             let mut outputs = Vec::new();
             self.hub.take(stream, READ_BYTES, &mut outputs);
             outputs.iter().for_each(|output| text.push_str(&message(output)));
-            if outputs.is_empty() && self.hub.catch_up_now() {
+            if outputs.is_empty() && self.hub.catch_up_now(&|_| true) {
                 text.push_str("= catch up\n");
             }
         }

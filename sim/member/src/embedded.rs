@@ -36,7 +36,7 @@ pub fn start_on_plain_host(host: &SimHost, flags: Vec<String>) -> Result<Member<
 }
 
 pub fn serve(node: Node<SimRuntime>, listener: Listener, options: ServerOptions) -> BoxFuture<'static, ()> {
-    Box::pin(api::serve(node, listener, options))
+    Box::pin(api::serve(node, listener, options, None))
 }
 
 pub fn serve_monitoring(
@@ -44,7 +44,7 @@ pub fn serve_monitoring(
     listener: Listener,
     options: ServerOptions,
 ) -> BoxFuture<'static, ()> {
-    Box::pin(api::serve_monitoring(node, listener, options))
+    Box::pin(api::serve_monitoring(node, watch::channel(None).1, listener, options))
 }
 
 pub fn enable_downgrade<'a>(

@@ -172,9 +172,9 @@ fn errors_and_own_leases() {
             member.node.granted_leases(RequestContext::default(), |ids, _| ids).await.expect("a list");
         assert_eq!(leases.len(), 1);
         assert_eq!(held.key, format!("l/{:x}", leases[0]));
-        let (left, _) = member
+        let left = member
             .node
-            .lease_time_to_live(leases[0], false, RequestContext::default())
+            .lease_time_to_live(leases[0], false, RequestContext::default(), |found, _| found)
             .await
             .expect("a lease");
         assert_eq!(left.expect("it lives").granted_ttl, 60);

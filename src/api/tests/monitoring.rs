@@ -149,8 +149,11 @@ fn a_monitoring_port_needs_no_quorum() {
         let listener = TestNet.listen("127.0.0.1:0").await.expect("a port");
         let address = listener.local_address();
         let (opened, opening) = crate::runtime::channel::watch::channel(None);
-        let server =
-            TestRuntime::spawn("monitoring", serve_monitoring(opening, listener, ServerOptions::default()));
+        let no_pages = crate::runtime::channel::watch::channel(None).1;
+        let server = TestRuntime::spawn(
+            "monitoring",
+            serve_monitoring(opening, no_pages, listener, ServerOptions::default()),
+        );
         assert!(http1(&address, "GET /livez").await.starts_with("HTTP/1.1 200 "), "before the node is open");
         assert!(http1(&address, "GET /readyz").await.starts_with("HTTP/1.1 503 "));
         assert!(opened.send(Some(member.node.clone())).is_ok());

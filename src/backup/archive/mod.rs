@@ -40,9 +40,9 @@ pub use objects::{Archive, End};
 pub(crate) use objects::{MAX_OBJECT_BYTES, Seal, is_id_of};
 pub(crate) use pace::{Failure, Pace, Step};
 pub use replay::Target;
-pub(crate) use restore::restore_with_doubts;
 #[cfg(test)]
-pub(crate) use restore::{Restored, restore};
+pub(crate) use restore::Restored;
+pub(crate) use restore::restore;
 pub(crate) use status::unreadable_sections;
 pub use status::{Span, status};
 pub(crate) use timeline::{SKEW_MS, is_written_after};

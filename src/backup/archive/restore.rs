@@ -35,19 +35,12 @@ pub(super) fn failed(error: std::io::Error) -> String {
     Failure::from(error).into()
 }
 
-#[cfg(test)]
-pub async fn restore(archive: &Archive, cluster_id: Option<u64>, target: Target) -> Result<Restored, String> {
-    let (restored, doubts, _) = restore_with_doubts(archive, cluster_id, target, u64::MAX).await?;
-    doubts.iter().for_each(|doubt| tracing::warn!("{doubt}"));
-    Ok(restored)
-}
-
 /// The state of `target`. With the backups of several clusters in one place, `cluster_id` chooses one.
 /// Errors: one line. Nothing is restored if a part that is needed is missing or damaged.
 ///
 /// Also returns what the operator should check, one sentence each. Large values beyond
 /// `resident_bytes` stay in the backup.
-pub(crate) async fn restore_with_doubts(
+pub(crate) async fn restore(
     archive: &Archive,
     cluster_id: Option<u64>,
     target: Target,

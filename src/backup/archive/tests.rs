@@ -99,7 +99,7 @@ impl Source {
     }
 
     async fn restored(&self, target: Target) -> Result<Digest, String> {
-        restore(&self.archive, None, target).await.map(|restored| restored.view.digest())
+        restore(&self.archive, None, target, u64::MAX).await.map(|(restored, ..)| restored.view.digest())
     }
 
     async fn error(&self, target: Target) -> String {
@@ -276,8 +276,8 @@ fn gaps_between_histories_are_refused() {
         source.history = History { cluster_id: 0xab, number: 1 };
         source.base().await;
         assert!(source.error(Target::Newest).await.contains("--cluster-id: 7, ab"));
-        assert!(restore(&source.archive, Some(CLUSTER), Target::Newest).await.is_ok());
-        assert!(restore(&source.archive, Some(1), Target::Newest).await.is_err());
+        assert!(restore(&source.archive, Some(CLUSTER), Target::Newest, u64::MAX).await.is_ok());
+        assert!(restore(&source.archive, Some(1), Target::Newest, u64::MAX).await.is_err());
     })
     .expect("no crash");
 }
@@ -424,9 +424,8 @@ fn a_clock_that_was_wrong_never_gives_the_state_of_another_time() {
             }
         }
         let source = with_clock(300, |index| if index == 100 { HOUR_MS } else { 0 }).await;
-        let (_, doubts, _) = restore_with_doubts(&source.archive, None, Target::Time(150_000), u64::MAX)
-            .await
-            .expect("restored");
+        let (_, doubts, _) =
+            restore(&source.archive, None, Target::Time(150_000), u64::MAX).await.expect("restored");
         assert!(doubts.concat().contains("clock was wrong"));
     })
     .expect("no crash");
@@ -570,7 +569,7 @@ fn large_values_stay_in_the_backup_until_they_are_needed() {
         }
         source.save(4).await;
         assert_eq!(source.problems().await, "");
-        let restored = restore_with_doubts(&source.archive, None, Target::Newest, RESIDENT_BYTES).await;
+        let restored = restore(&source.archive, None, Target::Newest, RESIDENT_BYTES).await;
         let (restored, _, mut values) = restored.expect("restored");
         let records: Vec<KeyValue> = restored.view.records().collect();
         assert_eq!(records.iter().filter(|record| record.cached().is_some()).count(), 2);

@@ -5,7 +5,7 @@ use super::flags::Given;
 use super::host::UtilHost;
 use super::new_directory;
 use crate::backup::archive::{
-    Archive, Audit, RESIDENT_BYTES, Span, Target, audit, restore_with_doubts, status, unreadable_sections,
+    Archive, Audit, RESIDENT_BYTES, Span, Target, audit, restore, status, unreadable_sections,
 };
 use crate::backup::snapshot::{Content, v2_of};
 use crate::config::backup::{BackupUrl, read_keys, without_secrets};
@@ -79,8 +79,7 @@ pub(super) async fn run_restore(host: &impl UtilHost, given: Given) -> Result<St
     let usage = "etched util backup restore URL --at=REVISION|TIME --data-dir=DIR";
     let archive = open(host, &given, usage)?;
     let progress = host.progress("replaying the backup", None);
-    let (restored, doubts, values) =
-        restore_with_doubts(&archive, cluster_id, target, RESIDENT_BYTES).await?;
+    let (restored, doubts, values) = restore(&archive, cluster_id, target, RESIDENT_BYTES).await?;
     let mut text = format!(
         "Restored revision {} of cluster {:x}, its state since {}.\n",
         restored.view.revision(),

@@ -7,9 +7,7 @@ use super::client::{Client, add_variables, explain_all};
 use super::flags::Given;
 use super::host::UtilHost;
 use crate::api::client::{CallError, OperatorClient};
-use crate::backup::archive::{
-    Archive, RESIDENT_BYTES, SKEW_MS, Span, Target, is_id_of, restore_with_doubts, status,
-};
+use crate::backup::archive::{Archive, RESIDENT_BYTES, SKEW_MS, Span, Target, is_id_of, restore, status};
 use crate::runtime::{Runtime, WallTime};
 use crate::types::Error;
 
@@ -57,7 +55,7 @@ async fn attempt<R: Runtime>(
         let cluster = ask(client).await?;
         (live, saved_as) = (Some(cluster), Some(backup_of(archive, cluster, chosen).await?));
     }
-    let (restored, ..) = restore_with_doubts(archive, saved_as, Target::Newest, RESIDENT_BYTES).await?;
+    let (restored, ..) = restore(archive, saved_as, Target::Newest, RESIDENT_BYTES).await?;
     let (id, revision, time) = (restored.cluster_id, restored.view.revision(), restored.time);
     if let Some(client) = client
         && let Live { revision: newest, .. } = ask(client).await?

@@ -8,7 +8,7 @@ use crate::config::options::{self, Options};
 use crate::config::v2::ENABLE_FLAG;
 use crate::config::{arguments, member_list};
 use crate::node::directory::{DataDirectory, paths};
-use crate::node::{Restored, restore_from};
+use crate::node::{Restored, restore};
 use crate::state::v2;
 use crate::types::Raise;
 
@@ -93,7 +93,7 @@ pub(super) async fn write_from<H: UtilHost>(
         return Err(not_empty(options));
     }
     let restored =
-        restore_from::<H::Runtime>(&claim.arrange()?, &options.node, (content, v2), backup, raise).await;
+        restore::<H::Runtime>(&claim.arrange()?, &options.node, (content, v2), backup, raise).await;
     let Restored { member_id, cluster_id } = restored.map_err(|error| error.to_string())?;
     claim.keep();
     let members: Vec<String> = options.node.initial_cluster.iter().map(member_list::write).collect();

@@ -11,7 +11,7 @@ pub(crate) mod takeover;
 pub(crate) use background_hash::BackgroundHash;
 
 pub use crate::backup::snapshot::{SnapshotStream, StreamStep};
-pub(crate) use restore::restore_from;
-pub use restore::{Restored, restore};
+pub use restore::Restored;
+pub(crate) use restore::restore;
 pub(crate) use salvage::{Losses, Salvaged, salvage};
 pub use survivor::Survivor;

@@ -32,18 +32,9 @@ pub struct Restored {
 }
 
 /// Writes the data directory `disk`, which must be empty, for the member that `config` names in its initial cluster.
-/// That cluster begins above all revisions that earlier ones have used.
-pub async fn restore<R: Runtime>(
-    disk: &R::Disk,
-    config: &NodeConfig,
-    content: Content,
-) -> Result<Restored, OpenError> {
-    restore_from::<R>(disk, config, (content, v2::Store::default()), None, Some(0)).await
-}
-
-/// The same with a v2 store, and for content whose large values may be in a continuous backup. The cluster raises the
-/// revision by at least `raise`, or keeps it.
-pub(crate) async fn restore_from<R: Runtime>(
+/// Large values of `content` may be in a continuous `backup`. The cluster raises the revision by at least `raise`, or
+/// keeps it.
+pub(crate) async fn restore<R: Runtime>(
     disk: &R::Disk,
     config: &NodeConfig,
     (content, v2): (Content, v2::Store),

@@ -53,11 +53,7 @@ pub(crate) async fn catch_up<H: History>(
 
 impl<H: History> Hub<H> {
     /// Does the hub's upkeep and one batch of the catch-up without a pause. Returns whether the batch had watchers.
-    pub fn catch_up_now(&mut self) -> bool {
-        self.catch_up_within(&|_| true)
-    }
-
-    pub(crate) fn catch_up_within(&mut self, take_memory: TakeMemory<'_>) -> bool {
+    pub fn catch_up_now(&mut self, take_memory: TakeMemory<'_>) -> bool {
         while self.needs_upkeep() {
             self.keep_up();
         }

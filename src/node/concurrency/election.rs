@@ -80,15 +80,6 @@ impl<R: Runtime> Node<R> {
     }
 
     /// Election.Leader: the key of the leader. Errors: ElectionNoLeader.
-    pub async fn election_leader(
-        &self,
-        name: &[u8],
-        context: RequestContext,
-    ) -> Result<(KeyValue, Header), Error> {
-        self.find_leader(name, context).await?.load(self, context).await
-    }
-
-    /// The same without loading the value.
     pub(crate) async fn find_leader(
         &self,
         name: &[u8],
@@ -126,11 +117,6 @@ pub struct ElectionObserver<R: Runtime> {
 
 impl<R: Runtime> ElectionObserver<R> {
     /// Waits for the next leader or the next value.
-    pub async fn next(&mut self) -> Result<(KeyValue, Header), Error> {
-        self.find_next().await?.load(&self.node, self.context).await
-    }
-
-    /// The same without loading the value.
     pub(crate) async fn find_next(&mut self) -> Result<FoundLeader, Error> {
         if let Some((created, events)) = &mut self.leader {
             if let Some(event) = events.next().await?

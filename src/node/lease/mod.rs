@@ -106,21 +106,12 @@ impl<R: Runtime> Node<R> {
     }
 
     /// Lease.LeaseTimeToLive (etcd:L6): the remaining TTL by the leader's clock, and the lease's keys if
-    /// `keys` is set. `None` if there is no such lease. Linearizable.
+    /// `keys` is set. `None` if there is no such lease. Linearizable. Returns what `finish` makes of it, on another
+    /// thread if there are many keys.
     ///
     /// Errors: Timeout, DeadlineExceeded, Stopped; UserEmpty; with `keys`, PermissionDenied without read
     /// permission for all of them (etcd:MA14).
-    pub async fn lease_time_to_live(
-        &self,
-        id: LeaseId,
-        keys: bool,
-        context: RequestContext,
-    ) -> Result<(Option<LeaseTimeToLiveResponse>, Header), Error> {
-        self.lease_time_to_live_as(id, keys, context, |found, header| (found, header)).await
-    }
-
-    /// What `finish` makes of the same, on another thread if there are many keys.
-    pub(crate) async fn lease_time_to_live_as<T: Send + 'static>(
+    pub(crate) async fn lease_time_to_live<T: Send + 'static>(
         &self,
         id: LeaseId,
         keys: bool,

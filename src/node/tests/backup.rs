@@ -33,7 +33,8 @@ async fn saved(name: &str) -> Content {
 impl Cluster {
     async fn restore(&self, n: usize, content: &Content) -> Restored {
         let disk = TestDisk::at(&self.root.join(format!("n{n}")));
-        restore::<TestRuntime>(&disk, &self.configs[n], content.clone()).await.expect("restored")
+        let data = (content.clone(), Default::default());
+        restore::<TestRuntime>(&disk, &self.configs[n], data, None, Some(0)).await.expect("restored")
     }
 }
 

@@ -8,7 +8,7 @@ use futures_util::future::BoxFuture;
 use super::*;
 use crate::backup::archive::{
     Archive, BackupKey, BackupSettings, BaseLimits, Directory, End, History, Object, ObjectStore, Restored,
-    Section, Target, restore as restore_backup, status,
+    Section, Target, status,
 };
 use crate::backup::snapshot::Content;
 use crate::runtime::lock;
@@ -16,6 +16,14 @@ use crate::store::codec::log::piece;
 use crate::types::{Digest, Payload};
 
 const INTERVAL_MS: u64 = 50;
+
+pub(super) async fn restore_backup(
+    archive: &Archive,
+    id: Option<u64>,
+    target: Target,
+) -> Result<Restored, String> {
+    crate::backup::archive::restore(archive, id, target, u64::MAX).await.map(|(restored, ..)| restored)
+}
 
 impl Cluster {
     /// Saves a backup in a directory of its own, which all members share.
@@ -114,7 +122,8 @@ fn a_cluster_restored_from_a_backup_goes_on() {
         let content = Content::of(&restored.expect("restored").view);
         let cluster = Cluster::new("continuous-restored", 1);
         let disk = TestDisk::at(&cluster.root.join("n0"));
-        restore::<TestRuntime>(&disk, &cluster.configs[0], content).await.expect("written");
+        let data = (content, Default::default());
+        restore::<TestRuntime>(&disk, &cluster.configs[0], data, None, Some(0)).await.expect("written");
         drop(disk);
         let node = cluster.start(0).await;
         assert_eq!(get(&node, "a").await.as_deref(), Some(b"10".as_slice()));

@@ -76,11 +76,15 @@ fn grant_revoke_and_list_on_one_member() {
         assert_eq!(node.granted_leases(context, |ids, _| ids).await.expect("a list"), [-5, granted.id]);
         attach(node, "b", granted.id).await;
         attach(node, "a", granted.id).await;
-        let (found, _) = node.lease_time_to_live(granted.id, true, context).await.expect("a response");
+        let found =
+            node.lease_time_to_live(granted.id, true, context, |found, _| found).await.expect("a response");
         let found = found.expect("the lease exists");
         assert!((98..=100).contains(&found.ttl) && found.granted_ttl == 100);
         assert_eq!(found.keys, ["a", "b"]);
-        assert_eq!(node.lease_time_to_live(77, true, context).await.expect("a response").0, None);
+        assert_eq!(
+            node.lease_time_to_live(77, true, context, |found, _| found).await.expect("a response"),
+            None
+        );
         let header = node.lease_revoke(granted.id, context).await.expect("a revoke");
         assert_eq!(header.revision, 4);
         assert_eq!(get(node, "a").await, None);
@@ -106,7 +110,8 @@ fn keep_alives_through_a_follower_prevent_expiry() {
             last_renewal = TestRuntime::now();
             let (ttl, _) = follower.lease_keep_alive(7, context).await.expect("a response");
             assert_eq!(ttl, TTL);
-            let (found, _) = follower.lease_time_to_live(7, false, context).await.expect("a response");
+            let found =
+                follower.lease_time_to_live(7, false, context, |found, _| found).await.expect("a response");
             assert!(found.is_some_and(|found| found.ttl <= TTL));
             TestRuntime::sleep(Duration::from_millis(300)).await;
         }
@@ -204,7 +209,7 @@ fn a_leader_change_shortens_no_lease_and_expiry_continues() {
         nodes[at].stop().await;
         wait_until_deleted(other, "k").await;
         assert!(TestRuntime::now() - called >= Duration::from_secs(2));
-        let (found, _) = other.lease_time_to_live(8, false, context).await.expect("a response");
+        let found = other.lease_time_to_live(8, false, context, |found, _| found).await.expect("a response");
         assert!(found.expect("the lease exists").ttl > 900);
         for node in &nodes {
             node.stop().await;
@@ -234,7 +239,7 @@ fn leases_keep_their_remaining_ttl_after_a_restart() {
                 Err(error) => panic!("{error}"),
             }
         };
-        let (found, _) = node.lease_time_to_live(-7, true, context).await.expect("a response");
+        let found = node.lease_time_to_live(-7, true, context, |found, _| found).await.expect("a response");
         let found = found.expect("the lease exists");
         assert!((900..=1000).contains(&found.ttl), "{found:?}");
         assert_eq!(found.keys, ["k"]);
@@ -244,7 +249,10 @@ fn leases_keep_their_remaining_ttl_after_a_restart() {
 }
 
 async fn remaining(node: &Node<TestRuntime>) -> i64 {
-    let (found, _) = node.lease_time_to_live(7, false, RequestContext::default()).await.expect("a response");
+    let found = node
+        .lease_time_to_live(7, false, RequestContext::default(), |found, _| found)
+        .await
+        .expect("a response");
     found.expect("the lease exists").ttl
 }
 

@@ -30,7 +30,7 @@ fn a_long_queue_is_handed_on_in_order_without_scans() {
         }
         for waiter in waiters {
             let held = waiter.await.expect("no panic").expect("the lock");
-            let (oldest, _) = node.election_leader(b"l", NONE).await.expect("a holder");
+            let oldest = node.find_leader(b"l", NONE).await.expect("a holder").record;
             assert_eq!(oldest.key(), held.key);
             delete(&node, KeyRange::single(held.key)).await;
         }
@@ -69,7 +69,7 @@ fn the_leader_of_a_long_queue_is_that_of_a_sorted_range() {
                     ..RangeRequest::newest(KeyRange::new(format!("{name}/"), format!("{name}0")))
                 };
                 let expected = node.range(sorted, NONE).await.expect("a range").0.kvs.first().cloned();
-                let found = node.election_leader(name.as_bytes(), NONE).await.ok().map(|(record, _)| record);
+                let found = node.find_leader(name.as_bytes(), NONE).await.ok().map(|leader| leader.record);
                 assert_eq!(found, expected, "in {name} at step {step}");
                 // So that the oldest key changes often.
                 if let Some(oldest) = found.filter(|_| step > 400 && step % 9 == 0) {

@@ -3,12 +3,11 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::continuous::write;
+use super::continuous::{restore_backup, write};
 use super::members::NONE;
 use super::*;
 use crate::backup::archive::{
-    Archive, BackupKey, BackupSettings, Directory, Target, audit, restore as restore_backup, status,
-    unreadable_sections,
+    Archive, BackupKey, BackupSettings, Directory, Target, audit, status, unreadable_sections,
 };
 use crate::types::Error;
 use crate::types::limits::{DELEGATION_LEVEL, MAX_LEVEL};

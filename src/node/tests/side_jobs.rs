@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures_util::future::BoxFuture;
 
+use super::continuous::restore_backup;
 use super::*;
 use crate::backup::archive::{Archive, BackupSettings, BaseLimits, Directory, ObjectStore, Target};
 
@@ -64,9 +65,7 @@ fn a_backup_that_panics_is_counted_and_catches_up() {
         );
         store.is_broken.store(false, Ordering::Relaxed);
         TestRuntime::sleep(Duration::from_secs(5)).await;
-        let restored =
-            crate::backup::archive::restore(&Archive::new::<TestRuntime>(store, None), None, Target::Newest)
-                .await;
+        let restored = restore_backup(&Archive::new::<TestRuntime>(store, None), None, Target::Newest).await;
         assert_eq!(restored.expect("restored").view.revision(), node.view().revision());
         node.stop().await;
     });

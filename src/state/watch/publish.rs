@@ -15,19 +15,9 @@ use crate::types::Event;
 type Match = (usize, usize);
 
 impl<H: History> Hub<H> {
-    /// Publishes new revisions. `events` are all changes since the last published revision, in revision
-    /// order. Returns the streams to wake.
-    pub fn publish(&mut self, history: H, events: &[Event]) -> Vec<SessionId> {
-        self.publish_within(history, events, &|_| true)
-    }
-
-    /// The same, but the watchers of a large revision lag unless `take_memory` has the bytes for its events.
-    pub(crate) fn publish_within(
-        &mut self,
-        history: H,
-        events: &[Event],
-        take_memory: TakeMemory<'_>,
-    ) -> Vec<SessionId> {
+    /// Publishes new revisions. `events` are all changes since the last published revision, in revision order. The
+    /// watchers of a large revision lag unless `take_memory` has the bytes for its events. Returns the streams to wake.
+    pub fn publish(&mut self, history: H, events: &[Event], take_memory: TakeMemory<'_>) -> Vec<SessionId> {
         let mut published = std::mem::replace(&mut self.history, history).revision();
         let (mut steps, mut matches) = (Steps::of_turn(), Vec::new());
         for revision in revisions(events) {

@@ -90,7 +90,7 @@ async fn time_to_live<R: Runtime>(
     let pb::LeaseTimeToLiveRequest { id, keys } = request;
     node.note_content(format_args!("ID:{id:x}"));
     let encode = move |found, header| List::of(&time_to_live_response(id, found, &header));
-    list_response(node, context, node.lease_time_to_live_as(id, keys, context, encode).await.map_err(status)?)
+    list_response(node, context, node.lease_time_to_live(id, keys, context, encode).await.map_err(status)?)
 }
 
 fn time_to_live_response(

@@ -37,7 +37,7 @@ fn the_common_name_is_the_user_of_requests_without_a_token() {
         let server = settings(&folder, "server", &authority.issue("server", &["127.0.0.1"]), &authority);
         let listener = secure(server).listen("https://127.0.0.1:0").await.expect("a port");
         let address = format!("https://{}", listener.local_address());
-        let serving = serve(member.node.clone(), listener, ServerOptions::default());
+        let serving = serve(member.node.clone(), listener, ServerOptions::default(), None);
         let serving = TestRuntime::spawn("server", serving);
         let (mut clients, mut channels) = (Vec::new(), Vec::new());
         for name in ["ann", "nobody", ""] {

@@ -97,9 +97,10 @@ fn more_requests_at_once_than_there_is_memory_for() {
         let address = crate::runtime::Listener::local_address(&listener);
         // A port for metrics has the budgets of the smallest machine, and its requests wait for the member.
         let (_opening, node) = crate::runtime::channel::watch::channel(None::<Node<TestRuntime>>);
+        let no_pages = crate::runtime::channel::watch::channel(None).1;
         let _server = TestRuntime::spawn(
             "server",
-            crate::api::serve_monitoring(node, listener, ServerOptions::default()),
+            crate::api::serve_monitoring(node, no_pages, listener, ServerOptions::default()),
         );
         let (mut reader, mut writer) = tokio::io::split(TestNet.dial(&address).await.expect("a connection"));
         // `POST /` from the static table.

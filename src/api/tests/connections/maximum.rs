@@ -36,7 +36,8 @@ fn listeners_share_the_maximum_by_demand() {
         let member = Member::with("shared-maximum", 1, |_| {}, options.clone()).await;
         let listener = TestNet.listen("127.0.0.1:0").await.expect("a port");
         let other = crate::runtime::Listener::local_address(&listener);
-        let _server = TestRuntime::spawn("server", crate::api::serve(member.node.clone(), listener, options));
+        let _server =
+            TestRuntime::spawn("server", crate::api::serve(member.node.clone(), listener, options, None));
         let (mut silent, mut clients) = (connect(&member).await, Vec::new());
         read_frame(&mut silent).await.expect("settings");
         for _ in 0..3 {

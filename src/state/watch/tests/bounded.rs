@@ -150,7 +150,7 @@ fn a_sweep_delays_progress_and_outlasts_a_compaction() {
     world.commit(&["a"]);
     world.commit(&["a"]);
     world.log.compact_revision = 3;
-    world.hub.publish(world.log.clone(), &[]);
+    world.hub.publish(world.log.clone(), &[], &|_| true);
     world.hub.request_progress(quiet);
     world.hub.notify_progress(quiet);
     assert!(world.hub.sessions[quiet.0].is_drained());
@@ -201,7 +201,7 @@ fn a_recent_watcher_does_not_wait_for_a_long_catch_up() {
     world.commit_all((0..20_000).map(|_| "a".to_string()), 1);
     let [old, recent] = [2, 20_001].map(|start| world.stream([spec("a", "", start)]));
     for _ in 0..2 {
-        world.hub.catch_up_now();
+        world.hub.catch_up_now(&|_| true);
         world.hub.take(old, usize::MAX, &mut Vec::new());
     }
     assert_eq!([old, recent].map(|id| world.hub.sessions[id.0].lagging()), [1, 0]);
@@ -213,8 +213,8 @@ fn a_compaction_cancels_many_lagging_watchers_in_turns() {
     world.commit_all((0..3).map(|_| "a".to_string()), 1);
     let id = world.stream(vec![spec("a", "", 2); MANY]);
     world.log.compact_revision = 4;
-    world.hub.publish(world.log.clone(), &[]);
-    world.hub.catch_up_now();
+    world.hub.publish(world.log.clone(), &[], &|_| true);
+    world.hub.catch_up_now(&|_| true);
     assert!(world.hub.counts().1 >= MANY - TURN_WATCHERS);
     let is_compacted =
         |output: &&WatchOutput| matches!(output, WatchOutput::Canceled { compact_revision: 4, .. });
@@ -293,7 +293,7 @@ fn a_watcher_that_is_compacted_before_its_check_leaves_no_unchecked_event() {
     world.hub.take(id, usize::MAX, &mut Vec::new());
     world.commit_all((0..2).map(|_| "x".to_string()), 1);
     world.log.compact_revision = 4;
-    world.hub.publish(world.log.clone(), &[]);
+    world.hub.publish(world.log.clone(), &[], &|_| true);
     let shared = Mutex::new(world);
     CatchUpTask::new(&shared).turn(TURN_STEPS);
     let outputs = shared.lock().expect("no panic").drain(id);

@@ -72,7 +72,7 @@ impl World {
     fn commit(&mut self, keys: &[&str]) {
         let records = self.log(keys);
         let events: Vec<Event> = records.iter().map(|kv| Event { kv: kv.clone(), prev_kv: None }).collect();
-        self.hub.publish(self.log.clone(), &events);
+        self.hub.publish(self.log.clone(), &events, &|_| true);
     }
 
     /// The same, but the revision comes with a snapshot.
@@ -134,7 +134,7 @@ impl World {
             let before = outputs.len();
             self.hub.take(id, 1, &mut outputs);
             if outputs.len() == before {
-                self.hub.catch_up_now();
+                self.hub.catch_up_now(&|_| true);
             }
         }
         outputs
@@ -284,7 +284,7 @@ fn compaction_cancels_with_the_compact_revision() {
         world.commit(&["a"]);
     }
     world.log.compact_revision = 4;
-    world.hub.publish(world.log.clone(), &[]);
+    world.hub.publish(world.log.clone(), &[], &|_| true);
     let id = world.hub.open();
     world.hub.create(id, spec("a", "", 3));
     world.hub.create(id, spec("a", "", 4));
@@ -465,10 +465,10 @@ fn a_revision_that_does_not_fit_into_memory_cancels_only_its_watchers() {
         world.drain(id);
         let deleted: Vec<Event> =
             world.log(&keys).into_iter().map(|kv| Event { kv, prev_kv: None }).collect();
-        world.hub.publish_within(world.log.clone(), &deleted, &take_memory);
+        world.hub.publish(world.log.clone(), &deleted, &take_memory);
         assert_eq!(world.hub.is_lagging(0), is_cancelled);
         world.hub.make_due(id.0);
-        world.hub.catch_up_within(&take_memory);
+        world.hub.catch_up_now(&take_memory);
         world.check_invariants();
         let outputs = world.drain(id);
         let cancelled = WatchOutput::Canceled { watch_id: 0, revision: 2, compact_revision: 3, reason: "" };

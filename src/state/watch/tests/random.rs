@@ -101,7 +101,7 @@ fn run(world: &mut World, clients: &mut [Client], step: Step) {
         Step::ShedQueues => world.hub.shed_queues(),
         Step::Compact { back } => {
             world.log.compact_revision = world.log.compact_revision.max(world.log.revision - back);
-            world.hub.publish(world.log.clone(), &[]);
+            world.hub.publish(world.log.clone(), &[], &|_| true);
         }
     }
 }
