@@ -25,9 +25,6 @@ pub struct Config<H = OsHost> {
     pub(super) spans: Option<SpanSettings>,
     pub(super) takeover: TakeoverMode,
     pub(crate) v2: V2Options,
-    /// `None` leaves it to the memory limit.
-    pub(super) value_cache_bytes: Option<u64>,
-    pub(super) leader_priority: u32,
 }
 
 impl Config {
@@ -57,8 +54,6 @@ impl<H: Host> Config<H> {
             spans,
             takeover: takeover::mode(values),
             v2: V2Options::of(values),
-            value_cache_bytes: values.text("value-cache-bytes").parse().ok(),
-            leader_priority: values.text("leader-priority").parse().unwrap_or(0),
         })
     }
 

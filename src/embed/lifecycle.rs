@@ -170,7 +170,7 @@ async fn take_over<H: Host>(
 
 /// Opens the member once nothing speaks against it. `None` if it has to start again with an emptied directory.
 async fn open<H: Host>(
-    Config { options, host, intended, value_cache_bytes, v2, leader_priority, .. }: &mut Config<H>,
+    Config { options, host, intended, v2, .. }: &mut Config<H>,
     directory: &mut H::Directory,
     imported: Option<Imported<H::Runtime>>,
 ) -> Result<Option<Node<H::Runtime>>, String> {
@@ -214,8 +214,7 @@ async fn open<H: Host>(
         tracing::warn!("--unsafe-no-fsync is set: a machine failure loses acknowledged writes");
     }
     let config = NodeConfig { backup: backup.or(options.node.backup.take()), ..options.node.clone() };
-    let node = Node::open_with(config, net, disk.clone(), ready, (*value_cache_bytes, v2.is_enabled)).await?;
-    node.set_leader_priority(*leader_priority);
+    let node = Node::open_with(config, net, disk.clone(), ready, v2.is_enabled).await?;
     directory.keep();
     if let Err(error) = forced::record(&disk, has_force_flag).await {
         node.stop().await;

@@ -110,6 +110,10 @@ pub struct NodeConfig {
     pub ends_backup: bool,
     /// Whether a slow leader hands over by itself.
     pub auto_leader_transfer: bool,
+    /// `--leader-priority`.
+    pub leader_priority: u32,
+    /// Capacity of the cache of values. `None` leaves it to the memory limit.
+    pub value_cache_bytes: Option<u64>,
 }
 
 impl NodeConfig {
@@ -161,6 +165,8 @@ impl NodeConfig {
             backup: None,
             ends_backup: false,
             auto_leader_transfer: true,
+            leader_priority: 0,
+            value_cache_bytes: None,
         }
     }
 }

@@ -35,7 +35,7 @@ impl<R: Runtime> Node<R> {
         let mut startup = Startup::new(Flags { config: &config, intended: &[] }, &net, silence);
         let decision = startup.decide(&disk, None).await?;
         let ready = startup.carry_out(decision, &disk).await?.expect("nobody has refused it");
-        Node::open_with(config, net, disk, ready, (None, serves_v2)).await
+        Node::open_with(config, net, disk, ready, serves_v2).await
     }
 }
 

@@ -43,13 +43,12 @@ const WAITING_READS: usize = 1024;
 
 impl<R: Runtime> Node<R> {
     /// Opens the member in the folder `disk`, and starts it. The node accepts requests at once; they wait for a leader.
-    /// The last argument has the capacity of the cache, and whether to serve the v2 API.
     pub(crate) async fn open_with(
         mut config: NodeConfig,
         net: SecureNet<R>,
         disk: R::Disk,
         Ready { identity, is_forced, imported }: Ready<R>,
-        (cache_bytes, serves_v2): (Option<u64>, bool),
+        serves_v2: bool,
     ) -> Result<Node<R>, OpenError> {
         config.force_new_cluster = is_forced;
         let jwt = config.jwt.clone().map(Jwt::open).transpose().map_err(OpenError::Config)?;
@@ -58,11 +57,11 @@ impl<R: Runtime> Node<R> {
         let storage = Storage::<R>::open(&disk, &config, imported).await?;
         let raft = consensus_config(&config, &identity, &storage);
         let budgets = budgets::<R>(&config);
-        let sink = Arc::new(new_sink(&config, &identity, &storage, jwt, cache_bytes, &budgets));
+        let sink = Arc::new(new_sink(&config, &identity, &storage, jwt, &budgets));
         let (storage, due) = storage.for_consensus(&disk, &raft.start, &identity).await?;
         let v2 = serves_v2.then(|| Arc::new(v2::Hub::new(&sink.published.view())));
         let sinks = (sink.clone() as _, v2.clone().map(|hub| hub as _));
-        let consensus = Arc::new(Consensus::open_with(raft, net.clone(), listeners, storage, sinks).await?);
+        let consensus = Arc::new(Consensus::open(raft, net.clone(), listeners, storage, sinks).await?);
         recovery::end(due, &disk).await?;
         let node = Node {
             scope: Scope::Member,
@@ -121,11 +120,10 @@ fn new_sink<R: Runtime>(
     identity: &Identity,
     storage: &Storage<R>,
     jwt: Option<Arc<Jwt<R>>>,
-    cache_bytes: Option<u64>,
     budgets: &Budgets,
 ) -> NodeApplySink<R> {
     let (cache, published) = (storage.checkpoint.tables.cache(), publish_recovered_state(identity, storage));
-    cache_bytes.into_iter().for_each(|bytes| cache.set_capacity(bytes, R::memory()));
+    config.value_cache_bytes.into_iter().for_each(|bytes| cache.set_capacity(bytes, R::memory()));
     NodeApplySink {
         lessor: Arc::new(Lessor::new(R::rng("lease ids"))),
         logins: Arc::new(Logins::new(config, jwt, storage.recovered.last)),
@@ -237,6 +235,7 @@ fn consensus_config<R: Runtime>(
             max_learners: config.max_learners,
             replaces_lost: config.replace_lost_member,
         },
+        leader_priority: config.leader_priority,
         heartbeat_ms: config.heartbeat_interval_ms,
         election_ms: config.election_timeout_ms,
         snapshot_count: config.snapshot_count,

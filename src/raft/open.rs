@@ -20,6 +20,7 @@ use super::read_index::ReadQueues;
 use super::replay::replay;
 use super::tickets::Tickets;
 use super::view::RaftView;
+use super::vitals::Placement;
 use super::{Consensus, RaftMember};
 use crate::runtime::channel::watch;
 use crate::runtime::{Runtime, Task, fit_to_volume, lock, timeout};
@@ -64,6 +65,8 @@ pub struct ConsensusConfig {
     pub founding_wait: Duration,
     /// Rules for changes of the membership.
     pub change_rules: ChangeRules,
+    /// `--leader-priority`.
+    pub leader_priority: u32,
     /// Interval of the leader's heartbeats.
     pub heartbeat_ms: u64,
     /// Minimum time without a leader before a member campaigns.
@@ -133,7 +136,7 @@ impl std::error::Error for ConsensusError {}
 
 impl<R: Runtime> Consensus<R> {
     /// Recovers the member in the data directory `disk`, and serves its peers on `listeners`.
-    pub(crate) async fn open_with(
+    pub(crate) async fn open(
         config: ConsensusConfig,
         net: SecureNet<R>,
         mut listeners: Vec<SecureListener<R>>,
@@ -176,7 +179,7 @@ impl<R: Runtime> Consensus<R> {
             reads: ReadQueues::default(),
             forwarded_proposals: ProposalQueue::default(),
             write_window: Arc::default(),
-            placement: Mutex::default(),
+            placement: Placement::new(config.leader_priority).into(),
             revoke_scan: Default::default(),
             tickets: Tickets::new(R::rng("tickets")),
             succession: Default::default(),

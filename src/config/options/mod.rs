@@ -154,6 +154,8 @@ fn node_config(
         strict_reconfig_check: values.is_on("strict-reconfig-check"),
         max_learners: values.number("max-learners"),
         auto_leader_transfer: values.is_on("auto-leader-transfer"),
+        value_cache_bytes: values.text("value-cache-bytes").parse().ok(),
+        leader_priority: values.text("leader-priority").parse().unwrap_or(0),
         ends_backup: values.text("backup-url") == urls::NO_BACKUP,
         sync: !values.is_on("unsafe-no-fsync"),
         checks_data_first: feature_gates::checks_data_first(values.text("feature-gates")),

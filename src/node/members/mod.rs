@@ -27,10 +27,6 @@ use crate::types::{Command, Error, Member, MemberChange, Response, Url, stored_u
 const READY_POLL: Duration = Duration::from_millis(20);
 
 impl<R: Runtime> Node<R> {
-    pub(crate) fn set_leader_priority(&self, priority: u32) {
-        self.inner.consensus.set_leader_priority(priority);
-    }
-
     /// Cluster.MemberList; `linearizable` waits for a read index first (etcd:CL6).
     pub async fn member_list(
         &self,

@@ -105,6 +105,7 @@ impl Cluster {
             start: Start::Bootstrap(self.members.clone()),
             founding_wait: Duration::ZERO,
             change_rules: ChangeRules { strict: true, max_learners: 1, replaces_lost: false },
+            leader_priority: 0,
             heartbeat_ms: self.heartbeat_ms,
             election_ms: self.election_ms,
             snapshot_count: 50,
@@ -114,7 +115,7 @@ impl Cluster {
         let recorder = Arc::new(Recorder::default());
         checkpoint.loaded.iter().for_each(|loaded| recorder.show(loaded.state.view()));
         let storage = OpenStorage { disk, wal: wal.clone(), checkpoint };
-        let opened = Consensus::open_with(config, net, vec![listener], storage, (recorder.clone(), None));
+        let opened = Consensus::open(config, net, vec![listener], storage, (recorder.clone(), None));
         Running { consensus: opened.await.expect("the consensus opens"), recorder, wal }
     }
 

@@ -44,6 +44,10 @@ pub(super) struct Placement {
 }
 
 impl Placement {
+    pub fn new(priority: u32) -> Self {
+        Placement { priority, ..Placement::default() }
+    }
+
     fn learn(&mut self, member: u64, vitals: Vitals) {
         self.chosen_term = self.chosen_term.max(vitals.chosen_term);
         self.others.entry(member).and_modify(|other| other.vitals = Some(vitals));
@@ -51,10 +55,6 @@ impl Placement {
 }
 
 impl<R: Runtime> Consensus<R> {
-    pub(crate) fn set_leader_priority(&self, priority: u32) {
-        lock(&self.member.placement).priority = priority;
-    }
-
     pub(crate) fn set_automatic_transfer(&self, is_automatic: bool) {
         lock(&self.member.placement).is_manual = !is_automatic;
     }
