@@ -37,7 +37,7 @@ impl<D: Disk> fmt::Debug for Directory<D> {
 impl<D: Disk> Directory<D> {
     /// The directory `disk`, for the member `name`.
     pub fn new(disk: D, name: &str) -> Self {
-        let name: String = name.bytes().map(|byte| format!("{byte:02x}")).collect();
+        let name = data_encoding::HEXLOWER.encode(name.as_bytes());
         // Names of files have at most 255 bytes.
         let member = name[..name.len().min(200)].to_owned();
         Directory { disk, member, writing: tokio::sync::Mutex::default() }

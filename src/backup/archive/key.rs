@@ -12,13 +12,13 @@ use std::io;
 use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use aws_lc_rs::hkdf::{HKDF_SHA256, Prk, Salt};
 use aws_lc_rs::hmac;
+use data_encoding::HEXLOWER_PERMISSIVE;
 
 use crate::store::codec::frame::{self, Kind};
 use crate::types::KeyId;
 
 /// Random bytes in each object.
 pub const SALT_BYTES: usize = 32;
-const KEY_DIGITS: usize = 64;
 
 /// A key of 256 bits.
 #[derive(Clone, PartialEq, Eq)]
@@ -37,17 +37,8 @@ fn error(text: &str) -> io::Error {
 impl BackupKey {
     /// Reads a key file: 64 hexadecimal digits.
     pub fn parse(text: &str) -> Option<BackupKey> {
-        let digits = text.trim().as_bytes();
-        if digits.len() != KEY_DIGITS {
-            return None;
-        }
-        let mut key = [0; 32];
-        for (byte, pair) in key.iter_mut().zip(digits.chunks(2)) {
-            let digit =
-                |at: usize| char::from(pair[at]).to_digit(16).and_then(|digit| u8::try_from(digit).ok());
-            *byte = digit(0)? << 4 | digit(1)?;
-        }
-        Some(BackupKey(key))
+        let key = HEXLOWER_PERMISSIVE.decode(text.trim().as_bytes()).ok()?;
+        key.try_into().ok().map(BackupKey)
     }
 
     /// What members and messages know the key by: the first bytes of an HMAC with it.

@@ -15,7 +15,7 @@ use crate::types::{Alarm, LogPosition, Member, Vote};
 pub fn bytes(bytes: &[u8]) -> Value {
     match std::str::from_utf8(bytes) {
         Ok(text) => text.into(),
-        Err(_) => json!({ "hex": bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>() }),
+        Err(_) => json!({ "hex": data_encoding::HEXLOWER.encode(bytes) }),
     }
 }
 
