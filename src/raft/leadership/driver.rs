@@ -278,7 +278,7 @@ impl<R: Runtime> RaftMember<R> {
     }
 
     async fn control(&self, member: u64, request: Request, limit: Duration) -> Option<Reply> {
-        self.peers.call(member, Purpose::Control, request.into(), limit).await.ok()
+        self.peers.call(member, Purpose::Control, request, limit).await.ok()
     }
 
     async fn successor_elected(&self) {

@@ -1,7 +1,7 @@
 //! The digest of format 1, whose members and clients had fewer fields.
 
 use super::hash;
-use crate::types::{Digest, Hasher, Member, Outcome, RetryRecord, Subject};
+use crate::types::{Digest, Hasher, Member, RetryRecord, Subject};
 
 /// Replaces the hashes of members and clients in a stored sum by today's. A wrong sum stays wrong.
 pub(crate) fn convert_sum(sum: Digest, members: &[Member], retries: &[RetryRecord]) -> Digest {
@@ -28,17 +28,6 @@ fn retry(record: &RetryRecord) -> Digest {
         hasher.word(word);
     }
     hasher.number(record.revision);
-    match &record.outcome {
-        Outcome::Put => hasher.word(1),
-        Outcome::DeleteRange(deleted) => {
-            hasher.word(2);
-            hasher.number(*deleted);
-        }
-        Outcome::Txn { succeeded, deleted } => {
-            hasher.word(3 + u64::from(*succeeded));
-            hasher.word(deleted.len() as u64);
-            deleted.iter().for_each(|deleted| hasher.number(*deleted));
-        }
-    }
+    hash::add_outcome(&mut hasher, &record.outcome);
     hasher.finish()
 }

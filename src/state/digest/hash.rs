@@ -27,7 +27,14 @@ pub(in crate::state) fn retry(record: &RetryRecord) -> Digest {
         hasher.word(word);
     }
     hasher.number(record.revision);
-    match &record.outcome {
+    add_outcome(&mut hasher, &record.outcome);
+    record.fingerprint.into_iter().for_each(|fingerprint| hasher.digest(fingerprint));
+    hasher.finish()
+}
+
+/// Format 1 has the same form.
+pub(super) fn add_outcome(hasher: &mut Hasher, outcome: &Outcome) {
+    match outcome {
         Outcome::Put => hasher.word(1),
         Outcome::DeleteRange(deleted) => {
             hasher.word(2);
@@ -39,8 +46,6 @@ pub(in crate::state) fn retry(record: &RetryRecord) -> Digest {
             deleted.iter().for_each(|deleted| hasher.number(*deleted));
         }
     }
-    record.fingerprint.into_iter().for_each(|fingerprint| hasher.digest(fingerprint));
-    hasher.finish()
 }
 
 pub(super) fn member(member: &Member) -> Digest {
