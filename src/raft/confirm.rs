@@ -15,7 +15,7 @@ use super::RaftMember;
 use super::peer::reply_of;
 use super::view::Leader;
 use crate::runtime::{Either, Runtime, select, timeout};
-use crate::store::codec::peer::{Message, Purpose, Refusal, Reply};
+use crate::store::codec::peer::{Purpose, Refusal, Reply, Request};
 use crate::types::Vote;
 
 /// Unanswered requests beyond which a voter is not asked. Rounds go on without a slow one, and must not bury its
@@ -79,7 +79,7 @@ impl<R: Runtime> RaftMember<R> {
                 .link(voter, Purpose::Control)
                 .ok()
                 .filter(|it| it.open_requests() < MAX_UNANSWERED);
-            if let Some(reply) = link.map(|link| link.submit(Message::Confirm(vote))) {
+            if let Some(reply) = link.map(|link| link.submit(Request::Confirm(vote))) {
                 match reply_of(reply).await {
                     Ok(Reply::Appended) => return Some(voter),
                     Ok(Reply::HigherVote(_)) => return None,

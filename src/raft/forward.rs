@@ -14,7 +14,7 @@ use super::view::Leader;
 use crate::runtime::channel::batch_queue::Queued;
 use crate::runtime::channel::{BatchQueue, Pace};
 use crate::runtime::{Either, Runtime, select};
-use crate::store::codec::peer::{Message, Purpose, Refusal, Reply, Ticket};
+use crate::store::codec::peer::{Purpose, Refusal, Reply, Request, Ticket};
 use crate::types::LogPosition;
 
 /// Size of a message after which no more proposals are added to it.
@@ -48,7 +48,7 @@ impl<R: Runtime> RaftMember<R> {
         assert!(batch.iter().all(|queued| queued.request.leader == leader), "a batch is for one leader");
         let (envelopes, senders): (Vec<_>, Vec<_>) =
             batch.into_iter().map(|queued| (queued.request.envelope, queued.response)).unzip();
-        let (reply, sent) = self.forward(leader, |ticket| Message::Forward(ticket, envelopes)).await;
+        let (reply, sent) = self.forward(leader, |ticket| Request::Forward(ticket, envelopes)).await;
         sometimes!("a link breaks while it forwards proposals", reply == Err(Refusal::Unknown));
         let (mut outcomes, otherwise) = match reply {
             Ok(Reply::Forwarded(outcomes)) => (outcomes.into_iter(), Refusal::Unknown),
@@ -84,7 +84,7 @@ impl<R: Runtime> RaftMember<R> {
     pub(super) async fn forward(
         &self,
         leader: Leader,
-        message: impl FnOnce(Ticket) -> Message,
+        message: impl FnOnce(Ticket) -> Request,
     ) -> (Result<Reply, Refusal>, Sent) {
         let sent = self.begin_attempt(leader);
         let call = self.peers.call(leader.id, Purpose::Forward, message(sent.ticket), TIMEOUT);

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use super::view::Leader;
 use super::{Consensus, RaftMember};
 use crate::runtime::{Either, Instant, Runtime, select, timeout};
-use crate::store::codec::peer::{Answer, Message, Purpose, Refusal, Reply, Request};
+use crate::store::codec::peer::{Purpose, Refusal, Reply, Request};
 use crate::types::limits::request_timeout_ms;
 
 /// Pause after a refusal.
@@ -142,7 +142,7 @@ impl<R: Runtime> Consensus<R> {
         self.member.send_to_leader(Purpose::Control, message).await
     }
 
-    /// The leader's result of [`Message::Read`]. `None` as with [`Consensus::ask_leader`], or at `deadline`.
+    /// The leader's result of [`Request::Read`]. `None` as with [`Consensus::ask_leader`], or at `deadline`.
     pub(crate) async fn read_at_leader(
         &self,
         purpose: Purpose,
@@ -153,18 +153,18 @@ impl<R: Runtime> Consensus<R> {
         let leader =
             leadership.unsaved().or(leadership.current()).filter(|leader| leader.id != local.member_id)?;
         let link = peers.link(leader.id, self.member.open_way(leader, purpose)).ok()?;
-        let answer = select(link.submit(Message::Read(question)), leadership.superseded(leader));
+        let answer = select(link.submit(Request::Read(question)), leadership.superseded(leader));
         match timeout::<R, _>(deadline - R::now(), answer).await? {
-            Either::First(Ok(Ok(Answer::Read(result)))) => Some(result),
+            Either::First(Ok(Ok(Reply::Read(result)))) => Some(result),
             _ => None,
         }
     }
 
-    /// Any member's result of [`Message::Read`]. `None` if it has none within `limit`.
+    /// Any member's result of [`Request::Read`]. `None` if it has none within `limit`.
     pub(crate) async fn ask(&self, member: u64, question: Bytes, limit: Duration) -> Option<Bytes> {
         let link = self.member.peers.link(member, Purpose::Control).ok()?;
-        match timeout::<R, _>(limit, link.submit(Message::Read(question))).await? {
-            Ok(Ok(Answer::Read(result))) => Some(result),
+        match timeout::<R, _>(limit, link.submit(Request::Read(question))).await? {
+            Ok(Ok(Reply::Read(result))) => Some(result),
             _ => None,
         }
     }
@@ -230,7 +230,7 @@ impl<R: Runtime> RaftMember<R> {
             .filter(|leader| leader.id != self.local.member_id)?;
         let limit =
             Duration::from_millis(request_timeout_ms(self.leadership.election_timeout.as_millis() as u64));
-        let call = self.peers.call(leader.id, self.open_way(leader, purpose), message.into(), limit);
+        let call = self.peers.call(leader.id, self.open_way(leader, purpose), message, limit);
         match select(call, self.leadership.superseded(leader)).await {
             Either::First(reply) => reply.ok(),
             Either::Second(()) => None,

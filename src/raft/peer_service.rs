@@ -14,7 +14,7 @@ use super::snapshot_memory::no_memory;
 use super::snapshot_receiver::SnapshotReceiver;
 use super::{Consensus, RaftMember};
 use crate::runtime::{Instant, Observation, Runtime};
-use crate::store::codec::peer::{Message, Reply, Request, Ticket};
+use crate::store::codec::peer::{Reply, Request, Ticket};
 use crate::store::codec::{decode_logged, join, log_end, repair, vitals};
 use crate::types::{LogEntry, LogPosition, Vote};
 
@@ -23,7 +23,7 @@ pub trait NodeRequestHandler: Send + Sync + 'static {
     /// Serves one request.
     fn handle(&self, request: Request) -> BoxFuture<'static, Reply>;
 
-    /// Serves [`Message::Read`]. `None` if this member does not.
+    /// Serves [`Request::Read`]. `None` if this member does not.
     fn read(&self, question: Bytes) -> BoxFuture<'static, Option<Bytes>>;
 
     /// The JSON at an HTTP path of the peer port.
@@ -43,23 +43,7 @@ impl<R: Runtime> Consensus<R> {
 }
 
 impl<R: Runtime> RequestHandler for RaftMember<R> {
-    fn handle(self: Arc<Self>, message: Message) -> BoxFuture<'static, Reply> {
-        let request = match message {
-            Message::Request(request) => request,
-            Message::Forward(ticket, envelopes) => {
-                return Box::pin(self.propose_forwarded(envelopes, ticket));
-            }
-            Message::ChangeMembers(ticket, envelope) => {
-                return Box::pin(self.change_forwarded(envelope, ticket));
-            }
-            Message::Void(ticket) => {
-                return Box::pin(async move { Reply::ReadIndex(self.void_ticket(ticket).await) });
-            }
-            Message::Confirm(vote) => return Box::pin(std::future::ready(self.answer_leader(vote))),
-            Message::Probe | Message::Callback(_) | Message::Read(_) => {
-                return Box::pin(async { Reply::Failed("the message is not a request".to_owned()) });
-            }
-        };
+    fn handle(self: Arc<Self>, request: Request) -> BoxFuture<'static, Reply> {
         match request {
             Request::Append { vote, previous, entries, commit } => {
                 Box::pin(async move { self.append(vote, previous, entries, commit).await })
@@ -71,6 +55,15 @@ impl<R: Runtime> RequestHandler for RaftMember<R> {
                 Box::pin(async move { self.accept_transfer(vote, to, last).await })
             }
             Request::ReadIndex => Box::pin(async move { Reply::ReadIndex(self.reads.serve().await) }),
+            Request::Forward(ticket, envelopes) => Box::pin(self.propose_forwarded(envelopes, ticket)),
+            Request::ChangeMembers(ticket, envelope) => Box::pin(self.change_forwarded(envelope, ticket)),
+            Request::Void(ticket) => {
+                Box::pin(async move { Reply::ReadIndex(self.void_ticket(ticket).await) })
+            }
+            Request::Confirm(vote) => Box::pin(std::future::ready(self.answer_leader(vote))),
+            Request::Probe | Request::Callback(_) | Request::Read(_) => {
+                Box::pin(async { Reply::Failed("the message is not a request".to_owned()) })
+            }
             other => match self.node_handler.get() {
                 Some(handler) => handler.handle(other),
                 None => Box::pin(async { Reply::Failed("the member is starting".to_string()) }),

@@ -11,7 +11,7 @@ use super::adapter::state_machine::StateMachine;
 use super::peer::{self, LocalMember, RequestHandler, Roster, SharedLimits, SnapshotHandler};
 use crate::runtime::{Either, Runtime, select};
 use crate::store::Store;
-use crate::store::codec::peer::{Answer, Message, Reply, Request};
+use crate::store::codec::peer::{Reply, Request};
 use crate::store::codec::{join, repair};
 use crate::transport::tls::SecureListener;
 
@@ -46,7 +46,7 @@ async fn refusal<R: Runtime>() -> Reply {
 }
 
 impl<R: Runtime> RequestHandler for Starting<R> {
-    fn handle(self: Arc<Self>, _: Message) -> BoxFuture<'static, Reply> {
+    fn handle(self: Arc<Self>, _: Request) -> BoxFuture<'static, Reply> {
         Box::pin(refusal::<R>())
     }
 
@@ -83,8 +83,8 @@ impl<R: Runtime> SnapshotHandler for Starting<R> {
         Box::pin(refusal::<R>())
     }
 
-    fn answer(&mut self, _: Bytes) -> BoxFuture<'_, Answer> {
-        Box::pin(async { Answer::Reply(refusal::<R>().await) })
+    fn answer(&mut self, _: Bytes) -> BoxFuture<'_, Reply> {
+        Box::pin(refusal::<R>())
     }
 
     fn give_up(&mut self) -> BoxFuture<'_, ()> {

@@ -19,7 +19,7 @@ use super::snapshot_memory::{SnapshotMemory, no_memory};
 use super::snapshot_pieces::{Failure, Pieces};
 use crate::runtime::{Runtime, Task, timeout};
 use crate::store::Inbox;
-use crate::store::codec::peer::{Answer, Reply, Request};
+use crate::store::codec::peer::{Reply, Request};
 use crate::store::codec::{resume, snapshot};
 use crate::types::{KeyValue, LogPosition, Vote};
 
@@ -133,7 +133,7 @@ impl<R: Runtime> SnapshotHandler for SnapshotReceiver<R> {
         })
     }
 
-    fn answer(&mut self, question: Bytes) -> BoxFuture<'_, Answer> {
+    fn answer(&mut self, question: Bytes) -> BoxFuture<'_, Reply> {
         Box::pin(async move {
             let answer = match resume::decode_pull(&question) {
                 Some(held) => {
@@ -141,7 +141,7 @@ impl<R: Runtime> SnapshotHandler for SnapshotReceiver<R> {
                 }
                 None => self.find_held().await,
             };
-            answer.map_or_else(|why| Answer::Reply(Reply::Failed(why)), Answer::Read)
+            answer.map_or_else(Reply::Failed, Reply::Read)
         })
     }
 

@@ -22,7 +22,7 @@ use super::adapter::type_config::CommittedLeaderId;
 use super::leader_call::Miss;
 use super::view::Leader;
 use crate::runtime::{Runtime, select};
-use crate::store::codec::peer::{Message, Purpose, Refusal, Reply, Ticket};
+use crate::store::codec::peer::{Purpose, Refusal, Reply, Request, Ticket};
 
 /// Timeout of a request to void a ticket.
 const VOID_TIMEOUT: Duration = Duration::from_secs(10);
@@ -118,7 +118,7 @@ impl<R: Runtime> RaftMember<R> {
     async fn apply_voided(&self, Sent { leader, ticket, .. }: Sent) {
         self.tickets.epoch.fetch_max(ticket.epoch + 1, Ordering::Relaxed);
         while self.leadership.current() == Some(leader) && !mutant!(ResetProposalWaits) {
-            let void = self.peers.call(leader.id, Purpose::Forward, Message::Void(ticket), VOID_TIMEOUT);
+            let void = self.peers.call(leader.id, Purpose::Forward, Request::Void(ticket), VOID_TIMEOUT);
             if let Ok(Reply::ReadIndex(Ok(Some(index)))) = void.await {
                 sometimes!("a leader voids the ticket of a broken connection");
                 let Some(applied) = self.store.applied.wait(index) else { return };

@@ -40,8 +40,8 @@ pub fn run(data: &[u8]) {
         6 => again(input.rest().to_vec(), peer::decode_welcome, |value| payload(peer::encode_welcome(value))),
         7 => again(
             input.rest().to_vec(),
-            |bytes| peer::decode_message(&Bytes::copy_from_slice(bytes)),
-            |(number, message)| payload(peer::encode_message(*number, message)),
+            |bytes| peer::decode_request(&Bytes::copy_from_slice(bytes)),
+            |(number, message)| payload(peer::encode_request(*number, message)),
         ),
         8 => again(input.rest().to_vec(), peer::decode_reply, |(number, reply)| {
             payload(peer::encode_reply(*number, reply))
@@ -97,7 +97,7 @@ fn raw(bytes: &[u8]) {
         row::decode(bytes).err(),
         peer::decode_hello(bytes).err(),
         peer::decode_welcome(bytes).err(),
-        peer::decode_message(&shared).err(),
+        peer::decode_request(&shared).err(),
         peer::decode_reply(bytes).err(),
         envelope::decode(&shared).err(),
         snapshot::Receiver::default().chunk(bytes).err(),

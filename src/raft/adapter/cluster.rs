@@ -7,7 +7,7 @@ use crate::raft::peer::Peers;
 use crate::runtime::Runtime;
 use crate::state::members::Members;
 use crate::store::Cluster;
-use crate::store::codec::peer::{Answer, Message, Purpose};
+use crate::store::codec::peer::{Purpose, Reply, Request};
 
 impl<R: Runtime> Cluster for Peers<R> {
     fn applied(&self, members: &Members, index: u64) {
@@ -20,9 +20,9 @@ impl<R: Runtime> Cluster for Peers<R> {
 
     fn ask_for_values(&self, member: u64, question: Bytes) -> BoxFuture<'_, Option<Bytes>> {
         Box::pin(async move {
-            let answer = self.link(member, Purpose::Forward).ok()?.submit(Message::Read(question));
+            let answer = self.link(member, Purpose::Forward).ok()?.submit(Request::Read(question));
             match answer.await {
-                Ok(Ok(Answer::Read(answer))) => Some(answer),
+                Ok(Ok(Reply::Read(answer))) => Some(answer),
                 _ => None,
             }
         })

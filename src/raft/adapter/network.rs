@@ -28,7 +28,7 @@ use crate::runtime::channel::oneshot;
 use crate::runtime::{Either, Runtime, select, timeout};
 use crate::store::Values;
 use crate::store::codec::log_end;
-use crate::store::codec::peer::{Answer, Message, Purpose, Reply, Request};
+use crate::store::codec::peer::{Purpose, Reply, Request};
 
 /// Timeout of an append. It may wait for long on a slow link or disk; the link itself notices a dead peer.
 const APPEND_TIMEOUT: Duration = Duration::from_secs(60);
@@ -62,12 +62,12 @@ pub struct PeerClient<R: Runtime> {
     /// Those without a reply, oldest first.
     heartbeats: VecDeque<Heartbeat>,
     /// The reply to the last message that stood in for a heartbeat.
-    stand_in: Option<oneshot::Receiver<Result<Answer, LinkError>>>,
+    stand_in: Option<oneshot::Receiver<Result<Reply, LinkError>>>,
 }
 
 struct Heartbeat {
     previous: Option<LogId>,
-    reply: oneshot::Receiver<Result<Answer, LinkError>>,
+    reply: oneshot::Receiver<Result<Reply, LinkError>>,
 }
 
 impl<R: Runtime> RaftNetworkFactory<TypeConfig<R>> for Network<R> {
@@ -223,7 +223,7 @@ impl<R: Runtime> PeerClient<R> {
                 .push_back(Heartbeat { previous: rpc.prev_log_id, reply: link.submit(append_request(rpc)) });
         } else if self.stand_in.as_mut().is_none_or(|reply| reply.now_or_never().is_some()) {
             // The peer's heartbeats wait for its disk. This message does not, and tells it that it still has a leader.
-            self.stand_in = Some(link.submit(Message::Confirm(type_config::vote(&rpc.vote))));
+            self.stand_in = Some(link.submit(Request::Confirm(type_config::vote(&rpc.vote))));
         }
         let mut newest = None;
         while let Some(Heartbeat { previous, reply }) = self.heartbeats.front_mut() {
@@ -256,8 +256,8 @@ impl<R: Runtime> PeerClient<R> {
     /// the peer may have already. On a narrow link those take seconds.
     async fn conflict_hint(&self) -> Option<ConflictHint<TypeConfig<R>>> {
         let answer =
-            self.peers.link(self.target, self.purpose).ok()?.submit(Message::Read(log_end::QUESTION));
-        let Ok(Ok(Answer::Read(answer))) = timeout::<R, _>(self.heartbeat_timeout, answer).await? else {
+            self.peers.link(self.target, self.purpose).ok()?.submit(Request::Read(log_end::QUESTION));
+        let Ok(Ok(Reply::Read(answer))) = timeout::<R, _>(self.heartbeat_timeout, answer).await? else {
             return None;
         };
         sometimes!("a follower tells the leader where its log ends");

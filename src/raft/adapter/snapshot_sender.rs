@@ -16,7 +16,7 @@ use super::type_config::{self, RaftVote};
 use crate::raft::peer::{Link, LinkError, reply_of};
 use crate::runtime::Runtime;
 use crate::runtime::channel::oneshot;
-use crate::store::codec::peer::{Answer, Message, Reply, Request};
+use crate::store::codec::peer::{Reply, Request};
 use crate::store::codec::resume;
 use crate::store::{LoadError, Values};
 use crate::types::Revision;
@@ -60,7 +60,7 @@ type Ended = Result<Reply, LinkError>;
 /// The chunks on their way.
 struct Window<'a, R> {
     link: &'a Link,
-    unanswered: VecDeque<oneshot::Receiver<Result<Answer, LinkError>>>,
+    unanswered: VecDeque<oneshot::Receiver<Result<Reply, LinkError>>>,
     runtime: PhantomData<R>,
 }
 
@@ -106,11 +106,11 @@ async fn send_all<R: Runtime>(
 
 async fn ask_what_is_held(link: &Link) -> Result<Revision, Ended> {
     let broken = |reason: String| Err(LinkError::Broken(reason));
-    match link.submit(Message::Read(resume::QUESTION)).await {
-        Ok(Ok(Answer::Read(answer))) => {
+    match link.submit(Request::Read(resume::QUESTION)).await {
+        Ok(Ok(Reply::Read(answer))) => {
             resume::decode_answer(&answer).map_err(|error| broken(error.to_string()))
         }
-        Ok(Ok(Answer::Reply(reply))) => Err(Ok(reply)),
+        Ok(Ok(reply)) => Err(Ok(reply)),
         Ok(Err(error)) => Err(Err(error)),
         Err(_) => Err(broken("the link was closed".to_owned())),
     }

@@ -96,7 +96,7 @@ impl<R: Runtime> RaftMember<R> {
     async fn missing_founders(&self) -> Vec<u64> {
         let is_missing = |id: &u64| self.peers.connected_since(*id).is_none();
         let limit = self.leadership.election_timeout;
-        let ping = |id| self.peers.call(id, Purpose::Control, Request::Ping.into(), limit);
+        let ping = |id| self.peers.call(id, Purpose::Control, Request::Ping, limit);
         join_all(self.peers.others().into_iter().filter(is_missing).map(ping)).await;
         self.peers.others().into_iter().filter(is_missing).collect()
     }

@@ -28,7 +28,7 @@ use crate::raft::{Consensus, RaftMember};
 use crate::runtime::{Instant, Runtime};
 use crate::state::Members;
 use crate::store::codec::envelope;
-use crate::store::codec::peer::{Message, Refusal, Reply, Ticket};
+use crate::store::codec::peer::{Refusal, Reply, Request, Ticket};
 use crate::types::{Command, Error, LogPosition, MemberChange};
 
 /// Time for which the leader tries to append a change.
@@ -85,7 +85,7 @@ impl<R: Runtime, P: Fn() -> bool + Sync> Call for ChangeMembers<'_, R, P> {
                 outcome => Ok(outcome?),
             };
         }
-        let message = |ticket| Message::ChangeMembers(ticket, self.envelope.clone());
+        let message = |ticket| Request::ChangeMembers(ticket, self.envelope.clone());
         let (reply, sent) = member.forward(leader, message).await;
         match reply {
             Ok(Reply::MembersChanged(Ok(outcome))) => {

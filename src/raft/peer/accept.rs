@@ -21,7 +21,7 @@ use crate::runtime::channel::oneshot;
 use crate::runtime::connections::{Connections, Usage};
 use crate::runtime::{ConnectionErrors, Either, Instant, Listener, Runtime, Stream, select, timeout};
 use crate::store::codec::frame::{HEAD_BYTES, Kind};
-use crate::store::codec::peer::{self, Answer, Hello, Message, Purpose, Reply, Request, Welcome};
+use crate::store::codec::peer::{self, Hello, Purpose, Reply, Request, Welcome};
 use crate::store::codec::{join, resume};
 use crate::transport::pages::{self, Page};
 use crate::transport::tls::{SecureListener, SecureStream};
@@ -47,8 +47,8 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(10);
 /// Serves the requests of other members.
 pub(in crate::raft) trait RequestHandler: Send + Sync + 'static {
     /// Serves one request. The futures of a connection are first polled in order of arrival.
-    fn handle(self: Arc<Self>, message: Message) -> BoxFuture<'static, Reply>;
-    /// Serves [`Message::Read`]. `None` if this member does not.
+    fn handle(self: Arc<Self>, request: Request) -> BoxFuture<'static, Reply>;
+    /// Serves [`Request::Read`]. `None` if this member does not.
     fn read(&self, question: Bytes) -> BoxFuture<'static, Option<Bytes>>;
     /// Serves a connection for snapshots: for each snapshot a begin, its pieces, and an end.
     fn snapshot(self: Arc<Self>) -> Box<dyn SnapshotHandler>;
@@ -67,7 +67,7 @@ pub(in crate::raft) trait SnapshotHandler: Send {
     /// Serves one request. The next request follows after the reply.
     fn handle(&mut self, request: Request) -> BoxFuture<'_, Reply>;
     /// Answers a question of `store/codec/resume`.
-    fn answer(&mut self, question: Bytes) -> BoxFuture<'_, Answer>;
+    fn answer(&mut self, question: Bytes) -> BoxFuture<'_, Reply>;
     /// Ends the transfer, which its sender has abandoned. What has arrived is still written.
     fn give_up(&mut self) -> BoxFuture<'_, ()>;
 }
@@ -135,7 +135,7 @@ pub(super) async fn serve_connection<R: Runtime>(
     }
     let refusal = |refused: Refused| invalid(format!("refused: {}", refused.reason));
     if kind == Kind::PeerRequest
-        && let Ok((_, Message::Callback(hello))) = peer::decode_message(&payload)
+        && let Ok((_, Request::Callback(hello))) = peer::decode_request(&payload)
     {
         admit(&hello, local, &roster, &*handler).await.map_err(refusal)?;
         roster.callbacks.add(hello.from, reader.into_stream().unsplit(writer));
@@ -229,7 +229,7 @@ struct Connection<A, B, R: Runtime> {
 /// A request that has been served.
 struct Served {
     number: u64,
-    answer: Answer,
+    answer: Reply,
     /// The size of the request.
     bytes: usize,
 }
@@ -265,14 +265,14 @@ fn at_once<F: Future>(request: F) -> impl Future<Output = F::Output> {
 }
 
 /// A request and its number.
-type Numbered = (u64, Message);
+type Numbered = (u64, Request);
 
 fn request((kind, payload): (Kind, Bytes)) -> io::Result<Numbered> {
     let invalid = |reason: String| io::Error::new(io::ErrorKind::InvalidData, reason);
     if kind != Kind::PeerRequest {
         return Err(invalid(format!("expected a request, received a {kind:?} frame")));
     }
-    peer::decode_message(&payload).map_err(|error| invalid(error.to_string()))
+    peer::decode_request(&payload).map_err(|error| invalid(error.to_string()))
 }
 
 impl<A, B, R: Runtime> Connection<A, B, R>
@@ -321,22 +321,21 @@ where
                     if self.reply_at_once(number, &request).await? {
                         continue;
                     }
-                    if purpose == Purpose::Forward || matches!(request, Message::Request(Request::ReadIndex))
-                    {
+                    if purpose == Purpose::Forward || matches!(request, Request::ReadIndex) {
                         self.traffic.note_forward(R::now());
                     }
                     self.holdings.serving_bytes += bytes;
-                    if let Message::Read(question) = request {
+                    if let Request::Read(question) = request {
                         let read = handler.read(question);
-                        let unserved = || Answer::Reply(Reply::Failed("the read was not served".to_owned()));
+                        let unserved = || Reply::Failed("the read was not served".to_owned());
                         in_flight.add(Box::pin(async move {
-                            Served { number, answer: read.await.map_or_else(unserved, Answer::Read), bytes }
+                            Served { number, answer: read.await.map_or_else(unserved, Reply::Read), bytes }
                         }));
                         continue;
                     }
                     let served = handler.clone().handle(request);
                     in_flight.add(Box::pin(at_once(async move {
-                        Served { number, answer: Answer::Reply(served.await), bytes }
+                        Served { number, answer: served.await, bytes }
                     })));
                 }
             }
@@ -364,21 +363,26 @@ where
                 continue;
             }
             let request = match request {
-                Message::Request(request) => request,
-                Message::Read(question)
+                Request::Read(question)
                     if question == resume::QUESTION || resume::decode_pull(&question).is_some() =>
                 {
                     let answer = self.while_alive(handler.answer(question), &mut early).await?;
-                    self.send(&peer::encode_answer(number, &answer)).await?;
+                    self.send(&peer::encode_reply(number, &answer)).await?;
                     progress = R::now();
                     continue;
                 }
-                _ => {
+                Request::Forward(..)
+                | Request::ChangeMembers(..)
+                | Request::Void(_)
+                | Request::Callback(_)
+                | Request::Read(_)
+                | Request::Confirm(_) => {
                     return Err(io::Error::new(
                         io::ErrorKind::InvalidData,
                         "this link only accepts snapshots",
                     ));
                 }
+                request => request,
             };
             if matches!(request, Request::SnapshotBegin { .. }) {
                 transfer = Some(self.traffic.received_snapshots.begin::<R>());
@@ -423,13 +427,13 @@ where
     }
 
     /// Replies to requests that wait for nothing. False for all others.
-    async fn reply_at_once(&mut self, number: u64, request: &Message) -> io::Result<bool> {
+    async fn reply_at_once(&mut self, number: u64, request: &Request) -> io::Result<bool> {
         let reply = match request {
             _ if number == peer::RECEIPT_NUMBER => Reply::PieceTaken,
-            Message::Probe if self.roster.callbacks.are_needed(self.from) => {
+            Request::Probe if self.roster.callbacks.are_needed(self.from) => {
                 Reply::Failed("the member cannot be dialled".to_owned())
             }
-            Message::Probe | Message::Request(Request::Ping) => Reply::Pong,
+            Request::Probe | Request::Ping => Reply::Pong,
             _ => return Ok(false),
         };
         self.reply(number, &reply).await?;
@@ -451,7 +455,7 @@ where
             self.holdings.charge(partial_bytes);
             if has_read && self.is_receipt_due() {
                 sometimes!("a member reports that a long request is still arriving");
-                return Ok(((peer::RECEIPT_NUMBER, Request::Ping.into()), 0));
+                return Ok(((peer::RECEIPT_NUMBER, Request::Ping), 0));
             }
             let stall = self.holdings.transfer_timeout().filter(|_| partial_bytes > 0);
             match select(within::<R, _>(stall, self.reader.fill()), &mut self.replaced).await {
@@ -517,14 +521,14 @@ async fn completed(in_flight: &mut impl InFlight) -> Replies {
         while replies.frames.len() < REPLIES_BYTES
             && let Poll::Ready(Some(Served { number, answer, bytes })) = in_flight.poll_next_unpin(cx)
         {
-            let (frames, frame) = (&mut replies.frames, peer::encode_answer(number, &answer));
+            let (frames, frame) = (&mut replies.frames, peer::encode_reply(number, &answer));
             if frames.is_empty() {
                 *frames = frame
             } else {
                 frames.extend_from_slice(&frame)
             }
             replies.request_bytes += bytes;
-            if let Answer::Read(result) = answer {
+            if let Reply::Read(result) = answer {
                 replies.reads.push(result);
             }
         }

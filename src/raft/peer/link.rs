@@ -13,7 +13,7 @@ use super::replies::{LinkError, ReplySender, SharedUnanswered, nobody, read_repl
 use super::traffic::Traffic;
 use crate::runtime::channel::{mpsc, oneshot};
 use crate::runtime::{Either, Instant, Runtime, Task, lock, select, timeout};
-use crate::store::codec::peer::{self, Answer, Message, Purpose, Reply, Request};
+use crate::store::codec::peer::{self, Purpose, Reply, Request};
 use crate::transport::tls::SecureStream;
 
 /// Maximum requests that wait to be written.
@@ -31,7 +31,7 @@ const SILENCE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A request that waits to be written.
 struct QueuedRequest {
-    request: Message,
+    request: Request,
     reply: ReplySender,
 }
 
@@ -89,10 +89,10 @@ impl Link {
     }
 
     /// Queues a request. Requests are sent in order of these calls. The receiver gets the reply.
-    pub fn submit(&self, request: impl Into<Message>) -> oneshot::Receiver<Result<Answer, LinkError>> {
+    pub fn submit(&self, request: Request) -> oneshot::Receiver<Result<Reply, LinkError>> {
         let (sender, receiver) = oneshot::channel();
         let reply = ReplySender { sender, _open: self.open_requests.clone() };
-        if let Err(error) = self.requests.try_send(QueuedRequest { request: request.into(), reply }) {
+        if let Err(error) = self.requests.try_send(QueuedRequest { request, reply }) {
             sometimes!("the queue of a link is full");
             let reason = LinkError::Unreachable("too many requests are waiting for the link".to_string());
             let (mpsc::error::TrySendError::Full(queued) | mpsc::error::TrySendError::Closed(queued)) = error;
@@ -102,11 +102,7 @@ impl Link {
     }
 
     /// Sends a request and waits for its reply, at most `limit`.
-    pub async fn call<R: Runtime>(
-        &self,
-        request: impl Into<Message>,
-        limit: Duration,
-    ) -> Result<Reply, LinkError> {
+    pub async fn call<R: Runtime>(&self, request: Request, limit: Duration) -> Result<Reply, LinkError> {
         reply_within::<R>(self.submit(request), limit).await
     }
 }
@@ -182,7 +178,7 @@ impl<R: Runtime> Dialer<R> {
         mutant!(HalfOpenLink => return queue.recv().await);
         match select(queue.recv(), R::sleep(self.route.local.connect_timeout)).await {
             Either::First(request) => request,
-            Either::Second(()) => Some(QueuedRequest { request: Request::Ping.into(), reply: nobody() }),
+            Either::Second(()) => Some(QueuedRequest { request: Request::Ping, reply: nobody() }),
         }
     }
 
@@ -291,11 +287,11 @@ impl<R: Runtime> Connection<R> {
         }
         sometimes!(
             "a leader sends an append with entries",
-            matches!(&request, Message::Request(Request::Append { entries, .. }) if !entries.is_empty())
+            matches!(&request, Request::Append { entries, .. } if !entries.is_empty())
         );
-        sometimes!("a follower sends proposals to the leader", matches!(request, Message::Forward(..)));
-        sometimes!("a leader sends the end of a snapshot", request == Request::SnapshotEnd.into());
-        Some(peer::encode_message(number, &request))
+        sometimes!("a follower sends proposals to the leader", matches!(request, Request::Forward(..)));
+        sometimes!("a leader sends the end of a snapshot", request == Request::SnapshotEnd);
+        Some(peer::encode_request(number, &request))
     }
 
     /// Like [`Connection::write`], but fails once `reader` has ended. A write may wait for space, and would get none.

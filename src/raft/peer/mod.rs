@@ -46,7 +46,7 @@ use std::time::Duration;
 
 use crate::metrics::{Counter, Page};
 use crate::runtime::{Instant, Runtime, dial_any, lock, timeout};
-use crate::store::codec::peer::{self, DataDirectory, Hello, Message, Purpose, Reply};
+use crate::store::codec::peer::{self, DataDirectory, Hello, Purpose, Reply, Request};
 use crate::transport::tls::{SecureNet, SecureStream};
 use crate::types::{Gauges, limits};
 
@@ -166,7 +166,7 @@ impl<R: Runtime> Peers<R> {
         &self,
         member: u64,
         purpose: Purpose,
-        message: Message,
+        message: Request,
         limit: Duration,
     ) -> Result<Reply, LinkError> {
         let link = self.link(member, purpose)?;

@@ -14,7 +14,7 @@ use super::accept::{RequestHandler, serve_connection};
 use super::{HANDSHAKE_TIMEOUT, LINKS_PER_MEMBER, Peers};
 use crate::runtime::connections::Usage;
 use crate::runtime::{Runtime, lock, timeout};
-use crate::store::codec::peer::{self, Message, Purpose, Reply};
+use crate::store::codec::peer::{self, Purpose, Reply, Request};
 use crate::transport::tls::SecureStream;
 
 /// Time between two probes of a member.
@@ -42,7 +42,7 @@ impl<R: Runtime> Peers<R> {
 
     /// Completes when the callbacks that it has opened end.
     async fn probe(&self, member: u64, handler: &Arc<dyn RequestHandler>) {
-        let reply = self.call(member, Purpose::Control, Message::Probe, HANDSHAKE_TIMEOUT).await;
+        let reply = self.call(member, Purpose::Control, Request::Probe, HANDSHAKE_TIMEOUT).await;
         if matches!(reply, Ok(Reply::Failed(_))) {
             join_all((0..LINKS_PER_MEMBER).map(|_| Box::pin(self.call_back(member, handler.clone())))).await;
         }
@@ -60,7 +60,7 @@ impl<R: Runtime> Peers<R> {
         let mut stream = self.dial(member).await?;
         let (own, theirs) = (self.roster.own_directory(), self.roster.directory(member).await);
         let hello = self.local.hello(own, member, theirs, Purpose::Control);
-        stream.write_all(&peer::encode_message(0, &Message::Callback(hello))).await?;
+        stream.write_all(&peer::encode_request(0, &Request::Callback(hello))).await?;
         stream.flush().await?;
         Ok(stream)
     }

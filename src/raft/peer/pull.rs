@@ -10,7 +10,7 @@ use super::HANDSHAKE_TIMEOUT;
 use super::frames::FrameReader;
 use crate::runtime::{Runtime, timeout};
 use crate::store::codec::frame::{Kind, MAX_PAYLOAD_BYTES};
-use crate::store::codec::peer::{self, Answer, Hello, Message, Reply, Welcome};
+use crate::store::codec::peer::{self, Hello, Reply, Request, Welcome};
 use crate::store::codec::resume;
 use crate::transport::tls::{SecureNet, SecureStream};
 use crate::types::Revision;
@@ -34,7 +34,7 @@ impl<R: Runtime> Pull<R> {
     pub async fn open(net: &SecureNet<R>, address: &str, hello: &Hello, held: Revision) -> io::Result<Self> {
         let (reader, writer) =
             tokio::io::split(in_time::<R, _>(net.dial_within(address, HANDSHAKE_TIMEOUT)).await?);
-        let request = peer::encode_message(0, &Message::Read(resume::encode_pull(held)));
+        let request = peer::encode_request(0, &Request::Read(resume::encode_pull(held)));
         let mut pull = Pull { reader: FrameReader::new(reader), writer, request };
         Self::send(&mut pull.writer, &peer::encode_hello(hello)).await?;
         match peer::decode_welcome(&pull.receive(Kind::PeerWelcome).await?).map_err(io::Error::other)? {
@@ -46,10 +46,10 @@ impl<R: Runtime> Pull<R> {
     pub async fn next_chunk(&mut self) -> io::Result<Bytes> {
         // One request ahead, so that a chunk travels while the last one is written.
         Self::send(&mut self.writer, &self.request).await?;
-        match peer::decode_answer(&self.receive(Kind::PeerReply).await?).map_err(io::Error::other)?.1 {
-            Answer::Read(chunk) => Ok(chunk),
-            Answer::Reply(Reply::Failed(reason)) => Err(io::Error::other(reason)),
-            Answer::Reply(_) => Err(io::Error::other("the reply is not a part of a snapshot")),
+        match peer::decode_reply(&self.receive(Kind::PeerReply).await?).map_err(io::Error::other)?.1 {
+            Reply::Read(chunk) => Ok(chunk),
+            Reply::Failed(reason) => Err(io::Error::other(reason)),
+            _ => Err(io::Error::other("the reply is not a part of a snapshot")),
         }
     }
 

@@ -11,7 +11,7 @@ use super::traffic::Traffic;
 use crate::runtime::channel::oneshot;
 use crate::runtime::{Instant, Runtime, lock, timeout};
 use crate::store::codec::frame::{HEAD_BYTES, Kind};
-use crate::store::codec::peer::{self, Answer, Reply};
+use crate::store::codec::peer::{self, Reply};
 use crate::transport::tls::SecureStream;
 
 /// The reason why a request has no reply.
@@ -25,14 +25,14 @@ pub(in crate::raft) enum LinkError {
 
 /// Takes the reply to one request.
 pub(super) struct ReplySender {
-    pub sender: oneshot::Sender<Result<Answer, LinkError>>,
+    pub sender: oneshot::Sender<Result<Reply, LinkError>>,
     /// Counts the requests without a reply.
     pub _open: Arc<()>,
 }
 
 impl ReplySender {
     /// Sending has no effect if the caller has given up.
-    pub fn send(self, reply: Result<Answer, LinkError>) {
+    pub fn send(self, reply: Result<Reply, LinkError>) {
         let _ = self.sender.send(reply);
     }
 }
@@ -44,7 +44,7 @@ pub(super) fn nobody() -> ReplySender {
 
 /// Waits for the reply to a submitted request, at most `limit`.
 pub(in crate::raft) async fn reply_within<R: Runtime>(
-    receiver: oneshot::Receiver<Result<Answer, LinkError>>,
+    receiver: oneshot::Receiver<Result<Reply, LinkError>>,
     limit: Duration,
 ) -> Result<Reply, LinkError> {
     let late = || Err(LinkError::Broken(format!("no reply within {} ms", limit.as_millis())));
@@ -53,13 +53,11 @@ pub(in crate::raft) async fn reply_within<R: Runtime>(
 
 /// Waits for the reply to a submitted request for as long as the peer replies to pings.
 pub(in crate::raft) async fn reply_of(
-    receiver: impl Future<Output = Result<Result<Answer, LinkError>, oneshot::error::RecvError>>,
+    receiver: impl Future<Output = Result<Result<Reply, LinkError>, oneshot::error::RecvError>>,
 ) -> Result<Reply, LinkError> {
     match receiver.await {
-        Ok(result) => match result? {
-            Answer::Reply(reply) => Ok(reply),
-            Answer::Read(_) => Err(LinkError::Broken("the reply is that of a read".to_owned())),
-        },
+        Ok(Ok(Reply::Read(_))) => Err(LinkError::Broken("the reply is that of a read".to_owned())),
+        Ok(result) => result,
         Err(_) => Err(LinkError::Broken("the link was closed".to_string())),
     }
 }
@@ -115,7 +113,7 @@ pub(super) async fn read_replies<R: Runtime>(
         };
         traffic.received_bytes.add_size(HEAD_BYTES + payload.len());
         let decoded = match kind {
-            Kind::PeerReply => peer::decode_answer(&payload).map_err(|error| error.to_string()),
+            Kind::PeerReply => peer::decode_reply(&payload).map_err(|error| error.to_string()),
             other => Err(format!("expected a reply, received a {other:?} frame")),
         };
         let (number, reply) = match decoded {
@@ -129,7 +127,7 @@ pub(super) async fn read_replies<R: Runtime>(
         }
         match unanswered.replies.remove(&number) {
             Some((_, sender)) => sender.send(Ok(reply)),
-            None if number == peer::RECEIPT_NUMBER && matches!(reply, Answer::Reply(Reply::PieceTaken)) => {}
+            None if number == peer::RECEIPT_NUMBER && matches!(reply, Reply::PieceTaken) => {}
             None => {
                 drop(unanswered);
                 break format!("a reply to request {number}, which has none pending");

@@ -12,7 +12,7 @@ use crate::runtime::{Instant, Net, Runtime};
 use crate::state::View;
 use crate::store::checkpoint::{TABLE_BYTES, Tables};
 use crate::store::codec::envelope;
-use crate::store::codec::peer::{DataDirectory, Message, Purpose, Reply};
+use crate::store::codec::peer::{DataDirectory, Purpose, Reply, Request};
 use crate::store::wal::{Wal, WalOptions};
 use crate::store::{AppliedEntry, ApplySink, RemovalPace};
 use crate::tests::{TestNet, TestRuntime};
@@ -297,7 +297,7 @@ fn a_forwarded_proposal_that_does_not_decode_is_refused() {
         let follower = &running[usize::try_from(leader % 2).expect("small")].consensus.member;
         let link = follower.peers.link(leader, Purpose::Forward).expect("a link");
         let request =
-            Message::Forward(follower.current_ticket(), vec![bytes::Bytes::from_static(b"garbage")]);
+            Request::Forward(follower.current_ticket(), vec![bytes::Bytes::from_static(b"garbage")]);
         let reply = link.call::<TestRuntime>(request, Duration::from_secs(5)).await.expect("a reply");
         assert!(matches!(reply, Reply::Failed(why) if why.contains("does not decode")));
         running[0].consensus.propose(proposal(2), soon()).await.expect("the cluster still accepts proposals");

@@ -9,7 +9,7 @@ use super::cluster::{Cluster, Running, proposal, soon, wait_until};
 use crate::raft::ChangeRules;
 use crate::runtime::{Runtime, timeout};
 use crate::store::codec::envelope;
-use crate::store::codec::peer::{Message, Purpose, Refusal, Reply, Ticket};
+use crate::store::codec::peer::{Purpose, Refusal, Reply, Request, Ticket};
 use crate::tests::TestRuntime;
 use crate::types::{Command, Envelope, MemberChange, Vote};
 
@@ -124,7 +124,7 @@ fn a_leader_appends_nothing_under_a_void_ticket_or_one_of_another_term() {
             let reply = followers[0].consensus.member.peers.call(to, Purpose::Forward, message, ELECTION);
             reply.await.expect("a reply")
         };
-        let forward = async |ticket| match call(id, Message::Forward(ticket, vec![proposal(2)])).await {
+        let forward = async |ticket| match call(id, Request::Forward(ticket, vec![proposal(2)])).await {
             Reply::Forwarded(outcomes) => outcomes[0].map(|position| position.index),
             other => panic!("{other:?}"),
         };
@@ -132,10 +132,10 @@ fn a_leader_appends_nothing_under_a_void_ticket_or_one_of_another_term() {
         let last = forward(ticket).await.expect("a valid ticket");
         let other_follower = followers[1].consensus.member.local.member_id;
         assert_eq!(
-            call(other_follower, Message::Void(ticket)).await,
+            call(other_follower, Request::Void(ticket)).await,
             Reply::ReadIndex(Err(Refusal::NotLeader))
         );
-        assert_eq!(call(id, Message::Void(ticket)).await, Reply::ReadIndex(Ok(Some(last))));
+        assert_eq!(call(id, Request::Void(ticket)).await, Reply::ReadIndex(Ok(Some(last))));
         for (term, epoch) in [(term, 3), (term, 2), (term - 1, 4), (term + 1, 4)] {
             assert_eq!(
                 forward(Ticket { term, epoch, ..ticket }).await,
@@ -156,7 +156,7 @@ fn a_voter_confirms_no_leader_of_an_earlier_term() {
         let (member, voter) = (&leader.consensus.member, followers[0].consensus.member.local.member_id);
         let vote = member.leadership.current().expect("a leader").vote();
         for (term, expected) in [(vote.term, Reply::Appended), (vote.term - 1, Reply::HigherVote(vote))] {
-            let question = Message::Confirm(Vote { term, ..vote });
+            let question = Request::Confirm(Vote { term, ..vote });
             assert_eq!(member.peers.call(voter, Purpose::Control, question, ELECTION).await, Ok(expected));
         }
     });

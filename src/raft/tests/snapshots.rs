@@ -9,7 +9,7 @@ use crate::raft::adapter::type_config::{StoredMembership, encode_stored};
 use crate::raft::peer::RequestHandler;
 use crate::runtime::{Runtime, timeout};
 use crate::state::State;
-use crate::store::codec::peer::{Message, Purpose, Reply, Request};
+use crate::store::codec::peer::{Purpose, Reply, Request};
 use crate::tests::{BLOCKING_TIME, SYNC_TIME, TestRuntime};
 use crate::types::{Error, LogEntry, LogPosition, Payload, Vote};
 
@@ -66,7 +66,7 @@ fn a_snapshot_is_not_sent_again_if_its_connection_breaks_during_the_installation
                 // The receiver gives the connection up, because it carries only snapshots.
                 let link = from.peers.link(to, Purpose::Snapshot).expect("a link");
                 let reply =
-                    link.call::<TestRuntime>(Message::Void(from.current_ticket()), Duration::from_secs(1));
+                    link.call::<TestRuntime>(Request::Void(from.current_ticket()), Duration::from_secs(1));
                 assert!(reply.await.is_err());
             }
         };

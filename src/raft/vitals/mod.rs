@@ -17,7 +17,7 @@ use rand_chacha::rand_core::Rng;
 use super::leadership::{Reputation, Survey};
 use super::{Consensus, RaftMember};
 use crate::runtime::{Runtime, lock, timeout};
-use crate::store::codec::peer::{Answer, Message, Purpose};
+use crate::store::codec::peer::{Purpose, Reply, Request};
 use crate::store::codec::vitals::{self, Vitals};
 
 /// Mean time between two exchanges. It varies, so that they do not fall in step with a throttled CPU.
@@ -124,9 +124,9 @@ impl<R: Runtime> RaftMember<R> {
         let link = self.peers.link(member, Purpose::Control).ok()?;
         link.connected()?;
         let answer =
-            link.submit(Message::Read(vitals::encode_question(self.local.member_id, &self.vitals())));
+            link.submit(Request::Read(vitals::encode_question(self.local.member_id, &self.vitals())));
         drop(link);
-        let Answer::Read(answer) = answer.await.ok()?.ok()? else { return None };
+        let Reply::Read(answer) = answer.await.ok()?.ok()? else { return None };
         lock(&self.placement).learn(member, vitals::decode_answer(&answer)?);
         Some(())
     }

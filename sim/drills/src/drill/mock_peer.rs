@@ -4,7 +4,7 @@ use std::io;
 
 use bytes::Bytes;
 use etched::store::codec::frame::{self, HEAD_BYTES, Kind};
-use etched::store::codec::peer::{self, DataDirectory, Hello, Message, Purpose, Reply, Welcome};
+use etched::store::codec::peer::{self, DataDirectory, Hello, Purpose, Reply, Request, Welcome};
 use etched::types::{Member, Vote, limits};
 use sim_check::Checked;
 use sim_workloads::cluster::PEER_PORT;
@@ -76,9 +76,9 @@ impl PeerLink {
         }
     }
 
-    pub async fn call(&mut self, it: &Examiner, message: impl Into<Message>) -> Examined<Reply> {
+    pub async fn call(&mut self, it: &Examiner, request: Request) -> Examined<Reply> {
         self.last_number += 1;
-        self.wire.send(&peer::encode_message(self.last_number, &message.into())).await;
+        self.wire.send(&peer::encode_request(self.last_number, &request)).await;
         self.reply(it, self.last_number).await
     }
 

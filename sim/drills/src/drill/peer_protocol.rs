@@ -5,7 +5,7 @@ use etched::runtime::{Listener, Net};
 use etched::store::codec::envelope;
 use etched::store::codec::frame::{self, Kind};
 use etched::store::codec::peer::{
-    self, DataDirectory, EndReason, Hello, Message, Purpose, Refusal, Reply, Request, Ticket, Welcome,
+    self, DataDirectory, EndReason, Hello, Purpose, Refusal, Reply, Request, Ticket, Welcome,
 };
 use etched::types::{Command, Envelope, LogEntry, LogPosition, Payload, RequestId, Vote};
 use serde_json::json;
@@ -187,9 +187,9 @@ async fn invalid_requests(it: &Examiner, link: &mut PeerLink, learner: u64) -> C
     for (request, text) in cases {
         expect_failure(it, &format!("{request:?}"), &link.call(it, request).await?, text)?;
     }
-    let forward = Message::Forward(ticket(1, 1, 0), vec![junk.clone()]);
+    let forward = Request::Forward(ticket(1, 1, 0), vec![junk.clone()]);
     expect_failure(it, "an invalid proposal", &link.call(it, forward).await?, "does not decode")?;
-    expect_failure(it, "an invalid read", &link.call(it, Message::Read(junk)).await?, "not served")
+    expect_failure(it, "an invalid read", &link.call(it, Request::Read(junk)).await?, "not served")
 }
 
 /// The leader greets a new member, and gives up a link on which a reply has no request.
@@ -220,8 +220,8 @@ pub async fn new_learner(it: &mut Examiner) -> Checked {
     while pings < 2 {
         let payload = receive(it, &mut wire, Kind::PeerRequest).await?;
         let (number, request) =
-            peer::decode_message(&payload).map_err(|error| it.failure(error.to_string()))?;
-        let reply = if [Message::Probe, Request::Ping.into()].contains(&request) {
+            peer::decode_request(&payload).map_err(|error| it.failure(error.to_string()))?;
+        let reply = if [Request::Probe, Request::Ping].contains(&request) {
             Reply::Pong
         } else {
             Reply::Failed("starting".to_owned())
@@ -250,7 +250,7 @@ pub async fn tickets(it: &mut Examiner) -> Checked {
     for sequence in 1..=24 {
         let (epoch, applied) = (it.random.below(5) + sequence / 4, it.run.moment(leader).process.applied);
         if sequence % 4 == 1 {
-            let reply = link.call(it, Message::Void(ticket(term, 1, epoch))).await?;
+            let reply = link.call(it, Request::Void(ticket(term, 1, epoch))).await?;
             let is_right = matches!(reply, Reply::ReadIndex(Ok(index)) if index >= applied.checked_sub(1));
             it.expect(&format!("whether {reply:?} covers {applied} entries"), is_right, true)?;
             last_void = epoch.max(last_void);
@@ -262,7 +262,7 @@ pub async fn tickets(it: &mut Examiner) -> Checked {
         let request_id = RequestId { member: learner, incarnation: 1, sequence };
         it.run.checks().on_mock_proposal(request_id)?;
         let proposal = envelope::encode(&Envelope { request_id, caller: None, client: None, command });
-        let reply = link.call(it, Message::Forward(ticket, vec![proposal])).await?;
+        let reply = link.call(it, Request::Forward(ticket, vec![proposal])).await?;
         let is_appended = matches!(&reply, Reply::Forwarded(outcomes) if matches!(outcomes[..], [Ok(_)]));
         let what = format!("whether {ticket:?} is valid after voiding epoch {last_void}, given {reply:?}");
         it.expect(&what, is_appended, its_term == term && (sender != 1 || epoch > last_void))?;

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use etched::store::codec::frame::{self, HEAD_BYTES, Kind};
-use etched::store::codec::peer::{Message, Reply, Request, decode_message, decode_reply};
+use etched::store::codec::peer::{Reply, Request, decode_reply, decode_request};
 use etched::types::LogPosition;
 
 /// Whether a message matters to a reader.
@@ -36,9 +36,9 @@ pub fn describe(bytes: &[u8]) -> Option<(Described, usize)> {
     let described = match head.kind {
         Kind::PeerHello => plain("connects"),
         Kind::PeerWelcome => plain("accepts the connection"),
-        Kind::PeerRequest => match decode_message(&payload) {
+        Kind::PeerRequest => match decode_request(&payload) {
             Ok((number, message)) => {
-                let (weight, text) = any_request(message);
+                let (weight, text) = request(&message);
                 Described { text, weight, number: Some((number, false)) }
             }
             Err(_) => plain("a long request"),
@@ -53,21 +53,6 @@ pub fn describe(bytes: &[u8]) -> Option<(Described, usize)> {
         kind => plain(&format!("{kind:?}")),
     };
     Some((described, length))
-}
-
-fn any_request(message: Message) -> (Weight, String) {
-    match message {
-        Message::Request(plain) => request(&plain),
-        Message::Forward(_, proposals) => {
-            (Weight::Normal, format!("forwards {} proposals of clients", proposals.len()))
-        }
-        Message::ChangeMembers(..) => (Weight::Notable, "asks for a change of the members".to_string()),
-        Message::Void(_) => {
-            (Weight::Notable, "asks where the log ends, and voids its earlier proposals".to_string())
-        }
-        Message::Callback(_) => (Weight::Notable, "calls back".to_string()),
-        _ => request(&Request::Ping),
-    }
 }
 
 fn request(request: &Request) -> (Weight, String) {
@@ -97,9 +82,17 @@ fn request(request: &Request) -> (Weight, String) {
         Request::SnapshotPiece(bytes) => (Normal, format!("piece of a snapshot, {} bytes", bytes.len())),
         Request::SnapshotEnd => (Notable, "ends the snapshot".to_string()),
         Request::ReadIndex => (Normal, "asks for a read index".to_string()),
-        Request::Ping => (Routine, "ping".to_string()),
+        Request::Ping | Request::Probe | Request::Read(_) | Request::Confirm(_) => {
+            (Routine, "ping".to_string())
+        }
         Request::LeaseKeepAlive(leases) => (Normal, format!("keeps the leases {leases:?} alive")),
         Request::Digest(at) => (Routine, format!("asks for the digest at index {at}")),
+        Request::Forward(_, proposals) => {
+            (Normal, format!("forwards {} proposals of clients", proposals.len()))
+        }
+        Request::ChangeMembers(..) => (Notable, "asks for a change of the members".to_string()),
+        Request::Void(_) => (Notable, "asks where the log ends, and voids its earlier proposals".to_string()),
+        Request::Callback(_) => (Notable, "calls back".to_string()),
     }
 }
 
@@ -129,5 +122,6 @@ fn reply(reply: &Reply) -> (Weight, String) {
         Reply::LeaseKeepAlive(result) => (Normal, format!("remaining seconds of the leases: {result:?}")),
         Reply::MembersChanged(_) => (Notable, "reply to the change of the members".to_string()),
         Reply::Digest(_) => (Routine, "digest".to_string()),
+        Reply::Read(_) => (Routine, "reply to the read".to_string()),
     }
 }

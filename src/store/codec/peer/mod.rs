@@ -3,13 +3,9 @@
 //! A connection begins with a hello and a welcome. Numbered requests follow; a reply has the number of its
 //! request.
 
-mod message;
 mod wire;
 
-pub(crate) use message::Answer;
-pub use message::{Message, Ticket};
-pub(crate) use wire::{decode_answer, encode_answer};
-pub use wire::{decode_message, decode_reply, encode_message, encode_reply, encode_request};
+pub use wire::{decode_reply, decode_request, encode_reply, encode_request};
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -100,7 +96,18 @@ pub enum EndReason {
     LostData,
 }
 
-/// A request to another member.
+/// The condition under which a leader appends a forwarded proposal: it leads in `term`, and the ticket is not void.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Ticket {
+    /// The term for which the proposal is sent.
+    pub(crate) term: u64,
+    /// Random id of the sending process.
+    pub(crate) sender: u64,
+    /// Grows whenever the sender voids a ticket.
+    pub(crate) epoch: u64,
+}
+
+/// A request to another member. Each gets one reply, except [`Request::Callback`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
     /// Raft's AppendEntries.
@@ -155,6 +162,27 @@ pub enum Request {
     LeaseKeepAlive(Vec<LeaseId>),
     /// Request for the digest of the state after this log index.
     Digest(u64),
+    /// Proposals of clients, as encoded envelopes.
+    Forward(Ticket, Vec<Bytes>),
+    /// A change of the member list, as an encoded envelope.
+    ChangeMembers(Ticket, Bytes),
+    /// Voids this ticket and the sender's earlier ones. The reply is a read index that covers all their proposals.
+    Void(Ticket),
+    /// [`Request::Ping`], but the reply is a failure if the receiver cannot dial the sender and needs callbacks.
+    Probe,
+    /// In place of a hello: the sender has dialled for the receiver, which continues as if it had dialled itself.
+    Callback(Hello),
+    /// A linearizable read of a member whose disk is full, as `codec/command/read` encodes it.
+    Read(Bytes),
+    /// Asks whether the receiver has voted in a later term than this leader's. The reply is that to an empty append.
+    Confirm(Vote),
+}
+
+impl Request {
+    /// Whether it only checks that the receiver is alive.
+    pub(crate) fn is_ping(&self) -> bool {
+        matches!(self, Request::Probe | Request::Ping)
+    }
 }
 
 /// Reason why a proposal or a read failed.
@@ -208,6 +236,8 @@ pub enum Reply {
     MembersChanged(Result<Result<LogPosition, String>, Refusal>),
     /// The digest. `None` if the member does not remember it.
     Digest(Option<Digest>),
+    /// The encoded result of [`Request::Read`].
+    Read(Bytes),
 }
 
 /// Encodes a hello in its frame.

@@ -27,7 +27,7 @@ fn requests_and_replies_round_trip() {
         let frame = encode_request(11, &request);
         let (kind, payload, rest) = frame::decode(&frame).expect("our own frame");
         assert_eq!((kind, rest.len()), (Kind::PeerRequest, 0));
-        assert_eq!(decode_message(&Bytes::copy_from_slice(payload)), Ok((11, request.into())));
+        assert_eq!(decode_request(&Bytes::copy_from_slice(payload)), Ok((11, request)));
     }
     let replies = [
         Reply::AppendedUpTo(Some(at(8))),
@@ -58,16 +58,16 @@ fn golden_append() {
 fn golden_messages() {
     let (ticket, envelope) = (Ticket { term: 3, sender: 4, epoch: 5 }, Bytes::from_static(b"x"));
     let messages = [
-        (Message::Forward(ticket, vec![envelope.clone()]), &b"\x0e\x03\x04\x05\x01\x01x"[..]),
-        (Message::ChangeMembers(ticket, envelope), b"\x0f\x03\x04\x05\x01x"),
-        (Message::Void(ticket), b"\x10\x03\x04\x05"),
-        (Message::Read(Bytes::from_static(b"ab")), b"\x13\x02ab"),
-        (Message::Probe, b"\x11"),
+        (Request::Forward(ticket, vec![envelope.clone()]), &b"\x0e\x03\x04\x05\x01\x01x"[..]),
+        (Request::ChangeMembers(ticket, envelope), b"\x0f\x03\x04\x05\x01x"),
+        (Request::Void(ticket), b"\x10\x03\x04\x05"),
+        (Request::Read(Bytes::from_static(b"ab")), b"\x13\x02ab"),
+        (Request::Probe, b"\x11"),
     ];
     for (message, body) in messages {
-        let payload = Bytes::from(encode_message(7, &message)).slice(frame::HEAD_BYTES..);
+        let payload = Bytes::from(encode_request(7, &message)).slice(frame::HEAD_BYTES..);
         assert_eq!(&payload[8..], body);
-        assert_eq!(decode_message(&payload), Ok((7, message)));
+        assert_eq!(decode_request(&payload), Ok((7, message)));
     }
 }
 

@@ -8,7 +8,7 @@ use crate::store::codec::frame::{self, Kind};
 use crate::store::codec::{CodecError, decode_exact, encode_into};
 use crate::types::{Digest, LogEntry, LogPosition, Payload, Vote};
 
-use super::{Answer, Hello, Message, Refusal, Reply, Request, Ticket};
+use super::{Hello, Refusal, Reply, Request, Ticket};
 
 /// Wire form of [`LogPosition`]: term, leader and index.
 type PositionV1 = (u64, u64, u64);
@@ -19,7 +19,7 @@ type VoteV1 = (u64, Option<u64>, bool);
 #[derive(Serialize, Deserialize)]
 struct EntryV1<'a>(PositionV1, u8, #[serde(borrow)] Blob<'a>);
 
-/// Wire form of [`Message`]. New variants are only added at the end, and retired ones keep their numbers.
+/// Wire form of [`Request`]. New variants are only added at the end, and retired ones keep their numbers.
 #[derive(Serialize, Deserialize)]
 enum RequestV1<'a> {
     Append(VoteV1, Option<PositionV1>, #[serde(borrow)] Vec<EntryV1<'a>>, Option<PositionV1>),
@@ -45,7 +45,7 @@ enum RequestV1<'a> {
     Confirm(VoteV1),
 }
 
-/// Wire form of [`Answer`]. New variants are only added at the end.
+/// Wire form of [`Reply`]. New variants are only added at the end.
 #[derive(Serialize, Deserialize)]
 enum ReplyV1<'a> {
     Appended,
@@ -85,30 +85,9 @@ fn vote((term, voted_for, committed): VoteV1) -> Vote {
 
 /// Encodes request `number` in its frame.
 pub fn encode_request(number: u64, request: &Request) -> Vec<u8> {
-    request_frame(number, &request_v1(request))
-}
-
-/// Encodes message `number` in its frame.
-pub fn encode_message(number: u64, message: &Message) -> Vec<u8> {
-    let mirror = match message {
-        Message::Request(request) => request_v1(request),
-        Message::Forward(ticket, envelopes) => {
-            RequestV1::Forward(*ticket, envelopes.iter().map(|e| Blob(e)).collect())
-        }
-        Message::ChangeMembers(ticket, envelope) => RequestV1::ChangeMembers(*ticket, Blob(envelope)),
-        Message::Void(ticket) => RequestV1::Void(*ticket),
-        Message::Confirm(vote) => RequestV1::Confirm(vote_v1(*vote)),
-        Message::Probe => RequestV1::Probe,
-        Message::Callback(hello) => RequestV1::Callback(hello.clone()),
-        Message::Read(read) => RequestV1::Read(Blob(read)),
-    };
-    request_frame(number, &mirror)
-}
-
-fn request_frame(number: u64, mirror: &RequestV1<'_>) -> Vec<u8> {
     let mut buffer = frame::begin(Kind::PeerRequest);
     buffer.extend_from_slice(&number.to_le_bytes());
-    encode_into(&mut buffer, mirror);
+    encode_into(&mut buffer, &request_v1(request));
     frame::finish(buffer)
 }
 
@@ -133,11 +112,20 @@ fn request_v1(request: &Request) -> RequestV1<'_> {
         Request::Ping => RequestV1::Ping,
         Request::LeaseKeepAlive(ids) => RequestV1::LeaseKeepAlive(ids.clone()),
         Request::Digest(index) => RequestV1::Digest(*index),
+        Request::Forward(ticket, envelopes) => {
+            RequestV1::Forward(*ticket, envelopes.iter().map(|e| Blob(e)).collect())
+        }
+        Request::ChangeMembers(ticket, envelope) => RequestV1::ChangeMembers(*ticket, Blob(envelope)),
+        Request::Void(ticket) => RequestV1::Void(*ticket),
+        Request::Probe => RequestV1::Probe,
+        Request::Callback(hello) => RequestV1::Callback(hello.clone()),
+        Request::Read(read) => RequestV1::Read(Blob(read)),
+        Request::Confirm(vote) => RequestV1::Confirm(vote_v1(*vote)),
     }
 }
 
-/// Decodes the payload of a request's frame: the number and the message, whose bytes are slices of `payload`.
-pub fn decode_message(payload: &Bytes) -> Result<(u64, Message), CodecError> {
+/// Decodes the payload of a request's frame: the number and the request, whose bytes are slices of `payload`.
+pub fn decode_request(payload: &Bytes) -> Result<(u64, Request), CodecError> {
     let (number, body) = numbered("peer request", payload)?;
     let request = match decode_exact("peer request", body)? {
         RequestV1::Append(v, previous, entries, commit) => {
@@ -165,70 +153,53 @@ pub fn decode_message(payload: &Bytes) -> Result<(u64, Message), CodecError> {
             return Err(retired("peer request"));
         }
         RequestV1::Forward(ticket, envelopes) => {
-            let envelopes = envelopes.into_iter().map(|e| e.restore(payload)).collect();
-            return Ok((number, Message::Forward(ticket, envelopes)));
+            Request::Forward(ticket, envelopes.into_iter().map(|e| e.restore(payload)).collect())
         }
         RequestV1::ChangeMembers(ticket, envelope) => {
-            return Ok((number, Message::ChangeMembers(ticket, envelope.restore(payload))));
+            Request::ChangeMembers(ticket, envelope.restore(payload))
         }
-        RequestV1::Void(ticket) => return Ok((number, Message::Void(ticket))),
-        RequestV1::Confirm(v) => return Ok((number, Message::Confirm(vote(v)))),
-        RequestV1::Probe => return Ok((number, Message::Probe)),
-        RequestV1::Callback(hello) => return Ok((number, Message::Callback(hello))),
-        RequestV1::Read(read) => return Ok((number, Message::Read(read.restore(payload)))),
+        RequestV1::Void(ticket) => Request::Void(ticket),
+        RequestV1::Probe => Request::Probe,
+        RequestV1::Callback(hello) => Request::Callback(hello),
+        RequestV1::Read(read) => Request::Read(read.restore(payload)),
+        RequestV1::Confirm(v) => Request::Confirm(vote(v)),
     };
-    Ok((number, request.into()))
+    Ok((number, request))
 }
 
 /// Encodes the reply to request `number` in its frame.
 pub fn encode_reply(number: u64, reply: &Reply) -> Vec<u8> {
-    let mirror = match reply.clone() {
+    let mut buffer = frame::begin(Kind::PeerReply);
+    buffer.extend_from_slice(&number.to_le_bytes());
+    encode_into(&mut buffer, &reply_v1(reply));
+    frame::finish(buffer)
+}
+
+fn reply_v1(reply: &Reply) -> ReplyV1<'_> {
+    match reply {
         Reply::Appended => ReplyV1::Appended,
         Reply::AppendedUpTo(last) => ReplyV1::AppendedUpTo(last.map(position_v1)),
         Reply::Conflict => ReplyV1::Conflict,
-        Reply::HigherVote(v) => ReplyV1::HigherVote(vote_v1(v)),
-        Reply::Vote { vote, granted, last } => ReplyV1::Vote(vote_v1(vote), granted, last.map(position_v1)),
-        Reply::Transfer(result) => ReplyV1::Transfer(result),
+        Reply::HigherVote(v) => ReplyV1::HigherVote(vote_v1(*v)),
+        Reply::Vote { vote, granted, last } => ReplyV1::Vote(vote_v1(*vote), *granted, last.map(position_v1)),
+        Reply::Transfer(result) => ReplyV1::Transfer(result.clone()),
         Reply::PieceTaken => ReplyV1::PieceTaken,
-        Reply::Installed(v) => ReplyV1::Installed(vote_v1(v)),
-        Reply::Forwarded(all) => {
-            ReplyV1::Forwarded(all.into_iter().map(|one| one.map(position_v1)).collect())
-        }
-        Reply::ReadIndex(result) => ReplyV1::ReadIndex(result),
-        Reply::Failed(reason) => ReplyV1::Failed(reason),
+        Reply::Installed(v) => ReplyV1::Installed(vote_v1(*v)),
+        Reply::Forwarded(all) => ReplyV1::Forwarded(all.iter().map(|one| one.map(position_v1)).collect()),
+        Reply::ReadIndex(result) => ReplyV1::ReadIndex(*result),
+        Reply::Failed(reason) => ReplyV1::Failed(reason.clone()),
         Reply::Pong => ReplyV1::Pong,
-        Reply::LeaseKeepAlive(ttls) => ReplyV1::LeaseKeepAlive(ttls),
-        Reply::MembersChanged(result) => ReplyV1::MembersChanged(result.map(|one| one.map(position_v1))),
-        Reply::Digest(digest) => ReplyV1::Digest(digest),
-    };
-    reply_frame(number, &mirror)
-}
-
-/// The same for any answer.
-pub(crate) fn encode_answer(number: u64, answer: &Answer) -> Vec<u8> {
-    match answer {
-        Answer::Reply(reply) => encode_reply(number, reply),
-        Answer::Read(result) => reply_frame(number, &ReplyV1::Read(Blob(result))),
+        Reply::LeaseKeepAlive(ttls) => ReplyV1::LeaseKeepAlive(ttls.clone()),
+        Reply::MembersChanged(result) => {
+            ReplyV1::MembersChanged(result.clone().map(|one| one.map(position_v1)))
+        }
+        Reply::Digest(digest) => ReplyV1::Digest(*digest),
+        Reply::Read(result) => ReplyV1::Read(Blob(result)),
     }
-}
-
-fn reply_frame(number: u64, mirror: &ReplyV1<'_>) -> Vec<u8> {
-    let mut buffer = frame::begin(Kind::PeerReply);
-    buffer.extend_from_slice(&number.to_le_bytes());
-    encode_into(&mut buffer, mirror);
-    frame::finish(buffer)
 }
 
 /// Decodes the payload of a reply's frame: the number of the request and the reply.
 pub fn decode_reply(payload: &[u8]) -> Result<(u64, Reply), CodecError> {
-    match decode_answer(payload)? {
-        (number, Answer::Reply(reply)) => Ok((number, reply)),
-        _ => Err(CodecError::Malformed { subject: "peer reply", reason: "it answers a read".to_owned() }),
-    }
-}
-
-/// The same for any answer.
-pub(crate) fn decode_answer(payload: &[u8]) -> Result<(u64, Answer), CodecError> {
     let (number, body) = numbered("peer reply", payload)?;
     let reply = match decode_exact("peer reply", body)? {
         ReplyV1::Appended => Reply::Appended,
@@ -247,9 +218,9 @@ pub(crate) fn decode_answer(payload: &[u8]) -> Result<(u64, Answer), CodecError>
         ReplyV1::Retired13 => return Err(retired("peer reply")),
         ReplyV1::MembersChanged(result) => Reply::MembersChanged(result.map(|one| one.map(position))),
         ReplyV1::Digest(digest) => Reply::Digest(digest),
-        ReplyV1::Read(result) => return Ok((number, Answer::Read(Bytes::copy_from_slice(result.0)))),
+        ReplyV1::Read(result) => Reply::Read(Bytes::copy_from_slice(result.0)),
     };
-    Ok((number, Answer::Reply(reply)))
+    Ok((number, reply))
 }
 
 fn retired(subject: &'static str) -> CodecError {
