@@ -250,7 +250,7 @@ fn a_write_is_refused_if_any_of_its_paths_needs_a_lost_value() {
 }
 
 #[test]
-fn a_leader_that_waits_for_a_value_gives_way() {
+fn members_that_all_wait_for_a_value_are_unfit_and_keep_their_leader() {
     block_on(async {
         let (mut cluster, context) = (Cluster::new("lacks-value", 3), RequestContext::default());
         // Otherwise the log would have the value.
@@ -265,14 +265,15 @@ fn a_leader_that_waits_for_a_value_gives_way() {
             evict_all(node).await;
             corrupt(node, "large");
         }
-        let applied = nodes[0].propose_as_leader(Command::Put(keep_value("large")));
-        // It lacks the value too, so it may hand back at once.
-        let replaced = nodes[1].inner.consensus.leadership().elected();
-        let (applied, replaced) =
-            join(timeout::<TestRuntime, _>(2 * SLOW, applied), timeout::<TestRuntime, _>(2 * SLOW, replaced))
+        let (consensus, applied) =
+            (&nodes[0].inner.consensus, nodes[0].propose_as_leader(Command::Put(keep_value("large"))));
+        let deposed = consensus.leadership().deposed(consensus.leadership().term());
+        let (applied, deposed) =
+            join(timeout::<TestRuntime, _>(4 * SLOW, applied), timeout::<TestRuntime, _>(4 * SLOW, deposed))
                 .await;
-        assert!(!matches!(applied, Some(Ok(_))), "no running member has the value");
-        assert!(replaced.is_some(), "the other member leads");
+        assert!(applied.is_none(), "no running member has the value");
+        assert!(consensus.known_vitals().values().map(|vitals| vitals.is_blocked).eq([true, true]));
+        assert!(deposed.is_none(), "the other member would only hand back");
     });
 }
 

@@ -70,6 +70,23 @@ fn a_leader_that_is_removed_is_replaced_without_an_election_timeout() {
 }
 
 #[test]
+fn a_leader_that_cannot_apply_gives_way_and_is_not_chosen_again() {
+    block_on(async {
+        let cluster = Cluster::new("unfit", 3);
+        let (leader, mut followers) = settled(&cluster).await;
+        *leader.recorder.lacks_memory.lock().unwrap() = true;
+        let _ = timeout::<TestRuntime, _>(ELECTION, leader.consensus.propose(proposal(2), soon())).await;
+        succession(&followers).await;
+        followers.sort_by_key(|it| it.consensus.leadership().is_leader());
+        TestRuntime::sleep(Duration::from_secs(2)).await;
+        let term = followers[1].consensus.leadership().term();
+        followers[1].consensus.transfer_leadership().await;
+        let successor = followers[0].consensus.leadership();
+        assert_eq!((successor.is_leader(), successor.term()), (true, term + 1));
+    });
+}
+
+#[test]
 fn a_silent_leader_is_replaced_right_after_the_election_timeout() {
     block_on(async {
         for size in [3, 5] {
