@@ -61,7 +61,7 @@ fn describe(info: &PanicHookInfo<'_>, backtrace: &str) -> String {
     format!("{message}{place}{}", frames.collect::<String>())
 }
 
-/// The first frames of a backtrace that belong to this repository: `etched::state::lease::grant (src/state/lease/mod.rs:12)`.
+/// The first frames of a backtrace that belong to this repository: `etched::lease::grant (src/lease/mod.rs:12)`.
 fn own_frames(backtrace: &str) -> Vec<String> {
     let lines: Vec<&str> = backtrace.lines().map(str::trim).collect();
     let frames = lines.iter().enumerate().filter_map(|(at, line)| {
@@ -105,7 +105,7 @@ mod tests {
              at /work/sim/world/src/lib.rs:7:1
 ";
         let expected = [
-            "<etched::state::lease::leases::Leases>::grant (src/state/lease/leases.rs:12:5)",
+            "<etched::lease::leases::Leases>::grant (src/lease/leases.rs:12:5)",
             "etched_sim_workloads::clients::kv::run::{closure#0}",
             "etched_sim_world::isolated (sim/world/src/lib.rs:7:1)",
         ];
