@@ -1,14 +1,14 @@
 //! The disk as the node's program uses it.
 
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use etched::runtime::{BlockFile, Disk, File, OpenMode};
 
 use super::{BadWrite, DiskNode, Holder, Inode, Kind, SyncEvent, WriteStep};
 use crate::blocking::{self, add_delay};
 use crate::process_id::{ProcessId, current_process};
-use crate::{Activity, Fact, NodeId, WorldState};
+use crate::{Activity, Fact, NodeId, WorldState, lock};
 
 /// One directory of a node's disk.
 #[derive(Clone)]
@@ -17,6 +17,27 @@ pub struct SimDisk {
     pub(super) disk: Arc<DiskNode>,
     pub(super) owner: Option<ProcessId>,
     prefix: String,
+    locks: Arc<Locks>,
+}
+
+/// The locks of a handle. They end with its last clone and the last handle of a folder in it.
+#[derive(Default)]
+struct Locks {
+    taken: Mutex<Vec<SimLock>>,
+    _parent: Option<Arc<Locks>>,
+}
+
+/// The lock of a file or folder, until it is dropped or its process ends.
+pub struct SimLock {
+    disk: Arc<DiskNode>,
+    inode: Inode,
+    holder: Holder,
+}
+
+impl Drop for SimLock {
+    fn drop(&mut self) {
+        self.disk.medium().locks.retain(|inode, other| (*inode, *other) != (self.inode, self.holder));
+    }
 }
 
 /// An open file.
@@ -42,7 +63,15 @@ pub(super) struct OpenFile {
 impl SimDisk {
     pub(crate) fn root(world: Arc<WorldState>, disk: Arc<DiskNode>) -> Self {
         let owner = world.owner_process(disk.node);
-        SimDisk { world, disk, owner, prefix: String::new() }
+        SimDisk { world, disk, owner, prefix: String::new(), locks: Arc::default() }
+    }
+
+    pub(super) fn take_lock(&self, inode: Inode, holder: Holder) -> Option<SimLock> {
+        let locks = &mut self.disk.medium().locks;
+        locks.retain(|_, other| self.world.is_alive(other.process));
+        let is_free = locks.get(&inode).is_none_or(|other| *other == holder && holder.is_shared_in_process);
+        locks.extend(is_free.then_some((inode, holder)));
+        is_free.then(|| SimLock { disk: self.disk.clone(), inode, holder })
     }
 
     fn path(&self, path: &str) -> io::Result<String> {
@@ -320,16 +349,18 @@ impl Disk for SimDisk {
     fn subdirectory(&self, path: &str) -> SimDisk {
         let prefix = self.path(path).expect("folders of the product have plain names");
         let (world, disk) = (self.world.clone(), self.disk.clone());
-        SimDisk { world, disk, owner: self.owner, prefix }
+        let locks = Arc::new(Locks { taken: Mutex::default(), _parent: Some(self.locks.clone()) });
+        SimDisk { world, disk, owner: self.owner, prefix, locks }
     }
 
     async fn lock(&self, path: &str) -> io::Result<()> {
         let path = self.path(path)?;
         self.step("lock", &path).await?;
         let holder = Holder { process: current_process(), is_shared_in_process: true };
-        let is_taken = self.take_lock(self.open_now(&path, OpenMode::Create)?.id, holder);
+        let taken = self.take_lock(self.open_now(&path, OpenMode::Create)?.id, holder);
         let held = || io::Error::new(io::ErrorKind::WouldBlock, "another process holds the lock");
-        is_taken.then_some(()).ok_or_else(held)
+        lock(&self.locks.taken).push(taken.ok_or_else(held)?);
+        Ok(())
     }
 
     async fn free_bytes(&self, path: &str) -> io::Result<u64> {

@@ -13,8 +13,8 @@ mod tree;
 
 pub use control::{DiskControl, DiskFaults, Files};
 pub use control::{Volume, WriteStep};
-pub use handles::SimDisk;
-pub use paths::{SimAppender, SimLock};
+pub use handles::{SimDisk, SimLock};
+pub use paths::SimAppender;
 pub use tree::{Inode, Kind, Tree};
 
 use std::collections::BTreeMap;
@@ -45,7 +45,7 @@ pub struct SyncEvent<'a> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Holder {
     process: ProcessId,
-    /// The lock of a [`SimDisk`] lasts as long as its process, which may therefore take it again.
+    /// The process may take the lock of a [`SimDisk`] again.
     is_shared_in_process: bool,
 }
 

@@ -5,27 +5,13 @@ use std::sync::Arc;
 
 use etched::runtime::{BlockFile, OpenMode};
 
-use super::handles::{SimBlockFile, SimDisk};
+use super::handles::{SimBlockFile, SimDisk, SimLock};
 use super::tree::{Inode, Kind, Tree};
 use super::{DiskNode, Holder};
-use crate::process_id::{ProcessId, current_process};
+use crate::process_id::current_process;
 
 /// Lookups are mostly answered from memory, so they fail this many times less often than other operations.
 const LOOKUPS_PER_ACCESS: u32 = 4;
-
-/// The lock of a file or folder, until it is dropped or its process ends.
-pub struct SimLock {
-    disk: Arc<DiskNode>,
-    inode: Inode,
-    process: ProcessId,
-}
-
-impl Drop for SimLock {
-    fn drop(&mut self) {
-        let holder = Holder { process: self.process, is_shared_in_process: false };
-        self.disk.medium().locks.retain(|inode, other| (*inode, *other) != (self.inode, holder));
-    }
-}
 
 /// A file that is open for appending. Its writes are neither traced nor synced.
 pub struct SimAppender {
@@ -94,15 +80,6 @@ impl SimDisk {
     /// `None` if the lock is held, even by this process.
     pub fn lock_path(&self, path: &str) -> io::Result<Option<SimLock>> {
         let (inode, process) = (self.look_up(|tree| tree.find(path))?, current_process());
-        let is_taken = self.take_lock(inode, Holder { process, is_shared_in_process: false });
-        Ok(is_taken.then(|| SimLock { disk: self.disk.clone(), inode, process }))
-    }
-
-    pub(super) fn take_lock(&self, inode: Inode, holder: Holder) -> bool {
-        let locks = &mut self.disk.medium().locks;
-        locks.retain(|_, other| self.world.is_alive(other.process));
-        let is_free = locks.get(&inode).is_none_or(|other| *other == holder && holder.is_shared_in_process);
-        locks.extend(is_free.then_some((inode, holder)));
-        is_free
+        Ok(self.take_lock(inode, Holder { process, is_shared_in_process: false }))
     }
 }

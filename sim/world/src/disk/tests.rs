@@ -129,3 +129,22 @@ fn blocking_work_is_slow_only_until_the_fault_ends() {
     });
     assert!((40 * MS..46 * MS).contains(&took_ns), "four writes are slow, but all took {took_ns} ns");
 }
+
+#[test]
+fn a_lock_ends_with_the_last_handle_of_its_folder() {
+    let is_free = isolated(|| {
+        let world = World::new(7, WorldConfig::default());
+        let (node, files) = (world.add_node("n1"), world.clone());
+        world.run(async move {
+            let disk = files.disk_of(node);
+            disk.lock("LOCK").await.expect("the lock");
+            let is_free = || files.disk_of(node).lock_path("LOCK").expect("the file").is_some();
+            let inner = disk.subdirectory("inner");
+            drop(disk);
+            let with_inner = is_free();
+            drop(inner);
+            (with_inner, is_free())
+        })
+    });
+    assert_eq!(is_free, (false, true));
+}
