@@ -134,17 +134,23 @@ fn blocking_work_is_slow_only_until_the_fault_ends() {
 fn a_lock_ends_with_the_last_handle_of_its_folder() {
     let is_free = isolated(|| {
         let world = World::new(7, WorldConfig::default());
-        let (node, files) = (world.add_node("n1"), world.clone());
+        let (node, main, files) = (world.add_node("n1"), world.clone(), world.clone());
+        let seen: Arc<Mutex<Vec<bool>>> = Arc::default();
+        let notes = seen.clone();
         world.run(async move {
-            let disk = files.disk_of(node);
-            disk.lock("LOCK").await.expect("the lock");
-            let is_free = || files.disk_of(node).lock_path("LOCK").expect("the file").is_some();
-            let inner = disk.subdirectory("inner");
-            drop(disk);
-            let with_inner = is_free();
-            drop(inner);
-            (with_inner, is_free())
-        })
+            main.start(node, async move {
+                let is_free = || files.disk_of(node).lock_path("LOCK").expect("the file").is_some();
+                let disk = files.disk_of(node);
+                disk.lock("LOCK").await.expect("the lock");
+                let inner = disk.subdirectory("inner");
+                drop(disk);
+                let with_inner = is_free();
+                drop(inner);
+                *notes.lock().unwrap() = vec![with_inner, is_free()];
+            });
+            main.sleep(Duration::from_secs(1)).await;
+        });
+        seen.lock().unwrap().clone()
     });
-    assert_eq!(is_free, (false, true));
+    assert_eq!(is_free, [false, true]);
 }
