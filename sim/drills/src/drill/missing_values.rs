@@ -12,7 +12,7 @@ use tonic::Code;
 use super::alarms::{LOOK_MS, clear, compact};
 use super::examiner::*;
 use super::outages::set_links;
-use super::tables::{all_keys, defragment, empty_cache, find_value, write_values};
+use super::tables::{all_keys, defragment, empty_cache, rot_value, write_values};
 
 /// A value is not lost while the members with a good copy are out of reach.
 pub async fn unreachable_copies(it: &mut Examiner) -> Checked {
@@ -21,9 +21,8 @@ pub async fn unreachable_copies(it: &mut Examiner) -> Checked {
     write_values(it, 0xd0..0xd8).await?;
     empty_cache(it).await?;
     let (node, request) = (it.member(), pb::RangeRequest { serializable: true, ..all_keys() });
-    let (path, offset) = find_value(it, node, 0xd0)?;
     set_links(it, Link::Cut);
-    it.run.world.disk(node).rot(&path, offset, 1);
+    rot_value(it, node, 0xd0)?;
     let reply = it.grpc(RANGE, &[], message(&request)).await?;
     it.expect_status("a read without a copy", &reply, Code::Unavailable, TIMED_OUT)?;
     it.expect_metric("etched_storage_lost_values", ..=0.0).await?;

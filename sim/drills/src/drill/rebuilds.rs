@@ -11,7 +11,7 @@ use super::alarms::{clear, compact};
 use super::examiner::*;
 use super::outages::set_links;
 use super::placement::set_distance;
-use super::tables::{VALUE_BYTES, all_keys, defragment, filled, find_value, write_values};
+use super::tables::{VALUE_BYTES, all_keys, defragment, filled, rot_value, write_values};
 
 fn stop(it: &mut Examiner, node: NodeId) -> Site {
     it.set_healthy(node, false);
@@ -114,8 +114,7 @@ pub async fn compacted_value(it: &mut Examiner) -> Checked {
     }
     let (leader, node) = (it.use_follower()?, it.member());
     let site = stop(it, node);
-    let (path, offset) = find_value(it, node, 0xc0)?;
-    it.run.world.disk(node).rot(&path, offset, 1);
+    rot_value(it, node, 0xc0)?;
     it.use_member(leader);
     it.call("a put", Request::Put(pb::PutRequest { ignore_value: true, ..put("moved", 0) }), "").await?;
     compact(it, "").await?;
@@ -188,8 +187,7 @@ pub async fn mutual_repair(it: &mut Examiner) -> Checked {
     }
     let sites: Vec<Site> = members.iter().map(|node| stop(it, *node)).collect();
     for (node, byte) in members.into_iter().zip(0xe0..) {
-        let (path, offset) = find_value(it, node, byte)?;
-        it.run.world.disk(node).rot(&path, offset, 1);
+        rot_value(it, node, byte)?;
         it.run.world.boot(node);
     }
     it.settle().await?;

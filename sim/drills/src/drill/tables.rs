@@ -37,7 +37,7 @@ pub async fn empty_cache(it: &mut Examiner) -> Checked {
 }
 
 /// The newest table of `node` that has the value of [`filled`], and its offset.
-pub fn find_value(it: &Examiner, node: NodeId, byte: u8) -> Examined<(String, u64)> {
+fn find_value(it: &Examiner, node: NodeId, byte: u8) -> Examined<(String, u64)> {
     let disk = it.run.world.disk(node);
     // A power cut brings back older tables that were removed.
     let found = disk.tables().into_iter().rev().find_map(|path| {
@@ -48,6 +48,13 @@ pub fn find_value(it: &Examiner, node: NodeId, byte: u8) -> Examined<(String, u6
         Some((path, at as u64))
     });
     found.ok_or_else(|| it.failure(format!("no table of {node} has an intact value of {byte:#x}")))
+}
+
+/// Flips a bit in the middle of that value. The index before it may end in `byte`, and then seems to be its start.
+pub fn rot_value(it: &Examiner, node: NodeId, byte: u8) -> Checked {
+    let (path, offset) = find_value(it, node, byte)?;
+    it.run.world.disk(node).rot(&path, offset + VALUE_BYTES as u64 / 2, 1);
+    Ok(())
 }
 
 /// A member serves right values from a bad disk and rewrites its tables, whether a client or the scrub reads them first.
@@ -105,8 +112,7 @@ pub async fn lost_value(it: &mut Examiner) -> Checked {
         empty_cache(it).await?;
     }
     for node in &it.run.members {
-        let (path, offset) = find_value(it, *node, 0xb0)?;
-        it.run.world.disk(*node).rot(&path, offset + 7, 1);
+        rot_value(it, *node, 0xb0)?;
     }
     for (request, words) in
         [(range("lost"), "key \"lost\""), (all_keys(), "restore the cluster from a backup")]
