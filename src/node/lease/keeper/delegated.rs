@@ -49,8 +49,9 @@ impl Delegated {
         self.active.len() + self.returning.len()
     }
 
-    pub fn is_active(&self, id: LeaseId) -> bool {
-        self.active.contains_key(&id)
+    /// In seconds. `None` unless the lease is active.
+    pub fn active_ttl(&self, id: LeaseId) -> Option<i64> {
+        self.active.get(&id).map(|renewal| (renewal.ttl_ms / 1000).cast_signed())
     }
 
     pub fn renewed_ms(&self, id: LeaseId) -> Option<u64> {

@@ -97,8 +97,12 @@ impl<W> Term<W> {
     }
 
     /// False if the lease has a deadline, or may get one from a tick in flight.
+    ///
+    /// An ID can be granted again, and a preview can answer ticks that the published state lacks. So if `lease` differs
+    /// from the one that was delegated, either may have ended, and only another tick can tell.
     pub fn renew_in_memory(&mut self, now: Instant, id: LeaseId, lease: &Lease) -> bool {
-        let is_ours = (lease.is_pending() || self.delegated.is_active(id)) && !mutant!(RenewalsWaitForLog);
+        let is_ours = self.delegated.active_ttl(id).map_or(lease.is_pending(), |ttl| ttl == lease.ttl())
+            && !mutant!(RenewalsWaitForLog);
         if is_ours {
             self.delegated.renew(id, lease.ttl(), self.schedule.clock.at(now), true);
         }

@@ -49,6 +49,25 @@ impl Leader {
         self.now = self.now.max(self.keeper.next_timer().expect("a timer"));
         self.step(Event::Timer)
     }
+
+    /// Completes the job among `actions` without publishing anything, or else waits.
+    fn go_on(&mut self, mut actions: Vec<Action<()>>) -> Vec<Action<()>> {
+        match actions.pop() {
+            None => self.wait(),
+            Some(Action::Start(Job::Tick(tick))) => match self.commit(Command::LeaseTick(tick)) {
+                Response::LeaseTick(response) => self.step(Event::Done(Ok(response.ttls))),
+                _ => unreachable!(),
+            },
+            Some(_) => self.step(Event::Done(Ok(Vec::new()))),
+        }
+    }
+
+    fn run_until(&mut self, mut actions: Vec<Action<()>>, is_reached: fn(&State) -> bool) -> Vec<Action<()>> {
+        while !self.states.last().is_some_and(is_reached) {
+            actions = self.go_on(actions);
+        }
+        actions
+    }
 }
 
 #[test]
@@ -100,4 +119,29 @@ fn a_round_precedes_the_expiry_of_a_lease_that_only_a_preview_has_returned() {
         };
     }
     assert!(has_had_round);
+}
+
+#[test]
+fn a_keep_alive_never_gets_the_ttl_of_an_earlier_lease_with_its_id() {
+    let mut leader = Leader::elect(DELEGATION_LEVEL);
+    let actions = leader.step(Event::Done(Ok(Vec::new())));
+    let mut actions = leader.run_until(actions, |state| state.leases().term() == 1);
+    leader.publish();
+    actions =
+        leader.run_until(actions, |state| state.leases().get(7).is_some_and(|it| it.deadline().is_some()));
+    leader.publish();
+    // From here on, only previews answer the ticks.
+    actions = leader.run_until(actions, |state| state.leases().is_empty());
+    leader.commit(Command::LeaseGrant { id: 7, ttl: 8 });
+
+    for _ in 0..2 {
+        let (keep_alives, unapplied_revokes) =
+            (vec![KeepAlive { lease: 7, waiter: () }], Some(BTreeSet::new()));
+        actions.extend(leader.step(Event::KeepAlives(Confirmed { term: 1, keep_alives, unapplied_revokes })));
+        while !actions.iter().any(|it| matches!(it, Action::Answer(..))) {
+            actions = leader.go_on(actions);
+        }
+        let answers: Vec<_> = actions.extract_if(.., |it| matches!(it, Action::Answer(..))).collect();
+        assert!(matches!(answers[..], [Action::Answer(_, Ok(8))]));
+    }
 }
