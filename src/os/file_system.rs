@@ -86,10 +86,6 @@ impl FileSystem for OsHost {
         platform::create_link(path, target)
     }
 
-    fn has_relative_links(&self) -> bool {
-        platform::HAS_RELATIVE_LINKS
-    }
-
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         fs::rename(from, to)
     }

@@ -41,7 +41,6 @@ pub use platform::children_cpu_time;
 pub(crate) use platform::{abort, defer_huge_pages, path_of_url, stop_signals};
 pub use platform::{machine_time, raise_open_file_limit};
 pub(crate) use progress::Progress;
-pub use read_only::{OverlayFile, is_locked};
 pub(crate) use terminal::{Input, Line, Screen, ask_password};
 pub use trace::set_trace_file;
 

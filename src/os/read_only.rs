@@ -4,21 +4,11 @@ use std::io;
 use std::path::Path;
 
 use super::platform::{self, RawFile};
-use crate::runtime::{BlockFile, Overlay};
+use crate::runtime::BlockFile;
 
 /// A file that is only read.
 #[derive(Debug)]
 pub struct ReadOnlyFile(RawFile);
-
-/// A file whose changes stay in memory.
-pub type OverlayFile = Overlay<ReadOnlyFile>;
-
-impl OverlayFile {
-    /// Opens an existing file.
-    pub fn open(path: &Path) -> io::Result<OverlayFile> {
-        Overlay::new(ReadOnlyFile::open(path)?)
-    }
-}
 
 impl ReadOnlyFile {
     pub(super) fn open(path: &Path) -> io::Result<ReadOnlyFile> {

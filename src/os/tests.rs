@@ -8,7 +8,7 @@ use tokio::io::AsyncReadExt;
 
 use super::*;
 use crate::runtime::channel::{mpsc, watch};
-use crate::runtime::{BlockFile, Disk, File, Listener, Net, OpenMode, Stream};
+use crate::runtime::{BlockFile, Disk, File, Listener, Net, OpenMode, Overlay, Stream};
 
 fn block_on<T>(future: impl Future<Output = T>) -> T {
     tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime").block_on(future)
@@ -167,7 +167,7 @@ fn an_overlay_reads_its_writes_and_leaves_the_file_unchanged() {
     let mut model: Vec<u8> = (0..20_000_u32).map(|n| n as u8 | 1).collect();
     std::fs::write(&path, &model).expect("write");
     let before = model.clone();
-    let overlay = OverlayFile::open(&path).expect("open");
+    let overlay = read_only::ReadOnlyFile::open(&path).and_then(Overlay::new).expect("open");
     let mut rng = rand_chacha::ChaCha8Rng::seed_from_u64(7);
     for round in 0..2000 {
         let (at, length) = ((rng.next_u32() % 24_000) as usize, (rng.next_u32() % 9000) as usize);

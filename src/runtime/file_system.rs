@@ -67,10 +67,6 @@ pub trait FileSystem: Machine {
     }
     /// Creates the link `path`, which must not exist.
     fn create_link(&self, path: &Path, target: &Path) -> io::Result<()>;
-    /// False if links can lead only to absolute paths of folders.
-    fn has_relative_links(&self) -> bool {
-        true
-    }
     /// Renames anything. Replaces a file, a link or an empty folder.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
     /// Removes a file or a link.

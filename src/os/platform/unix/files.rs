@@ -12,8 +12,6 @@ use rustix::io::{Errno, retry_on_intr};
 
 use crate::os::platform::{DiskSpace, RawFile};
 
-/// Whether links may have relative targets, and targets that are files.
-pub const HAS_RELATIVE_LINKS: bool = true;
 /// Whether the standard library syncs with `F_FULLFSYNC`.
 const HAS_FULL_SYNC: bool = cfg!(target_os = "macos");
 

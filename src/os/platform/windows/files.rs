@@ -18,9 +18,6 @@ use windows_sys::Win32::Storage::FileSystem::{
 use super::check;
 use crate::os::platform::{DiskSpace, RawFile};
 
-/// Links are junctions, because symbolic links need a privilege. A junction leads to the absolute path of a directory.
-pub const HAS_RELATIVE_LINKS: bool = false;
-
 pub fn open_options(_mode: u32) -> OpenOptions {
     OpenOptions::new()
 }
@@ -114,6 +111,7 @@ pub fn is_link_loop(error: &io::Error) -> bool {
     error.raw_os_error() == Some(ERROR_CANT_RESOLVE_FILENAME.cast_signed())
 }
 
+/// Links are junctions, because symbolic links need a privilege. A junction leads to the absolute path of a directory.
 pub fn create_link(path: &Path, target: &Path) -> io::Result<()> {
     if target.is_relative() {
         return Err(io::Error::new(ErrorKind::Unsupported, "a junction needs an absolute path"));
