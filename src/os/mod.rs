@@ -33,7 +33,7 @@ pub use disk::{OsBlockFile, OsDisk, OsFile};
 pub use dns::DnsResolver;
 pub(crate) use group::launch;
 pub use host::OsHost;
-pub use net::{OsListener, OsNet, OsStream};
+pub use net::{OsNet, OsStream};
 pub(crate) use output_queue::{flush_outputs, flush_outputs_on_abort, print_error};
 pub(crate) use owner::keep_owners;
 #[cfg(mutants)]
@@ -41,6 +41,7 @@ pub use platform::children_cpu_time;
 pub(crate) use platform::{abort, defer_huge_pages, path_of_url, stop_signals};
 pub use platform::{machine_time, raise_open_file_limit};
 pub(crate) use progress::Progress;
+pub use shared_listener::OsListener;
 pub(crate) use terminal::{Input, Line, Screen, ask_password};
 pub use trace::set_trace_file;
 

@@ -11,9 +11,9 @@ use socket2::{SockRef, TcpKeepalive};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use super::platform::{self, UnixSocket};
-use super::shared_listener::{OpenConnection, Share};
+use super::shared_listener::{OpenConnection, OsListener};
 use super::sockets::Sockets;
-use super::{ConnectionThreads, DnsResolver, OsRuntime};
+use super::{DnsResolver, OsRuntime};
 use crate::runtime::{Listener, Net, Runtime, Stream, dial_any};
 use crate::types::Url;
 
@@ -41,34 +41,8 @@ pub struct OsStream {
     peer: String,
     /// Read since the last turn ended.
     turn_bytes: usize,
-    /// Set for connections of a [`Share`].
+    /// Set for accepted connections.
     _open: Option<OpenConnection>,
-}
-
-/// A listening TCP socket, or one thread's share of the connections of one or more.
-pub enum OsListener {
-    Socket(tcp::TcpListener),
-    Share(Share),
-}
-
-impl OsListener {
-    /// Lets `threads` share the connections of this socket. Returns a listener for each thread.
-    pub fn share(self, threads: &ConnectionThreads) -> io::Result<Vec<OsListener>> {
-        let share = match self {
-            one if threads.count() == 0 => return Ok(vec![one]),
-            OsListener::Socket(socket) => Share::whole(Sockets::from(socket)),
-            OsListener::Share(share) => share,
-        };
-        Ok(share.divide(threads)?.into_iter().map(OsListener::Share).collect())
-    }
-
-    /// Listens on the addresses of one host.
-    pub(super) async fn bind(addresses: Vec<SocketAddr>) -> io::Result<OsListener> {
-        Ok(match Sockets::bind(addresses).await?.into_single() {
-            Ok(socket) => OsListener::Socket(socket),
-            Err(several) => OsListener::Share(Share::whole(several)),
-        })
-    }
 }
 
 fn stream(inner: tcp::TcpStream, open: Option<OpenConnection>) -> io::Result<OsStream> {
@@ -123,13 +97,13 @@ impl Net for OsNet {
 
     async fn listen(&self, address: &str) -> io::Result<OsListener> {
         if let Url { is_unix: true, place, .. } = Url::of_address(address) {
-            return Ok(OsListener::Share(Share::unix(UnixSocket::bind(place)?, address)));
+            return Ok(OsListener::unix(UnixSocket::bind(place)?, address));
         }
         let wildcard = address.parse().ok().filter(|address: &SocketAddr| address.ip().is_unspecified());
         if let Some(Ok(socket)) = wildcard.map(|address| listen_everywhere(address.port())) {
-            return Ok(OsListener::Socket(socket));
+            return Ok(OsListener::whole(socket.into()));
         }
-        OsListener::bind(socket_addresses(address).await?).await
+        Sockets::bind(socket_addresses(address).await?).await.map(OsListener::whole)
     }
 
     async fn dial(&self, address: &str) -> io::Result<OsStream> {
@@ -159,22 +133,12 @@ impl Listener for OsListener {
     type Stream = OsStream;
 
     async fn accept(&mut self) -> io::Result<OsStream> {
-        match self {
-            OsListener::Socket(socket) => stream(socket.accept().await?.0, None),
-            OsListener::Share(share) => {
-                let (socket, open) = share.accept().await?;
-                stream(tcp::TcpStream::from_std(socket)?, Some(open))
-            }
-        }
+        let (socket, open) = self.next_connection().await?;
+        stream(socket, Some(open))
     }
 
     fn local_address(&self) -> String {
-        match self {
-            OsListener::Socket(socket) => {
-                socket.local_addr().map(|address| address.to_string()).unwrap_or_default()
-            }
-            OsListener::Share(share) => share.local_address(),
-        }
+        self.address.clone()
     }
 }
 

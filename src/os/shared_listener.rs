@@ -1,9 +1,12 @@
 //! Listening sockets whose connections are served by several threads.
+#![expect(clippy::disallowed_types, reason = "this is the network")]
 
 use std::future::pending;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
+
+use tokio::net::TcpStream;
 
 use super::platform::UnixSocket;
 use super::sockets::Sockets;
@@ -18,10 +21,10 @@ const MAX_WAITING: usize = 4;
 /// Pause after a failed accept, for example when the process is out of file descriptors.
 const RETRY_PAUSE: Duration = Duration::from_millis(10);
 
-/// One thread's share of the connections to a listen address.
-pub struct Share {
+/// All connections to a listen address, or one thread's share of them.
+pub struct OsListener {
     source: Source,
-    address: String,
+    pub(super) address: String,
 }
 
 enum Source {
@@ -44,30 +47,24 @@ struct Recipient {
     open: OpenConnection,
 }
 
-impl Share {
+impl OsListener {
     /// All connections of `sockets`.
-    pub(super) fn whole(sockets: Sockets) -> Share {
-        Share { address: sockets.local_address(), source: Source::Whole(sockets) }
+    pub(super) fn whole(sockets: Sockets) -> OsListener {
+        OsListener { address: sockets.local_address(), source: Source::Whole(sockets) }
     }
 
     /// All connections of the Unix socket at `address`.
-    pub(super) fn unix(socket: UnixSocket, address: &str) -> Share {
-        Share { address: address.to_owned(), source: Source::Unix(socket) }
+    pub(super) fn unix(socket: UnixSocket, address: &str) -> OsListener {
+        OsListener { address: address.to_owned(), source: Source::Unix(socket) }
     }
 
-    /// Divides a whole share between all threads. Each connection goes to the thread with the fewest.
-    pub(super) fn divide(self, threads: &ConnectionThreads) -> io::Result<Vec<Share>> {
-        let Source::Whole(sockets) = self.source else { return Ok(vec![self]) };
-        Ok(Share::parts(sockets.into_std()?, &self.address, threads))
-    }
-
-    /// Shares the connections of `listener` between all threads.
-    pub fn of(listener: std::net::TcpListener, threads: &ConnectionThreads) -> Vec<Share> {
-        let address = listener.local_addr().map(|address| address.to_string()).unwrap_or_default();
-        Share::parts(vec![listener], &address, threads)
-    }
-
-    fn parts(sockets: Vec<std::net::TcpListener>, address: &str, threads: &ConnectionThreads) -> Vec<Share> {
+    /// Lets `threads` share the connections, and returns a listener for each. A connection goes to the thread with the
+    /// fewest.
+    pub fn share(self, threads: &ConnectionThreads) -> io::Result<Vec<OsListener>> {
+        let sockets = match self.source {
+            Source::Whole(sockets) if threads.count() > 0 => sockets.into_std()?,
+            _ => return Ok(vec![self]),
+        };
         let (mut recipients, mut receivers) = (Vec::new(), Vec::new());
         for _ in 0..threads.count() {
             let (sender, accepted) = mpsc::channel(MAX_WAITING);
@@ -75,27 +72,24 @@ impl Share {
             receivers.push(accepted);
         }
         let accepting = Arc::new(threads.spawn(0, accept(sockets, recipients)));
-        let share = |accepted| Share {
+        let share = |accepted| OsListener {
             source: Source::Part { accepted, _accepting: accepting.clone() },
-            address: address.to_owned(),
+            address: self.address.clone(),
         };
-        receivers.into_iter().map(share).collect()
+        Ok(receivers.into_iter().map(share).collect())
     }
 
-    pub async fn accept(&mut self) -> io::Result<(Socket, OpenConnection)> {
-        match &mut self.source {
-            Source::Whole(sockets) => Ok((sockets.accept().await?, OpenConnection::default())),
-            Source::Unix(socket) => Ok((socket.accept().await?, OpenConnection::default())),
+    pub(super) async fn next_connection(&mut self) -> io::Result<(TcpStream, OpenConnection)> {
+        let (socket, open) = match &mut self.source {
+            Source::Whole(sockets) => return Ok((sockets.accept().await?, OpenConnection::default())),
+            Source::Unix(socket) => (socket.accept().await?, OpenConnection::default()),
             Source::Part { accepted, .. } => match accepted.recv().await {
-                Some(accepted) => accepted,
+                Some(accepted) => accepted?,
                 // The process ends.
                 None => pending().await,
             },
-        }
-    }
-
-    pub fn local_address(&self) -> String {
-        self.address.clone()
+        };
+        Ok((TcpStream::from_std(socket)?, open))
     }
 }
 
@@ -106,7 +100,7 @@ async fn accept(sockets: Vec<std::net::TcpListener>, recipients: Vec<Recipient>)
     };
     loop {
         // Each thread waits for its own connections.
-        let accepted = sockets.accept().await;
+        let accepted = sockets.accept().await.and_then(TcpStream::into_std);
         let has_failed = accepted.is_err();
         let Some(recipient) = recipients.iter().min_by_key(|recipient| Arc::strong_count(&recipient.open))
         else {

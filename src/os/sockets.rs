@@ -6,7 +6,7 @@ use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::task::Poll;
 
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, TcpStream};
 
 /// At least one socket.
 pub struct Sockets {
@@ -41,11 +41,6 @@ impl Sockets {
         Ok(sockets)
     }
 
-    /// The socket, if there is only one.
-    pub fn into_single(mut self) -> Result<TcpListener, Sockets> {
-        if self.all.len() == 1 { Ok(self.all.remove(0)) } else { Err(self) }
-    }
-
     /// Detaches the sockets from this thread.
     pub fn into_std(self) -> io::Result<Vec<std::net::TcpListener>> {
         self.all.into_iter().map(TcpListener::into_std).collect()
@@ -61,8 +56,8 @@ impl Sockets {
         self.all[0].local_addr().map(|address| address.to_string()).unwrap_or_default()
     }
 
-    /// The next connection of any socket, not yet attached to a thread.
-    pub async fn accept(&mut self) -> io::Result<std::net::TcpStream> {
+    /// The next connection of any socket.
+    pub async fn accept(&mut self) -> io::Result<TcpStream> {
         let accepted = poll_fn(|cx| {
             for _ in 0..self.all.len() {
                 self.turn = (self.turn + 1) % self.all.len();
@@ -72,7 +67,7 @@ impl Sockets {
             }
             Poll::Pending
         });
-        accepted.await?.0.into_std()
+        Ok(accepted.await?.0)
     }
 }
 

@@ -264,7 +264,9 @@ fn a_link_local_address_may_name_its_interface() {
 
 /// Listens on a name that resolves to `addresses`.
 async fn listen_on(addresses: [&str; 2]) -> io::Result<OsListener> {
-    OsListener::bind(addresses.iter().map(|address| address.parse().expect("an address")).collect()).await
+    sockets::Sockets::bind(addresses.iter().map(|address| address.parse().expect("an address")).collect())
+        .await
+        .map(OsListener::whole)
 }
 
 #[test]
