@@ -63,7 +63,6 @@ impl Machine for OsHost {
     }
 
     async fn services(&self, name: &str) -> io::Result<Vec<(String, u16)>> {
-        let services = DnsResolver::of_system()?.services(name).await?;
-        Ok(services.into_iter().map(|service| (service.host, service.port)).collect())
+        DnsResolver::of_system()?.services(name).await
     }
 }

@@ -17,15 +17,6 @@ use super::platform;
 
 const PORT: u16 = 53;
 
-/// Where a service is, according to an SRV record.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Service {
-    /// The host's name, without a dot at the end.
-    pub host: String,
-    /// The port.
-    pub port: u16,
-}
-
 /// The settings of the system's resolver.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DnsResolver {
@@ -50,18 +41,18 @@ impl DnsResolver {
         Ok((builder.with_options(options).build().map_err(io::Error::other)?, search))
     }
 
-    /// The services in the SRV records of `name`, none if there are no such records. Errors: no server has answered, or
-    /// they have failed.
-    pub async fn services(&self, name: &str) -> io::Result<Vec<Service>> {
+    /// The host, without a dot at the end, and the port of each SRV record of `name`; none if there are no such records.
+    /// Errors: no server has answered, or they have failed.
+    pub async fn services(&self, name: &str) -> io::Result<Vec<(String, u16)>> {
         let (resolver, search) = self.open()?;
         // The library's own search takes a failure for a missing name, and goes on with the next domain.
         for whole in whole_names(name, &search, resolver.options().ndots)? {
             let service = |record| match record {
-                RData::SRV(srv) => Some(Service { host: host(&srv.target), port: srv.port }),
+                RData::SRV(srv) => Some((host(&srv.target), srv.port)),
                 _ => None,
             };
             let records = records(&resolver, whole, RecordType::SRV).await?;
-            let services: Vec<Service> = records.into_iter().filter_map(service).collect();
+            let services: Vec<(String, u16)> = records.into_iter().filter_map(service).collect();
             if !services.is_empty() {
                 return Ok(services);
             }

@@ -57,7 +57,7 @@ fn a_failure_is_no_missing_service() {
         });
         let resolver = resolver.await;
         let services = resolver.services("_good._tcp.a").await.expect("services");
-        assert_eq!(services, [Service { host: "host".to_owned(), port: 2380 }]);
+        assert_eq!(services, [("host".to_owned(), 2380)]);
         assert_eq!(resolver.services("_missing._tcp.a").await.expect("an answer"), []);
         resolver.services("_broken._tcp.a").await.expect_err("a failure");
     });
