@@ -1,4 +1,4 @@
-//! hyper's executor, timer and I/O traits on top of the runtime's.
+//! hyper's executor and I/O traits on top of the runtime's.
 
 use std::future::Future;
 use std::io;
@@ -6,7 +6,6 @@ use std::marker::PhantomData;
 use std::mem::MaybeUninit;
 use std::pin::Pin;
 use std::task::{Context, Poll};
-use std::time::Duration;
 
 use futures_util::FutureExt;
 use hyper::rt::ReadBufCursor;
@@ -15,20 +14,8 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use crate::runtime::Runtime;
 
 /// Runs hyper's futures as tasks of the runtime `R`.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Executor<R>(PhantomData<fn() -> R>);
-
-impl<R> Executor<R> {
-    pub fn new() -> Self {
-        Executor(PhantomData)
-    }
-}
-
-impl<R> Clone for Executor<R> {
-    fn clone(&self) -> Self {
-        Executor(PhantomData)
-    }
-}
 
 impl<R: Runtime, F> hyper::rt::Executor<F> for Executor<R>
 where
@@ -37,43 +24,6 @@ where
 {
     fn execute(&self, future: F) {
         R::spawn_detached("http", future.map(drop));
-    }
-}
-
-/// hyper's timer on the clock of the runtime `R`.
-#[derive(Debug, Default)]
-pub struct Timer<R>(PhantomData<fn() -> R>);
-
-impl<R> Timer<R> {
-    pub fn new() -> Self {
-        Timer(PhantomData)
-    }
-}
-
-impl<R> Clone for Timer<R> {
-    fn clone(&self) -> Self {
-        Timer(PhantomData)
-    }
-}
-
-struct Sleep<S>(Pin<Box<S>>);
-
-impl<S: Future<Output = ()>> Future for Sleep<S> {
-    type Output = ();
-    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
-        self.0.as_mut().poll(cx)
-    }
-}
-
-impl<S: Future<Output = ()> + Send + Sync> hyper::rt::Sleep for Sleep<S> {}
-
-impl<R: Runtime> hyper::rt::Timer for Timer<R> {
-    fn sleep(&self, duration: Duration) -> Pin<Box<dyn hyper::rt::Sleep>> {
-        Box::pin(Sleep(Box::pin(R::sleep(duration))))
-    }
-
-    fn sleep_until(&self, deadline: std::time::Instant) -> Pin<Box<dyn hyper::rt::Sleep>> {
-        self.sleep(deadline.saturating_duration_since(self.now()))
     }
 }
 

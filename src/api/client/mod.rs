@@ -19,7 +19,7 @@ use tonic::body::Body;
 use tower::Service;
 
 use crate::runtime::{Net, Runtime};
-use crate::transport::hyper_adapter::{Executor, HyperIo, Timer};
+use crate::transport::hyper_adapter::{Executor, HyperIo};
 use crate::types::Url;
 
 /// Response data that a member may send on one stream before the client reads it.
@@ -61,8 +61,7 @@ impl GrpcChannel {
             Some(Url::of_address(address)).filter(|url| !url.is_unix).map_or("localhost", |url| url.place);
         let authority: uri::Authority = host.parse().map_err(|error| failed(format!("{error}")))?;
         let stream = net.dial(address).await.map_err(|error| failed(error.to_string()))?;
-        let (sender, connection) = Builder::new(Executor::<R>::new())
-            .timer(Timer::<R>::new())
+        let (sender, connection) = Builder::new(Executor::<R>::default())
             .initial_stream_window_size(window)
             .initial_connection_window_size(4 * 1024 * 1024)
             .handshake(HyperIo::new(stream))
