@@ -11,7 +11,6 @@ use super::http::write_batcher::WriteBatcher;
 use super::http::{closing, connection};
 use super::monitoring_port::MonitoringPort;
 use super::plain_http::PlainHttp;
-use super::router::Router;
 use super::services::monitoring::Monitoring;
 use super::spans::Spans;
 use crate::node::Node;
@@ -37,7 +36,7 @@ pub async fn serve<R: Runtime, L: Listener>(
     spans: Option<Spans>,
 ) {
     let _serving = node.delay_stop();
-    let handler = PlainHttp::new(Router::new(&node, spans), &node, &options);
+    let handler = PlainHttp::new(&node, spans, &options);
     let number = || node.number_connection();
     serve_with::<R, _, _>(handler, node.budgets(), number, node.stopping(), listener, options).await;
 }

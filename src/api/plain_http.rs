@@ -12,11 +12,13 @@ use tonic::Status;
 use tonic::body::Body;
 
 use super::gateway;
+use super::grpc::counted_call::CountedBody;
 use super::http::handler::Handler;
 use super::http::long_query::LongQuery;
 use super::http::request_body::RequestBody;
-use super::router::is_grpc;
+use super::router::{self, is_grpc};
 use super::services::profile;
+use super::spans::Spans;
 use super::{Offer, ServerOptions, v2, web_pages};
 use crate::node::Node;
 use crate::runtime::Runtime;
@@ -29,26 +31,35 @@ const NAME_IS_IGNORED: &str =
 const NO_GRPC: &str = "a port of --listen-client-http-urls serves no gRPC; use one of --listen-client-urls";
 const NEEDS_CERTIFICATE: &str = "This member requires a client certificate. Use an https URL.\n";
 
-/// Answers plain HTTP requests, and passes all others to `H`.
+/// Answers plain HTTP requests, and passes all others to the router.
 #[derive(Clone)]
-pub struct PlainHttp<R: Runtime, H> {
-    calls: H,
+pub struct PlainHttp<R: Runtime> {
     shared: Arc<Shared<R>>,
     is_encrypted: bool,
 }
 
 struct Shared<R: Runtime> {
     node: Node<R>,
+    spans: Option<Spans>,
     options: Arc<ServerOptions>,
 }
 
-impl<R: Runtime, H: Handler> PlainHttp<R, H> {
-    pub fn new(calls: H, node: &Node<R>, options: &ServerOptions) -> Self {
-        let shared = Shared { node: node.clone(), options: Arc::new(options.clone()) };
-        PlainHttp { calls, shared: Arc::new(shared), is_encrypted: false }
+impl<R: Runtime> PlainHttp<R> {
+    pub fn new(node: &Node<R>, spans: Option<Spans>, options: &ServerOptions) -> Self {
+        let shared = Shared { node: node.clone(), spans, options: Arc::new(options.clone()) };
+        PlainHttp { shared: Arc::new(shared), is_encrypted: false }
     }
 
-    async fn respond(self, request: Request<RequestBody>) -> Response<EitherBody<H::ResponseBody, Body>> {
+    fn with_node(&self, node: Node<R>) -> Self {
+        let shared = Shared { node, spans: self.shared.spans.clone(), options: self.shared.options.clone() };
+        PlainHttp { shared: Arc::new(shared), ..*self }
+    }
+
+    fn call(&self, request: Request<RequestBody>) -> impl Future<Output = Response<CountedBody<R>>> + use<R> {
+        router::handle(&self.shared.node, self.shared.spans.as_ref(), request)
+    }
+
+    async fn respond(self, request: Request<RequestBody>) -> Response<EitherBody<CountedBody<R>, Body>> {
         if is_grpc(&request) {
             return Status::unimplemented(NO_GRPC).into_http().map(EitherBody::Right);
         }
@@ -76,13 +87,13 @@ impl<R: Runtime, H: Handler> PlainHttp<R, H> {
                 refuse(StatusCode::FORBIDDEN, NEEDS_CERTIFICATE.to_owned())
             }
             None if is_v2 => v2::serve(&self.shared.node, request).await.map(EitherBody::Right),
-            None => self.calls.handle(request).await.map(EitherBody::Left),
+            None => self.call(request).await.map(EitherBody::Left),
             Some(_) if self.shared.node.has_certificate_user() => {
                 refuse(StatusCode::BAD_REQUEST, NAME_IS_IGNORED.to_owned())
             }
             Some(route) => {
-                let calls = self.calls;
-                let call = move |request| calls.handle(request).map(|response| response.map(Body::new));
+                let own = self.clone();
+                let call = move |request| own.call(request).map(|response| response.map(Body::new));
                 gateway::serve(&self.shared.node, &route, request, call).await.map(EitherBody::Right)
             }
         };
@@ -96,19 +107,15 @@ impl<R: Runtime, H: Handler> PlainHttp<R, H> {
     }
 }
 
-impl<R: Runtime, H: Handler> Handler for PlainHttp<R, H> {
-    type ResponseBody = EitherBody<H::ResponseBody, Body>;
+impl<R: Runtime> Handler for PlainHttp<R> {
+    type ResponseBody = EitherBody<CountedBody<R>, Body>;
 
     fn for_user(self, user_name: Arc<str>) -> Self {
-        let node = self.shared.node.for_user(user_name.clone());
-        let shared = Arc::new(Shared { node, options: self.shared.options.clone() });
-        PlainHttp { calls: self.calls.for_user(user_name), shared, ..self }
+        self.with_node(self.shared.node.for_user(user_name))
     }
 
     fn for_connection(&self, number: u64, address: &str) -> Self {
-        let node = self.shared.node.for_connection(number, address);
-        let shared = Arc::new(Shared { node, options: self.shared.options.clone() });
-        PlainHttp { calls: self.calls.for_connection(number, address), shared, ..*self }
+        self.with_node(self.shared.node.for_connection(number, address))
     }
 
     fn for_encrypted(self) -> Self {
@@ -120,7 +127,7 @@ impl<R: Runtime, H: Handler> Handler for PlainHttp<R, H> {
         request: Request<RequestBody>,
     ) -> impl Future<Output = Response<Self::ResponseBody>> + Send + 'static {
         if is_grpc(&request) && self.shared.options.offer == Offer::Everything {
-            return Either::Left(self.calls.handle(request).map(|response| response.map(EitherBody::Left)));
+            return Either::Left(self.call(request).map(|response| response.map(EitherBody::Left)));
         }
         Either::Right(Box::pin(self.respond(request)))
     }

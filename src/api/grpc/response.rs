@@ -5,7 +5,6 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use bytes::{BufMut, Bytes, BytesMut};
-use futures_util::Stream;
 use http::{HeaderMap, HeaderName, HeaderValue, Response, header};
 use http_body::Frame;
 use prost::Message;
@@ -18,9 +17,6 @@ pub(super) static STATUS: HeaderName = HeaderName::from_static("grpc-status");
 
 /// Bytes that a streaming response collects before it emits them. HTTP/2's default frame size.
 pub const FRAME_BYTES: usize = 16 * 1024;
-
-/// The messages of a server stream behind tonic's generated code. An error ends the stream.
-pub type ResponseStream<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 
 /// A successful response with `body`, which must end with trailers.
 pub fn grpc_response<B>(body: B) -> Response<Body>
@@ -36,15 +32,20 @@ where
 
 /// A successful response with the one message `message`.
 pub fn unary_response(message: &impl Message) -> Response<Body> {
+    encoded_response(framed(message))
+}
+
+/// `message` behind its prefix.
+pub fn framed(message: &impl Message) -> Bytes {
     let length = message.encoded_len();
     let mut bytes = BytesMut::with_capacity(PREFIX_BYTES + length);
     bytes.put_slice(&message_prefix(length));
     message.encode_raw(&mut bytes);
-    grpc_response(UnaryResponseBody { bytes: Some(bytes.freeze()), is_ended: false })
+    bytes.freeze()
 }
 
 /// A successful response with one encoded message. `bytes` starts with the message's prefix.
-pub fn encoded_response(bytes: Vec<u8>) -> Response<Body> {
+pub fn encoded_response(bytes: impl Into<Bytes>) -> Response<Body> {
     grpc_response(UnaryResponseBody { bytes: Some(bytes.into()), is_ended: false })
 }
 

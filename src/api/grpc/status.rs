@@ -1,8 +1,5 @@
-//! Errors as gRPC statuses with etcd's codes and texts (sim/data/api.md). An error that tonic itself
-//! returns gets the text of grpc-go.
+//! Errors as gRPC statuses with etcd's codes and texts (sim/data/api.md).
 
-use http::Response;
-use tonic::body::Body;
 use tonic::{Code, Status};
 
 use crate::node::{Node, ValueError};
@@ -50,16 +47,6 @@ pub fn embedded_client_status(error: Error) -> Status {
 /// Largest message a client may send (etcd:M7), and the size from which watch responses are split.
 pub fn max_message_bytes<R: Runtime>(node: &Node<R>) -> usize {
     node.config().max_request_bytes + GRPC_OVERHEAD_BYTES
-}
-
-/// Gives tonic's error for an unknown method of a known service the text of grpc-go.
-pub fn with_grpc_go_error(response: Response<Body>, path: &str) -> Response<Body> {
-    let headers = response.headers();
-    let is_unimplemented = headers.get("grpc-status").is_some_and(|code| code.as_bytes() == b"12");
-    match is_unimplemented && !headers.contains_key("grpc-message") {
-        true => unknown_method(path).into_http(),
-        false => response,
-    }
 }
 
 /// The status of a path whose method does not exist.

@@ -57,7 +57,7 @@ impl UnaryBody {
     }
 
     /// Reads the message with its prefix, and the end of the request. The client's deadline does not count.
-    pub async fn read_framed<R: Runtime>(self, node: &Node<R>) -> Result<Bytes, Status> {
+    async fn read_framed<R: Runtime>(self, node: &Node<R>) -> Result<Bytes, Status> {
         let mut reader = MessageReader::new(self.body, self.origin, max_message_bytes(node));
         let message = poll_fn(|cx| reader.poll_only(cx)).await?;
         // Read to the end of the stream: a response before END_STREAM would reset the client's stream.

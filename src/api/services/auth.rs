@@ -1,5 +1,4 @@
-//! etcdserverpb.Auth: users, roles and tokens (etcd:A1–A18). Without tonic's generated server, which would encode long
-//! lists on the connection's thread.
+//! etcdserverpb.Auth: users, roles and tokens (etcd:A1–A18). Long lists are not encoded on the connection's thread.
 
 use bytes::Bytes;
 use etched_proto::etcdserverpb as pb;

@@ -1,82 +1,54 @@
 //! etcdserverpb.Cluster: the member list and its changes.
 
 use etched_proto::etcdserverpb as pb;
-use tonic::{Request, Response, Status};
+use http::Response;
+use tonic::Status;
+use tonic::body::Body;
 
+use super::call::Call;
 use crate::api::convert;
-use crate::api::grpc::metadata::context;
-use crate::api::grpc::status::status;
-use crate::node::Node;
+use crate::api::grpc::status::{status, unknown_method};
 use crate::node::api::Header;
 use crate::runtime::Runtime;
 use crate::types::Member;
 
-/// The Cluster service of one member.
-pub struct Cluster<R: Runtime>(pub Node<R>);
-
-#[tonic::async_trait]
-impl<R: Runtime> pb::cluster_server::Cluster for Cluster<R> {
-    async fn member_list(
-        &self,
-        request: Request<pb::MemberListRequest>,
-    ) -> Result<Response<pb::MemberListResponse>, Status> {
-        let context = context(&self.0, request.metadata()).await?;
-        let linearizable = request.into_inner().linearizable;
-        let (members, header) = self.0.member_list(linearizable, context).await.map_err(status)?;
-        Ok(Response::new(pb::MemberListResponse {
-            header: Some(convert::response_header(&header)),
-            members: members.iter().map(convert::member).collect(),
-        }))
-    }
-
-    async fn member_add(
-        &self,
-        request: Request<pb::MemberAddRequest>,
-    ) -> Result<Response<pb::MemberAddResponse>, Status> {
-        let context = context(&self.0, request.metadata()).await?;
-        let pb::MemberAddRequest { peer_ur_ls, is_learner } = request.into_inner();
-        let (member, members, header) =
-            self.0.member_add(peer_ur_ls, is_learner, context).await.map_err(status)?;
-        Ok(Response::new(pb::MemberAddResponse {
-            header: Some(convert::response_header(&header)),
-            member: Some(convert::member(&member)),
-            members: members.iter().map(convert::member).collect(),
-        }))
-    }
-
-    async fn member_remove(
-        &self,
-        request: Request<pb::MemberRemoveRequest>,
-    ) -> Result<Response<pb::MemberRemoveResponse>, Status> {
-        let context = context(&self.0, request.metadata()).await?;
-        let (members, header) = self.0.member_remove(request.get_ref().id, context).await.map_err(status)?;
-        let (header, members) = changed(&members, &header);
-        Ok(Response::new(pb::MemberRemoveResponse { header, members }))
-    }
-
-    async fn member_update(
-        &self,
-        request: Request<pb::MemberUpdateRequest>,
-    ) -> Result<Response<pb::MemberUpdateResponse>, Status> {
-        let context = context(&self.0, request.metadata()).await?;
-        let pb::MemberUpdateRequest { id, peer_ur_ls } = request.into_inner();
-        let (members, header) = self.0.member_update(id, peer_ur_ls, context).await.map_err(status)?;
-        let (header, members) = changed(&members, &header);
-        Ok(Response::new(pb::MemberUpdateResponse { header, members }))
-    }
-
-    async fn member_promote(
-        &self,
-        request: Request<pb::MemberPromoteRequest>,
-    ) -> Result<Response<pb::MemberPromoteResponse>, Status> {
-        let context = context(&self.0, request.metadata()).await?;
-        let (members, header) = self.0.member_promote(request.get_ref().id, context).await.map_err(status)?;
-        let (header, members) = changed(&members, &header);
-        Ok(Response::new(pb::MemberPromoteResponse { header, members }))
+/// Serves one request of the service.
+pub async fn serve<R: Runtime>(call: &Call<'_, R>) -> Result<Response<Body>, Status> {
+    let node = call.node;
+    match call.path() {
+        "/etcdserverpb.Cluster/MemberList" => {
+            let (pb::MemberListRequest { linearizable }, context) = call.open().await?;
+            let (header, members) = listed(node.member_list(linearizable, context).await.map_err(status)?);
+            call.respond(&pb::MemberListResponse { header, members })
+        }
+        "/etcdserverpb.Cluster/MemberAdd" => {
+            let (pb::MemberAddRequest { peer_ur_ls, is_learner }, context) = call.open().await?;
+            let (member, members, header) =
+                node.member_add(peer_ur_ls, is_learner, context).await.map_err(status)?;
+            let (header, members) = listed((members, header));
+            call.respond(&pb::MemberAddResponse { header, member: Some(convert::member(&member)), members })
+        }
+        "/etcdserverpb.Cluster/MemberRemove" => {
+            let (pb::MemberRemoveRequest { id }, context) = call.open().await?;
+            let (header, members) = listed(node.member_remove(id, context).await.map_err(status)?);
+            call.respond(&pb::MemberRemoveResponse { header, members })
+        }
+        "/etcdserverpb.Cluster/MemberUpdate" => {
+            let (pb::MemberUpdateRequest { id, peer_ur_ls }, context) = call.open().await?;
+            let (header, members) =
+                listed(node.member_update(id, peer_ur_ls, context).await.map_err(status)?);
+            call.respond(&pb::MemberUpdateResponse { header, members })
+        }
+        "/etcdserverpb.Cluster/MemberPromote" => {
+            let (pb::MemberPromoteRequest { id }, context) = call.open().await?;
+            let (header, members) = listed(node.member_promote(id, context).await.map_err(status)?);
+            call.respond(&pb::MemberPromoteResponse { header, members })
+        }
+        other => Err(unknown_method(other)),
     }
 }
 
-/// The fields of a response to a change of the member list.
-fn changed(members: &[Member], header: &Header) -> (Option<pb::ResponseHeader>, Vec<pb::Member>) {
-    (Some(convert::response_header(header)), members.iter().map(convert::member).collect())
+/// The fields that all responses have.
+fn listed((members, header): (Vec<Member>, Header)) -> (Option<pb::ResponseHeader>, Vec<pb::Member>) {
+    (Some(convert::response_header(&header)), members.iter().map(convert::member).collect())
 }

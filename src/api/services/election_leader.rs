@@ -1,5 +1,4 @@
-//! Election.Leader and Election.Observe (etcd:E4). They return stored values, which tonic's generated server would copy
-//! before any charge.
+//! Election.Leader and Election.Observe (etcd:E4). They return stored values, which are charged before they are copied.
 
 use std::convert::Infallible;
 use std::time::Duration;

@@ -3,19 +3,21 @@
 
 use etched_proto::health as pb;
 use futures_util::stream::unfold;
+use http::Response;
+use http_body::Frame;
+use http_body_util::StreamBody;
 use pb::health_check_response::ServingStatus;
-use tonic::{Request, Response, Status};
+use tonic::Status;
+use tonic::body::Body;
 
+use super::call::Call;
 use crate::api::grpc::metadata::{anonymous_context, requires_leader};
-use crate::api::grpc::response::ResponseStream;
-use crate::api::grpc::status::status;
+use crate::api::grpc::response::{framed, grpc_response, ok_trailers, trailers};
+use crate::api::grpc::status::{status, unknown_method};
 use crate::api::grpc::stream_deadline::StreamDeadline;
 use crate::node::Node;
 use crate::runtime::{Either, Runtime, select};
 use crate::types::Error;
-
-/// The health service of one member.
-pub struct Health<R: Runtime>(pub Node<R>);
 
 fn response(status: ServingStatus) -> pb::HealthCheckResponse {
     pb::HealthCheckResponse { status: status.into() }
@@ -45,50 +47,45 @@ async fn next_status<R: Runtime>(
     Some(if is_known { serving_status(node) } else { ServingStatus::ServiceUnknown })
 }
 
-#[tonic::async_trait]
-impl<R: Runtime> pb::health_server::Health for Health<R> {
-    async fn check(
-        &self,
-        request: Request<pb::HealthCheckRequest>,
-    ) -> Result<Response<pb::HealthCheckResponse>, Status> {
-        anonymous_context(&self.0, request.metadata())?;
-        // Other requests are admitted during a failover, but a health check reports the current state.
-        if requires_leader(request.metadata()) && !self.0.has_leader() {
-            return Err(status(Error::NoLeader));
+/// Serves one request of the service.
+pub fn serve<R: Runtime>(call: Call<'_, R>) -> Result<Response<Body>, Status> {
+    let (node, needs_leader) = (call.node, requires_leader(&call.metadata));
+    match call.path() {
+        "/grpc.health.v1.Health/Check" => {
+            let pb::HealthCheckRequest { service } = call.decode()?;
+            anonymous_context(node, &call.metadata)?;
+            // Other requests are admitted during a failover, but a health check reports the current state.
+            if needs_leader && !node.has_leader() {
+                return Err(status(Error::NoLeader));
+            }
+            if !service.is_empty() {
+                return Err(Status::not_found("unknown service"));
+            }
+            call.respond(&response(serving_status(node)))
         }
-        if !request.into_inner().service.is_empty() {
-            return Err(Status::not_found("unknown service"));
+        "/grpc.health.v1.Health/List" => {
+            let pb::HealthListRequest {} = call.decode()?;
+            anonymous_context(node, &call.metadata)?;
+            let statuses = [(String::new(), response(serving_status(node)))].into_iter().collect();
+            call.respond(&pb::HealthListResponse { statuses })
         }
-        Ok(Response::new(response(serving_status(&self.0))))
-    }
-
-    async fn list(
-        &self,
-        request: Request<pb::HealthListRequest>,
-    ) -> Result<Response<pb::HealthListResponse>, Status> {
-        anonymous_context(&self.0, request.metadata())?;
-        let statuses = [(String::new(), response(serving_status(&self.0)))].into_iter().collect();
-        Ok(Response::new(pb::HealthListResponse { statuses }))
-    }
-
-    type WatchStream = ResponseStream<pb::HealthCheckResponse>;
-
-    async fn watch(
-        &self,
-        request: Request<pb::HealthCheckRequest>,
-    ) -> Result<Response<Self::WatchStream>, Status> {
-        let context = anonymous_context(&self.0, request.metadata())?;
-        let needs_leader = requires_leader(request.metadata());
-        let deadline = StreamDeadline::new(&self.0, context.deadline, needs_leader);
-        let is_known = request.into_inner().service.is_empty();
-        let stream = unfold(Some((self.0.clone(), deadline, None)), move |state| async move {
-            let (node, mut deadline, last) = state?;
-            let next = match select(next_status(&node, is_known, last), deadline.expired(&node)).await {
-                Either::First(next) => next?,
-                Either::Second(error) => return Some((Err(status(error)), None)),
-            };
-            Some((Ok(response(next)), Some((node, deadline, Some(next)))))
-        });
-        Ok(Response::new(Box::pin(stream)))
+        "/grpc.health.v1.Health/Watch" => {
+            let is_known = call.decode::<pb::HealthCheckRequest>()?.service.is_empty();
+            let context = anonymous_context(node, &call.metadata)?;
+            let deadline = StreamDeadline::new(node, context.deadline, needs_leader);
+            let frames = unfold(Some((node.clone(), deadline, call.charge, None)), move |state| async move {
+                let (node, mut deadline, charge, last) = state?;
+                let next = select(next_status(&node, is_known, last), deadline.expired(&node)).await;
+                Some(match next {
+                    Either::First(Some(next)) => {
+                        (Ok(Frame::data(framed(&response(next)))), Some((node, deadline, charge, Some(next))))
+                    }
+                    Either::First(None) => (Ok(ok_trailers()), None),
+                    Either::Second(error) => (Ok(trailers(&status(error))), None),
+                })
+            });
+            Ok(grpc_response(StreamBody::new(frames)))
+        }
+        other => Err(unknown_method(other)),
     }
 }

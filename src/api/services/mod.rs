@@ -1,6 +1,7 @@
 //! The gRPC services of the client port, a file or a folder for each, and its plain HTTP.
 
 pub(super) mod auth;
+pub(super) mod call;
 pub(super) mod cluster;
 pub(super) mod election;
 pub mod election_leader;

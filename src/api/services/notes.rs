@@ -1,5 +1,5 @@
-//! What the log says about the requests of the generated services. Each logged field is named here, so that no password
-//! or value slips in.
+//! What the log says about the requests of the services other than KV, Watch and Lease. Each logged field is named here,
+//! so that no password or value slips in.
 
 use bytes::Bytes;
 use etched_proto::{etcdserverpb as pb, v3electionpb as election, v3lockpb as lock};

@@ -1,5 +1,4 @@
-//! Maintenance.Snapshot (etcd:MA10), without tonic's generated server: a client that does not read its response loses
-//! it, as with large ranges.
+//! Maintenance.Snapshot (etcd:MA10). A client that does not read its response loses it, as with large ranges.
 
 use std::task::{Context, Poll};
 

@@ -1,4 +1,4 @@
-//! etcdserverpb.KV. Most requests are for this service, so it does without tonic's generated server.
+//! etcdserverpb.KV. Most requests are for this service, so it has the shortest way from the router.
 
 mod range;
 mod subject;

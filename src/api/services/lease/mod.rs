@@ -1,4 +1,4 @@
-//! etcdserverpb.Lease, without tonic's generated server.
+//! etcdserverpb.Lease.
 
 mod keep_alives;
 
