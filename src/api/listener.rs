@@ -11,7 +11,6 @@ use super::http::write_batcher::WriteBatcher;
 use super::http::{closing, connection};
 use super::monitoring_port::MonitoringPort;
 use super::plain_http::PlainHttp;
-use super::services::monitoring::Monitoring;
 use super::spans::Spans;
 use crate::node::Node;
 use crate::node::sharing::budgets::{Budgets, ClientMemory};
@@ -49,7 +48,7 @@ pub async fn serve_monitoring<R: Runtime, L: Listener>(
     listener: L,
     options: ServerOptions,
 ) {
-    let handler = Monitoring(node.clone(), early);
+    let handler = MonitoringPort::new(node.clone(), early, &options);
     let number = || node.borrow().as_ref().map_or(0, Node::number_connection);
     let opened = handler.clone().node();
     let stopping = async {
@@ -57,7 +56,6 @@ pub async fn serve_monitoring<R: Runtime, L: Listener>(
             node.stopping().await;
         }
     };
-    let handler = MonitoringPort::new(handler, &options);
     serve_with::<R, _, _>(handler, &Budgets::smallest(), number, stopping, listener, options).await;
 }
 

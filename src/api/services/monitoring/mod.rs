@@ -17,57 +17,12 @@ use crate::node::sharing::Origin;
 use crate::api::http::paid::{Paid, paid_whole};
 use crate::api::http::request_body::RequestBody;
 use crate::api::http::revocation::Revocation;
-use crate::runtime::channel::watch;
 use crate::runtime::{Runtime, SideJob};
-use crate::transport::pages::{Page, Pages};
 use crate::types::Error;
 
 pub const PLAIN_TEXT: &str = "text/plain; charset=utf-8";
 /// Prometheus' text format.
 const METRICS: &str = "text/plain; version=0.0.4; charset=utf-8";
-
-/// Serves a port of its own. There is no node while the member reads its data directory or joins its cluster. A
-/// takeover from etcd has pages of its own meanwhile.
-pub struct Monitoring<R: Runtime>(pub watch::Receiver<Option<Node<R>>>, pub watch::Receiver<Option<Pages>>);
-
-impl<R: Runtime> Monitoring<R> {
-    /// Waits for the node. `None` if it cannot start.
-    pub async fn node(mut self) -> Option<Node<R>> {
-        let _ = self.0.wait_for(Option::is_some).await;
-        self.0.borrow().clone()
-    }
-}
-
-impl<R: Runtime> Clone for Monitoring<R> {
-    fn clone(&self) -> Self {
-        Monitoring(self.0.clone(), self.1.clone())
-    }
-}
-
-impl<R: Runtime> Monitoring<R> {
-    pub async fn handle(self, request: Request<RequestBody>) -> Response<Full<Bytes>> {
-        let (path, query) = (request.uri().path(), request.uri().query().unwrap_or(""));
-        if let Some(Page { is_ok, content_type, body }) =
-            self.1.borrow().as_ref().and_then(|it| it(path, query))
-        {
-            return respond(
-                if is_ok { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE },
-                content_type,
-                body,
-            );
-        }
-        let is_starting = self.0.borrow().is_none();
-        let node = match path {
-            "/livez" if is_starting => return respond(StatusCode::OK, PLAIN_TEXT, "ok\n"),
-            "/readyz" | "/health" if is_starting => None,
-            _ => self.node().await,
-        };
-        match node {
-            Some(node) => serve(&node, &request).await.unwrap_or_else(not_found),
-            None => respond(StatusCode::SERVICE_UNAVAILABLE, PLAIN_TEXT, "the member is starting\n"),
-        }
-    }
-}
 
 /// Serves a request for metrics or a health check. `None` if the path is another one.
 pub async fn serve<R: Runtime>(
