@@ -25,13 +25,17 @@ fn inner_header(revision: i64) -> pb::ResponseHeader {
 
 /// A record.
 pub fn key_value(kv: &KeyValue) -> mvccpb::KeyValue {
+    mvccpb::KeyValue { value: Bytes::copy_from_slice(kv.value()), ..without_value(kv) }
+}
+
+fn without_value(kv: &KeyValue) -> mvccpb::KeyValue {
     let fields = kv.fields();
     mvccpb::KeyValue {
         key: Bytes::copy_from_slice(kv.key()),
         create_revision: fields.create_revision,
         mod_revision: fields.mod_revision,
         version: fields.version,
-        value: Bytes::copy_from_slice(kv.value()),
+        value: Bytes::new(),
         lease: fields.lease,
     }
 }
@@ -57,15 +61,7 @@ pub fn range_response(header: pb::ResponseHeader, response: &RangeResponse) -> p
             return key_value(kv);
         }
         kv.verify_head();
-        let fields = kv.fields();
-        mvccpb::KeyValue {
-            key: Bytes::copy_from_slice(kv.key()),
-            create_revision: fields.create_revision,
-            mod_revision: fields.mod_revision,
-            version: fields.version,
-            value: Bytes::new(),
-            lease: fields.lease,
-        }
+        without_value(kv)
     };
     pb::RangeResponse {
         header: Some(header),

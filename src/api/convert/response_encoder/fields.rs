@@ -1,7 +1,7 @@
 //! Protobuf fields as bytes. For each function `put_x` there is a function `x_len`, which returns the number of
 //! bytes that `put_x` writes. Empty fields and zeros are left out.
 
-use bytes::Bytes;
+use bytes::{BufMut, Bytes};
 use prost::Message;
 use prost::encoding::{WireType, encode_key, encode_varint, encoded_len_varint};
 
@@ -32,10 +32,6 @@ impl RecordFields {
     pub fn has_value(self) -> bool {
         self.value
     }
-
-    fn lease_of(self, record: &KeyValue) -> i64 {
-        record.fields().lease
-    }
 }
 
 /// Length of a field whose content has `length` bytes. All field numbers here are below 16, so a tag has one
@@ -54,7 +50,7 @@ pub fn number_len(number: i64) -> usize {
     if number == 0 { 0 } else { 1 + encoded_len_varint(number as u64) }
 }
 
-pub fn put_number(field: u32, number: i64, into: &mut Vec<u8>) {
+pub fn put_number(field: u32, number: i64, into: &mut impl BufMut) {
     if number != 0 {
         encode_key(field, WireType::Varint, into);
         encode_varint(number as u64, into);
@@ -89,7 +85,7 @@ fn record_content_len(record: &KeyValue, shown: RecordFields) -> usize {
         + number_len(fields.mod_revision)
         + number_len(fields.version)
         + if shown.value { bytes_len(record.value_len()) } else { 0 }
-        + number_len(shown.lease_of(record))
+        + number_len(fields.lease)
 }
 
 /// Length of a record as an element of a repeated field.
@@ -115,7 +111,7 @@ pub fn put_record(field: u32, record: &KeyValue, shown: RecordFields, into: &mut
     put_number(3, fields.mod_revision, into);
     put_number(4, fields.version, into);
     put_bytes(5, value.as_deref().unwrap_or_default(), into);
-    put_number(6, shown.lease_of(record), into);
+    put_number(6, fields.lease, into);
     true
 }
 

@@ -6,10 +6,9 @@ use std::sync::Arc;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use prost::Message;
-use prost::encoding::{encode_varint, encoded_len_varint};
 
-use crate::api::convert::response_encoder::event_field;
-use crate::api::convert::{response_header, watch_response};
+use crate::api::convert::response_encoder::{event_field, number_len, put_header, put_number};
+use crate::api::convert::watch_response;
 use crate::api::grpc::framing::message_prefix;
 use crate::node::api::{Header, SharedEvent, WatchOutput};
 
@@ -21,14 +20,14 @@ const RESPONSE_BYTES: usize = 192;
 /// Largest space that is reserved ahead.
 const MAX_RESERVED_BYTES: usize = 20 * 1024;
 
-/// Tags of fields of `WatchResponse`.
-const HEADER: u8 = 1 << 3 | 2;
-const WATCH_ID: u8 = 2 << 3;
-const FRAGMENT: u8 = 7 << 3;
+/// Numbers of fields of `WatchResponse`.
+const WATCH_ID: u32 = 2;
+const FRAGMENT: u32 = 7;
 /// Length of the field `fragment`.
 const FRAGMENT_BYTES: usize = 2;
 
 /// The encoded responses of one stream that are not sent yet.
+#[derive(Default)]
 pub struct ResponseWriter {
     /// The header of all responses of a batch, without the revision.
     base: Header,
@@ -52,15 +51,7 @@ pub fn overfills_fragment(bytes: usize, max_bytes: usize) -> bool {
 
 impl ResponseWriter {
     pub fn new(max_bytes: usize) -> Self {
-        ResponseWriter {
-            base: Header::default(),
-            max_bytes,
-            buffer: BytesMut::new(),
-            frames: VecDeque::new(),
-            framed_bytes: 0,
-            header: Vec::new(),
-            header_revision: None,
-        }
+        ResponseWriter { max_bytes, ..ResponseWriter::default() }
     }
 
     /// Encodes `outputs` in order. Their headers are `base` with a revision each.
@@ -134,13 +125,8 @@ impl ResponseWriter {
         let length = self.base_len(watch_id) + flag + events;
         self.buffer.put_slice(&message_prefix(length));
         self.buffer.put_slice(&self.header);
-        if watch_id != 0 {
-            self.buffer.put_u8(WATCH_ID);
-            encode_varint(watch_id.cast_unsigned(), &mut self.buffer);
-        }
-        if is_fragment {
-            self.buffer.put_slice(&[FRAGMENT, 1]);
-        }
+        put_number(WATCH_ID, watch_id, &mut self.buffer);
+        put_number(FRAGMENT, is_fragment.into(), &mut self.buffer);
         for field in fields {
             if field.len() < knob!(SPLICED_BYTES, 40) {
                 self.buffer.put_slice(field);
@@ -154,17 +140,13 @@ impl ResponseWriter {
 
     /// Length of the fields `header` and `watch_id`.
     fn base_len(&self, watch_id: i64) -> usize {
-        let id = if watch_id == 0 { 0 } else { 1 + encoded_len_varint(watch_id.cast_unsigned()) };
-        self.header.len() + id
+        self.header.len() + number_len(watch_id)
     }
 
     fn set_header(&mut self, revision: i64) {
         if self.header_revision != Some(revision) {
-            let header = response_header(&Header { revision, ..self.base });
             self.header.clear();
-            self.header.push(HEADER);
-            encode_varint(header.encoded_len() as u64, &mut self.header);
-            header.encode_raw(&mut self.header);
+            put_header(&Header { revision, ..self.base }, &mut self.header);
             self.header_revision = Some(revision);
         }
     }
