@@ -110,7 +110,7 @@ impl<T> Sender<T> {
 
     /// Reads the current value.
     pub fn borrow(&self) -> Ref<'_, T> {
-        Ref(self.0.read())
+        self.0.read()
     }
 
     /// A new receiver that has seen the current value.
@@ -141,14 +141,7 @@ impl<T> Drop for Sender<T> {
 }
 
 /// A borrowed value. Senders block while it exists, so it must be dropped quickly.
-pub struct Ref<'a, T>(RwLockReadGuard<'a, T>);
-
-impl<T> std::ops::Deref for Ref<'_, T> {
-    type Target = T;
-    fn deref(&self) -> &T {
-        &self.0
-    }
-}
+pub type Ref<'a, T> = RwLockReadGuard<'a, T>;
 
 impl<T> Receiver<T> {
     fn join(shared: &Arc<Shared<T>>, seen: Option<u64>) -> Self {
@@ -185,14 +178,14 @@ impl<T> Receiver<T> {
 
     /// Reads the current value without marking it as seen.
     pub fn borrow(&self) -> Ref<'_, T> {
-        Ref(self.shared.read())
+        self.shared.read()
     }
 
     /// Reads the current value and marks it as seen.
     pub fn borrow_and_update(&mut self) -> Ref<'_, T> {
         let value = self.shared.read();
         self.seen = self.shared.version();
-        Ref(value)
+        value
     }
 
     /// Waits until `accept` returns true for the value. Fails if all senders are gone before.
@@ -247,7 +240,7 @@ mod tests {
             for number in order {
                 let waker = Waker::from(Arc::new(Numbered(*number, woken.clone())));
                 let receiver = receivers[*number].as_mut().expect("not dropped");
-                receiver.borrow_and_update();
+                drop(receiver.borrow_and_update());
                 assert!(pin!(receiver.changed()).poll(&mut Context::from_waker(&waker)).is_pending());
             }
             receivers[dropped] = None;

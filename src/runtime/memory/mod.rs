@@ -6,6 +6,7 @@ mod medium;
 #[cfg(test)]
 pub mod transcript;
 
+pub use super::yield_now;
 pub use disk::{MemoryDisk, MemoryFile};
 pub use medium::{Loss, draw};
 
@@ -75,19 +76,6 @@ fn poll_tasks(cx: &mut Context<'_>) {
 /// Takes the observations since the last call.
 pub fn observations() -> Vec<Observation> {
     OBSERVATIONS.with(|seen| std::mem::take(&mut *seen.borrow_mut()))
-}
-
-/// Lets other tasks run first.
-pub async fn yield_now() {
-    let mut yielded = false;
-    std::future::poll_fn(|cx| {
-        if std::mem::replace(&mut yielded, true) {
-            return Poll::Ready(());
-        }
-        cx.waker().wake_by_ref();
-        Poll::Pending
-    })
-    .await;
 }
 
 impl Runtime for Memory {

@@ -14,15 +14,10 @@ use crate::runtime::{Listener, Net, Runtime, dial_any, timeout};
 use crate::types::{Security, Url};
 
 /// See the head of this file. Clones share the certificates.
+#[derive(Clone)]
 pub struct SecureNet<R: Runtime> {
     net: R::Net,
     pub(super) endpoint: Arc<Endpoint<R>>,
-}
-
-impl<R: Runtime> Clone for SecureNet<R> {
-    fn clone(&self) -> Self {
-        SecureNet { net: self.net.clone(), endpoint: self.endpoint.clone() }
-    }
 }
 
 impl<R: Runtime> SecureNet<R> {
