@@ -4,14 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
 /// Counts of events with `N` labels. Their values must come from small sets, because each combination is kept.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Events<const N: usize>(Mutex<BTreeMap<[&'static str; N], u64>>);
-
-impl<const N: usize> Default for Events<N> {
-    fn default() -> Self {
-        Events(Mutex::default())
-    }
-}
 
 impl<const N: usize> Events<N> {
     /// Counts one event.

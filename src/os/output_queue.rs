@@ -74,7 +74,8 @@ impl OutputQueue {
             Err(error) => {
                 if opened.send(Err(error.clone())).is_err() {
                     print_error(&format!("etched: {error}"));
-                    shared.serve(Unopened, notice);
+                    // An empty buffer refuses every line.
+                    shared.serve(&mut [][..], notice);
                 }
             }
         };
@@ -121,19 +122,6 @@ impl Shared {
                 std::thread::sleep(PATIENCE);
             }
         }
-    }
-}
-
-/// In the place of an output that could not be opened.
-struct Unopened;
-
-impl Write for Unopened {
-    fn write(&mut self, _: &[u8]) -> io::Result<usize> {
-        Err(io::ErrorKind::NotConnected.into())
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
     }
 }
 

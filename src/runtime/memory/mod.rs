@@ -14,7 +14,6 @@ use std::cell::RefCell;
 use std::future::Future;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
-use std::pin::Pin;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -23,6 +22,7 @@ use std::task::{Context, Poll, Waker};
 use futures_util::future::BoxFuture;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
+use tokio::io::Empty;
 
 use super::channel::oneshot;
 use super::{AbortOnDrop, Instant, Listener, Net, Observation, Runtime, Stream, Task, WallTime};
@@ -133,12 +133,12 @@ impl Runtime for Memory {
 pub struct NoNet;
 
 impl Net for NoNet {
-    type Stream = NoStream;
+    type Stream = Empty;
     type Listener = NoListener;
     async fn listen(&self, _address: &str) -> io::Result<NoListener> {
         Err(io::ErrorKind::Unsupported.into())
     }
-    async fn dial(&self, _address: &str) -> io::Result<NoStream> {
+    async fn dial(&self, _address: &str) -> io::Result<Empty> {
         Err(io::ErrorKind::Unsupported.into())
     }
 }
@@ -146,8 +146,8 @@ impl Net for NoNet {
 pub struct NoListener;
 
 impl Listener for NoListener {
-    type Stream = NoStream;
-    async fn accept(&mut self) -> io::Result<NoStream> {
+    type Stream = Empty;
+    async fn accept(&mut self) -> io::Result<Empty> {
         Err(io::ErrorKind::Unsupported.into())
     }
     fn local_address(&self) -> String {
@@ -155,32 +155,8 @@ impl Listener for NoListener {
     }
 }
 
-pub struct NoStream;
-
-impl Stream for NoStream {
+impl Stream for Empty {
     fn peer_address(&self) -> String {
         String::new()
-    }
-}
-
-impl tokio::io::AsyncRead for NoStream {
-    fn poll_read(
-        self: Pin<&mut Self>,
-        _cx: &mut Context<'_>,
-        _buffer: &mut tokio::io::ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        Poll::Ready(Ok(()))
-    }
-}
-
-impl tokio::io::AsyncWrite for NoStream {
-    fn poll_write(self: Pin<&mut Self>, _cx: &mut Context<'_>, _data: &[u8]) -> Poll<io::Result<usize>> {
-        Poll::Ready(Ok(0))
-    }
-    fn poll_flush(self: Pin<&mut Self>, _cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Poll::Ready(Ok(()))
-    }
-    fn poll_shutdown(self: Pin<&mut Self>, _cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Poll::Ready(Ok(()))
     }
 }

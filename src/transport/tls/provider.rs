@@ -1,6 +1,5 @@
 //! rustls on the runtime's randomness and clock, with the cipher suites and versions of the flags.
 
-use std::fmt;
 use std::marker::PhantomData;
 use std::time::Duration;
 
@@ -19,13 +18,8 @@ use super::settings::{TlsSettings, TlsVersion};
 use crate::runtime::Runtime;
 
 /// Randomness, key exchange and clock of a runtime.
+#[derive(Debug)]
 pub struct FromRuntime<R>(pub PhantomData<R>);
-
-impl<R> fmt::Debug for FromRuntime<R> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("FromRuntime")
-    }
-}
 
 impl<R: Runtime> SecureRandom for FromRuntime<R> {
     fn fill(&self, buffer: &mut [u8]) -> Result<(), GetRandomFailed> {
