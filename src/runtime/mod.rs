@@ -188,29 +188,23 @@ pub trait Runtime:
 
 /// Lets all other ready tasks, network and timers run first. See [`Runtime::yield_to_io`].
 pub async fn yield_to_io<R: Runtime>() {
-    let mut stepped = false;
-    std::future::poll_fn(move |cx| {
-        use std::task::Poll;
-        if std::mem::replace(&mut stepped, true) {
-            return Poll::Ready(());
-        }
-        R::yield_to_io(cx);
-        Poll::Pending
-    })
-    .await
+    yield_once(R::yield_to_io).await
 }
 
 /// Lets other ready tasks run first. Sockets and timers may wait for dozens of such turns, so long work uses
 /// [`yield_to_io`].
 pub async fn yield_now() {
+    yield_once(|cx| cx.waker().wake_by_ref()).await
+}
+
+fn yield_once(wake: impl Fn(&mut Context<'_>)) -> impl Future<Output = ()> {
     let mut yielded = false;
     std::future::poll_fn(move |cx| {
         use std::task::Poll;
         if std::mem::replace(&mut yielded, true) {
             return Poll::Ready(());
         }
-        cx.waker().wake_by_ref();
+        wake(cx);
         Poll::Pending
     })
-    .await
 }

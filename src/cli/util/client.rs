@@ -6,6 +6,7 @@ use super::commands::CLIENT;
 use super::flags::Given;
 use super::host::UtilHost;
 use crate::api::client::{CallError, GrpcChannel, OperatorClient, Token};
+use crate::config::flags::switch;
 use crate::runtime::sync::Mutex;
 use crate::runtime::{Runtime, lock, timeout};
 use crate::state::insight::Escaped;
@@ -22,15 +23,8 @@ pub(super) fn add_variables(host: &impl UtilHost, given: &mut Given) {
         if let Some(name) =
             names.find(|name| variable == format!("ETCDCTL_{}", name.to_uppercase().replace('-', "_")))
         {
-            let is_switch = name.starts_with("insecure-");
-            given.set(
-                name,
-                match value.as_str() {
-                    "1" | "t" | "T" | "TRUE" | "True" if is_switch => "true".to_owned(),
-                    "0" | "f" | "F" | "FALSE" | "False" if is_switch => "false".to_owned(),
-                    _ => value,
-                },
-            );
+            let state = switch(&value).filter(|_| name.starts_with("insecure-"));
+            given.set(name, state.map_or(value, str::to_owned));
         }
     }
 }

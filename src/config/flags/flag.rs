@@ -179,7 +179,7 @@ fn log_level(value: &str) -> String {
 }
 
 /// Go's spellings of `true` and `false`.
-fn switch(value: &str) -> Option<&'static str> {
+pub fn switch(value: &str) -> Option<&'static str> {
     match value {
         "1" | "t" | "T" | "true" | "TRUE" | "True" => Some("true"),
         "0" | "f" | "F" | "false" | "FALSE" | "False" => Some("false"),

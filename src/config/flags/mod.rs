@@ -6,7 +6,7 @@ mod offered;
 mod tests;
 mod without_effect;
 
-pub use flag::Flag;
+pub use flag::{Flag, switch};
 use offered::SECTIONS;
 use without_effect::{IGNORED, REFUSED};
 
