@@ -2,20 +2,12 @@
 
 use std::fmt;
 
-use bytes::Bytes;
 use serde::de::{Deserialize, Deserializer, Error, Visitor};
 use serde::ser::{Serialize, Serializer};
 
 /// A borrowed byte string: length, then the bytes.
 #[derive(Clone, Copy)]
 pub(crate) struct Blob<'a>(pub(crate) &'a [u8]);
-
-impl Blob<'_> {
-    /// The same bytes as a slice of `input`, from which they were decoded.
-    pub(super) fn restore(self, input: &Bytes) -> Bytes {
-        input.slice_ref(self.0)
-    }
-}
 
 impl Serialize for Blob<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::frame::{self, Kind};
+use super::mirror::{Mirror, mirror};
 use super::wire_types::MemberV1;
 use super::{CodecError, decode_exact, encode_into};
 use crate::types::Member;
@@ -26,10 +27,11 @@ pub struct Cluster {
     pub members: Vec<Member>,
 }
 
-#[derive(Serialize, Deserialize)]
-struct ClusterV1 {
-    cluster_id: u64,
-    members: Vec<MemberV1>,
+mirror! {
+    struct ClusterV1 for Cluster {
+        cluster_id: u64,
+        members: Vec<MemberV1>,
+    }
 }
 
 /// Encodes the question.
@@ -48,7 +50,7 @@ pub fn decode_question(payload: &[u8]) -> Result<Question, CodecError> {
 pub fn encode_answer(answer: &Result<Cluster, String>) -> Vec<u8> {
     let member = |member: &Member| {
         let Member { id, name, peer_urls, is_learner, .. } = member.clone();
-        MemberV1::from(&Member { id, name, peer_urls, is_learner, ..Member::default() })
+        MemberV1::of(&Member { id, name, peer_urls, is_learner, ..Member::default() })
     };
     let mirror = answer.as_ref().map(|cluster| ClusterV1 {
         cluster_id: cluster.cluster_id,
@@ -62,9 +64,5 @@ pub fn encode_answer(answer: &Result<Cluster, String>) -> Vec<u8> {
 /// Decodes the payload of an answer's frame.
 pub fn decode_answer(payload: &[u8]) -> Result<Result<Cluster, String>, CodecError> {
     let mirror: Result<ClusterV1, String> = decode_exact("join answer", payload)?;
-    let restore = |ClusterV1 { cluster_id, members }| Cluster {
-        cluster_id,
-        members: members.into_iter().map(Into::into).collect(),
-    };
-    Ok(mirror.map(restore))
+    Ok(mirror.map(Mirror::restore))
 }

@@ -5,37 +5,25 @@
 //! | crc32c | id, ttl, deadline |
 //! ```
 
-use serde::{Deserialize, Serialize};
-
+use super::mirror::{Mirror, mirror};
 use super::{CodecError, decode_exact, encode_into};
 use crate::types::LeaseRecord;
 
 const SUBJECT: &str = "lease row";
 
-/// Wire form of [`LeaseRecord`].
-#[derive(Serialize, Deserialize)]
-pub(super) struct LeaseV1 {
-    id: i64,
-    ttl: i64,
-    deadline: Option<u64>,
-}
-
-impl From<LeaseRecord> for LeaseV1 {
-    fn from(lease: LeaseRecord) -> Self {
-        LeaseV1 { id: lease.id, ttl: lease.ttl, deadline: lease.deadline }
-    }
-}
-
-impl From<LeaseV1> for LeaseRecord {
-    fn from(lease: LeaseV1) -> Self {
-        LeaseRecord { id: lease.id, ttl: lease.ttl, deadline: lease.deadline }
+mirror! {
+    /// Wire form of [`LeaseRecord`].
+    pub(super) struct LeaseV1 for LeaseRecord {
+        id: i64,
+        ttl: i64,
+        deadline: Option<u64>,
     }
 }
 
 /// Encodes a lease as a row of a checkpoint.
 pub fn encode(lease: &LeaseRecord) -> Vec<u8> {
     let mut buffer = vec![0; 4];
-    encode_into(&mut buffer, &LeaseV1::from(*lease));
+    encode_into(&mut buffer, &LeaseV1::of(lease));
     let crc = crc32c::crc32c(&buffer[4..]);
     buffer[..4].copy_from_slice(&crc.to_le_bytes());
     buffer
@@ -50,7 +38,7 @@ pub fn decode(bytes: &[u8]) -> Result<LeaseRecord, CodecError> {
     if stored != computed {
         return Err(CodecError::Checksum { subject: SUBJECT, stored, computed });
     }
-    decode_exact::<LeaseV1>(SUBJECT, body).map(Into::into)
+    decode_exact::<LeaseV1>(SUBJECT, body).map(Mirror::restore)
 }
 
 #[cfg(test)]

@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use super::blob::Blob;
 use super::lease::LeaseV1;
 use super::meta::{self, Meta};
+use super::mirror::Mirror;
 use super::{CodecError, decode_exact, decode_unlimited, encode_into};
 use crate::types::{LeaseId, LeaseRecord};
 
@@ -76,7 +77,7 @@ type TableV1<'a> = (u64, u64, Vec<(u64, u64, u64, u32, Blob<'a>)>);
 type LeasesV1 = (Option<LeaseFileRef>, Vec<(LeaseId, Option<LeaseV1>)>);
 
 pub(crate) fn encode(manifest: &Manifest) -> Vec<u8> {
-    let changed = manifest.changed_leases.iter().map(|(id, lease)| (*id, lease.map(LeaseV1::from)));
+    let changed = manifest.changed_leases.iter().map(|(id, lease)| (*id, Mirror::of(lease)));
     let leases: LeasesV1 = (manifest.lease_file, changed.collect());
     let mut sections = vec![
         ("meta", meta::encode(&manifest.meta)),
@@ -91,7 +92,7 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<Manifest, CodecError> {
     let [meta, tables, leases, v2] = unseal(bytes, ["meta", "tables", "leases", V2])?;
     let v2_file = (!v2.is_empty()).then(|| decode_exact(SUBJECT, v2)).transpose()?;
     let (lease_file, changed): LeasesV1 = decode_exact(SUBJECT, leases)?;
-    let changed_leases = changed.into_iter().map(|(id, lease)| (id, lease.map(Into::into))).collect();
+    let changed_leases = changed.into_iter().map(|(id, lease)| (id, lease.restore())).collect();
     Ok(Manifest {
         meta: meta::decode(meta)?,
         tables: decode_tables(tables)?,
@@ -112,13 +113,13 @@ pub(crate) fn decode_incoming(bytes: &[u8]) -> Result<(i64, Vec<TableRef>), Code
 }
 
 pub(crate) fn encode_leases(leases: impl Iterator<Item = LeaseRecord>) -> Vec<u8> {
-    encoded(&leases.map(LeaseV1::from).collect::<Vec<_>>())
+    encoded(&leases.map(|lease| LeaseV1::of(&lease)).collect::<Vec<_>>())
 }
 
 pub(crate) fn decode_leases(bytes: &[u8]) -> Result<Vec<LeaseRecord>, CodecError> {
     let (leases, rest) = decode_unlimited::<Vec<LeaseV1>>("lease file", bytes)?;
     decode_exact::<()>("lease file", rest)?;
-    Ok(leases.into_iter().map(Into::into).collect())
+    Ok(leases.restore())
 }
 
 fn encode_tables(tables: &[TableRef]) -> Vec<u8> {

@@ -9,12 +9,13 @@ use serde::{Deserialize, Serialize};
 use super::auth::AuthV1;
 use super::blob::Blob;
 use super::frame::{self, Kind, MAX_PAYLOAD_BYTES};
+use super::mirror::Mirror;
 use super::retry::RetryV1;
 use super::safeguards::SafeguardsV1;
 use super::wire_types::{AlarmV1, DowngradeV1, MemberV1, PositionV1};
 use super::{CodecError, decode_exact, decode_first, decode_unlimited, encode_into};
 use crate::state::StateMeta;
-use crate::types::{Alarm, AuthRecord, LogPosition};
+use crate::types::{AuthRecord, LogPosition, Safeguards};
 
 /// The payload of each frame of a meta that has several.
 pub(super) const PART_BYTES: usize = 256 * 1024;
@@ -67,7 +68,7 @@ struct MetaLevel2V1<'a> {
 }
 
 /// The parts that came with level 5. They follow a [`MetaLevel2V1`], unless all are empty.
-#[derive(Default, PartialEq, Serialize, Deserialize)]
+#[derive(Default, Serialize, Deserialize)]
 struct Level5V1 {
     safeguards: SafeguardsV1,
 }
@@ -96,14 +97,14 @@ pub(super) fn frames(
 fn encode_payload(kinds: MetaKinds, meta: &Meta) -> (Kind, Vec<u8>) {
     let state = &meta.state;
     let mirror = MetaV1 {
-        applied: meta.applied.into(),
+        applied: PositionV1::of(&meta.applied),
         membership: Blob(&meta.membership),
         revision: state.revision,
         compact_revision: state.compact_revision,
         level: state.level,
         lease_clock: state.lease_clock,
         lease_term: state.lease_term,
-        members: state.members.iter().map(MemberV1::from).collect(),
+        members: Mirror::of(&state.members),
         removed_members: state.removed_members.clone(),
         retries: state.retries.iter().map(RetryV1::from).collect(),
         sum: state.sum,
@@ -111,21 +112,21 @@ fn encode_payload(kinds: MetaKinds, meta: &Meta) -> (Kind, Vec<u8>) {
         rows: meta.rows,
     };
     let [plain, with_auth, level_2, level_5] = kinds;
-    let newest = Level5V1 { safeguards: SafeguardsV1::from(&state.safeguards) };
-    let has_level_5 = newest != Level5V1::default();
+    let newest = Level5V1 { safeguards: SafeguardsV1::of(&state.safeguards) };
+    let has_level_5 = state.safeguards != Safeguards::default();
     let has_level_2 = has_level_5 || !state.alarms.is_empty() || state.downgrade.is_some();
     let mut buffer = Vec::new();
     if state.auth == AuthRecord::default() && !has_level_2 {
         encode_into(&mut buffer, &mirror);
         return (plain, buffer);
     }
-    let mirror = MetaAuthV1 { meta: mirror, auth: AuthV1::new(&state.auth) };
+    let mirror = MetaAuthV1 { meta: mirror, auth: AuthV1::of(&state.auth) };
     if !has_level_2 {
         encode_into(&mut buffer, &mirror);
         return (with_auth, buffer);
     }
-    let alarms = state.alarms.iter().copied().map(AlarmV1::from).collect();
-    let downgrade = state.downgrade.map(DowngradeV1::from);
+    let alarms = Mirror::of(&state.alarms);
+    let downgrade = Mirror::of(&state.downgrade);
     encode_into(&mut buffer, &MetaLevel2V1 { meta: mirror, alarms, downgrade });
     if has_level_5 {
         encode_into(&mut buffer, &newest);
@@ -183,20 +184,20 @@ fn decode_payload(
         revision: mirror.revision,
         compact_revision: mirror.compact_revision,
         level: mirror.level,
-        downgrade: downgrade.map(Into::into),
+        downgrade: downgrade.restore(),
         lease_clock: mirror.lease_clock,
         lease_term: mirror.lease_term,
-        members: mirror.members.into_iter().map(Into::into).collect(),
+        members: mirror.members.restore(),
         removed_members: mirror.removed_members,
         retries: mirror.retries.into_iter().map(Into::into).collect(),
         auth,
-        alarms: alarms.into_iter().map(Alarm::from).collect(),
-        safeguards: newest.safeguards.into(),
+        alarms: alarms.restore(),
+        safeguards: newest.safeguards.restore(),
         sum: mirror.sum,
         chain: mirror.chain,
     };
     let membership = Bytes::copy_from_slice(mirror.membership.0);
-    Ok(Meta { applied: mirror.applied.into(), membership, state, rows: mirror.rows })
+    Ok(Meta { applied: mirror.applied.restore(), membership, state, rows: mirror.rows })
 }
 
 const CHECKPOINT_KINDS: MetaKinds =
@@ -232,8 +233,8 @@ pub fn decode(mut bytes: &[u8]) -> Result<Meta, CodecError> {
 mod tests {
     use super::*;
     use crate::types::{
-        Access, AlarmCause, AlarmKind, ClusterVersion, Downgrade, KeyRange, Member, Outcome, Permission,
-        RetryRecord, Role, User,
+        Access, Alarm, AlarmCause, AlarmKind, ClusterVersion, Downgrade, KeyRange, Member, Outcome,
+        Permission, RetryRecord, Role, User,
     };
 
     fn users() -> AuthRecord {

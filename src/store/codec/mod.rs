@@ -1,9 +1,9 @@
 //! Encoding and decoding of everything on disk and between members. Only this module uses bincode.
 //!
 //! The types of `types/` do not implement serde. Each has a private wire form here (a struct such as
-//! `MemberV1`), so the types can change without changing any bytes. Rules (docs/internals/format.md): all data begins
-//! with a version, enum variants are only added at the end, each decode has a size limit, an unknown version
-//! or kind is an error that names it, and no input causes a panic or a stack overflow.
+//! `MemberV1`, see [`mirror`]), so the types can change without changing any bytes. Rules (docs/internals/format.md):
+//! all data begins with a version, enum variants are only added at the end, each decode has a size limit, an unknown
+//! version or kind is an error that names it, and no input causes a panic or a stack overflow.
 
 pub(crate) mod auth;
 pub(crate) mod blob;
@@ -22,6 +22,7 @@ pub(crate) mod manifest;
 pub mod membership;
 pub(crate) mod memory;
 pub mod meta;
+pub(crate) mod mirror;
 pub mod peer;
 pub(crate) mod repair;
 pub(crate) mod resume;

@@ -5,39 +5,23 @@
 //! | crc32c | record ... |
 //! ```
 
-use serde::{Deserialize, Serialize};
-
 use super::blob::Blob;
+use super::mirror::Mirror;
+use super::wire_types::FieldsV1;
 use super::{CodecError, decode_exact, encode_into};
-use crate::types::{KeyValue, KeyValueFields};
+use crate::types::KeyValue;
 
 const SUBJECT: &str = "record row";
 
-#[derive(Serialize, Deserialize)]
-struct RowV1<'a> {
-    mod_revision: i64,
-    sub: u32,
-    create_revision: i64,
-    version: i64,
-    lease: i64,
-    previous: i64,
-    previous_sub: u32,
-    #[serde(borrow)]
-    key: Blob<'a>,
-    #[serde(borrow)]
-    value: Blob<'a>,
-}
+/// Fields, key and value.
+type RowV1<'a> = (FieldsV1, Blob<'a>, Blob<'a>);
 
 /// Appends the row of a record to `buffer`. May read its value, like [`KeyValue::value`].
 pub fn encode(record: &KeyValue, buffer: &mut Vec<u8>) {
     let value = record.read_or_panic();
     let start = buffer.len();
     buffer.extend_from_slice(&[0; 4]);
-    let KeyValueFields { create_revision, mod_revision, sub, version, lease, previous, previous_sub } =
-        record.fields();
-    let (key, value) = (Blob(record.key()), Blob(&value));
-    let row =
-        RowV1 { mod_revision, sub, create_revision, version, lease, previous, previous_sub, key, value };
+    let row: RowV1<'_> = (FieldsV1::of(&record.fields()), Blob(record.key()), Blob(&value));
     encode_into(buffer, &row);
     let crc = crc32c::crc32c(&buffer[start + 4..]);
     buffer[start..start + 4].copy_from_slice(&crc.to_le_bytes());
@@ -52,26 +36,18 @@ pub fn decode(bytes: &[u8]) -> Result<KeyValue, CodecError> {
     if stored != computed {
         return Err(CodecError::Checksum { subject: SUBJECT, stored, computed });
     }
-    let row: RowV1<'_> = decode_exact(SUBJECT, body)?;
-    if u32::try_from(row.key.0.len()).is_err() {
-        let (found, limit) = (row.key.0.len(), u32::MAX as usize);
+    let (fields, Blob(key), Blob(value)): RowV1<'_> = decode_exact(SUBJECT, body)?;
+    if u32::try_from(key.len()).is_err() {
+        let (found, limit) = (key.len(), u32::MAX as usize);
         return Err(CodecError::TooLong { subject: SUBJECT, found, limit });
     }
-    let fields = KeyValueFields {
-        create_revision: row.create_revision,
-        mod_revision: row.mod_revision,
-        sub: row.sub,
-        version: row.version,
-        lease: row.lease,
-        previous: row.previous,
-        previous_sub: row.previous_sub,
-    };
-    Ok(KeyValue::new(fields, row.key.0, row.value.0))
+    Ok(KeyValue::new(fields.restore(), key, value))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::types::KeyValueFields;
 
     #[test]
     fn golden() {

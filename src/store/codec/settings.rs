@@ -2,8 +2,8 @@
 //! travel like a [read](super::read).
 
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
 
+use super::mirror::{Mirror, convert, mirror};
 use super::{decode_exact, encode_into};
 use crate::types::{
     AutoCompaction, BackupEnd, BackupHealth, BackupPolicy, ClusterSettings, KeyId, SettingsRecord,
@@ -43,143 +43,100 @@ pub struct Report {
     pub now_ms: i64,
 }
 
-#[derive(PartialEq, Serialize, Deserialize)]
-enum CompactionV1 {
-    Off,
-    Periodic(u64),
-    Revision(i64),
-}
-
-#[derive(PartialEq, Serialize, Deserialize)]
-struct SettingsV1 {
-    auto_compaction: CompactionV1,
-    auto_leader_transfer: bool,
-    downgrade_check_ms: u64,
-    max_learners: u64,
-    replace_lost_member: bool,
-    strict_reconfig_check: bool,
-    backup: Option<PolicyV1>,
-}
-
-#[derive(PartialEq, Serialize, Deserialize)]
-struct PolicyV1 {
-    url: String,
-    key: Option<u64>,
-    interval_ms: u64,
-    retention_ms: u64,
-}
-
-#[derive(PartialEq, Serialize, Deserialize)]
-struct HealthV1 {
-    /// Cluster id, history and index.
-    end: Option<(u64, u32, u64)>,
-    complete_ms: i64,
-    verified_ms: i64,
-}
-
-#[derive(PartialEq, Serialize, Deserialize)]
-pub(super) struct RecordV1 {
-    settings: SettingsV1,
-    health: Option<HealthV1>,
-}
-
-impl From<&ClusterSettings> for SettingsV1 {
-    fn from(settings: &ClusterSettings) -> Self {
-        SettingsV1 {
-            auto_compaction: match settings.auto_compaction {
-                AutoCompaction::Off => CompactionV1::Off,
-                AutoCompaction::Periodic(ms) => CompactionV1::Periodic(ms),
-                AutoCompaction::Revision(revisions) => CompactionV1::Revision(revisions),
-            },
-            auto_leader_transfer: settings.auto_leader_transfer,
-            downgrade_check_ms: settings.downgrade_check_ms,
-            max_learners: settings.max_learners,
-            replace_lost_member: settings.replace_lost_member,
-            strict_reconfig_check: settings.strict_reconfig_check,
-            backup: settings.backup.as_ref().map(|policy| PolicyV1 {
-                url: policy.url.clone(),
-                key: policy.key.map(|key| key.0),
-                interval_ms: policy.interval_ms,
-                retention_ms: policy.retention_ms,
-            }),
-        }
+mirror! {
+    enum CompactionV1 for AutoCompaction {
+        Off,
+        Periodic(ms: u64),
+        Revision(revisions: i64),
     }
 }
 
-impl From<SettingsV1> for ClusterSettings {
-    fn from(mirror: SettingsV1) -> Self {
-        ClusterSettings {
-            auto_compaction: match mirror.auto_compaction {
-                CompactionV1::Off => AutoCompaction::Off,
-                CompactionV1::Periodic(ms) => AutoCompaction::Periodic(ms),
-                CompactionV1::Revision(revisions) => AutoCompaction::Revision(revisions),
-            },
-            auto_leader_transfer: mirror.auto_leader_transfer,
-            downgrade_check_ms: mirror.downgrade_check_ms,
-            max_learners: mirror.max_learners,
-            replace_lost_member: mirror.replace_lost_member,
-            strict_reconfig_check: mirror.strict_reconfig_check,
-            backup: mirror.backup.map(|PolicyV1 { url, key, interval_ms, retention_ms }| BackupPolicy {
-                url,
-                key: key.map(KeyId),
-                interval_ms,
-                retention_ms,
-            }),
-        }
+mirror! {
+    struct SettingsV1 for ClusterSettings {
+        auto_compaction: CompactionV1,
+        auto_leader_transfer: bool,
+        downgrade_check_ms: u64,
+        max_learners: u64,
+        replace_lost_member: bool,
+        strict_reconfig_check: bool,
+        backup: Option<PolicyV1>,
     }
 }
 
-impl From<&SettingsRecord> for RecordV1 {
-    fn from(record: &SettingsRecord) -> Self {
-        let health = record.health.map(|BackupHealth { end, complete_ms, verified_ms }| HealthV1 {
-            end: end.map(|end| (end.cluster_id, end.history, end.index)),
-            complete_ms,
-            verified_ms,
-        });
-        RecordV1 { settings: (&record.settings).into(), health }
+convert!(u64 as KeyId: |key| key.0, |number| KeyId(number));
+
+mirror! {
+    struct PolicyV1 for BackupPolicy {
+        url: String,
+        key: Option<u64>,
+        interval_ms: u64,
+        retention_ms: u64,
     }
 }
 
-impl From<RecordV1> for SettingsRecord {
-    fn from(mirror: RecordV1) -> Self {
-        let health = mirror.health.map(|HealthV1 { end, complete_ms, verified_ms }| BackupHealth {
-            end: end.map(|(cluster_id, history, index)| BackupEnd { cluster_id, history, index }),
-            complete_ms,
-            verified_ms,
-        });
-        SettingsRecord { settings: mirror.settings.into(), health }
+mirror! {
+    struct EndV1 for BackupEnd {
+        cluster_id: u64,
+        history: u32,
+        index: u64,
+    }
+}
+
+mirror! {
+    struct HealthV1 for BackupHealth {
+        end: Option<EndV1>,
+        complete_ms: i64,
+        verified_ms: i64,
+    }
+}
+
+mirror! {
+    pub(super) struct RecordV1 for SettingsRecord {
+        settings: SettingsV1,
+        health: Option<HealthV1>,
+    }
+}
+
+mirror! {
+    struct QuestionV1 for Question {
+        term: u64,
+        record: Option<RecordV1>,
+        now_ms: i64,
+        is_end_checked: bool,
+        wants_probe: bool,
+    }
+}
+
+mirror! {
+    struct ReportV1 for Report {
+        settings: SettingsV1,
+        other_keys: Vec<u64>,
+        has_retention: bool,
+        ends_backup: bool,
+        has_probed: bool,
+        now_ms: i64,
     }
 }
 
 pub fn encode_question(question: &Question) -> Bytes {
-    let Question { term, record, now_ms, is_end_checked, wants_probe } = question;
-    let (mut buffer, record) = (vec![QUESTION], record.as_ref().map(RecordV1::from));
-    encode_into(&mut buffer, &(term, record, now_ms, is_end_checked, wants_probe));
+    let mut buffer = vec![QUESTION];
+    encode_into(&mut buffer, &QuestionV1::of(question));
     buffer.into()
 }
 
 /// `None` if `input` is something else.
 pub fn decode_question(input: &[u8]) -> Option<Question> {
-    let (term, record, now_ms, is_end_checked, wants_probe): (_, Option<RecordV1>, _, _, _) =
-        decode_exact("question about settings", input.strip_prefix(&[QUESTION])?).ok()?;
-    Some(Question { term, record: record.map(Into::into), now_ms, is_end_checked, wants_probe })
+    decode_exact("question about settings", input.strip_prefix(&[QUESTION])?).ok().map(QuestionV1::restore)
 }
 
 pub fn encode_report(report: &Report) -> Bytes {
-    let Report { settings, other_keys, has_retention, ends_backup, has_probed, now_ms } = report;
-    let (mut buffer, keys) = (Vec::new(), Vec::from_iter(other_keys.iter().map(|key| key.0)));
-    encode_into(
-        &mut buffer,
-        &(SettingsV1::from(settings), keys, has_retention, ends_backup, has_probed, now_ms),
-    );
+    let mut buffer = Vec::new();
+    encode_into(&mut buffer, &ReportV1::of(report));
     buffer.into()
 }
 
 pub fn decode_report(input: &[u8]) -> Option<Report> {
-    let (settings, keys, has_retention, ends_backup, has_probed, now_ms): (SettingsV1, Vec<u64>, _, _, _, _) =
-        decode_exact("report of settings", input).ok()?;
-    let other_keys = keys.into_iter().map(KeyId).collect();
-    Some(Report { settings: settings.into(), other_keys, has_retention, ends_backup, has_probed, now_ms })
+    decode_exact("report of settings", input).ok().map(ReportV1::restore)
 }
 
 #[cfg(test)]

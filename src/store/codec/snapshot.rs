@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::frame::{self, Kind};
 use super::lease::LeaseV1;
 use super::meta::{self, Meta, MetaKinds, PART_BYTES, Parts};
+use super::mirror::Mirror;
 use super::{CodecError, decode_exact, encode_into, row, v2};
 use crate::state::View;
 use crate::types::limits::SAFEGUARDS_LEVEL;
@@ -75,7 +76,7 @@ pub(crate) fn middle_chunks(view: &View) -> impl Iterator<Item = Bytes> {
 }
 
 fn lease_chunks(leases: impl Iterator<Item = LeaseRecord>) -> impl Iterator<Item = Bytes> {
-    let mut leases = leases.map(LeaseV1::from);
+    let mut leases = leases.map(|lease| LeaseV1::of(&lease));
     std::iter::from_fn(move || {
         let chunk: Vec<LeaseV1> = leases.by_ref().take(CHUNK_LEASES).collect();
         (!chunk.is_empty()).then(|| {
@@ -214,7 +215,7 @@ impl Receiver {
             (Kind::SnapshotLeases, Some(_)) if v2::is_chunk(payload) => self.v2.chunk(payload).map(|()| None),
             (Kind::SnapshotLeases, Some(_)) => {
                 let leases: Vec<LeaseV1> = decode_exact(SUBJECT, payload)?;
-                self.leases.extend(leases.into_iter().map(LeaseRecord::from));
+                self.leases.extend(leases.into_iter().map(Mirror::restore));
                 Ok(None)
             }
             (Kind::SnapshotRows, Some(_)) => {

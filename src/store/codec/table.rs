@@ -12,25 +12,15 @@
 use serde::{Deserialize, Serialize};
 
 use super::blob::Blob;
+use super::mirror::Mirror;
+use super::wire_types::FieldsV1;
 use super::{CodecError, decode_first, encode_into};
 use crate::types::{KeyValue, KeyValueFields, Revision, Summary};
 
 const SUBJECT: &str = "table index";
 
-#[derive(Serialize, Deserialize)]
-struct EntryV1<'a> {
-    mod_revision: i64,
-    sub: u32,
-    create_revision: i64,
-    version: i64,
-    lease: i64,
-    previous: i64,
-    previous_sub: u32,
-    #[serde(borrow)]
-    key: Blob<'a>,
-    #[serde(borrow)]
-    value: ValueV1<'a>,
-}
+/// Fields, key and value.
+type EntryV1<'a> = (FieldsV1, Blob<'a>, ValueV1<'a>);
 
 #[derive(Serialize, Deserialize)]
 enum ValueV1<'a> {
@@ -51,32 +41,22 @@ pub(crate) struct Entry<'a> {
 /// Appends the entry of `record` to an index.
 pub(crate) fn encode_entry(record: &KeyValue, index: &mut Vec<u8>) {
     record.verify_head();
-    let KeyValueFields { create_revision, mod_revision, sub, version, lease, previous, previous_sub } =
-        record.fields();
     let value = match record.summary() {
         None => ValueV1::Inline(Blob(record.inline_value())),
         Some(Summary { length, checksum, hash }) => ValueV1::Large { length, checksum, hash },
     };
-    let key = Blob(record.key());
-    encode_into(
-        index,
-        &EntryV1 { mod_revision, sub, create_revision, version, lease, previous, previous_sub, key, value },
-    );
+    encode_into::<EntryV1<'_>>(index, &(FieldsV1::of(&record.fields()), Blob(record.key()), value));
 }
 
 /// Takes the first entry off `index`.
 pub(crate) fn decode_entry<'a>(index: &mut &'a [u8]) -> Result<Entry<'a>, CodecError> {
-    let (entry, used) = decode_first(SUBJECT, index)?;
+    let ((fields, key, value), used) = decode_first::<EntryV1<'_>>(SUBJECT, index)?;
     *index = &index[used..];
-    let EntryV1 { mod_revision, sub, create_revision, version, lease, previous, previous_sub, key, value } =
-        entry;
-    let fields =
-        KeyValueFields { create_revision, mod_revision, sub, version, lease, previous, previous_sub };
     let (inline, large) = match value {
         ValueV1::Inline(value) => (value.0, None),
         ValueV1::Large { length, checksum, hash } => (&[][..], Some(Summary { length, checksum, hash })),
     };
-    Ok(Entry { fields, key: key.0, inline, large })
+    Ok(Entry { fields: fields.restore(), key: key.0, inline, large })
 }
 
 /// A list of revisions in about two bytes each.

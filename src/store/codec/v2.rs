@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::blob::Blob;
 use super::frame::{self, Kind};
+use super::mirror::{Mirror, convert, mirror};
 use super::{CodecError, decode_exact, encode_into};
 use crate::state::v2::{
     Action, AuthChange, Caller, Command, Event, Expiry, Head, Method, Node, Path, Permissions, Record, Role,
@@ -26,65 +27,121 @@ const NO_LEASES: u8 = 0;
 const CHUNK_BYTES: u64 = if cfg!(any(test, mutants)) { 2048 } else { 256 * 1024 };
 
 type List = Option<Vec<String>>;
-type PermissionsV1 = (List, List);
-/// Name, hash and roles.
-type UserV1<'a> = (String, Blob<'a>, List);
 
-#[derive(Serialize, Deserialize)]
-enum TimerV1 {
-    Imported,
-    Pending(u64),
-    Running(u64),
+convert!(Blob<'a> as Path: |path| Blob(path.as_bytes()), |text| Path::clean(text.0));
+
+mirror! {
+    struct PermissionsV1 for Permissions {
+        read: List,
+        write: List,
+    }
 }
 
-type ExpiryV1 = Option<(i64, TimerV1)>;
-
-/// New variants of these enums are only added at the end.
-#[derive(Serialize, Deserialize)]
-enum CommandV1<'a> {
-    Write(#[serde(borrow)] CallerV1<'a>, #[serde(borrow)] WriteV1<'a>),
-    Auth(#[serde(borrow)] CallerV1<'a>, #[serde(borrow)] AuthChangeV1<'a>),
-    StartImported(i64),
+mirror! {
+    struct UserV1<'a> for User {
+        name: String,
+        #[serde(borrow)]
+        password_hash: Blob<'a>,
+        roles: List,
+    }
 }
 
-#[derive(Serialize, Deserialize)]
-enum CallerV1<'a> {
-    Guest,
-    Unverified,
-    User(String, #[serde(borrow)] Option<Blob<'a>>),
+mirror! {
+    struct RoleV1 for Role {
+        name: String,
+        permissions: PermissionsV1,
+    }
 }
 
-#[derive(Serialize, Deserialize)]
-enum MethodV1 {
-    Put,
-    Post,
-    Delete,
+mirror! {
+    enum TimerV1 for Timer {
+        Imported,
+        Pending { ttl_ms: u64 },
+        Running { deadline: u64 },
+    }
 }
 
-#[derive(Serialize, Deserialize)]
-struct WriteV1<'a> {
-    method: MethodV1,
-    #[serde(borrow)]
-    path: Blob<'a>,
-    value: Blob<'a>,
-    expiry: ExpiryV1,
-    /// A final slash, directory, recursive and refresh.
-    flags: [bool; 4],
-    previous: (Option<bool>, Blob<'a>, u64),
+mirror! {
+    struct ExpiryV1 for Expiry {
+        wall_ns: i64,
+        timer: TimerV1,
+    }
 }
 
-#[derive(Serialize, Deserialize)]
-enum AuthChangeV1<'a> {
-    PutUser(#[serde(borrow)] UserV1<'a>, Vec<String>, Vec<String>),
-    DeleteUser(String),
-    AddRole(String, PermissionsV1),
-    UpdateRole(String, Option<PermissionsV1>, Option<PermissionsV1>),
-    DeleteRole(String),
-    Enable(bool),
+mirror! {
+    /// New variants of these enums are only added at the end.
+    enum CommandV1<'a> for Command {
+        Write(#[serde(borrow)] caller: CallerV1<'a>, #[serde(borrow)] write: WriteV1<'a>),
+        Auth(#[serde(borrow)] caller: CallerV1<'a>, #[serde(borrow)] change: AuthChangeV1<'a>),
+        StartImported { now_ns: i64 },
+    }
 }
 
-/// Value, whether it is a directory, both indexes, expiration and TTL.
-type ShownV1<'a> = (Option<Blob<'a>>, bool, u64, u64, Option<i64>, u64);
+mirror! {
+    enum CallerV1<'a> for Caller {
+        Guest,
+        Unverified,
+        User { name: String, #[serde(borrow)] password_hash: Option<Blob<'a>> },
+    }
+}
+
+mirror! {
+    enum MethodV1 for Method {
+        Put,
+        Post,
+        Delete,
+    }
+}
+
+mirror! {
+    struct WriteV1<'a> for Write {
+        method: MethodV1,
+        #[serde(borrow)]
+        path: Blob<'a>,
+        value: Blob<'a>,
+        expiry: Option<ExpiryV1>,
+        has_final_slash: bool,
+        is_directory: bool,
+        is_recursive: bool,
+        is_refresh: bool,
+        prev_exist: Option<bool>,
+        prev_value: Blob<'a>,
+        prev_index: u64,
+    }
+}
+
+mirror! {
+    enum AuthChangeV1<'a> for AuthChange {
+        PutUser { #[serde(borrow)] user: UserV1<'a>, grant: Vec<String>, revoke: Vec<String> },
+        DeleteUser(name: String),
+        AddRole(role: RoleV1),
+        UpdateRole { name: String, grant: Option<PermissionsV1>, revoke: Option<PermissionsV1> },
+        DeleteRole(name: String),
+        Enable(is_enabled: bool),
+    }
+}
+
+mirror! {
+    struct NodeV1<'a> for Node {
+        #[serde(borrow)]
+        value: Option<Blob<'a>>,
+        created: u64,
+        modified: u64,
+        expiry: Option<ExpiryV1>,
+    }
+}
+
+mirror! {
+    struct ShownV1<'a> for Shown {
+        #[serde(borrow)]
+        value: Option<Blob<'a>>,
+        is_directory: bool,
+        created: u64,
+        modified: u64,
+        expiration_ns: Option<i64>,
+        ttl_s: u64,
+    }
+}
 
 #[derive(Serialize, Deserialize)]
 enum RecordV1<'a> {
@@ -92,150 +149,19 @@ enum RecordV1<'a> {
     Head(u64, u64, Option<bool>),
     /// The last record.
     End(Digest),
-    Node(#[serde(borrow)] Blob<'a>, Option<Blob<'a>>, u64, u64, ExpiryV1),
+    Node(#[serde(borrow)] Blob<'a>, NodeV1<'a>),
     Event(u8, Blob<'a>, #[serde(borrow)] ShownV1<'a>, Option<ShownV1<'a>>),
     User(#[serde(borrow)] UserV1<'a>),
-    Role(String, PermissionsV1),
+    Role(RoleV1),
 }
 
 fn malformed(reason: impl Into<String>) -> CodecError {
     CodecError::Malformed { subject: SUBJECT, reason: reason.into() }
 }
 
-fn expiry_v1(expiry: Option<Expiry>) -> ExpiryV1 {
-    expiry.map(|Expiry { wall_ns, timer }| match timer {
-        Timer::Imported => (wall_ns, TimerV1::Imported),
-        Timer::Pending { ttl_ms } => (wall_ns, TimerV1::Pending(ttl_ms)),
-        Timer::Running { deadline } => (wall_ns, TimerV1::Running(deadline)),
-    })
-}
-
-fn expiry(expiry: ExpiryV1) -> Option<Expiry> {
-    expiry.map(|(wall_ns, timer)| match timer {
-        TimerV1::Imported => Expiry { wall_ns, timer: Timer::Imported },
-        TimerV1::Pending(ttl_ms) => Expiry { wall_ns, timer: Timer::Pending { ttl_ms } },
-        TimerV1::Running(deadline) => Expiry { wall_ns, timer: Timer::Running { deadline } },
-    })
-}
-
-fn user_v1(user: &User) -> UserV1<'_> {
-    (user.name.clone(), Blob(&user.password_hash), user.roles.clone())
-}
-
-fn user((name, hash, roles): UserV1<'_>) -> User {
-    User { name, password_hash: hash.0.to_vec(), roles }
-}
-
-fn permissions_v1(permissions: &Permissions) -> PermissionsV1 {
-    (permissions.read.clone(), permissions.write.clone())
-}
-
-fn permissions((read, write): PermissionsV1) -> Permissions {
-    Permissions { read, write }
-}
-
-impl<'a> CallerV1<'a> {
-    fn new(caller: &'a Caller) -> Self {
-        match caller {
-            Caller::Guest => CallerV1::Guest,
-            Caller::Unverified => CallerV1::Unverified,
-            Caller::User { name, password_hash } => {
-                CallerV1::User(name.clone(), password_hash.as_deref().map(Blob))
-            }
-        }
-    }
-
-    fn restore(self) -> Caller {
-        match self {
-            CallerV1::Guest => Caller::Guest,
-            CallerV1::Unverified => Caller::Unverified,
-            CallerV1::User(name, hash) => {
-                Caller::User { name, password_hash: hash.map(|hash| hash.0.to_vec()) }
-            }
-        }
-    }
-}
-
-impl<'a> WriteV1<'a> {
-    fn new(write: &'a Write) -> Self {
-        WriteV1 {
-            method: match write.method {
-                Method::Put => MethodV1::Put,
-                Method::Post => MethodV1::Post,
-                Method::Delete => MethodV1::Delete,
-            },
-            path: Blob(write.path.as_bytes()),
-            value: Blob(&write.value),
-            expiry: expiry_v1(write.expiry),
-            flags: [write.has_final_slash, write.is_directory, write.is_recursive, write.is_refresh],
-            previous: (write.prev_exist, Blob(&write.prev_value), write.prev_index),
-        }
-    }
-
-    fn restore(self) -> Write {
-        let [has_final_slash, is_directory, is_recursive, is_refresh] = self.flags;
-        Write {
-            method: match self.method {
-                MethodV1::Put => Method::Put,
-                MethodV1::Post => Method::Post,
-                MethodV1::Delete => Method::Delete,
-            },
-            path: Path::clean(self.path.0),
-            has_final_slash,
-            value: self.value.0.into(),
-            expiry: expiry(self.expiry),
-            is_directory,
-            is_recursive,
-            is_refresh,
-            prev_exist: self.previous.0,
-            prev_value: self.previous.1.0.to_vec(),
-            prev_index: self.previous.2,
-        }
-    }
-}
-
-impl<'a> AuthChangeV1<'a> {
-    fn new(change: &'a AuthChange) -> Self {
-        match change {
-            AuthChange::PutUser { user, grant, revoke } => {
-                Self::PutUser(user_v1(user), grant.clone(), revoke.clone())
-            }
-            AuthChange::DeleteUser(name) => Self::DeleteUser(name.clone()),
-            AuthChange::AddRole(role) => Self::AddRole(role.name.clone(), permissions_v1(&role.permissions)),
-            AuthChange::UpdateRole { name, grant, revoke } => Self::UpdateRole(
-                name.clone(),
-                grant.as_ref().map(permissions_v1),
-                revoke.as_ref().map(permissions_v1),
-            ),
-            AuthChange::DeleteRole(name) => Self::DeleteRole(name.clone()),
-            AuthChange::Enable(is_enabled) => Self::Enable(*is_enabled),
-        }
-    }
-
-    fn restore(self) -> AuthChange {
-        match self {
-            Self::PutUser(given, grant, revoke) => AuthChange::PutUser { user: user(given), grant, revoke },
-            Self::DeleteUser(name) => AuthChange::DeleteUser(name),
-            Self::AddRole(name, given) => AuthChange::AddRole(Role { name, permissions: permissions(given) }),
-            Self::UpdateRole(name, grant, revoke) => AuthChange::UpdateRole {
-                name,
-                grant: grant.map(permissions),
-                revoke: revoke.map(permissions),
-            },
-            Self::DeleteRole(name) => AuthChange::DeleteRole(name),
-            Self::Enable(is_enabled) => AuthChange::Enable(is_enabled),
-        }
-    }
-}
-
 pub(crate) fn encode_command(id: RequestId, command: &Command) -> Bytes {
-    let command = match command {
-        Command::Write(caller, write) => CommandV1::Write(CallerV1::new(caller), WriteV1::new(write)),
-        Command::Auth(caller, change) => CommandV1::Auth(CallerV1::new(caller), AuthChangeV1::new(change)),
-        Command::StartImported { now_ns } => CommandV1::StartImported(*now_ns),
-    };
     let mut buffer = vec![COMMAND];
-    encode_into(&mut buffer, &(id.member, id.incarnation, id.sequence, command));
+    encode_into(&mut buffer, &(id.member, id.incarnation, id.sequence, CommandV1::of(command)));
     buffer.into()
 }
 
@@ -243,38 +169,21 @@ pub(crate) fn encode_command(id: RequestId, command: &Command) -> Bytes {
 pub(super) fn decode_command(input: &[u8]) -> Option<Result<(RequestId, Command), CodecError>> {
     let decoded = decode_exact(SUBJECT, input.strip_prefix(&[COMMAND])?);
     Some(decoded.map(|(member, incarnation, sequence, command)| {
-        let command = match command {
-            CommandV1::Write(caller, write) => Command::Write(caller.restore(), write.restore()),
-            CommandV1::Auth(caller, change) => Command::Auth(caller.restore(), change.restore()),
-            CommandV1::StartImported(now_ns) => Command::StartImported { now_ns },
-        };
-        (RequestId { member, incarnation, sequence }, command)
+        (RequestId { member, incarnation, sequence }, CommandV1::restore(command))
     }))
-}
-
-fn shown_v1(it: &Shown) -> ShownV1<'_> {
-    (it.value.as_deref().map(Blob), it.is_directory, it.created, it.modified, it.expiration_ns, it.ttl_s)
-}
-
-fn shown((value, is_directory, created, modified, expiration_ns, ttl_s): ShownV1<'_>) -> Shown {
-    Shown { value: value.map(|value| value.0.into()), is_directory, created, modified, expiration_ns, ttl_s }
 }
 
 fn record_v1(record: &Record) -> RecordV1<'_> {
     match record {
-        Record::Node(path, Node { value, created, modified, expiry }) => RecordV1::Node(
-            Blob(path.as_bytes()),
-            value.as_deref().map(Blob),
-            *created,
-            *modified,
-            expiry_v1(*expiry),
+        Record::Node(path, node) => RecordV1::Node(Blob::of(path), NodeV1::of(node)),
+        Record::Event(it) => RecordV1::Event(
+            it.action as u8,
+            Blob::of(&it.path),
+            ShownV1::of(&it.node),
+            Mirror::of(&it.previous),
         ),
-        Record::Event(it) => {
-            let previous = it.previous.as_ref().map(shown_v1);
-            RecordV1::Event(it.action as u8, Blob(it.path.as_bytes()), shown_v1(&it.node), previous)
-        }
-        Record::User(user) => RecordV1::User(user_v1(user)),
-        Record::Role(role) => RecordV1::Role(role.name.clone(), permissions_v1(&role.permissions)),
+        Record::User(user) => RecordV1::User(UserV1::of(user)),
+        Record::Role(role) => RecordV1::Role(RoleV1::of(role)),
     }
 }
 
@@ -346,18 +255,15 @@ impl Assembler {
                 self.is_complete = digest == store.digest();
                 return self.is_complete.then_some(()).ok_or_else(|| "its digest does not match".to_owned());
             }
-            RecordV1::Node(path, value, created, modified, given) => {
-                let value = value.map(|value| value.0.into());
-                Record::Node(Path::clean(path.0), Node { value, created, modified, expiry: expiry(given) })
-            }
+            RecordV1::Node(path, node) => Record::Node(path.restore(), node.restore()),
             RecordV1::Event(action, path, node, previous) => Record::Event(Arc::new(Event {
                 action: *Action::ALL.get(usize::from(action)).ok_or("an event has an unknown action")?,
-                path: Path::clean(path.0),
-                node: shown(node),
-                previous: previous.map(shown),
+                path: path.restore(),
+                node: node.restore(),
+                previous: previous.restore(),
             })),
-            RecordV1::User(given) => Record::User(user(given)),
-            RecordV1::Role(name, given) => Record::Role(Role { name, permissions: permissions(given) }),
+            RecordV1::User(user) => Record::User(user.restore()),
+            RecordV1::Role(role) => Record::Role(role.restore()),
         };
         let beside_own = self.own.as_ref().map_or(0, |own| own.share_values(&mut record));
         self.new_bytes += record.bytes() - store.share_values(&mut record).max(beside_own);

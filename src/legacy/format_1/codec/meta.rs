@@ -9,6 +9,7 @@ use crate::store::codec::auth::AuthV1;
 use crate::store::codec::blob::Blob;
 use crate::store::codec::frame::{self, Kind};
 use crate::store::codec::meta::Meta;
+use crate::store::codec::mirror::Mirror;
 use crate::store::codec::wire_types::PositionV1;
 use crate::store::codec::{CodecError, decode_exact, membership};
 use crate::types::{AuthRecord, Member, Outcome, RetryRecord};
@@ -99,5 +100,5 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<Meta, CodecError> {
         auth,
         alarms: Vec::new(),
     };
-    Ok(Meta { applied: old.applied.into(), membership, state, rows: old.rows })
+    Ok(Meta { applied: old.applied.restore(), membership, state, rows: old.rows })
 }

@@ -9,31 +9,41 @@ use serde::{Deserialize, Serialize};
 
 use crate::store::codec::CodecError;
 use crate::store::codec::blob::Blob;
+use crate::store::codec::mirror::{Mirror, mirror};
 use crate::store::codec::wire_types::KeyRangeV1;
 use crate::types::{Compare, CompareResult, CompareTarget, RequestOp, TxnRequest, limits};
 
-use super::request::{DeleteRangeV1, PutV1, RangeV1, mirror_enum};
+use super::request::{DeleteRangeV1, PutV1, RangeV1};
 
-mirror_enum!(CompareResultV1, CompareResult { Equal, Greater, Less, NotEqual, Unknown });
-
-#[derive(Serialize, Deserialize)]
-enum CompareTargetV1<'a> {
-    Version(i64),
-    CreateRevision(i64),
-    ModRevision(i64),
-    #[serde(borrow)]
-    Value(Blob<'a>),
-    Lease(i64),
-    Unknown,
+mirror! {
+    enum CompareResultV1 for CompareResult {
+        Equal,
+        Greater,
+        Less,
+        NotEqual,
+        Unknown,
+    }
 }
 
-#[derive(Serialize, Deserialize)]
-struct CompareV1<'a> {
-    #[serde(borrow)]
-    range: KeyRangeV1<'a>,
-    result: CompareResultV1,
-    #[serde(borrow)]
-    target: CompareTargetV1<'a>,
+mirror! {
+    enum CompareTargetV1<'a> for CompareTarget {
+        Version(version: i64),
+        CreateRevision(revision: i64),
+        ModRevision(revision: i64),
+        Value(#[serde(borrow)] value: Blob<'a>),
+        Lease(lease: i64),
+        Unknown,
+    }
+}
+
+mirror! {
+    struct CompareV1<'a> for Compare {
+        #[serde(borrow)]
+        range: KeyRangeV1<'a>,
+        result: CompareResultV1,
+        #[serde(borrow)]
+        target: CompareTargetV1<'a>,
+    }
 }
 
 /// Compares of one transaction, and the number of operations in each branch without nested ones.
@@ -66,39 +76,13 @@ pub(super) struct TxnV1<'a> {
     operations: Vec<OperationV1<'a>>,
 }
 
-impl<'a> CompareV1<'a> {
-    fn new(compare: &'a Compare) -> Self {
-        let target = match &compare.target {
-            CompareTarget::Version(version) => CompareTargetV1::Version(*version),
-            CompareTarget::CreateRevision(revision) => CompareTargetV1::CreateRevision(*revision),
-            CompareTarget::ModRevision(revision) => CompareTargetV1::ModRevision(*revision),
-            CompareTarget::Value(value) => CompareTargetV1::Value(Blob(value)),
-            CompareTarget::Lease(lease) => CompareTargetV1::Lease(*lease),
-            CompareTarget::Unknown => CompareTargetV1::Unknown,
-        };
-        CompareV1 { range: KeyRangeV1::new(&compare.range), result: compare.result.into(), target }
-    }
-
-    fn restore(&self, input: &Bytes) -> Compare {
-        let target = match &self.target {
-            CompareTargetV1::Version(version) => CompareTarget::Version(*version),
-            CompareTargetV1::CreateRevision(revision) => CompareTarget::CreateRevision(*revision),
-            CompareTargetV1::ModRevision(revision) => CompareTarget::ModRevision(*revision),
-            CompareTargetV1::Value(value) => CompareTarget::Value(value.restore(input)),
-            CompareTargetV1::Lease(lease) => CompareTarget::Lease(*lease),
-            CompareTargetV1::Unknown => CompareTarget::Unknown,
-        };
-        Compare { range: self.range.restore(input), result: self.result.into(), target }
-    }
-}
-
 impl<'a> TxnHeadV1<'a> {
     fn new(txn: &'a TxnRequest) -> Self {
         let count = |operations: &[RequestOp]| {
             u32::try_from(operations.len()).expect("operations are bounded by the request size")
         };
         TxnHeadV1 {
-            compare: txn.compare.iter().map(CompareV1::new).collect(),
+            compare: Mirror::of(&txn.compare),
             success: count(&txn.success),
             failure: count(&txn.failure),
         }
@@ -106,7 +90,7 @@ impl<'a> TxnHeadV1<'a> {
 
     /// Rebuilds a transaction from its head and the operations that follow it.
     fn restore(
-        &self,
+        self,
         rest: &mut std::vec::IntoIter<OperationV1<'_>>,
         depth: usize,
         input: &Bytes,
@@ -114,7 +98,7 @@ impl<'a> TxnHeadV1<'a> {
         if depth > limits::MAX_TXN_DEPTH {
             return Err(CodecError::TooDeep { limit: limits::MAX_TXN_DEPTH });
         }
-        let compare = self.compare.iter().map(|compare| compare.restore(input)).collect();
+        let compare = self.compare.restore_in(input);
         let success = branch(self.success, rest, depth, input)?;
         let failure = branch(self.failure, rest, depth, input)?;
         Ok(TxnRequest { compare, success, failure })
@@ -135,9 +119,9 @@ fn branch(
             return Err(CodecError::Malformed { subject: "transaction", reason });
         };
         operations.push(match operation {
-            OperationV1::Range(range) => RequestOp::Range(range.restore(input)),
-            OperationV1::Put(put) => RequestOp::Put(put.restore(input)),
-            OperationV1::DeleteRange(delete) => RequestOp::DeleteRange(delete.restore(input)),
+            OperationV1::Range(range) => RequestOp::Range(range.restore_in(input)),
+            OperationV1::Put(put) => RequestOp::Put(put.restore_in(input)),
+            OperationV1::DeleteRange(delete) => RequestOp::DeleteRange(delete.restore_in(input)),
             OperationV1::Txn(head) => RequestOp::Txn(head.restore(rest, depth + 1, input)?),
         });
     }
@@ -166,9 +150,9 @@ impl<'a> TxnV1<'a> {
 fn flatten<'a>(txn: &'a TxnRequest, into: &mut Vec<OperationV1<'a>>) {
     for operation in txn.success.iter().chain(&txn.failure) {
         match operation {
-            RequestOp::Range(range) => into.push(OperationV1::Range(RangeV1::new(range))),
-            RequestOp::Put(put) => into.push(OperationV1::Put(PutV1::new(put))),
-            RequestOp::DeleteRange(delete) => into.push(OperationV1::DeleteRange(DeleteRangeV1::new(delete))),
+            RequestOp::Range(range) => into.push(OperationV1::Range(RangeV1::of(range))),
+            RequestOp::Put(put) => into.push(OperationV1::Put(PutV1::of(put))),
+            RequestOp::DeleteRange(delete) => into.push(OperationV1::DeleteRange(DeleteRangeV1::of(delete))),
             RequestOp::Txn(nested) => {
                 into.push(OperationV1::Txn(TxnHeadV1::new(nested)));
                 flatten(nested, into);

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{EntryRef, Record};
 use crate::store::codec::frame::{self, Kind};
+use crate::store::codec::mirror::Mirror;
 use crate::store::codec::wire_types::PositionV1;
 use crate::store::codec::{CodecError, decode_exact, encode_into};
 use crate::types::{Digest, LogEntry, LogPosition};
@@ -54,7 +55,8 @@ impl LogPiece {
 /// Encodes a piece in its frame.
 pub fn encode(piece: &LogPiece) -> Vec<u8> {
     let mark = |mark: &Mark| (mark.index, mark.time_ms, mark.revision, mark.digest);
-    let head = HeadV1 { previous: piece.previous.into(), marks: piece.marks.iter().map(mark).collect() };
+    let head =
+        HeadV1 { previous: PositionV1::of(&piece.previous), marks: piece.marks.iter().map(mark).collect() };
     let mut buffer = frame::begin(Kind::ArchivedLog);
     let records = piece.entries.iter().map(|entry| Record::Entry(EntryRef::new(entry)));
     buffer.reserve(records.clone().map(|record| record.encoded_bytes()).sum::<usize>() + 256);
@@ -80,7 +82,7 @@ pub fn decode(bytes: &[u8]) -> Result<LogPiece, CodecError> {
     let HeadV1 { previous, marks } = decode_exact(SUBJECT, head)?;
     let mark = |(index, time_ms, revision, digest)| Mark { index, time_ms, revision, digest };
     let mut piece = LogPiece {
-        previous: previous.into(),
+        previous: previous.restore(),
         marks: marks.into_iter().map(mark).collect(),
         entries: Vec::new(),
     };

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::store::codec::blob::Blob;
 use crate::store::codec::frame::{self, Kind};
+use crate::store::codec::mirror::Mirror;
 use crate::store::codec::{CodecError, decode_exact, encode_into};
 use crate::types::{Digest, LogEntry, LogPosition, Payload, Vote};
 
@@ -140,10 +141,10 @@ pub fn decode_request(payload: &Bytes) -> Result<(u64, Request), CodecError> {
             Request::TransferLeader { vote: vote(v), to, last: last.map(position) }
         }
         RequestV1::SnapshotBegin(v, last, membership) => {
-            let membership = membership.restore(payload);
+            let membership = membership.restore_in(payload);
             Request::SnapshotBegin { vote: vote(v), last: last.map(position), membership }
         }
-        RequestV1::SnapshotPiece(piece) => Request::SnapshotPiece(piece.restore(payload)),
+        RequestV1::SnapshotPiece(piece) => Request::SnapshotPiece(piece.restore_in(payload)),
         RequestV1::SnapshotEnd => Request::SnapshotEnd,
         RequestV1::ReadIndex => Request::ReadIndex,
         RequestV1::Ping => Request::Ping,
@@ -152,16 +153,14 @@ pub fn decode_request(payload: &Bytes) -> Result<(u64, Request), CodecError> {
         RequestV1::Retired6 | RequestV1::Retired10 | RequestV1::Retired11 | RequestV1::Retired13 => {
             return Err(retired("peer request"));
         }
-        RequestV1::Forward(ticket, envelopes) => {
-            Request::Forward(ticket, envelopes.into_iter().map(|e| e.restore(payload)).collect())
-        }
+        RequestV1::Forward(ticket, envelopes) => Request::Forward(ticket, envelopes.restore_in(payload)),
         RequestV1::ChangeMembers(ticket, envelope) => {
-            Request::ChangeMembers(ticket, envelope.restore(payload))
+            Request::ChangeMembers(ticket, envelope.restore_in(payload))
         }
         RequestV1::Void(ticket) => Request::Void(ticket),
         RequestV1::Probe => Request::Probe,
         RequestV1::Callback(hello) => Request::Callback(hello),
-        RequestV1::Read(read) => Request::Read(read.restore(payload)),
+        RequestV1::Read(read) => Request::Read(read.restore_in(payload)),
         RequestV1::Confirm(v) => Request::Confirm(vote(v)),
     };
     Ok((number, request))
@@ -247,8 +246,8 @@ fn entry_v1(entry: &LogEntry) -> EntryV1<'_> {
 fn entry(EntryV1(at, kind, bytes): EntryV1<'_>, input: &Bytes) -> Result<LogEntry, CodecError> {
     let payload = match kind {
         0 => Payload::Blank,
-        1 => Payload::Command(bytes.restore(input)),
-        2 => Payload::Membership(bytes.restore(input)),
+        1 => Payload::Command(bytes.restore_in(input)),
+        2 => Payload::Membership(bytes.restore_in(input)),
         found => {
             return Err(CodecError::Kind { subject: "log entry", found: u16::from(found), version: 1 });
         }
