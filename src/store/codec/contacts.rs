@@ -3,13 +3,11 @@
 use std::collections::BTreeMap;
 
 use super::frame::{self, Kind};
-use super::{CodecError, decode_exact, encode_into};
+use super::{CodecError, decode_exact};
 
 /// Encodes the file.
 pub fn encode(directories: &BTreeMap<u64, u64>) -> Vec<u8> {
-    let mut buffer = frame::begin(Kind::Contacts);
-    encode_into(&mut buffer, directories);
-    frame::finish(buffer)
+    frame::of(Kind::Contacts, directories)
 }
 
 /// Decodes the file.

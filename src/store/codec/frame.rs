@@ -119,6 +119,13 @@ pub fn encode(kind: Kind, payload: &[u8]) -> Vec<u8> {
     finish(frame)
 }
 
+/// A frame whose payload is `value`.
+pub(crate) fn of(kind: Kind, value: &impl serde::Serialize) -> Vec<u8> {
+    let mut frame = begin(kind);
+    super::encode_into(&mut frame, value);
+    finish(frame)
+}
+
 /// Starts a frame. Append the payload to the returned buffer, then call [`finish`].
 pub fn begin(kind: Kind) -> Vec<u8> {
     let mut frame = Vec::with_capacity(HEAD_BYTES + 256);

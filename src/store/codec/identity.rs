@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::frame::{self, Kind};
-use super::{CodecError, decode_exact, encode_into};
+use super::{CodecError, decode_exact};
 use crate::types::Member;
 
 /// The file's name in a member's folder.
@@ -55,9 +55,8 @@ pub(crate) fn encode_current(identity: &Identity) -> Vec<u8> {
 fn encode_as(format: u32, identity: &Identity) -> Vec<u8> {
     let Identity { member_id, cluster_id, directory, is_founder, has_old_files, ref members } = *identity;
     let members = members.iter().map(|member| (member.id, member.peer_urls.clone()));
-    let mut buffer = frame::begin(Kind::Identity);
-    encode_into(
-        &mut buffer,
+    frame::of(
+        Kind::Identity,
         &IdentityV2 {
             format,
             member_id,
@@ -67,8 +66,7 @@ fn encode_as(format: u32, identity: &Identity) -> Vec<u8> {
             has_old_files,
             members: members.collect(),
         },
-    );
-    frame::finish(buffer)
+    )
 }
 
 /// Decodes the frame that fills `bytes` exactly.

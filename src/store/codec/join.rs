@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::frame::{self, Kind};
 use super::mirror::{Mirror, mirror};
 use super::wire_types::MemberV1;
-use super::{CodecError, decode_exact, encode_into};
+use super::{CodecError, decode_exact};
 use crate::types::Member;
 
 /// The question of a process that joins.
@@ -36,9 +36,7 @@ mirror! {
 
 /// Encodes the question.
 pub fn encode_question(question: &Question) -> Vec<u8> {
-    let mut buffer = frame::begin(Kind::JoinQuestion);
-    encode_into(&mut buffer, question);
-    frame::finish(buffer)
+    frame::of(Kind::JoinQuestion, question)
 }
 
 /// Decodes the payload of a question's frame.
@@ -56,9 +54,7 @@ pub fn encode_answer(answer: &Result<Cluster, String>) -> Vec<u8> {
         cluster_id: cluster.cluster_id,
         members: cluster.members.iter().map(member).collect(),
     });
-    let mut buffer = frame::begin(Kind::JoinAnswer);
-    encode_into(&mut buffer, &mirror);
-    frame::finish(buffer)
+    frame::of(Kind::JoinAnswer, &mirror)
 }
 
 /// Decodes the payload of an answer's frame.

@@ -6,7 +6,7 @@
 //! ```
 
 use super::mirror::{Mirror, mirror};
-use super::{CodecError, decode_exact, encode_into};
+use super::{CodecError, checked, decode_exact, encode_checked};
 use crate::types::LeaseRecord;
 
 const SUBJECT: &str = "lease row";
@@ -22,23 +22,14 @@ mirror! {
 
 /// Encodes a lease as a row of a checkpoint.
 pub fn encode(lease: &LeaseRecord) -> Vec<u8> {
-    let mut buffer = vec![0; 4];
-    encode_into(&mut buffer, &LeaseV1::of(lease));
-    let crc = crc32c::crc32c(&buffer[4..]);
-    buffer[..4].copy_from_slice(&crc.to_le_bytes());
+    let mut buffer = Vec::new();
+    encode_checked(&mut buffer, &LeaseV1::of(lease));
     buffer
 }
 
 /// Decodes the row that fills `bytes` exactly.
 pub fn decode(bytes: &[u8]) -> Result<LeaseRecord, CodecError> {
-    let Some((stored, body)) = bytes.split_first_chunk::<4>() else {
-        return Err(CodecError::Short { subject: SUBJECT, needed: 4, found: bytes.len() });
-    };
-    let (stored, computed) = (u32::from_le_bytes(*stored), crc32c::crc32c(body));
-    if stored != computed {
-        return Err(CodecError::Checksum { subject: SUBJECT, stored, computed });
-    }
-    decode_exact::<LeaseV1>(SUBJECT, body).map(Mirror::restore)
+    decode_exact::<LeaseV1>(SUBJECT, checked(SUBJECT, bytes)?).map(Mirror::restore)
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::{decode_exact, encode_into};
+use super::{decode_exact, encoded};
 use crate::types::LeaseId;
 
 /// No read begins with this byte, so a release that does not know the question declines it.
@@ -21,9 +21,7 @@ pub struct Reading {
 }
 
 pub fn encode_question(ids: &[LeaseId]) -> Bytes {
-    let mut buffer = vec![QUESTION];
-    encode_into(&mut buffer, &ids);
-    buffer.into()
+    encoded(&(QUESTION, ids)).into()
 }
 
 /// `None` if `input` is something else.
@@ -32,9 +30,7 @@ pub fn decode_question(input: &[u8]) -> Option<Vec<LeaseId>> {
 }
 
 pub fn encode_answer(readings: &[Reading]) -> Bytes {
-    let mut buffer = Vec::new();
-    encode_into(&mut buffer, &readings);
-    buffer.into()
+    encoded(&readings).into()
 }
 
 pub fn decode_answer(input: &[u8]) -> Option<Vec<Reading>> {

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::{decode_exact, encode_into};
+use super::{decode_exact, encoded};
 use crate::types::LogPosition;
 
 /// No read begins with this byte, so a release that does not know the question declines it.
@@ -13,9 +13,7 @@ pub fn encode_answer(applied: Option<LogPosition>, last: Option<LogPosition>) ->
     let last = last.filter(|last| Some(last.index) > applied.map(|at| at.index));
     let positions: Vec<_> =
         applied.into_iter().chain(last).map(|at| (at.term, at.leader, at.index)).collect();
-    let mut buffer = Vec::new();
-    encode_into(&mut buffer, &positions);
-    buffer.into()
+    encoded(&positions).into()
 }
 
 /// Positions in ascending order, up to the end of the log.

@@ -17,7 +17,7 @@ use super::blob::Blob;
 use super::lease::LeaseV1;
 use super::meta::{self, Meta};
 use super::mirror::Mirror;
-use super::{CodecError, decode_exact, decode_unlimited, encode_into};
+use super::{CodecError, checked, decode_exact, decode_unlimited, encode_checked, encoded};
 use crate::types::{LeaseId, LeaseRecord};
 
 const SUBJECT: &str = "manifest";
@@ -156,43 +156,29 @@ fn decode_tables(bytes: &[u8]) -> Result<Vec<TableRef>, CodecError> {
     decode_exact::<Vec<TableV1<'_>>>(SUBJECT, bytes)?.into_iter().map(table).collect()
 }
 
-fn encoded(value: &impl Serialize) -> Vec<u8> {
-    let mut buffer = Vec::new();
-    encode_into(&mut buffer, value);
-    buffer
-}
-
 fn malformed(reason: String) -> CodecError {
     CodecError::Malformed { subject: SUBJECT, reason }
 }
 
 fn seal(sections: &[(&str, Vec<u8>)]) -> Vec<u8> {
-    let mut bytes = [MAGIC, [0; 4]].concat();
-    bytes.reserve(sections.iter().map(|(name, content)| 16 + name.len() + content.len()).sum());
-    encode_into(
+    let mut bytes = MAGIC.to_vec();
+    bytes.reserve(4 + sections.iter().map(|(name, content)| 16 + name.len() + content.len()).sum::<usize>());
+    encode_checked(
         &mut bytes,
         &sections.iter().map(|(name, content)| (*name, Blob(content))).collect::<Vec<_>>(),
     );
-    let checksum = crc32c::crc32c(&bytes[8..]);
-    bytes[4..8].copy_from_slice(&checksum.to_le_bytes());
     bytes
 }
 
 /// The contents of the sections `names`, which must be all. A missing optional one is empty.
 fn unseal<'a, const N: usize>(bytes: &'a [u8], names: [&str; N]) -> Result<[&'a [u8]; N], CodecError> {
-    let Some(([magic, stored], body)) = bytes
-        .split_at_checked(8)
-        .and_then(|(head, body)| Some((<[[u8; 4]; 2]>::try_from(head.as_chunks::<4>().0).ok()?, body)))
-    else {
+    let Some((&magic, rest)) = bytes.split_first_chunk::<4>().filter(|_| bytes.len() >= 8) else {
         return Err(CodecError::Short { subject: SUBJECT, needed: 8, found: bytes.len() });
     };
     if magic != MAGIC {
         return Err(CodecError::Magic { subject: SUBJECT, found: u32::from_le_bytes(magic) });
     }
-    let (stored, computed) = (u32::from_le_bytes(stored), crc32c::crc32c(body));
-    if stored != computed {
-        return Err(CodecError::Checksum { subject: SUBJECT, stored, computed });
-    }
+    let body = checked(SUBJECT, rest)?;
     let mut contents = [None; N];
     let (sections, rest) = decode_unlimited::<Vec<(&str, Blob<'_>)>>(SUBJECT, body)?;
     decode_exact::<()>(SUBJECT, rest)?;

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::blob::Blob;
 use super::frame::{self, Kind};
-use super::{CodecError, decode_exact, encode_into};
+use super::{CodecError, decode_exact};
 use crate::types::LogPosition;
 
 const SUBJECT: &str = "membership";
@@ -37,11 +37,9 @@ struct MembershipV1<'a> {
 /// Encodes a membership in its frame.
 pub fn encode(membership: &Membership) -> Bytes {
     let log = membership.log.map(|at| (at.term, at.leader, at.index));
-    let mut buffer = frame::begin(Kind::Membership);
     let (configs, learners) = (membership.configs.clone(), membership.learners.clone());
     let mirror = MembershipV1 { log, configs, learners, command: Blob(&membership.command) };
-    encode_into(&mut buffer, &mirror);
-    Bytes::from(frame::finish(buffer))
+    frame::of(Kind::Membership, &mirror).into()
 }
 
 /// Decodes the frame that fills `bytes` exactly.

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::{CodecError, decode_exact, encode_into};
+use super::{CodecError, decode_exact, encoded};
 
 /// No read begins with this byte, so a release that does not know the question declines it.
 const QUESTION: u8 = 2;
@@ -20,9 +20,7 @@ pub struct Report {
 
 /// Asks for a report once the log entry at index `applied` is applied.
 pub fn encode_question(applied: u64) -> Bytes {
-    let mut buffer = vec![QUESTION];
-    encode_into(&mut buffer, &applied);
-    buffer.into()
+    encoded(&(QUESTION, applied)).into()
 }
 
 /// The index in a question. `None` if `input` is something else.
@@ -31,9 +29,7 @@ pub fn decode_question(input: &[u8]) -> Option<u64> {
 }
 
 pub fn encode_report(report: Report) -> Bytes {
-    let mut buffer = Vec::new();
-    encode_into(&mut buffer, &[report.available, report.reserve, report.deleting]);
-    buffer.into()
+    encoded(&[report.available, report.reserve, report.deleting]).into()
 }
 
 pub fn decode_report(input: &[u8]) -> Result<Report, CodecError> {

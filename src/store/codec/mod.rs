@@ -100,6 +100,31 @@ pub(crate) fn encode_into<T: Serialize>(buffer: &mut Vec<u8>, value: &T) {
         .expect("writing to a vector cannot fail, and neither can the derived serializers");
 }
 
+/// The bytes of `value`. A `u8` is one byte, so a tuple can begin with a tag.
+fn encoded(value: &impl Serialize) -> Vec<u8> {
+    let mut buffer = Vec::new();
+    encode_into(&mut buffer, value);
+    buffer
+}
+
+/// Appends a checksum of `value` to `buffer`, and then `value`.
+fn encode_checked(buffer: &mut Vec<u8>, value: &impl Serialize) {
+    let start = buffer.len();
+    buffer.extend_from_slice(&[0; 4]);
+    encode_into(buffer, value);
+    let crc = crc32c::crc32c(&buffer[start + 4..]);
+    buffer[start..start + 4].copy_from_slice(&crc.to_le_bytes());
+}
+
+/// Verifies the checksum at the front of `bytes`, and returns the rest.
+fn checked<'a>(subject: &'static str, bytes: &'a [u8]) -> Result<&'a [u8], CodecError> {
+    let Some((stored, body)) = bytes.split_first_chunk::<4>() else {
+        return Err(CodecError::Short { subject, needed: 4, found: bytes.len() });
+    };
+    let (stored, computed) = (u32::from_le_bytes(*stored), crc32c::crc32c(body));
+    if stored == computed { Ok(body) } else { Err(CodecError::Checksum { subject, stored, computed }) }
+}
+
 /// Decodes the value at the front of `bytes`. Returns it with its length.
 pub(crate) fn decode_first<'a, T: Deserialize<'a>>(
     subject: &'static str,

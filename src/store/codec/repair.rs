@@ -4,7 +4,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::blob::Blob;
-use super::{CodecError, decode_exact, encode_into};
+use super::{CodecError, decode_exact, encoded};
 use crate::types::Revision;
 
 /// No read begins with this byte, so a release that does not know the question declines it.
@@ -30,9 +30,7 @@ enum FoundV1<'a> {
 }
 
 pub(crate) fn encode_question(revisions: impl Iterator<Item = Revision>) -> Bytes {
-    let mut buffer = vec![QUESTION];
-    encode_into(&mut buffer, &revisions.map(|at| (at.main, at.sub)).collect::<Vec<_>>());
-    buffer.into()
+    encoded(&(QUESTION, revisions.map(|at| (at.main, at.sub)).collect::<Vec<_>>())).into()
 }
 
 /// `None` if `input` is something else.
@@ -50,9 +48,7 @@ pub(crate) fn encode_answer<'a>(found: impl Iterator<Item = Found<'a>>) -> Bytes
         Found::Corrupt => FoundV1::Corrupt,
         Found::Compacted => FoundV1::Compacted,
     });
-    let mut buffer = Vec::new();
-    encode_into(&mut buffer, &mirror.collect::<Vec<_>>());
-    buffer.into()
+    encoded(&mirror.collect::<Vec<_>>()).into()
 }
 
 pub(crate) fn decode_answer(input: &[u8]) -> Result<Vec<Found<'_>>, CodecError> {

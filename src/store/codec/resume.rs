@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use super::blob::Blob;
 use super::table::Revisions;
-use super::{CodecError, decode_exact, encode_into};
+use super::{CodecError, decode_exact, encode_into, encoded};
 use crate::types::{Digest, KeyValue, Revision};
 
 /// Asks a member that has accepted the beginning of a snapshot what it holds.
@@ -18,9 +18,7 @@ const PULL: u8 = 5;
 const MAGIC: &[u8] = b"Kept";
 
 pub(crate) fn encode_answer(held: Revision) -> Bytes {
-    let mut buffer = Vec::new();
-    encode_into(&mut buffer, &(held.main, held.sub));
-    buffer.into()
+    encoded(&(held.main, held.sub)).into()
 }
 
 pub(crate) fn decode_answer(input: &[u8]) -> Result<Revision, CodecError> {

@@ -8,7 +8,7 @@
 use super::blob::Blob;
 use super::mirror::Mirror;
 use super::wire_types::FieldsV1;
-use super::{CodecError, decode_exact, encode_into};
+use super::{CodecError, checked, decode_exact, encode_checked};
 use crate::types::KeyValue;
 
 const SUBJECT: &str = "record row";
@@ -19,24 +19,13 @@ type RowV1<'a> = (FieldsV1, Blob<'a>, Blob<'a>);
 /// Appends the row of a record to `buffer`. May read its value, like [`KeyValue::value`].
 pub fn encode(record: &KeyValue, buffer: &mut Vec<u8>) {
     let value = record.read_or_panic();
-    let start = buffer.len();
-    buffer.extend_from_slice(&[0; 4]);
     let row: RowV1<'_> = (FieldsV1::of(&record.fields()), Blob(record.key()), Blob(&value));
-    encode_into(buffer, &row);
-    let crc = crc32c::crc32c(&buffer[start + 4..]);
-    buffer[start..start + 4].copy_from_slice(&crc.to_le_bytes());
+    encode_checked(buffer, &row);
 }
 
 /// Decodes the row that fills `bytes` exactly.
 pub fn decode(bytes: &[u8]) -> Result<KeyValue, CodecError> {
-    let Some((stored, body)) = bytes.split_first_chunk::<4>() else {
-        return Err(CodecError::Short { subject: SUBJECT, needed: 4, found: bytes.len() });
-    };
-    let (stored, computed) = (u32::from_le_bytes(*stored), crc32c::crc32c(body));
-    if stored != computed {
-        return Err(CodecError::Checksum { subject: SUBJECT, stored, computed });
-    }
-    let (fields, Blob(key), Blob(value)): RowV1<'_> = decode_exact(SUBJECT, body)?;
+    let (fields, Blob(key), Blob(value)): RowV1<'_> = decode_exact(SUBJECT, checked(SUBJECT, bytes)?)?;
     if u32::try_from(key.len()).is_err() {
         let (found, limit) = (key.len(), u32::MAX as usize);
         return Err(CodecError::TooLong { subject: SUBJECT, found, limit });

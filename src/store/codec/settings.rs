@@ -4,7 +4,7 @@
 use bytes::Bytes;
 
 use super::mirror::{Mirror, convert, mirror};
-use super::{decode_exact, encode_into};
+use super::{decode_exact, encoded};
 use crate::types::{
     AutoCompaction, BackupEnd, BackupHealth, BackupPolicy, ClusterSettings, KeyId, SettingsRecord,
 };
@@ -119,9 +119,7 @@ mirror! {
 }
 
 pub fn encode_question(question: &Question) -> Bytes {
-    let mut buffer = vec![QUESTION];
-    encode_into(&mut buffer, &QuestionV1::of(question));
-    buffer.into()
+    encoded(&(QUESTION, QuestionV1::of(question))).into()
 }
 
 /// `None` if `input` is something else.
@@ -130,9 +128,7 @@ pub fn decode_question(input: &[u8]) -> Option<Question> {
 }
 
 pub fn encode_report(report: &Report) -> Bytes {
-    let mut buffer = Vec::new();
-    encode_into(&mut buffer, &ReportV1::of(report));
-    buffer.into()
+    encoded(&ReportV1::of(report)).into()
 }
 
 pub fn decode_report(input: &[u8]) -> Option<Report> {

@@ -11,7 +11,7 @@ use super::frame::{self, Kind};
 use super::lease::LeaseV1;
 use super::meta::{self, Meta, MetaKinds, PART_BYTES, Parts};
 use super::mirror::Mirror;
-use super::{CodecError, decode_exact, encode_into, row, v2};
+use super::{CodecError, decode_exact, row, v2};
 use crate::state::View;
 use crate::types::limits::SAFEGUARDS_LEVEL;
 use crate::types::{Digest, KeyValue, LeaseRecord, LogPosition};
@@ -79,11 +79,7 @@ fn lease_chunks(leases: impl Iterator<Item = LeaseRecord>) -> impl Iterator<Item
     let mut leases = leases.map(|lease| LeaseV1::of(&lease));
     std::iter::from_fn(move || {
         let chunk: Vec<LeaseV1> = leases.by_ref().take(CHUNK_LEASES).collect();
-        (!chunk.is_empty()).then(|| {
-            let mut buffer = frame::begin(Kind::SnapshotLeases);
-            encode_into(&mut buffer, &chunk);
-            Bytes::from(frame::finish(buffer))
-        })
+        (!chunk.is_empty()).then(|| Bytes::from(frame::of(Kind::SnapshotLeases, &chunk)))
     })
 }
 
@@ -101,9 +97,7 @@ pub(crate) fn next_batch(records: &mut impl Iterator<Item = KeyValue>) -> Vec<Ke
 }
 
 pub(crate) fn end_chunk(rows: u64, digest: Digest) -> Bytes {
-    let mut buffer = frame::begin(Kind::SnapshotEnd);
-    encode_into(&mut buffer, &EndV1 { rows, digest });
-    Bytes::from(frame::finish(buffer))
+    Bytes::from(frame::of(Kind::SnapshotEnd, &EndV1 { rows, digest }))
 }
 
 pub(crate) fn rows_chunk(records: &[KeyValue]) -> Bytes {

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::blob::Blob;
 use super::frame::{self, Kind};
 use super::mirror::{Mirror, convert, mirror};
-use super::{CodecError, decode_exact, encode_into};
+use super::{CodecError, decode_exact, encoded};
 use crate::state::v2::{
     Action, AuthChange, Caller, Command, Event, Expiry, Head, Method, Node, Path, Permissions, Record, Role,
     Shown, Store, Timer, User, Write,
@@ -160,9 +160,7 @@ fn malformed(reason: impl Into<String>) -> CodecError {
 }
 
 pub(crate) fn encode_command(id: RequestId, command: &Command) -> Bytes {
-    let mut buffer = vec![COMMAND];
-    encode_into(&mut buffer, &(id.member, id.incarnation, id.sequence, CommandV1::of(command)));
-    buffer.into()
+    encoded(&(COMMAND, id.member, id.incarnation, id.sequence, CommandV1::of(command))).into()
 }
 
 /// `None` if `input` is something else.
@@ -202,9 +200,7 @@ pub(crate) fn chunks(store: &Store) -> impl Iterator<Item = Bytes> + Clone + Sen
         let end = digest.take_if(|_| records.peek().is_none()).map(RecordV1::End);
         let chunk: Vec<RecordV1<'_>> =
             head.into_iter().chain(taken.iter().map(record_v1)).chain(end).collect();
-        let mut buffer = frame::begin(Kind::SnapshotLeases);
-        encode_into(&mut buffer, &(NO_LEASES, chunk));
-        Some(frame::finish(buffer).into())
+        Some(frame::of(Kind::SnapshotLeases, &(NO_LEASES, chunk)).into())
     })
 }
 

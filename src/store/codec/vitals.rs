@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::{decode_exact, encode_into};
+use super::{decode_exact, encoded};
 
 /// No read begins with this byte.
 const QUESTION: u8 = 6;
@@ -40,9 +40,7 @@ pub struct RoundTrip {
 }
 
 pub fn encode_question(from: u64, vitals: &Vitals) -> Bytes {
-    let mut buffer = vec![QUESTION];
-    encode_into(&mut buffer, &(from, vitals));
-    buffer.into()
+    encoded(&(QUESTION, from, vitals)).into()
 }
 
 /// The sender and its vitals. `None` if `input` is something else.
@@ -51,9 +49,7 @@ pub fn decode_question(input: &[u8]) -> Option<(u64, Vitals)> {
 }
 
 pub fn encode_answer(vitals: &Vitals) -> Bytes {
-    let mut buffer = Vec::new();
-    encode_into(&mut buffer, vitals);
-    buffer.into()
+    encoded(vitals).into()
 }
 
 pub fn decode_answer(input: &[u8]) -> Option<Vitals> {

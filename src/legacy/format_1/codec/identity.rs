@@ -1,7 +1,7 @@
 //! The `identity` file of format 1, and the one that takes its place while a migration switches the files.
 
 use crate::store::codec::frame::{self, Kind};
-use crate::store::codec::{CodecError, decode_exact, encode_into};
+use crate::store::codec::{CodecError, decode_exact};
 
 const SUBJECT: &str = "identity";
 /// The format number during the switch. Released builds take it for a newer format and refuse the directory.
@@ -45,7 +45,6 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<Format, CodecError> {
 
 /// Encodes [`Format::Switching`].
 pub(crate) fn encode_switching(owner: Owner, segments: u64) -> Vec<u8> {
-    let mut buffer = frame::begin(Kind::Identity);
-    encode_into::<Fields>(&mut buffer, &(SWITCHING.into(), owner.member_id, owner.cluster_id, segments));
-    frame::finish(buffer)
+    let fields: Fields = (SWITCHING.into(), owner.member_id, owner.cluster_id, segments);
+    frame::of(Kind::Identity, &fields)
 }

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::txn::TxnV1;
 use crate::store::codec::blob::Blob;
-use crate::store::codec::{CodecError, decode_exact, encode_into};
+use crate::store::codec::{CodecError, decode_exact, encoded};
 use crate::types::{
     Error, KeyValue, KeyValueFields, Login, RangeResponse, ResponseOp, TxnRequest, TxnResponse,
 };
@@ -35,14 +35,8 @@ struct RangeV1<'a> {
 #[derive(Serialize, Deserialize)]
 struct RecordV1<'a>([i64; 4], #[serde(borrow)] Blob<'a>, #[serde(borrow)] Blob<'a>);
 
-fn encoded(mirror: &impl Serialize) -> Bytes {
-    let mut buffer = Vec::new();
-    encode_into(&mut buffer, mirror);
-    buffer.into()
-}
-
 pub fn encode(login: Option<Login>, txn: &TxnRequest) -> Bytes {
-    encoded(&ReadV1(login.map(|login| (login.user, login.since)), TxnV1::new(txn)))
+    encoded(&ReadV1(login.map(|login| (login.user, login.since)), TxnV1::new(txn))).into()
 }
 
 pub fn decode(input: &Bytes) -> Result<(Option<Login>, TxnRequest), CodecError> {
@@ -59,7 +53,7 @@ pub fn encode_result(result: &ReadResult) -> Bytes {
         Ok((txn, revision)) => Ok((*revision, txn.succeeded, txn.responses.iter().map(range_v1).collect())),
         Err(error) => Err(error.text().to_owned()),
     };
-    encoded(&mirror)
+    encoded(&mirror).into()
 }
 
 pub fn decode_result(input: &[u8]) -> Result<ReadResult, CodecError> {

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::frame::{self, Kind};
-use super::{CodecError, decode_exact, encode_into, format_1};
+use super::{CodecError, decode_exact, format_1};
 use crate::types::{Digest, LeaseId, LogEntry, LogPosition, Vote};
 
 /// Oldest and newest peer protocol version that this build supports.
@@ -242,9 +242,7 @@ pub enum Reply {
 
 /// Encodes a hello in its frame.
 pub fn encode_hello(hello: &Hello) -> Vec<u8> {
-    let mut buffer = frame::begin(Kind::PeerHello);
-    encode_into(&mut buffer, hello);
-    frame::finish(buffer)
+    frame::of(Kind::PeerHello, hello)
 }
 
 /// Decodes the payload of a hello's frame.
@@ -258,9 +256,7 @@ pub fn decode_hello(payload: &[u8]) -> Result<Hello, CodecError> {
 
 /// Encodes a welcome in its frame, followed by the protocol of the connection.
 pub fn encode_welcome(welcome: &Welcome) -> Vec<u8> {
-    let mut buffer = frame::begin(Kind::PeerWelcome);
-    encode_into(&mut buffer, &(welcome, PROTOCOL.1));
-    frame::finish(buffer)
+    frame::of(Kind::PeerWelcome, &(welcome, PROTOCOL.1))
 }
 
 /// Decodes the payload of a welcome's frame.
