@@ -2,10 +2,11 @@
 
 use std::collections::VecDeque;
 use std::future::Future;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
+use futures_util::stream::BoxStream;
 use futures_util::{FutureExt, Stream, StreamExt};
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::RPCOption;
@@ -34,6 +35,7 @@ use crate::store::codec::peer::{Purpose, Reply, Request};
 const APPEND_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Makes a client for each peer.
+#[derive(Clone)]
 pub struct Network<R: Runtime> {
     peers: Arc<Peers<R>>,
     /// A member that is silent for this long does not count towards the quorum.
@@ -48,17 +50,11 @@ pub struct Network<R: Runtime> {
 
 /// Sends openraft's messages to one peer.
 pub struct PeerClient<R: Runtime> {
-    peers: Arc<Peers<R>>,
+    network: Network<R>,
     target: u64,
-    heartbeat_timeout: Duration,
-    transfers: Arc<SnapshotTransfers>,
-    election_pause: Arc<ElectionPause>,
-    tie_break: Arc<TieBreak>,
-    values: Arc<Values<R>>,
     /// The link for this client's appends. Heartbeats use the control link, so that they do not wait behind
     /// entries.
     purpose: Purpose,
-    pipeline_bytes: usize,
     /// Those without a reply, oldest first.
     heartbeats: VecDeque<Heartbeat>,
     /// The reply to the last message that stood in for a heartbeat.
@@ -103,28 +99,12 @@ impl<R: Runtime> Network<R> {
     }
 
     fn client(&self, target: u64, purpose: Purpose) -> PeerClient<R> {
-        let (peers, transfers) = (self.peers.clone(), self.transfers.clone());
-        let (heartbeat_timeout, election_pause) = (self.heartbeat_timeout, self.election_pause.clone());
-        PeerClient {
-            peers,
-            target,
-            heartbeat_timeout,
-            transfers,
-            election_pause,
-            tie_break: self.tie_break.clone(),
-            values: self.values.clone(),
-            purpose,
-            pipeline_bytes: self.pipeline_bytes,
-            heartbeats: VecDeque::new(),
-            stand_in: None,
-        }
+        PeerClient { network: self.clone(), target, purpose, heartbeats: VecDeque::new(), stand_in: None }
     }
 }
 
 type RpcError<R> = RPCError<TypeConfig<R>>;
 type AppendOutcome<R> = Result<AppendResult<TypeConfig<R>>, RpcError<R>>;
-type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
-type BoxStream<'a, T> = Pin<Box<dyn Stream<Item = T> + Send + 'a>>;
 
 fn link_error<R: Runtime>(error: LinkError) -> RpcError<R> {
     match error {
@@ -173,20 +153,16 @@ fn append_outcome<R: Runtime>(
 }
 
 impl<R: Runtime> PeerClient<R> {
-    async fn call(
-        &self,
-        purpose: Purpose,
-        request: Request,
-        timeout: Duration,
-    ) -> Result<Reply, RpcError<R>> {
-        let link = self.peers.link(self.target, purpose).map_err(link_error)?;
-        link.call::<R>(request, timeout).await.map_err(link_error)
+    async fn call(&self, request: Request, timeout: Duration) -> Result<Reply, RpcError<R>> {
+        self.network.peers.call(self.target, Purpose::Control, request, timeout).await.map_err(link_error)
     }
 
     /// The link for appends or heartbeats. Without a quorum a heartbeat fails, and the peer gets a ping instead.
     fn append_link(&self) -> Result<Arc<Link>, LinkError> {
-        let link = self.peers.link(self.target, self.purpose)?;
-        if self.purpose != Purpose::Control || self.peers.reaches_quorum(self.heartbeat_timeout) {
+        let link = self.network.peers.link(self.target, self.purpose)?;
+        if self.purpose != Purpose::Control
+            || self.network.peers.reaches_quorum(self.network.heartbeat_timeout)
+        {
             return Ok(link);
         }
         mutant!(HeartbeatsWithoutQuorum => return Ok(link));
@@ -256,8 +232,9 @@ impl<R: Runtime> PeerClient<R> {
     /// the peer may have already. On a narrow link those take seconds.
     async fn conflict_hint(&self) -> Option<ConflictHint<TypeConfig<R>>> {
         let answer =
-            self.peers.link(self.target, self.purpose).ok()?.submit(Request::Read(log_end::QUESTION));
-        let Ok(Ok(Reply::Read(answer))) = timeout::<R, _>(self.heartbeat_timeout, answer).await? else {
+            self.network.peers.link(self.target, self.purpose).ok()?.submit(Request::Read(log_end::QUESTION));
+        let Ok(Ok(Reply::Read(answer))) = timeout::<R, _>(self.network.heartbeat_timeout, answer).await?
+        else {
             return None;
         };
         sometimes!("a follower tells the leader where its log ends");
@@ -267,14 +244,14 @@ impl<R: Runtime> PeerClient<R> {
     }
 
     fn count_failure(&self) {
-        self.peers.failed_heartbeats.add_size(usize::from(self.purpose == Purpose::Control));
+        self.network.peers.failed_heartbeats.add_size(usize::from(self.purpose == Purpose::Control));
     }
 
     /// Notes that the peer has the log up to `index`. Fails if it is too far behind for more entries.
     fn acknowledged(&self, index: u64) -> Result<(), RpcError<R>> {
-        self.peers.acknowledged(self.target, index + 1);
-        self.transfers.acknowledged(self.target, index);
-        if self.purpose == Purpose::Appends && self.transfers.is_due(index) {
+        self.network.peers.acknowledged(self.target, index + 1);
+        self.network.transfers.acknowledged(self.target, index);
+        if self.purpose == Purpose::Appends && self.network.transfers.is_due(index) {
             sometimes!("a slow member gets a snapshot instead of more entries");
             return Err(unexpected(&Reply::Failed("the member is too far behind".to_owned())));
         }
@@ -293,15 +270,16 @@ impl<R: Runtime> PeerClient<R> {
             transfer: rpc.leadership_transfer_from.is_some(),
             pre,
         };
-        let reply = self.call(Purpose::Control, request, timeout).await?;
+        let reply = self.call(request, timeout).await?;
         let Reply::Vote { vote, granted, last } = reply else { return Err(unexpected(&reply)) };
         let Some(vote) = type_config::raft_vote(vote) else { return Err(unexpected(&reply)) };
         Ok(VoteResponse::new(vote, last.map(type_config::log_id), granted))
     }
 
     async fn send_snapshot(&self, vote: RaftVote, snapshot: Snapshot) -> Result<RaftVote, RpcError<R>> {
-        let link = self.peers.link(self.target, Purpose::Snapshot).map_err(link_error)?;
-        let reply = snapshot_sender::send(&link, &self.values, &vote, snapshot).await.map_err(link_error)?;
+        let link = self.network.peers.link(self.target, Purpose::Snapshot).map_err(link_error)?;
+        let reply =
+            snapshot_sender::send(&link, &self.network.values, &vote, snapshot).await.map_err(link_error)?;
         let Reply::Installed(vote) = reply else { return Err(unexpected(&reply)) };
         type_config::raft_vote(vote).ok_or_else(|| unexpected(&reply))
     }
@@ -335,14 +313,14 @@ impl<R: Runtime> RaftNetworkV2<TypeConfig<R>> for PeerClient<R> {
                 let outcome = self.heartbeat(&link, rpc, option.hard_ttl()).await;
                 return Ok(Box::pin(futures_util::stream::iter([outcome])) as BoxStream<'s, _>);
             }
-            let (client, traffic) = (&*self, self.peers.roster.traffic.of(self.target));
+            let (client, traffic) = (&*self, self.network.peers.roster.traffic.of(self.target));
             let replies = CommitNotices::new(input, traffic.clone()).map(move |rpc| {
                 traffic.sent_appends.add(u64::from(!rpc.entries.is_empty()));
                 (rpc.entries.iter().map(entry_bytes).sum(), client.submit(&link, rpc))
             });
             // The first failure ends the stream. openraft sends the later appends again.
             let replies: BoxStream<'s, AppendOutcome<R>> =
-                Box::pin(Pipeline::<R, _, _>::new(replies, client.pipeline_bytes));
+                Box::pin(Pipeline::<R, _, _>::new(replies, client.network.pipeline_bytes));
             let stream = futures_util::stream::unfold(Some(replies), move |replies| async move {
                 let mut replies = replies?;
                 let mut outcome = replies.next().await?;
@@ -370,10 +348,14 @@ impl<R: Runtime> RaftNetworkV2<TypeConfig<R>> for PeerClient<R> {
         rpc: VoteRequest<TypeConfig<R>>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig<R>>, RpcError<R>> {
-        self.election_pause.check::<R>().map_err(|reason| unexpected(&Reply::Failed(reason)))?;
+        self.network.election_pause.check::<R>().map_err(|reason| unexpected(&Reply::Failed(reason)))?;
         let (term, began) = (type_config::vote(&rpc.vote).term, R::now());
-        let response = self.request_vote(rpc, true, option.hard_ttl().max(self.heartbeat_timeout)).await?;
-        if response.vote_granted && self.tie_break.yields(term, began) && !mutant!(CrossingPreVotesBothWin) {
+        let response =
+            self.request_vote(rpc, true, option.hard_ttl().max(self.network.heartbeat_timeout)).await?;
+        if response.vote_granted
+            && self.network.tie_break.yields(term, began)
+            && !mutant!(CrossingPreVotesBothWin)
+        {
             return Err(unexpected(&Reply::Failed("a member with a lower ID campaigns too".to_owned())));
         }
         Ok(response)
@@ -386,9 +368,11 @@ impl<R: Runtime> RaftNetworkV2<TypeConfig<R>> for PeerClient<R> {
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         _option: RPCOption,
     ) -> Result<SnapshotResponse<TypeConfig<R>>, StreamingError<TypeConfig<R>>> {
-        let _log_is_kept =
-            self.transfers.begin(self.target, snapshot.meta.last_log_id.as_ref().map_or(0, |at| at.index));
-        let transfer = self.peers.roster.traffic.of(self.target).sent_snapshots.begin::<R>();
+        let _log_is_kept = self
+            .network
+            .transfers
+            .begin(self.target, snapshot.meta.last_log_id.as_ref().map_or(0, |at| at.index));
+        let transfer = self.network.peers.roster.traffic.of(self.target).sent_snapshots.begin::<R>();
         match select(cancel, self.send_snapshot(vote, snapshot)).await {
             Either::First(closed) => Err(StreamingError::Closed(closed)),
             Either::Second(Ok(vote)) => {
@@ -414,7 +398,7 @@ impl<R: Runtime> RaftNetworkV2<TypeConfig<R>> for PeerClient<R> {
             to: *rpc.to_node_id(),
             last: rpc.last_log_id().map(type_config::position),
         };
-        match self.call(Purpose::Control, request, option.hard_ttl().max(MAX_PAUSE)).await? {
+        match self.call(request, option.hard_ttl().max(MAX_PAUSE)).await? {
             Reply::Transfer(Ok(())) => Ok(Ok(())),
             other => Err(unexpected(&other)),
         }
