@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 
+use futures_util::future::{MapErr, TryFutureExt};
 use openraft_rt::{AsyncRuntime, OptionalSend};
 
 use super::channels::{Channels, Mutex};
@@ -18,19 +19,6 @@ use crate::runtime::{self, Runtime, Task, TaskError};
 /// Implements openraft's `AsyncRuntime` by `R`. It has no values outside openraft's conformance suite.
 #[derive(Debug)]
 pub struct RaftRuntime<R>(PhantomData<R>);
-
-/// Handle of a task of openraft. The task continues when its handle is dropped.
-pub struct JoinHandle<T>(Option<oneshot::Receiver<T>>);
-
-impl<T> Future for JoinHandle<T> {
-    type Output = Result<T, TaskError>;
-    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
-        match &mut self.0 {
-            Some(receiver) => Pin::new(receiver).poll(cx).map(|result| result.map_err(|_| TaskError)),
-            None => Poll::Ready(Err(TaskError)),
-        }
-    }
-}
 
 /// A future with a deadline. The future is polled before the timer.
 pub struct Timeout<S, F> {
@@ -126,7 +114,9 @@ impl<R: Runtime> openraft_rt::Instant for Instant<R> {
 
 impl<R: Runtime> AsyncRuntime for RaftRuntime<R> {
     type JoinError = TaskError;
-    type JoinHandle<T: OptionalSend + 'static> = JoinHandle<T>;
+    /// The task continues when its handle is dropped.
+    type JoinHandle<T: OptionalSend + 'static> =
+        MapErr<oneshot::Receiver<T>, fn(oneshot::error::RecvError) -> TaskError>;
     type Sleep = R::Sleep;
     type Instant = Instant<R>;
     type TimeoutError = Elapsed;
@@ -137,7 +127,7 @@ impl<R: Runtime> AsyncRuntime for RaftRuntime<R> {
     type Oneshot = Channels;
     type Mutex<T: OptionalSend + 'static> = Mutex<T>;
 
-    fn spawn<T>(future: T) -> JoinHandle<T::Output>
+    fn spawn<T>(future: T) -> Self::JoinHandle<T::Output>
     where
         T: Future + OptionalSend + 'static,
         T::Output: OptionalSend + 'static,
@@ -147,7 +137,7 @@ impl<R: Runtime> AsyncRuntime for RaftRuntime<R> {
             let _ = sender.send(future.await);
         });
         task.detach();
-        JoinHandle(Some(receiver))
+        receiver.map_err(|_| TaskError)
     }
 
     fn sleep(duration: Duration) -> Self::Sleep {

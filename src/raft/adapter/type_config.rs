@@ -242,7 +242,6 @@ pub fn decode_stored(bytes: &[u8]) -> Result<StoredMembership, CodecError> {
 }
 
 fn membership_of(decoded: MembershipBytes) -> Membership {
-    let nodes = decoded.configs.iter().flatten().chain(&decoded.learners).map(|id| (*id, ()));
-    let nodes: std::collections::BTreeMap<u64, ()> = nodes.collect();
-    Membership::new_with_defaults(decoded.configs, nodes.into_keys())
+    let nodes: Vec<u64> = decoded.configs.iter().flatten().chain(&decoded.learners).copied().collect();
+    Membership::new_with_defaults(decoded.configs, nodes)
 }

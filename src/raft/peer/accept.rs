@@ -8,9 +8,9 @@ use std::task::Poll;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use futures_util::stream::{FuturesOrdered, FuturesUnordered};
+use futures_util::{FutureExt, StreamExt};
 use tokio::io::{AsyncWriteExt, ReadHalf, WriteHalf};
 
 use super::frames::FrameReader;
@@ -234,30 +234,6 @@ struct Served {
     bytes: usize,
 }
 
-/// Requests that are being served. The collection decides the order of their replies.
-trait InFlight: futures_util::Stream<Item = Served> + Unpin {
-    fn add(&mut self, future: BoxFuture<'static, Served>);
-    fn request_count(&self) -> usize;
-}
-
-impl InFlight for FuturesOrdered<BoxFuture<'static, Served>> {
-    fn add(&mut self, future: BoxFuture<'static, Served>) {
-        self.push_back(future);
-    }
-    fn request_count(&self) -> usize {
-        self.len()
-    }
-}
-
-impl InFlight for FuturesUnordered<BoxFuture<'static, Served>> {
-    fn add(&mut self, future: BoxFuture<'static, Served>) {
-        self.push(future);
-    }
-    fn request_count(&self) -> usize {
-        self.len()
-    }
-}
-
 /// Exempts a request from tokio's budget. A task that has used up its budget cannot send to a channel, so requests
 /// would reach the consensus in another order than they have arrived.
 fn at_once<F: Future>(request: F) -> impl Future<Output = F::Output> {
@@ -295,18 +271,20 @@ where
         }
     }
 
-    /// Serves up to [`MAX_IN_FLIGHT`] requests at a time, and fewer if they take too much memory.
-    async fn serve_concurrently<Q: InFlight>(
+    /// Serves up to [`MAX_IN_FLIGHT`] requests at a time, and fewer if they take too much memory. The collection
+    /// `in_flight` decides the order of their replies.
+    async fn serve_concurrently(
         &mut self,
-        mut in_flight: Q,
+        mut in_flight: impl futures_util::Stream<Item = Served> + Extend<BoxFuture<'static, Served>> + Unpin,
         purpose: Purpose,
         handler: &Arc<dyn RequestHandler>,
     ) -> io::Result<()> {
         loop {
             let has_room = self.holdings.charge(self.reader.unread().len());
-            let step = if in_flight.request_count() == 0 {
+            let (requests, _) = in_flight.size_hint();
+            let step = if requests == 0 {
                 Either::Second(self.next_request().await)
-            } else if in_flight.request_count() >= MAX_IN_FLIGHT || !has_room {
+            } else if requests >= MAX_IN_FLIGHT || !has_room {
                 Either::First(completed(&mut in_flight).await)
             } else {
                 select(completed(&mut in_flight), self.next_request()).await
@@ -328,15 +306,15 @@ where
                     if let Request::Read(question) = request {
                         let read = handler.read(question);
                         let unserved = || Reply::Failed("the read was not served".to_owned());
-                        in_flight.add(Box::pin(async move {
+                        let served = async move {
                             Served { number, answer: read.await.map_or_else(unserved, Reply::Read), bytes }
-                        }));
+                        };
+                        in_flight.extend([served.boxed()]);
                         continue;
                     }
                     let served = handler.clone().handle(request);
-                    in_flight.add(Box::pin(at_once(async move {
-                        Served { number, answer: served.await, bytes }
-                    })));
+                    let served = at_once(async move { Served { number, answer: served.await, bytes } });
+                    in_flight.extend([served.boxed()]);
                 }
             }
         }
@@ -515,7 +493,7 @@ struct Replies {
 }
 
 /// The replies of requests that have been served, at least one.
-async fn completed(in_flight: &mut impl InFlight) -> Replies {
+async fn completed(in_flight: &mut (impl futures_util::Stream<Item = Served> + Unpin)) -> Replies {
     let mut replies = Replies::default();
     poll_fn(|cx| {
         while replies.frames.len() < REPLIES_BYTES
@@ -557,7 +535,7 @@ mod tests {
                         sender.send(number).await.expect("space in the channel");
                         Served { number, answer: std::future::pending().await, bytes: 0 }
                     };
-                    in_flight.add(Box::pin(at_once(request)));
+                    in_flight.push_back(at_once(request).boxed());
                     assert!(in_flight.poll_next_unpin(cx).is_pending());
                 }
                 Poll::Ready(())
