@@ -17,7 +17,7 @@ pub(crate) fn main_file_among(names: &[String]) -> Option<&'static str> {
 
 /// The same for the data directory `disk`.
 pub(crate) async fn main_file(disk: &impl Disk) -> Result<Option<&'static str>, CheckpointError> {
-    let names = names_in(disk, DIRECTORY).await.map_err(|error| format_2::io_failure(DIRECTORY, error))?;
+    let names = names_in(disk, DIRECTORY).await.map_err(|error| CheckpointError::io(DIRECTORY, error))?;
     Ok(main_file_among(&names))
 }
 

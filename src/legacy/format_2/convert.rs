@@ -5,11 +5,11 @@
 //! removed last. An interruption at any step leaves a directory that this build opens, and so does one of 0.1.4's
 //! conversion in the other direction.
 
-use std::io::{self, ErrorKind};
+use std::io;
 
-use super::{FILE, io_failure, read};
+use super::{FILE, read};
 use crate::runtime::{Disk, File, OpenMode, Runtime, names_in, replace_file};
-use crate::store::checkpoint::{CheckpointError, DIRECTORY, write_converted};
+use crate::store::checkpoint::{self, CheckpointError, DIRECTORY, write_converted};
 use crate::store::codec::{identity, meta};
 
 /// What older builds leave beside the database: one under construction, and the mark of a failed sync.
@@ -17,7 +17,7 @@ const LEFTOVERS: [&str; 2] = ["next.redb", "suspect"];
 
 /// Converts the locked data directory `disk` as far as it has format 2. Its log stays as it is.
 pub(crate) async fn convert<R: Runtime>(disk: &R::Disk, table_bytes: u64) -> Result<(), CheckpointError> {
-    let (folder, failed) = (disk.subdirectory(DIRECTORY), |error| io_failure(DIRECTORY, error));
+    let (folder, failed) = (disk.subdirectory(DIRECTORY), |error| CheckpointError::io(DIRECTORY, error));
     let names = names_in(disk, DIRECTORY).await.map_err(failed)?;
     let [unfinished, suspect] = LEFTOVERS.map(|name| names.iter().any(|other| other == name).then_some(name));
     remove(&folder, unfinished).await?;
@@ -31,7 +31,7 @@ pub(crate) async fn convert<R: Runtime>(disk: &R::Disk, table_bytes: u64) -> Res
     sometimes!("a converted checkpoint is complete beside the old one");
     fence(disk).await.map_err(failed)?;
     remove(&folder, Some(FILE)).await?;
-    folder.sync_dir("").await.map_err(|error| io_failure(FILE, error))?;
+    folder.sync_dir("").await.map_err(|error| CheckpointError::io(FILE, error))?;
     remove(&folder, suspect).await?;
     R::release_memory();
     tracing::info!(path, "converted the checkpoint to format 3");
@@ -50,8 +50,5 @@ async fn fence(disk: &impl Disk) -> io::Result<()> {
 
 async fn remove(folder: &impl Disk, name: Option<&str>) -> Result<(), CheckpointError> {
     let Some(name) = name else { return Ok(()) };
-    match folder.remove(name).await {
-        Err(error) if error.kind() != ErrorKind::NotFound => Err(io_failure(name, error)),
-        _ => Ok(()),
-    }
+    checkpoint::remove(folder, name).await
 }

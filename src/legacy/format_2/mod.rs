@@ -11,7 +11,6 @@ mod save;
 mod tables;
 
 pub(crate) use convert::convert;
-pub(super) use error::io_failure;
 pub(super) use rows::read_rows;
 pub use tables::FILE;
 
@@ -46,7 +45,7 @@ fn with_database<T>(
     read: impl FnOnce(&Database) -> Result<T, CheckpointError>,
 ) -> Result<T, CheckpointError> {
     let file = folder.block_file(FILE, OpenMode::Read).and_then(Overlay::new);
-    let file = file.map_err(|error| io_failure(FILE, error))?;
+    let file = file.map_err(|error| CheckpointError::io(FILE, error))?;
     guarded(|| read(&OpenDatabase::new(backend::open(file)?)))
 }
 
@@ -55,7 +54,7 @@ pub async fn write<R: Runtime>(folder: R::Disk, name: String, loaded: Loaded) ->
     let Loaded { state, applied, membership } = loaded;
     let (view, meta) = (state.view(), Meta { applied, membership, state: state.meta(), rows: 0 });
     let work = R::spawn_blocking("checkpoint", move || {
-        let failed = |error| io_failure(&name, error);
+        let failed = |error| CheckpointError::io(&name, error);
         let file = folder.block_file(&name, OpenMode::CreateNew).map_err(failed)?;
         // redb does not report a sync that fails while it closes the database. A second handle learns of it.
         let witness = folder.block_file(&name, OpenMode::Write).map_err(failed)?;

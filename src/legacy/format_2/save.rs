@@ -2,7 +2,7 @@
 
 use redb::{Database, Durability, WriteTransaction};
 
-use super::error::{failure, io_failure};
+use super::error::failure;
 use super::tables::FILE;
 use super::tables::{LEASES, ROWS, row_key, write_meta};
 use crate::state::View;
@@ -49,7 +49,8 @@ fn write_rows(
     let (mut bytes, mut buffer) = (0, Vec::new());
     for record in records {
         buffer.clear();
-        let loaded = record.load(Reads::Blocking).map_err(|unread| io_failure(FILE, unread.error))?;
+        let loaded =
+            record.load(Reads::Blocking).map_err(|unread| CheckpointError::io(FILE, unread.error))?;
         row::encode(&loaded, &mut buffer);
         table.insert(&row_key(record.revision()), buffer.as_slice()).map_err(failure)?;
         bytes += buffer.len();

@@ -45,7 +45,7 @@ impl CheckpointError {
     pub const WRITTEN_ANEW: &str =
         "the checkpoint is corrupt and is being rewritten; check this machine's disk";
 
-    pub(super) fn io(file: &str, error: io::Error) -> Self {
+    pub(crate) fn io(file: &str, error: io::Error) -> Self {
         CheckpointError::Io { file: file.to_owned(), error }
     }
 

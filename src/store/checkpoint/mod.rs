@@ -84,7 +84,7 @@ pub(crate) const RESERVE: &str = reserve::FILE;
 pub(crate) const TABLE_BYTES: u64 = 64_000_000;
 
 /// Removes a file if it exists.
-async fn remove(folder: &impl Disk, name: &str) -> Result<(), CheckpointError> {
+pub(crate) async fn remove(folder: &impl Disk, name: &str) -> Result<(), CheckpointError> {
     match folder.remove(name).await {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(CheckpointError::io(name, error)),
         _ => Ok(()),
