@@ -159,6 +159,19 @@ impl LeaseTick {
 }
 
 impl Command {
+    /// The command's transaction, and all nested ones.
+    pub(crate) fn transactions(&self) -> Vec<&TxnRequest> {
+        let Command::Txn(txn) = self else { return Vec::new() };
+        let (mut all, mut next) = (vec![txn], 0);
+        while let Some(txn) = all.get(next).copied() {
+            all.extend(
+                txn.ops().filter_map(|op| if let RequestOp::Txn(nested) = op { Some(nested) } else { None }),
+            );
+            next += 1;
+        }
+        all
+    }
+
     /// The puts of all branches.
     pub(crate) fn puts(&self) -> Vec<&PutRequest> {
         let mut ops: Vec<&RequestOp> = match self {

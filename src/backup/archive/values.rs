@@ -14,9 +14,7 @@ use crate::state::Logged;
 use crate::state::reads_values;
 use crate::store::codec::log::piece;
 use crate::store::codec::{logged_in, snapshot};
-use crate::types::{
-    Command, CompareTarget, Event, KeyValue, Place, Reads, RequestOp, TxnRequest, Value, ValueFile,
-};
+use crate::types::{Command, CompareTarget, Event, KeyValue, Place, Reads, Value, ValueFile};
 
 /// The first values of a replay stay in memory up to this size, and so do the last ones that were downloaded again.
 pub(crate) const RESIDENT_BYTES: u64 = if cfg!(any(test, mutants)) { 2048 } else { 16 << 20 };
@@ -176,25 +174,11 @@ fn candidates_in(object: Object, content: Bytes) -> Option<Candidates> {
 
 /// The values that `command` puts or compares.
 fn values_in(command: &Command) -> Vec<&Bytes> {
-    fn in_txn<'a>(txn: &'a TxnRequest, values: &mut Vec<&'a Bytes>) {
-        for compare in &txn.compare {
-            if let CompareTarget::Value(value) = &compare.target {
-                values.push(value);
-            }
+    let mut values: Vec<&Bytes> = command.puts().into_iter().map(|put| &put.value).collect();
+    for compare in command.transactions().into_iter().flat_map(|txn| &txn.compare) {
+        if let CompareTarget::Value(value) = &compare.target {
+            values.push(value);
         }
-        for op in txn.ops() {
-            match op {
-                RequestOp::Put(put) => values.push(&put.value),
-                RequestOp::Txn(nested) => in_txn(nested, values),
-                RequestOp::Range(_) | RequestOp::DeleteRange(_) => {}
-            }
-        }
-    }
-    let mut values = Vec::new();
-    match command {
-        Command::Put(put) => values.push(&put.value),
-        Command::Txn(txn) => in_txn(txn, &mut values),
-        _ => {}
     }
     values
 }

@@ -83,7 +83,7 @@ impl<'a> Replay<'a> {
     }
 
     fn apply_v3(&mut self, envelope: &Envelope) {
-        let (txns, puts) = (transactions(&envelope.command), envelope.command.puts());
+        let (txns, puts) = (envelope.command.transactions(), envelope.command.puts());
         let compares = || txns.iter().flat_map(|txn| &txn.compare);
         let lost = &self.base.losses.lost;
         let mut by_value = compares().filter(|compare| matches!(compare.target, CompareTarget::Value(_)));
@@ -205,27 +205,12 @@ fn renumbered(record: &KeyValue, first: i64) -> Result<KeyValue, OpenError> {
     Ok(KeyValue::new(fields, record.key(), &record.fetch(Reads::Blocking).map_err(unreadable)?))
 }
 
-/// The transaction of `command`, and all nested ones.
-fn transactions(command: &Command) -> Vec<&TxnRequest> {
-    let Command::Txn(txn) = command else { return Vec::new() };
-    let (mut all, mut next): (Vec<&TxnRequest>, _) = (vec![txn], 0);
-    while let Some(txn) = all.get(next).copied() {
-        for op in txn.ops() {
-            if let RequestOp::Txn(nested) = op {
-                all.push(nested);
-            }
-        }
-        next += 1;
-    }
-    all
-}
-
 /// Those of all branches.
 fn deleted_ranges(command: &Command) -> Vec<&KeyRange> {
     if let Command::DeleteRange(delete) = command {
         return vec![&delete.range];
     }
-    let ops = transactions(command).into_iter().flat_map(TxnRequest::ops);
+    let ops = command.transactions().into_iter().flat_map(TxnRequest::ops);
     ops.filter_map(|op| if let RequestOp::DeleteRange(delete) = op { Some(&delete.range) } else { None })
         .collect()
 }
