@@ -31,11 +31,6 @@ impl Member {
     pub fn is_started(&self) -> bool {
         !self.name.is_empty()
     }
-
-    /// The address for other members, from the first peer URL: `host:port`, or `https://host:port`.
-    pub fn peer_address(&self) -> Option<&str> {
-        self.peer_urls.first().map(|url| url.strip_prefix("http://").unwrap_or(url))
-    }
 }
 
 /// A change of the member list.
