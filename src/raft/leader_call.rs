@@ -1,7 +1,6 @@
 //! Calls to the leader: a request is served here if this member leads, else forwarded by one hop. After a
 //! refusal the leader is looked up and called again, until a deadline.
 
-use std::fmt;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -29,13 +28,16 @@ pub trait LeaderRequest: Sync {
 }
 
 /// The reason why a call to the leader failed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CallError {
     /// No leader accepted the request before the deadline. A proposal is not in the log.
+    #[error("no leader accepted the request in time")]
     NoLeader,
     /// The outcome is unknown. A proposal may be in the log.
+    #[error("the outcome is unknown")]
     Unknown,
     /// This member stops. A proposal is not in the log.
+    #[error("the member is stopping")]
     Stopped,
 }
 
@@ -44,16 +46,6 @@ impl CallError {
     #[cfg(any(test, mutants))]
     pub fn is_definite(self) -> bool {
         !matches!(self, CallError::Unknown)
-    }
-}
-
-impl fmt::Display for CallError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            CallError::NoLeader => "no leader accepted the request in time",
-            CallError::Unknown => "the outcome is unknown",
-            CallError::Stopped => "the member is stopping",
-        })
     }
 }
 

@@ -1,7 +1,5 @@
 //! Restores the state from a checkpoint or a snapshot.
 
-use std::fmt;
-
 use super::client_table::ClientTable;
 use super::digest::{self, Accumulators};
 use super::{Alarms, State, StateMeta};
@@ -12,17 +10,30 @@ use crate::state::mvcc::{BadHistory, Store};
 use crate::types::{Digest, KeyValue, LeaseId, LeaseRecord, Revision, limits};
 
 /// An error in a restored state.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RestoreError {
     /// The records are not a valid history.
+    #[error("{0}")]
     History(BadHistory),
     /// This build does not support the state's level.
+    #[error(
+        "state machine version {0} is not in {min}..={max}, the versions of this build",
+        min = limits::MIN_LEVEL,
+        max = limits::MAX_LEVEL
+    )]
     Level(u32),
     /// A lease, member or client with this id, or the alarm of a member, is repeated or invalid.
+    #[error("lease, member, alarm or client {0:x} is duplicated or invalid")]
     Entry(i64),
     /// A user or role with this name is repeated or invalid.
+    #[error("user or role {0:?} is duplicated or invalid")]
     Auth(String),
     /// A record names a lease that does not exist.
+    #[error(
+        "the record at revision {}.{} refers to lease {lease:x}, which does not exist",
+        record.main,
+        record.sub
+    )]
     Lease {
         /// The record's revision.
         record: Revision,
@@ -30,6 +41,7 @@ pub enum RestoreError {
         lease: LeaseId,
     },
     /// The digest's sum over the restored state differs from the stored one.
+    #[error("digest sum {restored:032x} of the restored state does not match the stored {stored:032x}")]
     Sum {
         /// The stored sum.
         stored: Digest,
@@ -37,39 +49,6 @@ pub enum RestoreError {
         restored: Digest,
     },
 }
-
-impl fmt::Display for RestoreError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            RestoreError::History(bad) => bad.fmt(f),
-            RestoreError::Level(level) => write!(
-                f,
-                "state machine version {level} is not in {}..={}, the versions of this build",
-                limits::MIN_LEVEL,
-                limits::MAX_LEVEL
-            ),
-            RestoreError::Entry(id) => {
-                write!(f, "lease, member, alarm or client {id:x} is duplicated or invalid")
-            }
-            RestoreError::Auth(name) => write!(f, "user or role {name:?} is duplicated or invalid"),
-            RestoreError::Lease { record, lease } => {
-                let Revision { main, sub } = record;
-                write!(
-                    f,
-                    "the record at revision {main}.{sub} refers to lease {lease:x}, which does not exist"
-                )
-            }
-            RestoreError::Sum { stored, restored } => {
-                write!(
-                    f,
-                    "digest sum {restored:032x} of the restored state does not match the stored {stored:032x}"
-                )
-            }
-        }
-    }
-}
-
-impl std::error::Error for RestoreError {}
 
 impl State {
     /// Restores the state. `records` are in revision order and may include compacted ones, which

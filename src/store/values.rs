@@ -5,7 +5,6 @@
 //! it in parallel. A record is identical on all members, so a corrupt value is requested from them by revision.
 
 use std::collections::BTreeSet;
-use std::fmt;
 use std::marker::PhantomData;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
@@ -56,7 +55,8 @@ pub(crate) enum Caching {
 }
 
 /// Why values are not at hand. The text names their keys.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("{0}")]
 pub(crate) enum LoadError {
     /// Another attempt may succeed.
     Unavailable(Arc<str>),
@@ -73,13 +73,6 @@ enum Missing {
     Lost,
     Unavailable,
     Compacted,
-}
-
-impl fmt::Display for LoadError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (LoadError::Unavailable(text) | LoadError::Lost(text) | LoadError::Compacted(text)) = self;
-        f.write_str(text)
-    }
 }
 
 /// A released value is not damaged, so no other member is asked for it.

@@ -1,9 +1,8 @@
 //! The error of opening a member.
 
-use std::fmt;
-
 /// Why a member cannot open, with a message of one line that includes the remedy.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
 pub enum OpenError {
     /// The configuration is inconsistent, or does not match the data directory.
     Config(String),
@@ -24,20 +23,8 @@ impl OpenError {
     }
 }
 
-impl fmt::Display for OpenError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (OpenError::Config(message)
-        | OpenError::Disk(message)
-        | OpenError::Damaged(message)
-        | OpenError::Listen(message)) = self;
-        f.write_str(message)
-    }
-}
-
 impl From<OpenError> for String {
     fn from(error: OpenError) -> Self {
         error.to_string()
     }
 }
-
-impl std::error::Error for OpenError {}

@@ -1,20 +1,23 @@
 //! How a replay takes processor time and memory, and why it fails.
 
-use std::fmt;
 use std::io;
 
 use super::objects::is_unusable;
 
 /// Why a backup was not replayed.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Failure {
     /// Nothing is known about the backup.
+    #[error("{0}")]
     Unreachable(String),
     /// An object is missing or corrupt.
+    #[error("{0}")]
     Damaged(String),
     /// The objects are intact, but they do not give the state that their writer had.
+    #[error("{0}")]
     Mismatch(String),
     /// The [`Pace`] has refused a step.
+    #[error("there is not enough memory")]
     NoMemory,
 }
 
@@ -22,17 +25,6 @@ impl From<io::Error> for Failure {
     fn from(error: io::Error) -> Self {
         let text = format!("the backup cannot be read: {error}");
         if is_unusable(&error) { Failure::Damaged(text) } else { Failure::Unreachable(text) }
-    }
-}
-
-impl fmt::Display for Failure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Failure::Unreachable(text) | Failure::Damaged(text) | Failure::Mismatch(text) => {
-                f.write_str(text)
-            }
-            Failure::NoMemory => f.write_str("there is not enough memory"),
-        }
     }
 }
 

@@ -1,6 +1,5 @@
 //! Reads files that anybody may have made or damaged. Memory is bounded by the longest page on the way to a record.
 
-use std::fmt;
 use std::io;
 
 use super::page::{
@@ -36,29 +35,14 @@ impl Source for [u8] {
 }
 
 /// The reason why a file cannot be read.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum FileError {
     /// The operating system cannot read it.
-    Io(io::Error),
+    #[error(transparent)]
+    Io(#[from] io::Error),
     /// Its content is not valid.
+    #[error("{0}")]
     Damaged(String),
-}
-
-impl fmt::Display for FileError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            FileError::Io(error) => error.fmt(f),
-            FileError::Damaged(reason) => f.write_str(reason),
-        }
-    }
-}
-
-impl std::error::Error for FileError {}
-
-impl From<io::Error> for FileError {
-    fn from(error: io::Error) -> Self {
-        FileError::Io(error)
-    }
 }
 
 fn damaged(reason: String) -> FileError {

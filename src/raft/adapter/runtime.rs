@@ -37,14 +37,9 @@ impl<S: Future<Output = ()>, F: Future> Future for Timeout<S, F> {
 }
 
 /// The deadline of a [`Timeout`] passed.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("the deadline passed")]
 pub struct Elapsed;
-
-impl fmt::Display for Elapsed {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("the deadline passed")
-    }
-}
 
 /// A [`runtime::Instant`] with the runtime that it was read from, as openraft's traits require.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -1,7 +1,7 @@
 //! Opens the connection of a link: a dial or a callback, then the handshake.
 
+use std::io;
 use std::sync::Arc;
-use std::{fmt, io};
 
 use tokio::io::{AsyncWriteExt, ReadHalf, WriteHalf};
 
@@ -36,19 +36,12 @@ pub(super) struct Welcomed<R: Runtime> {
 }
 
 /// A refusal that will not pass.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{reason}")]
 struct Objected {
     objection: Objection,
     reason: String,
 }
-
-impl fmt::Display for Objected {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.reason)
-    }
-}
-
-impl std::error::Error for Objected {}
 
 fn denied(objection: Option<Objection>, reason: String) -> io::Error {
     match objection {

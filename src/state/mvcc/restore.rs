@@ -1,7 +1,5 @@
 //! Restores the store from the records of a checkpoint or snapshot.
 
-use std::fmt;
-
 use super::count::Counts;
 use super::index::Index;
 use super::mutant_breaks_history;
@@ -14,9 +12,10 @@ use crate::types::{KeyValue, Revision};
 const MAX_REVISION: i64 = i64::MAX / 2;
 
 /// An error in restored records.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BadHistory {
     /// The pair of revision and compact revision is impossible.
+    #[error("revision {revision} with compact revision {compact_revision} is invalid")]
     Revisions {
         /// The restored revision.
         revision: i64,
@@ -24,25 +23,14 @@ pub enum BadHistory {
         compact_revision: i64,
     },
     /// The record is not after the preceding one, or its `previous` is not before it.
+    #[error("the record at revision {}.{} is out of order or links forward", .0.main, .0.sub)]
     Order(Revision),
     /// The record is newer than the store's revision.
+    #[error("the record at revision {}.{} is newer than the store", .0.main, .0.sub)]
     Future(Revision),
     /// No record has this revision.
+    #[error("the record at revision {}.{} is missing", .0.main, .0.sub)]
     Gap(Revision),
-}
-
-impl fmt::Display for BadHistory {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (at, what) = match self {
-            BadHistory::Revisions { revision, compact_revision } => {
-                return write!(f, "revision {revision} with compact revision {compact_revision} is invalid");
-            }
-            BadHistory::Order(at) => (at, "is out of order or links forward"),
-            BadHistory::Future(at) => (at, "is newer than the store"),
-            BadHistory::Gap(at) => (at, "is missing"),
-        };
-        write!(f, "the record at revision {}.{} {what}", at.main, at.sub)
-    }
 }
 
 /// The `previous` revision of a record, and that record's position among the restored ones.

@@ -1,6 +1,5 @@
 //! Errors of reading and writing a checkpoint.
 
-use std::fmt;
 use std::io;
 
 use crate::runtime::{is_disk_full, is_refusal};
@@ -9,9 +8,10 @@ use crate::store::codec::CodecError;
 use crate::types::{Unread, is_unreadable};
 
 /// A checkpoint cannot be read or written.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum CheckpointError {
     /// A disk operation failed.
+    #[error("checkpoint {file}: {error}")]
     Io {
         /// The file or folder.
         file: String,
@@ -19,8 +19,10 @@ pub enum CheckpointError {
         error: io::Error,
     },
     /// A database of format 1 or 2 is corrupt.
+    #[error("checkpoint database is corrupt: {0}")]
     Damaged(String),
     /// A file, or a row of the database, is corrupt.
+    #[error("checkpoint {row}: {error}")]
     Row {
         /// Its name.
         row: String,
@@ -28,6 +30,7 @@ pub enum CheckpointError {
         error: CodecError,
     },
     /// The number of rows is wrong.
+    #[error("checkpoint has {found} rows, expected {recorded}")]
     Count {
         /// Number in the meta row.
         recorded: u64,
@@ -35,8 +38,10 @@ pub enum CheckpointError {
         found: u64,
     },
     /// The rows decode, but do not form a valid state.
+    #[error("checkpoint: {0}")]
     State(RestoreError),
     /// The operation was aborted, or an earlier save failed. The node must stop.
+    #[error("checkpoint: stopped after an earlier failure")]
     Stopped,
 }
 
@@ -136,20 +141,3 @@ pub(crate) fn if_usable<T>(read: Result<T, CheckpointError>) -> Result<Option<T>
         read => Ok(read.ok()),
     }
 }
-
-impl fmt::Display for CheckpointError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            CheckpointError::Io { file, error } => write!(f, "checkpoint {file}: {error}"),
-            CheckpointError::Damaged(message) => write!(f, "checkpoint database is corrupt: {message}"),
-            CheckpointError::Row { row, error } => write!(f, "checkpoint {row}: {error}"),
-            CheckpointError::Count { recorded, found } => {
-                write!(f, "checkpoint has {found} rows, expected {recorded}")
-            }
-            CheckpointError::State(error) => write!(f, "checkpoint: {error}"),
-            CheckpointError::Stopped => f.write_str("checkpoint: stopped after an earlier failure"),
-        }
-    }
-}
-
-impl std::error::Error for CheckpointError {}

@@ -1,11 +1,10 @@
 //! Errors of decoding.
 
-use std::fmt;
-
 /// Bytes from the disk or from another member that do not decode. `subject` names what was being decoded.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CodecError {
     /// The bytes do not begin with the expected magic number.
+    #[error("{subject}: wrong magic number {found:#010x}")]
     Magic {
         /// What was being decoded.
         subject: &'static str,
@@ -13,6 +12,7 @@ pub enum CodecError {
         found: u32,
     },
     /// A format version that this build does not know.
+    #[error("{subject}: kind {kind} has format version {found}, but this build supports up to {known}")]
     Version {
         /// What was being decoded.
         subject: &'static str,
@@ -24,6 +24,7 @@ pub enum CodecError {
         known: u16,
     },
     /// A frame, record or payload kind that this build does not know.
+    #[error("{subject}: unknown kind {found} of format version {version}")]
     Kind {
         /// What was being decoded.
         subject: &'static str,
@@ -33,6 +34,7 @@ pub enum CodecError {
         version: u16,
     },
     /// The stored checksum differs from the computed one.
+    #[error("{subject}: checksum is {computed:#010x}, expected {stored:#010x}")]
     Checksum {
         /// What was being decoded.
         subject: &'static str,
@@ -42,6 +44,7 @@ pub enum CodecError {
         computed: u32,
     },
     /// The bytes end too early.
+    #[error("{subject}: {found} bytes, expected {needed}")]
     Short {
         /// What was being decoded.
         subject: &'static str,
@@ -51,6 +54,7 @@ pub enum CodecError {
         found: usize,
     },
     /// A length above its limit.
+    #[error("{subject}: length {found} exceeds the limit of {limit}")]
     TooLong {
         /// What was being decoded.
         subject: &'static str,
@@ -60,11 +64,13 @@ pub enum CodecError {
         limit: usize,
     },
     /// Transactions nested deeper than `limits::MAX_TXN_DEPTH`.
+    #[error("transaction: nested deeper than {limit}")]
     TooDeep {
         /// The limit.
         limit: usize,
     },
     /// Any other error.
+    #[error("{subject}: {reason}")]
     Malformed {
         /// What was being decoded.
         subject: &'static str,
@@ -83,37 +89,3 @@ impl CodecError {
         }
     }
 }
-
-impl fmt::Display for CodecError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            CodecError::Magic { subject, found } => {
-                write!(f, "{subject}: wrong magic number {found:#010x}")
-            }
-            CodecError::Version { subject, kind, found, known } => {
-                write!(
-                    f,
-                    "{subject}: kind {kind} has format version {found}, but this build supports up to {known}"
-                )
-            }
-            CodecError::Kind { subject, found, version } => {
-                write!(f, "{subject}: unknown kind {found} of format version {version}")
-            }
-            CodecError::Checksum { subject, stored, computed } => {
-                write!(f, "{subject}: checksum is {computed:#010x}, expected {stored:#010x}")
-            }
-            CodecError::Short { subject, needed, found } => {
-                write!(f, "{subject}: {found} bytes, expected {needed}")
-            }
-            CodecError::TooLong { subject, found, limit } => {
-                write!(f, "{subject}: length {found} exceeds the limit of {limit}")
-            }
-            CodecError::TooDeep { limit } => {
-                write!(f, "transaction: nested deeper than {limit}")
-            }
-            CodecError::Malformed { subject, reason } => write!(f, "{subject}: {reason}"),
-        }
-    }
-}
-
-impl std::error::Error for CodecError {}
