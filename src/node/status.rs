@@ -116,15 +116,10 @@ impl<R: Runtime> Node<R> {
         self.inner.consensus.is_stuck()
     }
 
-    /// Checks that the caller may defragment, and does nothing else. Errors as those of [`Node::permit_admin`].
-    pub fn defragment(&self, context: RequestContext) -> Result<(), Error> {
-        self.permit_admin(context)
-    }
-
     /// Maintenance.Defragment, for root: gives disk space back. Errors: NoSpace, Stopped; as those of
     /// [`Node::permit_admin`].
     pub async fn defragment_files(&self, context: RequestContext) -> Result<(), Error> {
-        self.defragment(context)?;
+        self.permit_admin(context)?;
         let (metrics, began) = (&self.inner.metrics, R::now());
         let _running = metrics.defragmentations.clone();
         match select(self.stopping(), self.inner.consensus.defragment()).await {
