@@ -7,6 +7,7 @@
 #[doc(hidden)]
 pub mod allocations;
 mod auth;
+pub(crate) mod avl;
 mod command;
 mod disposal;
 mod error;
