@@ -113,26 +113,15 @@ pub(crate) struct OpenStorage<R: Runtime> {
 }
 
 /// The reason why a member cannot start.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum ConsensusError {
     /// The disk refuses an operation.
+    #[error("cannot use the data directory: {0}; check the disk")]
     Disk(io::Error),
     /// The recovered data cannot be used. Holds the reason as a sentence.
+    #[error("{0}")]
     Unusable(String),
 }
-
-impl fmt::Display for ConsensusError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            ConsensusError::Disk(error) => {
-                write!(f, "cannot use the data directory: {error}; check the disk")
-            }
-            ConsensusError::Unusable(reason) => f.write_str(reason),
-        }
-    }
-}
-
-impl std::error::Error for ConsensusError {}
 
 impl<R: Runtime> Consensus<R> {
     /// Recovers the member in the data directory `disk`, and serves its peers on `listeners`.

@@ -44,16 +44,9 @@ pub struct Task<T> {
 }
 
 /// The task ended without a result: it panicked or was aborted.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the task ended without a result (it panicked or was aborted)")]
 pub struct TaskError;
-
-impl fmt::Display for TaskError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("the task ended without a result (it panicked or was aborted)")
-    }
-}
-
-impl std::error::Error for TaskError {}
 
 impl<T> Task<T> {
     /// The handle of a task that sends its result to `result` and that `guard` aborts.

@@ -1,7 +1,5 @@
 //! Keys of another etcd cluster, read and written as one of its users.
 
-use std::fmt;
-
 use etched_proto::etcdserverpb as pb;
 use etched_proto::etcdserverpb::auth_client::AuthClient;
 use etched_proto::etcdserverpb::kv_client::KvClient;
@@ -31,22 +29,14 @@ pub struct FoundKey {
 }
 
 /// The reason why a request failed.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
 pub enum KeysError {
     /// There is no connection, or the cluster is not available. Another attempt may succeed.
     Unavailable(String),
     /// The cluster refuses the request.
     Refused(String),
 }
-
-impl fmt::Display for KeysError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (KeysError::Unavailable(reason) | KeysError::Refused(reason)) = self;
-        f.write_str(reason)
-    }
-}
-
-impl std::error::Error for KeysError {}
 
 impl From<GrpcChannelError> for KeysError {
     fn from(error: GrpcChannelError) -> Self {

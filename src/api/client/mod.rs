@@ -7,7 +7,6 @@ mod operator;
 pub use keys::{FoundKey, KeysClient, KeysError};
 pub(crate) use operator::{CallError, OperatorClient, Token};
 
-use std::fmt;
 use std::future::Future;
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -26,16 +25,9 @@ use crate::types::Url;
 const STREAM_WINDOW_BYTES: u32 = 1024 * 1024;
 
 /// The reason why a connection failed.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
 pub struct GrpcChannelError(String);
-
-impl fmt::Display for GrpcChannelError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
-}
-
-impl std::error::Error for GrpcChannelError {}
 
 /// One HTTP/2 connection to a member; clones share it.
 #[derive(Clone)]

@@ -1,15 +1,15 @@
 //! Errors of opening a log.
 
-use std::fmt;
 use std::io;
 
 use crate::store::codec::CodecError;
 use crate::types::is_unreadable;
 
 /// The log cannot be opened, and the node must not start.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum WalError {
     /// A disk operation failed.
+    #[error("log {file}: {error}")]
     Io {
         /// The file or folder.
         file: String,
@@ -17,6 +17,7 @@ pub enum WalError {
         error: io::Error,
     },
     /// Bytes that were durable are damaged.
+    #[error("log {file}: corrupt at offset {offset}: {reason}")]
     Corrupt {
         /// The segment's file.
         file: String,
@@ -26,6 +27,7 @@ pub enum WalError {
         reason: String,
     },
     /// Another build wrote the log in a format that this build does not know.
+    #[error("log {file}: at offset {offset}: {error}")]
     Format {
         /// The segment's file.
         file: String,
@@ -35,6 +37,7 @@ pub enum WalError {
         error: CodecError,
     },
     /// A segment's file is shorter than it was.
+    #[error("log {file}: the file had {file_bytes} bytes and now has {found}")]
     Shortened {
         /// The segment's file.
         file: String,
@@ -44,6 +47,7 @@ pub enum WalError {
         found: u64,
     },
     /// The newest segment is not there.
+    #[error("log {file}: the newest segment is missing, along with the entries that it held")]
     Deleted {
         /// The segment's file.
         file: String,
@@ -51,6 +55,7 @@ pub enum WalError {
         newest: u64,
     },
     /// Entries that were not purged are in no segment.
+    #[error("log entries {from} to {} are missing before segment {file}", .to - 1)]
     Missing {
         /// First missing index.
         from: u64,
@@ -81,26 +86,3 @@ impl WalError {
         matches!(self, WalError::Format { error, .. } if error.is_newer_format())
     }
 }
-
-impl fmt::Display for WalError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            WalError::Io { file, error } => write!(f, "log {file}: {error}"),
-            WalError::Corrupt { file, offset, reason } => {
-                write!(f, "log {file}: corrupt at offset {offset}: {reason}")
-            }
-            WalError::Format { file, offset, error } => write!(f, "log {file}: at offset {offset}: {error}"),
-            WalError::Shortened { file, file_bytes, found } => {
-                write!(f, "log {file}: the file had {file_bytes} bytes and now has {found}")
-            }
-            WalError::Deleted { file, .. } => {
-                write!(f, "log {file}: the newest segment is missing, along with the entries that it held")
-            }
-            WalError::Missing { from, to, file } => {
-                write!(f, "log entries {from} to {} are missing before segment {file}", to - 1)
-            }
-        }
-    }
-}
-
-impl std::error::Error for WalError {}
