@@ -35,6 +35,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     descriptors.file.iter_mut().for_each(|file| file.source_code_info = None);
     std::fs::write(format!("{out_dir}/descriptors.bin"), descriptors.encode_to_vec())?;
     tonic_prost_build::configure()
+        .build_server(false)
         .build_transport(false)
         .bytes(".")
         .btree_map(".")

@@ -63,7 +63,6 @@ async fn call_service<R: Runtime>(
     let call = match service(path) {
         "etcdserverpb.Watch" => return watch::call(node, request),
         "etcdserverpb.Lease" => return lease::call(node, request).await,
-        "etcdserverpb.Auth" => return auth::call(node, request).await,
         _ if path == snapshot::PATH => return snapshot::call(node, request).await,
         _ if election_leader::PATHS.contains(&path) => return election_leader::call(node, request).await,
         // In a list of URLs, two bytes become a string.
@@ -72,6 +71,7 @@ async fn call_service<R: Runtime>(
     };
     // Boxed, so that no request takes the memory of another service's future.
     match service(call.path()) {
+        "etcdserverpb.Auth" => Box::pin(auth::serve(&call)).await,
         "etcdserverpb.Cluster" => Box::pin(cluster::serve(&call)).await,
         "etcdserverpb.Maintenance" => Box::pin(maintenance::serve(&call)).await,
         "etchedpb.Insight" => Box::pin(insight::serve(&call)).await,

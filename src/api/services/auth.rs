@@ -1,44 +1,24 @@
 //! etcdserverpb.Auth: users, roles and tokens (etcd:A1–A18). Long lists are not encoded on the connection's thread.
 
-use bytes::Bytes;
 use etched_proto::etcdserverpb as pb;
-use http::{Request, Response};
-use prost::Message;
+use http::Response;
 use tonic::Status;
 use tonic::body::Body;
-use tonic::metadata::MetadataMap;
 
-use super::notes;
+use super::call::Call;
 use crate::api::convert::{self, response_header};
 use crate::api::grpc::chunked_body::{List, list_response};
-use crate::api::grpc::framing::malformed_message;
-use crate::api::grpc::metadata::{anonymous_context, context};
+use crate::api::grpc::metadata::anonymous_context;
 use crate::api::grpc::response::unary_response;
 use crate::api::grpc::status::{status, unknown_method};
-use crate::api::grpc::unary_body::UnaryBody;
-use crate::api::http::request_body::RequestBody;
-use crate::node::Node;
-use crate::node::api::{Header, RequestContext};
+use crate::node::api::Header;
 use crate::runtime::Runtime;
 use crate::types::{AuthCommand, KeyRange};
 
-/// The copies of a request's content that exist until it is answered.
-const COPIES: usize = 4;
-
 /// Serves one request of the service.
-pub async fn call<R: Runtime>(
-    node: &Node<R>,
-    request: Request<RequestBody>,
-) -> Result<Response<Body>, Status> {
-    let (parts, body) = request.into_parts();
-    let (path, connection, memory) = (parts.uri.path(), body.connection(), body.memory().clone());
-    let origin = RequestContext { connection, ..RequestContext::default() };
-    let message = UnaryBody::new(body, &origin).read_encoded(node).await?;
-    let _charge = memory.reserve(COPIES * message.len()).map_err(status)?;
-    notes::note(node, path, message.clone());
-    let call = Call { node, metadata: MetadataMap::from_headers(parts.headers), connection, message };
-    match path.strip_prefix("/etcdserverpb.Auth/").unwrap_or_default() {
-        "AuthStatus" => call.status().await,
+pub async fn serve<R: Runtime>(call: &Call<'_, R>) -> Result<Response<Body>, Status> {
+    match call.path().strip_prefix("/etcdserverpb.Auth/").unwrap_or_default() {
+        "AuthStatus" => call.auth_status().await,
         "Authenticate" => call.authenticate().await,
         "UserAdd" => call.user_add().await,
         "UserChangePassword" => call.user_change_password().await,
@@ -48,8 +28,8 @@ pub async fn call<R: Runtime>(
         "RoleGet" => call.role_get().await,
         "RoleList" => call.role_list().await,
         method => {
-            let command = call.command(method)?.ok_or_else(|| unknown_method(path))?;
-            node.auth_change(command, call.context().await?).await.map(changed).map_err(status)
+            let command = call.auth_command(method)?.ok_or_else(|| unknown_method(call.path()))?;
+            call.node.auth_change(command, call.context().await?).await.map(changed).map_err(status)
         }
     }
 }
@@ -63,26 +43,9 @@ fn shown(header: Header) -> Option<pb::ResponseHeader> {
     Some(response_header(&header))
 }
 
-/// A request that has arrived.
-struct Call<'a, R: Runtime> {
-    node: &'a Node<R>,
-    metadata: MetadataMap,
-    connection: u64,
-    message: Bytes,
-}
-
 impl<R: Runtime> Call<'_, R> {
-    /// Copies the keys, so that a pending request keeps no buffer of its connection.
-    fn decode<M: Message + Default>(&self) -> Result<M, Status> {
-        M::decode(self.message.as_ref()).map_err(malformed_message)
-    }
-
-    async fn context(&self) -> Result<RequestContext, Status> {
-        Ok(RequestContext { connection: self.connection, ..context(self.node, &self.metadata).await? })
-    }
-
     /// `None` unless `method` is a change that needs no conversion.
-    fn command(&self, method: &str) -> Result<Option<AuthCommand>, Status> {
+    fn auth_command(&self, method: &str) -> Result<Option<AuthCommand>, Status> {
         Ok(Some(match method {
             "AuthEnable" => self.decode().map(|pb::AuthEnableRequest {}| AuthCommand::Enable)?,
             "AuthDisable" => self.decode().map(|pb::AuthDisableRequest {}| AuthCommand::Disable)?,
@@ -109,7 +72,7 @@ impl<R: Runtime> Call<'_, R> {
         }))
     }
 
-    async fn status(&self) -> Result<Response<Body>, Status> {
+    async fn auth_status(&self) -> Result<Response<Body>, Status> {
         let pb::AuthStatusRequest {} = self.decode()?;
         let (enabled, auth_revision, header) =
             self.node.auth_status(self.context().await?).await.map_err(status)?;
@@ -118,8 +81,7 @@ impl<R: Runtime> Call<'_, R> {
 
     async fn authenticate(&self) -> Result<Response<Body>, Status> {
         let pb::AuthenticateRequest { name, password } = self.decode()?;
-        let context =
-            RequestContext { connection: self.connection, ..anonymous_context(self.node, &self.metadata)? };
+        let context = self.on_connection(anonymous_context(self.node, &self.metadata)?);
         let (token, header) = self.node.authenticate(name, password, context).await.map_err(status)?;
         Ok(unary_response(&pb::AuthenticateResponse { header: shown(header), token }))
     }

@@ -5,11 +5,11 @@ use http::{Request, Response, Uri};
 use prost::Message;
 use tonic::Status;
 use tonic::body::Body;
-use tonic::metadata::{MetadataMap, MetadataValue};
+use tonic::metadata::MetadataMap;
 
 use super::notes;
 use crate::api::grpc::chunked_body::sized_response;
-use crate::api::grpc::framing::PREFIX_BYTES;
+use crate::api::grpc::framing::{PREFIX_BYTES, malformed_message};
 use crate::api::grpc::metadata::{context, embedded_client_context};
 use crate::api::grpc::status::status;
 use crate::api::grpc::unary_body::UnaryBody;
@@ -58,22 +58,31 @@ impl<'a, R: Runtime> Call<'a, R> {
     pub fn decode<M: Message + Default>(&self) -> Result<M, Status> {
         if let Some(encoding) = self.metadata.get("grpc-encoding").filter(|it| *it != "identity") {
             let name = String::from_utf8_lossy(encoding.as_bytes());
-            let mut refusal =
-                Status::unimplemented(format!("Content is compressed with `{name}` which isn't supported"));
-            refusal.metadata_mut().insert("grpc-accept-encoding", MetadataValue::from_static("identity"));
-            return Err(refusal);
+            return Err(Status::unimplemented(format!(
+                "grpc: Decompressor is not installed for grpc-encoding {name:?}"
+            )));
         }
-        M::decode(self.message.clone()).map_err(|error| Status::internal(error.to_string()))
+        M::decode(self.message.clone()).map_err(malformed_message)
+    }
+
+    /// The [`context`] of the caller.
+    pub async fn context(&self) -> Result<RequestContext, Status> {
+        Ok(self.on_connection(context(self.node, &self.metadata).await?))
     }
 
     /// The message, and the [`context`] of its caller.
     pub async fn open<M: Message + Default>(&self) -> Result<(M, RequestContext), Status> {
-        Ok((self.decode()?, context(self.node, &self.metadata).await?))
+        Ok((self.decode()?, self.context().await?))
     }
 
     /// The same with the [`embedded_client_context`].
     pub async fn open_embedded<M: Message + Default>(&self) -> Result<(M, RequestContext), Status> {
-        Ok((self.decode()?, embedded_client_context(self.node, &self.metadata).await?))
+        Ok((self.decode()?, self.on_connection(embedded_client_context(self.node, &self.metadata).await?)))
+    }
+
+    /// Adds the connection, by which the node shares its resources between clients.
+    pub fn on_connection(&self, context: RequestContext) -> RequestContext {
+        RequestContext { connection: self.anonymous.connection, ..context }
     }
 
     /// A large response counts towards the read budget.
