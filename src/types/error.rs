@@ -1,8 +1,6 @@
 //! Errors that clients can see (sim/data/api.md). Clients match on texts and codes, so both equal
 //! etcd's exactly.
 
-use std::fmt;
-
 /// gRPC status codes by their numbers on the wire.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(i32)]
@@ -36,7 +34,8 @@ pub enum Code {
 macro_rules! errors {
     ($($(#[$doc:meta])* $name:ident, $code:ident, $text:literal;)*) => {
         /// An error a client can see.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
+        #[error("{}", self.text())]
         pub enum Error { $($(#[$doc])* $name,)* }
 
         impl Error {
@@ -198,11 +197,3 @@ errors! {
     /// The range responses in flight use up `limits::READ_BUDGET_BYTES`.
     ReadBudgetExhausted, ResourceExhausted, "etcdserver: too many bytes in flight for reads, try again later";
 }
-
-impl fmt::Display for Error {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.text())
-    }
-}
-
-impl std::error::Error for Error {}

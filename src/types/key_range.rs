@@ -5,7 +5,7 @@ use bytes::Bytes;
 /// A half-open range of keys (etcd:R2–R4). `range_end` has two special values: empty means the single
 /// key `key`, and one zero byte means all keys from `key` on. A `range_end` at or before `key` makes
 /// the range empty.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct KeyRange {
     /// First key.
     pub key: Bytes,

@@ -33,7 +33,7 @@ pub enum SortTarget {
 }
 
 /// KV.Range. Numbers are as on the wire; 0 means "no bound" or "newest".
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RangeRequest {
     /// The keys to read.
     pub range: KeyRange,
@@ -64,20 +64,7 @@ pub struct RangeRequest {
 impl RangeRequest {
     /// A plain read of `range` at the newest revision.
     pub fn newest(range: KeyRange) -> Self {
-        RangeRequest {
-            range,
-            limit: 0,
-            revision: 0,
-            sort_order: SortOrder::None,
-            sort_target: SortTarget::Key,
-            serializable: false,
-            keys_only: false,
-            count_only: false,
-            min_mod_revision: 0,
-            max_mod_revision: 0,
-            min_create_revision: 0,
-            max_create_revision: 0,
-        }
+        RangeRequest { range, ..RangeRequest::default() }
     }
 }
 

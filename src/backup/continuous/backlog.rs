@@ -20,6 +20,7 @@ const HELD: Duration = Duration::from_secs(15);
 const MAX_MARKS: usize = 4096;
 
 /// Marks of the entries that the backup may not have yet.
+#[derive(Default)]
 pub(crate) struct Backlog {
     state: Mutex<State>,
     /// Notified after a sample.
@@ -29,13 +30,6 @@ pub(crate) struct Backlog {
     pub(super) verification: Verification,
     /// Whether the regular uploads have ended, for a stop.
     is_closed: watch::Sender<bool>,
-}
-
-impl Default for Backlog {
-    fn default() -> Self {
-        let (state, sampled, failures, verification) = Default::default();
-        Backlog { state, sampled, failures, verification, is_closed: watch::channel(false).0 }
-    }
 }
 
 #[derive(Default)]

@@ -35,6 +35,7 @@ const CONFIRM_POLL: Duration = Duration::from_millis(100);
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// What the member knows of its own data.
+#[derive(Default)]
 pub(super) struct Integrity {
     /// The last digests with their log indexes, in order.
     digests: Mutex<VecDeque<(u64, Digest)>>,
@@ -46,19 +47,6 @@ pub(super) struct Integrity {
     has_diverged: AtomicBool,
     /// The same, for those who wait for it.
     diverged: follow::Sender<bool>,
-}
-
-impl Default for Integrity {
-    fn default() -> Self {
-        let (diverged, _) = follow::channel(false);
-        Integrity {
-            digests: Mutex::default(),
-            noted: Notify::new(),
-            is_confirmed: AtomicBool::new(false),
-            has_diverged: AtomicBool::new(false),
-            diverged,
-        }
-    }
 }
 
 impl Integrity {

@@ -24,14 +24,9 @@ pub(super) struct Agreed {
     pub term: Option<u64>,
 }
 
+#[derive(Default)]
 pub(super) struct Settings {
     agreed: watch::Sender<Agreed>,
-}
-
-impl Default for Settings {
-    fn default() -> Self {
-        Settings { agreed: watch::channel(Agreed::default()).0 }
-    }
 }
 
 impl Settings {

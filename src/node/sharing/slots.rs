@@ -14,9 +14,9 @@ use crate::types::{Error, Gauges};
 const MIN_REMEMBERED: usize = 64;
 
 /// What identifies a user.
-pub trait User: Ord + Clone + Send + 'static {}
+pub trait User: Ord + Clone + Default + Send + 'static {}
 
-impl<U: Ord + Clone + Send + 'static> User for U {}
+impl<U: Ord + Clone + Default + Send + 'static> User for U {}
 
 /// The slots of a member. Clones share them.
 #[derive(Clone)]
@@ -28,6 +28,7 @@ struct Shared<U: User> {
     queue: Mutex<Queue<U>>,
 }
 
+#[derive(Default)]
 struct Queue<U: User> {
     taken: usize,
     last_number: u64,
@@ -71,15 +72,7 @@ impl<U: User> Drop for InQueue<'_, U> {
 impl<U: User> WorkSlots<U> {
     /// `slots` requests may work at the same time, and `max_waiting` wait.
     pub fn new(slots: usize, max_waiting: usize) -> Self {
-        let queue = Queue {
-            taken: 0,
-            last_number: 0,
-            waiting: BTreeMap::new(),
-            served: 0,
-            users_served: BTreeMap::new(),
-            connections_served: BTreeMap::new(),
-        };
-        WorkSlots(Arc::new(Shared { slots, max_waiting, queue: Mutex::new(queue) }))
+        WorkSlots(Arc::new(Shared { slots, max_waiting, queue: Mutex::default() }))
     }
 
     /// Adds the gauges of running and waiting work.
