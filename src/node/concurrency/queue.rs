@@ -11,8 +11,7 @@ use crate::node::api::{Header, RequestContext};
 use crate::runtime::channel::oneshot;
 use crate::runtime::{Either, Runtime, select, timeout};
 use crate::types::{
-    Command, DeleteRangeRequest, Error, KeyRange, LeaseId, PutRequest, RangeRequest, RequestOp, ResponseOp,
-    TxnRequest,
+    Command, Error, KeyRange, LeaseId, PutRequest, RangeRequest, RequestOp, ResponseOp, TxnRequest,
 };
 
 /// A client's key in the queue. The owner of the oldest key holds the lock or leads.
@@ -26,6 +25,12 @@ pub struct QueueKey {
     pub lease: LeaseId,
     /// The header of the transaction that joined the queue.
     pub header: Header,
+}
+
+impl QueueKey {
+    fn leader_key(&self) -> LeaderKey {
+        LeaderKey { key: self.key.clone(), revision: self.revision, lease: self.lease }
+    }
 }
 
 /// A request for a lock or a leadership.
@@ -102,25 +107,17 @@ impl<R: Runtime> Node<R> {
         sometimes!("a client joins the queue of a lock again with the same lease");
         let joined = QueueKey { revision: present.fields().create_revision, ..joined };
         if request.replaces_value && !present.has_value(&request.value) && !mutant!(CampaignKeepsValue) {
-            let leader =
-                LeaderKey { key: joined.key.clone(), revision: joined.revision, lease: joined.lease };
-            self.proclaim(leader, request.value.clone(), context).await?;
+            self.proclaim(joined.leader_key(), request.value.clone(), context).await?;
         }
         Ok(joined)
     }
 
     /// Deletes the key, unless it was deleted and created again.
     async fn leave(&self, own: &QueueKey, context: RequestContext) {
-        let delete = DeleteRangeRequest { range: KeyRange::single(own.key.clone()), prev_kv: false };
-        let txn = TxnRequest {
-            compare: vec![created_at(&own.key, own.revision)],
-            success: vec![RequestOp::DeleteRange(delete)],
-            failure: Vec::new(),
-        };
-        let mut left = self.execute_txn(txn.clone(), without_deadline(context)).await;
+        let mut left = self.resign(own.leader_key(), without_deadline(context)).await;
         while left.as_ref().err() == Some(&Error::AuthOldRevision) {
             sometimes!("users change while a client leaves the queue of a lock");
-            left = self.execute_txn(txn.clone(), without_deadline(context)).await;
+            left = self.resign(own.leader_key(), without_deadline(context)).await;
         }
         if let Err(error) = left {
             let key = own.key.escape_ascii().to_string();
