@@ -174,19 +174,10 @@ impl Command {
 
     /// The puts of all branches.
     pub(crate) fn puts(&self) -> Vec<&PutRequest> {
-        let mut ops: Vec<&RequestOp> = match self {
-            Command::Put(put) => return vec![put],
-            Command::Txn(txn) => txn.ops().collect(),
-            _ => Vec::new(),
-        };
-        let mut puts = Vec::new();
-        while let Some(op) = ops.pop() {
-            match op {
-                RequestOp::Put(put) => puts.push(put),
-                RequestOp::Txn(nested) => ops.extend(nested.ops()),
-                RequestOp::Range(_) | RequestOp::DeleteRange(_) => {}
-            }
+        if let Command::Put(put) = self {
+            return vec![put];
         }
-        puts
+        let ops = self.transactions().into_iter().flat_map(TxnRequest::ops);
+        ops.filter_map(|op| if let RequestOp::Put(put) = op { Some(put) } else { None }).collect()
     }
 }
