@@ -13,12 +13,11 @@ pub(in crate::state) fn record(record: &KeyValue) -> Digest {
 }
 
 pub(in crate::state) fn lease(lease: &LeaseRecord) -> Digest {
-    let mut hasher = Hasher::new(Subject::Lease);
-    hasher.number(lease.id);
-    hasher.number(lease.ttl);
     // A deadline is never 0, because it includes `LEASE_GRACE_MS`.
-    hasher.word(lease.deadline.unwrap_or(0));
-    hasher.finish()
+    of_words(
+        Subject::Lease,
+        [lease.id.cast_unsigned(), lease.ttl.cast_unsigned(), lease.deadline.unwrap_or(0)],
+    )
 }
 
 pub(in crate::state) fn retry(record: &RetryRecord) -> Digest {
@@ -49,6 +48,14 @@ pub(super) fn add_outcome(hasher: &mut Hasher, outcome: &Outcome) {
 }
 
 pub(super) fn member(member: &Member) -> Digest {
+    let mut hasher = member_of_format_1(member);
+    hasher.word(member.directory);
+    hasher.word(member.acknowledged);
+    hasher.finish()
+}
+
+/// The fields that a member had in format 1. They come first.
+pub(super) fn member_of_format_1(member: &Member) -> Hasher {
     let mut hasher = Hasher::new(Subject::Member);
     hasher.word(member.id);
     hasher.bytes(member.name.as_bytes());
@@ -59,15 +66,11 @@ pub(super) fn member(member: &Member) -> Digest {
         }
     }
     hasher.word(u64::from(member.is_learner));
-    hasher.word(member.directory);
-    hasher.word(member.acknowledged);
-    hasher.finish()
+    hasher
 }
 
 pub(super) fn removed_member(id: u64) -> Digest {
-    let mut hasher = Hasher::new(Subject::RemovedMember);
-    hasher.word(id);
-    hasher.finish()
+    of_words(Subject::RemovedMember, [id])
 }
 
 pub(in crate::state) fn alarm(alarm: &Alarm) -> Digest {
@@ -84,18 +87,16 @@ pub(in crate::state) fn alarm(alarm: &Alarm) -> Digest {
 }
 
 pub(super) fn auth(enabled: bool, enabled_revision: u64, revision: u64) -> Digest {
-    let mut hasher = Hasher::new(Subject::Auth);
-    hasher.word(u64::from(enabled));
-    hasher.word(enabled_revision);
-    hasher.word(revision);
-    hasher.finish()
+    of_words(Subject::Auth, [enabled.into(), enabled_revision, revision])
 }
 
-pub(super) fn downgrade(downgrade: Downgrade) -> Digest {
-    let mut hasher = Hasher::new(Subject::Downgrade);
-    hasher.word(downgrade.target.major);
-    hasher.word(downgrade.target.minor);
-    hasher.word(u64::from(downgrade.newer_level));
+pub(super) fn downgrade(Downgrade { target, newer_level }: Downgrade) -> Digest {
+    of_words(Subject::Downgrade, [target.major, target.minor, newer_level.into()])
+}
+
+fn of_words<const N: usize>(subject: Subject, words: [u64; N]) -> Digest {
+    let mut hasher = Hasher::new(subject);
+    words.into_iter().for_each(|word| hasher.word(word));
     hasher.finish()
 }
 
