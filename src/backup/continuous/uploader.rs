@@ -31,15 +31,11 @@ const CONFIRM_PAUSE: Duration = Duration::from_millis(100);
 /// Uploads as long as its member leads.
 pub(super) struct Uploader<'a, R: Runtime> {
     consensus: &'a Consensus<R>,
-    /// The member's data directory.
-    disk: &'a R::Disk,
     pub(super) backlog: &'a Backlog,
     pub(super) backup: &'a Backup<R>,
     pub(super) archive: &'a Archive,
     pub(super) settings: &'a BackupSettings,
     pub(super) clock: &'a Mutex<Clock>,
-    /// The cluster's own id.
-    own_id: u64,
     /// The id under which the cluster is saved; see [`Archive::beginnings`].
     pub(super) cluster_id: u64,
     /// Where the log continues. `None` if another history has to begin.
@@ -95,13 +91,11 @@ impl<'a, R: Runtime> Uploader<'a, R> {
     ) -> Self {
         Uploader {
             consensus: &backup.consensus,
-            disk: &backup.disk,
             backlog: &backup.backlog,
             backup,
             archive,
             settings,
             clock,
-            own_id: backup.cluster_id,
             cluster_id: backup.cluster_id,
             place: None,
             next_number: 1,
@@ -207,7 +201,7 @@ impl<'a, R: Runtime> Uploader<'a, R> {
     }
 
     async fn check_mount(&self) -> io::Result<()> {
-        mount::check(self.disk, &*self.settings.store, self.backup.health.end().is_some()).await
+        mount::check(&self.backup.disk, &*self.settings.store, self.backup.health.end().is_some()).await
     }
 
     /// Reports a failure, and waits.
@@ -222,7 +216,7 @@ impl<'a, R: Runtime> Uploader<'a, R> {
     async fn find(&self) -> io::Result<Found> {
         self.check_mount().await?;
         let known = self.backup.health.end().map(|end| end.cluster_id);
-        let mut found = own_backup::find(self.consensus, self.archive, self.own_id, known).await?;
+        let mut found = own_backup::find(self.consensus, self.archive, self.backup.cluster_id, known).await?;
         if let Found::Own(end) = &mut found
             && !self.settings.other_keys.is_empty()
             && self.archive.seal_of(end.history, end.section).await? != Some(Seal::Current)
@@ -260,7 +254,7 @@ impl<'a, R: Runtime> Uploader<'a, R> {
         self.backup.health.clear_obstacle();
         self.cluster_id = cluster_id;
         self.next_number = end.map_or(1, |end| end.history.number.saturating_add(1));
-        if self.cluster_id != self.own_id {
+        if self.cluster_id != self.backup.cluster_id {
             tracing::warn!(
                 own = format!("{:x}", self.cluster_id),
                 "this cluster is saved under a different ID"

@@ -137,10 +137,7 @@ impl<R: Runtime> ObjectStore for Bucket<R> {
     }
 
     fn list<'a>(&'a self, folder: &'a str) -> BoxFuture<'a, io::Result<Vec<String>>> {
-        Box::pin(async move {
-            let names = self.list_pages(folder).await?;
-            Ok(names)
-        })
+        Box::pin(self.list_pages(folder))
     }
 
     fn delete<'a>(&'a self, name: &'a str) -> BoxFuture<'a, io::Result<()>> {

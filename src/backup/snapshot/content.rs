@@ -57,19 +57,11 @@ pub(crate) trait RecordSink {
 impl Content {
     /// Reads a file without its hash.
     pub fn read<S: Source + ?Sized>(file: &S) -> Result<Content, FileError> {
-        Content::read_with_originals(file, None).map(|(content, _)| content)
+        Content::read_into(file, None, None).map(|(content, _)| content)
     }
 
     /// The same, with what the file has in place of the records that are changed. Large values are not kept in
-    /// memory if `values` has the same bytes as `file`.
-    pub(crate) fn read_with_originals<S: Source + ?Sized>(
-        file: &S,
-        values: Option<Arc<dyn ValueFile>>,
-    ) -> Result<(Content, Originals), FileError> {
-        Content::read_into(file, values, None)
-    }
-
-    /// The same, and passes each record to `sink`.
+    /// memory if `values` has the same bytes as `file`. Passes each record to `sink`.
     pub(crate) fn read_into<S: Source + ?Sized>(
         file: &S,
         values: Option<Arc<dyn ValueFile>>,

@@ -30,7 +30,7 @@ pub(super) async fn run(host: &impl UtilHost, given: Given) -> Result<String, St
         })?;
     }
     let progress = host.progress("reading the snapshot", Some(file.file_bytes()));
-    let content = Content::read_with_originals(&data, Some(file.values()))
+    let content = Content::read_into(&data, Some(file.values()), None)
         .and_then(|(content, _)| Ok((content, read_v2(&data)?)))
         .map_err(|error| format!("{path} cannot be restored: {error}"))?;
     drop(progress);

@@ -287,7 +287,7 @@ fn an_import_has_etcds_hash() {
     let trial = |records: &Records, compacted| {
         let meta = vec![("scheduledCompactRev".into(), revision(compacted, 0))];
         let file = file_of(&[("key", records.clone()), ("meta", meta)]);
-        let (content, originals) = Content::read_with_originals(&file[..], None).expect("valid");
+        let (content, originals) = Content::read_into(&file[..], None, None).expect("valid");
         let view = content.into_state(Vec::new()).expect("valid").view();
         Trial { committed_revision: view.revision(), view, originals }
     };

@@ -55,7 +55,7 @@ pub(super) fn measure_snapshot<H: UtilHost>(
     grouping: &Grouping,
 ) -> Result<Report, String> {
     let (data, _progress) = (Data::of(file), host.progress("reading the snapshot", Some(file.file_bytes())));
-    let content = Content::read_with_originals(&data, Some(file.values()))
+    let content = Content::read_into(&data, Some(file.values()), None)
         .and_then(|(content, _)| Ok((content, read_v2(&data)?)))
         .map_err(|error| format!("{source} is not an intact snapshot: {error}"))?;
     report(source, content, data.file_bytes(), grouping)
