@@ -270,9 +270,7 @@ impl<R: Runtime> Node<R> {
             let is_checked = self.inner.published.hub().history().auth().is_enabled();
             return if is_checked && needs_caller(command) { Err(Error::UserEmpty) } else { Ok(None) };
         }
-        let view = self.view();
-        let auth_revision = view.auth().revision();
-        Ok(view.user_of(context.login)?.map(|user| Caller { user, auth_revision }))
+        self.view().caller(context.login)
     }
 
     /// Proposes a command that only the leader may propose, and never forwards it. Errors: NotLeader, after

@@ -138,7 +138,7 @@ impl View {
         }
     }
 
-    pub(super) fn caller(&self, login: Option<Login>) -> Result<Option<Caller>, Error> {
+    pub(crate) fn caller(&self, login: Option<Login>) -> Result<Option<Caller>, Error> {
         let auth_revision = self.0.auth.revision();
         Ok(self.user_of(login)?.map(|user| Caller { user, auth_revision }))
     }

@@ -22,22 +22,17 @@ use crate::types::OpenError;
 const LOCK_TIMEOUT: Duration = Duration::from_secs(3);
 const LOCK_INTERVAL: Duration = Duration::from_millis(20);
 
-/// The URLs in order, so that all members of a new cluster write the same first log entry.
-fn sorted(urls: &[String]) -> Vec<String> {
-    let mut urls = urls.to_vec();
-    urls.sort();
-    urls
-}
-
 /// The members of the initial cluster by id, and the cluster id (etcd:CL9).
 fn initial_members(config: &NodeConfig) -> (Vec<Member>, u64) {
     let token = &config.initial_cluster_token;
     let member = |initial: &InitialMember| Member {
         id: id::member_id(&initial.peer_urls, token),
-        peer_urls: sorted(&initial.peer_urls),
+        peer_urls: initial.peer_urls.clone(),
         ..Member::default()
     };
     let mut members: Vec<Member> = config.initial_cluster.iter().map(member).collect();
+    // In order, so that all members of a new cluster write the same first log entry.
+    members.iter_mut().for_each(|member| member.peer_urls.sort());
     members.sort_by_key(|member| member.id);
     let ids: Vec<u64> = members.iter().map(|member| member.id).collect();
     let cluster_id = id::cluster_id(&ids);

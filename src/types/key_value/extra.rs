@@ -92,16 +92,8 @@ impl ExtraFields {
     }
 
     fn from_bytes(bytes: &[u8; ExtraFields::BYTES]) -> ExtraFields {
-        let read_i64 = |at: usize| {
-            let mut word = [0; 8];
-            word.copy_from_slice(&bytes[at..at + 8]);
-            i64::from_ne_bytes(word)
-        };
-        let read_u32 = |at: usize| {
-            let mut half = [0; 4];
-            half.copy_from_slice(&bytes[at..at + 4]);
-            u32::from_ne_bytes(half)
-        };
+        let read_i64 = |at: usize| i64::from_ne_bytes(bytes.as_chunks().0[at / 8]);
+        let read_u32 = |at: usize| u32::from_ne_bytes(bytes.as_chunks().0[at / 4]);
         ExtraFields {
             create_revision: read_i64(0),
             version: read_i64(8),
