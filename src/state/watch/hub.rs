@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 
+use slab::Slab;
+
 use super::History;
 use super::session::Session;
-use super::slots::Slots;
 use super::trash::Trash;
 use super::watcher::Watcher;
 use super::watcher_index::WatcherIndex;
@@ -25,8 +26,9 @@ pub struct Hub<H> {
     /// where `sweep` is.
     pub(super) history: H,
     /// By [`SessionId`].
-    pub(super) sessions: Slots<Session>,
-    pub(super) watchers: Slots<Watcher>,
+    /// Boxed, as the watchers are, so that growing copies little.
+    pub(super) sessions: Slab<Box<Session>>,
+    pub(super) watchers: Slab<Box<Watcher>>,
     /// Invariant: has exactly the synced watchers.
     pub(super) index: WatcherIndex,
     /// Invariant: has the pass, next revision and number of each due watcher.
@@ -83,8 +85,8 @@ impl<H: History> Hub<H> {
     pub fn new(history: H) -> Self {
         Hub {
             history,
-            sessions: Slots::default(),
-            watchers: Slots::default(),
+            sessions: Slab::new(),
+            watchers: Slab::new(),
             index: WatcherIndex::default(),
             due: BTreeSet::new(),
             pass: 0,
@@ -128,7 +130,7 @@ impl<H: History> Hub<H> {
     /// Adds the gauges of the hub.
     pub fn gauges(&self, gauges: &mut Gauges) {
         let (streams, watchers) = self.counts();
-        let sessions = || self.sessions.iter().map(|(_, session)| session);
+        let sessions = || self.sessions.iter().map(|(_, session)| &**session);
         gauges.add("watch.streams", streams);
         gauges.add("watch.watchers", watchers);
         self.index.gauges(gauges);

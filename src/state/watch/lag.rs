@@ -22,7 +22,7 @@ impl<H: History> Hub<H> {
         self.last_ticket += 1;
         let watcher =
             Watcher { session: stream, watch_id, spec, next, place, ticket: self.last_ticket, active: false };
-        let (number, session) = (self.watchers.insert(watcher), &mut self.sessions[stream]);
+        let (number, session) = (self.watchers.insert(Box::new(watcher)), &mut self.sessions[stream]);
         assert!(session.watchers.insert(watch_id, number).is_none(), "watch ids are unique within a stream");
         session.notified.extend(is_notified.then_some((watch_id, number)));
         session.future_starts.extend((start > revision).then_some((start, number)));
@@ -41,7 +41,7 @@ impl<H: History> Hub<H> {
     /// Removes a watcher and tells its client.
     pub(super) fn end_watcher(&mut self, number: usize, compact_revision: i64, reason: &'static str) {
         let (&Watcher { session, watch_id, .. }, revision) =
-            (&self.watchers[number], self.history.revision());
+            (&*self.watchers[number], self.history.revision());
         self.sessions[session].push(WatchOutput::Canceled { watch_id, revision, compact_revision, reason });
         self.touch(session);
         self.remove_watcher(number);

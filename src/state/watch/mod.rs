@@ -26,7 +26,6 @@ mod recheck;
 mod requests;
 mod session;
 mod shared_event;
-mod slots;
 mod sweep;
 #[cfg(test)]
 mod tests;

@@ -19,7 +19,7 @@ const COMPACTED: &str = "etcdserver: mvcc: required revision has been compacted"
 impl<H: History> Hub<H> {
     /// Opens a stream.
     pub fn open(&mut self) -> SessionId {
-        SessionId(self.sessions.insert(Session::new(BATCH_WATCHERS)))
+        SessionId(self.sessions.insert(Box::new(Session::new(BATCH_WATCHERS))))
     }
 
     /// Closes a stream. The upkeep removes the watchers of one that has many.

@@ -55,7 +55,7 @@ impl<H: History> Hub<H> {
             self.remove_watcher(number);
         }
         self.sessions.remove(stream);
-        assert!(self.sessions.len() > 0 || self.queued_bytes == 0, "nothing is queued without a stream");
+        assert!(!self.sessions.is_empty() || self.queued_bytes == 0, "nothing is queued without a stream");
         true
     }
 
