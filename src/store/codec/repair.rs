@@ -3,28 +3,19 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::blob::Blob;
 use super::{CodecError, decode_exact, encoded};
 use crate::types::Revision;
 
 /// No read begins with this byte, so a release that does not know the question declines it.
 const QUESTION: u8 = 3;
 
-/// What a member has of a value.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// What a member has of a value. The order of the variants is part of the peer protocol.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Found<'a> {
-    Value(&'a [u8]),
+    Value(#[serde(serialize_with = "super::blob::serialize")] &'a [u8]),
     /// It may have the value later.
     NotNow,
     /// This copy is corrupt too.
-    Corrupt,
-    Compacted,
-}
-
-#[derive(Serialize, Deserialize)]
-enum FoundV1<'a> {
-    Value(#[serde(borrow)] Blob<'a>),
-    NotNow,
     Corrupt,
     Compacted,
 }
@@ -42,26 +33,11 @@ pub(crate) fn decode_question(input: &[u8]) -> Option<Vec<Revision>> {
 
 /// One item for each revision of the question, or for the first ones.
 pub(crate) fn encode_answer<'a>(found: impl Iterator<Item = Found<'a>>) -> Bytes {
-    let mirror = found.map(|found| match found {
-        Found::Value(value) => FoundV1::Value(Blob(value)),
-        Found::NotNow => FoundV1::NotNow,
-        Found::Corrupt => FoundV1::Corrupt,
-        Found::Compacted => FoundV1::Compacted,
-    });
-    encoded(&mirror.collect::<Vec<_>>()).into()
+    encoded(&found.collect::<Vec<_>>()).into()
 }
 
 pub(crate) fn decode_answer(input: &[u8]) -> Result<Vec<Found<'_>>, CodecError> {
-    let found =
-        decode_exact::<Vec<FoundV1<'_>>>("values of another member", input)?.into_iter().map(|found| {
-            match found {
-                FoundV1::Value(value) => Found::Value(value.0),
-                FoundV1::NotNow => Found::NotNow,
-                FoundV1::Corrupt => Found::Corrupt,
-                FoundV1::Compacted => Found::Compacted,
-            }
-        });
-    Ok(found.collect())
+    decode_exact("values of another member", input)
 }
 
 #[cfg(test)]
