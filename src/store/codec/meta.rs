@@ -52,22 +52,7 @@ struct MetaV1<'a> {
     rows: u64,
 }
 
-/// Wire form of a [`Meta`] with users and roles.
-#[derive(Serialize)]
-struct MetaAuthV1<'a> {
-    meta: MetaV1<'a>,
-    auth: AuthV1<'a>,
-}
-
-/// Wire form of a [`Meta`] with parts that came with level 2.
-#[derive(Serialize)]
-struct MetaLevel2V1<'a> {
-    meta: MetaAuthV1<'a>,
-    alarms: Vec<AlarmV1>,
-    downgrade: Option<DowngradeV1>,
-}
-
-/// The parts that came with level 5. They follow a [`MetaLevel2V1`], unless all are empty.
+/// The parts that came with level 5. They follow the alarms and the downgrade of level 2, unless all are empty.
 #[derive(Default, Serialize, Deserialize)]
 struct Level5V1 {
     safeguards: SafeguardsV1,
@@ -115,19 +100,16 @@ fn encode_payload(kinds: MetaKinds, meta: &Meta) -> (Kind, Vec<u8>) {
     let newest = Level5V1 { safeguards: SafeguardsV1::of(&state.safeguards) };
     let has_level_5 = state.safeguards != Safeguards::default();
     let has_level_2 = has_level_5 || !state.alarms.is_empty() || state.downgrade.is_some();
-    let mut buffer = Vec::new();
+    let mut buffer = super::encoded(&mirror);
     if state.auth == AuthRecord::default() && !has_level_2 {
-        encode_into(&mut buffer, &mirror);
         return (plain, buffer);
     }
-    let mirror = MetaAuthV1 { meta: mirror, auth: AuthV1::of(&state.auth) };
+    encode_into(&mut buffer, &AuthV1::of(&state.auth));
     if !has_level_2 {
-        encode_into(&mut buffer, &mirror);
         return (with_auth, buffer);
     }
-    let alarms = Mirror::of(&state.alarms);
-    let downgrade = Mirror::of(&state.downgrade);
-    encode_into(&mut buffer, &MetaLevel2V1 { meta: mirror, alarms, downgrade });
+    encode_into(&mut buffer, &Vec::<AlarmV1>::of(&state.alarms));
+    encode_into(&mut buffer, &Option::<DowngradeV1>::of(&state.downgrade));
     if has_level_5 {
         encode_into(&mut buffer, &newest);
     }
