@@ -71,8 +71,7 @@ impl Json {
         {
             let is_sent = match part {
                 Part::Text(text, at) => {
-                    let end = at.saturating_add(room * ESCAPE_BYTES).min(text.len());
-                    let end = (0..=end).rfind(|end| text.is_char_boundary(*end)).expect("0 is one");
+                    let end = text.floor_char_boundary(at.saturating_add(room * ESCAPE_BYTES));
                     *chunk += &text[std::mem::replace(at, end)..end];
                     end == text.len()
                 }

@@ -1,12 +1,9 @@
 //! Requests of the v2 API in the request log and in the load.
 
-use std::pin::Pin;
-use std::task::{Context, Poll, ready};
-
 use bytes::Bytes;
 use http::{Method, Request, Response};
-use http_body::{Frame, SizeHint};
-use tonic::Status;
+use http_body::Frame;
+use http_body_util::BodyExt;
 use tonic::body::Body;
 
 use crate::node::Node;
@@ -51,7 +48,8 @@ pub(super) fn respond<R: Runtime>(mut request: Tracked<R>, response: Response<Bo
         None if let Some(Reason(text)) = response.extensions().get() => Outcome::Rejected((*text).to_owned()),
         None => Outcome::Rejected(response.status().to_string()),
     };
-    response.map(|body| Body::new(TrackedBody { body, request }))
+    let count = move |frame: &Frame<Bytes>| request.sent(frame.data_ref().map_or(0, Bytes::len));
+    response.map(|body| Body::new(body.inspect_frame(count)))
 }
 
 pub(super) fn note_auth_change<R: Runtime>(node: &Node<R>, change: &AuthChange, sets_password: bool) {
@@ -86,33 +84,4 @@ pub(super) fn note_auth_change<R: Runtime>(node: &Node<R>, change: &AuthChange, 
         AuthChange::Enable(true) => "enabled v2 authentication",
         AuthChange::Enable(false) => "disabled v2 authentication",
     });
-}
-
-struct TrackedBody<R: Runtime> {
-    body: Body,
-    request: Tracked<R>,
-}
-
-impl<R: Runtime> http_body::Body for TrackedBody<R> {
-    type Data = Bytes;
-    type Error = Status;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
-        let frame = ready!(Pin::new(&mut self.body).poll_frame(cx));
-        if let Some(Ok(frame)) = &frame {
-            self.request.sent(frame.data_ref().map_or(0, Bytes::len));
-        }
-        Poll::Ready(frame)
-    }
-
-    fn is_end_stream(&self) -> bool {
-        self.body.is_end_stream()
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        self.body.size_hint()
-    }
 }
