@@ -59,10 +59,15 @@ impl<F: BlockFile> InputFile<F> {
 
     /// Copies the pages that change. `None` if etcd has committed meanwhile.
     pub(super) fn freeze(&self) -> Result<Option<Frozen>, FileError> {
-        let copying = Copying { file: self, pieces: RefCell::default() };
+        let pieces = RefCell::new(Pieces::new());
+        let copying = Reader(self.length, |offset, buffer: &mut [u8]| {
+            Source::read(self, offset, buffer)?;
+            pieces.borrow_mut().insert((offset, buffer.len()), buffer.to_vec());
+            Ok(())
+        });
         let transaction = EtcdDatabase::read_changing_pages(&copying)?;
         let is_whole = EtcdDatabase::transaction(self)? == transaction;
-        Ok(is_whole.then(|| Frozen(Arc::new(copying.pieces.into_inner()))))
+        Ok(is_whole.then(|| Frozen(Arc::new(pieces.into_inner()))))
     }
 
     /// The file as it was when `frozen` was copied from it.
@@ -83,7 +88,14 @@ impl<F: BlockFile> InputFile<F> {
     /// The file for one pass over it, which is logged.
     pub(super) fn with_progress(&self) -> impl Source {
         tracing::info!(bytes = self.length, "reading etcd's database");
-        Progress { file: self, read: Cell::new(0) }
+        let total = Cell::new(0);
+        Reader(self.length, move |offset, buffer: &mut [u8]| {
+            let read = total.get() + buffer.len() as u64;
+            if total.replace(read) / PROGRESS_BYTES < read / PROGRESS_BYTES {
+                tracing::info!(percent = read * 100 / self.length, "reading etcd's database");
+            }
+            Source::read(self, offset, buffer)
+        })
     }
 }
 
@@ -117,38 +129,15 @@ impl<F: BlockFile> ValueFile for InputFile<F> {
     }
 }
 
-struct Copying<'a, S> {
-    file: &'a S,
-    pieces: RefCell<Pieces>,
-}
+/// The length of a file, and the function that reads it.
+struct Reader<F>(u64, F);
 
-impl<S: Source> Source for Copying<'_, S> {
+impl<F: Fn(u64, &mut [u8]) -> io::Result<()>> Source for Reader<F> {
     fn file_bytes(&self) -> u64 {
-        self.file.file_bytes()
+        self.0
     }
 
     fn read(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
-        self.file.read(offset, buffer)?;
-        self.pieces.borrow_mut().insert((offset, buffer.len()), buffer.to_vec());
-        Ok(())
-    }
-}
-
-struct Progress<'a, S> {
-    file: &'a S,
-    read: Cell<u64>,
-}
-
-impl<S: Source> Source for Progress<'_, S> {
-    fn file_bytes(&self) -> u64 {
-        self.file.file_bytes()
-    }
-
-    fn read(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
-        let read = self.read.get() + buffer.len() as u64;
-        if self.read.replace(read) / PROGRESS_BYTES < read / PROGRESS_BYTES {
-            tracing::info!(percent = read * 100 / self.file_bytes(), "reading etcd's database");
-        }
-        self.file.read(offset, buffer)
+        (self.1)(offset, buffer)
     }
 }

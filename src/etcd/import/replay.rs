@@ -25,8 +25,8 @@ use crate::state::State;
 use crate::state::auth::ROOT;
 use crate::types::limits::MAX_AUTH_NAME_BYTES;
 use crate::types::{
-    Alarm, AlarmChange, AlarmKind, AuthCommand, Caller, Command, Envelope, Error, KeyRange, LeaseId,
-    PutRequest, RequestId, RequestOp, TxnRequest, UNKNOWN_USER,
+    Alarm, AlarmChange, AlarmKind, AuthCommand, Caller, Command, Envelope, Error, KeyRange, PutRequest,
+    RequestId, RequestOp, TxnRequest, UNKNOWN_USER,
 };
 
 /// Whether `entry` may change the state.
@@ -152,7 +152,9 @@ impl<'a> Replay<'a> {
                     return kind == AlarmKind::CORRUPT
                         || kind == AlarmKind::NO_SPACE && command.space_bytes() > 0;
                 }
-                Command::LeaseGrant { id, .. } if !revoked.contains(&id) => return uses_lease(command, id),
+                Command::LeaseGrant { id, .. } if !revoked.contains(&id) => {
+                    return command.puts().iter().any(|put| put.lease == id);
+                }
                 _ => {}
             }
             false
@@ -274,21 +276,6 @@ fn is_etcds(error: Error, command: &Command) -> bool {
         Error::RoleNotFound | Error::RoleAlreadyExist | Error::RoleEmpty | Error::RoleNotGranted => true,
         Error::PermissionNotGranted => true,
         error => is_denial(error),
-    }
-}
-
-fn uses_lease(command: &Command, id: LeaseId) -> bool {
-    fn in_txn(txn: &TxnRequest, id: LeaseId) -> bool {
-        txn.ops().any(|op| match op {
-            RequestOp::Put(put) => put.lease == id,
-            RequestOp::Txn(nested) => in_txn(nested, id),
-            _ => false,
-        })
-    }
-    match command {
-        Command::Put(put) => put.lease == id,
-        Command::Txn(txn) => in_txn(txn, id),
-        _ => false,
     }
 }
 
