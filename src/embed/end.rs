@@ -1,7 +1,5 @@
 //! The ways in which a member ends.
 
-use std::fmt;
-
 /// The end of a member without an error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -15,34 +13,26 @@ pub enum Exit {
 }
 
 /// Why a member did not start, or cannot go on. Each message is one line and names the remedy.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
     /// The configuration has these problems.
+    #[error("{}", .0.join("\n"))]
     Config(Vec<String>),
     /// The start failed, for example because an address is in use or the data directory is damaged.
+    #[error("{0}")]
     Start(String),
     /// The cluster refuses the member for good.
+    #[error("{0}")]
     Refused(String),
     /// A sync failed or an invariant broke, and the member halted as in a crash. The next start recovers from the disk.
+    #[error("fatal: {0}")]
     Fatal(String),
     /// The member ended before it was ready.
+    #[error("{}", match .0 {
+        Exit::Stopped => "the member was stopped",
+        Exit::Removed => "the member was removed from its cluster",
+        Exit::Restart => "a new member has taken over the data directory; start it with the same flags",
+    })]
     Ended(Exit),
 }
-
-impl fmt::Display for Error {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Error::Config(problems) => f.write_str(&problems.join("\n")),
-            Error::Start(message) | Error::Refused(message) => f.write_str(message),
-            Error::Fatal(message) => write!(f, "fatal: {message}"),
-            Error::Ended(Exit::Stopped) => f.write_str("the member was stopped"),
-            Error::Ended(Exit::Removed) => f.write_str("the member was removed from its cluster"),
-            Error::Ended(Exit::Restart) => {
-                f.write_str("a new member has taken over the data directory; start it with the same flags")
-            }
-        }
-    }
-}
-
-impl std::error::Error for Error {}
