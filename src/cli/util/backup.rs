@@ -93,7 +93,7 @@ pub(super) async fn run_restore(host: &impl UtilHost, given: Given) -> Result<St
     }
     let content = (Content::of(&restored.view), v2_of(&restored.view));
     drop((restored, progress));
-    Ok(text + &new_directory::write_from(host, content, Some((&archive, values)), raise, &options).await?)
+    Ok(text + &new_directory::write(host, content, Some((&archive, values)), raise, &options).await?)
 }
 
 /// A revision or a time.

@@ -35,13 +35,9 @@ pub(super) fn dump<W: Write>(
     }
     for generation in &generations {
         let name = segment_name(*generation);
-        let read = host.read(&folder.join(&name));
-        let bytes = read.map_err(|error| DumpError::Input(format!("cannot read {name}: {error}")))?;
-        let image = SegmentImage::new(bytes);
+        let image = SegmentImage::new(read(host, &folder, *generation)?);
         if Some(generation) == generations.last() && !is_started(*generation, &image) {
-            lines.put(
-                &json!({ "file": name, "kind": "empty", "reason": "a crash interrupted its creation" }),
-            )?;
+            lines.put(&empty_line(&name))?;
             break;
         }
         if previous.is_some_and(|previous| previous + 1 != *generation) {
@@ -59,6 +55,15 @@ pub(super) fn dump<W: Write>(
         lines.damage(&json!({ "kind": "damage", "reason": error.to_string() }))?;
     }
     Ok(())
+}
+
+fn read(host: &impl UtilHost, folder: &Path, generation: u64) -> Result<Vec<u8>, DumpError> {
+    let name = segment_name(generation);
+    host.read(&folder.join(&name)).map_err(|error| DumpError::Input(format!("cannot read {name}: {error}")))
+}
+
+fn empty_line(file: &str) -> Value {
+    json!({ "file": file, "kind": "empty", "reason": "a crash interrupted its creation" })
 }
 
 fn generations(host: &impl UtilHost, folder: &Path) -> Result<Vec<u64>, DumpError> {

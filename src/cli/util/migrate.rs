@@ -14,7 +14,7 @@ pub(super) async fn run(host: &impl UtilHost, mut given: Given) -> Result<String
     let etcd_sources::Choice { mut etcd, owner, is_quorum, mut report } =
         etcd_sources::choose(host, &given).await?;
     let members: Vec<Member> = etcd.cluster.members.iter().cloned().collect();
-    let mut notes = migrated_members::complete(&mut given, &members, Some(owner))?;
+    let mut notes = migrated_members::complete(&mut given, &members, owner)?;
     // The new directory takes the data in any case. Whether it is served is decided when the member starts.
     let is_enabled = given.is_on(ENABLE_FLAG)? || etcd.v2().is_ok_and(|store| store.summary().is_some());
     let discarded = choose_v2(&mut etcd, V2Options { is_enabled, discards: given.is_on(DISCARD_FLAG)? })?;
@@ -29,5 +29,5 @@ pub(super) async fn run(host: &impl UtilHost, mut given: Given) -> Result<String
     let raise = new_directory::raise(&given, is_proven && !etcd.is_unused() && !given.is_on(IGNORE_LOG)?)?;
     let content = (etcd.content(host, &options.node)?, etcd.v2()?.clone());
     drop(progress);
-    Ok(report + &new_directory::write(host, content, raise, &options).await? + &notes)
+    Ok(report + &new_directory::write(host, content, None, raise, &options).await? + &notes)
 }

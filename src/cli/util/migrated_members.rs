@@ -12,7 +12,7 @@ const URLS: &str = "initial-advertise-peer-urls";
 const CLUSTER: &str = "initial-cluster";
 
 /// Adds the flags that are not given, from etcd's `members`. The directory belongs to `owner`. Returns notes to print.
-pub(super) fn complete(given: &mut Given, members: &[Member], owner: Option<u64>) -> Result<String, String> {
+pub(super) fn complete(given: &mut Given, members: &[Member], owner: u64) -> Result<String, String> {
     let voters: Vec<InitialMember> =
         members.iter().filter(|member| !member.is_learner).map(|member| initial(member, members)).collect();
     let list = voters.iter().map(member_list::write).collect::<Vec<_>>().join(",");
@@ -62,7 +62,7 @@ pub(super) fn is_one_of_all(new: &NodeConfig, members: &[Member], owner: u64) ->
 }
 
 /// The member that the flags name, because a directory may be a copy from another machine. Without flags, its owner.
-fn own_member<'m>(given: &Given, members: &'m [Member], owner: Option<u64>) -> Result<&'m Member, String> {
+fn own_member<'m>(given: &Given, members: &'m [Member], owner: u64) -> Result<&'m Member, String> {
     let fits = |member: &&Member| match (given.text(URLS), given.text(NAME)) {
         _ if members.len() == 1 => true,
         (Some(urls), _) => urls.split(',').any(|url| member.peer_urls.iter().any(|own| own == url)),
@@ -70,7 +70,7 @@ fn own_member<'m>(given: &Given, members: &'m [Member], owner: Option<u64>) -> R
         (None, None) => true,
     };
     let fitting: Vec<&Member> = members.iter().filter(fits).collect();
-    let own = fitting.iter().find(|member| fitting.len() == 1 || Some(member.id) == owner);
+    let own = fitting.iter().find(|member| fitting.len() == 1 || member.id == owner);
     own.copied().ok_or_else(|| {
         let listed: Vec<String> =
             members.iter().map(|it| member_list::write(&initial(it, members))).collect();

@@ -64,18 +64,9 @@ pub(super) fn any_flag(given: &Given) -> Option<&'static str> {
     MEMBER_FLAGS.into_iter().chain([BUMP_REVISION, MARK_COMPACTED]).find(|name| given.text(name).is_some())
 }
 
-/// Writes the data directory, and returns the text to print. See [`raise`].
-pub(super) async fn write(
-    host: &impl UtilHost,
-    content: (Content, v2::Store),
-    raise: Option<u64>,
-    options: &Options,
-) -> Result<String, String> {
-    write_from(host, content, None, raise, options).await
-}
-
-/// The same for content whose large values may be in a continuous backup.
-pub(super) async fn write_from<H: UtilHost>(
+/// Writes the data directory, and returns the text to print. See [`raise`]. The large values of the content may be in a
+/// continuous `backup`.
+pub(super) async fn write<H: UtilHost>(
     host: &H,
     (content, v2): (Content, v2::Store),
     backup: Option<(&Archive, ArchivedValues)>,

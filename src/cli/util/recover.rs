@@ -93,7 +93,8 @@ async fn begin_anew(host: &impl UtilHost, given: &Given, paths: &[String]) -> Re
         // A retry must not be told that its write is there if it is among the losses.
         content.retries.clear();
     }
-    let written = new_directory::write(host, (content, survivors.newest().v2()), raise, &options).await?;
+    let written =
+        new_directory::write(host, (content, survivors.newest().v2()), None, raise, &options).await?;
     let losses = list_losses(&survivors, keeps_uncertain);
     Ok(format!("{losses}Data of {}. {}\n{written}", survivors.found[0].0, survivors.loss()))
 }

@@ -34,5 +34,5 @@ pub(super) async fn run(host: &impl UtilHost, given: Given) -> Result<String, St
         .and_then(|(content, _)| Ok((content, read_v2(&data)?)))
         .map_err(|error| format!("{path} cannot be restored: {error}"))?;
     drop(progress);
-    new_directory::write(host, content, raise, &options).await
+    new_directory::write(host, content, None, raise, &options).await
 }

@@ -49,7 +49,7 @@ impl Discovery {
     pub fn tls(&self) -> Option<&TlsSettings> {
         match self {
             Discovery::Dns(_) => None,
-            Discovery::Registry(registry) => Some(registry.tls()),
+            Discovery::Registry(registry) => Some(&registry.tls),
         }
     }
 
@@ -66,7 +66,7 @@ impl Discovery {
             Discovery::Registry(registry) => registry.members(machine, own).await?,
         };
         if let Discovery::Registry(registry) = self {
-            config.initial_cluster_token = registry.token().to_owned();
+            config.initial_cluster_token = registry.token.clone();
         }
         let members = config.initial_cluster.iter().map(member_list::write);
         let members = members.collect::<Vec<_>>().join(",");

@@ -29,10 +29,11 @@ pub struct Registry {
     /// The client URLs of the other cluster.
     endpoints: Vec<String>,
     /// Identifies the new cluster.
-    token: String,
+    pub(super) token: String,
     /// Name and password.
     user: Option<(String, String)>,
-    tls: TlsSettings,
+    /// The certificates for connections to the other cluster.
+    pub(super) tls: TlsSettings,
     dial_timeout: Duration,
     request_timeout: Duration,
 }
@@ -91,16 +92,6 @@ impl Registry {
             dial_timeout: limit("discovery-dial-timeout", DIAL_TIMEOUT),
             request_timeout: limit("discovery-request-timeout", REQUEST_TIMEOUT),
         })
-    }
-
-    /// The token of the new cluster.
-    pub fn token(&self) -> &str {
-        &self.token
-    }
-
-    /// The certificates for connections to the other cluster.
-    pub fn tls(&self) -> &TlsSettings {
-        &self.tls
     }
 
     /// Registers `own`, this member, and returns all members once they have registered.

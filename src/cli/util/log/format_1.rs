@@ -5,7 +5,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use super::line;
+use super::{empty_line, line, read};
 use crate::cli::util::{DumpError, Lines, UtilHost};
 use crate::legacy::format_1::codec::batch::Segment;
 use crate::legacy::format_1::codec::{convert_entry, decode_envelope};
@@ -13,11 +13,6 @@ use crate::legacy::format_1::{LogReader, interrupted_migration};
 use crate::store::codec::log::{EntryRef, PayloadKind, Record, batch_at};
 use crate::store::codec::{CodecError, envelope};
 use crate::store::wal::{WalError, segment_name};
-
-fn read(host: &impl UtilHost, folder: &Path, generation: u64) -> Result<Vec<u8>, DumpError> {
-    let name = segment_name(generation);
-    host.read(&folder.join(&name)).map_err(|error| DumpError::Input(format!("cannot read {name}: {error}")))
-}
 
 /// Whether the segments `generations` in `folder` have format 1.
 pub(super) fn is_used(host: &impl UtilHost, folder: &Path, generations: &[u64]) -> Result<bool, DumpError> {
@@ -49,9 +44,7 @@ pub(super) fn dump<W: Write>(
         let (name, bytes) = (segment_name(generation), read(host, folder, generation)?);
         let segment = Segment { generation, bytes: &bytes };
         if at + 1 == generations.len() && !segment.is_started() {
-            lines.put(
-                &json!({ "file": name, "kind": "empty", "reason": "a crash interrupted its creation" }),
-            )?;
+            lines.put(&empty_line(&name))?;
             break;
         }
         if at > 0 && generation - generations[at - 1] != 1 {
