@@ -3,7 +3,7 @@
 use redb::{Database, ReadableDatabase, ReadableTable};
 
 use super::error::failure;
-use super::tables::{DecodeMeta, LEASES, NO_META, ROWS, decode_lease, decode_row, read_meta_with, row_key};
+use super::tables::{DecodeMeta, LEASES, NO_META, ROWS, decode_lease, decode_row, read_meta, row_key};
 use crate::state::State;
 use crate::store::checkpoint::{CheckpointError, Loaded};
 use crate::types::{KeyValue, LeaseRecord, Revision};
@@ -15,7 +15,7 @@ pub(super) fn load(
     mut each: impl FnMut(&KeyValue) -> Result<(), CheckpointError>,
 ) -> Result<Loaded, CheckpointError> {
     let transaction = database.begin_read().map_err(failure)?;
-    let meta = read_meta_with(&transaction, decode)?.ok_or(NO_META)?;
+    let meta = read_meta(&transaction, decode)?.ok_or(NO_META)?;
     let rows = transaction.open_table(ROWS).map_err(failure)?;
     let end = row_key(Revision { main: meta.state.revision, sub: u32::MAX });
     let (mut failed, mut found) = (None, 0);

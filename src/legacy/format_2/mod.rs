@@ -18,7 +18,7 @@ use redb::{Database, ReadableDatabase};
 
 use crate::runtime::{BlockFile, Disk, OpenMode, Overlay, Runtime};
 use crate::store::checkpoint::{CheckpointError, Loaded};
-use crate::store::codec::meta::Meta;
+use crate::store::codec::meta::{self, Meta};
 use crate::types::KeyValue;
 use error::failure;
 use panic_guard::{OpenDatabase, guarded};
@@ -36,7 +36,7 @@ pub(super) fn read(
 /// Verifies all pages of the database in `folder`, and decodes only its meta row. Blocks.
 pub(super) fn read_meta(folder: &impl Disk) -> Result<Meta, CheckpointError> {
     with_database(folder, |database| {
-        tables::read_meta(&database.begin_read().map_err(failure)?)?.ok_or(tables::NO_META)
+        tables::read_meta(&database.begin_read().map_err(failure)?, meta::decode)?.ok_or(tables::NO_META)
     })
 }
 

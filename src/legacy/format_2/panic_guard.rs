@@ -3,7 +3,6 @@
 //! redb panics on many kinds of damage. Opening the file does not find all of them: some internal pages are
 //! first read by a later commit, or when the database is closed.
 
-use std::any::Any;
 use std::cell::Cell;
 use std::ops::Deref;
 use std::panic::{resume_unwind, set_hook, take_hook};
@@ -11,7 +10,7 @@ use std::sync::Once;
 
 use redb::Database;
 
-use crate::runtime::catch;
+use crate::runtime::{catch, panic_message};
 use crate::store::checkpoint::CheckpointError;
 
 thread_local! {
@@ -42,8 +41,8 @@ pub(super) fn guarded<T>(work: impl FnOnce() -> Result<T, CheckpointError>) -> R
     PANICS.set(0);
     let result = catch(work);
     GUARDED.set(before);
-    result.unwrap_or_else(|panic| match message(&*panic) {
-        Some(message) => Err(CheckpointError::Damaged(message)),
+    result.unwrap_or_else(|panic| match panic_message(&*panic) {
+        Some(message) => Err(CheckpointError::Damaged(message.lines().next().unwrap_or_default().to_owned())),
         None => resume_unwind(panic),
     })
 }
@@ -77,13 +76,6 @@ impl Drop for OpenDatabase {
             tracing::warn!(%error, "closing the checkpoint failed");
         }
     }
-}
-
-/// The first line of a panic's message.
-fn message(panic: &(dyn Any + Send)) -> Option<String> {
-    let text = panic.downcast_ref::<&str>().copied();
-    let text = text.or_else(|| panic.downcast_ref::<String>().map(String::as_str))?;
-    Some(text.lines().next().unwrap_or_default().to_owned())
 }
 
 #[cfg(test)]

@@ -5,9 +5,10 @@ use redb::{ReadableDatabase, ReadableTable, TableError};
 use super::backend::open;
 use super::error::failure;
 use super::panic_guard::guarded;
-use super::tables::{DecodeMeta, LEASES, ROWS, decode_lease, decode_row, read_meta, read_meta_with, row_key};
+use super::tables::{DecodeMeta, LEASES, ROWS, decode_lease, decode_row, read_meta, row_key};
 use crate::runtime::BlockFile;
 use crate::store::checkpoint::{CheckpointError, Row};
+use crate::store::codec::meta;
 use crate::types::Revision;
 
 /// Calls `visit` for every row of the database of format 1 or 2 in `file`. If the database was not closed, redb repairs it,
@@ -24,7 +25,7 @@ fn read<F: BlockFile>(file: F, older: DecodeMeta, mut visit: impl FnMut(Row)) ->
     let database = open(file)?;
     let transaction = database.begin_read().map_err(failure)?;
     let (mut recorded, mut end) = (None, None);
-    match read_meta_with(&transaction, older).or_else(|_| read_meta(&transaction)) {
+    match read_meta(&transaction, older).or_else(|_| read_meta(&transaction, meta::decode)) {
         Ok(Some(meta)) => {
             end = Some(row_key(Revision { main: meta.state.revision, sub: u32::MAX }));
             recorded = Some(meta.rows);

@@ -59,11 +59,7 @@ pub(super) fn decode_lease(id: i64, bytes: &[u8]) -> Result<LeaseRecord, Checkpo
 pub(in crate::legacy) type DecodeMeta = fn(&[u8]) -> Result<Meta, CodecError>;
 
 /// Reads the meta row; `None` if nothing was ever saved.
-pub(super) fn read_meta(transaction: &redb::ReadTransaction) -> Result<Option<Meta>, CheckpointError> {
-    read_meta_with(transaction, meta::decode)
-}
-
-pub(super) fn read_meta_with(
+pub(super) fn read_meta(
     transaction: &redb::ReadTransaction,
     decode: DecodeMeta,
 ) -> Result<Option<Meta>, CheckpointError> {
