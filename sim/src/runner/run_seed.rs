@@ -510,7 +510,11 @@ fn check_recovered_files(world: &World, cluster: &Cluster, node: NodeId) -> Resu
     let is_needed = |file: &String| {
         file.ends_with("/identity") || file.ends_with(".log") && !is_left(file) || file.ends_with("/manifest")
     };
-    let at_risk: Vec<String> = world.disk(node).at_risk().into_iter().filter(is_needed).collect();
+    // A replaced member's files are kept as they are, with any damage that a fault has done.
+    let mut kept_damaged = world.disk(node).with_hidden_rot();
+    kept_damaged.retain(|file| file.contains("/replaced-by-"));
+    let mut at_risk = world.disk(node).at_risk();
+    at_risk.retain(|file| is_needed(file) && !kept_damaged.contains(file));
     if at_risk.is_empty() {
         return Ok(());
     }

@@ -128,6 +128,11 @@ impl Content {
         self.pending.is_empty() && self.now == *self.durable
     }
 
+    /// Whether all writes are synced, but the cache hides damage.
+    pub fn hides_rot(&self) -> bool {
+        self.pending.is_empty() && !self.cached.is_empty()
+    }
+
     fn settle(&mut self, loss: Loss, keeps_length: bool, stream: &mut RandomStream) {
         let durable = Arc::make_mut(&mut self.durable);
         for (change, data) in std::mem::take(&mut self.pending) {

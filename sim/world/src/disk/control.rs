@@ -167,6 +167,13 @@ impl DiskControl {
         })
     }
 
+    /// The files whose names and writes are synced, and that [`Self::rot_behind_cache`] has put at risk.
+    pub fn with_hidden_rot(&self) -> Vec<String> {
+        self.files_where(|tree, path, inode| {
+            tree.find_durable(path) == Some(inode) && tree.content(inode).hides_rot()
+        })
+    }
+
     /// Bytes of all files.
     pub fn used_bytes(&self) -> u64 {
         self.edit(|tree| tree.used_bytes())
